@@ -1,11 +1,12 @@
 /* `coracle history`: lists the changes of all collections or of one, or the versions of a document, from the
  * files of a node on this host. Many changes become few rows, and drops and bulk changes stand out among
- * ordinary writes. */
+ * ordinary writes. A row of a declaration says how it has changed. */
 #include "api/response.h"
 #include "base/memory.h"
 #include "base/shell_word.h"
 #include "client/client.h"
 #include "cmd/commands.h"
+#include "cmd/declarations/declarations.h"
 #include "cmd/local_node.h"
 #include "store/stored_schema.h"
 #include "terminal/clock.h"
@@ -39,6 +40,7 @@ struct row {
   struct bytes collection;      /* empty if the row sums up several, or is about a token */
   struct bytes id;              /* of a single write, or the name of an index or token */
   const char *setting;          /* what a ROW_SETTING did to `id` */
+  struct bytes details;         /* how it changed a schema, a search or references */
   struct bytes token;           /* as past_token_of() names it; empty if the row sums up several */
   enum origin_kind request; /* ORIGIN_NONE if the log does not name it, or the row sums up several kinds */
   uint64_t change_id;       /* of a bulk change with an origin */
@@ -51,15 +53,18 @@ struct row {
 };
 
 struct listing {
-  const struct past *past;
+  struct past *past;
   struct past_subject subject;
   const char *token; /* NULL lists the writes of all tokens */
   size_t limit;
   struct row *rows; /* in the order of their first revisions; room for twice the limit */
   size_t n;
-  struct row newest; /* the newest change that may be a mistake; `first` is 0 if there is none */
-  size_t current;    /* the row that took the last change */
-  uint64_t omitted;  /* the number of older rows that were removed */
+  struct row newest;         /* the newest change that may be a mistake; `first` is 0 if there is none */
+  uint64_t last_declaration; /* its revision, or 0 */
+  bool lists_declarations;
+  bool knows_kept_timestamps; /* all nodes of the cluster do */
+  size_t current;             /* the row that took the last change */
+  uint64_t omitted;           /* the number of older rows that were removed */
   size_t body_bytes;
   uint64_t now_ms; /* the time of day before the files were read */
 };
@@ -68,6 +73,7 @@ static void row_close(struct listing *listing, struct row *row) {
   listing->body_bytes -= row->body.n;
   bytes_close(&row->collection);
   bytes_close(&row->id);
+  bytes_close(&row->details);
   bytes_close(&row->token);
   bytes_close(&row->body);
 }
@@ -246,6 +252,8 @@ static void add_change(void *argument, const struct past_change *reported) {
   const struct slice token = past_token_of(&change.origin);
   const bool is_boundary = change.kind == PAST_EXISTED || change.kind == PAST_UNKNOWN;
   if (listing->token != NULL && !is_boundary && !slice_is(token, listing->token)) return;
+  if (change.kind == PAST_SETTING && !listing->lists_declarations) return;
+  if (change.kind == PAST_SETTING) listing->last_declaration = change.revision;
   if (collection_is_tokens(change.collection))
     change = (struct past_change){.kind = PAST_SETTING,
                                   .revision = change.revision,
@@ -267,7 +275,9 @@ static void add_change(void *argument, const struct past_change *reported) {
     bytes_append_slice(&row->token, token);
   }
   clear_unless_equal(&row->collection, change.collection);
-  if (change.record != NULL) {
+  if (change.kind == PAST_SETTING) {
+    declaration_append_change(&change, &row->details);
+  } else if (change.record != NULL) {
     bytes_append_slice(&row->body, store_record_body(change.record));
     row->expires = change.record->expires;
     listing->body_bytes += row->body.n;
@@ -280,6 +290,8 @@ static void add_change(void *argument, const struct past_change *reported) {
   row->keeps_timestamps =
       row->counts[PAST_REPLACED] == 0 && (row->keeps_timestamps || needs_kept_timestamps(&change));
   if (may_be_mistake(row)) note_newest(listing, row);
+  if (change.store != NULL)
+    listing->knows_kept_timestamps = store_protocol(change.store) >= PROTOCOL_KEPT_TIMESTAMPS;
 }
 
 /* Returns the drop or bulk change that has ended last, or NULL. */
@@ -296,7 +308,7 @@ static const struct row *last_bulk_change(const struct listing *listing) {
 /* ---- Text ---- */
 
 static void append_change(const struct listing *listing, const struct row *row, struct bytes *out) {
-  enum { TEXT_COLUMNS = 60 };
+  enum { TEXT_COLUMNS = 60, DETAILS_COLUMNS = 120 };
   const bool is_document = listing->subject.id.n > 0;
   const char *plural = row->documents == 1 ? "" : "s";
   if (row->kind == ROW_UNKNOWN)
@@ -322,6 +334,10 @@ static void append_change(const struct listing *listing, const struct row *row, 
     bytes_append_string(out, WRITE_NAMES[k]);
     separator = ", ";
   }
+  if (row->details.n > 0) {
+    bytes_append_string(out, ": ");
+    terminal_show(slice_of_bytes(&row->details), DETAILS_COLUMNS, out);
+  }
   if (row->expires) bytes_append_string(out, " (expiring)");
   const bool shows_id = (is_single || row->kind == ROW_SETTING) && !is_document && row->id.n > 0;
   if (row->body.n == 0 && !shows_id) return;
@@ -334,8 +350,37 @@ static bool is_undone_alone(const struct listing *listing, const struct row *row
   return listing->subject.id.n > 0 && !past_is_atomic(row->request);
 }
 
+static void append_data_dir(const struct history_options *options, struct bytes *out) {
+  if (options->local.data_dir == NULL) return;
+  bytes_append_string(out, " --data-dir");
+  shell_argument_append(out, slice_of(options->local.data_dir));
+}
+
+/* Finds the declarations that seem to belong to a restore or a drop. The caller closes the series. */
+static struct past_series find_series_of_row(const struct listing *listing, const struct row *row) {
+  struct past_series series = {0};
+  struct past_request request;
+  struct disk_fault ignored; /* the proposed undo reports it */
+  if (listing->subject.id.n > 0 || listing->token != NULL) return series;
+  if (row->request == ORIGIN_DROP) past_find_series(listing->past, row->first, &series);
+  if (row->request == ORIGIN_RESTORE && past_find_request(listing->past, row->first, &request, &ignored) == 0)
+    past_find_series_of_load(listing->past, &request, &series);
+  if (!series.has_declaration) past_series_close(&series);
+  return series;
+}
+
+/* The revisions are spelt out, so that the command means the same after its own declarations. */
+static void append_series(const struct past_series *series, struct bytes *out) {
+  bytes_printf(out, " --to %" PRIu64 " --until %" PRIu64, series->since, series->until);
+  if (series->collections.n > 0)
+    bytes_printf(out, " --tables=%.*s", (int)series->collections.n, (const char *)series->collections.data);
+  bytes_append_string(out, " --declarations");
+  if (series->collections.n > 0)
+    bytes_append_string(out, series->has_drop ? " --only-bulk" : " --keep-writes");
+}
+
 static void append_undo_command(const struct history_options *options, const struct listing *listing,
-                                const struct row *row, struct bytes *out) {
+                                const struct row *row, const struct past_series *series, struct bytes *out) {
   const struct past_subject *subject = &listing->subject;
   bool looks_like_option = false;
   struct bytes words = {0};
@@ -344,19 +389,20 @@ static void append_undo_command(const struct history_options *options, const str
     shell_argument_append(&words, subject->collection);
     shell_argument_append(&words, subject->id);
   }
-  bytes_printf(out, "coracle undo%s --change %" PRIu64, looks_like_option ? "" : bytes_text(&words),
-               row->first);
-  if (row->keeps_timestamps) bytes_append_string(out, " --keep-timestamps");
-  if (options->local.data_dir != NULL) {
-    bytes_append_string(out, " --data-dir");
-    shell_argument_append(out, slice_of(options->local.data_dir));
-  }
+  bytes_printf(out, "coracle undo%s", looks_like_option ? "" : bytes_text(&words));
+  if (!series->has_drop) bytes_printf(out, " --change %" PRIu64, row->first);
+  if (series->has_declaration) append_series(series, out);
+  /* A table's schema may have gone before its documents. */
+  if (row->keeps_timestamps || (series->has_drop && listing->knows_kept_timestamps))
+    bytes_append_string(out, " --keep-timestamps");
+  append_data_dir(options, out);
   if (looks_like_option) bytes_printf(out, " --%s", bytes_text(&words));
   bytes_close(&words);
 }
 
-static void append_proposal(const struct history_options *options, const struct listing *listing,
-                            const struct row *row, struct bytes *out) {
+/* Returns the last revision of the declarations that the proposal includes, or 0. */
+static uint64_t append_proposal(const struct history_options *options, const struct listing *listing,
+                                const struct row *row, struct bytes *out) {
   if (row->request == ORIGIN_NONE && row->has_operations) {
     bytes_printf(
         out,
@@ -364,7 +410,7 @@ static void append_proposal(const struct history_options *options, const struct 
         " does not name its request, like all writes before 'coracle upgrade --finish'.\n"
         "To take it back, give 'coracle undo' a collection, --to and --until, and check with --diff.\n",
         row->first);
-    return;
+    return 0;
   }
   const struct row *undo = listing->rows + listing->n - 1;
   while (undo > listing->rows && !past_is_undo(undo->request)) undo--;
@@ -375,10 +421,44 @@ static void append_proposal(const struct history_options *options, const struct 
                row->request != ORIGIN_NONE ? origin_kind_name(row->request) : "change");
   if (row->token.n > 0) bytes_append_string(out, " by ");
   terminal_show(slice_of_bytes(&row->token), SIZE_MAX, out);
-  bytes_printf(out, " at revision %" PRIu64 "%s, and keep all other writes:\n  ", row->first,
-               is_undone_alone(listing, row) ? " in this document" : "");
-  append_undo_command(options, listing, row, out);
+  struct past_series series = find_series_of_row(listing, row);
+  const uint64_t last_declaration = series.until;
+  bytes_printf(out, " at revision %" PRIu64 "%s%s, and keep all other writes:\n  ", row->first,
+               is_undone_alone(listing, row) ? " in this document" : "",
+               series.has_declaration ? " with the declarations around it" : "");
+  append_undo_command(options, listing, row, &series, out);
   bytes_append_string(out, "\n");
+  past_series_close(&series);
+  return last_declaration;
+}
+
+static void append_proposal_for_declarations(const struct history_options *options,
+                                             const struct listing *listing, struct bytes *out) {
+  struct past_series series;
+  past_find_series(listing->past, listing->last_declaration, &series);
+  if (series.has_declaration) {
+    bytes_printf(out,
+                 "\nTo take back the declarations up to revision %" PRIu64
+                 ", and keep all other writes:\n  coracle undo",
+                 series.until);
+    append_series(&series, out);
+    append_data_dir(options, out);
+    bytes_append_string(out, "\n");
+  }
+  past_series_close(&series);
+}
+
+/* Proposes undos for the newest write, the last bulk change, and the last declarations behind that. */
+static void append_proposals(const struct history_options *options, const struct listing *listing,
+                             struct bytes *out) {
+  const struct row *bulk = last_bulk_change(listing), *newest = &listing->newest;
+  if (newest->first != 0 && (bulk == NULL || bulk->first != newest->first))
+    append_proposal(options, listing, newest, out);
+  const uint64_t proposed = bulk != NULL ? append_proposal(options, listing, bulk, out) : 0;
+  if (listing->last_declaration > proposed && (bulk == NULL || listing->last_declaration > bulk->last))
+    append_proposal_for_declarations(options, listing, out);
+  else if (newest->first == 0)
+    bytes_append_string(out, "\nThis part of the history has no single change to undo.\n");
 }
 
 static void add_cell(struct table *table, struct slice text, bool may_be_several) {
@@ -421,12 +501,7 @@ static void append_text(const struct history_options *options, const struct loca
   if (listing->omitted > 0)
     bytes_printf(out, "\nOlder changes are left out. To see them, pass --until %" PRIu64 ".\n",
                  listing->rows[0].first - (listing->rows[0].kind != ROW_STATE));
-  const struct row *bulk = last_bulk_change(listing), *newest = &listing->newest;
-  if (newest->first != 0 && (bulk == NULL || bulk->first != newest->first))
-    append_proposal(options, listing, newest, out);
-  if (bulk != NULL) append_proposal(options, listing, bulk, out);
-  if (newest->first == 0)
-    bytes_append_string(out, "\nThis part of the history has no single change to undo.\n");
+  append_proposals(options, listing, out);
 }
 
 /* ---- JSON ---- */
@@ -447,6 +522,7 @@ static void append_json_row(const struct listing *listing, const struct row *row
   if (listing->subject.collection.n == 0 && row->collection.n > 0)
     field_string(out, "collection", slice_of_bytes(&row->collection));
   if (row->kind == ROW_SETTING) field_text(out, "change", row->setting);
+  if (row->details.n > 0) field_string(out, "details", slice_of_bytes(&row->details));
   if (row->id.n > 0 && (row->documents == 1 || row->kind == ROW_SETTING))
     field_string(out, row->kind == ROW_SETTING ? "name" : "id", slice_of_bytes(&row->id));
   if (row->body.n > 0) {
@@ -512,6 +588,9 @@ static int show_history(const struct history_options *options) {
     struct listing listing = {.past = node.past,
                               .now_ms = now_ms,
                               .token = options->token,
+                              /* Older scripts take each row of one collection for a write. */
+                              .lists_declarations =
+                                  options->arguments.n == 0 || options->output != CLIENT_JSON,
                               .limit = options->limit,
                               .rows = memory_alloc(2 * options->limit * sizeof(struct row))};
     /* check_options() has accepted the arguments. */

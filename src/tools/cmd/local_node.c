@@ -157,6 +157,7 @@ int local_node_open(struct local_node *node, const struct local_node_options *op
   struct past_options past_options = {.memory_bytes = options->memory_mib != 0 ? options->memory_mib << 20
                                                                                : memory_left_bytes() / 2,
                                       .in_use = node->owner.in_use,
+                                      .opened_ms = clock_wall_ms(),
                                       .created_ms = local_node_cluster_created_ms(node->path)};
   randombytes_buf(past_options.key, sizeof past_options.key);
   error = past_open(&node->files, &past_options, &node->past, fault);
@@ -201,8 +202,8 @@ bool local_node_read_subject(const struct option_arguments *arguments, struct pa
     bytes_append_string(why, "name a collection, and optionally the id of a document");
     return false;
   }
-  *subject =
-      (struct past_subject){slice_of(arguments->at[0]), slice_of(arguments->n > 1 ? arguments->at[1] : "")};
+  *subject = (struct past_subject){.collection = slice_of(arguments->at[0]),
+                                   .id = slice_of(arguments->n > 1 ? arguments->at[1] : "")};
   const bool has_collection = collection_name_is_valid(subject->collection);
   if (has_collection && (arguments->n == 1 || document_id_is_valid(subject->id))) return true;
   options_show(arguments->at[has_collection], why);

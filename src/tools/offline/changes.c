@@ -1,6 +1,8 @@
 /* Applies a log entry, and tells what it has changed and whether it is part of a bulk change. */
 #include "offline/internal.h"
 
+#include "store/unique.h"
+
 uint64_t subject_count_documents(const struct past_subject *subject, const struct store *store) {
   const struct slice collection = subject->collection;
   if (subject->id.n > 0) return store_get(store, collection, subject->id) != NULL;
@@ -27,7 +29,7 @@ static void report(const struct change_reporter *reporter, const struct past_cha
 
 static int apply_drop(const struct change_reporter *reporter, struct store *store,
                       const struct log_record *entry, struct past_change change, struct disk_fault *fault) {
-  const struct past_subject dropped = {change.collection, reporter->subject->id};
+  const struct past_subject dropped = {.collection = change.collection, .id = reporter->subject->id};
   const uint64_t documents = subject_count_documents(&dropped, store);
   struct store_view *before = reporter->visitor->wants_versions ? store_view_take_documents(store) : NULL;
   struct store_result result;
@@ -56,6 +58,8 @@ static const char *describe_setting(const struct store *store, const struct comm
     return "declared the index";
   case COMMAND_DECLARE_UNIQUE:
     return "asked for the unique index"; /* its check of the documents may still fail */
+  case COMMAND_CHECK_UNIQUE:
+    return "found duplicates for the index";
   case COMMAND_REMOVE_INDEX:
     return state_index_is_unique(store, command->collection, command->id) ? "removed the unique index"
                                                                           : "removed the index";
@@ -79,6 +83,39 @@ static const char *describe_setting(const struct store *store, const struct comm
   }
 }
 
+/* Returns the hidden document of the schema, search or references that the command changes, or NULL. */
+static struct store_record *find_setting(const struct store *store, const struct command *command) {
+  const enum command_type type = command->type;
+  if (command_changes_schema(type)) return store_schema(store, command->collection);
+  if (type == COMMAND_DECLARE_SEARCH || type == COMMAND_REMOVE_SEARCH)
+    return store_search_declaration(store, command->collection);
+  if (type == COMMAND_DECLARE_REFERENCES || type == COMMAND_REMOVE_REFERENCES)
+    return store_get(store, slice_of(REFERENCES_COLLECTION), command->collection);
+  return NULL;
+}
+
+/* Applies a declaration, or a step of a unique index's check. That is reported only if the check fails. */
+static int apply_setting(const struct change_reporter *reporter, struct store *store,
+                         const struct log_record *entry, const struct command *command,
+                         struct past_change change, struct disk_fault *fault) {
+  change.kind = PAST_SETTING;
+  change.documents = 0;
+  change.id = command->id;
+  change.command = command->type;
+  change.previous = find_setting(store, command);
+  if (change.previous != NULL) store_record_ref(change.previous);
+  struct store_result result;
+  const int error = state_apply(store, entry, &result, fault);
+  change.record = find_setting(store, command);
+  const bool has_changed = command->type == COMMAND_CHECK_UNIQUE
+                               ? store_unique_failure(store)->revision == entry->index
+                               : !result.replayed && outcome_is_written(result.outcome);
+  if (error == 0 && has_changed) report(reporter, &change);
+  store_record_unref(change.previous);
+  store_result_close(&result);
+  return error;
+}
+
 int changes_apply(struct change_reporter *reporter, struct store *store, const struct log_record *entry,
                   bool reports, struct disk_fault *fault) {
   const struct past_subject *subject = reporter->subject;
@@ -99,6 +136,10 @@ int changes_apply(struct change_reporter *reporter, struct store *store, const s
     shapes_classify(&reporter->shapes, entry, &all, &change);
   if (reports && command->type == COMMAND_DROP && subject_is_target(subject, command))
     return apply_drop(reporter, store, entry, change, fault);
+  change.setting = describe_setting(store, command);
+  if (reports && change.setting != NULL && subject->id.n == 0 &&
+      past_subject_covers(subject, command->collection))
+    return apply_setting(reporter, store, entry, command, change, fault);
 
   _Static_assert(COMMAND_CASCADE_MAX >= COMMAND_BATCH_MAX, "no entry has more writes");
   struct store_record *previous[COMMAND_CASCADE_MAX];
@@ -114,20 +155,12 @@ int changes_apply(struct change_reporter *reporter, struct store *store, const s
     if (is_target && !has_origin) expires = expires && shapes_is_expiry(store, command, &write);
     has_target = has_target || is_target;
   }
-  change.setting = describe_setting(store, command);
   const int error = state_apply(store, entry, &result, fault);
   const bool is_new = error == 0 && !result.replayed, has_operations = command->operations_n > 0;
   if (is_new && has_target && !has_origin && !expires)
     shapes_note_result(&reporter->shapes, &change, entry, &result);
 
   const bool took_effect = reports && is_new && (!has_operations || result.outcome == STORE_DONE);
-  if (took_effect && change.setting != NULL && outcome_is_written(result.outcome) &&
-      subject->collection.n == 0) {
-    change.kind = PAST_SETTING;
-    change.documents = 0;
-    change.id = command->id;
-    report(reporter, &change);
-  }
   writes = all;
   for (size_t i = 0; took_effect && i < n && entry_writes_next(&writes, &write); i++) {
     const struct store_operation done =

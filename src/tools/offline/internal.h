@@ -4,6 +4,7 @@
  *   replay.c   rebuilds documents from its history
  *   changes.c  tells what a log entry has changed
  *   origins.c  finds the entries of a request or a token
+ *   series.c   guesses which declarations belong to one command
  *   shapes.c   guesses the request behind an entry that has no origin */
 #ifndef CORACLE_OFFLINE_INTERNAL_H
 #define CORACLE_OFFLINE_INTERNAL_H
@@ -70,9 +71,17 @@ static inline bool outcome_is_written(enum store_outcome outcome) {
 
 /* ---- origins.c ---- */
 
+typedef void entry_visitor(void *argument, uint64_t revision, struct entry_writes);
+/* Visits the entries after `since` and up to `until`. It skips those that are missing or damaged. */
+void visit_entries(struct past *, uint64_t since, uint64_t until, entry_visitor *, void *argument);
 bool selection_has(const struct past_selection *, struct slice collection, struct slice id);
 /* Returns true for a client's transaction that writes both inside and outside the subject. */
 bool subject_splits_transaction(const struct past_subject *, struct entry_writes);
+
+/* ---- series.c ---- */
+
+/* Returns true if the command declares an unfinished table. */
+bool command_begins_filling(const struct command *);
 
 /* ---- shapes.c ---- */
 

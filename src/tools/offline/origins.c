@@ -39,11 +39,7 @@ bool subject_splits_transaction(const struct past_subject *subject, struct entry
   return inside_n > 0 && inside_n < writes.command.operations_n;
 }
 
-typedef void entry_visitor(void *argument, uint64_t revision, struct entry_writes);
-
-/* Visits the entries after `since` and up to `until`. It skips those that are missing or damaged. */
-static void visit_entries(struct past *past, uint64_t since, uint64_t until, entry_visitor *visit,
-                          void *argument) {
+void visit_entries(struct past *past, uint64_t since, uint64_t until, entry_visitor *visit, void *argument) {
   struct disk_fault ignored;
   while (since < until) {
     struct snapshot_reader *image;
@@ -82,14 +78,14 @@ static void read_given_entry(void *argument, uint64_t revision, struct entry_wri
   request->origin.token.at = request->token;
   if (token.n > 0) memcpy(request->token, token.at, token.n);
   if (!command_takes_origin(command) || collection_is_hidden(command->collection))
-    search->obstacle = "wrote no document. 'coracle history' shows the revision of each change";
+    search->obstacle = "wrote no document. If it has changed a declaration, pass --declarations. 'coracle "
+                       "history' shows the revision of each change";
   else if (command->origin.kind == ORIGIN_EXPIRY)
     search->obstacle = "deleted expired documents, and those do not come back";
   else if (command->origin.kind == ORIGIN_FILL)
     search->obstacle =
         "filled in a table's defaults, and the table would add them again. To correct the "
-        "values, patch the documents. A removed field has no undo, but 'coracle recover --into' "
-        "can bring its values back in a copy";
+        "values, patch the documents. To take back the table's declaration too, pass --declarations";
   else if (command->origin.kind == ORIGIN_NONE && command->operations_n > 0)
     search->obstacle = "does not name its request, like all writes before 'coracle upgrade --finish'. Give a "
                        "collection, --to and --until instead";
@@ -212,8 +208,11 @@ bool past_selects_origin(const struct command_origin *change, const char *token,
 static void select_entry(void *argument, uint64_t revision, struct entry_writes writes) {
   struct past_selection *selection = argument;
   const struct command_origin *origin = &writes.command.origin;
-  const bool is_chosen =
-      revision <= selection->until && past_selects_origin(selection->change, selection->token, origin);
+  const bool is_chosen = revision > selection->since && revision <= selection->until &&
+                         past_selects_origin(selection->change, selection->token, origin);
+  if (revision > selection->fillings_since && revision <= selection->fillings_until &&
+      command_begins_filling(&writes.command))
+    add_name(selection, writes.command.collection, ALL_IDS);
   if (revision == selection->read_until + 1) selection->read_until++;
   for (struct command write; entry_writes_next(&writes, &write);) {
     if (!subject_is_target(selection->subject, &write)) continue;
@@ -230,7 +229,7 @@ static void select_entry(void *argument, uint64_t revision, struct entry_writes 
 void past_select(struct past *past, struct past_selection *selection) {
   memcpy(&selection->seed, past->options.key, sizeof selection->seed);
   selection->read_until = selection->since;
-  visit_entries(past, selection->since, past->newest, select_entry, selection);
+  visit_entries(past, past_selection_since(selection), past->newest, select_entry, selection);
 }
 
 struct split_search {

@@ -129,10 +129,24 @@ uint64_t past_next_range(struct past *past, uint64_t revision) {
 
 /* ---- Writes ---- */
 
+bool past_list_has(struct slice list, struct slice name) {
+  for (size_t begin = 0, end = 0; begin < list.n; begin = ++end) {
+    while (end < list.n && list.at[end] != ',') end++;
+    if (slice_equal((struct slice){list.at + begin, end - begin}, name)) return true;
+  }
+  return false;
+}
+
+bool past_subject_covers(const struct past_subject *subject, struct slice collection) {
+  if (subject == NULL) return true;
+  if (subject->collection.n > 0) return slice_equal(subject->collection, collection);
+  return subject->tables.n == 0 || past_list_has(subject->tables, collection);
+}
+
 bool subject_is_target(const struct past_subject *subject, const struct command *write) {
-  return subject == NULL || subject->collection.n == 0 ||
-         (slice_equal(subject->collection, write->collection) &&
-          (subject->id.n == 0 || write->type == COMMAND_DROP || slice_equal(subject->id, write->id)));
+  if (!past_subject_covers(subject, write->collection)) return false;
+  return subject == NULL || subject->id.n == 0 || write->type == COMMAND_DROP ||
+         slice_equal(subject->id, write->id);
 }
 
 struct entry_writes entry_writes_of(const struct log_record *entry) {

@@ -26,6 +26,7 @@ struct past_options {
   uint8_t key[STORE_HASH_KEY_BYTES]; /* a random hash key */
   uint64_t memory_bytes;             /* the most that the documents of a replay may take */
   bool in_use;                       /* a node is running in the directory */
+  uint64_t opened_ms;                /* the wall clock; the newest entries have no other time */
   uint64_t created_ms;               /* when the cluster was created, by its id; 0 if that is not known */
 };
 
@@ -54,7 +55,13 @@ uint64_t past_age_ms(const struct past *, uint64_t revision, uint64_t now_wall_m
 struct past_subject {
   struct slice collection; /* past_visit_changes() takes an empty one for all collections and the tokens */
   struct slice id;         /* empty for the whole collection */
+  struct slice tables;     /* without a collection: only those of this list, unless it is empty */
 };
+
+/* Returns true if a list of names with commas has this one. */
+bool past_list_has(struct slice list, struct slice name);
+/* Returns true if the subject has documents of the collection. NULL stands for all. */
+bool past_subject_covers(const struct past_subject *, struct slice collection);
 
 /* Returns the revision that a moment means. For a time, that is a state from at most about a second before
  * it, and never a later one. A time at which this node did not follow its cluster is accepted only if the
@@ -89,7 +96,7 @@ enum past_change_kind {
   PAST_DROPPED,
   PAST_EXISTED, /* no change, but the state at which a range of changes begins */
   PAST_UNKNOWN, /* the changes from `revision` up to the next PAST_EXISTED are missing or damaged */
-  PAST_SETTING, /* an index or schema was declared or removed; only if the subject is all collections */
+  PAST_SETTING, /* a declaration was made or removed; not if the subject is one document */
 };
 
 /* The form of an entry tells which bulk change it may be part of, even if it has no origin. */
@@ -122,20 +129,31 @@ struct past_change {
   const char *setting;           /* PAST_SETTING: what has happened, such as "removed the unique index" */
   struct store_record *record;   /* the version from now on, if versions are reported; or NULL */
   struct store_record *previous; /* likewise the version before the entry */
-  const struct store
-      *store; /* a partial one after the entry, with the subject's schemas; NULL for PAST_UNKNOWN */
+  /* A PAST_SETTING has the two versions of the schema, the search or the references, as this type says. */
+  enum command_type command;
+  /* A partial store after the entry, with the subject's declarations; NULL for PAST_UNKNOWN. */
+  const struct store *store;
 };
 
-/* The documents that some entries write. The caller sets the first five fields, and calls past_select(). */
+/* The documents that some entries write. The caller sets the fields before `read_until`, and calls
+ * past_select(). */
 struct past_selection {
   const struct past_subject *subject;
   uint64_t since, until;               /* the revision before the entries, and that of the last */
   const struct command_origin *change; /* if not NULL, only the entries with its change id count */
   const char *token;                   /* otherwise, if not NULL, only those of this token */
-  uint64_t read_until;                 /* less than `until` if the history lacks the next entry */
+  /* All documents of a table count too, if its filling begins in this range of revisions. */
+  uint64_t fillings_since, fillings_until;
+  uint64_t read_until; /* less than `until` if the history lacks the next entry */
   uint64_t seed;
   struct hash_table names; /* of 32-bit hashes, so a few other documents pass too; the caller closes it */
 };
+
+/* Returns the revision before the first entry that counts. */
+static inline uint64_t past_selection_since(const struct past_selection *selection) {
+  const bool fills_earlier = selection->fillings_until != 0 && selection->fillings_since < selection->since;
+  return fills_earlier ? selection->fillings_since : selection->since;
+}
 
 struct past_visitor {
   void (*change)(void *argument, const struct past_change *); /* which is borrowed during the call */
@@ -201,6 +219,20 @@ struct past_request {
 /* Finds the request that wrote a revision. Fails with CORACLE_ENOTFOUND if that would be a guess. */
 MUST_CHECK int past_find_request(struct past *, uint64_t revision, struct past_request *,
                                  struct disk_fault *);
+
+/* The declarations and drops that one command seems to have made. All zero if there are none. */
+struct past_series {
+  uint64_t since, until;    /* the revision before its first entry, and that of its last */
+  struct bytes collections; /* their names with commas; empty for a restore or import; owned */
+  bool has_declaration, has_drop;
+};
+/* Finds the series of a declaration, a filling or a drop. */
+void past_find_series(struct past *, uint64_t revision, struct past_series *);
+/* Finds the declarations during a restore or import, and right behind it. */
+void past_find_series_of_load(struct past *, const struct past_request *, struct past_series *);
+void past_series_close(struct past_series *);
+/* Returns true if an entry after `since` and up to `until` tries to change a declaration of the subject. */
+bool past_has_declarations(struct past *, const struct past_subject *, uint64_t since, uint64_t until);
 
 /* Tells whether an entry counts; `change` and `token` are as in struct past_selection. A filling never
  * counts. */

@@ -43,10 +43,9 @@ static enum partial_hold wants(void *argument, struct slice collection, struct s
   const struct replay *replay = argument;
   const struct command write = {.type = COMMAND_PUT, .collection = collection, .id = id};
   const struct past_visitor *visitor = replay->reporter.visitor;
-  if (slice_is(collection, SCHEMAS_COLLECTION)) { /* a schema's id is the name of its collection */
-    const struct slice wanted = replay->subject->collection;
-    return wanted.n == 0 || slice_equal(wanted, id) ? HOLD_BODY : HOLD_NOTHING;
-  }
+  /* A declaration's id is the name of its collection. */
+  if (collection_is_hidden(collection) && !collection_is_tokens(collection))
+    return past_subject_covers(replay->subject, id) ? HOLD_BODY : HOLD_NOTHING;
   if (!subject_is_target(replay->subject, &write)) return HOLD_NOTHING;
   if (visitor == NULL) return revision > replay->bodies_after ? HOLD_BODY : HOLD_STUB;
   if (replay->subject->id.n > 0) return HOLD_BODY;

@@ -43,7 +43,7 @@ static enum outcome send_request(struct applier *a, const char *method, const ch
   return retry_request(a->client, call, a->options->timeout_ms);
 }
 
-static struct schema_request request_of(const struct document_options *options, const struct step *step) {
+struct schema_request step_schema_request(const struct document_options *options, const struct step *step) {
   const struct declared *wanted = step->wanted, *present = step->present;
   const bool is_table = will_be_table(wanted, present, options->prune);
   /* A table whose keywords are only notes stays so without a parameter, which an older node would refuse. */
@@ -51,8 +51,8 @@ static struct schema_request request_of(const struct document_options *options, 
       wanted->names_extended && schema_text_has_extensions(slice_of_bytes(&wanted->json));
   return (struct schema_request){
       .collection = wanted->collection,
-      .keep_existing = options->keep_existing,
-      .fill = options->fill && is_table,
+      .keep_existing = options->keep_existing || wanted->keeps_existing,
+      .fill = options->fill && is_table && !wanted->keeps_existing,
       .strict = wanted->is_strict,
       .no_strict = !wanted->is_strict && options->prune && present != NULL && present->is_strict,
       .table = wanted->is_table,
@@ -74,7 +74,7 @@ static bool append_lack_of_room(struct slice check, struct bytes *out) {
 void step_describe_filling(struct client *client, const struct document_options *options,
                            const struct step *step, struct bytes *out) {
   if (step->phase != PHASE_STRICT || !will_be_table(step->wanted, step->present, options->prune)) return;
-  struct schema_request request = request_of(options, step);
+  struct schema_request request = step_schema_request(options, step);
   request.dry_run = true;
   request.fill = true;
   if (declare_schema(client, &request, slice_of_bytes(&step->wanted->json), options->timeout_ms) !=
@@ -109,15 +109,15 @@ static enum outcome require_room(struct client *client, struct slice check) {
 
 static enum outcome put_schema(struct applier *a, const struct step *step, bool is_dry_run) {
   struct client *client = a->client;
-  struct schema_request request = request_of(a->options, step);
+  struct schema_request request = step_schema_request(a->options, step);
   request.dry_run = is_dry_run;
   const enum outcome outcome =
       declare_schema(client, &request, slice_of_bytes(&step->wanted->json), a->options->timeout_ms);
   const struct slice check = response_of(client, JSON_OBJECT);
-  if (outcome == OUTCOME_DONE && !is_dry_run) print_filling(&request, check);
+  if (outcome == OUTCOME_DONE && !is_dry_run && !a->plan->is_quiet) print_filling(&request, check);
   if (number_of(check, "violations") == 0)
     return outcome == OUTCOME_DONE ? require_room(client, check) : outcome;
-  print_schema_violations(check);
+  if (!a->plan->is_quiet) print_schema_violations(check);
   client_fail(client, "it rejects %s of %s documents; correct them%s",
               GROUPED(number_of(check, "violations")), GROUPED(number_of(check, "checked")),
               advice_on_violations(check));
@@ -165,7 +165,8 @@ static enum outcome put_index(struct applier *a, enum uniqueness unique, bool ha
     const uint64_t left = number_of(check, "documents_left");
     if (outcome != OUTCOME_UNAVAILABLE || json_type(check) != JSON_OBJECT || left >= left_before)
       return outcome;
-    printf("Checking %s for duplicates: %s documents are left.\n", bytes_text(&a->title), GROUPED(left));
+    fprintf(a->plan->is_quiet ? stderr : stdout, "Checking %s for duplicates: %s documents are left.\n",
+            bytes_text(&a->title), GROUPED(left));
     fflush(stdout);
     left_before = left;
   }
@@ -442,6 +443,13 @@ enum outcome plan_try_schemas(struct client *client, const struct document_optio
                               const struct plan *plan) {
   struct applier a = {.client = client, .options = options, .plan = plan};
   return end_part(&a, try_schemas(&a));
+}
+
+enum outcome plan_take_step(struct client *client, const struct document_options *options,
+                            const struct plan *plan, const struct step *step) {
+  struct applier a = {.client = client, .options = options, .plan = plan};
+  turn_to(&a, step_subject(step));
+  return end_part(&a, take_step(&a, step));
 }
 
 enum outcome plan_run_phase(struct client *client, const struct document_options *options,

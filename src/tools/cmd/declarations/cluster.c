@@ -104,8 +104,9 @@ static enum outcome read_rights(struct client *client, const struct document_opt
         bytes_text(&shown));
   for (size_t i = 0; r->file != NULL && i < r->file->collections.n && outcome == OUTCOME_DONE; i++) {
     if (is_allowed(patterns, r->file->collections.at[i])) continue;
-    client_fail(client, "the file names %s, but this token sees only the collections %s",
-                r->file->collections.at[i], bytes_text(&shown));
+    client_fail(client, "%s names %s, but this token sees only the collections %s",
+                r->file->text.n > 0 ? "the file" : "the command", r->file->collections.at[i],
+                bytes_text(&shown));
     outcome = OUTCOME_DENIED;
   }
   bytes_close(&shown);
@@ -159,11 +160,7 @@ static enum outcome read_schemas(struct index_list *list) {
 static void add_reference(struct reading *r, const struct reference *reference) {
   r->cluster->counts[DECLARED_REFERENCE]++;
   if (r->file != NULL && !declarations_name_collection(r->file, reference->collection)) return;
-  struct declared *item =
-      declarations_add(r->cluster, DECLARED_REFERENCE, reference->collection, reference->field);
-  memcpy(item->to, reference->to.at, reference->to.n);
-  item->on_delete = reference->on_delete;
-  item->is_unverified = reference->is_unverified;
+  struct declared *item = declarations_add_reference(r->cluster, reference);
   /* The file may write the same field as a JSON pointer. */
   const struct declared *wanted =
       r->file != NULL ? declarations_find_reference(r->file, item->collection, reference->field) : NULL;

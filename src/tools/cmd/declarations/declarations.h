@@ -2,13 +2,16 @@
  *
  * The file (file.c) and the cluster (cluster.c) are each read into a struct declarations. Their differences
  * are the steps of a plan (plan.c), which `diff` prints and `apply` carries out (apply.c). Each step is safe
- * to repeat, and the next run plans only what is left. */
+ * to repeat, and the next run plans only what is left. For `coracle undo`, the history (stored.c) takes the
+ * file's place. */
 #ifndef CORACLE_CMD_DECLARATIONS_DECLARATIONS_H
 #define CORACLE_CMD_DECLARATIONS_DECLARATIONS_H
 
 #include "base/array.h"
 #include "cmd/documents/index.h"
+#include "cmd/schema/schema.h"
 #include "cmd/way_back.h"
+#include "offline/past.h"
 #include "store/references.h"
 
 /* ---- Declarations: file.c and cluster.c ---- */
@@ -26,6 +29,7 @@ struct declared {
   bool is_table;
   bool ends_table;       /* in the file: it has "table": false */
   bool is_unfinished;    /* in the cluster: the table's filling has not ended */
+  bool keeps_existing;   /* in the file: it is declared as with --keep-existing */
   struct bytes json;     /* a schema after its translation, or a search; owned */
   struct bytes warnings; /* lines about its fields, for the plan; owned */
   const char *at;        /* its place in the file's text */
@@ -62,7 +66,10 @@ struct declarations {
 /* Returns the new item, which stays in place until the next one is added. The names must be valid. */
 struct declared *declarations_add(struct declarations *, enum declared_kind, struct slice collection,
                                   struct slice name);
-int declared_compare(const void *first, const void *second); /* for qsort() */
+struct declared *declarations_add_copy(struct declarations *, const struct declared *);
+struct declared *declarations_add_reference(struct declarations *, const struct reference *);
+void declarations_add_collection(struct declarations *, struct slice name); /* unless it is there */
+int declared_compare(const void *first, const void *second);                /* for qsort() */
 void declarations_sort(struct declarations *);
 /* Returns the item that has the collection, kind and name of `like`, or NULL. */
 const struct declared *declarations_find(const struct declarations *, const struct declared *like);
@@ -92,10 +99,21 @@ void declarations_append_file(const struct declarations *, struct bytes *out);
 enum outcome declarations_read_cluster(struct client *, const struct document_options *,
                                        const struct declarations *file, struct declarations *);
 
+/* ---- Stored declarations: stored.c. The caller sorts the result. ---- */
+
+/* Replaces all items by those that the store has for the subject's collections. */
+void declarations_read_store(struct declarations *, const struct store *, const struct past_subject *);
+/* Replaces the items of one collection. */
+void declarations_read_stored(struct declarations *, const struct store *, struct slice collection);
+/* Appends words such as "added note; renamed mail to email", for a PAST_SETTING. They have a user's text. */
+void declaration_append_change(const struct past_change *, struct bytes *out);
+
 /* ---- Extended tables: extended_tables.c ---- */
 
 /* Returns true if the cluster's schema is a table in which the newer keywords do not act. It may be NULL. */
 bool has_keywords_as_notes(const struct declared *present);
+/* Gives the collection's declarations the names that the compiled table has for their fields. */
+void declarations_give_new_names(struct declarations *, const char *collection, const struct schema *table);
 /* Decides which of the file's tables are extended, and gives the cluster's declarations the names that those
  * tables will give them. Returns false, after a message, if the file is wrong. */
 bool declarations_follow_tables(struct declarations *file, struct declarations *cluster, bool prunes);
@@ -139,9 +157,21 @@ struct step {
 struct plan {
   const struct declarations *file, *cluster;
   ARRAY_OF(struct step) steps; /* by collection */
+  bool is_quiet;               /* the steps print nothing to standard output */
 };
 
-/* Finds the steps. Returns false, after a message, if a node would refuse the name of a new index. */
+/* Compares two JSON values by their meaning. */
+bool schemas_are_equal(struct slice, struct slice);
+/* Returns the object's field with that quoted name, or an empty slice. */
+struct slice find_rule(struct slice object, struct slice quoted);
+/* Returns the "properties" of a schema's JSON, or an empty object. */
+struct slice schema_properties(struct slice json);
+/* Returns true if both say the same, finished or not. NULL stands for no declaration. */
+bool declared_equal(const struct declared *, const struct declared *);
+/* Finds the steps. */
+void plan_compare(struct plan *);
+/* Does plan_compare() for a user's file. Returns false, after a message, if a node would refuse the name of a
+ * new index. */
 bool plan_make(struct plan *);
 /* Moves removals to the front where a limit on indexes needs that. Fails if the plan exceeds a limit anyway.
  */
@@ -150,12 +180,14 @@ bool plan_fit_limits(struct client *, struct plan *, bool prunes);
 bool step_removes_extra(const struct step *);
 /* Returns true if a collection is a table after `apply`. Each of its two schemas may be NULL. */
 bool will_be_table(const struct declared *wanted, const struct declared *present, bool prunes);
+void step_append(const struct step *, struct bytes *out);
 void step_print(const struct step *);
 
 static inline const struct declared *step_subject(const struct step *step) {
   return step->wanted != NULL ? step->wanted : step->present;
 }
 
+struct schema_request step_schema_request(const struct document_options *, const struct step *);
 /* If the step declares a table, this appends a line about the documents that it would fill. */
 void step_describe_filling(struct client *, const struct document_options *, const struct step *,
                            struct bytes *out);
@@ -164,5 +196,8 @@ enum outcome plan_apply(struct client *, const struct document_options *, struct
 enum outcome plan_try_schemas(struct client *, const struct document_options *, const struct plan *);
 enum outcome plan_run_phase(struct client *, const struct document_options *, const struct plan *,
                             enum phase);
+/* Takes a single step, for an undo, which continues after a refusal. */
+enum outcome plan_take_step(struct client *, const struct document_options *, const struct plan *,
+                            const struct step *);
 
 #endif

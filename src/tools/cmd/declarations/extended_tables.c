@@ -52,7 +52,8 @@ static void drop_duplicates(struct declarations *cluster) {
   cluster->items.n = n;
 }
 
-static void give_new_names(struct declarations *cluster, const char *collection, const struct schema *table) {
+void declarations_give_new_names(struct declarations *cluster, const char *collection,
+                                 const struct schema *table) {
   struct bytes text = {0};
   for (size_t i = 0; i < cluster->items.n; i++) {
     struct declared *item = &cluster->items.at[i];
@@ -91,7 +92,7 @@ bool declarations_follow_tables(struct declarations *file, struct declarations *
     const bool is_valid = table != NULL && check_no_old_names(file, wanted->collection, table);
     if (is_valid) {
       wanted->is_serial = schema_is_serial(table);
-      give_new_names(cluster, wanted->collection, table);
+      declarations_give_new_names(cluster, wanted->collection, table);
     }
     schema_release(table);
     if (!is_valid) return false;

@@ -39,6 +39,27 @@ struct declared *declarations_add(struct declarations *all, enum declared_kind k
   return item;
 }
 
+struct declared *declarations_add_copy(struct declarations *all, const struct declared *original) {
+  struct declared *item = ARRAY_PUSH(all->items);
+  *item = *original;
+  item->json = item->warnings = (struct bytes){0};
+  bytes_append_slice(&item->json, slice_of_bytes(&original->json));
+  return item;
+}
+
+struct declared *declarations_add_reference(struct declarations *all, const struct reference *reference) {
+  struct declared *item = declarations_add(all, DECLARED_REFERENCE, reference->collection, reference->field);
+  memcpy(item->to, reference->to.at, reference->to.n);
+  item->on_delete = reference->on_delete;
+  item->is_unverified = reference->is_unverified;
+  return item;
+}
+
+void declarations_add_collection(struct declarations *all, struct slice name) {
+  if (!declarations_name_collection(all, name))
+    *ARRAY_PUSH(all->collections) = memory_strndup(name.at, name.n);
+}
+
 int declared_compare(const void *first, const void *second) {
   const struct declared *a = first, *b = second;
   const int order = strcmp(a->collection, b->collection);

@@ -17,7 +17,7 @@ _Static_assert(UNIQUE_NONE < UNIQUE_EXACT && UNIQUE_EXACT < UNIQUE_CASELESS,
 
 /* ---- Comparing ---- */
 
-static bool schemas_are_equal(struct slice a, struct slice b) {
+bool schemas_are_equal(struct slice a, struct slice b) {
   struct json_equality *equality = json_equality_new();
   size_t budget = SIZE_MAX;
   bool is_equal;
@@ -101,6 +101,15 @@ static bool settings_are_equal(const struct declared *wanted, const struct decla
   return wanted->kind == DECLARED_SCHEMA ? schemas_are_equal(a, b) : searches_are_equal(a, b);
 }
 
+bool declared_equal(const struct declared *a, const struct declared *b) {
+  if (a == NULL || b == NULL) return a == b;
+  if (a->kind == DECLARED_INDEX)
+    return strictest_rule(a) == strictest_rule(b) && a->has_caseless_order == b->has_caseless_order;
+  if (a->kind == DECLARED_REFERENCE) return strcmp(a->to, b->to) == 0 && a->on_delete == b->on_delete;
+  return a->is_strict == b->is_strict && a->is_table == b->is_table && a->is_extended == b->is_extended &&
+         settings_are_equal(a, b);
+}
+
 /* A new schema may not allow null any more. A moved reference has its name only after that schema. */
 static bool may_block_schema(const struct declared *reference) {
   return reference->uses_removed_field || (reference->on_delete == ON_DELETE_NULL && !reference->is_moved);
@@ -147,7 +156,7 @@ static void compare(struct plan *plan, const struct declared *wanted, const stru
 /* A cluster may have such names from an older version. So they are wrong only if a step would declare them.
  */
 static bool check_name(const struct declarations *file, const struct step *step) {
-  if (step->wanted->kind != DECLARED_INDEX || step->phase == PHASE_NEVER) return true;
+  if (step->wanted == NULL || step->wanted->kind != DECLARED_INDEX || step->phase == PHASE_NEVER) return true;
   const bool is_new = step->action == STEP_ADD || step->action == STEP_RECREATE;
   struct slice fields[INDEX_FIELDS_MAX];
   for (size_t i = 0, n = index_name_fields(slice_of(step->wanted->name), fields); i < n; i++)
@@ -161,12 +170,10 @@ static bool check_name(const struct declarations *file, const struct step *step)
   return true;
 }
 
-bool plan_make(struct plan *plan) {
+void plan_compare(struct plan *plan) {
   const struct declarations *file = plan->file, *cluster = plan->cluster;
   for (size_t i = 0; i < file->items.n; i++)
     compare(plan, &file->items.at[i], declarations_find(cluster, &file->items.at[i]));
-  for (size_t i = 0; i < plan->steps.n; i++)
-    if (!check_name(file, &plan->steps.at[i])) return false;
   for (size_t i = 0; i < cluster->items.n; i++) {
     const struct declared *present = &cluster->items.at[i];
     const bool is_wanted =
@@ -175,6 +182,12 @@ bool plan_make(struct plan *plan) {
      * fields. */
     if (!is_wanted || present->uses_removed_field) plan_removal(plan, present);
   }
+}
+
+bool plan_make(struct plan *plan) {
+  plan_compare(plan);
+  for (size_t i = 0; i < plan->steps.n; i++)
+    if (!check_name(plan->file, &plan->steps.at[i])) return false;
   return true;
 }
 
@@ -288,8 +301,12 @@ static void append_settings(const struct declared *item, struct bytes *out) {
                item->checking != UNIQUE_NONE ? ", being checked for duplicates" : "");
 }
 
-/* Returns the object's field with that quoted name, or an empty slice. */
-static struct slice find_rule(struct slice object, struct slice quoted) {
+struct slice schema_properties(struct slice json) {
+  const struct slice properties = field_of(json, "properties");
+  return json_type(properties) == JSON_OBJECT ? properties : slice_of("{}");
+}
+
+struct slice find_rule(struct slice object, struct slice quoted) {
   struct slice name, value;
   for (struct json_cursor fields = json_open(object); json_next_member(&fields, &name, &value);)
     if (json_strings_equal(name, quoted)) return value;
@@ -344,7 +361,7 @@ static void append_changed_rules(struct slice present, struct slice wanted, stru
   }
 }
 
-void step_print(const struct step *step) {
+void step_append(const struct step *step, struct bytes *out) {
   static const char *const verbs[] = {[STEP_ADD] = "add",
                                       [STEP_REPLACE] = "replace",
                                       [STEP_VERIFY] = "verify",
@@ -357,39 +374,43 @@ void step_print(const struct step *step) {
                                       [STEP_REMOVE] = "remove"};
   const struct declared *subject = step_subject(step);
   assert(subject != NULL);
-  struct bytes line = {0};
-  bytes_printf(&line, "  %s: %s ", subject->collection, verbs[step->action]);
+  bytes_printf(out, "  %s: %s ", subject->collection, verbs[step->action]);
   /* The cluster's table may be only a schema in the file, and the reverse. */
   const bool was_table = step->present != NULL && step->present->is_table;
   if (step->present != NULL && subject->is_table && !was_table) {
-    declared_append_title(step->present, &line);
-    bytes_append_string(&line, " by a table");
+    declared_append_title(step->present, out);
+    bytes_append_string(out, " by a table");
   } else {
-    declared_append_title(was_table ? step->present : subject, &line);
+    declared_append_title(was_table ? step->present : subject, out);
   }
   if (was_table && step->action == STEP_END_STRICT)
-    bytes_append_string(&line, ", with its defaults and timestamps");
+    bytes_append_string(out, ", with its defaults and timestamps");
   if (subject->kind != DECLARED_SCHEMA) {
-    bytes_append_string(&line, " ");
-    if (step->present != NULL) append_settings(step->present, &line);
-    if (step->present != NULL && step->wanted != NULL) bytes_append_string(&line, " -> ");
-    if (step->wanted != NULL) append_settings(step->wanted, &line);
+    bytes_append_string(out, " ");
+    if (step->present != NULL) append_settings(step->present, out);
+    if (step->present != NULL && step->wanted != NULL) bytes_append_string(out, " -> ");
+    if (step->wanted != NULL) append_settings(step->wanted, out);
   }
   if (step->phase == PHASE_NEVER)
-    bytes_append_string(&line, "; only by hand, since duplicates could be written meanwhile");
+    bytes_append_string(out, "; only by hand, since duplicates could be written meanwhile");
   else if (step->needs_prune)
-    bytes_append_string(&line, "; with --prune");
-  bytes_append_string(&line, "\n");
+    bytes_append_string(out, "; with --prune");
+  bytes_append_string(out, "\n");
   if (subject->kind == DECLARED_SCHEMA && step->action == STEP_REPLACE) {
     assert(step->present != NULL && step->wanted != NULL);
     if (step->wanted->is_extended != step->present->is_extended)
-      bytes_printf(&line, "    %c extended\n", step->wanted->is_extended ? '+' : '-');
+      bytes_printf(out, "    %c extended\n", step->wanted->is_extended ? '+' : '-');
     struct bytes path = {0};
     append_changed_rules(slice_of_bytes(&step->present->json), slice_of_bytes(&step->wanted->json), &path,
-                         &line);
+                         out);
     bytes_close(&path);
   }
-  if (step->phase != PHASE_LOOSEN) bytes_append_slice(&line, slice_of_bytes(&subject->warnings));
-  client_print(&line);
-  bytes_close(&line);
+  if (step->phase != PHASE_LOOSEN) bytes_append_slice(out, slice_of_bytes(&subject->warnings));
+}
+
+void step_print(const struct step *step) {
+  struct bytes text = {0};
+  step_append(step, &text);
+  client_print(&text);
+  bytes_close(&text);
 }

@@ -13,13 +13,19 @@ static void append_option(const char *name, const char *value, struct bytes *out
 }
 
 /* Appends the options with which a second run continues this undo. */
-static void append_options_to_continue(const struct undo *undo, struct bytes *out) {
+static void append_options_to_continue(const struct undo *undo, bool with_declarations, struct bytes *out) {
   const struct undo_rules *rules = &undo->rules;
   /* --until is always named, so the second run takes back no write that has come since the first. */
-  if (undo->options->change != 0)
-    bytes_printf(out, " --change %" PRIu64, undo->options->change);
-  else
-    bytes_printf(out, " --to %" PRIu64 " --until %" PRIu64, undo->to, undo->until);
+  const bool names_request = undo->request.first != 0;
+  if (names_request) bytes_printf(out, " --change %" PRIu64, undo->options->change);
+  if (!names_request || (with_declarations && undo->declarations.until != 0))
+    bytes_printf(out, " --to %" PRIu64 " --until %" PRIu64,
+                 names_request ? undo->declarations.since : undo->to,
+                 names_request ? undo->declarations.until : undo->until);
+  if (undo->subject.tables.n > 0)
+    bytes_printf(out, " --tables=%.*s", (int)undo->subject.tables.n, undo->subject.tables.at);
+  if (with_declarations) bytes_append_string(out, " --declarations");
+  if (undo->keeps_writes) bytes_append_string(out, " --keep-writes");
 
   /* The rules stay the same. Unlike --to alone, --until deletes new documents and keeps transactions whole by
    * default. So --keep-new and --split-transactions may be needed although the user has not given them. */
@@ -27,8 +33,7 @@ static void append_options_to_continue(const struct undo *undo, struct bytes *ou
   if (rules->keep_changed) bytes_append_string(out, " --keep-changed");
   if (!rules->delete_new) bytes_append_string(out, " --keep-new");
   if (rules->include_expiring) bytes_append_string(out, " --include-expiring");
-  if (rules->split_transactions || !keeps_other_writes(undo->options))
-    bytes_append_string(out, " --split-transactions");
+  if (rules->split_transactions) bytes_append_string(out, " --split-transactions");
   if (rules->keep_timestamps) bytes_append_string(out, " --keep-timestamps");
   if (rules->keep_defaults) bytes_append_string(out, " --keep-defaults");
   append_option("token", rules->token, out);
@@ -81,15 +86,16 @@ static bool is_rejected_by_table(const struct undo *undo) {
   return false;
 }
 
-static void append_second_undo(const struct undo *undo, struct bytes *out) {
+static void append_second_undo(const struct undo *undo, bool with_declarations, struct bytes *out) {
   const struct local_node_options *local = &undo->options->local;
   bytes_append_string(out, "  ");
   begin_command(undo, "undo", out);
   append_option("data-dir", local->data_dir, out);
   if (local->memory_mib != 0) bytes_printf(out, " --replay-mib %" PRIu64, local->memory_mib);
-  append_options_to_continue(undo, out);
+  append_options_to_continue(undo, with_declarations, out);
   /* A table returns only if all its documents have its defaults. */
-  if (!undo->rules.keep_defaults && is_rejected_by_table(undo)) bytes_append_string(out, " --keep-defaults");
+  if (!with_declarations && !undo->rules.keep_defaults && is_rejected_by_table(undo))
+    bytes_append_string(out, " --keep-defaults");
   if (undo->options->yes) bytes_append_string(out, " --yes");
   append_subject(undo->subject, out);
   bytes_append_string(out, "\n");
@@ -116,7 +122,7 @@ static void append_way_past_schemas(const struct undo *undo, struct bytes *out) 
                            "take the schema off for the undo. Run these commands one at a time:\n");
   for (size_t i = 0; i < n; i++) append_schema_removal(undo, collections[i], out);
   if (is_from_copy(undo)) bytes_append_string(out, "Take a new copy of the data directory, and continue:\n");
-  append_second_undo(undo, out);
+  append_second_undo(undo, false, out);
   bool has_strict = false;
   for (size_t i = 0; i < n; i++) {
     append_schema_declaration(undo, collections[i], out);
@@ -128,10 +134,32 @@ static void append_way_past_schemas(const struct undo *undo, struct bytes *out) 
                              "patch', and repeat only that command.\n");
 }
 
+/* Returns true if a schema that has rejected a document is itself a part of the mistake. */
+static bool is_rejected_by_mistake(const struct undo *undo) {
+  const struct undo_options *options = undo->options;
+  if (options->declarations || options->where != NULL || options->rules.keep_changed) return false;
+  for (size_t i = 0; i < undo->report.rejecting_schemas.n; i++) {
+    const struct undo_reversal *reversal =
+        undo_reversals_find(&undo->declarations.reversals, undo->report.rejecting_schemas.at[i]);
+    if (reversal != NULL && undo_declarations_change_schema(&undo->declarations, reversal->collection))
+      return true;
+  }
+  return false;
+}
+
+static void append_undo_with_declarations(const struct undo *undo, struct bytes *out) {
+  bytes_append_string(out, "A schema of these revisions rejects old documents. To take it back too:\n");
+  append_second_undo(undo, true, out);
+}
+
 void undo_append_advice(const struct undo *undo, struct bytes *out) {
   bytes_printf(out, "The undo is incomplete. To count again and continue, %srepeat it with",
                is_from_copy(undo) ? "take a new copy and " : "");
-  append_options_to_continue(undo, out);
+  append_options_to_continue(undo, undo->options->declarations, out);
   bytes_append_string(out, "\n");
-  if (undo->report.rejecting_schemas.n > 0) append_way_past_schemas(undo, out);
+  if (undo->report.rejecting_schemas.n == 0 || undo->keeps_writes) return;
+  if (is_rejected_by_mistake(undo))
+    append_undo_with_declarations(undo, out);
+  else
+    append_way_past_schemas(undo, out);
 }

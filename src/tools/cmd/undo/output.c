@@ -144,6 +144,26 @@ static void append_lists(const struct undo *undo, struct bytes *out) {
   }
 }
 
+static void append_lines(const char *heading, const struct bytes *lines, struct bytes *out) {
+  if (lines->n == 0) return;
+  bytes_printf(out, "%s:\n", heading);
+  bytes_append_slice(out, slice_of_bytes(lines));
+}
+
+static void append_declarations(const struct undo *undo, struct bytes *out) {
+  const struct undo_declarations *d = &undo->declarations;
+  char heading[100];
+  snprintf(heading, sizeof heading, "Declarations of revisions %" PRIu64 " to %" PRIu64, d->since + 1,
+           d->until);
+  if (!undo->options->declarations)
+    snprintf(heading, sizeof heading,
+             "This leaves the declarations as they are. With --declarations, it would");
+  append_lines(heading, &d->changes, out);
+  append_lines("These declarations stay", &d->kept, out);
+  if (undo->options->declarations && d->changes.n + d->kept.n == 0)
+    bytes_append_string(out, "No declaration is left to take back.\n");
+}
+
 /* Appends the warnings below the plan's counts: each is a way in which the undo may do more or less than the
  * user expects. */
 static void append_remarks(const struct undo *undo, struct bytes *out) {
@@ -192,6 +212,7 @@ static void append_heading(const struct undo *undo, struct bytes *out) {
   const char *part = "";
   if (undo->options->change != 0) part = "its writes in ";
   if (undo->rules.token != NULL) part = "that token's writes in ";
+  if (undo->keeps_writes) part = "the declarations in ";
 
   /* Say what the options were taken for: the revision of each time, and the request of --change. */
   if (undo->to_moment.is_time)
@@ -206,7 +227,8 @@ static void append_heading(const struct undo *undo, struct bytes *out) {
   }
 
   /* Name the documents and the revisions. `to` is the last one before the mistake, and `from` the newest. */
-  if (undo->subject.collection.n == 0) bytes_append_string(out, "All collections");
+  if (undo->subject.collection.n + undo->subject.tables.n == 0) bytes_append_string(out, "All collections");
+  bytes_append_slice(out, undo->subject.tables);
   bytes_append_slice(out, undo->subject.collection);
   if (undo->subject.id.n > 0) bytes_append_string(out, "/");
   terminal_show(undo->subject.id, SIZE_MAX, out);
@@ -242,6 +264,7 @@ void undo_append_plan(const struct undo *undo, struct bytes *out) {
   table_end(&table, out);
   bytes_close(&ids);
   append_lists(undo, out);
+  append_declarations(undo, out);
   append_remarks(undo, out);
 }
 
@@ -260,6 +283,26 @@ void undo_append_report(const struct undo *undo, struct bytes *out) {
   if (counts[UNDO_NOT_UNIQUE] > 0)
     bytes_append_string(
         out, "To free a unique value, change or delete the other document, or delete the index.\n");
+}
+
+void undo_append_declarations_report(const struct undo *undo, struct bytes *out) {
+  const struct undo_declarations *d = &undo->declarations;
+  if (d->failures.n == 0) bytes_append_string(out, "The declarations are taken back.\n");
+  append_lines("The cluster has refused these declarations", &d->failures, out);
+  append_lines("Check these documents", &d->warnings, out);
+}
+
+/* Appends the lines as an array of strings without their indentation, unless there are none. */
+static void append_json_lines(const char *name, const struct bytes *lines, struct bytes *out) {
+  if (lines->n == 0) return;
+  field_open_nested(out, name, "[");
+  const struct slice text = slice_of_bytes(lines);
+  for (const char *at = text.at, *end; at < text.at + text.n; at = end + 1) {
+    end = memchr(at, '\n', (size_t)(text.at + text.n - at));
+    if (at > text.at) bytes_append_string(out, ",");
+    json_append_string(out, json_trim((struct slice){at, (size_t)(end - at)}));
+  }
+  bytes_append_string(out, "]");
 }
 
 static void append_json_name(const struct undo *undo, struct undo_name name, struct bytes *out) {
@@ -337,6 +380,11 @@ void undo_print_json(const struct undo *undo) {
   field_bool(&out, "may_miss_writes", may_miss_writes(undo));
   field_bool(&out, "replaces_timestamps", replaces_timestamps(undo));
   if (undo->plan.omits_defaults) field_bool(&out, "omits_defaults", true);
+  const struct undo_declarations *d = &undo->declarations;
+  append_json_lines(undo->options->declarations ? "declarations" : "left_declarations", &d->changes, &out);
+  append_json_lines("kept_declarations", &d->kept, &out);
+  append_json_lines("refused_declarations", &d->failures, &out);
+  append_json_lines("warnings", &d->warnings, &out);
   bytes_append_string(&out, "}");
 
   /* Ids and reasons hold users' text, so the object is escaped for the terminal. The changes of --diff may be

@@ -33,6 +33,7 @@ struct document {
   enum undo_author first_author;
   uint8_t writes_n; /* it stops at 2 */
   bool has_later_write;
+  bool is_only_filled;  /* the mistake's only writes of it are fillings */
   bool is_id_reused;    /* a client has created it again with other content */
   bool is_current_copy; /* `current` is not the record of the replay's store */
   bool is_all_in_bulk;  /* only bulk changes of the range have written it, and those take no lock */
@@ -188,7 +189,7 @@ static void keep_deletion(struct document *document, struct undo_version old, bo
   if (is_expiry && !had_wanted_deadline) return;
   /* Otherwise it stays deleted. The user is told if a client has deleted a version with the mistake in it. */
   const bool had_mistake = !slice_equal(wanted.body, old.body) || !had_wanted_deadline;
-  if (!is_expiry && wanted.body.at != NULL && had_mistake)
+  if (!is_expiry && wanted.body.at != NULL && had_mistake && !document->is_only_filled)
     add_document_conflict(document, "it was deleted since");
   set_wanted(document, NULL);
 }
@@ -262,11 +263,27 @@ static void add_set_back(void *argument, struct slice path, struct slice old, st
     add_conflict(document, "another write has set the field ", path, " back since");
 }
 
+/* Merges a later filling into the wanted version. Its default must not replace a value that comes back. */
+static void keep_filling(struct document *document, struct undo_version old, const struct undo_step *step) {
+  const struct undo_version wanted = document->wanted, new = step->version;
+  if (wanted.body.at == NULL || old.body.at == NULL || new.body.at == NULL) return;
+  struct bytes merged = {0};
+  if (slice_equal(wanted.body, old.body))
+    set_wanted_body(document, new.body);
+  else if (fields_merge(new.body, old.body, wanted.body, &merged, NULL))
+    set_wanted_body(document, slice_of_bytes(&merged));
+  bytes_close(&merged);
+}
+
 /* Updates the version that the undo wants with one write, which has replaced `old`. The mistake's own writes
  * are skipped, and that takes them back. */
 static void merge_step(const struct undo_range *range, struct document *document, struct undo_version old,
                        const struct undo_step *step) {
   if (is_by_mistake(step->author)) return;
+  if (step->author == BY_FILLING) {
+    keep_filling(document, old, step);
+    return;
+  }
   /* A write that computes from stored values may reach an old value by chance, which is a conflict. An expiry
    * computes nothing. Neither does an import or restore, but it may have corrected only one part of a
    * transaction. */
@@ -528,7 +545,7 @@ static struct document *add_document(struct undo_range *range, const struct past
 }
 
 static bool is_in_range(const struct undo_range *range, const struct past_change *change) {
-  return change->revision <= range->until && change->kind != PAST_EXPIRED;
+  return change->revision > range->to && change->revision <= range->until && change->kind != PAST_EXPIRED;
 }
 
 static bool has_chosen_origin(const struct undo_range *range, const struct command_origin *origin) {
@@ -567,6 +584,7 @@ static struct document *find_document(const struct undo_range *range, const stru
 static void follow_mistake(struct undo_range *range, struct document *document,
                            const struct past_change *change) {
   range->mistakes_n++;
+  document->is_only_filled = false;
   /* An ordinary write may have taken a lock, so the plan will leave the document alone if it expires. */
   if (!change->is_bulk && !change->continues_bulk && !ends_bulk_change(range, change))
     document->is_all_in_bulk = false;
@@ -583,6 +601,38 @@ static void follow_mistake(struct undo_range *range, struct document *document,
   follow_write(range, document, change->record, is_undo ? BY_MISTAKEN_UNDO : BY_MISTAKE, change->revision);
 }
 
+/* Takes a filling in a collection whose schemas are taken back. One that only renames changes nothing. */
+static void follow_reversed_filling(struct undo_range *range, const struct undo_reversal *reversal,
+                                    const struct past_change *change) {
+  const struct reversed_schema *table = undo_reversal_at(reversal, change->revision);
+  const bool is_mistake = table != NULL && table->revision <= reversal->last_revision;
+  struct document *document = find_document(range, change);
+  if ((document == NULL && !is_mistake) || change->previous == NULL) return;
+  struct store_record *before = undo_tables_complete(range->rules->tables, change->previous);
+  struct store_record *after = undo_tables_complete(range->rules->tables, change->record);
+  const bool is_same = slice_equal(store_record_body(before), store_record_body(after));
+  store_record_unref(before);
+  store_record_unref(after);
+  if (is_same) {
+    if (document != NULL) follow_filling(range, document, change);
+    return;
+  }
+  if (document == NULL) {
+    document = add_document(range, change);
+    document->is_only_filled = true;
+  }
+  follow_write(range, document, change->record, is_mistake ? BY_MISTAKE : BY_FILLING, change->revision);
+}
+
+/* A client's write during a filling may have done the filling's work too. That part counts as the filling. */
+static void follow_early_filling(struct undo_range *range, const struct undo_reversal *reversal,
+                                 struct past_change change) {
+  if (change.previous == NULL || change.record == NULL) return;
+  change.record = undo_tables_fill_early(range->rules->tables, change.previous, change.revision);
+  if (change.record != NULL) follow_reversed_filling(range, reversal, &change);
+  store_record_unref(change.record);
+}
+
 /* Takes each write of the replay, and decides whether it belongs to the mistake that the user wants undone. A
  * document is followed from the mistake's first write of it on; writes of other documents are only
  * counted. */
@@ -596,7 +646,14 @@ static void visit_write(struct undo_range *range, const struct past_change *chan
   /* A drop may not report all its deletions, so it is counted later, as a whole. */
   if (change->form != PAST_DROP) count_unnamed(range, change);
 
-  /* A table's filling of defaults is neither a mistake nor another client's write. */
+  const struct undo_reversal *reversal = undo_tables_reversal(range->rules->tables, change->collection);
+  if (reversal != NULL && change->origin.kind == ORIGIN_FILL) {
+    follow_reversed_filling(range, reversal, change);
+    return;
+  }
+  if (reversal != NULL) follow_early_filling(range, reversal, *change);
+
+  /* Any other filling is neither a mistake nor another client's write. */
   struct document *followed = find_document(range, change);
   if (change->origin.kind == ORIGIN_FILL) {
     if (followed != NULL) follow_filling(range, followed, change);
@@ -683,7 +740,9 @@ int undo_range_follow(struct undo_range *range, struct past *past, const struct 
                                              .since = range->to,
                                              .until = range->until,
                                              .change = range->change,
-                                             .token = range->rules->token};
+                                             .token = range->rules->token,
+                                             .fillings_since = range->fillings_since,
+                                             .fillings_until = range->fillings_until};
   past_select(past, &range->selection);
   if (range->selection.read_until < range->until) {
     range->missing_revision = range->selection.read_until + 1;
@@ -703,9 +762,10 @@ int undo_range_follow(struct undo_range *range, struct past *past, const struct 
 
   /* The main replay continues to the newest revision, since later writes must stay. Knowing the earlier undos
    * beforehand saves memory: only their documents need timelines. */
-  past_find_undos(past, range->to, &range->undos);
+  const uint64_t since = past_selection_since(&range->selection);
+  past_find_undos(past, since, &range->undos);
   range->knows_undos = true;
-  return past_visit_changes(past, subject, range->to, past_newest(past), undo_range_visitor(range), fault);
+  return past_visit_changes(past, subject, since, past_newest(past), undo_range_visitor(range), fault);
 }
 
 const struct past_visitor *undo_range_visitor(struct undo_range *range) {

@@ -10,18 +10,21 @@
  * cancel out (timeline.h), so the writes of a document are merged only once its last undo is known.
  *
  * A transaction is taken back whole or not at all. Each document has only one wanted version, so transactions
- * that share a document form one group. */
+ * that share a document form one group.
+ *
+ * The filling of a table is no write, unless the undo takes that table back (reversal.h). */
 #ifndef CORACLE_CMD_UNDO_RANGE_H
 #define CORACLE_CMD_UNDO_RANGE_H
 
 #include "cmd/undo/bulk_guess.h"
 #include "cmd/undo/timeline.h"
 
-/* The caller sets the first four fields. */
+/* The caller sets the fields before `bulk`. */
 struct undo_range {
   uint64_t to, until; /* the revision before the mistake, and its last one */
   const struct undo_rules *rules;
-  const struct command_origin *change; /* if not NULL, only entries with its change id are the mistake */
+  const struct command_origin *change;     /* if not NULL, only entries with its change id are the mistake */
+  uint64_t fillings_since, fillings_until; /* the revisions of the declarations that are taken back, or 0 */
 
   struct bulk_guess bulk;
   struct past_visitor visitor;

@@ -24,6 +24,7 @@ struct schema_version {
 struct undo_tables {
   ARRAY_OF(struct schema_version) versions; /* sorted by collection and revision */
   struct schema_validator *validator;       /* owned */
+  undo_reversals reversals;                 /* those that are taken back; not owned */
   uint8_t seed[JSON_SEED_BYTES];
 };
 
@@ -49,11 +50,16 @@ enum schema_kind undo_tables_kind(const struct undo_tables *tables, struct slice
   return newest != NULL ? newest->kind : SCHEMA_PLAIN;
 }
 
+const struct undo_reversal *undo_tables_reversal(const struct undo_tables *tables, struct slice collection) {
+  return tables != NULL ? undo_reversals_find(&tables->reversals, collection) : NULL;
+}
+
 static void add_version(void *argument, struct slice collection, uint64_t revision, struct slice text) {
   struct undo_tables *tables = argument;
   const size_t at = position_after(tables, collection, revision);
   const bool is_known = position_after(tables, collection, revision - 1) < at;
-  if (is_known) return;
+  const struct undo_reversal *reversal = undo_tables_reversal(tables, collection);
+  if (is_known || (reversal != NULL && revision > reversal->since)) return;
 
   const struct stored_schema stored = stored_schema_parse(text);
   struct schema_version version = {.revision = revision, .kind = SCHEMA_PLAIN};
@@ -77,10 +83,13 @@ static void add_version(void *argument, struct slice collection, uint64_t revisi
   tables->versions.n++;
 }
 
-struct undo_tables *undo_tables_new(struct past *past, uint64_t since, const uint8_t *seed) {
+struct undo_tables *undo_tables_new(struct past *past, uint64_t since, const undo_reversals *reversals,
+                                    const uint8_t *seed) {
   struct undo_tables *tables = memory_zalloc(sizeof *tables);
   memcpy(tables->seed, seed, sizeof tables->seed);
   tables->validator = schema_validator_new(seed);
+  for (size_t i = 0; i < reversals->n; i++)
+    if (reversals->at[i]->is_taken_back) *ARRAY_PUSH(tables->reversals) = reversals->at[i];
   past_visit_schemas(past, since, (struct past_schema_visitor){add_version, tables});
   return tables;
 }
@@ -100,6 +109,7 @@ void undo_tables_free(struct undo_tables *tables) {
     schema_release(version->schema);
   }
   ARRAY_CLOSE(tables->versions);
+  ARRAY_CLOSE(tables->reversals);
   free(tables);
 }
 
@@ -116,6 +126,17 @@ static bool complete(const struct undo_tables *tables, struct schema *schema, en
          schema_validator_take_completed(tables->validator, completed);
 }
 
+/* Returns true if the undo brings the field's old values back. No interim schema sets such a timestamp. */
+static bool is_lost_field(const struct undo_tables *tables, const struct schema_version *table,
+                          struct slice quoted) {
+  const struct undo_reversal *reversal = undo_tables_reversal(tables, slice_of_bytes(&table->collection));
+  struct bytes name = {0};
+  json_decode(quoted, &name);
+  const bool is_lost = reversal != NULL && field_names_have(&reversal->lost, slice_of_bytes(&name));
+  bytes_close(&name);
+  return is_lost;
+}
+
 /* Finds the names of a table's `updated` fields, once. The schema does not list them, so this completes the
  * document {} as the leader would for an undo, and takes the fields that get the clock's time. */
 static void find_updated_fields(const struct undo_tables *tables, struct schema_version *table) {
@@ -127,9 +148,10 @@ static void find_updated_fields(const struct undo_tables *tables, struct schema_
   for (struct json_cursor fields = json_open(text); json_next_member(&fields, &name, &value);) {
     const char *behind_quote = value.at + 1;
     for (size_t i = 0; i < table->empty.clock_offsets_n; i++)
-      if (text.at + table->empty.clock_offsets[i] == behind_quote) table->updated[table->updated_n++] = name;
+      if (text.at + table->empty.clock_offsets[i] == behind_quote && !is_lost_field(tables, table, name))
+        table->updated[table->updated_n++] = name;
   }
-  assert(table->updated_n == table->empty.clock_offsets_n);
+  assert(table->updated_n <= table->empty.clock_offsets_n);
 }
 
 bool undo_tables_has_updated(const struct undo_tables *tables, struct slice collection) {
@@ -175,19 +197,75 @@ static void apply_schema(const struct undo_tables *tables, struct schema *schema
   *text = completed.text;
 }
 
+/* Returns the record's body, with the old names if its schema is taken back. The caller closes the result. */
+static struct bytes copy_body(const struct undo_tables *tables, const struct store_record *record) {
+  const struct undo_reversal *reversal = undo_tables_reversal(tables, store_record_collection(record));
+  struct bytes text = {0};
+  if (reversal != NULL)
+    undo_reversal_append_document(reversal, record, &text);
+  else
+    bytes_append_slice(&text, store_record_body(record));
+  return text;
+}
+
+/* Removes and renames fields as a table says. */
+static void apply_names(const struct schema_version *version, struct bytes *text) {
+  if (version->kind != SCHEMA_TABLE || schema_compile(version->schema, &(size_t){SIZE_MAX}) != SCHEMA_VALID ||
+      schema_old_names_count(version->schema) == 0)
+    return;
+  struct migration migration = {0};
+  migration_begin(&migration, version->schema, json_trim(slice_of_bytes(text)), NULL, NULL);
+  if (migration_step(&migration, &(size_t){SIZE_MAX}) == SCHEMA_VALID && migration.text.n > 0) {
+    text->n = 0;
+    bytes_append_slice(text, slice_of_bytes(&migration.text));
+  }
+  migration_close(&migration);
+}
+
+static bool has_field(struct slice object, struct slice quoted) {
+  struct slice name, value;
+  for (struct json_cursor fields = json_open(json_trim(object)); json_next_member(&fields, &name, &value);)
+    if (json_strings_equal(name, quoted)) return true;
+  return false;
+}
+
+/* `text` is `own` with defaults. If the table renames a field to a name that the document has too, a mere
+ * default under one of the two names gives way to the document's own value. */
+static void drop_colliding_defaults(const struct schema_version *version, struct slice own,
+                                    struct bytes *text) {
+  if (version->kind != SCHEMA_TABLE || schema_compile(version->schema, &(size_t){SIZE_MAX}) != SCHEMA_VALID)
+    return;
+  struct bytes names[2] = {0};
+  for (size_t i = 0; i < schema_old_names_count(version->schema); i++) {
+    const struct old_name old = schema_old_name_at(version->schema, i);
+    if (!old.is_renamed) continue;
+    names[0].n = names[1].n = 0;
+    name_quote(old.name, &names[0]);
+    name_quote(old.new_name, &names[1]);
+    const bool owns_old = has_field(own, slice_of_bytes(&names[0]));
+    if (owns_old != has_field(own, slice_of_bytes(&names[1])))
+      remove_field(text, slice_of_bytes(text), slice_of_bytes(&names[owns_old ? 1 : 0]));
+  }
+  bytes_close(&names[0]);
+  bytes_close(&names[1]);
+}
+
 /* Returns the record's body as the tables that were declared after it would have filled it. The caller closes
  * the result. */
 static struct bytes apply_later_schemas(const struct undo_tables *tables, const struct store_record *record) {
   const struct slice collection = store_record_collection(record);
   const size_t end = position_after(tables, collection, UINT64_MAX);
-  struct bytes text = {0};
-  bytes_append_slice(&text, store_record_body(record));
+  struct bytes text = copy_body(tables, record), own = {0};
+  bytes_append_slice(&own, slice_of_bytes(&text));
   for (size_t i = position_after(tables, collection, record->revision); i < end; i++) {
     const struct schema_version *version = &tables->versions.at[i];
+    drop_colliding_defaults(version, slice_of_bytes(&own), &text);
+    apply_names(version, &own);
     /* A strict schema fills nothing, but today's converts the times that an undo writes. */
     if (version->kind == SCHEMA_TABLE || (version->kind == SCHEMA_STRICT && i == end - 1))
       apply_schema(tables, version->schema, &text);
   }
+  bytes_close(&own);
   return text;
 }
 
@@ -200,11 +278,12 @@ static void remove_updated_fields(const struct undo_tables *tables, struct schem
 struct store_record *undo_tables_complete(struct undo_tables *tables, struct store_record *record) {
   if (record == NULL) return NULL;
   if (tables == NULL) return store_record_ref(record);
-  /* Only today's table, or a schema that is newer than the record, can change it. */
+  /* Only today's table, a schema that is newer than the record, or a reversal can change it. */
   const struct slice body = store_record_body(record);
   struct schema_version *newest = newest_version(tables, store_record_collection(record));
   const bool may_change =
-      newest != NULL && (newest->kind == SCHEMA_TABLE || newest->revision > record->revision);
+      newest != NULL && (newest->kind == SCHEMA_TABLE || newest->revision > record->revision ||
+                         undo_tables_reversal(tables, store_record_collection(record)) != NULL);
   if (!may_change || !is_json_object(tables, body)) return store_record_ref(record);
 
   /* Fillings and timestamps are no user's changes, so two versions must not differ in them. */
@@ -215,6 +294,22 @@ struct store_record *undo_tables_complete(struct undo_tables *tables, struct sto
                                     : store_record_with_body(record, slice_of_bytes(&text));
   bytes_close(&text);
   return result;
+}
+
+struct store_record *undo_tables_fill_early(const struct undo_tables *tables,
+                                            const struct store_record *previous, uint64_t revision) {
+  const struct undo_reversal *reversal = undo_tables_reversal(tables, store_record_collection(previous));
+  const struct reversed_schema *table = reversal != NULL ? undo_reversal_at(reversal, revision) : NULL;
+  if (table == NULL || table->schema == NULL || !table->is_unfinished ||
+      table->revision > reversal->last_revision || table->revision < previous->revision ||
+      !is_json_object(tables, store_record_body(previous)))
+    return NULL;
+  struct completed_document completed = {0};
+  if (!complete(tables, table->schema, TIMESTAMPS_KEEP, store_record_body(previous), &completed)) return NULL;
+  struct store_record *filled = store_record_with_body(previous, slice_of_bytes(&completed.text));
+  filled->revision = revision;
+  bytes_close(&completed.text);
+  return filled;
 }
 
 /* ---- Adapting a version for writing ---- */
@@ -269,24 +364,20 @@ static bool violates(const struct undo_tables *tables, struct schema *schema, st
   return schema_validator_step(tables->validator, &(size_t){SIZE_MAX}) == SCHEMA_INVALID;
 }
 
+bool undo_tables_reject(const struct undo_tables *tables, struct slice collection, struct slice body) {
+  const struct schema_version *newest = newest_version(tables, collection);
+  return newest != NULL && newest->schema != NULL && is_json_object(tables, body) &&
+         violates(tables, newest->schema, body);
+}
+
 /* Returns the record's own fields under the names that later tables have given them. The caller closes the
  * result. */
 static struct bytes apply_later_names(const struct undo_tables *tables, const struct store_record *record) {
   const struct slice collection = store_record_collection(record);
   const size_t end = position_after(tables, collection, UINT64_MAX);
-  struct migration migration = {0};
-  struct bytes text = {0};
-  bytes_append_slice(&text, store_record_body(record));
-  for (size_t i = position_after(tables, collection, record->revision); i < end; i++) {
-    const struct schema_version *version = &tables->versions.at[i];
-    if (version->kind != SCHEMA_TABLE || schema_compile(version->schema, &(size_t){SIZE_MAX}) != SCHEMA_VALID)
-      continue;
-    migration_begin(&migration, version->schema, json_trim(slice_of_bytes(&text)), NULL, NULL);
-    if (migration_step(&migration, &(size_t){SIZE_MAX}) != SCHEMA_VALID || migration.text.n == 0) continue;
-    text.n = 0;
-    bytes_append_slice(&text, slice_of_bytes(&migration.text));
-  }
-  migration_close(&migration);
+  struct bytes text = copy_body(tables, record);
+  for (size_t i = position_after(tables, collection, record->revision); i < end; i++)
+    apply_names(&tables->versions.at[i], &text);
   return text;
 }
 
@@ -296,9 +387,10 @@ static void drop_rejected_defaults(const struct undo_tables *tables, const struc
                                    struct bytes *text) {
   const struct slice body = store_record_body(stored);
   if (slice_equal(slice_of_bytes(text), body)) return;
+  const struct schema_version *last = newest_version(tables, store_record_collection(stored));
+  if (last->revision < stored->revision) return; /* a reversal has changed the text */
   /* A user may have removed the schema just for this undo, so the last declared one counts. One exists, since
    * it has changed the text. */
-  const struct schema_version *last = newest_version(tables, store_record_collection(stored));
   while (last->schema == NULL) last--;
 
   /* A renamed value is the document's own, and must not be taken for a default. */
@@ -354,13 +446,6 @@ bool undo_tables_adapt(struct undo_tables *tables, struct store_record *stored, 
 }
 
 /* ---- Filtering ---- */
-
-static bool has_field(struct slice object, struct slice quoted) {
-  struct slice name, value;
-  for (struct json_cursor fields = json_open(object); json_next_member(&fields, &name, &value);)
-    if (json_strings_equal(name, quoted)) return true;
-  return false;
-}
 
 struct bytes undo_tables_add_new_names(const struct undo_tables *tables, const struct store_record *record) {
   const struct slice stored = json_trim(store_record_body(record));

@@ -7,18 +7,22 @@
  *
  * A completed version lacks the `updated` of today's table. It may also have a default that a later schema
  * has ruled out. undo_tables_adapt() corrects both for the version that the undo writes. If the collection
- * has no schema any more, it also leaves the defaults out. */
+ * has no schema any more, it also leaves the defaults out.
+ *
+ * If the undo takes a collection's schemas back, the old one counts as today's (reversal.h). */
 #ifndef CORACLE_CMD_UNDO_TABLES_H
 #define CORACLE_CMD_UNDO_TABLES_H
 
+#include "cmd/undo/reversal.h"
 #include "offline/past.h"
 #include "store/stored_schema.h"
 
 struct undo_tables;
 
 /* Reads the schemas that were declared or removed after `since`. `seed` is as for json_check(), and is
- * copied. */
-struct undo_tables *undo_tables_new(struct past *, uint64_t since, const uint8_t *seed);
+ * copied. The reversals must outlive the result. */
+struct undo_tables *undo_tables_new(struct past *, uint64_t since, const undo_reversals *,
+                                    const uint8_t *seed);
 void undo_tables_free(struct undo_tables *); /* accepts NULL */
 
 /* Adds a schema that a replay has found in force. It may be known already, or NULL. */
@@ -27,6 +31,13 @@ void undo_tables_add_schema(struct undo_tables *, const struct store_record *sch
 /* Returns a reference to the completed version, which has the record's revision and deadline. That is the
  * record itself if nothing changes. Either argument may be NULL. */
 struct store_record *undo_tables_complete(struct undo_tables *, struct store_record *);
+
+/* Returns NULL unless the undo takes the collection's schemas back. The tables may be NULL. */
+const struct undo_reversal *undo_tables_reversal(const struct undo_tables *, struct slice collection);
+/* A client's write may fill a document before the filling reaches it. If the undo takes that filling back,
+ * this returns a reference to `previous` as it was filled at that revision. Otherwise it returns NULL. */
+struct store_record *undo_tables_fill_early(const struct undo_tables *, const struct store_record *previous,
+                                            uint64_t revision);
 
 struct undo_adaptation {
   const struct store_record *now; /* the document's current version, or NULL */
@@ -46,6 +57,8 @@ bool undo_tables_adapt(struct undo_tables *, struct store_record *stored, struct
  * passed json_check(), and the tables may be NULL. The caller closes the result. */
 struct bytes undo_tables_add_new_names(const struct undo_tables *, const struct store_record *);
 
+/* Returns true if today's schema would reject the version. */
+bool undo_tables_reject(const struct undo_tables *, struct slice collection, struct slice body);
 /* Returns the kind of the collection's schema today. */
 enum schema_kind undo_tables_kind(const struct undo_tables *, struct slice collection);
 /* Returns true if the collection is a table with an `updated` timestamp today. */

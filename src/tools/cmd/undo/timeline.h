@@ -18,7 +18,8 @@ enum undo_author {
   BY_MISTAKE,
   BY_MISTAKEN_UNDO, /* the mistake is itself an undo */
   BY_EXPIRY,
-  BY_LOAD, /* an import or a restore, whose values do not depend on the stored ones */
+  BY_LOAD,    /* an import or a restore, whose values do not depend on the stored ones */
+  BY_FILLING, /* one that follows a schema which is taken back; it only adds what the wanted version lacks */
   BY_OTHER,
   BY_MARKED_UNDO, /* it takes back only ordinary writes */
   BY_UNDO,        /* it may take back another undo; version 0.4.0 writes no marks */

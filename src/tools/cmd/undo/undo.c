@@ -1,6 +1,6 @@
 /* `coracle undo` takes back one request or a range of revisions (range.h), or puts a collection or a document
  * back as it was. It reads a node's data directory, counts the differences (plan.h), asks, and writes through
- * the running cluster (writer.h). */
+ * the running cluster (writer.h). It may take declarations back too (declarations.h). */
 #include "cmd/undo/undo.h"
 
 #include "base/shell_word.h"
@@ -11,6 +11,7 @@
 #include "filter/overreach.h"
 #include "filter/stars.h"
 #include "terminal/clock.h"
+#include "terminal/signals.h"
 #include "terminal/terminal.h"
 
 #include <inttypes.h>
@@ -49,6 +50,23 @@ static const struct option OPTIONS[] = {
         TOKEN_NAME_OPTION(offsetof(struct undo_options, rules.token)),
         .help = "With --to: take back only the writes of the token with this name, in all collections unless "
                 "you name one.",
+    },
+    {
+        TEXT_OPTION("tables", "NAME,...", offsetof(struct undo_options, tables)),
+        .max = 64 * 1024,
+        .has_no_variable = true,
+        .help = "Instead of COLLECTION: take back only the changes of these collections.",
+    },
+    {
+        UNDO_FLAG("declarations", declarations),
+        .help =
+            "Also take back the schemas, indexes, searches and references of these revisions, unless they "
+            "were changed again. A removed field gets its values back, and a renamed one its name. With "
+            "--change, --to and --until choose only the declarations; without them, that is a guess.",
+    },
+    {
+        UNDO_FLAG("keep-writes", keep_writes),
+        .help = "With --declarations: take back only declarations, and keep all writes of clients.",
     },
     {
         UNDO_FLAG("split-transactions", rules.split_transactions),
@@ -146,20 +164,55 @@ static void point_to_history(const struct option_arguments *arguments, struct by
   for (size_t i = 0; i < arguments->n; i++) shell_argument_append(why, slice_of(arguments->at[i]));
 }
 
+static bool check_tables(const struct undo_options *options, struct bytes *why) {
+  if (options->arguments.n > 0) {
+    bytes_append_string(why, "--tables takes the place of COLLECTION, so give only one of them");
+    return false;
+  }
+  bool is_valid = options->tables[0] != '\0';
+  for (struct slice list = slice_of(options->tables), name; is_valid && query_next_item(&list, &name);)
+    is_valid = collection_name_is_valid(name);
+  if (!is_valid)
+    bytes_append_string(why, "--tables takes the names of collections, with commas and without spaces");
+  return is_valid;
+}
+
+/* Returns NULL if the options fit --declarations, or its absence. */
+static const char *find_fault_of_declarations(const struct undo_options *options) {
+  if (!options->declarations) return options->keep_writes ? "--keep-writes needs --declarations" : NULL;
+  if (options->rules.token != NULL)
+    return "the history does not know which token has made a declaration, so --declarations excludes "
+           "--token. "
+           "Choose the declarations with --to, --until and a collection";
+  if (options->arguments.n > 1 || options->where != NULL || options->rules.keep_changed)
+    return "a declaration concerns all documents, so --declarations excludes an ID, --where and "
+           "--keep-changed";
+  if (options->change != 0 && (options->to == NULL) != (options->until == NULL))
+    return "with --change, give both --to and --until for the declarations, or neither";
+  return NULL;
+}
+
 /* Returns false, and appends the first reason, if the command's arguments and options do not fit together. */
 static bool check_options(const void *values, struct bytes *why) {
   const struct undo_options *options = values;
   struct past_subject subject;
-  const bool has_range = options->to != NULL || options->until != NULL || options->rules.token != NULL;
+  const bool has_range = !options->declarations &&
+                         (options->to != NULL || options->until != NULL || options->rules.token != NULL);
   /* --to without --token needs a collection, or it would take back everybody's writes everywhere. */
-  const bool needs_subject = options->change == 0 && options->to != NULL && options->rules.token == NULL;
+  const bool needs_subject = options->change == 0 && options->to != NULL && options->rules.token == NULL &&
+                             options->tables == NULL &&
+                             !(options->declarations && (options->until != NULL || options->keep_writes));
+  if (options->tables != NULL && !check_tables(options, why)) return false;
   if ((options->arguments.n > 0 || needs_subject) &&
       !local_node_read_subject(&options->arguments, &subject, why))
     return false;
 
   /* The mistake is named either by --change alone, or by --to with the options that narrow it. */
   const size_t length_before = why->n;
-  if (options->change != 0 && (has_range || options->rules.only_bulk))
+  const char *fault = find_fault_of_declarations(options);
+  if (fault != NULL)
+    bytes_append_string(why, fault);
+  else if (options->change != 0 && (has_range || options->rules.only_bulk))
     bytes_append_string(
         why, "--change finds the writes by itself: leave out --to, --until, --token and --only-bulk");
   else if (options->change == 0 && options->to == NULL)
@@ -222,7 +275,7 @@ static enum outcome read_cluster(struct undo *undo) {
    * and so end the way back to the previous release. */
   undo->target.writes_max = COMMAND_SMALL_TRANSACTION_MAX;
   if (view.protocol.n >= PROTOCOL_LARGE_TRANSACTIONS) undo->target.writes_max = COMMAND_TRANSACTION_MAX;
-  undo->may_have_references = view.protocol.n >= PROTOCOL_REFERENCES;
+  undo->protocol_version = view.protocol.n;
   undo->target.clock_ms = view.clock_ms.n;
   undo->target.clock_read_ms = clock_now_ms();
   for (size_t i = 0; i < view.options_n; i++)
@@ -297,35 +350,38 @@ static enum outcome plan_from_states(struct undo *undo, struct past *past) {
   return OUTCOME_DONE;
 }
 
+static enum outcome fail_for_gap(struct undo *undo, uint64_t revision) {
+  client_fail(&undo->client,
+              "revision %" PRIu64 " is missing or damaged in this node's history, and the undo needs it. Run "
+              "this on another node's host",
+              revision);
+  return OUTCOME_FAILED;
+}
+
 /* Plans an undo with --change, --token or --until. It takes back the chosen writes after the revision `to`
  * and up to `until`, and keeps all others. */
 static enum outcome plan_from_range(struct undo *undo, struct past *past) {
   struct undo_range *range = &undo->range;
   struct disk_fault fault;
-  if (undo->options->until != NULL && undo->until <= undo->to) {
-    client_fail(&undo->client,
-                "--until means revision %" PRIu64 ", which is not after the revision of --to, %" PRIu64
-                ". --to is the moment before the mistake; 'coracle history' shows the revisions",
-                undo->until, undo->to);
-    return OUTCOME_INVALID;
-  }
+  const struct undo_declarations *declarations = &undo->declarations;
+  const bool has_declarations = undo->options->declarations && declarations->named.collections.n > 0;
 
   /* Replay the history. If the request has a change id, only the entries with that id are the mistake. */
-  *range = (struct undo_range){.to = undo->to, .until = undo->until, .rules = &undo->rules};
+  *range = (struct undo_range){
+      .to = undo->to, .until = undo->keeps_writes ? undo->to : undo->until, .rules = &undo->rules};
+  if (has_declarations) {
+    range->fillings_since = declarations->since;
+    range->fillings_until = declarations->until;
+  }
   if (undo->request.origin.change != 0) range->change = &undo->request.origin;
   if (undo_range_follow(range, past, &undo->subject, &fault) != 0) return fail(undo, fault.text);
-  if (range->missing_revision != 0) {
-    client_fail(&undo->client,
-                "revision %" PRIu64
-                " is missing or damaged in this node's history, and the undo needs it. Run "
-                "this on another node's host",
-                range->missing_revision);
-    return OUTCOME_FAILED;
-  }
+  if (range->missing_revision != 0) return fail_for_gap(undo, range->missing_revision);
 
   /* A name, request or token that matches nothing is likely a typo, so it is an error and no empty plan. */
-  if (!range->has_subject && undo->subject.collection.n > 0) return fail_for_subject(undo);
-  if (range->mistakes_n == 0 && (undo->options->change != 0 || undo->rules.token != NULL)) {
+  if (!has_declarations && !range->has_subject && undo->subject.collection.n > 0)
+    return fail_for_subject(undo);
+  if (!has_declarations && range->mistakes_n == 0 &&
+      (undo->options->change != 0 || undo->rules.token != NULL)) {
     /* The message does not repeat the name, since the user may have given the secret token instead. */
     client_fail(&undo->client, "%s. 'coracle history' shows who has written what",
                 undo->rules.token != NULL ? "none of these writes names that token"
@@ -341,39 +397,49 @@ static enum outcome plan_from_range(struct undo *undo, struct past *past) {
   return OUTCOME_DONE;
 }
 
-/* Sets undo->to to the revision before the mistake, and undo->until to its last one. Without --change or
- * --until, that is the newest revision. */
-static int find_revisions(struct undo *undo, struct past *past, struct disk_fault *fault) {
-  if (undo->options->change != 0) {
-    const int error = past_find_request(past, undo->options->change, &undo->request, fault);
-    undo->to = undo->request.first - 1;
-    undo->until = undo->request.last;
-    return error;
-  }
-  const int error = local_node_find_revision(past, &undo->to_moment, &undo->subject, &undo->to, fault);
-  undo->until = past_newest(past);
-  if (error != 0 || undo->options->until == NULL) return error;
-  return local_node_find_revision(past, &undo->until_moment, &undo->subject, &undo->until, fault);
+/* Finds the declarations of a range of revisions. Without --declarations they only make a remark, so an error
+ * does not matter then. */
+static enum outcome plan_declarations(struct undo *undo, struct past *past) {
+  struct undo_declarations *d = &undo->declarations;
+  struct disk_fault fault;
+  d->requests = (struct document_options){.timeout_ms = undo->target.timeout_ms, .prune = true, .fill = true};
+  if (undo->subject.id.n > 0 || undo->rules.token != NULL) return OUTCOME_DONE;
+  const int error = undo_declarations_follow(d, past, &undo->subject, &fault);
+  if (!undo->options->declarations)
+    return error == 0 && d->missing_revision == 0 ? undo_declarations_plan(d, NULL) : OUTCOME_DONE;
+  if (error != 0) return fail(undo, fault.text);
+  if (d->missing_revision != 0) return fail_for_gap(undo, d->missing_revision);
+  /* A filling keeps the `updated` timestamps, and so does its undo. */
+  if (undo->keeps_writes && undo->protocol_version >= PROTOCOL_KEPT_TIMESTAMPS)
+    undo->rules.keep_timestamps = true;
+  return undo_declarations_plan(d, &undo->client);
+}
+
+static enum outcome plan_documents(struct undo *undo, struct past *past) {
+  const struct undo_declarations *d = &undo->declarations;
+  const bool has_reversals = undo->options->declarations && d->reversals.n > 0;
+  undo->from = past_newest(past);
+  undo->rules.tables =
+      undo_tables_new(past, has_reversals ? smaller_of(undo->to, d->since) : undo->to,
+                      has_reversals ? &d->reversals : &(undo_reversals){0}, undo->rules.seed);
+  /* To keep other writes, the plan must follow each write. With --to alone, two states are enough. */
+  return keeps_other_writes(undo->options) ? plan_from_range(undo, past) : plan_from_states(undo, past);
 }
 
 /* Opens a data directory on this host, and makes the plan from its history. If the directory is a copy, it
  * must reach `copy_revision`. */
 static enum outcome plan_from_history(struct undo *undo, uint64_t copy_revision) {
   struct local_node node;
-  struct disk_fault fault;
   enum outcome outcome = open_current_node(undo, &node, copy_revision);
   if (outcome != OUTCOME_DONE) return outcome;
   undo->client.error[0] = '\0'; /* from waiting for the node to catch up */
-  const int error = find_revisions(undo, node.past, &fault);
-  undo->from = past_newest(node.past);
-  if (error == 0) undo->rules.tables = undo_tables_new(node.past, undo->to, undo->rules.seed);
-  /* To keep other writes, the plan must follow each write. With --to alone, two states are enough. */
-  if (error != 0)
-    outcome = fail(undo, fault.text);
-  else if (keeps_other_writes(undo->options))
-    outcome = plan_from_range(undo, node.past);
-  else
-    outcome = plan_from_states(undo, node.past);
+  /* Once the user has confirmed the mistake, a second count must not widen it. */
+  if (!undo->is_confirmed) {
+    undo_declarations_close(&undo->declarations);
+    outcome = undo_find_mistake(undo, node.past);
+    if (outcome == OUTCOME_DONE) outcome = plan_declarations(undo, node.past);
+  }
+  if (outcome == OUTCOME_DONE) outcome = plan_documents(undo, node.past);
   local_node_close(&node);
   return outcome;
 }
@@ -381,6 +447,7 @@ static enum outcome plan_from_history(struct undo *undo, uint64_t copy_revision)
 static void close_plan(struct undo *undo) {
   undo_plan_close(&undo->plan);
   undo->plan = (struct undo_plan){0};
+  undo->in_parts_n = 0;
   undo_range_close(&undo->range);
   past_documents_close(&undo->then);
   past_documents_close(&undo->now);
@@ -416,7 +483,8 @@ static bool plan_has_deadlines(const struct undo_plan *plan) {
 /* The undo does not depend on this request. Without its result, the writer learns the order from the
  * cluster's refusals, which is slower, and takes a reused id for the old parent. */
 static void follow_references(struct undo *undo) {
-  if (!undo->may_have_references || undo->plan.writes_n + undo->plan.reused_ids.n < 2) return;
+  if (undo->protocol_version < PROTOCOL_REFERENCES || undo->plan.writes_n + undo->plan.reused_ids.n < 2)
+    return;
   struct reference_set *references = reference_set_new();
   if (request_references(&undo->client, smaller_of(undo->target.timeout_ms, RETRY_ATTEMPT_MS), references) ==
       OUTCOME_DONE)
@@ -447,7 +515,6 @@ static uint64_t revision_needed_in_copy(const struct undo *undo) {
 /* Makes undo->plan from the cluster's state and a node's history, and checks that it can be written. Nothing
  * is changed yet. */
 static enum outcome make_plan(struct undo *undo) {
-  if (!read_moments(undo)) return OUTCOME_INVALID;
   enum outcome outcome = read_cluster(undo);
   if (outcome == OUTCOME_DONE) outcome = plan_from_history(undo, revision_needed_in_copy(undo));
   /* With --to alone, an empty plan from a copy of the directory may only mean that the mistake is newer than
@@ -479,8 +546,10 @@ static enum outcome make_plan(struct undo *undo) {
 static bool confirm(struct undo *undo, const char *text) {
   if (undo->options->yes) return true;
   if (isatty(STDIN_FILENO) && isatty(STDERR_FILENO)) return client_confirm(&undo->client, text);
-  return client_fail(&undo->client, "cannot ask for confirmation without a terminal, so nothing was changed; "
-                                    "pass --yes to write these documents");
+  return client_fail(&undo->client,
+                     "cannot ask for confirmation without a terminal, so nothing was changed; "
+                     "pass --yes to %s",
+                     changes_declarations(undo) ? "make these changes" : "write these documents");
 }
 
 /* Prints the plan, unless the output is JSON. If the undo will write, this asks for confirmation, and returns
@@ -498,15 +567,40 @@ static bool show_and_confirm(struct undo *undo, bool will_write) {
   return may_continue;
 }
 
-/* Makes the plan's writes, and appends the report. If some are left, it also appends how to continue. */
-static enum outcome write_and_report(struct undo *undo, struct bytes *out) {
+/* Makes the changes of declarations that the documents need first. */
+static enum outcome begin_declarations(struct undo *undo) {
+  bool outdates_plan = false;
+  const enum outcome outcome =
+      undo_declarations_begin(&undo->declarations, &undo->client, &undo->plan, &undo->rules, &outdates_plan);
+  if (outcome != OUTCOME_DONE || !outdates_plan || undo->plan.writes_n == 0) return outcome;
+  close_plan(undo);
+  return make_plan(undo);
+}
+
+static enum outcome write_documents(struct undo *undo, struct bytes *out) {
+  if (undo->plan.writes_n == 0) return OUTCOME_DONE;
   /* A mark in the change id tells later undos that this one takes back no other undo. */
   const bool takes_back_only_ordinary_writes =
       keeps_other_writes(undo->options) && !undo->range.takes_back_undo;
   undo_make_change_id(takes_back_only_ordinary_writes, undo->target.change_id);
-  enum outcome outcome = undo_write_plan(&undo->client, &undo->target, &undo->plan, &undo->report);
+  const enum outcome outcome = undo_write_plan(&undo->client, &undo->target, &undo->plan, &undo->report);
   undo_append_report(undo, out);
-  if (outcome == OUTCOME_DONE && count_failures(&undo->report) > 0) outcome = OUTCOME_CONFLICT;
+  return outcome;
+}
+
+/* Makes the plan's changes, and appends the report. If some are left, it also appends how to continue. */
+static enum outcome write_and_report(struct undo *undo, struct bytes *out) {
+  const bool has_declarations = changes_declarations(undo);
+  undo->is_confirmed = true;
+  enum outcome outcome = has_declarations ? begin_declarations(undo) : OUTCOME_DONE;
+  if (outcome == OUTCOME_DONE) outcome = write_documents(undo, out);
+  if (outcome == OUTCOME_DONE && has_declarations) {
+    signals_reset_interrupts(); /* a declaration may take long, and is safe to break off */
+    outcome = undo_declarations_finish(&undo->declarations, &undo->client);
+    if (outcome == OUTCOME_DONE) undo_append_declarations_report(undo, out);
+  }
+  if (outcome == OUTCOME_DONE && count_failures(&undo->report) + undo->declarations.failures.n > 0)
+    outcome = OUTCOME_CONFLICT;
   if (outcome != OUTCOME_DONE) undo_append_advice(undo, out);
   return outcome;
 }
@@ -515,19 +609,22 @@ static bool plan_leaves_part_of_mistake(const struct undo *undo) {
   const uint64_t *counts = undo->plan.counts;
   const uint64_t left_n =
       counts[UNDO_KEEP_LATER] + counts[UNDO_KEEP_TRANSACTION] + counts[UNDO_KEEP_EXPIRING];
-  return keeps_other_writes(undo->options) && (left_n > 0 || may_miss_writes(undo));
+  if (undo->options->declarations && undo->declarations.kept.n > 0) return true;
+  return names_mistake(undo->options) && (left_n > 0 || may_miss_writes(undo));
 }
 
 /* Shows the plan, asks, writes, and prints the result. Returns the command's exit status. */
 static enum outcome confirm_and_write(struct undo *undo) {
-  const bool will_write = undo->plan.writes_n > 0 && !undo->options->dry_run;
+  const bool has_changes = undo->plan.writes_n > 0 || changes_declarations(undo);
+  const bool will_write = has_changes && !undo->options->dry_run;
+  undo_declarations_describe(&undo->declarations, undo->options->declarations ? &undo->plan : NULL);
   if (!show_and_confirm(undo, will_write)) return OUTCOME_FAILED;
 
   enum outcome outcome = OUTCOME_DONE;
   struct bytes text = {0};
   if (will_write)
     outcome = write_and_report(undo, &text);
-  else if (undo->plan.writes_n > 0)
+  else if (has_changes)
     bytes_append_string(&text, "This is a dry run, so nothing was changed.\n");
   else
     bytes_append_string(&text, "There is nothing to write.\n");
@@ -549,7 +646,10 @@ static enum outcome read_rules(struct undo *undo, struct query *query, struct ev
   struct bytes why = {0}, shown = {0};
   undo->rules = options->rules;
   /* With --change, --token or --until, the new documents are the mistake's own, so they go by default. */
-  if (keeps_other_writes(options)) undo->rules.delete_new = !options->keep_new;
+  if (names_mistake(options))
+    undo->rules.delete_new = !options->keep_new;
+  else
+    undo->rules.split_transactions = true;
   if (sodium_init() < 0) return fail(undo, "cannot initialize libsodium");
   randombytes_buf(undo->rules.seed, sizeof undo->rules.seed);
   if (options->where == NULL) return OUTCOME_DONE;
@@ -573,6 +673,7 @@ int undo_command(int argc, char **argv) {
   setlocale(LC_CTYPE, "C.UTF-8");
   /* check_options() has accepted the arguments. */
   if (options.arguments.n > 0) (void)local_node_read_subject(&options.arguments, &undo.subject, NULL);
+  if (options.tables != NULL) undo.subject.tables = slice_of(options.tables);
   undo.target = (struct undo_target){.request_bytes_max = UINT64_MAX, .timeout_ms = options.timeout_ms};
   undo.report.failures_max = options.diff ? SIZE_MAX : UNDO_FAILURES_MAX;
   client_open(&undo.client, COMMAND.name, &options.client);
@@ -581,6 +682,7 @@ int undo_command(int argc, char **argv) {
   struct query query = {0};
   struct evaluator where = {.query = &query, .checks_ambiguities = true};
   enum outcome outcome = read_rules(&undo, &query, &where);
+  if (outcome == OUTCOME_DONE && !read_moments(&undo)) outcome = OUTCOME_INVALID;
   if (outcome == OUTCOME_DONE) outcome = make_plan(&undo);
   if (outcome == OUTCOME_DONE) outcome = confirm_and_write(&undo);
   if (outcome == OUTCOME_DONE && !client_flush_stdout(&undo.client)) outcome = OUTCOME_FAILED;
@@ -589,6 +691,8 @@ int undo_command(int argc, char **argv) {
   undo_report_close(&undo.report);
   bytes_close(&undo.ambiguity);
   close_plan(&undo);
+  undo_declarations_close(&undo.declarations);
+  past_series_close(&undo.series);
   evaluator_close(&where);
   query_close(&query);
   client_close(&undo.client);

@@ -3,6 +3,7 @@
 #define CORACLE_CMD_UNDO_UNDO_H
 
 #include "cmd/local_node.h"
+#include "cmd/undo/declarations.h"
 #include "cmd/undo/range.h"
 #include "cmd/undo/writer.h"
 
@@ -10,9 +11,9 @@ struct undo_options {
   struct client_options client;
   struct local_node_options local;
   struct option_arguments arguments;
-  const char *to, *until, *where;
+  const char *to, *until, *where, *tables;
   struct undo_rules rules;
-  bool keep_new, diff, dry_run, yes;
+  bool declarations, keep_writes, keep_new, diff, dry_run, yes;
   uint64_t change, timeout_ms;
 };
 
@@ -25,21 +26,35 @@ struct undo {
   struct moment to_moment, until_moment;
   uint8_t cluster[CLUSTER_ID_BYTES];
   uint64_t cluster_revision; /* it includes all writes that were acknowledged before the command began */
-  bool may_have_references;
+  uint64_t protocol_version;
   struct undo_target target;
-  uint64_t to, until, from;        /* revisions; `from` is the newest that was counted */
-  struct past_documents then, now; /* unless keeps_other_writes() */
-  struct undo_range range;         /* otherwise */
-  struct past_request request;     /* with --change */
-  size_t in_parts_n;               /* writes of transactions that are too large for one request */
-  bool touches_timestamps;         /* the plan puts documents into a table that has an `updated` field */
+  uint64_t to, until, from;              /* revisions; `from` is the newest that was counted */
+  struct past_documents then, now;       /* unless keeps_other_writes() */
+  struct undo_range range;               /* otherwise */
+  struct past_request request;           /* with --change */
+  bool keeps_writes;                     /* it takes back only declarations, and their fillings */
+  struct past_series series;             /* with --change alone: the declarations that seem to belong to it */
+  struct undo_declarations declarations; /* without --declarations, they are only listed */
+  size_t in_parts_n;                     /* writes of transactions that are too large for one request */
+  bool touches_timestamps; /* the plan puts documents into a table that has an `updated` field */
   struct undo_plan plan;
+  bool is_confirmed;
   struct undo_report report;
 };
 
-/* Returns false if the user wants whole documents back as they were. */
-static inline bool keeps_other_writes(const struct undo_options *options) {
+/* Returns false if the user wants all changes since --to taken back. */
+static inline bool names_mistake(const struct undo_options *options) {
   return options->change != 0 || options->until != NULL || options->rules.token != NULL;
+}
+
+/* Returns false if the plan comes from two states of one collection. */
+static inline bool keeps_other_writes(const struct undo_options *options) {
+  return names_mistake(options) || options->declarations || options->tables != NULL;
+}
+
+/* Returns true if the undo has declarations to change. */
+static inline bool changes_declarations(const struct undo *undo) {
+  return undo->options->declarations && undo->declarations.plan.steps.n > 0;
 }
 
 static inline bool is_from_copy(const struct undo *undo) {
@@ -59,13 +74,19 @@ static inline uint64_t count_failures(const struct undo_report *report) {
   return report->counts[UNDO_CHANGED] + report->counts[UNDO_NOT_UNIQUE] + report->counts[UNDO_REJECTED];
 }
 
+/* ---- mistake.c ---- */
+
+/* Sets `to`, `until`, the request, and the revisions of the declarations, as the options name them. */
+enum outcome undo_find_mistake(struct undo *, struct past *);
+
 /* ---- output.c ---- */
 
 /* These two describe the plan, before the user confirms it. */
 void undo_print_differences(const struct undo *);
 void undo_append_plan(const struct undo *, struct bytes *out);
-/* Tells what was written. */
+/* These two tell what was done. */
 void undo_append_report(const struct undo *, struct bytes *out);
+void undo_append_declarations_report(const struct undo *, struct bytes *out);
 /* Prints the plan and the result. */
 void undo_print_json(const struct undo *);
 

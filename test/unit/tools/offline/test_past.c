@@ -105,7 +105,7 @@ static void assert_message(const struct node *node, const char *part) {
 }
 
 static struct past_subject subject_of(const char *collection, const char *id) {
-  return (struct past_subject){slice_of(collection), slice_of(id)};
+  return (struct past_subject){.collection = slice_of(collection), .id = slice_of(id)};
 }
 
 /* ---- Documents ---- */

@@ -1,0 +1,239 @@
+/* Finds out which declarations an undo takes back. redeclare.c makes the changes. */
+#include "cmd/undo/declarations.h"
+
+#include "cmd/undo/interim.h"
+#include "schema/extensions.h"
+#include "terminal/terminal.h"
+
+/* ---- The history ---- */
+
+static void follow_schema(struct undo_declarations *d, const struct past_change *change) {
+  const bool is_mistake = change->revision <= d->until;
+  struct undo_reversal *reversal = undo_reversals_find(&d->reversals, change->collection);
+  if (reversal == NULL && is_mistake)
+    reversal = *ARRAY_PUSH(d->reversals) = undo_reversal_new(change->collection, d->since, change->previous);
+  if (reversal != NULL) undo_reversal_add(reversal, change->revision, change->record, is_mistake);
+}
+
+static void follow_change(void *argument, const struct past_change *change) {
+  struct undo_declarations *d = argument;
+  /* A gap after the mistake matters only if it may hide a rename. */
+  if (change->kind == PAST_UNKNOWN && d->missing_revision == 0 &&
+      (change->revision <= d->until || d->reversals.n > 0))
+    d->missing_revision = change->revision;
+  if (change->kind == PAST_EXISTED) {
+    if (!d->has_begun) {
+      declarations_read_store(&d->before, change->store, d->subject);
+      declarations_read_store(&d->after, change->store, d->subject);
+    }
+    declarations_read_store(&d->now, change->store, d->subject);
+    d->has_begun = true;
+  }
+  if (change->kind != PAST_SETTING) return;
+
+  declarations_read_stored(&d->now, change->store, change->collection);
+  if (change->revision <= d->until) {
+    declarations_read_stored(&d->after, change->store, change->collection);
+    declarations_add_collection(&d->named, change->collection);
+  }
+  if (command_changes_schema(change->command)) follow_schema(d, change);
+}
+
+/* Reversing a rename moves the field's indexes, search and references back, so that needs no step. */
+static void give_old_names(struct declarations *all, const struct undo_reversal *reversal,
+                           uint64_t revision) {
+  const struct interim_schema renaming = {.renamed = undo_reversal_at(reversal, revision)->renamed};
+  if (renaming.renamed.n == 0) return;
+  struct bytes text = {0};
+  interim_schema_append(&renaming, &text);
+  struct schema *table = schema_new_extended_table(slice_of_bytes(&text));
+  if (schema_compile(table, &(size_t){SIZE_MAX}) == SCHEMA_VALID)
+    declarations_give_new_names(all, reversal->collection, table);
+  schema_release(table);
+  bytes_close(&text);
+}
+
+int undo_declarations_follow(struct undo_declarations *d, struct past *past,
+                             const struct past_subject *subject, struct disk_fault *fault) {
+  if (!past_has_declarations(past, subject, d->since, d->until)) return 0;
+  d->subject = subject;
+  const struct past_visitor visitor = {.change = follow_change, .argument = d};
+  const int error = past_visit_changes(past, subject, d->since, past_newest(past), &visitor, fault);
+  declarations_sort(&d->before);
+  declarations_sort(&d->after);
+  declarations_sort(&d->now);
+  for (size_t i = 0; i < d->reversals.n; i++) give_old_names(&d->after, d->reversals.at[i], d->until);
+  return error;
+}
+
+/* ---- The plan ---- */
+
+/* The three states of one declaration. NULL stands for none. */
+struct states {
+  const struct declared *before, *after, *now;
+};
+
+/* Returns true if an interrupted undo may have left the declaration as it is now. It removes an index that
+ * must be made anew, and a reference to the wrong parents. */
+static bool is_half_done(struct states s, const struct undo_reversal *reversal) {
+  if (s.now != NULL) return reversal != NULL && is_interim_schema(s.now, reversal->last_revision);
+  if (s.before == NULL || s.after == NULL) return false;
+  if (s.before->kind == DECLARED_REFERENCE) return strcmp(s.before->to, s.after->to) != 0;
+  return s.before->kind == DECLARED_INDEX &&
+         ((s.before->unique == UNIQUE_NONE && s.after->unique != UNIQUE_NONE) ||
+          (!s.before->has_caseless_order && s.after->has_caseless_order));
+}
+
+static void keep(struct undo_declarations *d, const struct declared *item, const char *reason) {
+  bytes_printf(&d->kept, "  %s: ", item->collection);
+  declared_append_title(item, &d->kept);
+  bytes_printf(&d->kept, " %s\n", reason);
+}
+
+static void take_back(struct undo_declarations *d, struct states s) {
+  if (s.now != NULL) declarations_add_copy(&d->present, s.now);
+  if (s.before == NULL) return;
+  struct declared *wanted = declarations_add_copy(&d->wanted, s.before);
+  /* The history tells a schema's kind exactly, while a file may leave it open. */
+  wanted->names_extended = wanted->is_table;
+  wanted->ends_table = !wanted->is_table;
+  wanted->is_unfinished = wanted->is_unverified = false;
+}
+
+static void decide_schema(struct undo_declarations *d, struct undo_reversal *reversal) {
+  const struct states s = {declarations_find_schema(&d->before, reversal->collection),
+                           declarations_find_schema(&d->after, reversal->collection),
+                           declarations_find_schema(&d->now, reversal->collection)};
+  const bool is_back = declared_equal(s.now, s.before);
+  const bool is_changed = !is_back && !declared_equal(s.now, s.after) && !is_half_done(s, reversal);
+  reversal->is_taken_back = !is_changed && !undo_reversal_has_reused_name(reversal);
+  if (reversal->is_taken_back) {
+    if (!is_back || (s.now != NULL && s.now->is_unfinished)) take_back(d, s);
+    return;
+  }
+  const struct declared *named = s.now != NULL ? s.now : s.after != NULL ? s.after : s.before;
+  if (!is_changed)
+    keep(d, named,
+         "has given a renamed field's name to another; take back one schema at a time, the newest first");
+  else if (reversal->lost.n > 0)
+    keep(d, named, "was changed again, so its deleted values stay away; take back the newer change first");
+  else if (!declared_equal(s.before, s.after))
+    keep(d, named, "was changed again");
+}
+
+/* Decides on an index, a search or a reference. */
+static void decide(struct undo_declarations *d, const struct declared *item) {
+  if (item->kind == DECLARED_SCHEMA) return;
+  const struct states s = {declarations_find(&d->before, item), declarations_find(&d->after, item),
+                           declarations_find(&d->now, item)};
+  const struct undo_reversal *reversal = undo_reversals_find(&d->reversals, slice_of(item->collection));
+  const bool keeps_new_names =
+      reversal != NULL && !reversal->is_taken_back && undo_reversal_at(reversal, UINT64_MAX)->renamed.n > 0;
+  /* An interrupted undo may have left a reference unverified. */
+  const bool is_unverified =
+      s.now != NULL && s.now->is_unverified && s.before != NULL && !s.before->is_unverified;
+  if (!declarations_name_collection(&d->named, slice_of(item->collection))) return;
+  if (declared_equal(s.now, s.before) ? !is_unverified : declared_equal(s.before, s.after)) return;
+
+  if (keeps_new_names)
+    keep(d, item, "stays with the table's new names");
+  else if (declared_equal(s.now, s.after) || declared_equal(s.now, s.before) || is_half_done(s, NULL))
+    take_back(d, s);
+  else
+    keep(d, item, "was changed again");
+}
+
+enum outcome undo_declarations_plan(struct undo_declarations *d, struct client *client) {
+  if (d->named.collections.n == 0) return OUTCOME_DONE;
+  if (client != NULL) {
+    declarations_close(&d->now);
+    d->now = (struct declarations){0};
+    const enum outcome outcome = declarations_read_cluster(client, &d->requests, &d->named, &d->now);
+    if (outcome != OUTCOME_DONE) return outcome;
+  }
+  declarations_close(&d->wanted);
+  declarations_close(&d->present);
+  d->kept.n = d->plan.steps.n = 0;
+
+  for (size_t i = 0; i < d->reversals.n; i++) {
+    give_old_names(&d->now, d->reversals.at[i], UINT64_MAX);
+    decide_schema(d, d->reversals.at[i]);
+  }
+  for (size_t i = 0; i < d->before.items.n; i++) decide(d, &d->before.items.at[i]);
+  for (size_t i = 0; i < d->after.items.n; i++)
+    if (declarations_find(&d->before, &d->after.items.at[i]) == NULL) decide(d, &d->after.items.at[i]);
+
+  declarations_sort(&d->wanted);
+  declarations_sort(&d->present);
+  /* The node warns of a reference to an empty collection, unless the plan knows that name. */
+  for (size_t i = 0; i < d->wanted.items.n; i++)
+    if (d->wanted.items.at[i].kind == DECLARED_REFERENCE)
+      declarations_add_collection(&d->wanted, slice_of(d->wanted.items.at[i].to));
+  d->plan.file = &d->wanted;
+  d->plan.cluster = &d->present;
+  d->plan.is_quiet = true;
+  plan_compare(&d->plan);
+  for (size_t i = 0; i < d->plan.steps.n; i++) d->plan.steps.at[i].needs_prune = false;
+  return OUTCOME_DONE;
+}
+
+bool undo_declarations_change_schema(const struct undo_declarations *d, const char *collection) {
+  return declarations_find_schema(&d->wanted, collection) != NULL ||
+         declarations_find_schema(&d->present, collection) != NULL;
+}
+
+bool undo_plan_stores_in(const struct undo_plan *plan, const char *collection) {
+  const struct slice name = slice_of(collection);
+  size_t at = FIRST_WHERE(i, 0, plan->writes_n, slice_compare(plan->writes[i].name.collection, name) >= 0);
+  for (; at < plan->writes_n && slice_equal(plan->writes[at].name.collection, name); at++)
+    if (undo_write_action(&plan->writes[at]) != UNDO_DELETE) return true;
+  return false;
+}
+
+static void begin_line(const struct undo_reversal *reversal, const char *words, struct slice field,
+                       struct bytes *out) {
+  bytes_printf(out, "  %s: %s ", reversal->collection, words);
+  terminal_show(field, SIZE_MAX, out);
+}
+
+static void describe_fields(const struct undo_declarations *d, const struct undo_reversal *reversal,
+                            const struct undo_plan *documents, struct bytes *out) {
+  const renamed_fields *renamed = &undo_reversal_at(reversal, UINT64_MAX)->renamed;
+  const bool changes_schema = undo_declarations_change_schema(d, reversal->collection);
+  const bool writes = documents == NULL || undo_plan_stores_in(documents, reversal->collection);
+  for (size_t i = 0; changes_schema && i < renamed->n; i++) {
+    begin_line(reversal, "rename the field", renamed->at[i].new_name, out);
+    bytes_append_string(out, " back to ");
+    terminal_show(renamed->at[i].old_name, SIZE_MAX, out);
+    bytes_append_string(out, "\n");
+  }
+  for (size_t i = 0; changes_schema && i < reversal->stored_added.n; i++) {
+    begin_line(reversal, "remove the field", reversal->stored_added.at[i], out);
+    bytes_append_string(out, ", and DELETE its values, also later ones\n");
+  }
+  for (size_t i = 0; writes && i < reversal->lost.n; i++) {
+    begin_line(reversal, "bring back the values of", reversal->lost.at[i], out);
+    bytes_append_string(out, "\n");
+  }
+}
+
+void undo_declarations_describe(struct undo_declarations *d, const struct undo_plan *documents) {
+  for (size_t i = 0; i < d->reversals.n; i++)
+    if (d->reversals.at[i]->is_taken_back) describe_fields(d, d->reversals.at[i], documents, &d->changes);
+  for (enum phase phase = 0; phase <= PHASE_NEVER; phase++)
+    for (size_t i = 0; i < d->plan.steps.n; i++)
+      if (d->plan.steps.at[i].phase == phase) step_append(&d->plan.steps.at[i], &d->changes);
+}
+
+void undo_declarations_close(struct undo_declarations *d) {
+  struct declarations *const lists[] = {&d->named, &d->before, &d->after, &d->now, &d->wanted, &d->present};
+  for (size_t i = 0; i < sizeof lists / sizeof(struct declarations *); i++) declarations_close(lists[i]);
+  for (size_t i = 0; i < d->reversals.n; i++) undo_reversal_free(d->reversals.at[i]);
+  ARRAY_CLOSE(d->reversals);
+  ARRAY_CLOSE(d->plan.steps);
+  bytes_close(&d->changes);
+  bytes_close(&d->kept);
+  bytes_close(&d->warnings);
+  bytes_close(&d->failures);
+  *d = (struct undo_declarations){0};
+}

@@ -1,0 +1,29 @@
+/* Writes the *interim schemas* that an undo declares on its way back to a collection's old schema. A table so
+ * keeps its serial ids, and most of its defaults and rules, even if the undo is interrupted.
+ *
+ * Each has the note "x-undo", with the revision of the schema that the undo takes back. By that, a repeated
+ * undo tells its own schema from one that somebody else has declared since. */
+#ifndef CORACLE_CMD_UNDO_INTERIM_H
+#define CORACLE_CMD_UNDO_INTERIM_H
+
+#include "cmd/declarations/declarations.h"
+#include "cmd/undo/reversal.h"
+
+/* An interim schema is `base` with these changes. Nothing is owned. */
+struct interim_schema {
+  const struct declared *base; /* or NULL */
+  uint64_t mistake_revision;
+  bool is_lenient;        /* it keeps only the serial id and the timestamps, and allows any other field */
+  renamed_fields renamed; /* these get their old names back */
+  field_names removed;    /* their values are deleted */
+  field_names unchecked;  /* these may have any value, or be missing */
+  field_names optional;   /* these may be missing */
+};
+
+void interim_schema_append(const struct interim_schema *, struct bytes *out);
+/* Returns true if the schema is an interim one for that mistake. It may be NULL. */
+bool is_interim_schema(const struct declared *, uint64_t mistake_revision);
+/* Returns the schema's "properties", or an empty object. It may be NULL. */
+struct slice properties_of(const struct declared *);
+
+#endif

@@ -1,0 +1,280 @@
+/* Changes the cluster's declarations for an undo, before and after its documents. */
+#include "cmd/schema/schema.h"
+#include "cmd/undo/declarations.h"
+#include "cmd/undo/interim.h"
+#include "schema/field_summary.h"
+#include "terminal/terminal.h"
+
+/* Returns true if the cluster has refused this one change. Any other error would meet the next one too. */
+static bool is_refusal(const struct client *client, enum outcome outcome) {
+  return outcome == OUTCOME_CONFLICT || outcome == OUTCOME_INVALID ||
+         (outcome == OUTCOME_FAILED && client->reply.status / 100 == 4);
+}
+
+/* ---- Interim schemas ---- */
+
+/* How an interim schema treats the stored documents. */
+enum interim_kind {
+  INTERIM_FILLING, /* a table that fills them */
+  INTERIM_KEEPING, /* a schema of its base's kind, which checks only their names and types */
+};
+
+static enum outcome declare_interim(struct undo_declarations *d, struct client *client,
+                                    const char *collection, const struct interim_schema *interim,
+                                    enum interim_kind kind) {
+  const struct declared *base = interim->base;
+  const bool fills = kind == INTERIM_FILLING, is_table = fills || base->is_table;
+  const bool is_extended = interim->renamed.n + interim->removed.n > 0 || (base != NULL && base->is_extended);
+  struct schema_request request = {.collection = collection,
+                                   .fill = fills,
+                                   .keep_existing = !fills,
+                                   .strict = true,
+                                   .table = is_table,
+                                   .no_table = !is_table && d->now.protocol_version >= PROTOCOL_TABLES,
+                                   .extended = is_extended,
+                                   .no_extended = !is_extended};
+  struct bytes text = {0};
+  interim_schema_append(interim, &text);
+  const enum outcome outcome =
+      declare_schema(client, &request, slice_of_bytes(&text), d->requests.timeout_ms);
+  bytes_close(&text);
+  return outcome;
+}
+
+/* Keeps as many rules as the stored documents allow. */
+static enum outcome declare_strictest(struct undo_declarations *d, struct client *client,
+                                      const char *collection, struct interim_schema interim,
+                                      enum interim_kind kind) {
+  enum outcome outcome = declare_interim(d, client, collection, &interim, kind);
+  if (is_refusal(client, outcome) && !interim.is_lenient) {
+    interim.is_lenient = true;
+    outcome = declare_interim(d, client, collection, &interim, kind);
+  }
+  if (outcome != OUTCOME_DONE) client_fail(client, "the schema of %s: %s", collection, client->error);
+  return outcome;
+}
+
+/* Lets the node's filling rename or remove fields. It protects them against other clients' writes. */
+static enum outcome migrate(struct undo_declarations *d, struct client *client,
+                            const struct undo_reversal *reversal, struct interim_schema interim) {
+  const struct declared *now = declarations_find_schema(&d->now, reversal->collection);
+  interim.mistake_revision = reversal->last_revision;
+  /* The defaults of another kind of schema must not begin to act, nor keywords that are only notes. */
+  interim.base = now != NULL && now->is_table && !has_keywords_as_notes(now) ? now : NULL;
+  interim.is_lenient = interim.base == NULL;
+  return declare_strictest(d, client, reversal->collection, interim, INTERIM_FILLING);
+}
+
+static enum outcome give_names_back(struct undo_declarations *d, struct client *client,
+                                    const struct undo_reversal *reversal, bool *has_filled) {
+  const struct declared *now = declarations_find_schema(&d->now, reversal->collection);
+  const renamed_fields renamed = undo_reversal_at(reversal, UINT64_MAX)->renamed;
+  /* The same table again continues the filling of an interrupted undo. */
+  const bool is_interrupted = is_interim_schema(now, reversal->last_revision) && now->is_unfinished;
+  if (renamed.n == 0 && !is_interrupted) return OUTCOME_DONE;
+  *has_filled = true;
+  return migrate(d, client, reversal, (struct interim_schema){.renamed = renamed});
+}
+
+/* Tells whether a field of the old schema is chosen. */
+typedef bool field_test(const void *context, struct slice name, struct slice quoted, struct slice rules);
+
+/* The names point into `texts`. The caller closes both. */
+static field_names choose_fields(const struct declared *schema, field_test *is_chosen, const void *context,
+                                 struct bytes *texts) {
+  field_names names = {0};
+  bytes_reserve(texts, properties_of(schema).n); /* so that it never moves */
+  struct slice quoted, rules;
+  for (struct json_cursor rest = json_open(properties_of(schema));
+       json_next_member(&rest, &quoted, &rules);) {
+    const size_t offset = texts->n;
+    json_decode(quoted, texts);
+    const struct slice name = {(const char *)texts->data + offset, texts->n - offset};
+    if (is_chosen(context, name, quoted, rules)) *ARRAY_PUSH(names) = name;
+  }
+  return names;
+}
+
+static bool has_other_rules_now(const void *now, struct slice name, struct slice quoted, struct slice rules) {
+  if (now == NULL || slice_is(name, "id")) return false;
+  const struct slice present = find_rule(properties_of(now), quoted);
+  return present.n == 0 || !schemas_are_equal(rules, present);
+}
+
+static bool cannot_be_filled(const void *schema, struct slice name, struct slice quoted, struct slice rules) {
+  (void)quoted, (void)rules;
+  const struct field_summary field = schema_summarize_field(schema, name, &(size_t){SIZE_MAX});
+  return !field.has_default && !field.is_nullable;
+}
+
+/* A document that --keep-existing has let stay breaks a rule of its own schema. */
+static bool old_schema_rejects_write(const struct undo_plan *plan, const struct undo_rules *rules,
+                                     const char *collection) {
+  for (const struct undo_write *write = plan->writes; write < plan->writes + plan->writes_n; write++)
+    if (slice_is(write->name.collection, collection) && undo_write_action(write) != UNDO_DELETE &&
+        undo_tables_reject(rules->tables, write->name.collection, write->wanted.body))
+      return true;
+  return false;
+}
+
+static enum outcome take_schema_steps(struct undo_declarations *d, struct client *client,
+                                      const char *collection) {
+  enum outcome outcome = OUTCOME_DONE;
+  for (size_t i = 0; i < d->plan.steps.n && outcome == OUTCOME_DONE; i++) {
+    const struct declared *subject = step_subject(&d->plan.steps.at[i]);
+    if (subject->kind == DECLARED_SCHEMA && strcmp(subject->collection, collection) == 0)
+      outcome = plan_take_step(client, &d->requests, &d->plan, &d->plan.steps.at[i]);
+  }
+  return outcome;
+}
+
+static struct declared *wanted_schema(struct undo_declarations *d, const char *collection) {
+  const struct declared *found = declarations_find_schema(&d->wanted, collection);
+  return found != NULL ? &d->wanted.items.at[found - d->wanted.items.at] : NULL;
+}
+
+/* Declares a schema that takes both the present documents and the old ones. */
+static enum outcome admit_old_documents(struct undo_declarations *d, struct client *client,
+                                        const struct undo_reversal *reversal, bool has_violations) {
+  struct declared *old = wanted_schema(d, reversal->collection);
+  if (old == NULL || (!old->is_strict && !has_violations)) {
+    if (old != NULL) old->keeps_existing = true;
+    return take_schema_steps(d, client, reversal->collection);
+  }
+  struct bytes names = {0};
+  struct interim_schema interim = {
+      .base = old,
+      .mistake_revision = reversal->last_revision,
+      .is_lenient = has_violations,
+      .unchecked = choose_fields(old, has_other_rules_now, declarations_find_schema(&d->now, old->collection),
+                                 &names)};
+  const enum outcome outcome = declare_strictest(d, client, old->collection, interim, INTERIM_KEEPING);
+  ARRAY_CLOSE(interim.unchecked);
+  bytes_close(&names);
+  return outcome;
+}
+
+/* ---- Before the documents ---- */
+
+static bool is_early(const struct undo_declarations *d, const struct step *step) {
+  const struct declared *present = step->present;
+  if (present == NULL || present->kind == DECLARED_SCHEMA || step->phase == PHASE_NEVER) return false;
+  /* A table cannot remove a field that is in use. */
+  const struct undo_reversal *reversal = undo_reversals_find(&d->reversals, slice_of(present->collection));
+  if (reversal != NULL && reversal->is_taken_back && reversal->stored_added.n > 0 &&
+      (step->action == STEP_REMOVE || present->kind == DECLARED_SEARCH))
+    return true;
+  /* The old documents may repeat a value that must be unique now. */
+  return present->kind == DECLARED_INDEX &&
+         present->unique > (step->wanted != NULL ? step->wanted->unique : UNIQUE_NONE);
+}
+
+/* Takes the steps that end a restriction. One that is refused now is tried again at the end. */
+static enum outcome end_restrictions(struct undo_declarations *d, struct client *client,
+                                     const struct undo_plan *plan, bool *outdates_plan) {
+  /* References come first, since they need their indexes. */
+  for (int is_reference = 1; is_reference >= 0; is_reference--) {
+    for (size_t i = 0; i < d->plan.steps.n; i++) {
+      struct step step = d->plan.steps.at[i];
+      if (step.present == NULL || (step.present->kind == DECLARED_REFERENCE) != is_reference) continue;
+      if (is_reference && step.action == STEP_VERIFY) continue;
+      if (!is_reference && !is_early(d, &step)) continue;
+      /* The old documents name other parents, and the present ones may not have the old parents yet. */
+      if (is_reference && step.wanted != NULL && strcmp(step.wanted->to, step.present->to) != 0 &&
+          plan->writes_n > 0)
+        step = (struct step){.action = STEP_REMOVE, .present = step.present};
+      const enum outcome outcome = plan_take_step(client, &d->requests, &d->plan, &step);
+      if (outcome != OUTCOME_DONE && !is_refusal(client, outcome)) return outcome;
+      if (is_reference && step.action == STEP_REMOVE) *outdates_plan = true;
+    }
+  }
+  return OUTCOME_DONE;
+}
+
+static enum outcome prepare_schema(struct undo_declarations *d, struct client *client,
+                                   const struct undo_reversal *reversal, const struct undo_plan *plan,
+                                   const struct undo_rules *rules, bool *has_filled) {
+  if (reversal->stored_added.n > 0) {
+    *has_filled = true;
+    const enum outcome outcome =
+        migrate(d, client, reversal, (struct interim_schema){.removed = reversal->stored_added});
+    if (outcome != OUTCOME_DONE) return outcome;
+  }
+  if (!undo_plan_stores_in(plan, reversal->collection)) return OUTCOME_DONE;
+  return admit_old_documents(d, client, reversal,
+                             old_schema_rejects_write(plan, rules, reversal->collection));
+}
+
+enum outcome undo_declarations_begin(struct undo_declarations *d, struct client *client,
+                                     const struct undo_plan *plan, const struct undo_rules *rules,
+                                     bool *outdates_plan) {
+  if (d->plan.steps.n == 0) return OUTCOME_DONE;
+  /* The user may have taken long to confirm, and somebody else's declaration must stay. */
+  enum outcome outcome = undo_declarations_plan(d, client);
+  for (size_t i = 0; i < d->reversals.n && outcome == OUTCOME_DONE; i++)
+    if (undo_declarations_change_schema(d, d->reversals.at[i]->collection))
+      outcome = give_names_back(d, client, d->reversals.at[i], outdates_plan);
+  if (outcome == OUTCOME_DONE && *outdates_plan) outcome = undo_declarations_plan(d, client);
+
+  if (outcome == OUTCOME_DONE) outcome = end_restrictions(d, client, plan, outdates_plan);
+  for (size_t i = 0; i < d->reversals.n && outcome == OUTCOME_DONE; i++)
+    if (undo_declarations_change_schema(d, d->reversals.at[i]->collection))
+      outcome = prepare_schema(d, client, d->reversals.at[i], plan, rules, outdates_plan);
+  if (outcome == OUTCOME_DONE) client->error[0] = '\0';
+  return outcome;
+}
+
+/* ---- After the documents ---- */
+
+/* Documents that break a rule of the old schema stay, as with --keep-existing. They are older than that rule,
+ * or were written while it was gone. A table still fills them, as far as its defaults go. */
+static enum outcome keep_violations(struct undo_declarations *d, struct client *client,
+                                    const struct step *step) {
+  struct declared *old = wanted_schema(d, step->wanted->collection);
+  struct schema_request request = step_schema_request(&d->requests, step);
+  request.dry_run = true;
+  enum outcome outcome = declare_schema(client, &request, slice_of_bytes(&old->json), d->requests.timeout_ms);
+  const uint64_t violations_n = number_of(response_of(client, JSON_OBJECT), "violations");
+  if (outcome != OUTCOME_DONE || violations_n == 0) return outcome;
+  old->keeps_existing = true;
+  bytes_printf(&d->warnings, "  %s: %s document%s a rule of the schema, and must fit at the next write\n",
+               old->collection, GROUPED(violations_n), violations_n == 1 ? " breaks" : "s break");
+
+  const struct undo_reversal *reversal = undo_reversals_find(&d->reversals, slice_of(old->collection));
+  if (!old->is_table || reversal->old == NULL) return OUTCOME_DONE;
+  struct bytes names = {0};
+  struct interim_schema interim = {.base = old,
+                                   .mistake_revision = reversal->last_revision,
+                                   .optional = choose_fields(old, cannot_be_filled, reversal->old, &names)};
+  outcome = declare_interim(d, client, old->collection, &interim, INTERIM_FILLING);
+  ARRAY_CLOSE(interim.optional);
+  bytes_close(&names);
+  return is_refusal(client, outcome) ? OUTCOME_DONE : outcome;
+}
+
+static enum outcome take_last_step(struct undo_declarations *d, struct client *client,
+                                   const struct step *step) {
+  const struct declared *wanted = step->wanted;
+  enum outcome outcome = OUTCOME_DONE;
+  if (wanted != NULL && wanted->kind == DECLARED_SCHEMA && !wanted->keeps_existing)
+    outcome = keep_violations(d, client, step);
+  if (outcome == OUTCOME_DONE) outcome = plan_take_step(client, &d->requests, &d->plan, step);
+  if (!is_refusal(client, outcome)) return outcome;
+  bytes_append_string(&d->failures, "  ");
+  terminal_show(slice_of(client->error), SIZE_MAX, &d->failures);
+  bytes_append_string(&d->failures, "\n");
+  return OUTCOME_DONE;
+}
+
+enum outcome undo_declarations_finish(struct undo_declarations *d, struct client *client) {
+  enum outcome outcome = undo_declarations_plan(d, client);
+  for (enum phase phase = 0; phase <= PHASE_NEVER; phase++) {
+    for (size_t i = 0; i < d->plan.steps.n && outcome == OUTCOME_DONE; i++) {
+      const struct step *step = &d->plan.steps.at[i];
+      if (step->phase == phase && phase == PHASE_NEVER) step_append(step, &d->failures);
+      if (step->phase == phase && phase != PHASE_NEVER) outcome = take_last_step(d, client, step);
+    }
+  }
+  if (outcome == OUTCOME_DONE) client->error[0] = '\0';
+  return outcome;
+}

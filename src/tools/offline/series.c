@@ -1,0 +1,212 @@
+/* Guesses which declarations belong to one command. The log has no origin for them, so this goes by their
+ * neighbours and their times. It applies no entry. */
+#include "offline/internal.h"
+
+enum {
+  PAUSE_MS_MAX = 2500,       /* between the declarations of one command */
+  LOAD_PAUSE_MS_MAX = 10000, /* a restore or import checks all its documents between its declarations */
+};
+
+static bool is_about_index(enum command_type type) {
+  return type == COMMAND_DECLARE_INDEX || type == COMMAND_REMOVE_INDEX || type == COMMAND_DECLARE_UNIQUE ||
+         type == COMMAND_DECLARE_CASELESS_ORDER;
+}
+
+static bool is_about_search(enum command_type type) {
+  return type == COMMAND_DECLARE_SEARCH || type == COMMAND_REMOVE_SEARCH;
+}
+
+static bool is_about_references(enum command_type type) {
+  return type == COMMAND_DECLARE_REFERENCES || type == COMMAND_REMOVE_REFERENCES;
+}
+
+static bool is_declaration(enum command_type type) {
+  return is_about_index(type) || is_about_search(type) || is_about_references(type) ||
+         command_changes_schema(type);
+}
+
+bool command_begins_filling(const struct command *command) {
+  return command->type == COMMAND_DECLARE_SCHEMA && stored_schema_parse(command->body).filling.n > 0;
+}
+
+static size_t count_in(struct slice text, const char *part) {
+  size_t n = 0;
+  for (const char *at; text.n > 0 && (at = memmem(text.at, text.n, part, strlen(part))) != NULL; n++)
+    text = (struct slice){at + 1, (size_t)(text.at + text.n - at) - 1};
+  return n;
+}
+
+static bool begins_verification(const struct command *command) {
+  return command->type == COMMAND_DECLARE_REFERENCES && count_in(command->body, "\"unverified\":true") > 0;
+}
+
+static bool only_removes(const struct command *command) {
+  return command->type == COMMAND_DROP || command->type == COMMAND_REMOVE_INDEX ||
+         command->type == COMMAND_REMOVE_SCHEMA || command->type == COMMAND_REMOVE_SEARCH ||
+         (is_about_references(command->type) && !begins_verification(command));
+}
+
+/* Appends a line that is the same for two entries about the same declaration. An entry has all references of
+ * its collection, so only their number tells them apart. */
+static void append_key(const struct command *command, struct bytes *out) {
+  const struct slice collection = command->collection;
+  bytes_printf(out, "\n%.*s ", (int)collection.n, collection.at);
+  if (is_about_index(command->type))
+    bytes_printf(out, "index %d %.*s", command->type == COMMAND_DECLARE_CASELESS_ORDER, (int)command->id.n,
+                 command->id.at);
+  else if (is_about_references(command->type))
+    bytes_printf(out, "references %zu", count_in(command->body, "\"to\":"));
+  else if (command->type != COMMAND_DROP)
+    bytes_append_string(out, is_about_search(command->type) ? "search" : "schema");
+  bytes_append_string(out, "\n");
+}
+
+/* ---- One series ---- */
+
+struct series_search {
+  const struct past *past;
+  struct past_series *series; /* the current one */
+  uint64_t given;             /* the search ends with the series that has this revision */
+  uint64_t pause_ms_max;
+  bool follows_load; /* the series continues a restore or import */
+  bool is_ended;     /* no further entry joins the series */
+  bool has_addition;
+  struct bytes keys;
+  struct bytes unfinished; /* the collection whose filling or verification is under way, or empty */
+  bool is_filling;
+};
+
+static bool is_soon_after(const struct past *past, uint64_t earlier, uint64_t later, uint64_t pause_ms_max) {
+  /* The node has not yet noted the time of its last second of entries. */
+  const uint64_t earlier_ms = past_time_of(past, earlier, NULL), later_ms = past_time_of(past, later, NULL);
+  return earlier_ms == 0 || (later_ms != 0 ? later_ms : past->options.opened_ms) <= earlier_ms + pause_ms_max;
+}
+
+static bool continues_unfinished(const struct series_search *s, const struct command *command) {
+  return slice_equal(slice_of_bytes(&s->unfinished), command->collection) &&
+         (s->is_filling ? !command_begins_filling(command) && command->type != COMMAND_REMOVE_SCHEMA &&
+                              command->type != COMMAND_DROP
+                        : command->type == COMMAND_DECLARE_REFERENCES && !begins_verification(command));
+}
+
+/* One command changes no declaration twice, and none both drops and declares. */
+static bool may_join(struct series_search *s, uint64_t revision, const struct command *command,
+                     struct bytes *key) {
+  if (continues_unfinished(s, command)) return true;
+  if (s->is_ended || !is_soon_after(s->past, s->series->until, revision, s->pause_ms_max)) return false;
+  if (command->type == COMMAND_DROP && (s->has_addition || s->follows_load)) return false;
+  if (s->series->has_drop && !only_removes(command)) return false;
+  /* A restore verifies the references that it has suspended, and may then replace them. */
+  if (s->follows_load && is_about_references(command->type)) return true;
+  return strstr(bytes_text(&s->keys), bytes_text(key)) == NULL;
+}
+
+static void join(struct series_search *s, uint64_t revision, const struct command *command,
+                 struct slice key) {
+  struct past_series *series = s->series;
+  series->until = revision;
+  if (!past_list_has(slice_of_bytes(&series->collections), command->collection))
+    bytes_printf(&series->collections, "%s%.*s", series->collections.n > 0 ? "," : "",
+                 (int)command->collection.n, command->collection.at);
+  series->has_drop |= command->type == COMMAND_DROP;
+  series->has_declaration |= command->type != COMMAND_DROP;
+  s->has_addition |= !only_removes(command);
+  bytes_append_slice(&s->keys, key);
+
+  /* A filling moves references, so it outlasts their verification. */
+  if (s->is_filling && !command_changes_schema(command->type)) return;
+  s->is_filling = command_begins_filling(command);
+  s->unfinished.n = 0;
+  if (s->is_filling || begins_verification(command)) bytes_append_slice(&s->unfinished, command->collection);
+}
+
+static void begin_series(struct series_search *s, uint64_t revision) {
+  past_series_close(s->series);
+  s->series->since = revision - 1;
+  s->is_ended = s->has_addition = s->is_filling = false;
+  s->keys.n = s->unfinished.n = 0;
+}
+
+/* A client's write to one of its collections ends a series, unless a long request is still at work. */
+static void take_writes(struct series_search *s, uint64_t revision, struct entry_writes writes) {
+  const struct slice collections = slice_of_bytes(&s->series->collections);
+  const bool is_own_work =
+      writes.command.origin.kind == ORIGIN_FILL || writes.command.type == COMMAND_CHECK_UNIQUE;
+  if (is_own_work && !s->is_ended && (s->is_filling || past_list_has(collections, writes.command.collection)))
+    s->series->until = revision;
+  if (past_is_undo(writes.command.origin.kind)) s->is_ended = true;
+  if (is_own_work || s->follows_load || s->unfinished.n > 0) return;
+  for (struct command write; !s->is_ended && entry_writes_next(&writes, &write);)
+    s->is_ended = past_list_has(collections, write.collection);
+}
+
+static void take_entry(void *argument, uint64_t revision, struct entry_writes writes) {
+  struct series_search *s = argument;
+  const struct command *command = &writes.command;
+  if (revision > s->given && s->is_ended) return;
+  if (!is_declaration(command->type) && command->type != COMMAND_DROP) {
+    take_writes(s, revision, writes);
+    return;
+  }
+  struct bytes key = {0};
+  append_key(command, &key);
+  const bool joins = may_join(s, revision, command, &key);
+  if (!joins && revision <= s->given) begin_series(s, revision);
+  if (joins || revision <= s->given)
+    join(s, revision, command, slice_of_bytes(&key));
+  else
+    s->is_ended = true;
+  bytes_close(&key);
+}
+
+static void run_search(struct past *past, struct series_search *s, uint64_t since, uint64_t until) {
+  visit_entries(past, since, until, take_entry, s);
+  bytes_close(&s->keys);
+  bytes_close(&s->unfinished);
+}
+
+void past_find_series(struct past *past, uint64_t revision, struct past_series *series) {
+  *series = (struct past_series){0};
+  struct series_search search = {
+      .past = past, .series = series, .given = revision, .pause_ms_max = PAUSE_MS_MAX, .is_ended = true};
+  run_search(past, &search, 0, past->newest);
+  if (series->since >= revision || series->until < revision) past_series_close(series);
+}
+
+void past_find_series_of_load(struct past *past, const struct past_request *request,
+                              struct past_series *series) {
+  /* A restore makes its first declarations itself, after the leader has noted `since`. */
+  const uint64_t since = smaller_of(request->origin.since, request->first - 1);
+  *series = (struct past_series){.since = since, .until = request->last};
+  struct series_search search = {
+      .past = past, .series = series, .pause_ms_max = LOAD_PAUSE_MS_MAX, .follows_load = true};
+  run_search(past, &search, request->last, past->newest);
+  series->collections.n = 0;
+  series->has_declaration = past_has_declarations(past, NULL, series->since, series->until);
+}
+
+void past_series_close(struct past_series *series) {
+  bytes_close(&series->collections);
+  *series = (struct past_series){0};
+}
+
+/* ---- Any declaration ---- */
+
+struct declaration_search {
+  const struct past_subject *subject;
+  bool is_found;
+};
+
+static void note_declaration(void *argument, uint64_t revision, struct entry_writes writes) {
+  struct declaration_search *search = argument;
+  (void)revision;
+  if (is_declaration(writes.command.type) && past_subject_covers(search->subject, writes.command.collection))
+    search->is_found = true;
+}
+
+bool past_has_declarations(struct past *past, const struct past_subject *subject, uint64_t since,
+                           uint64_t until) {
+  struct declaration_search search = {.subject = subject};
+  visit_entries(past, since, until, note_declaration, &search);
+  return search.is_found;
+}
