@@ -162,8 +162,12 @@ enum api_action undo_forecast_get(struct exchange *x) {
   field_text(&body, "limited_by", limit);
   field_text(&body, "schema",
              schema != NULL ? kinds[stored_schema_parse(store_record_body(schema)).kind] : NULL);
-  if (references_to(replica_newest_references(x->replica), x->collection).n > 0)
-    field_bool(&body, "referenced", true);
+  const struct reference_list references =
+      references_to(replica_newest_references(x->replica), x->collection);
+  bool has_hidden = false;
+  for (size_t i = 0; i < references.n; i++) has_hidden |= !access_sees(x, references.at[i]->collection);
+  if (references.n > 0) field_bool(&body, "referenced", true);
+  if (has_hidden) field_bool(&body, "hidden_references", true);
   bytes_append_string(&body, "}");
   return respond_json(&x->response, 200, &body);
 }

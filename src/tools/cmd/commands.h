@@ -32,7 +32,7 @@
   X(import, "import documents from a CSV, JSON or NDJSON file")                                              \
   X(export, "export documents as NDJSON or CSV")                                                             \
   X(csv, "convert a CSV file to JSON documents")                                                             \
-  X(drop, "delete all documents of a collection")                                                            \
+  X(drop, "empty a collection, or remove collections")                                                       \
   GROUP("The cluster")                                                                                       \
   X(status, "show a cluster's health")                                                                       \
   X(top, "show which requests cause the most work")                                                          \

@@ -2,8 +2,6 @@
 
 #include "base/array.h"
 #include "base/protocol.h"
-#include "base/shell_word.h"
-#include "cmd/commands.h"
 #include "cmd/documents/batches.h"
 #include "cmd/documents/cascade_count.h"
 #include "cmd/documents/hints.h"
@@ -56,17 +54,6 @@ static enum outcome check_permission_by_write(const struct bulk *bulk) {
   return bulk->client->reply.status == 507 ? OUTCOME_DONE : outcome;
 }
 
-static enum outcome read_cluster(struct bulk *bulk) {
-  struct client *client = bulk->client;
-  const struct http_client_call call = {
-      .method = "GET", .url = "/v1/cluster", .timeout_ms = RETRY_ATTEMPT_MS};
-  const enum outcome outcome = retry_request(client, call, bulk->options->timeout_ms);
-  if (outcome != OUTCOME_DONE) return outcome;
-  if (cluster_view_parse(&bulk->cluster, slice_of_bytes(&client->reply.body)) != 0)
-    return fail_on_response(client);
-  return OUTCOME_DONE;
-}
-
 static enum outcome count_collection(struct bulk *bulk) {
   const struct document_options unfiltered = {.arguments = bulk->options->arguments,
                                               .timeout_ms = bulk->options->timeout_ms};
@@ -100,7 +87,7 @@ static enum outcome count_cascade(struct bulk *bulk) {
  */
 static enum outcome prepare(struct bulk *bulk) {
   const struct document_options *options = bulk->options;
-  enum outcome outcome = read_cluster(bulk);
+  enum outcome outcome = request_cluster_view(bulk->client, options->timeout_ms, &bulk->cluster);
   if (outcome != OUTCOME_DONE) return outcome;
   if (bulk->patch != NULL && !check_patch_size(bulk->client, &bulk->cluster, bulk->patch))
     return OUTCOME_FAILED;
@@ -187,8 +174,7 @@ static enum outcome confirm(struct bulk *bulk) {
   if (options->yes) return OUTCOME_DONE;
   /* A script fails even without matches, or its mistake would show only on the day that there are some. */
   if (!bulk_would_ask(options)) {
-    client_fail(bulk->client, "cannot ask for confirmation without a terminal, so nothing was changed; pass "
-                              "--yes to make the change, or --dry-run to count the documents");
+    client_fail(bulk->client, NEEDS_TERMINAL_ERROR);
     return OUTCOME_FAILED;
   }
   if (bulk->matched_n == 0) return OUTCOME_DONE;
@@ -209,6 +195,14 @@ static void note_interrupt(int number) {
   if (number == SIGINT && write(STDERR_FILENO, notice, sizeof notice - 1) < 0) errno = error;
 }
 
+void bulk_catch_interrupt(void) {
+  signals_catch_interrupt_once(note_interrupt);
+}
+
+int bulk_interrupt(void) {
+  return interrupt;
+}
+
 static enum outcome write_matches(struct bulk *bulk) {
   struct matches *matches = &bulk->matches;
   struct batches batches = {.client = bulk->client,
@@ -223,7 +217,7 @@ static enum outcome write_matches(struct bulk *bulk) {
   struct progress progress = {0};
   enum outcome outcome = OUTCOME_DONE;
   batches_begin(&batches);
-  signals_catch_interrupt_once(note_interrupt);
+  bulk_catch_interrupt();
   while (outcome == OUTCOME_DONE && interrupt == 0 && batches_finished(&batches) < matches->n) {
     if (batches_finished(&batches) > 0) progress_show(&progress, batches_finished(&batches), matches->n);
     outcome = batches_write_next(&batches);
@@ -238,6 +232,25 @@ static enum outcome write_matches(struct bulk *bulk) {
   return has_lost_field ? OUTCOME_CONFLICT : outcome;
 }
 
+enum outcome request_drop(struct client *client, const char *collection, const char *change,
+                          uint64_t timeout_ms) {
+  struct bytes path = {0}, headers = {0};
+  char key[RETRY_KEY_BYTES];
+  retry_make_key(key);
+  bytes_printf(&path, "/v1/collections/%s", collection);
+  bytes_printf(&headers, "Idempotency-Key: %s\r\n", key);
+  if (change != NULL) bytes_printf(&headers, "Prefer: change=%s\r\n", change);
+  const struct http_client_call call = {.method = "DELETE",
+                                        .url = bytes_text(&path),
+                                        .headers = bytes_text(&headers),
+                                        .timeout_ms = RETRY_ATTEMPT_MS};
+  const enum outcome outcome = retry_request(client, call, timeout_ms);
+  bytes_close(&path);
+  bytes_close(&headers);
+  if (outcome != OUTCOME_DONE) return is_conflict(&client->reply) ? OUTCOME_CONFLICT : outcome;
+  return client->reply.status == 204 ? OUTCOME_DONE : fail_on_response(client);
+}
+
 static enum outcome write_drop(struct bulk *bulk) {
   /* The response has no count, and the user may have taken long to answer. */
   enum outcome outcome = count_collection(bulk);
@@ -245,21 +258,9 @@ static enum outcome write_drop(struct bulk *bulk) {
   bulk->matched_n = bulk->total_n;
   if (bulk->matched_n == 0) return OUTCOME_DONE;
 
-  struct bytes path = {0}, headers = {0};
-  char key[RETRY_KEY_BYTES];
-  retry_make_key(key);
-  bytes_printf(&path, "/v1/collections/%s", bulk->collection);
-  bytes_printf(&headers, "Idempotency-Key: %s\r\n", key);
-  const struct http_client_call call = {.method = "DELETE",
-                                        .url = bytes_text(&path),
-                                        .headers = bytes_text(&headers),
-                                        .timeout_ms = RETRY_ATTEMPT_MS};
-  signals_catch_interrupt_once(note_interrupt);
-  outcome = retry_request(bulk->client, call, bulk->options->timeout_ms);
-  bytes_close(&path);
-  bytes_close(&headers);
-  if (outcome != OUTCOME_DONE) return is_conflict(&bulk->client->reply) ? OUTCOME_CONFLICT : outcome;
-  if (bulk->client->reply.status != 204) return fail_on_response(bulk->client);
+  bulk_catch_interrupt();
+  outcome = request_drop(bulk->client, bulk->collection, NULL, bulk->options->timeout_ms);
+  if (outcome != OUTCOME_DONE) return outcome;
   bulk->report.changed_n = bulk->matched_n;
   bulk->report.revision = revision_of_change(&bulk->client->reply);
   return OUTCOME_DONE;
@@ -267,24 +268,11 @@ static enum outcome write_drop(struct bulk *bulk) {
 
 /* ---- The result ---- */
 
-static void append_option(struct bytes *out, const char *name, const char *value) {
-  if (value == NULL) return;
-  bytes_printf(out, " --%s", name);
-  shell_argument_append(out, slice_of(value));
-}
-
-/* A revision means another change in another cluster, so the command always names the nodes. */
 static void append_undo(const struct bulk *bulk, struct bytes *out) {
-  const struct client_options *connection = &bulk->options->client;
   bytes_printf(out, "coracle undo --change %" PRIu64, bulk->report.revision);
   if (bulk->outlook.keeps_timestamps || bulk->options->keep_timestamps)
     bytes_append_string(out, " --keep-timestamps");
-  struct bytes nodes = {0};
-  client_append_node_option(bulk->client, &bulk->cluster, &nodes);
-  append_option(out, "node", bytes_text(&nodes));
-  bytes_close(&nodes);
-  append_option(out, "ca", connection->ca);
-  append_option(out, "secret-file", connection->secret_file);
+  append_connection_options(bulk->client, &bulk->cluster, out);
 }
 
 static void print_json(const struct bulk *bulk, struct slice undo) {
@@ -336,8 +324,7 @@ static void finish(const struct bulk *bulk, enum outcome outcome) {
     print_text(bulk, slice_of_bytes(&undo));
   fflush(stdout);
   const bool may_have_written = outcome == OUTCOME_UNAVAILABLE || bulk->report.changed_n > 0;
-  if (may_have_written && undo.n == 0 && !bulk->outlook.is_impossible)
-    fputs("On a node's host, 'coracle history' shows what was changed, and how to undo it.\n", stderr);
+  if (may_have_written && undo.n == 0 && !bulk->outlook.is_impossible) fputs(SEE_HISTORY_ADVICE, stderr);
   bytes_close(&undo);
   if (bulk->matched_n == 0) hint_about_selection(bulk->client, bulk->options);
   if (interrupt == 0) return;
@@ -423,26 +410,10 @@ enum outcome bulk_delete_one(struct client *client, const struct document_option
   return outcome;
 }
 
-static enum outcome drop_collection(struct client *client, const struct document_options *options) {
+enum outcome bulk_drop(struct client *client, const struct document_options *options) {
   struct bulk bulk = {
       .client = client, .options = options, .collection = options->arguments.at[0], .is_drop = true};
   const enum outcome outcome = count_collection(&bulk);
   bulk.matched_n = bulk.total_n;
   return outcome == OUTCOME_DONE ? run_change(&bulk) : outcome;
-}
-
-int drop_command(int argc, char **argv) {
-  static const struct option table[] = {CONFIRMATION_OPTIONS, COMMON_OPTIONS};
-  static const struct option_command command = {
-      .name = "drop",
-      .summary =
-          "Deletes all documents of a collection in one step. It counts them, asks for confirmation, "
-          "and prints the command that brings them back. The collection's indexes, schema, search and "
-          "references stay declared." EXIT_STATUSES_WITH("4 if another collection refers to a document, "),
-      OPTION_TABLE(table),
-      .argument = "COLLECTION",
-      .arguments_max = 1,
-      .check = check_selection,
-  };
-  return run_command(command, argc, argv, drop_collection);
 }

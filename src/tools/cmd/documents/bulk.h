@@ -31,7 +31,23 @@ enum outcome bulk_change(struct client *, const struct document_options *, const
  * and `revision` its current one. It asks only at a terminal, and only if other documents are changed. */
 enum outcome bulk_delete_one(struct client *, const struct document_options *, struct slice id,
                              uint64_t revision);
+/* Deletes all documents of the argument's collection in the same way. */
+enum outcome bulk_drop(struct client *, const struct document_options *);
+
+/* ---- Steps that `coracle drop --declarations` shares ---- */
+
+#define NEEDS_TERMINAL_ERROR                                                                                 \
+  "cannot ask for confirmation without a terminal, so nothing was changed; pass --yes to make the change, "  \
+  "or --dry-run to count the documents"
+#define SEE_HISTORY_ADVICE "On a node's host, 'coracle history' shows what was changed, and how to undo it.\n"
+
 /* Returns true if the user is at a terminal, and has not given --yes. */
 bool bulk_would_ask(const struct document_options *);
+/* After this call, the first interrupt does not end the process. */
+void bulk_catch_interrupt(void);
+/* Returns the signal of that interrupt, or 0. */
+int bulk_interrupt(void);
+/* `change` is the id for the header Prefer, or NULL. */
+enum outcome request_drop(struct client *, const char *collection, const char *change, uint64_t timeout_ms);
 
 #endif

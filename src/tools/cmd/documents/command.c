@@ -1,11 +1,15 @@
 #include "cmd/documents/command.h"
 
+#include "base/memory.h"
+#include "base/shell_word.h"
 #include "cmd/documents/hints.h"
 #include "cmd/documents/output.h"
 #include "filter/query.h"
 #include "http/response.h"
+#include "store/command.h"
 
 #include <ctype.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 /* A name may have spaces, so only the documents show whether 'id, name' or 'id name' is a mistake. It is one
@@ -90,6 +94,22 @@ bool is_text_at_terminal(const struct document_options *options) {
   return options->client.output == CLIENT_TEXT && isatty(STDOUT_FILENO);
 }
 
+static void append_option(const char *name, const char *value, struct bytes *out) {
+  if (value == NULL) return;
+  bytes_printf(out, " --%s", name);
+  shell_argument_append(out, slice_of(value));
+}
+
+void append_connection_options(const struct client *client, const struct cluster_view *view,
+                               struct bytes *out) {
+  struct bytes nodes = {0};
+  client_append_node_option(client, view, &nodes);
+  append_option("node", bytes_text(&nodes), out);
+  bytes_close(&nodes);
+  append_option("ca", client->options->ca, out);
+  append_option("secret-file", client->options->secret_file, out);
+}
+
 bool reject_argument(const char *argument, const char *text, struct bytes *why) {
   options_show(argument, why);
   bytes_printf(why, " %s", text);
@@ -108,6 +128,19 @@ bool check_collection(const char *name, struct bytes *why) {
   return (*at == '\0' && !is_dots(name)) ||
          reject_argument(name, "is not a collection's name, which has letters, digits, '-', '_' and '.'",
                          why);
+}
+
+bool check_collection_list(const char *names, struct bytes *why) {
+  for (const char *at = names;; at++) {
+    const size_t n = strcspn(at, ",");
+    char *name = memory_strndup(at, n);
+    const bool is_valid = check_collection(name, why) &&
+                          (collection_name_is_valid(slice_of(name)) ||
+                           reject_argument(name, "is empty or too long for a collection's name", why));
+    free(name);
+    at += n;
+    if (!is_valid || *at == '\0') return is_valid;
+  }
 }
 
 bool is_json_filter(const char *argument) {
@@ -201,6 +234,15 @@ enum outcome request_scan(struct client *client, const struct document_options *
   const enum outcome outcome = retry_request(client, call, options->timeout_ms);
   bytes_close(&headers);
   return outcome;
+}
+
+enum outcome request_cluster_view(struct client *client, uint64_t timeout_ms, struct cluster_view *view) {
+  const struct http_client_call call = {
+      .method = "GET", .url = "/v1/cluster", .timeout_ms = RETRY_ATTEMPT_MS};
+  const enum outcome outcome = retry_request(client, call, timeout_ms);
+  if (outcome != OUTCOME_DONE) return outcome;
+  if (cluster_view_parse(view, slice_of_bytes(&client->reply.body)) != 0) return fail_on_response(client);
+  return OUTCOME_DONE;
 }
 
 /* Appends the body of a POST /v1/reads that only counts. */

@@ -26,7 +26,7 @@ struct document_options {
   const char *sort, *collation, *fields, *expand, *join, *search, *match, *language;
   const char *group, *buckets, *sum, *min, *max, *avg, *since, *file;
   const char *to, *on_delete;
-  bool remove, verify;
+  bool remove, verify, declarations;
   enum atomicity atomic;
   uint64_t fields_since; /* no option: see FIELDS_SINCE_FORMAT */
 };
@@ -79,12 +79,17 @@ struct document_options {
 int run_command(struct option_command, int argc, char **argv,
                 enum outcome (*run)(struct client *, const struct document_options *));
 bool is_text_at_terminal(const struct document_options *);
+/* Appends the options with which a printed command reaches the same cluster. They always name the nodes,
+ * since a revision means another change in another cluster. `view` may be NULL. */
+void append_connection_options(const struct client *, const struct cluster_view *view, struct bytes *out);
 
 /* ---- Checks of arguments. Each returns false after it has appended the reason to `why`. ---- */
 
 /* Always returns false. The reason is the argument, followed by the text. */
 bool reject_argument(const char *argument, const char *text, struct bytes *why);
 bool check_collection(const char *name, struct bytes *why);
+/* Checks names with commas between them. */
+bool check_collection_list(const char *names, struct bytes *why);
 /* Checks the filters. `values` is a struct document_options. */
 bool check_filters(const void *values, struct bytes *why);
 /* Checks the arguments COLLECTION [FILTER]... */
@@ -110,6 +115,8 @@ void add_fields_since(struct bytes *headers, uint64_t revision);
 long scan_attempt_ms(const struct document_options *);
 /* Sends such a read. */
 enum outcome request_scan(struct client *, const struct document_options *, const char *path);
+/* Reads the status of the cluster. The caller closes the view, which starts all zero. */
+enum outcome request_cluster_view(struct client *, uint64_t timeout_ms, struct cluster_view *);
 /* Counts the documents that the options select. */
 enum outcome request_count(struct client *, const struct document_options *, uint64_t *count);
 /* Sets *exists to whether some document of the collection has the field. */

@@ -11,7 +11,7 @@
 struct forecast {
   bool is_known;
   bool has_room;
-  bool is_table, is_strict, is_referenced;
+  bool is_table, is_strict, is_referenced, has_hidden_references;
 };
 
 /* The answers of all nodes that this host can reach. */
@@ -33,6 +33,7 @@ static struct forecast parse_forecast(struct slice body) {
                            .has_room = json_type(limit) == JSON_NULL,
                            .is_table = is_table,
                            .is_referenced = find_field(body, "referenced", &referenced),
+                           .has_hidden_references = find_field(body, "hidden_references", &referenced),
                            .is_strict = is_table || slice_is(schema, "\"strict\"")};
 }
 
@@ -113,6 +114,7 @@ void undo_outlook_find(struct client *client, const struct bulk_plan *plan, cons
   *outlook = (struct undo_outlook){.has_forecast = own.is_known,
                                    .is_strict = own.is_strict,
                                    .is_referenced = own.is_referenced,
+                                   .has_hidden_references = own.has_hidden_references,
                                    .keeps_timestamps = deletes_from_table && !all.has_old_node};
 
   if (view->has_history_off && !all.has_history)

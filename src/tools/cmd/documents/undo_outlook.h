@@ -17,12 +17,13 @@ struct bulk_plan {
 };
 
 struct undo_outlook {
-  bool has_forecast;     /* the node has given one, so the token may write the collection */
-  bool is_strict;        /* the forecast has named a strict schema or a table */
-  bool is_referenced;    /* it has said that references lead to the collection */
-  bool is_impossible;    /* there will be no undo */
-  bool keeps_timestamps; /* the undo needs --keep-timestamps, and all nodes that answer know it */
-  struct bytes warning;  /* a line for the user, or empty; the caller closes it */
+  bool has_forecast;          /* the node has given one, so the token may write the collection */
+  bool is_strict;             /* the forecast has named a strict schema or a table */
+  bool is_referenced;         /* it has said that references lead to the collection */
+  bool has_hidden_references; /* some come from collections that the token may not see; since 0.9.0 */
+  bool is_impossible;         /* there will be no undo */
+  bool keeps_timestamps;      /* the undo needs --keep-timestamps, and all nodes that answer know it */
+  struct bytes warning;       /* a line for the user, or empty; the caller closes it */
 };
 
 /* A node before 0.8.0, or a proxy, may give no forecast. That is no error. */
