@@ -1,6 +1,9 @@
 /* The checks before the first write. */
 #include "cmd/sqlite/destination.h"
 
+#include "base/protocol.h"
+#include "base/shell_word.h"
+#include "cmd/documents/references.h"
 #include "cmd/import/import.h"
 #include "cmd/sqlite/rows.h"
 
@@ -9,6 +12,70 @@
 #define OR_CHOOSE ", or choose other tables with --tables"
 
 static const struct document_options REQUESTS = {.timeout_ms = 20000};
+
+/* ---- Collections in the way ---- */
+
+static bool is_in_the_way(const struct destination *d, const char *collection) {
+  return declarations_name_collection(&d->in_the_way, slice_of(collection));
+}
+
+static void add_to_drop(struct destination *d, struct slice collection) {
+  if (!declarations_name_collection(&d->in_the_way, collection))
+    *ARRAY_PUSH(d->in_the_way.collections) = memory_strndup(collection.at, collection.n);
+}
+
+/* The import will be refused, as client->error says. The checks continue, so that one command can clear the
+ * way. */
+static void note_in_the_way(struct destination *d, const char *collection) {
+  if (d->refusal.n == 0) bytes_append_string(&d->refusal, d->client->error);
+  add_to_drop(d, slice_of(collection));
+}
+
+/* A drop must include the children of its collections. Those from the database go too, since the import
+ * brings them back. Any other child only has to give up its reference. */
+static void include_children(struct destination *d, const struct reference_set *references) {
+  for (size_t i = 0; i < d->in_the_way.collections.n; i++) {
+    const struct reference_list list = references_to(references, slice_of(d->in_the_way.collections.at[i]));
+    for (size_t k = 0; k < list.n; k++) {
+      const struct reference *r = list.at[k];
+      if (declarations_name_collection(&d->catalog->declarations, r->collection)) {
+        add_to_drop(d, r->collection);
+        continue;
+      }
+      bytes_append_string(&d->advice, "  coracle reference --remove");
+      append_connection_options(d->client, NULL, &d->advice);
+      if (r->collection.at[0] == '-' || r->field.at[0] == '-') bytes_append_string(&d->advice, " --");
+      shell_argument_append(&d->advice, r->collection);
+      shell_argument_append(&d->advice, r->field);
+      bytes_append_string(&d->advice, "\n");
+    }
+  }
+}
+
+/* Always returns false. */
+static bool refuse_with_drop(struct destination *d) {
+  struct reference_set *references = reference_set_new();
+  /* After a failure, the drop itself names the children that it lacks. */
+  if (d->present.protocol_version >= PROTOCOL_REFERENCES)
+    request_references(d->client, REQUESTS.timeout_ms, references);
+  bytes_append_string(
+      &d->advice, "To import in place of those collections, first remove them with all their documents:\n");
+  include_children(d, references);
+  reference_set_release(references);
+
+  bool looks_like_option = false;
+  for (size_t i = 0; i < d->in_the_way.collections.n; i++)
+    looks_like_option |= d->in_the_way.collections.at[i][0] == '-';
+  bytes_append_string(&d->advice, "  coracle drop --declarations");
+  append_connection_options(d->client, NULL, &d->advice);
+  if (looks_like_option) bytes_append_string(&d->advice, " --");
+  /* Names need no quotes. Commas join them if they are too many for a command's arguments. */
+  const char *separator = d->in_the_way.collections.n > OPTION_ARGUMENTS_MAX ? "," : " ";
+  for (size_t i = 0; i < d->in_the_way.collections.n; i++)
+    bytes_printf(&d->advice, "%s%s", i > 0 ? separator : " ", d->in_the_way.collections.at[i]);
+  bytes_append_string(&d->advice, "\n");
+  return client_fail(d->client, "%s", bytes_text(&d->refusal));
+}
 
 /* ---- Stored documents ---- */
 
@@ -48,11 +115,12 @@ static bool match_page(struct destination *d, struct sql_table *table) {
     struct document_hash *row = hash_table_find(&table->missing, hash_of(d, document), HASHES);
     if (row == NULL) {
       const struct slice id = field_of(document, "id");
-      return client_fail(
-          d->client,
-          "the collection %s holds other data: the database lacks its document %.*s, or has other "
-          "values for it. Use the options of any earlier import, drop the collection" OR_CHOOSE,
-          table->collection, (int)id.n, id.at);
+      client_fail(d->client,
+                  "the collection %s holds other data: the database lacks its document %.*s, or has other "
+                  "values for it. Use the options of any earlier import, drop the collection" OR_CHOOSE,
+                  table->collection, (int)id.n, id.at);
+      note_in_the_way(d, table->collection);
+      return false;
     }
     hash_table_remove(&table->missing, row, HASHES);
   }
@@ -134,53 +202,52 @@ static const struct sql_table *incomplete_table(const struct destination *d, con
 }
 
 /* The import replaces no declaration. Further ones may stay, unless they could refuse rows. */
-static bool check_step(struct destination *d, const struct step *step) {
+static void check_step(struct destination *d, const struct step *step) {
   static const char *const removals[] = {[DECLARED_INDEX] = "index remove",
                                          [DECLARED_SCHEMA] = "schema --remove",
                                          [DECLARED_REFERENCE] = "reference --remove"};
   const struct declared *present = step->present;
-  if (present == NULL) return true;
+  if (present == NULL) return;
   const bool may_refuse_rows = step->needs_prune &&
                                (present->kind == DECLARED_REFERENCE || present->unique != UNIQUE_NONE) &&
                                incomplete_table(d, present->collection) != NULL;
-  if (present->kind != DECLARED_SCHEMA && step->action != STEP_REPLACE && !may_refuse_rows) return true;
-  return client_fail(
-      d->client,
-      "the collection %s has other declarations than the database. Run 'coracle %s %s%s%s'" OR_CHOOSE,
-      present->collection, removals[present->kind], present->collection, present->name[0] != '\0' ? " " : "",
-      present->name);
+  if (present->kind != DECLARED_SCHEMA && step->action != STEP_REPLACE && !may_refuse_rows) return;
+  client_fail(d->client,
+              "the collection %s has other declarations than the database. Run 'coracle %s %s%s%s'" OR_CHOOSE,
+              present->collection, removals[present->kind], present->collection,
+              present->name[0] != '\0' ? " " : "", present->name);
+  note_in_the_way(d, present->collection);
 }
 
 /* References are declared last, so an existing one shows that an earlier import has stored all its rows. If a
  * collection was dropped since, the reference must go until the rows are back, which come in no useful order.
  */
-static bool plan_around_reference(struct destination *d, const struct declared *wanted) {
+static void plan_around_reference(struct destination *d, const struct declared *wanted) {
   const struct declared *present = declarations_find(&d->present, wanted);
   const struct sql_table *sides[] = {incomplete_table(d, wanted->collection),
                                      incomplete_table(d, wanted->to)};
-  if (present == NULL || (sides[0] == NULL && sides[1] == NULL)) return true;
-  for (size_t i = 0; i < 2; i++)
-    if (sides[i] != NULL && sides[i]->stored_n > 0)
-      return client_fail(
-          d->client,
-          "an earlier import has finished, but %s has only %s of the %s rows. The others were deleted "
-          "there, or are new in the database. Drop the collection" OR_CHOOSE,
-          sides[i]->collection, GROUPED(sides[i]->stored_n), GROUPED(sides[i]->rows_n));
+  if (present == NULL || (sides[0] == NULL && sides[1] == NULL)) return;
+  for (size_t i = 0; i < 2; i++) {
+    if (sides[i] == NULL || sides[i]->stored_n == 0) continue;
+    client_fail(d->client,
+                "an earlier import has finished, but %s has only %s of the %s rows. The others were deleted "
+                "there, or are new in the database. Drop the collection" OR_CHOOSE,
+                sides[i]->collection, GROUPED(sides[i]->stored_n), GROUPED(sides[i]->rows_n));
+    note_in_the_way(d, sides[i]->collection);
+  }
   *ARRAY_PUSH(d->plan.steps) =
       (struct step){.action = STEP_REMOVE, .phase = PHASE_FREE_REFERENCES, .present = present};
   *ARRAY_PUSH(d->plan.steps) = (struct step){.action = STEP_ADD, .phase = PHASE_REFERENCES, .wanted = wanted};
-  return true;
 }
 
 static bool plan_declarations(struct destination *d) {
   const struct declarations *wanted = &d->catalog->declarations;
   d->plan = (struct plan){.file = wanted, .cluster = &d->present};
   if (!plan_make(&d->plan)) return false;
-  for (size_t i = 0; i < d->plan.steps.n; i++)
-    if (!check_step(d, &d->plan.steps.at[i])) return false;
+  for (size_t i = 0; i < d->plan.steps.n; i++) check_step(d, &d->plan.steps.at[i]);
   for (size_t i = 0; i < wanted->items.n; i++)
-    if (wanted->items.at[i].kind == DECLARED_REFERENCE && !plan_around_reference(d, &wanted->items.at[i]))
-      return false;
+    if (wanted->items.at[i].kind == DECLARED_REFERENCE) plan_around_reference(d, &wanted->items.at[i]);
+  if (d->in_the_way.collections.n > 0) return refuse_with_drop(d);
   if (!plan_fit_limits(d->client, &d->plan, false)) {
     /* Its other advice is about --prune, which this command lacks. */
     const char *advice = strstr(d->client->error, ". ");
@@ -198,11 +265,14 @@ bool destination_check(struct destination *d) {
       declarations_read_cluster(d->client, &REQUESTS, &d->catalog->declarations, &d->present) != OUTCOME_DONE)
     return false;
   FOR_EACH_TABLE (table, d->catalog)
-    if (!find_stored_rows(d, table)) return false;
+    if (!find_stored_rows(d, table) && !is_in_the_way(d, table->collection)) return false;
   return plan_declarations(d) && check_sizes(d);
 }
 
 void destination_close(struct destination *d) {
   declarations_close(&d->present);
   ARRAY_CLOSE(d->plan.steps);
+  declarations_close(&d->in_the_way);
+  bytes_close(&d->refusal);
+  bytes_close(&d->advice);
 }

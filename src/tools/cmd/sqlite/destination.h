@@ -12,6 +12,11 @@ struct destination {
   struct declarations present; /* of the catalog's collections */
   struct plan plan;            /* leads from those to the catalog's */
   uint64_t created_n, unchanged_n;
+
+  /* Of collections that differ from their tables. */
+  struct declarations in_the_way; /* names them, and declares nothing */
+  struct bytes refusal;           /* the reason for the first; owned */
+  struct bytes advice;            /* lines that follow the error message, with a command; owned */
 };
 
 /* ---- destination.c ---- */

@@ -181,6 +181,7 @@ static void print_error(struct database_import *import) {
     terminal_error("coracle import: %s: %s", import->options->file, bytes_text(&import->db.error));
   else
     client_print_error(import->client);
+  fputs(bytes_text(&import->destination.advice), stderr);
 }
 
 static bool plan_and_confirm(struct database_import *import) {
