@@ -16,6 +16,13 @@
  * meanwhile, their documents stay. In either case, a document or token that has expired since the backup is
  * left out, and a token that was renewed is kept.
  *
+ * With existing=keep, the store need not be empty. Each write is on condition that its id is free, so a
+ * document that another client writes meanwhile stays. Only collections without declarations get those of the
+ * backup. None is declared before the end, so a restore that has stopped earlier finds them so again.
+ *
+ * A dry run checks the documents against the cluster's schemas, and counts each batch in place of proposing
+ * it.
+ *
  * Several batches are in the log at a time, since each takes as long as the disks of a majority do. With
  * indexes, a batch has several log entries (writes/writer.h). Results do not say which entry they are for: an
  * entry that was applied is found by its documents. Entries that are left when all results have come were
@@ -106,7 +113,8 @@ static enum api_action finish(struct exchange *x, struct restore *r, size_t *bud
   }
   /* Each call continues with the first work that is left: postponed documents, indexes, settings, references,
    * tokens. */
-  if (rejections_begin_round(&r->rejections, r->created + r->replaced)) return API_WORKING;
+  if (r->is_dry_run) return restore_respond_finished(x, r);
+  if (rejections_begin_round(&r->rejections, restore_scope_stored(&r->scope))) return API_WORKING;
   if (r->declared_n < r->indexes_n) {
     r->declaration = restore_declaration_of(r, &r->indexes[r->declared_n]);
     return migrate_and_declare(x, r, budget);
@@ -172,6 +180,17 @@ static enum api_action prepare(struct exchange *x, struct restore *r, struct bul
   return API_WORKING;
 }
 
+/* A dry run counts the batch as if it were applied. Its other documents stay due. */
+static void count_batch(const struct exchange *x, struct restore *r, struct bulk_writer *batch) {
+  for (struct write *write = batch->writes; write < batch->writes + batch->ready_n; write++) {
+    const bool exists = store_get(replica_store(x->replica), write->collection, write->id) != NULL;
+    const enum document_outcome if_exists = r->replaces ? DOCUMENT_REPLACED : DOCUMENT_KEPT;
+    restore_scope_count(&r->scope, x, write->collection, exists ? if_exists : DOCUMENT_CREATED);
+    writer_finish(batch, write);
+  }
+  writer_restart(batch);
+}
+
 static enum api_action propose_due(struct exchange *x, struct restore *r, size_t at, size_t *budget) {
   struct bulk_writer *batch = &r->batches[at];
   struct error error;
@@ -180,10 +199,9 @@ static enum api_action propose_due(struct exchange *x, struct restore *r, size_t
     const enum api_action action = prepare(x, r, batch, &is_full, budget);
     if (!is_full) return action;
   }
-  if (batch->n == 0) {
-    r->states[at] = BATCH_OPEN;
-    return API_WORKING;
-  }
+  if (r->is_dry_run) count_batch(x, r, batch);
+  if (batch->n == 0) r->states[at] = BATCH_OPEN;
+  if (batch->n == 0 || r->is_dry_run) return API_WORKING;
   const struct reference *verified = restored_references_suspend(&r->references, x, batch);
   if (verified != NULL) return store_as_unverified(x, r, *verified);
   const enum writer_status status = writer_propose(batch, x, COMMAND_BATCH, &error);
@@ -195,7 +213,7 @@ static enum api_action propose_due(struct exchange *x, struct restore *r, size_t
 static enum api_action propose(struct exchange *x, struct restore *r, size_t *budget) {
   const size_t full = r->filled;
   size_t proposed = 0, bytes = 0;
-  if (r->closes_first) return restore_close_cluster(x, r);
+  if (r->closes_first && !r->is_dry_run) return restore_close_cluster(x, r);
   for (size_t i = 0; i < BATCHES_MAX; i++) {
     if (r->states[i] == BATCH_OPEN) continue;
     proposed++;
@@ -272,9 +290,11 @@ static void take_entry(const struct exchange *x, struct restore *r, const struct
   for (size_t i = 0; i < result->operations_n; i++) {
     const enum store_outcome outcome = result->operations[i].outcome;
     if (outcome == STORE_CREATED)
-      r->created++;
+      restore_scope_count(&r->scope, x, writes[i].collection, DOCUMENT_CREATED);
     else if (outcome == STORE_REPLACED)
-      r->replaced++;
+      restore_scope_count(&r->scope, x, writes[i].collection, DOCUMENT_REPLACED);
+    else if (outcome == STORE_EXISTS && r->keeps)
+      restore_scope_count(&r->scope, x, writes[i].collection, DOCUMENT_KEPT);
     else
       take_rejection(x, r, &writes[i], &result->operations[i]);
     if (outcome == STORE_CREATED || outcome == STORE_REPLACED)
@@ -293,23 +313,20 @@ static void take_entry(const struct exchange *x, struct restore *r, const struct
 
 /* ---- Results ---- */
 
-/* The store may be read: without existing=replace it has to be empty, as far as the client sees it. */
+/* The store may be read: with existing=fail it has to be empty, as far as the client sees it. */
 static enum api_action check_store(struct exchange *x, struct restore *r, enum replica_verdict verdict) {
-  struct slice name;
-  uint64_t count;
   if (verdict != REPLICA_READABLE) {
     x->call->keep_alive = false;
     x->response.keep_alive = false;
     return job_respond_read_failed(x, verdict);
   }
   r->has_read_store = true;
-  if (r->replaces ||
-      !grant_next_collection(x->call->grant, replica_store(x->replica), (struct slice){0}, &name, &count))
-    return API_WORKING;
+  if (r->replaces || r->keeps || !restore_scope_has_documents(&r->scope, x)) return API_WORKING;
   struct error error;
   error_set(&error, PROBLEM_NOT_EMPTY,
             "The cluster already has documents. Restore into an empty cluster, or use existing=replace, "
-            "which overwrites documents that have the same id and deletes none.");
+            "which overwrites documents that have the same id and deletes none. To add only the missing "
+            "documents, use existing=keep.");
   return restore_stop(x, r, 0, &error);
 }
 
@@ -493,7 +510,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   const enum api_action action = take_lines(x, r, budget);
   import_reader_make_room(&r->reader, x->call, action == API_NEEDS_BODY);
   job->bytes = r->document.text.capacity + r->rejections.held_bytes + r->rejections.list.capacity +
-               restored_settings_memory_bytes(&r->settings) +
+               ARRAY_BYTES(r->scope.counts) + restored_settings_memory_bytes(&r->settings) +
                restored_references_memory_bytes(&r->references);
   for (size_t i = 0; i < BATCHES_MAX; i++) job->bytes += writer_memory_bytes(&r->batches[i]);
   return action;
@@ -506,6 +523,7 @@ static void release(struct job *job) {
   bytes_close(&r->document.text);
   json_checker_free(r->document.checker);
   rejections_close(&r->rejections);
+  restore_scope_close(&r->scope);
   restored_references_close(&r->references, job->replica);
   restored_settings_close(&r->settings, job->replica);
   for (size_t i = 0; i < BATCHES_MAX; i++) writer_clear(&r->batches[i]);
@@ -523,15 +541,31 @@ static void release(struct job *job) {
 }
 
 const struct parameter restore_parameters[] = {
-    {"existing", PARAMETER_CHOICE, .choices = "fail,replace", .allowed = "fail (the default) or replace",
-     .body_types = API_STREAMED_TYPES, .wrong_type = ONLY_FOR_IMPORTS},
+    {"existing", PARAMETER_CHOICE, .choices = "fail,replace,keep",
+     .allowed = "fail (the default), replace or keep", .body_types = API_STREAMED_TYPES,
+     .wrong_type = ONLY_FOR_IMPORTS},
     {"tokens", .kind = PARAMETER_BOOLEAN},
     {"edited", .kind = PARAMETER_BOOLEAN},
+    {"collections", .kind = PARAMETER_TEXT, .read = restore_read_collection_list},
+    {"declare", .kind = PARAMETER_TEXT, .read = restore_read_collection_list},
+    {"dry_run", .kind = PARAMETER_BOOLEAN},
     {0},
 };
 
 enum api_action backup_post(struct exchange *x) {
   static const struct job_type type = {step, result, release};
+  const bool keeps = parameter_equals(x, "existing", "keep");
+  const bool takes_no_tokens = keeps || parameter_is_given(x, "collections");
+  if (takes_no_tokens && parameter_equals(x, "tokens", "true")) {
+    parameter_reject_value(x, slice_of("tokens"), slice_of("true"),
+                           "only false with existing=keep or collections");
+    return API_RESPONDED;
+  }
+  if (!keeps && parameter_is_given(x, "declare")) {
+    parameter_reject_value(x, slice_of("declare"), parameter_text(x, "declare"),
+                           "given only with existing=keep");
+    return API_RESPONDED;
+  }
   if (!import_admit_request(x, line_bytes_max(x->api))) return API_RESPONDED;
   struct restore *r = memory_zalloc(sizeof *r);
   rejections_init(&r->rejections);
@@ -542,7 +576,12 @@ enum api_action backup_post(struct exchange *x) {
     r->batches[i].names_index = replica_last_proposal(x->replica);
   }
   r->replaces = parameter_equals(x, "existing", "replace");
-  r->skips_tokens = parameter_equals(x, "tokens", "false");
+  r->keeps = keeps;
+  r->is_dry_run = parameter_equals(x, "dry_run", "true");
+  r->scope.counts_each = r->is_dry_run;
+  bytes_append_slice(&r->scope.chosen, parameter_text(x, "collections"));
+  bytes_append_slice(&r->scope.declared, parameter_text(x, "declare"));
+  r->skips_tokens = takes_no_tokens || parameter_equals(x, "tokens", "false");
   r->is_edited = parameter_equals(x, "edited", "true");
   return job_begin(x, &r->job, &type);
 }

@@ -7,6 +7,7 @@
 #include "transfer/import.h"
 #include "transfer/restore_references.h"
 #include "transfer/restore_rejections.h"
+#include "transfer/restore_scope.h"
 #include "transfer/restore_settings.h"
 
 enum { BATCHES_MAX = 8 };
@@ -38,10 +39,13 @@ enum token_outcome { TOKEN_ADDED, TOKEN_REPLACED, TOKEN_UNCHANGED, TOKEN_RENEWED
 struct restore {
   struct job job;
   bool replaces;       /* ?existing=replace */
-  bool skips_tokens;   /* ?tokens=false */
+  bool keeps;          /* ?existing=keep */
+  bool is_dry_run;     /* ?dry_run=true */
+  bool skips_tokens;   /* ?tokens=false, existing=keep, or chosen collections */
   bool is_edited;      /* ?edited=true */
   bool has_read_store; /* the store may take the backup */
   enum awaited awaited;
+  struct restore_scope scope;
 
   /* The body. */
   struct import_reader reader;
@@ -70,16 +74,15 @@ struct restore {
 
   struct bulk_writer batches[BATCHES_MAX];
   enum batch_state states[BATCHES_MAX];
-  size_t filled;              /* the batch that documents go to; it is open */
-  bool was_refused;           /* a batch was: no other is proposed until it is in the log */
-  unsigned attempts;          /* to propose refused batches again */
-  uint64_t created, replaced; /* documents that were stored */
-  uint64_t expired;           /* documents that were left out, because their time to live is over */
+  size_t filled;     /* the batch that documents go to; it is open */
+  bool was_refused;  /* a batch was: no other is proposed until it is in the log */
+  unsigned attempts; /* to propose refused batches again */
   struct rejections rejections;
 
   /* Plain indexes are declared when all documents are stored, one after the other. A unique index is declared
    * at its line, before the documents, so that they need no check at the end. If the cluster's documents have
-   * duplicates then, it is declared again at the end, when the backup may have replaced them. */
+   * duplicates then, it is declared again at the end, when the backup may have replaced them.
+   * With existing=keep, it is declared only at the end. */
   struct restored_index {
     struct bytes collection, member; /* owned */
     enum uniqueness unique;

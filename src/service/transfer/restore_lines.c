@@ -8,6 +8,7 @@
 #include "api/outcomes.h"
 #include "api/parameters.h"
 #include "base/array.h"
+#include "store/counters.h"
 #include "tables/document.h"
 #include "transfer/restore_internal.h"
 
@@ -124,7 +125,7 @@ static bool add_index(const struct exchange *x, struct restore *r, const struct 
   bytes_append_slice(&index->collection, line->collection);
   const struct index_declaration declaration = restore_declaration_of(r, index);
   if (!index_admit_declaration(x, &declaration, error)) return false;
-  if (line->unique != UNIQUE_NONE) r->declaration = declaration;
+  if (line->unique != UNIQUE_NONE && !r->keeps && !r->is_dry_run) r->declaration = declaration;
   return true;
 }
 
@@ -135,8 +136,22 @@ static bool take_counter(const struct exchange *x, struct restore *r, const stru
   if (!access_check(x, NEED_WRITE, line->collection, error)) return false;
   if (!slice_to_u64(line->value, &r->counter.value) || r->counter.value > COUNTER_MAX)
     return restore_reject(error, "\"counter\" must be a whole number from 0 to 2^53 - 1.");
+  const struct store *store = replica_store(x->replica);
+  const bool is_reached = store_has_counter(store, line->collection) &&
+                          store_counter(store, line->collection) >= r->counter.value;
+  if (r->is_dry_run || (r->keeps && is_reached)) return true;
   bytes_append_slice(&r->counter.collection, line->collection);
   return true;
+}
+
+static bool is_left_out(const struct exchange *x, struct restore *r, const struct backup_line *line) {
+  if (line->collection.n == 0) return false;
+  if (!restore_scope_has(&r->scope, x, line->collection)) return true;
+  const bool is_declaration = line->kind == BACKUP_INDEX || line->kind == BACKUP_SCHEMA ||
+                              line->kind == BACKUP_SEARCH || line->kind == BACKUP_REFERENCES;
+  /* A limited token must not learn whether a foreign collection has declarations. */
+  return r->keeps && is_declaration && access_sees(x, line->collection) &&
+         restore_scope_keeps_declarations(&r->scope, x, line->collection);
 }
 
 bool restore_take_line(const struct exchange *x, struct restore *r, struct slice text, struct error *error) {
@@ -148,6 +163,10 @@ bool restore_take_line(const struct exchange *x, struct restore *r, struct slice
     return restore_reject(error,
                           "There is more data after the last line of the backup. If the file holds several "
                           "backups, restore each separately.");
+  if (is_left_out(x, r, &line)) {
+    if (line.kind == BACKUP_DOCUMENT || line.kind == BACKUP_TEXT) r->documents++;
+    return true;
+  }
   switch (line.kind) {
   case BACKUP_DOCUMENT:
   case BACKUP_TEXT:
@@ -182,16 +201,24 @@ bool restore_take_line(const struct exchange *x, struct restore *r, struct slice
       "Invalid line in the backup: the file was changed or damaged, or a newer version of Coracle wrote it.");
 }
 
-/* Puts the open document into the batch with the time that it has left, unless it has expired. */
+/* Puts the open document into the batch with the time that it has left, unless it has expired or is kept.
+ */
 static void add_document(struct exchange *x, struct restore *r, const struct new_document *document) {
   const uint64_t since_ms = r->document.since_ms, lasts_ms = r->document.lasts_ms;
   const uint64_t age_ms = since_ms > 0 && x->view->wall_ms > since_ms ? x->view->wall_ms - since_ms : 0;
+  const struct slice collection = slice_of_bytes(&r->document.collection);
+  /* The old version of a document that stays need not fit today's schema. */
+  if (r->keeps && store_get(replica_store(x->replica), collection, document->id) != NULL) {
+    restore_scope_count(&r->scope, x, collection, DOCUMENT_KEPT);
+    if (!r->is_dry_run) restored_references_note_kept(&r->references, x, collection);
+    return;
+  }
   if (lasts_ms > 0 && lasts_ms <= age_ms) {
-    r->expired++;
+    restore_scope_count(&r->scope, x, collection, DOCUMENT_EXPIRED);
     return;
   }
   const struct write write = {.kind = r->replaces ? WRITE_REPLACE : WRITE_CREATE,
-                              .collection = slice_of_bytes(&r->document.collection),
+                              .collection = collection,
                               .id = document->id,
                               .text = document->text,
                               .lasts_ms = lasts_ms > 0 ? lasts_ms - age_ms : 0,

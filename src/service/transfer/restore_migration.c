@@ -54,13 +54,18 @@ bool restore_migrate_search(struct restore_migration *m, struct slice collection
   return migrate_in_place(m, collection, text, migrate_search_text);
 }
 
+bool table_migrates_schema(const struct schema *table, const struct schema *restored) {
+  for (size_t i = 0; schema_has_field_types(restored) && i < schema_old_names_count(table); i++)
+    if (field_type_lists_field(restored, schema_document_type(restored), schema_old_name_at(table, i).name))
+      return true;
+  return false;
+}
+
 bool restore_migration_keeps_table(struct restore_migration *m, struct slice collection,
                                    const struct schema *restored) {
   const struct schema *table = m->table.held.schema;
   if (table == NULL) return false;
-  for (size_t i = 0; schema_has_field_types(restored) && i < schema_old_names_count(table); i++)
-    if (field_type_lists_field(restored, schema_document_type(restored), schema_old_name_at(table, i).name))
-      note_migrated(m, collection);
+  if (table_migrates_schema(table, restored)) note_migrated(m, collection);
   return find_migrated(m, collection) != NULL;
 }
 

@@ -24,6 +24,8 @@ bool restore_migration_load(struct restore_migration *, const struct exchange *,
 /* These change a valid index name or search in place. They return false if nothing of it is left. */
 bool restore_migrate_index(struct restore_migration *, struct slice collection, struct bytes *name);
 bool restore_migrate_search(struct restore_migration *, struct slice collection, struct bytes *text);
+/* Returns true if the table removes or renames a field of the backup's schema. Both have compiled. */
+bool table_migrates_schema(const struct schema *table, const struct schema *restored);
 /* Returns true if the table must stay, in place of the backup's schema, which has compiled. */
 bool restore_migration_keeps_table(struct restore_migration *, struct slice collection,
                                    const struct schema *);

@@ -95,6 +95,13 @@ const struct reference *restored_references_suspend(struct restored_references *
   return NULL;
 }
 
+void restored_references_note_kept(struct restored_references *s, const struct exchange *x,
+                                   struct slice collection) {
+  const struct reference_list list = references_from(replica_newest_references(x->replica), collection);
+  for (size_t i = 0; i < list.n; i++)
+    if (list.at[i]->is_unverified) reference_suspension_add(&s->suspension, x, list.at[i]);
+}
+
 /* ---- At the end ---- */
 
 void restored_references_resume(struct restored_references *s) {

@@ -33,6 +33,10 @@ bool restored_references_add(struct restored_references *, const struct exchange
  * NULL if the batch may be proposed in this step. */
 const struct reference *restored_references_suspend(struct restored_references *, const struct exchange *,
                                                     const struct bulk_writer *batch);
+/* A document of the collection is kept. An interrupted restore may have stored it, so the collection's
+ * unverified references are verified at the end too. */
+void restored_references_note_kept(struct restored_references *, const struct exchange *,
+                                   struct slice collection);
 /* To be called once all documents are stored. The suspended references then join the late ones. */
 void restored_references_resume(struct restored_references *);
 /* Continues with the first waiting reference. The job may then have a proposal, whose result goes to

@@ -13,11 +13,11 @@ static const char *const token_outcomes[] = {[TOKEN_ADDED] = "added",
 
 enum api_action restore_respond_stopped(struct exchange *x, const struct restore *r) {
   const struct error *error = &r->error;
-  const uint64_t stored = r->created + r->replaced;
+  const uint64_t stored = r->is_dry_run ? 0 : restore_scope_stored(&r->scope);
   struct bytes body = {0};
   char where[40] = "", what_is_stored[160] = " Nothing was stored.";
   if (r->error_line > 0) snprintf(where, sizeof where, "Line %" PRIu64 ": ", r->error_line);
-  const char *repeat = r->replaces ? "" : "; to repeat the restore, use existing=replace";
+  const char *repeat = r->replaces || r->keeps ? "" : "; to repeat the restore, use existing=replace";
   const char *rights = "";
   if (r->closed_revision != 0 && !r->is_at_tokens)
     rights = " Clients without a token now have only the backup's rights, so you may need 'sudo coracle "
@@ -50,28 +50,29 @@ enum api_action restore_stop(struct exchange *x, struct restore *r, uint64_t lin
 
 enum api_action restore_respond_finished(struct exchange *x, const struct restore *r) {
   const struct rejections *rejections = &r->rejections;
-  const uint64_t stored = r->created + r->replaced;
+  const uint64_t stored = restore_scope_stored(&r->scope);
   struct bytes body = {0};
   if (rejections->n == 0) {
     bytes_append_string(&body, "{");
     field_u64(&body, "documents", stored);
   } else {
     problem_begin_body(&body, rejections->first.problem,
-                       "%" PRIu64 " documents are stored, but the cluster has rejected %" PRIu64
+                       "%" PRIu64 " documents %s stored, but the cluster %s %" PRIu64
                        " of the backup's lines. Line %" PRIu64 ": %s",
-                       stored, rejections->n, rejections->first_line, rejections->first.detail);
+                       stored, r->is_dry_run ? "would be" : "are",
+                       r->is_dry_run ? "would reject" : "has rejected", rejections->n, rejections->first_line,
+                       rejections->first.detail);
     field_u64(&body, "line", rejections->first_line);
-    field_u64(&body, "stored", stored);
+    field_u64(&body, "stored", r->is_dry_run ? 0 : stored);
     error_append_violation(&rejections->first, &body);
     rejections_append_fields(rejections, &body);
   }
-  field_u64(&body, "created", r->created);
-  field_u64(&body, "replaced", r->replaced);
-  if (r->expired > 0) field_u64(&body, "expired", r->expired);
+  restore_scope_append_fields(&r->scope, r->keeps, &body);
+  if (r->is_dry_run) field_bool(&body, "dry_run", true);
   restored_settings_append_fields(&r->settings, &body);
   restored_references_append_fields(&r->references, &body);
-  if (r->tokens_n > 0) {
-    field_u64(&body, "tokens", r->tokens_n);
+  if (r->tokens_n > 0) field_u64(&body, "tokens", r->tokens_n);
+  if (r->tokens_n > 0 && !r->is_dry_run) {
     field_open_nested(&body, "token_outcomes", "{");
     for (size_t i = 0; i < r->tokens_n; i++) {
       if (i > 0) bytes_append_string(&body, ",");
