@@ -297,8 +297,10 @@ static void take_entry(const struct exchange *x, struct restore *r, const struct
       restore_scope_count(&r->scope, x, writes[i].collection, DOCUMENT_KEPT);
     else
       take_rejection(x, r, &writes[i], &result->operations[i]);
-    if (outcome == STORE_CREATED || outcome == STORE_REPLACED)
+    if (outcome == STORE_CREATED || outcome == STORE_REPLACED) {
       restore_migration_count(&r->settings.migration, writes[i].collection, &writes[i].draft.completed);
+      if (r->revision_before == 0) r->revision_before = result->revision - 1;
+    }
     writer_finish(batch, &writes[i]);
   }
   if (count_applied_entries(batch) < batch->ends_n) return;

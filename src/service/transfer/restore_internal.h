@@ -74,9 +74,10 @@ struct restore {
 
   struct bulk_writer batches[BATCHES_MAX];
   enum batch_state states[BATCHES_MAX];
-  size_t filled;     /* the batch that documents go to; it is open */
-  bool was_refused;  /* a batch was: no other is proposed until it is in the log */
-  unsigned attempts; /* to propose refused batches again */
+  size_t filled;            /* the batch that documents go to; it is open */
+  bool was_refused;         /* a batch was: no other is proposed until it is in the log */
+  unsigned attempts;        /* to propose refused batches again */
+  uint64_t revision_before; /* of the first entry that has stored a document; 0: none has */
   struct rejections rejections;
 
   /* Plain indexes are declared when all documents are stored, one after the other. A unique index is declared

@@ -30,6 +30,7 @@ enum api_action restore_respond_stopped(struct exchange *x, const struct restore
     snprintf(what_is_stored, sizeof what_is_stored, " No document was stored%s.", repeat);
   if (!x->call->body_ended) x->call->keep_alive = false;
   x->response.keep_alive = x->call->keep_alive;
+  x->response.revision_before = r->revision_before;
   problem_begin_body(&body, error->problem, "%s%s%s%s", where, error->detail, what_is_stored, rights);
   if (r->error_line > 0) field_u64(&body, "line", r->error_line);
   if (error->has_offset) field_u64(&body, "offset", error->offset);
@@ -52,6 +53,7 @@ enum api_action restore_respond_finished(struct exchange *x, const struct restor
   const struct rejections *rejections = &r->rejections;
   const uint64_t stored = restore_scope_stored(&r->scope);
   struct bytes body = {0};
+  x->response.revision_before = r->revision_before;
   if (rejections->n == 0) {
     bytes_append_string(&body, "{");
     field_u64(&body, "documents", stored);

@@ -439,6 +439,20 @@ bool client_request_streamed(struct client *client, const char *method, const ch
   return client_send(client, call);
 }
 
+bool client_post_change(struct client *client, const char *path, const char *change,
+                        const struct http_client_stream *stream) {
+  struct bytes headers = {0};
+  bytes_printf(&headers, "Prefer: change=%s\r\n", change);
+  const struct http_client_call call = {.method = "POST",
+                                        .url = path,
+                                        .headers = bytes_text(&headers),
+                                        .timeout_ms = clock_stretch_ms(WRITE_TIMEOUT_MS),
+                                        .stream = stream};
+  const bool is_done = client_send(client, call);
+  bytes_close(&headers);
+  return is_done;
+}
+
 bool client_post_once(struct client *client, const char *path, const struct http_client_stream *stream) {
   const struct http_client_call call = {
       .method = "POST", .url = path, .timeout_ms = clock_stretch_ms(WRITE_TIMEOUT_MS), .stream = stream};

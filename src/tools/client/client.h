@@ -107,6 +107,9 @@ bool client_request(struct client *, const char *method, const char *path, const
  * to rewind, since a write is sent again if the leader has a new stamp. */
 bool client_request_streamed(struct client *, const char *method, const char *path,
                              const struct http_client_stream *);
+/* Like client_request_streamed(), for a POST that is a part of the change with this id. */
+bool client_post_change(struct client *, const char *path, const char *change,
+                        const struct http_client_stream *);
 /* Posts a body that can be read only once. It is not numbered as an attempt, so it must not be repeated. */
 bool client_post_once(struct client *, const char *path, const struct http_client_stream *);
 /* Posts an empty body without a stamp, and takes the stamp from the leader's refusal. A large body then need

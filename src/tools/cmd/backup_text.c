@@ -75,6 +75,7 @@ static void take_line(struct backup_text *text, struct slice line) {
   }
   if (text->verdict == BACKUP_EMPTY) read_first(text, line, &parsed);
   backup_verifier_take(&text->verifier, line, &parsed);
+  if (text->visit != NULL) text->visit(text->context, &parsed);
   text->counted += parsed.kind == BACKUP_DOCUMENT || parsed.kind == BACKUP_TEXT;
   if (parsed.kind == BACKUP_LAST) text->last_line = text->lines + 1;
   /* A newer format may have documents in lines that this version does not know. */

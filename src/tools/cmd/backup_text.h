@@ -27,6 +27,8 @@ struct backup_text {
   uint64_t header_line, last_line; /* the numbers of the backup's first and last line, from 1; 0: not seen */
   struct backup_verifier verifier;
   struct bytes line; /* the start of a line that continues in the next piece; owned */
+  void (*visit)(void *context, const struct backup_line *); /* gets each line, unless it is NULL */
+  void *context;
 
   /* From the first line. Fields that it lacks are zero. */
   uint64_t documents, revision, version;

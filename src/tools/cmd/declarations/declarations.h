@@ -150,6 +150,7 @@ bool plan_fit_limits(struct client *, struct plan *, bool prunes);
 bool step_removes_extra(const struct step *);
 /* Returns true if a collection is a table after `apply`. Each of its two schemas may be NULL. */
 bool will_be_table(const struct declared *wanted, const struct declared *present, bool prunes);
+void step_append(const struct step *, struct bytes *out);
 void step_print(const struct step *);
 
 static inline const struct declared *step_subject(const struct step *step) {

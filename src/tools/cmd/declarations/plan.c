@@ -344,7 +344,7 @@ static void append_changed_rules(struct slice present, struct slice wanted, stru
   }
 }
 
-void step_print(const struct step *step) {
+void step_append(const struct step *step, struct bytes *out) {
   static const char *const verbs[] = {[STEP_ADD] = "add",
                                       [STEP_REPLACE] = "replace",
                                       [STEP_VERIFY] = "verify",
@@ -390,6 +390,13 @@ void step_print(const struct step *step) {
     bytes_close(&path);
   }
   if (step->phase != PHASE_LOOSEN) bytes_append_slice(&line, slice_of_bytes(&subject->warnings));
-  client_print(&line);
+  bytes_append_slice(out, slice_of_bytes(&line));
   bytes_close(&line);
+}
+
+void step_print(const struct step *step) {
+  struct bytes text = {0};
+  step_append(step, &text);
+  client_print(&text);
+  bytes_close(&text);
 }

@@ -1,0 +1,436 @@
+/* The options of `coracle restore`, and its steps: it checks the backup, asks, and sends it. */
+#include "cmd/restore/restore.h"
+
+#include "cmd/backup_text.h"
+#include "cmd/commands.h"
+#include "cmd/restore/preview.h"
+#include "terminal/clock.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum {
+  ATTEMPTS_MAX = 10,             /* maximum number of uploads if the leader keeps failing */
+  NEXT_LEADER_MS = 1000,         /* pause before the next attempt, so that a leader can be elected */
+  NAMES_BYTES_MAX = 4000,        /* of a list of collections; two such lists fit into a request line */
+  LARGE_FILE_BYTES = 256 * 1024, /* a smaller file is simply sent twice, to learn the leader's stamp */
+};
+
+static const struct option OPTIONS[] = {
+    CLIENT_OPTIONS(struct restore_options),
+    {
+        CHOICE_OPTION("existing", offsetof(struct restore_options, existing)),
+        .choices = "fail|replace|keep",
+        .initial = "fail",
+        .help = "What to do if the cluster already has documents: fail; replace those with the same ids "
+                "as in the backup; or keep them, and add only the missing ones. keep restores no tokens, and "
+                "declarations only for collections that have none.",
+    },
+    {
+        TEXT_OPTION("tables", "COLLECTION,...", offsetof(struct restore_options, tables)),
+        .initial_help = "all collections",
+        .max = NAMES_BYTES_MAX,
+        .has_no_variable = true,
+        .help = "Restore only these collections, with their declarations, and no tokens.",
+    },
+    {
+        FLAG_OPTION("dry-run", offsetof(struct restore_options, dry_run)),
+        .has_no_variable = true,
+        .help = "Only count the documents of each collection, and list the declarations that would change.",
+    },
+    {
+        FLAG_OPTION("without-tokens", offsetof(struct restore_options, without_tokens)),
+        .help = "Leave the cluster's tokens as they are, even if the backup has tokens.",
+    },
+    {
+        FLAG_OPTION("check", offsetof(struct restore_options, check)),
+        .has_no_variable = true,
+        .help = "Only check that the backup is complete and has the right checksum, and print its time. This "
+                "needs no cluster.",
+    },
+    {
+        FLAG_OPTION("edited", offsetof(struct restore_options, edited)),
+        .has_no_variable = true,
+        .help = "Accept a backup that you have changed on purpose: ignore its checksum and its number of "
+                "documents. It still needs its first and last lines.",
+    },
+    {
+        FLAG_OPTION("yes", offsetof(struct restore_options, yes)),
+        .help = "Do not ask for confirmation. Without a terminal the command never asks.",
+    },
+};
+
+static bool check_options(const void *values, struct bytes *why) {
+  const struct restore_options *options = values;
+  if (options->check && (options->tables != NULL || options->dry_run))
+    return reject_argument("--check",
+                           "checks the whole file, without a cluster: leave out --tables and --dry-run", why);
+  return options->tables == NULL || check_collection_list(options->tables, why);
+}
+
+static const struct option_command COMMAND = {
+    .name = "restore",
+    .summary = "Restores a backup into a cluster, which must be empty without --existing. It reads FILE, or "
+               "standard input "
+               "if FILE is -. A truncated or changed file is rejected before anything is stored. A pipe is "
+               "checked when it ends.",
+    OPTION_TABLE(OPTIONS),
+    .argument = "FILE",
+    .argument_offset = offsetof(struct restore_options, file),
+    .takes_dash = true,
+    .check = check_options,
+};
+
+/* ---- Reading the backup ---- */
+
+/* The file or pipe from which the backup is read while it is uploaded. */
+struct backup_source {
+  int fd;
+  int error; /* errno of a failed read, or 0 */
+  bool is_file, is_large_file;
+  struct backup_text text;
+  struct progress progress;
+  struct restore_preview preview;
+  bool is_previewed; /* the preview has taken the lines before the upload */
+};
+
+static struct backup_text previewed_text(struct backup_source *source) {
+  return (struct backup_text){.visit = restore_preview_take_line, .context = &source->preview};
+}
+
+static bool rewind_backup_source(void *context) {
+  struct backup_source *source = context;
+  const bool is_at_begin =
+      source->text.bytes == 0 || (source->is_file && lseek(source->fd, 0, SEEK_SET) == 0);
+  backup_text_end(&source->text);
+  source->text = (struct backup_text){0};
+  if (!source->is_previewed) source->text = previewed_text(source);
+  return is_at_begin;
+}
+
+static ssize_t read_backup_source(void *context, void *to, size_t n) {
+  struct backup_source *source = context;
+  ssize_t got;
+  do got = read(source->fd, to, n);
+  while (got < 0 && errno == EINTR);
+  if (got < 0) source->error = errno;
+  if (got > 0) backup_text_feed(&source->text, (struct slice){to, (size_t)got});
+  progress_show(&source->progress, source->text.counted, source->text.documents);
+  return got;
+}
+
+static bool open_backup_source(struct client *client, const char *file, struct backup_source *source) {
+  struct stat status;
+  source->fd = STDIN_FILENO;
+  if (strcmp(file, "-") == 0)
+    return !isatty(STDIN_FILENO) ||
+           client_fail(client, "standard input is a terminal; give a file name, or pipe a backup in");
+  source->fd = open(file, O_RDONLY | O_CLOEXEC);
+  if (source->fd < 0 || fstat(source->fd, &status) != 0)
+    return client_fail_on_file(client, file, "cannot be read", errno);
+  if (S_ISDIR(status.st_mode))
+    return client_fail_on_file(client, file, "is a directory, not a backup file", 0);
+  source->is_file = S_ISREG(status.st_mode);
+  source->is_large_file = source->is_file && status.st_size >= LARGE_FILE_BYTES;
+  return true;
+}
+
+static bool is_acceptable(const struct backup_text *text, const struct restore_options *options) {
+  const bool is_changed = text->verdict == BACKUP_MISMATCH || text->verdict == BACKUP_MISCOUNTED;
+  return text->verdict == BACKUP_INTACT || (is_changed && options->edited);
+}
+
+static bool fail_on_source(struct client *client, const char *file, const char *text, int error) {
+  return client_fail_on_file(client, strcmp(file, "-") == 0 ? "standard input" : file, text, error);
+}
+
+static bool fail_on_text(struct client *client, const char *file, const struct backup_text *text) {
+  const struct backup_fault fault = backup_text_fault(text);
+  return fail_on_source(client, file, fault.text, 0);
+}
+
+/* Reads a file once before it is sent, so that nothing of a damaged one is stored. A pipe cannot be read
+ * twice. A truncated file is accepted on standard input, which is the way to rescue its documents. */
+static bool check_in_advance(struct client *client, struct backup_source *source,
+                             const struct restore_options *options) {
+  struct backup_text text = previewed_text(source);
+  struct stat status;
+  if (fstat(source->fd, &status) != 0 || !S_ISREG(status.st_mode)) return true;
+  const off_t start = lseek(source->fd, 0, SEEK_CUR);
+  int error = backup_text_read(&text, source->fd, UINT64_MAX);
+  if (error == 0 && lseek(source->fd, start, SEEK_SET) < 0) error = errno;
+  if (error != 0) return fail_on_source(client, options->file, "cannot be read", error);
+  source->is_previewed = true;
+  if (is_acceptable(&text, options) || (!source->is_file && text.verdict == BACKUP_TRUNCATED))
+    return restore_preview_require_tables(&source->preview, client);
+  return fail_on_text(client, options->file, &text);
+}
+
+/* --check */
+static bool check_only(struct client *client, struct backup_source *source,
+                       const struct restore_options *options) {
+  const struct backup_text *text = &source->text;
+  const int error = backup_text_read(&source->text, source->fd, UINT64_MAX);
+  if (error != 0) return fail_on_source(client, options->file, "cannot be read", error);
+  if (!is_acceptable(text, options)) return fail_on_text(client, options->file, text);
+  if (text->version > BACKUP_VERSION)
+    return fail_on_source(client, options->file,
+                          "was made by a newer version of Coracle; check it with that version", 0);
+  const bool is_verified = text->verifier.has_checksum && text->verdict == BACKUP_INTACT;
+  const bool has_time = text->time[0] != '\0';
+  if (options->client.output == CLIENT_JSON) {
+    const char *quote = has_time ? "\"" : "";
+    printf("{\"documents\":%" PRIu64 ",\"revision\":%" PRIu64
+           ",\"time\":%s%s%s,\"tokens\":%s,\"partial\":%s,\"checksum_verified\":%s}\n",
+           text->counted, text->revision, quote, has_time ? text->time : "null", quote,
+           text->has_tokens ? "true" : "false", text->is_partial ? "true" : "false",
+           is_verified ? "true" : "false");
+    return true;
+  }
+  printf("The %sbackup has %s document%s as of revision %" PRIu64 "%s%s, %s tokens. %s\n",
+         text->is_partial ? "partial " : "", GROUPED(text->counted), text->counted == 1 ? "" : "s",
+         text->revision, has_time ? " at " : "", text->time, text->has_tokens ? "and the" : "but no",
+         is_verified                      ? "Its checksum is right."
+         : text->verdict == BACKUP_INTACT ? "It has no checksum, so only the number of documents was checked."
+                                          : "It was edited.");
+  return true;
+}
+
+/* ---- Sending the backup to the cluster ---- */
+
+static bool takes_tokens(const struct restore_options *options) {
+  return !options->without_tokens && options->existing != RESTORE_KEEP && options->tables == NULL;
+}
+
+static void append_warning(const struct client *client, const struct restore_options *options,
+                           const struct restore_preview *preview, struct bytes *out) {
+  const struct backup_text backup = backup_file_peek(options->file);
+  if (options->existing == RESTORE_KEEP) {
+    bytes_printf(out,
+                 "The cluster at %s will get each document of the backup that it lacks, also those that were "
+                 "deleted on purpose.\n",
+                 client->current);
+    if (!preview->is_known)
+      bytes_append_string(out, "Collections without declarations will get those of the backup.\n");
+    return;
+  }
+  bytes_printf(
+      out, "Documents in the cluster at %s will be overwritten by those with the same ids in the backup.\n",
+      client->current);
+  if (!preview->is_known && backup.version >= BACKUP_VERSION_SCHEMAS)
+    bytes_append_string(
+        out, "Any schemas, searches and references in it will replace those of the same collections.\n");
+  if (takes_tokens(options) && backup.has_tokens)
+    bytes_append_string(
+        out, "Tokens and their rights will be overwritten too, unless you pass --without-tokens.\n");
+}
+
+/* Lists the declarations, and asks the user before a cluster with documents is changed. */
+static bool confirm(struct client *client, const struct restore_options *options,
+                    const struct restore_preview *preview) {
+  struct bytes text = {0};
+  restore_preview_append(preview, &text);
+  if (options->dry_run && options->client.output == CLIENT_TEXT)
+    client_print(&text);
+  else if (options->dry_run || options->existing == RESTORE_KEEP || isatty(STDERR_FILENO))
+    fputs(bytes_text(&text), stderr);
+  if (options->dry_run && !preview->is_known)
+    fputs("coracle restore: warning: the declarations were not compared\n", stderr);
+
+  text.n = 0;
+  const bool asks = options->existing != RESTORE_FAIL && !options->yes && !options->dry_run &&
+                    strcmp(options->file, "-") != 0;
+  if (asks) append_warning(client, options, preview, &text);
+  const bool is_confirmed = !asks || client_confirm(client, bytes_text(&text));
+  bytes_close(&text);
+  return is_confirmed;
+}
+
+/* Rewrites the node's advice in client->error, which names HTTP's parameters, with this command's options. */
+static void advise_options(struct client *client) {
+  static const struct {
+    const char *parameter, *option;
+  } names[] = {
+      {"use existing=replace", "use --existing replace"},
+      {"use existing=keep", "use --existing keep"},
+      {"use tokens=false", "use --without-tokens"},
+      {"use edited=true", "use --edited"},
+  };
+  for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    for (const char *at; (at = strstr(client->error, names[i].parameter)) != NULL;)
+      client_fail(client, "%.*s%s%s", (int)(at - client->error), client->error, names[i].option,
+                  at + strlen(names[i].parameter));
+}
+
+/* The uploads of one restore. */
+struct upload {
+  struct bytes path;            /* owned */
+  char change[RETRY_KEY_BYTES]; /* the id that makes them one change in the history */
+  uint64_t revision;            /* of an entry that one of them has written; 0: none is known */
+};
+
+/* Only the options of this version add their parameters, which an older node refuses. */
+static void append_path(const struct restore_options *options, bool is_leader_old, struct bytes *path) {
+  static const char *const modes[] = {
+      [RESTORE_FAIL] = "fail", [RESTORE_REPLACE] = "replace", [RESTORE_KEEP] = "keep"};
+  bytes_printf(path, "/v1/collections?existing=%s", modes[options->existing]);
+  if (options->without_tokens) bytes_append_string(path, "&tokens=false");
+  /* A leader of 0.1.0 rejects the parameter edited, but ignores checksums anyway. */
+  if (options->edited && !is_leader_old) bytes_append_string(path, "&edited=true");
+  if (options->tables != NULL) bytes_printf(path, "&collections=%s", options->tables);
+  if (options->dry_run) bytes_append_string(path, "&dry_run=true");
+}
+
+/* Returns true if the node has dealt with all lines, although it may have rejected some. */
+static bool send_backup(struct client *client, struct backup_source *source, struct upload *upload) {
+  const struct http_client_stream stream = {.context = source,
+                                            .type = "application/x-ndjson",
+                                            .rewind = rewind_backup_source,
+                                            .read = read_backup_source};
+  const char *path = bytes_text(&upload->path);
+  /* The uploads of a file are numbered, so that an abandoned one cannot undo later writes. */
+  if (source->is_large_file) client_fetch_stamp(client, path, stream.type);
+  const bool is_stored = source->is_file ? client_post_change(client, path, upload->change, &stream)
+                                         : client_post_once(client, path, &stream);
+  if (upload->revision == 0) upload->revision = revision_of_change(&client->reply);
+  progress_end(&source->progress);
+  backup_text_end(&source->text);
+  if (is_stored) return true;
+  advise_options(client);
+  return json_type(field_of(response_of(client, JSON_OBJECT), "rejections")) == JSON_ARRAY;
+}
+
+/* Sends the backup. If a leader failure interrupts the upload, sends it again where that is safe. */
+static bool send_backup_with_retries(struct client *client, struct backup_source *source,
+                                     const struct restore_options *options, struct upload *upload) {
+  /* A retry meets what the failed attempt has stored, so it needs --existing, and a seekable file. */
+  const bool may_repeat = source->is_file && (options->existing != RESTORE_FAIL || options->dry_run);
+  bool is_stored = send_backup(client, source, upload);
+  /* The failed attempt may have stored some declarations of a collection, which must not keep the others out.
+   */
+  struct bytes *undeclared = &source->preview.undeclared;
+  if (options->existing == RESTORE_KEEP && undeclared->n > 0 && undeclared->n <= NAMES_BYTES_MAX)
+    bytes_printf(&upload->path, "&declare=%s", bytes_text(undeclared));
+  for (int i = 1; !is_stored && may_repeat && source->error == 0 && i < ATTEMPTS_MAX; i++) {
+    if (!reply_is_unavailable(&client->reply) && !reply_has_error_code(&client->reply, "stale_attempt"))
+      break;
+    fprintf(stderr, "coracle restore: %s\nSending the backup again.\n", client->error);
+    clock_pause_ms(NEXT_LEADER_MS);
+    if (client_find_leader(client, NULL)) is_stored = send_backup(client, source, upload);
+  }
+  if (is_stored) return true;
+  if (source->error != 0)
+    return client_fail(client, "cannot read the backup: %s; some documents may already be stored",
+                       strerror(source->error));
+  if (client->reply.status == 405) return client_fail_node_too_old(client, "this command");
+  if ((options->existing == RESTORE_KEEP || options->tables != NULL || options->dry_run) &&
+      reply_has_error_code(&client->reply, "invalid_parameter"))
+    return client_fail(client,
+                       "nothing was changed, because the leader or the node at %s is too old: --existing "
+                       "keep, --tables and --dry-run need 0.9.0",
+                       client->current);
+  if (options->without_tokens && reply_has_error_code(&client->reply, "invalid_parameter"))
+    return client_fail(client, "the leader is too old for --without-tokens; filter the tokens out of the "
+                               "backup instead: grep -v '^{\"token\"' FILE | coracle restore --edited -");
+  /* A pipe was not checked in advance. For input that is no backup, the node would advise HTTP requests. */
+  if (reply_has_error_code(&client->reply, "invalid_backup") && source->text.verdict < BACKUP_TRUNCATED)
+    return fail_on_text(client, options->file, &source->text);
+  client_print_error(client);
+  if ((client->reply.status == 0 || reply_leaves_doubt(&client->reply)) && source->text.bytes > 0 &&
+      !options->dry_run)
+    fprintf(stderr, "Some documents may be stored. Restore the backup again with --existing %s.\n",
+            options->existing == RESTORE_KEEP ? "keep" : "replace");
+  return false;
+}
+
+/* Returns the protocol version that the contents of a backup need. */
+static uint64_t protocol_version_of(const struct backup_text *backup) {
+  if (backup->version >= BACKUP_VERSION_RELATIONS) return PROTOCOL_REFERENCES;
+  if (backup->version >= BACKUP_VERSION_TABLES) return PROTOCOL_TABLES;
+  if (backup->version >= BACKUP_VERSION_STRICT) return PROTOCOL_STRICT_SCHEMAS;
+  if (backup->version >= BACKUP_VERSION_MORE_INDEXES) return PROTOCOL_MORE_INDEXES;
+  return backup->version >= BACKUP_VERSION_SCHEMAS ? PROTOCOL_SCHEMAS : PROTOCOL_FIRST;
+}
+
+/* The undo goes to standard error, since programs read the other output. A restore into an empty cluster
+ * needs none. */
+static void print_undo(const struct client *client, const struct restore_options *options,
+                       const struct backup_source *source, const struct cluster_view *view,
+                       uint64_t revision) {
+  const struct restore_preview *preview = &source->preview;
+  if (revision == 0 || view->has_history_off ||
+      (options->existing == RESTORE_FAIL && options->tables == NULL))
+    return;
+  const bool may_change_declarations =
+      preview->is_known ? preview->changes.n > 0 : preview->backup.items.n > 0;
+  struct bytes text = {0};
+  bytes_printf(&text, "To undo this%s, run on a node's host:\n  coracle undo --change %" PRIu64 "%s",
+               takes_tokens(options) && source->text.has_tokens ? ", except for the tokens" : "", revision,
+               may_change_declarations ? " --declarations" : "");
+  append_connection_options(client, view, &text);
+  fprintf(stderr, "%s\n", bytes_text(&text));
+  bytes_close(&text);
+}
+
+/* Reports an upload that the node has dealt with. */
+static bool finish(struct client *client, const struct restore_options *options,
+                   const struct backup_source *source) {
+  if (!is_acceptable(&source->text, options)) { /* a leader of 0.1.0 has accepted a wrong checksum */
+    restore_report(client, options);
+    return fail_on_text(client, options->file, &source->text);
+  }
+  if (source->text.is_partial)
+    fputs("coracle restore: this backup is partial: it has only the collections that the token used for the "
+          "backup could read\n",
+          stderr);
+  return restore_report(client, options) && restore_preview_require_tables(&source->preview, client);
+}
+
+static bool restore_into(struct client *client, const struct restore_options *options,
+                         struct backup_source *source, const struct cluster_view *view) {
+  const struct way_back way_back = way_back_of_view(view);
+  if (source->is_file) {
+    const struct backup_text header = backup_file_peek(options->file);
+    way_back_warn(client, way_back, protocol_version_of(&header));
+  }
+  if (source->is_previewed) {
+    restore_preview_compare(&source->preview, client);
+    /* A failed request may have led away from the leader. */
+    if (!source->preview.is_known && !client_find_leader(client, NULL)) return false;
+  }
+  if (!confirm(client, options, &source->preview)) return false;
+
+  struct upload upload = {0};
+  append_path(options, view->summary[0] == '\0', &upload.path);
+  retry_make_key(upload.change);
+  const bool is_sent = send_backup_with_retries(client, source, options, &upload);
+  /* The first line of a pipe is known only once it has been sent. */
+  if (is_sent && !source->is_file) way_back_warn(client, way_back, protocol_version_of(&source->text));
+  const bool is_done = is_sent && finish(client, options, source);
+  if (!is_done) client_print_error(client);
+  print_undo(client, options, source, view, upload.revision);
+  bytes_close(&upload.path);
+  return is_done;
+}
+
+static bool restore(struct client *client, const void *values) {
+  const struct restore_options *options = values;
+  struct backup_source source = {0};
+  struct cluster_view view = {0};
+  if (!open_backup_source(client, options->file, &source)) return false;
+  if (options->check) return check_only(client, &source, options);
+  restore_preview_open(&source.preview, options);
+  const bool is_done = check_in_advance(client, &source, options) && client_find_leader(client, &view) &&
+                       restore_into(client, options, &source, &view);
+  cluster_view_close(&view);
+  restore_preview_close(&source.preview);
+  return is_done;
+}
+
+int restore_command(int argc, char **argv) {
+  return client_run_subcommand(&COMMAND, argc, argv, &(struct restore_options){0}, restore);
+}

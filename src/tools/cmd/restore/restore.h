@@ -1,0 +1,23 @@
+/* `coracle restore` puts the documents of a backup into a cluster, or only checks the backup.
+ *
+ * restore.c reads the file and sends it. preview.c compares its declarations with the cluster's beforehand,
+ * and report.c prints the node's response. */
+#ifndef CORACLE_CMD_RESTORE_RESTORE_H
+#define CORACLE_CMD_RESTORE_RESTORE_H
+
+#include "client/client.h"
+
+enum restore_mode { RESTORE_FAIL, RESTORE_REPLACE, RESTORE_KEEP }; /* --existing */
+
+struct restore_options {
+  struct client_options client;
+  enum restore_mode existing;
+  bool without_tokens, check, edited, dry_run, yes;
+  const char *tables; /* NULL: all collections */
+  const char *file;
+};
+
+/* Prints the node's response. Returns false if it has rejected lines. */
+bool restore_report(struct client *, const struct restore_options *);
+
+#endif
