@@ -322,6 +322,14 @@ ALLOWED = [
         "0.6.0 0.7.0 0.8.0", "A declaration asks whether it ends the way back, but works without an answer.",
         "routes", "^coracle (schema|declarations|reference|restore|index add)", new_route("GET /v1/cluster"),
     ),
+    Allowed(
+        "0.6.0 0.7.0 0.8.0", "A restore looks up the declarations that it would change, but works without an answer.",
+        "routes", "^coracle restore", new_route(r"GET (/v1/(indexes|schemas|searches|references)|.*/schema/current)"),
+    ),
+    Allowed(
+        "0.6.0 0.7.0 0.8.0", "A restore names the revision before its first write, for its undo.",
+        "returned/headers/coracle-revision-before$", r"^POST /v1/collections(\?| )", is_addition,
+    ),
 ]
 
 

@@ -5,6 +5,8 @@ Method: each case makes its database. Most share one node, so their tables have 
 import json
 import os
 import random
+import re
+import shlex
 import signal
 import sqlite3
 import struct
@@ -367,6 +369,22 @@ def test_a_repeat_neither_overwrites_nor_doubles(move: Move) -> None:
     assert "'coracle schema --remove again'" in move.run_without_change()
     move.send("DELETE", "again/schema/current")
     assert "2 created" in move.run()
+
+
+def test_a_second_import_prints_the_commands_that_clear_its_way(move: Move) -> None:
+    move.sql("""CREATE TABLE trial_a (id integer PRIMARY KEY, city text); INSERT INTO trial_a VALUES (1, 'Ely');
+        CREATE TABLE trial_b (id integer PRIMARY KEY, a integer REFERENCES trial_a); INSERT INTO trial_b VALUES (1, 1);
+        CREATE TABLE trial_c (id integer PRIMARY KEY); CREATE TABLE trial_d (id integer PRIMARY KEY)""")
+    move.run()
+    move.send("PUT", "own/references/the%20a?to=trial_a")
+    move.send("PUT", "own/1", {"the a": 1})
+    move.sql("UPDATE trial_a SET city = 'Rye'; ALTER TABLE trial_c ADD more")
+    refusal = run(move.node.folder, "import", move.file, "--node", move.node.address, status=1).stderr
+    removal, drop = (shlex.split(line) for line in re.findall(r"^  coracle (.*)", refusal, re.M))
+    assert sorted(drop[-3:]) == ["trial_a", "trial_b", "trial_c"] and "trial_d" not in drop
+    run(move.node.folder, *removal, status=0)
+    run(move.node.folder, *drop, "--yes", status=0)
+    assert "2 created" in move.run() and move.rows("trial_a") == [{"id": 1, "city": "Rye"}] and move.rows("own")
 
 
 def test_a_write_ahead_log_is_read_at_one_moment(move: Move) -> None:

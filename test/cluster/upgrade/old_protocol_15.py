@@ -7,11 +7,14 @@ import process
 from background import Background
 from client import DEADLINE_S
 from documents import wait_same
+from lines import NDJSON
 from old_data.make import SERIAL, declare_relations, write_until_snapshot
 from old_nodes import COMPACT, OLD_BINARY, compare_states, of_old_nodes, restart_as
 from old_protocol_10 import EITHER, PATIENT, start_mixed
 from old_protocol_11 import command, version
 from process import BINARY
+from related import documents_of
+from shop import declarations_of, make_shop
 from test_old_data import check_relations
 
 SDK = Path(__file__).parents[3] / "sdk"
@@ -92,3 +95,25 @@ def test_relations_go_back(make_cluster, monkeypatch, tmp_path):
     restored, _ = of_old_nodes(make_cluster(1)).start().wait_formed()
     command(restored, "restore", tmp_path / "backup", status=0)
     check_relations(restored)
+
+
+@EITHER
+def test_the_new_modes_of_a_restore_need_a_new_leader(make_cluster, founder, other, tmp_path):
+    """Goal: no node of the old version takes them for a plain restore, neither as leader nor as follower."""
+    cluster = start_mixed(make_cluster, founder, other, [*PATIENT, "--follower-writes=forward"])
+    old, new = (next(node for node in cluster.nodes if node.binary == binary) for binary in (OLD_BINARY, BINARY))
+    cluster.make_leader(old)
+    make_shop(old)
+    file = tmp_path / "night.ndjson"
+    process.run(tmp_path, "backup", file, "--node", old.address, status=0)
+    process.run(tmp_path, "drop", "customers,invoices,notes", "--declarations", "--yes", "--node", old.address, status=0)
+    for node in (old, new):
+        for option in ("--existing=keep", "--tables=notes", "--dry-run"):
+            assert "need 0.9.0" in process.run(tmp_path, "restore", file, option, "--node", node.address, status=1).stderr
+        for query in ("existing=keep", "collections=notes", "dry_run=true"):
+            answer = node.request("POST", f"/v1/collections?{query}", file.read_text(), {"Content-Type": NDJSON})
+            assert answer.code == "invalid_parameter"
+    assert documents_of(old) == {} and declarations_of(old) == []
+    cluster.make_leader(new)
+    process.run(tmp_path, "restore", file, "--existing=keep", "--node", old.address, status=0)
+    assert len(documents_of(old)) == 10
