@@ -387,9 +387,7 @@ static enum api_action respond_incomplete(const struct exchange *x, const struct
     if (!schema_old_name_at(c->schema, i).is_renamed) lost_n += c->inspection.old_values[i];
   }
   struct bytes body = {0}, loss = {0};
-  if (lost_n > 0)
-    bytes_printf(&loss, " That deletes %s value%s, and has no undo.", GROUPED(lost_n),
-                 lost_n == 1 ? "" : "s");
+  if (lost_n > 0) bytes_printf(&loss, " That deletes %s value%s.", GROUPED(lost_n), lost_n == 1 ? "" : "s");
   problem_begin_body(&body, PROBLEM_DOCUMENTS_NEED_FILLING,
                      "Nothing was declared, because the table would %s in %s "
                      "stored document%s. To complete %s, repeat the request with existing=fill.%s",

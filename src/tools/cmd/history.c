@@ -8,6 +8,7 @@
 #include "cmd/commands.h"
 #include "cmd/declarations/declarations.h"
 #include "cmd/local_node.h"
+#include "cmd/undo/offer.h"
 #include "store/stored_schema.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
@@ -371,12 +372,11 @@ static struct past_series find_series_of_row(const struct listing *listing, cons
 
 /* The revisions are spelt out, so that the command means the same after its own declarations. */
 static void append_series(const struct past_series *series, struct bytes *out) {
-  bytes_printf(out, " --to %" PRIu64 " --until %" PRIu64, series->since, series->until);
   if (series->collections.n > 0)
-    bytes_printf(out, " --tables=%.*s", (int)series->collections.n, (const char *)series->collections.data);
-  bytes_append_string(out, " --declarations");
-  if (series->collections.n > 0)
-    bytes_append_string(out, series->has_drop ? " --only-bulk" : " --keep-writes");
+    undo_offer_append_options(series->since, series->until, slice_of_bytes(&series->collections),
+                              series->has_drop ? UNDO_WITH_BULK : UNDO_ONLY_DECLARATIONS, out);
+  else
+    bytes_printf(out, " --declarations --to %" PRIu64 " --until %" PRIu64, series->since, series->until);
 }
 
 static void append_undo_command(const struct history_options *options, const struct listing *listing,

@@ -321,7 +321,7 @@ def test_keywords_that_were_notes_stay_notes(users: Table) -> None:
 
 def test_the_advice_fits_the_change(users: Table) -> None:
     for schema, advice in (({"properties": OTHERS}, "x-removed"), (with_email(type="integer"), "old and the new"),
-                           (OLD | {"required": ["n"]}, "needs a default"), (NEW, "no undo")):
+                           (OLD | {"required": ["n"]}, "needs a default"), (NEW, "delete")):
         said = users.command("schema", users.name, "--set", "-", input=json.dumps(schema), status=CONFLICT).stderr
         assert advice in said and advice in users.set(schema, "").json()["detail"]
 

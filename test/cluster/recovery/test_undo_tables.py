@@ -311,3 +311,15 @@ def test_keep_timestamps_holds_a_dropped_table_only_once(node: Node) -> None:
     import_lines(node, "items", (json.dumps({"note": "x" * 20_000}) + "\n").encode() * 300)  # 6 MB
     drop = write(node, "DELETE", "")
     assert undo(node, "--change", drop, "--keep-timestamps", "--dry-run", "--replay-mib=10") == {"restore": 300}
+
+
+@pytest.mark.parametrize("keeps_schema", [False, True])
+def test_a_default_does_not_replace_a_renamed_value(node: Node, keeps_schema: bool) -> None:
+    write(node, "PUT", "/d", '{"a":1}')
+    deletion = write(node, "DELETE", "/d")
+    declare(node, a={}, x={"default": 9})
+    declare(node, x={"default": 9, "x-renamed-from": "a"})
+    if not keeps_schema:
+        write(node, "DELETE", "/schema/current")
+    assert undo(node, "--change", deletion) == {"restore": 1, "written": 1}
+    assert stored(node) == {"d": {"x": 1}}

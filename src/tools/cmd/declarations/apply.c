@@ -408,6 +408,7 @@ enum outcome plan_apply(struct client *client, const struct document_options *op
     if (outcome == OUTCOME_DONE) outcome = run_phase(&a, phase);
   }
   if (outcome == OUTCOME_DONE) outcome = await_builds(&a, true);
+  plan->done_n = a.done_n;
 
   if (outcome != OUTCOME_DONE) {
     print_steps(&a, true, a.done_n, "Done so far:");

@@ -3,6 +3,7 @@
 
 #include "cmd/commands.h"
 #include "cmd/documents/hints.h"
+#include "cmd/undo/offer.h"
 #include "store/field_index.h"
 
 #include <stdio.h>
@@ -88,6 +89,24 @@ static void warn_of_kept_tables(const struct plan *plan) {
   }
 }
 
+/* Also prints the undo, if the plan replaces, fills or removes something. */
+static enum outcome apply(struct client *client, const struct document_options *options, struct plan *plan) {
+  struct bytes tables = {0};
+  bool needs_undo = false;
+  for (const struct step *step = plan->steps.at; step < plan->steps.at + plan->steps.n; step++) {
+    if (step->needs_prune && !options->prune) continue;
+    undo_offer_add_table(&tables, slice_of(step_subject(step)->collection));
+    needs_undo |= step->action != STEP_ADD || (options->fill && step->wanted->is_table);
+  }
+  const uint64_t before = needs_undo ? undo_offer_read_revision(client) : 0;
+  const enum outcome outcome = plan_apply(client, options, plan);
+  /* A request without an answer may still take effect, so no revision is known to be the last. */
+  if (plan->done_n > 0 && outcome != OUTCOME_UNAVAILABLE)
+    undo_offer_print(client, before, slice_of_bytes(&tables), UNDO_ONLY_DECLARATIONS, stdout);
+  bytes_close(&tables);
+  return outcome;
+}
+
 static enum outcome run(struct client *client, const struct document_options *options) {
   if (options->action == DUMP) return dump(client, options);
   struct declarations file = {0}, cluster = {0};
@@ -109,8 +128,7 @@ static enum outcome run(struct client *client, const struct document_options *op
     way_back_warn(client, cluster.way_back, declarations_protocol_version(&file));
   }
   if (outcome == OUTCOME_DONE)
-    outcome =
-        options->action == DIFF ? diff(&plan, options->allow_extra) : plan_apply(client, options, &plan);
+    outcome = options->action == DIFF ? diff(&plan, options->allow_extra) : apply(client, options, &plan);
   if (outcome == OUTCOME_DONE && plan.steps.n == 0)
     puts(file.collections.n > 0 ? "The cluster matches the file." : "The file names no collections.");
   ARRAY_CLOSE(plan.steps);

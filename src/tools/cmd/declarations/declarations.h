@@ -158,6 +158,7 @@ struct plan {
   const struct declarations *file, *cluster;
   ARRAY_OF(struct step) steps; /* by collection */
   bool is_quiet;               /* the steps print nothing to standard output */
+  size_t done_n;               /* a result of plan_apply(): the number of steps that it has taken */
 };
 
 /* Compares two JSON values by their meaning. */

@@ -11,6 +11,7 @@
 #include "cmd/documents/output.h"
 #include "cmd/documents/references.h"
 #include "cmd/documents/undo_outlook.h"
+#include "cmd/undo/offer.h"
 #include "filter/query.h"
 #include "terminal/signals.h"
 
@@ -221,7 +222,12 @@ static enum outcome remove_all(struct removal *r) {
 /* ---- The result ---- */
 
 static void append_undo(const struct removal *r, struct bytes *out) {
-  bytes_printf(out, "coracle undo --declarations --to %" PRIu64 " --until %" PRIu64, r->before, r->after);
+  struct bytes tables = {0};
+  for (size_t i = 0; i < r->wanted.collections.n; i++)
+    undo_offer_add_table(&tables, slice_of(r->wanted.collections.at[i]));
+  bytes_append_string(out, "coracle undo");
+  undo_offer_append_options(r->before, r->after, slice_of_bytes(&tables), UNDO_WITH_BULK, out);
+  bytes_close(&tables);
   if (r->outlook.keeps_timestamps) bytes_append_string(out, " --keep-timestamps");
   append_connection_options(r->client, &r->view, out);
 }

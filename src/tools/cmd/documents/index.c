@@ -6,6 +6,7 @@
 #include "cmd/documents/hints.h"
 #include "cmd/documents/output.h"
 #include "cmd/schema/schema.h"
+#include "cmd/undo/offer.h"
 #include "cmd/way_back.h"
 #include "filter/query.h"
 #include "http/response.h"
@@ -383,12 +384,14 @@ static enum outcome remove_index(struct client *client, const struct document_op
   }
   if (outcome != OUTCOME_DONE) return outcome;
   const char *kind = kind_of(response_of(client, JSON_OBJECT));
+  const uint64_t before = options->client.output == CLIENT_TEXT ? undo_offer_read_revision(client) : 0;
   const struct http_client_call call = {.method = "DELETE", .url = path, .timeout_ms = RETRY_ATTEMPT_MS};
   outcome = retry_request(client, call, options->timeout_ms);
   if (outcome == OUTCOME_UNAVAILABLE)
     client_fail(client, "the index may have been removed: %s", client->error);
   if (outcome != OUTCOME_DONE && !reply_has_error_code(&client->reply, missing)) return outcome;
   if (options->client.output == CLIENT_TEXT) printf("Removed the index (%s).\n", kind);
+  undo_offer_print(client, before, slice_of(options->arguments.at[0]), UNDO_ONLY_DECLARATIONS, stdout);
   return OUTCOME_DONE;
 }
 

@@ -5,6 +5,7 @@
 #include "cmd/documents/hints.h"
 #include "cmd/documents/index.h"
 #include "cmd/documents/output.h"
+#include "cmd/undo/offer.h"
 #include "cmd/way_back.h"
 #include "declarations/declaration.h"
 #include "terminal/terminal.h"
@@ -153,8 +154,13 @@ static enum outcome declare_given(struct client *client, const struct document_o
                         .to = slice_of(options->to)};
   if (options->on_delete != NULL) on_delete_parse(slice_of(options->on_delete), &r.on_delete);
   const struct way_back way_back = way_back_request(client);
+  const bool may_print_undo = options->client.output == CLIENT_TEXT && !options->dry_run;
+  const uint64_t before = may_print_undo ? undo_offer_read_revision(client) : 0;
   const enum outcome outcome = declare(client, options, &r);
   if (outcome != OUTCOME_DONE) return outcome;
+  /* A new reference is simply removed again. */
+  if (client->reply.status != 201)
+    undo_offer_print(client, before, r.collection, UNDO_ONLY_DECLARATIONS, stdout);
   way_back_warn(client, way_back, PROTOCOL_REFERENCES);
   /* A reference on a misspelt field would check nothing. */
   struct bytes warning = {0};
@@ -189,6 +195,7 @@ static enum outcome verify(struct client *client, const struct document_options 
 /* The reference has just existed. If it is missing now, an attempt whose response was lost has removed it. */
 static enum outcome remove_reference(struct client *client, const struct document_options *options,
                                      const struct reference *r) {
+  const uint64_t before = options->client.output == CLIENT_TEXT ? undo_offer_read_revision(client) : 0;
   struct bytes path = {0};
   append_reference_path(r->collection, r->field, &path);
   const struct http_client_call call = {
@@ -198,6 +205,7 @@ static enum outcome remove_reference(struct client *client, const struct documen
   if (outcome != OUTCOME_DONE && !reply_has_error_code(&client->reply, "reference_not_found")) return outcome;
   if (options->client.output == CLIENT_TEXT)
     puts("The reference is removed. Its index and the documents stay.");
+  undo_offer_print(client, before, r->collection, UNDO_ONLY_DECLARATIONS, stdout);
   return OUTCOME_DONE;
 }
 

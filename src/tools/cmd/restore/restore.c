@@ -4,6 +4,7 @@
 #include "cmd/backup_text.h"
 #include "cmd/commands.h"
 #include "cmd/restore/preview.h"
+#include "cmd/undo/offer.h"
 #include "terminal/clock.h"
 
 #include <errno.h>
@@ -358,9 +359,9 @@ static uint64_t protocol_version_of(const struct backup_text *backup) {
 
 /* The undo goes to standard error, since programs read the other output. A restore into an empty cluster
  * needs none. */
-static void print_undo(const struct client *client, const struct restore_options *options,
-                       const struct backup_source *source, const struct cluster_view *view,
-                       uint64_t revision) {
+static void print_undo(struct client *client, const struct restore_options *options,
+                       const struct backup_source *source, const struct cluster_view *view, uint64_t revision,
+                       uint64_t before) {
   const struct restore_preview *preview = &source->preview;
   if (revision == 0 || view->has_history_off ||
       (options->existing == RESTORE_FAIL && options->tables == NULL))
@@ -371,6 +372,9 @@ static void print_undo(const struct client *client, const struct restore_options
   bytes_printf(&text, "To undo this%s, run on a node's host:\n  coracle undo --change %" PRIu64 "%s",
                takes_tokens(options) && source->text.has_tokens ? ", except for the tokens" : "", revision,
                may_change_declarations ? " --declarations" : "");
+  /* Without the revisions, the undo must guess which declarations are the restore's. */
+  const uint64_t after = may_change_declarations && before != 0 ? undo_offer_read_revision(client) : 0;
+  if (after > before) bytes_printf(&text, " --to %" PRIu64 " --until %" PRIu64, before, after);
   append_connection_options(client, view, &text);
   fprintf(stderr, "%s\n", bytes_text(&text));
   bytes_close(&text);
@@ -404,6 +408,7 @@ static bool restore_into(struct client *client, const struct restore_options *op
   }
   if (!confirm(client, options, &source->preview)) return false;
 
+  const uint64_t before = source->preview.changes.n > 0 ? undo_offer_read_revision(client) : 0;
   struct upload upload = {0};
   append_path(options, view->summary[0] == '\0', &upload.path);
   retry_make_key(upload.change);
@@ -412,7 +417,7 @@ static bool restore_into(struct client *client, const struct restore_options *op
   if (is_sent && !source->is_file) way_back_warn(client, way_back, protocol_version_of(&source->text));
   const bool is_done = is_sent && finish(client, options, source);
   if (!is_done) client_print_error(client);
-  print_undo(client, options, source, view, upload.revision);
+  print_undo(client, options, source, view, upload.revision, before);
   bytes_close(&upload.path);
   return is_done;
 }

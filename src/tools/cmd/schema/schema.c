@@ -8,6 +8,7 @@
 #include "cmd/local_node.h"
 #include "cmd/schema/proposal.h"
 #include "cmd/timeout_option.h"
+#include "cmd/undo/offer.h"
 #include "cmd/way_back.h"
 #include "csv/csv.h"
 #include "schema/change_advice.h"
@@ -139,7 +140,18 @@ static enum outcome show_schema(struct client *client, const struct schema_optio
   return outcome;
 }
 
+/* Returns 0 if the command prints no undo. */
+static uint64_t read_revision_for_undo(struct client *client, const struct schema_options *options) {
+  const bool may_print = options->client.output == CLIENT_TEXT && !options->request.dry_run;
+  return may_print ? undo_offer_read_revision(client) : 0;
+}
+
+static void print_undo(struct client *client, const struct schema_options *options, uint64_t before) {
+  undo_offer_print(client, before, slice_of(options->arguments.at[0]), UNDO_ONLY_DECLARATIONS, stdout);
+}
+
 static enum outcome remove_schema(struct client *client, const struct schema_options *options) {
+  const uint64_t before = read_revision_for_undo(client, options);
   const enum outcome outcome =
       request_schema(client, options->arguments.at[0], options->timeout_ms, "DELETE", "", NULL);
   /* A missing schema is no error, since an attempt whose response was lost may have removed it. */
@@ -149,6 +161,7 @@ static enum outcome remove_schema(struct client *client, const struct schema_opt
   else
     printf(outcome == OUTCOME_DONE ? "Removed the schema of %s.\n" : "%s has no schema.\n",
            options->arguments.at[0]);
+  if (outcome == OUTCOME_DONE) print_undo(client, options, before);
   return OUTCOME_DONE;
 }
 
@@ -285,8 +298,7 @@ static void append_counts(struct slice counts, const char *indent, const char *v
 
 void append_old_values(struct slice check, const char *indent, bool is_done, struct bytes *out) {
   append_counts(field_of(check, "moved_values"), indent, is_done ? "moved" : "move", " to the new name", out);
-  append_counts(field_of(check, "removed_values"), indent, is_done ? "deleted" : "delete",
-                "; this has no undo", out);
+  append_counts(field_of(check, "removed_values"), indent, is_done ? "deleted" : "delete", "", out);
 }
 
 void print_filling(const struct schema_request *request, struct slice check) {
@@ -473,8 +485,10 @@ static enum outcome set_schema(struct client *client, const struct schema_option
   enum outcome outcome = options->file != NULL ? read_schema(client, options->file, &schema)
                                                : fetch_schema(client, options, &schema);
   struct way_back way_back = {0};
+  uint64_t before = 0;
   if (outcome == OUTCOME_DONE) {
     way_back = way_back_request(client);
+    before = read_revision_for_undo(client, options);
     outcome = declare_schema(client, &request, slice_of_bytes(&schema), options->timeout_ms);
   }
   bytes_close(&schema);
@@ -482,7 +496,12 @@ static enum outcome set_schema(struct client *client, const struct schema_option
     way_back_warn(client, way_back, protocol_version_of(response_of(client, JSON_OBJECT)));
   const bool has_check = outcome == OUTCOME_DONE ||
                          json_type(field_of(response_of(client, JSON_OBJECT), "checked")) == JSON_NUMBER;
-  return has_check ? report_check(client, &request, outcome) : outcome;
+  /* A first schema that changes no document is simply removed again. */
+  const bool has_replaced =
+      client->reply.status == 200 || number_of(response_of(client, JSON_OBJECT), "filled") > 0;
+  if (has_check) outcome = report_check(client, &request, outcome);
+  if (outcome == OUTCOME_DONE && has_replaced) print_undo(client, options, before);
+  return outcome;
 }
 
 /* ---- Proposing a schema ---- */

@@ -5,6 +5,7 @@
 #include "cmd/import/import.h"
 #include "cmd/sqlite/destination.h"
 #include "cmd/sqlite/rows.h"
+#include "cmd/undo/offer.h"
 #include "disk/zone_file.h"
 #include "terminal/question.h"
 
@@ -196,15 +197,25 @@ static bool plan_and_confirm(struct database_import *import) {
   return question_confirm("Import these tables?", QUESTION_DEFAULT_YES);
 }
 
+/* The undo goes to standard error, since programs read the other output. */
+static void print_undo(struct database_import *import, uint64_t before) {
+  struct bytes tables = {0};
+  FOR_EACH_TABLE (table, &import->catalog) undo_offer_add_table(&tables, slice_of(table->collection));
+  undo_offer_print(import->client, before, slice_of_bytes(&tables), UNDO_WITH_BULK, stderr);
+  bytes_close(&tables);
+}
+
 static bool run(struct database_import *import) {
   if (!plan_and_confirm(import)) {
     print_error(import);
     fputs("Nothing was changed.\n", stderr);
     return false;
   }
+  const uint64_t before = import->options->dry_run ? 0 : undo_offer_read_revision(import->client);
   const bool is_done = import->options->dry_run || destination_transfer(&import->destination);
   if (!is_done) print_error(import);
   print_summary(import);
+  if (is_done) print_undo(import, before);
   if (!is_done) fputs("The import is not complete. Repeat the command to finish it.\n", stderr);
   if (client_flush_stdout(import->client)) return is_done;
   client_print_error(import->client);

@@ -42,14 +42,8 @@ static void append_options_to_continue(const struct undo *undo, bool with_declar
 
 /* Begins a command that reaches the cluster in the same way as this undo. */
 static void begin_command(const struct undo *undo, const char *name, struct bytes *out) {
-  const struct client_options *client = &undo->options->client;
   bytes_printf(out, "coracle %s", name);
-  struct bytes nodes = {0};
-  client_append_node_option(&undo->client, NULL, &nodes);
-  append_option("node", bytes_text(&nodes), out);
-  bytes_close(&nodes);
-  append_option("ca", client->ca, out);
-  append_option("secret-file", client->secret_file, out);
+  append_connection_options(&undo->client, NULL, out);
 }
 
 /* Appends the arguments [COLLECTION [ID]]. After "--", a name that begins with a hyphen is no option. */

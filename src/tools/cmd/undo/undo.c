@@ -164,19 +164,6 @@ static void point_to_history(const struct option_arguments *arguments, struct by
   for (size_t i = 0; i < arguments->n; i++) shell_argument_append(why, slice_of(arguments->at[i]));
 }
 
-static bool check_tables(const struct undo_options *options, struct bytes *why) {
-  if (options->arguments.n > 0) {
-    bytes_append_string(why, "--tables takes the place of COLLECTION, so give only one of them");
-    return false;
-  }
-  bool is_valid = options->tables[0] != '\0';
-  for (struct slice list = slice_of(options->tables), name; is_valid && query_next_item(&list, &name);)
-    is_valid = collection_name_is_valid(name);
-  if (!is_valid)
-    bytes_append_string(why, "--tables takes the names of collections, with commas and without spaces");
-  return is_valid;
-}
-
 /* Returns NULL if the options fit --declarations, or its absence. */
 static const char *find_fault_of_declarations(const struct undo_options *options) {
   if (!options->declarations) return options->keep_writes ? "--keep-writes needs --declarations" : NULL;
@@ -202,7 +189,7 @@ static bool check_options(const void *values, struct bytes *why) {
   const bool needs_subject = options->change == 0 && options->to != NULL && options->rules.token == NULL &&
                              options->tables == NULL &&
                              !(options->declarations && (options->until != NULL || options->keep_writes));
-  if (options->tables != NULL && !check_tables(options, why)) return false;
+  if (options->tables != NULL && !check_collection_list(options->tables, why)) return false;
   if ((options->arguments.n > 0 || needs_subject) &&
       !local_node_read_subject(&options->arguments, &subject, why))
     return false;
@@ -212,6 +199,8 @@ static bool check_options(const void *values, struct bytes *why) {
   const char *fault = find_fault_of_declarations(options);
   if (fault != NULL)
     bytes_append_string(why, fault);
+  else if (options->tables != NULL && options->arguments.n > 0)
+    bytes_append_string(why, "--tables takes the place of COLLECTION, so give only one of them");
   else if (options->change != 0 && (has_range || options->rules.only_bulk))
     bytes_append_string(
         why, "--change finds the writes by itself: leave out --to, --until, --token and --only-bulk");

@@ -1,0 +1,222 @@
+"""Goal: `coracle undo --declarations` takes back what the mistake has declared, and nothing that others have.
+Method: one real node, and a table for each case. test_undo_declarations_model.py has the seeded mistakes."""
+
+import json
+import re
+import shlex
+import threading
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+from client import wait_until
+from cluster import Cluster
+from commands.test_bulk_commands import DENIED
+from commands.test_table_commands import CONFLICT, FAILED, USAGE
+from node import Node
+from recovery.test_history_command import changes, history
+from related import Database, command, documents_of
+from shop import declarations_of, declare_table, new_token
+
+TEXT = {"type": "string"}
+TIME = {"type": ["string", "null"], "format": "date-time"}
+PERSON = {"name": TEXT, "phone": {"type": ["string", "null"]}}
+
+
+class People:
+    """The table `people`, with three documents."""
+
+    def __init__(self, node: Node, fields: dict[str, Any] | None = PERSON, **keywords: Any) -> None:
+        self.node, self.db = node, Database(node)
+        if fields is not None:
+            self.declare(fields, **keywords)
+        self.db.load("people", ({"id": f"p{n}", "name": f"N{n}", "phone": f"555-{n}"} for n in range(3)))
+        self.mark()
+
+    def mark(self) -> None:
+        self.to, self.before = self.revision(), self.state()
+
+    def revision(self) -> int:
+        return self.node.view()["applied"]
+
+    def state(self) -> Any:
+        return documents_of(self.node), declarations_of(self.node)
+
+    def declare(self, fields: dict[str, Any], removed: str | None = None, **keywords: Any) -> int:
+        declare_table(self.node, "people", fields, **keywords | ({"x-removed": [removed]} if removed else {}))
+        return self.revision()
+
+    def undo(self, *words: Any, status: int = 0, **more: Any) -> str:
+        done = command(self.node, "undo", "--data-dir", self.node.data_dir, "--yes", *words, status=status, **more)
+        return done.stdout + done.stderr
+
+    def take_back(self, until: int, *words: Any, **more: Any) -> str:
+        return self.undo("--to", self.to, "--until", until, "--declarations", "--keep-writes", *words, **more)
+
+
+@pytest.fixture
+def node(make_cluster: Callable[..., Cluster]) -> Node:
+    return make_cluster(1).start().wait_leader()
+
+
+def test_values_return_to_a_field_that_was_declared_again(node: Node) -> None:
+    people = People(node, required=["phone"])
+    people.declare({"name": TEXT}, removed="phone")
+    people.declare(PERSON, required=["phone"])
+    emptied = people.state()
+    left = json.loads(people.undo("people", "--to", people.to, "--output=json"))["left_declarations"]
+    assert left == ["people: bring back the values of phone"] and people.state() == emptied
+    assert "dry run" in people.undo("people", "--to", people.to, "--declarations", "--dry-run")
+    assert people.state() == emptied
+    people.undo("people", "--to", people.to, "--declarations")
+    assert people.state() == people.before
+
+
+def test_the_history_says_what_changed_and_an_undo_can_be_undone(node: Node) -> None:
+    people = People(node)
+    last = people.declare({"title": TEXT | {"x-renamed-from": "name"}, "paid": {"default": False}}, removed="phone")
+    mistaken = people.state()
+    wait_until("the history has it", lambda: changes(node)[-1]["revision"] == last)
+    begun, filling = changes(node)[-3:-1]
+    assert begun["details"] == "renamed name to title; added paid; removed phone"
+    assert begun["details"] in history(node, "people").stdout
+    assert "--declarations" in people.undo("--change", filling["revision"], status=FAILED)
+
+    shown = people.undo("--change", filling["revision"], "--declarations")
+    assert "title back to name" in shown and "remove the field paid" in shown and people.state() == people.before
+    people.undo("people", "--to", last, "--declarations")
+    assert people.state() == mistaken
+
+
+def test_a_declaration_that_was_changed_again_stays(node: Node) -> None:
+    people = People(node)
+    people.db.put("people/indexes/name")
+    people.db.put("people/search/current", {"fields": {"name": 1}})
+    until = people.declare({"name": TEXT}, removed="phone")
+    people.db.put("people/indexes/name?unique=true")
+    later = people.declare({"name": TEXT, "note": TEXT})
+    documents, declarations = people.state()
+    shown = people.take_back(until, status=CONFLICT)
+    assert "the index name was changed again" in shown and "the table was changed again" in shown
+    assert people.state() == (documents, [line for line in declarations if "search" not in line])
+
+    people.undo("people", "--to", later - 1, "--declarations")
+    people.take_back(until, status=CONFLICT)
+    assert people.state()[0] == people.before[0]
+
+
+def test_a_limited_token_changes_no_foreign_declaration(node: Node) -> None:
+    people = People(node)
+    token = new_token(node, "staff", "people")
+    people.db.put("secrets/indexes/code")
+    until = people.declare({"name": TEXT}, removed="phone")
+    mistaken = people.state()
+    people.take_back(until, status=DENIED, CORACLE_TOKEN=token)
+    assert people.state() == mistaken
+    people.take_back(until, "--tables=people", CORACLE_TOKEN=token)
+    assert people.state() == (people.before[0], [{"collection": "secrets", "index": "code"}, *people.before[1]])
+
+    for wrong in (["people", "p1"], ["--token=staff"], ["--where=id:eq=p1"], ["--tables=a,,b"], ["a", "--tables=b"]):
+        people.take_back(until, *wrong, status=USAGE)
+
+
+def test_a_schema_of_the_mistake_that_rejects_old_documents(node: Node) -> None:
+    """Goal: the plain undo names the option, which also takes a changed type back."""
+    people = People(node)
+    people.db.delete("people")
+    people.declare(PERSON | {"phone": {"type": "integer"}})
+    people.db.put("people/p1", {"name": "N1", "phone": 5551})
+    shown = people.undo("people", "--to", people.to, status=CONFLICT)
+    [line] = re.findall(r"^  coracle (.*)", shown, re.M)
+    command(node, *shlex.split(line))
+    assert people.state() == people.before
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("first_schema", [None, "strict=false", "strict=true"])
+def test_a_first_table_loses_its_defaults_and_converted_times(node: Node, first_schema: str | None) -> None:
+    people = People(node, None)
+    people.db.put("people/p3", {"name": "N3", "due": "2026-03-01T12:00:00+01:00"})
+    if first_schema is not None:
+        people.db.put(f"people/schema/current?{first_schema}", {"properties": PERSON | {"due": {}}})
+    people.mark()
+    fields = {"title": {"x-renamed-from": "name"}, "due": TIME, "paid": {"default": False}}
+    people.take_back(people.declare(fields, removed="phone"))
+    assert people.state() == people.before
+
+
+@pytest.mark.long
+def test_a_removed_timestamp_returns(node: Node) -> None:
+    people = People(node, PERSON | {"seen": TIME | {"x-timestamp": "updated"}})
+    until = people.declare(PERSON, removed="seen")
+    for _ in range(2):
+        people.take_back(until)
+        assert people.state() == people.before
+
+
+@pytest.mark.long
+def test_swapped_names_are_taken_back_one_at_a_time(node: Node) -> None:
+    people = People(node)
+    revisions = [people.to]
+    for new, old, other in [("c", "name", "phone"), ("name", "phone", "c"), ("phone", "c", "name")]:
+        revisions.append(people.declare({new: {"x-renamed-from": old}, other: {}}))
+    swapped = people.state()
+    assert "one schema at a time" in people.take_back(revisions[-1], status=CONFLICT) and people.state() == swapped
+    for people.to, until in reversed(list(zip(revisions, revisions[1:]))):
+        people.take_back(until)
+    assert people.state() == people.before
+
+
+@pytest.mark.long
+def test_documents_that_break_their_own_schema_return_with_it(node: Node) -> None:
+    people = People(node)
+    short = {"properties": PERSON | {"name": TEXT | {"maxLength": 1}}}
+    people.db.put("people/schema/current?existing=keep", short)
+    people.mark()
+    command(node, "drop", "people", "--declarations", "--yes")
+    assert "3 documents break a rule" in people.undo("people", "--to", people.to, "--declarations")
+    assert people.state() == people.before
+
+
+@pytest.mark.long
+def test_a_refused_declaration_keeps_no_other_away(node: Node) -> None:
+    people = People(node)
+    people.db.put("people/indexes/name?unique=true")
+    people.db.put("people/indexes/phone")
+    people.mark()
+    for name in ("name", "phone"):
+        people.db.delete(f"people/indexes/{name}")
+    until = people.revision()
+    people.db.put("people/twin", {"name": "N1"})
+    [refusal] = json.loads(people.take_back(until, "--output=json", status=CONFLICT).splitlines()[0])[
+        "refused_declarations"
+    ]
+    assert "the index name of people" in refusal and people.db.get("people/indexes/phone") is not None
+    people.db.delete("people/twin")
+    people.take_back(until)
+    assert people.state() == people.before
+
+
+@pytest.mark.long
+def test_a_write_during_the_filling_loses_no_value(node: Node) -> None:
+    """Goal: a patch that comes before the filling removes the field itself."""
+    count = 20_000
+    people = People(node)
+    people.db.load("people", ({"id": f"q{n:05}", "name": "N", "phone": str(n)} for n in range(count)))
+    people.mark()
+    is_filled = threading.Event()
+
+    def patch_from_the_end() -> None:
+        for n in reversed(range(count)):
+            assert people.db.send("PATCH", f"people/q{n:05}", {"name": "later"}).status == 200
+            people.before[0][f"people/q{n:05}"]["name"] = "later"
+            if is_filled.is_set():
+                return
+
+    patcher = threading.Thread(target=patch_from_the_end)
+    patcher.start()
+    until = people.declare({"name": TEXT}, removed="phone")
+    is_filled.set()
+    patcher.join()
+    people.take_back(until)
+    assert people.state() == people.before
