@@ -327,6 +327,10 @@ ALLOWED = [
         "routes", "^coracle restore", new_route(r"GET (/v1/(indexes|schemas|searches|references)|.*/schema/current)"),
     ),
     Allowed(
+        "0.6.0 0.7.0 0.8.0", "A restore reads the revisions around it for its undo, but works without an answer.",
+        "routes", "^coracle restore", new_route("GET /v1/collections( with limit)?"),
+    ),
+    Allowed(
         "0.6.0 0.7.0 0.8.0", "A restore names the revision before its first write, for its undo.",
         "returned/headers/coracle-revision-before$", r"^POST /v1/collections(\?| )", is_addition,
     ),

@@ -80,6 +80,8 @@ def test_a_limited_token_changes_nothing_foreign(node: Node) -> None:
     before = state_of(node)
     token = new_token(node, "shop", "customers", "invoices")
     assert "may not see" in command(node, *DROP, "--yes", status=CONFLICT, CORACLE_TOKEN=token).stderr
+    reader = node.request("POST", "/v1/tokens", '{"name":"reader","may":"read"}').json()["token"]
+    assert "may read" in command(node, *DROP, "audits", "--dry-run", status=DENIED, CORACLE_TOKEN=reader).stderr
     command(node, *DROP, "audits", "--yes", status=DENIED, CORACLE_TOKEN=token)
     assert state_of(node) == before
     db.delete("audits/references/customer")

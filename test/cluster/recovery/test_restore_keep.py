@@ -138,6 +138,19 @@ def test_removed_tables_return_whole_and_the_undo_removes_them_again(node: Node)
     assert state_of(node) == dropped
 
 
+def test_the_undo_of_mere_declarations_keeps_later_ones(node: Node) -> None:
+    db = Database(node)
+    declare_table(node, "drafts", CUSTOMER)
+    file = back_up(node)
+    command(node, "drop", "drafts", "--declarations", "--yes")
+    before = declarations_of(node)
+    piped = command(node, "restore", "-", *KEEP, input=file.read_text())
+    assert db.get("drafts/schema/current")
+    db.put("notes/indexes/text")
+    paste_undo(node, piped.stderr)
+    assert db.delete("notes/indexes/text").status == 204 and declarations_of(node) == before
+
+
 def test_a_repeat_completes_the_declarations(node: Node) -> None:
     db, file, before = Database(node), back_up(node), state_of(node)
     command(node, "drop", "customers", "invoices", "--declarations", "--yes")

@@ -100,9 +100,10 @@ def test_relations_go_back(make_cluster, monkeypatch, tmp_path):
 @EITHER
 def test_the_new_modes_of_a_restore_need_a_new_leader(make_cluster, founder, other, tmp_path):
     """Goal: no node of the old version takes them for a plain restore, neither as leader nor as follower."""
-    cluster = start_mixed(make_cluster, founder, other, [*PATIENT, "--follower-writes=forward"])
+    cluster = start_mixed(make_cluster, founder, other, PATIENT)
     old, new = (next(node for node in cluster.nodes if node.binary == binary) for binary in (OLD_BINARY, BINARY))
     cluster.make_leader(old)
+    documents, declarations = documents_of(old), declarations_of(old)
     make_shop(old)
     file = tmp_path / "night.ndjson"
     process.run(tmp_path, "backup", file, "--node", old.address, status=0)
@@ -113,7 +114,7 @@ def test_the_new_modes_of_a_restore_need_a_new_leader(make_cluster, founder, oth
         for query in ("existing=keep", "collections=notes", "dry_run=true"):
             answer = node.request("POST", f"/v1/collections?{query}", file.read_text(), {"Content-Type": NDJSON})
             assert answer.code == "invalid_parameter"
-    assert documents_of(old) == {} and declarations_of(old) == []
+    assert documents_of(old) == documents and declarations_of(old) == declarations
     cluster.make_leader(new)
     process.run(tmp_path, "restore", file, "--existing=keep", "--node", old.address, status=0)
-    assert len(documents_of(old)) == 10
+    assert len(documents_of(old)) == len(documents) + 10

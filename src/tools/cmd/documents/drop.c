@@ -4,7 +4,6 @@
  * while their schemas and unique indexes still guard them, and then the other declarations. A second run
  * finds and removes only what an interrupted one has left. The counters of serial ids stay. */
 #include "base/protocol.h"
-#include "base/shell_word.h"
 #include "cmd/commands.h"
 #include "cmd/declarations/declarations.h"
 #include "cmd/documents/bulk.h"
@@ -42,8 +41,7 @@ static void append_amounts(uint64_t documents_n, uint64_t declarations_n, struct
 static void name_collections(struct removal *r) {
   for (size_t i = 0; i < r->options->arguments.n; i++)
     for (struct slice list = slice_of(r->options->arguments.at[i]), name; query_next_item(&list, &name);)
-      if (!declarations_name_collection(&r->wanted, name))
-        *ARRAY_PUSH(r->wanted.collections) = memory_strndup(name.at, name.n);
+      declarations_add_collection(&r->wanted, name);
 }
 
 static enum outcome count_documents(const struct removal *r, const char *collection, uint64_t *n) {
@@ -64,7 +62,8 @@ static enum outcome make_plan(struct removal *r) {
     outcome = declarations_read_cluster(r->client, r->options, &r->wanted, &r->present);
   if (outcome != OUTCOME_DONE) return outcome;
   r->plan = (struct plan){.file = &r->wanted, .cluster = &r->present};
-  return plan_make(&r->plan) ? OUTCOME_DONE : OUTCOME_FAILED;
+  plan_compare(&r->plan);
+  return OUTCOME_DONE;
 }
 
 /* Fails if a collection that is to stay refers to this one. The forecast knows of references that the token
@@ -107,7 +106,10 @@ static enum outcome look_ahead(struct removal *r) {
         .collection = r->wanted.collections.at[i], .is_drop = true, .documents_n = i == largest};
     struct undo_outlook outlook;
     undo_outlook_find(r->client, &drop, &r->view, &outlook);
-    outcome = require_no_other_children(r, drop.collection, references, &outlook);
+    /* The forecast needs the permission to write, so nobody confirms a removal that cannot begin. */
+    const bool is_denied = r->client->reply.status == 403 && reply_is_problem_of_node(&r->client->reply);
+    outcome =
+        is_denied ? OUTCOME_DENIED : require_no_other_children(r, drop.collection, references, &outlook);
     keeps_timestamps |= outlook.keeps_timestamps;
     if (i == largest)
       r->outlook = outlook;
@@ -171,17 +173,13 @@ static enum outcome read_revision(const struct removal *r, uint64_t *revision) {
   return outcome;
 }
 
-/* Removes either the references, or all other declarations. Each step is a plan of its own, so that an
- * interrupt stops the work after it. */
+/* Removes either the references, or all other declarations. */
 static enum outcome remove_declarations(struct removal *r, bool references) {
-  struct document_options options = *r->options;
-  options.prune = true;
   for (enum phase phase = 0; phase < PHASE_NEVER; phase++)
     for (size_t i = 0; i < r->plan.steps.n && bulk_interrupt() == 0; i++) {
-      struct step *step = &r->plan.steps.at[i];
+      const struct step *step = &r->plan.steps.at[i];
       if (step->phase != phase || (step->present->kind == DECLARED_REFERENCE) != references) continue;
-      const struct plan single = {.file = &r->wanted, .cluster = &r->present, .steps = {.at = step, .n = 1}};
-      const enum outcome outcome = plan_run_phase(r->client, &options, &single, phase);
+      const enum outcome outcome = plan_take_step(r->client, r->options, &r->plan, step);
       if (outcome != OUTCOME_DONE) return outcome;
       r->removed_n++;
     }
@@ -221,7 +219,10 @@ static enum outcome remove_all(struct removal *r) {
 /* ---- The result ---- */
 
 static void append_undo(const struct removal *r, struct bytes *out) {
-  bytes_printf(out, "coracle undo --declarations --to %" PRIu64 " --until %" PRIu64, r->before, r->after);
+  bytes_printf(out, "coracle undo --to %" PRIu64 " --until %" PRIu64 " --tables=", r->before, r->after);
+  for (size_t i = 0; i < r->wanted.collections.n; i++)
+    bytes_printf(out, "%s%s", i > 0 ? "," : "", r->wanted.collections.at[i]);
+  bytes_append_string(out, " --declarations --only-bulk");
   if (r->outlook.keeps_timestamps) bytes_append_string(out, " --keep-timestamps");
   append_connection_options(r->client, &r->view, out);
 }

@@ -25,27 +25,24 @@ void restore_preview_open(struct restore_preview *p, const struct restore_option
     *ARRAY_PUSH(p->chosen) = (struct chosen_table){.name = name};
 }
 
-static bool is_chosen(struct restore_preview *p, struct slice collection) {
-  if (p->chosen.n == 0) return true;
-  if (slice_equal(collection, slice_of_bytes(&p->last_collection))) return p->is_last_chosen;
+static void note_collection(struct restore_preview *p, struct slice collection) {
   p->last_collection.n = 0;
   bytes_append_slice(&p->last_collection, collection);
-  p->is_last_chosen = false;
+  p->is_last_chosen = p->chosen.n == 0;
   for (size_t i = 0; i < p->chosen.n; i++)
     if (slice_equal(collection, p->chosen.at[i].name)) p->is_last_chosen = p->chosen.at[i].is_found = true;
-  return p->is_last_chosen;
+  if (p->is_last_chosen && p->collections.n <= RESTORE_NAMES_BYTES_MAX &&
+      collection_name_is_valid(collection) && !past_list_has(slice_of_bytes(&p->collections), collection))
+    bytes_printf(&p->collections, "%s%.*s", p->collections.n > 0 ? "," : "", (int)collection.n,
+                 collection.at);
 }
 
 /* This function and the next two return false if the line is invalid. */
 static bool add_references(struct declarations *backup, const struct backup_line *line) {
   struct reference_set *set = reference_set_new();
   const bool is_valid = reference_set_read(set, line->collection, line->value);
-  for (size_t i = 0; i < references_all(set).n; i++) {
-    const struct reference *r = references_all(set).at[i];
-    struct declared *item = declarations_add(backup, DECLARED_REFERENCE, r->collection, r->field);
-    memcpy(item->to, r->to.at, r->to.n);
-    item->on_delete = r->on_delete;
-  }
+  for (size_t i = 0; i < references_all(set).n; i++)
+    declarations_add_reference(backup, references_all(set).at[i]);
   reference_set_release(set);
   return is_valid;
 }
@@ -73,14 +70,16 @@ static bool add_setting(struct declarations *backup, const struct backup_line *l
 
 void restore_preview_take_line(void *preview, const struct backup_line *line) {
   struct restore_preview *p = preview;
-  if (line->collection.n == 0 || !is_chosen(p, line->collection)) return;
+  if (line->collection.n == 0) return;
+  if (!slice_equal(line->collection, slice_of_bytes(&p->last_collection)))
+    note_collection(p, line->collection);
+  if (!p->is_last_chosen) return;
   if (line->kind == BACKUP_DOCUMENT || line->kind == BACKUP_TEXT || line->kind == BACKUP_COUNTER) return;
   if (!collection_name_is_valid(line->collection) || p->backup.items.n >= DECLARATIONS_MAX) {
     p->is_malformed = true;
     return;
   }
-  if (!declarations_name_collection(&p->backup, line->collection))
-    *ARRAY_PUSH(p->backup.collections) = memory_strndup(line->collection.at, line->collection.n);
+  declarations_add_collection(&p->backup, line->collection);
 
   bool is_valid = false;
   if (line->kind == BACKUP_REFERENCES) {
@@ -195,7 +194,7 @@ void restore_preview_compare(struct restore_preview *p, struct client *client) {
   declarations_sort(&p->backup);
 
   struct plan plan = {.file = &p->backup, .cluster = &p->cluster};
-  plan_make(&plan); /* it can object only to the name of an old index, which a restore accepts */
+  plan_compare(&plan);
   for (size_t i = 0; i < plan.steps.n; i++) {
     struct step step = plan.steps.at[i];
     struct bytes *list = list_of(p, &step);
@@ -219,6 +218,7 @@ void restore_preview_append(const struct restore_preview *p, struct bytes *out) 
 void restore_preview_close(struct restore_preview *p) {
   ARRAY_CLOSE(p->chosen);
   bytes_close(&p->last_collection);
+  bytes_close(&p->collections);
   declarations_close(&p->backup);
   declarations_close(&p->cluster);
   bytes_close(&p->changes);

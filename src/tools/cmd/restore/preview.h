@@ -18,6 +18,7 @@ struct restore_preview {
   ARRAY_OF(struct chosen_table) chosen;
   struct bytes last_collection; /* of the last line; owned */
   bool is_last_chosen;
+  struct bytes collections; /* their names, with commas; owned; incomplete beyond RESTORE_NAMES_BYTES_MAX */
   struct declarations backup, cluster;
   bool is_malformed; /* a declaration could not be read; the node will say why */
 

@@ -3,6 +3,7 @@
 
 #include "cmd/backup_text.h"
 #include "cmd/commands.h"
+#include "cmd/documents/bulk.h"
 #include "cmd/restore/preview.h"
 #include "terminal/clock.h"
 
@@ -16,7 +17,6 @@
 enum {
   ATTEMPTS_MAX = 10,             /* maximum number of uploads if the leader keeps failing */
   NEXT_LEADER_MS = 1000,         /* pause before the next attempt, so that a leader can be elected */
-  NAMES_BYTES_MAX = 4000,        /* of a list of collections; two such lists fit into a request line */
   LARGE_FILE_BYTES = 256 * 1024, /* a smaller file is simply sent twice, to learn the leader's stamp */
 };
 
@@ -33,7 +33,7 @@ static const struct option OPTIONS[] = {
     {
         TEXT_OPTION("tables", "COLLECTION,...", offsetof(struct restore_options, tables)),
         .initial_help = "all collections",
-        .max = NAMES_BYTES_MAX,
+        .max = RESTORE_NAMES_BYTES_MAX,
         .has_no_variable = true,
         .help = "Restore only these collections, with their declarations, and no tokens.",
     },
@@ -271,6 +271,8 @@ struct upload {
   struct bytes path;            /* owned */
   char change[RETRY_KEY_BYTES]; /* the id that makes them one change in the history */
   uint64_t revision;            /* of an entry that one of them has written; 0: none is known */
+  uint64_t before;              /* the cluster's revision before them; 0: it is not known */
+  bool may_have_documents;      /* a response has counted stored documents, or has left that open */
 };
 
 /* Only the options of this version add their parameters, which an older node refuses. */
@@ -285,6 +287,11 @@ static void append_path(const struct restore_options *options, bool is_leader_ol
   if (options->dry_run) bytes_append_string(path, "&dry_run=true");
 }
 
+/* Returns true if the failed upload may have stored documents that no response has counted. */
+static bool leaves_doubt(const struct client *client, const struct backup_source *source) {
+  return source->text.bytes > 0 && (client->reply.status == 0 || reply_leaves_doubt(&client->reply));
+}
+
 /* Returns true if the node has dealt with all lines, although it may have rejected some. */
 static bool send_backup(struct client *client, struct backup_source *source, struct upload *upload) {
   const struct http_client_stream stream = {.context = source,
@@ -297,11 +304,15 @@ static bool send_backup(struct client *client, struct backup_source *source, str
   const bool is_stored = source->is_file ? client_post_change(client, path, upload->change, &stream)
                                          : client_post_once(client, path, &stream);
   if (upload->revision == 0) upload->revision = revision_of_change(&client->reply);
+  const struct slice response = response_of(client, JSON_OBJECT);
+  if (number_of(response, "documents") + number_of(response, "stored") > 0 ||
+      (!is_stored && leaves_doubt(client, source)))
+    upload->may_have_documents = true;
   progress_end(&source->progress);
   backup_text_end(&source->text);
   if (is_stored) return true;
   advise_options(client);
-  return json_type(field_of(response_of(client, JSON_OBJECT), "rejections")) == JSON_ARRAY;
+  return json_type(field_of(response, "rejections")) == JSON_ARRAY;
 }
 
 /* Sends the backup. If a leader failure interrupts the upload, sends it again where that is safe. */
@@ -313,7 +324,7 @@ static bool send_backup_with_retries(struct client *client, struct backup_source
   /* The failed attempt may have stored some declarations of a collection, which must not keep the others out.
    */
   struct bytes *undeclared = &source->preview.undeclared;
-  if (options->existing == RESTORE_KEEP && undeclared->n > 0 && undeclared->n <= NAMES_BYTES_MAX)
+  if (options->existing == RESTORE_KEEP && undeclared->n > 0 && undeclared->n <= RESTORE_NAMES_BYTES_MAX)
     bytes_printf(&upload->path, "&declare=%s", bytes_text(undeclared));
   for (int i = 1; !is_stored && may_repeat && source->error == 0 && i < ATTEMPTS_MAX; i++) {
     if (!reply_is_unavailable(&client->reply) && !reply_has_error_code(&client->reply, "stale_attempt"))
@@ -340,8 +351,7 @@ static bool send_backup_with_retries(struct client *client, struct backup_source
   if (reply_has_error_code(&client->reply, "invalid_backup") && source->text.verdict < BACKUP_TRUNCATED)
     return fail_on_text(client, options->file, &source->text);
   client_print_error(client);
-  if ((client->reply.status == 0 || reply_leaves_doubt(&client->reply)) && source->text.bytes > 0 &&
-      !options->dry_run)
+  if (leaves_doubt(client, source) && !options->dry_run)
     fprintf(stderr, "Some documents may be stored. Restore the backup again with --existing %s.\n",
             options->existing == RESTORE_KEEP ? "keep" : "replace");
   return false;
@@ -356,25 +366,55 @@ static uint64_t protocol_version_of(const struct backup_text *backup) {
   return backup->version >= BACKUP_VERSION_SCHEMAS ? PROTOCOL_SCHEMAS : PROTOCOL_FIRST;
 }
 
-/* The undo goes to standard error, since programs read the other output. A restore into an empty cluster
- * needs none. */
-static void print_undo(const struct client *client, const struct restore_options *options,
+/* ---- The undo ---- */
+
+/* A restore into an empty cluster needs none. */
+static bool offers_undo(const struct restore_options *options, const struct cluster_view *view) {
+  return !view->has_history_off && !options->dry_run &&
+         (options->existing != RESTORE_FAIL || options->tables != NULL);
+}
+
+static bool may_change_declarations(const struct restore_preview *preview) {
+  return preview->is_known ? preview->changes.n > 0 : preview->backup.items.n > 0;
+}
+
+/* Returns the cluster's revision by a linearizable read, or 0. */
+static uint64_t read_revision(struct client *client) {
+  const bool is_read = client_request(client, "GET", "/v1/collections?limit=1", NULL);
+  client->error[0] = '\0';
+  return is_read ? client->reply.revision : 0;
+}
+
+/* The log does not say which request has made a declaration, so the undo selects those by the revisions
+ * around the restore, and by its collections. It goes to standard error, since programs read the other
+ * output. */
+static void print_undo(struct client *client, const struct restore_options *options,
                        const struct backup_source *source, const struct cluster_view *view,
-                       uint64_t revision) {
+                       const struct upload *upload) {
   const struct restore_preview *preview = &source->preview;
-  if (revision == 0 || view->has_history_off ||
-      (options->existing == RESTORE_FAIL && options->tables == NULL))
+  const bool has_declarations = may_change_declarations(preview);
+  const uint64_t after = has_declarations && upload->before != 0 ? read_revision(client) : 0;
+  const bool has_range = after > upload->before;
+  if (upload->revision == 0 && (upload->may_have_documents || !has_range)) {
+    if (upload->may_have_documents) fputs(SEE_HISTORY_ADVICE, stderr);
     return;
-  const bool may_change_declarations =
-      preview->is_known ? preview->changes.n > 0 : preview->backup.items.n > 0;
+  }
   struct bytes text = {0};
-  bytes_printf(&text, "To undo this%s, run on a node's host:\n  coracle undo --change %" PRIu64 "%s",
-               takes_tokens(options) && source->text.has_tokens ? ", except for the tokens" : "", revision,
-               may_change_declarations ? " --declarations" : "");
+  bytes_printf(&text, "To undo this%s, run on a node's host:\n  coracle undo",
+               takes_tokens(options) && source->text.has_tokens ? ", except for the tokens" : "");
+  if (upload->revision != 0) bytes_printf(&text, " --change %" PRIu64, upload->revision);
+  if (has_range) bytes_printf(&text, " --to %" PRIu64 " --until %" PRIu64, upload->before, after);
+  if (has_range && preview->collections.n <= RESTORE_NAMES_BYTES_MAX)
+    bytes_printf(&text, " --tables=%.*s", (int)preview->collections.n,
+                 (const char *)preview->collections.data);
+  if (has_declarations) bytes_append_string(&text, " --declarations");
+  if (upload->revision == 0) bytes_append_string(&text, " --keep-writes");
   append_connection_options(client, view, &text);
   fprintf(stderr, "%s\n", bytes_text(&text));
   bytes_close(&text);
 }
+
+/* ---- The command ---- */
 
 /* Reports an upload that the node has dealt with. */
 static bool finish(struct client *client, const struct restore_options *options,
@@ -407,12 +447,16 @@ static bool restore_into(struct client *client, const struct restore_options *op
   struct upload upload = {0};
   append_path(options, view->summary[0] == '\0', &upload.path);
   retry_make_key(upload.change);
+  /* A pipe's declarations are not known yet. */
+  if (offers_undo(options, view) && (!source->is_previewed || may_change_declarations(&source->preview)))
+    upload.before = read_revision(client);
   const bool is_sent = send_backup_with_retries(client, source, options, &upload);
   /* The first line of a pipe is known only once it has been sent. */
   if (is_sent && !source->is_file) way_back_warn(client, way_back, protocol_version_of(&source->text));
   const bool is_done = is_sent && finish(client, options, source);
   if (!is_done) client_print_error(client);
-  print_undo(client, options, source, view, upload.revision);
+  if (offers_undo(options, view) && (is_sent || upload.may_have_documents))
+    print_undo(client, options, source, view, &upload);
   bytes_close(&upload.path);
   return is_done;
 }

@@ -7,6 +7,10 @@
 
 #include "client/client.h"
 
+enum {
+  RESTORE_NAMES_BYTES_MAX = 4000
+}; /* of a list of collections; two such lists fit into a request line */
+
 enum restore_mode { RESTORE_FAIL, RESTORE_REPLACE, RESTORE_KEEP }; /* --existing */
 
 struct restore_options {

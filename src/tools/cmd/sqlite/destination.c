@@ -19,16 +19,11 @@ static bool is_in_the_way(const struct destination *d, const char *collection) {
   return declarations_name_collection(&d->in_the_way, slice_of(collection));
 }
 
-static void add_to_drop(struct destination *d, struct slice collection) {
-  if (!declarations_name_collection(&d->in_the_way, collection))
-    *ARRAY_PUSH(d->in_the_way.collections) = memory_strndup(collection.at, collection.n);
-}
-
 /* The import will be refused, as client->error says. The checks continue, so that one command can clear the
  * way. */
 static void note_in_the_way(struct destination *d, const char *collection) {
   if (d->refusal.n == 0) bytes_append_string(&d->refusal, d->client->error);
-  add_to_drop(d, slice_of(collection));
+  declarations_add_collection(&d->in_the_way, slice_of(collection));
 }
 
 /* A drop must include the children of its collections. Those from the database go too, since the import
@@ -39,7 +34,7 @@ static void include_children(struct destination *d, const struct reference_set *
     for (size_t k = 0; k < list.n; k++) {
       const struct reference *r = list.at[k];
       if (declarations_name_collection(&d->catalog->declarations, r->collection)) {
-        add_to_drop(d, r->collection);
+        declarations_add_collection(&d->in_the_way, r->collection);
         continue;
       }
       bytes_append_string(&d->advice, "  coracle reference --remove");
