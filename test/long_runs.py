@@ -120,6 +120,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
             pytest("cluster/recovery/test_undo_model.py", UNDO_SEEDS=f"1..{scaled(500)}"),
             pytest("cluster/recovery/test_undo_change_model.py", CHANGE_SEEDS=f"1..{scaled(300)}"),
             pytest("cluster/recovery/test_undo_series_model.py", SERIES_SEEDS=f"1..{scaled(500)}"),
+            pytest("cluster/recovery/test_undo_declarations_model.py", DECLARATION_SEEDS=f"1..{scaled(350)}"),
         ],
         "year": [
             pytest("clients/year/test_year.py", YEARS=size("YEARS", scaled(10)), YEAR_ROUNDS=20, YEAR_ORDERS=3000),

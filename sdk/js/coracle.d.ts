@@ -409,8 +409,8 @@ export function defaultNow<M extends TimeModel>(time: M): TimestampOf<M>;
 export function serial<M extends Model<number> & { optional(): unknown }>(integer: M): ReturnType<M['optional']> & Timestamp;
 /** Marks a top-level field that had other names. `schema()` with `existing: 'fill'` moves the stored values. */
 export function renamedFrom<M extends Model>(oldNames: string | readonly string[], field: M): M;
-/** Names the top-level fields that a table no longer has. `schema()` with `existing: 'fill'` deletes their values, which
- *  has no undo. Call it last, since `extend`, `omit` and `pick` return a model without the names. */
+/** Names the top-level fields that a table no longer has. `schema()` with `existing: 'fill'` deletes their values.
+ *  Call it last, since `extend`, `omit` and `pick` return a model without the names. */
 export function withRemoved<M extends Model<object>>(oldNames: string | readonly string[], model: M): M;
 
 export interface SchemaOptions extends Abortable {

@@ -47,7 +47,7 @@ def renamed_from(name: str, /, *older: str) -> _Keywords:
 
 def removed_fields(name: str, /, *others: str) -> Callable[[_Class], _Class]:
     """Decorates a model with the fields that it no longer has. schema(existing="fill") then removes their stored
-    values, which no undo brings back."""
+    values."""
     names = _old_names("removed_fields", (name, *others))
 
     def decorate(model: _Class) -> _Class:

@@ -448,17 +448,21 @@ static void append_proposal_for_declarations(const struct history_options *optio
   past_series_close(&series);
 }
 
-/* Proposes undos for the newest write, the last bulk change, and the last declarations behind that. */
+/* Proposes undos for the last declarations, unless a bulk change is newer or includes them, for the newest
+ * write, and for the last bulk change. */
 static void append_proposals(const struct history_options *options, const struct listing *listing,
                              struct bytes *out) {
   const struct row *bulk = last_bulk_change(listing), *newest = &listing->newest;
-  if (newest->first != 0 && (bulk == NULL || bulk->first != newest->first))
-    append_proposal(options, listing, newest, out);
-  const uint64_t proposed = bulk != NULL ? append_proposal(options, listing, bulk, out) : 0;
-  if (listing->last_declaration > proposed && (bulk == NULL || listing->last_declaration > bulk->last))
+  struct bytes of_bulk = {0};
+  const uint64_t included = bulk != NULL ? append_proposal(options, listing, bulk, &of_bulk) : 0;
+  if (listing->last_declaration > included && (bulk == NULL || listing->last_declaration > bulk->last))
     append_proposal_for_declarations(options, listing, out);
   else if (newest->first == 0)
     bytes_append_string(out, "\nThis part of the history has no single change to undo.\n");
+  if (newest->first != 0 && (bulk == NULL || bulk->first != newest->first))
+    append_proposal(options, listing, newest, out);
+  bytes_append_slice(out, slice_of_bytes(&of_bulk));
+  bytes_close(&of_bulk);
 }
 
 static void add_cell(struct table *table, struct slice text, bool may_be_several) {

@@ -72,6 +72,21 @@ def test_values_return_to_a_field_that_was_declared_again(node: Node) -> None:
     assert people.state() == people.before
 
 
+@pytest.mark.parametrize("is_declared_again", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_a_removal_that_was_taken_back_spares_older_versions(node: Node, is_declared_again: bool) -> None:
+    people = People(node)
+    start = people.to
+    people.db.delete("people/p1")
+    deletion = people.to = people.revision()
+    until = people.declare({"name": TEXT}, removed="phone")
+    if is_declared_again:
+        people.declare(PERSON)
+    people.take_back(until)
+    people.undo("--change", deletion)
+    assert people.state() == people.before
+    assert "nothing to write" in people.undo("people", "--to", start)
+
+
 def test_the_history_says_what_changed_and_an_undo_can_be_undone(node: Node) -> None:
     people = People(node)
     last = people.declare({"title": TEXT | {"x-renamed-from": "name"}, "paid": {"default": False}}, removed="phone")
@@ -188,9 +203,8 @@ def test_a_refused_declaration_keeps_no_other_away(node: Node) -> None:
         people.db.delete(f"people/indexes/{name}")
     until = people.revision()
     people.db.put("people/twin", {"name": "N1"})
-    [refusal] = json.loads(people.take_back(until, "--output=json", status=CONFLICT).splitlines()[0])[
-        "refused_declarations"
-    ]
+    report = people.take_back(until, "--output=json", status=CONFLICT).splitlines()[0]
+    [refusal] = json.loads(report)["refused_declarations"]
     assert "the index name of people" in refusal and people.db.get("people/indexes/phone") is not None
     people.db.delete("people/twin")
     people.take_back(until)

@@ -186,7 +186,8 @@ class Story:
         self.write_later(mistake, self.expected)
         # The history cannot tell an import's tables from those that somebody has declared just before.
         is_proposed = mistake != "import_database" and self.random.random() < 0.5
-        line = re.findall(r"coracle (undo .*)", self.proposal_of_history() if is_proposed else output)[-1]
+        shown = self.proposal_of_history() if is_proposed else output
+        [line] = re.findall(r"coracle (undo .*--declarations.*)", shown)
         print(f"CORACLE_DECLARATION_SEEDS={self.seed}..{self.seed}: {mistake}, {line}")
         return [*shlex.split(re.sub(r" --(node|data-dir) \S+", "", line)), "--yes"]
 

@@ -42,7 +42,8 @@ static void follow_change(void *argument, const struct past_change *change) {
 /* Reversing a rename moves the field's indexes, search and references back, so that needs no step. */
 static void give_old_names(struct declarations *all, const struct undo_reversal *reversal,
                            uint64_t revision) {
-  const struct interim_schema renaming = {.renamed = undo_reversal_at(reversal, revision)->renamed};
+  const struct interim_schema renaming = {.reversal = reversal,
+                                          .renamed = undo_reversal_at(reversal, revision)->renamed};
   if (renaming.renamed.n == 0) return;
   struct bytes text = {0};
   interim_schema_append(&renaming, &text);
@@ -76,7 +77,7 @@ struct states {
 /* Returns true if an interrupted undo may have left the declaration as it is now. It removes an index that
  * must be made anew, and a reference to the wrong parents. */
 static bool is_half_done(struct states s, const struct undo_reversal *reversal) {
-  if (s.now != NULL) return reversal != NULL && is_interim_schema(s.now, reversal->last_revision);
+  if (s.now != NULL) return reversal != NULL && is_interim_schema(s.now, reversal);
   if (s.before == NULL || s.after == NULL) return false;
   if (s.before->kind == DECLARED_REFERENCE) return strcmp(s.before->to, s.after->to) != 0;
   return s.before->kind == DECLARED_INDEX &&

@@ -10,9 +10,12 @@ static struct slice keyword_of(const struct declared *schema, const char *keywor
   return schema != NULL ? field_of(slice_of_bytes(&schema->json), keyword) : slice_of("null");
 }
 
-bool is_interim_schema(const struct declared *schema, uint64_t mistake_revision) {
-  uint64_t revision;
-  return slice_to_u64(keyword_of(schema, INTERIM_KEYWORD), &revision) && revision == mistake_revision;
+bool is_interim_schema(const struct declared *schema, const struct undo_reversal *reversal) {
+  return number_of(keyword_of(schema, INTERIM_KEYWORD), "last") == reversal->last_revision;
+}
+
+uint64_t interim_first_revision(struct slice json) {
+  return number_of(field_of(json, INTERIM_KEYWORD), "first");
 }
 
 struct slice properties_of(const struct declared *schema) {
@@ -140,7 +143,9 @@ static bool is_rewritten(const struct interim_schema *s, struct slice keyword) {
 void interim_schema_append(const struct interim_schema *s, struct bytes *out) {
   struct slice base = s->base != NULL ? slice_of_bytes(&s->base->json) : slice_of("{}"), keyword, value;
   if (json_type(base) != JSON_OBJECT) base = slice_of("{}");
-  bytes_printf(out, "{\"" INTERIM_KEYWORD "\":%" PRIu64, s->mistake_revision);
+  const struct undo_reversal *reversal = s->reversal;
+  bytes_printf(out, "{\"" INTERIM_KEYWORD "\":{\"first\":%" PRIu64 ",\"last\":%" PRIu64 "}",
+               reversal->schemas.at[0].revision, reversal->last_revision);
   for (struct json_cursor rest = json_open(base); json_next_member(&rest, &keyword, &value);)
     if (!is_rewritten(s, keyword)) append_member(keyword, value, out);
   append_properties(s, out);

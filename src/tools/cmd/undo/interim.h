@@ -1,8 +1,10 @@
 /* Writes the *interim schemas* that an undo declares on its way back to a collection's old schema. A table so
  * keeps its serial ids, and most of its defaults and rules, even if the undo is interrupted.
  *
- * Each has the note "x-undo", with the revision of the schema that the undo takes back. By that, a repeated
- * undo tells its own schema from one that somebody else has declared since. */
+ * Each has the note "x-undo", with the revisions of the first and the last schema that the undo takes back.
+ * By that, a repeated undo tells its own schema from one that somebody else has declared since. A later undo
+ * learns that those schemas no longer apply to old versions (tables.h), so the note is part of the history's
+ * format. */
 #ifndef CORACLE_CMD_UNDO_INTERIM_H
 #define CORACLE_CMD_UNDO_INTERIM_H
 
@@ -11,8 +13,8 @@
 
 /* An interim schema is `base` with these changes. Nothing is owned. */
 struct interim_schema {
-  const struct declared *base; /* or NULL */
-  uint64_t mistake_revision;
+  const struct declared *base;          /* or NULL */
+  const struct undo_reversal *reversal; /* of the mistake */
   bool is_lenient;        /* it keeps only the serial id and the timestamps, and allows any other field */
   renamed_fields renamed; /* these get their old names back */
   field_names removed;    /* their values are deleted */
@@ -22,7 +24,9 @@ struct interim_schema {
 
 void interim_schema_append(const struct interim_schema *, struct bytes *out);
 /* Returns true if the schema is an interim one for that mistake. It may be NULL. */
-bool is_interim_schema(const struct declared *, uint64_t mistake_revision);
+bool is_interim_schema(const struct declared *, const struct undo_reversal *);
+/* Returns the first revision in the note of an interim schema, or 0 for any other valid JSON. */
+uint64_t interim_first_revision(struct slice json);
 /* Returns the schema's "properties", or an empty object. It may be NULL. */
 struct slice properties_of(const struct declared *);
 

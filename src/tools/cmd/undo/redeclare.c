@@ -2,6 +2,7 @@
 #include "cmd/schema/schema.h"
 #include "cmd/undo/declarations.h"
 #include "cmd/undo/interim.h"
+#include "schema/extensions.h"
 #include "schema/field_summary.h"
 #include "terminal/terminal.h"
 
@@ -20,12 +21,11 @@ enum interim_kind {
 };
 
 static enum outcome declare_interim(struct undo_declarations *d, struct client *client,
-                                    const char *collection, const struct interim_schema *interim,
-                                    enum interim_kind kind) {
+                                    const struct interim_schema *interim, enum interim_kind kind) {
   const struct declared *base = interim->base;
-  const bool fills = kind == INTERIM_FILLING, is_table = fills || base->is_table;
+  const bool fills = kind == INTERIM_FILLING, is_table = fills || (base != NULL && base->is_table);
   const bool is_extended = interim->renamed.n + interim->removed.n > 0 || (base != NULL && base->is_extended);
-  struct schema_request request = {.collection = collection,
+  struct schema_request request = {.collection = interim->reversal->collection,
                                    .fill = fills,
                                    .keep_existing = !fills,
                                    .strict = true,
@@ -43,14 +43,14 @@ static enum outcome declare_interim(struct undo_declarations *d, struct client *
 
 /* Keeps as many rules as the stored documents allow. */
 static enum outcome declare_strictest(struct undo_declarations *d, struct client *client,
-                                      const char *collection, struct interim_schema interim,
-                                      enum interim_kind kind) {
-  enum outcome outcome = declare_interim(d, client, collection, &interim, kind);
+                                      struct interim_schema interim, enum interim_kind kind) {
+  enum outcome outcome = declare_interim(d, client, &interim, kind);
   if (is_refusal(client, outcome) && !interim.is_lenient) {
     interim.is_lenient = true;
-    outcome = declare_interim(d, client, collection, &interim, kind);
+    outcome = declare_interim(d, client, &interim, kind);
   }
-  if (outcome != OUTCOME_DONE) client_fail(client, "the schema of %s: %s", collection, client->error);
+  if (outcome != OUTCOME_DONE)
+    client_fail(client, "the schema of %s: %s", interim.reversal->collection, client->error);
   return outcome;
 }
 
@@ -58,11 +58,11 @@ static enum outcome declare_strictest(struct undo_declarations *d, struct client
 static enum outcome migrate(struct undo_declarations *d, struct client *client,
                             const struct undo_reversal *reversal, struct interim_schema interim) {
   const struct declared *now = declarations_find_schema(&d->now, reversal->collection);
-  interim.mistake_revision = reversal->last_revision;
+  interim.reversal = reversal;
   /* The defaults of another kind of schema must not begin to act, nor keywords that are only notes. */
   interim.base = now != NULL && now->is_table && !has_keywords_as_notes(now) ? now : NULL;
   interim.is_lenient = interim.base == NULL;
-  return declare_strictest(d, client, reversal->collection, interim, INTERIM_FILLING);
+  return declare_strictest(d, client, interim, INTERIM_FILLING);
 }
 
 static enum outcome give_names_back(struct undo_declarations *d, struct client *client,
@@ -70,7 +70,7 @@ static enum outcome give_names_back(struct undo_declarations *d, struct client *
   const struct declared *now = declarations_find_schema(&d->now, reversal->collection);
   const renamed_fields renamed = undo_reversal_at(reversal, UINT64_MAX)->renamed;
   /* The same table again continues the filling of an interrupted undo. */
-  const bool is_interrupted = is_interim_schema(now, reversal->last_revision) && now->is_unfinished;
+  const bool is_interrupted = is_interim_schema(now, reversal) && now->is_unfinished;
   if (renamed.n == 0 && !is_interrupted) return OUTCOME_DONE;
   *has_filled = true;
   return migrate(d, client, reversal, (struct interim_schema){.renamed = renamed});
@@ -133,22 +133,38 @@ static struct declared *wanted_schema(struct undo_declarations *d, const char *c
   return found != NULL ? &d->wanted.items.at[found - d->wanted.items.at] : NULL;
 }
 
+static bool has_strict_schema(const struct undo_reversal *reversal) {
+  for (size_t i = 0; i < reversal->schemas.n; i++)
+    if (reversal->schemas.at[i].schema != NULL) return true;
+  return reversal->old != NULL;
+}
+
+static bool has_old_names(const struct undo_reversal *reversal) {
+  for (size_t i = 0; i < reversal->schemas.n; i++)
+    if (reversal->schemas.at[i].schema != NULL && schema_old_names_count(reversal->schemas.at[i].schema) > 0)
+      return true;
+  return false;
+}
+
 /* Declares a schema that takes both the present documents and the old ones. */
 static enum outcome admit_old_documents(struct undo_declarations *d, struct client *client,
                                         const struct undo_reversal *reversal, bool has_violations) {
-  struct declared *old = wanted_schema(d, reversal->collection);
-  if (old == NULL || (!old->is_strict && !has_violations)) {
-    if (old != NULL) old->keeps_existing = true;
+  /* A plain schema can ignore the present documents, while a strict one might raise the protocol version. */
+  if (!has_strict_schema(reversal) && !has_violations) {
+    struct declared *wanted = wanted_schema(d, reversal->collection);
+    if (wanted != NULL) wanted->keeps_existing = true;
     return take_schema_steps(d, client, reversal->collection);
   }
+  const struct declared *old = declarations_find_schema(&d->before, reversal->collection);
+  const struct declared *now = declarations_find_schema(&d->now, reversal->collection);
   struct bytes names = {0};
-  struct interim_schema interim = {
-      .base = old,
-      .mistake_revision = reversal->last_revision,
-      .is_lenient = has_violations,
-      .unchecked = choose_fields(old, has_other_rules_now, declarations_find_schema(&d->now, old->collection),
-                                 &names)};
-  const enum outcome outcome = declare_strictest(d, client, old->collection, interim, INTERIM_KEEPING);
+  struct interim_schema interim = {.base = old,
+                                   .reversal = reversal,
+                                   .is_lenient = has_violations || reversal->old == NULL,
+                                   .unchecked = choose_fields(old, has_other_rules_now, now, &names)};
+  /* A lost timestamp must take its old value. */
+  for (size_t i = 0; i < reversal->lost.n; i++) *ARRAY_PUSH(interim.unchecked) = reversal->lost.at[i];
+  const enum outcome outcome = declare_strictest(d, client, interim, INTERIM_KEEPING);
   ARRAY_CLOSE(interim.unchecked);
   bytes_close(&names);
   return outcome;
@@ -194,13 +210,18 @@ static enum outcome end_restrictions(struct undo_declarations *d, struct client 
 static enum outcome prepare_schema(struct undo_declarations *d, struct client *client,
                                    const struct undo_reversal *reversal, const struct undo_plan *plan,
                                    const struct undo_rules *rules, bool *has_filled) {
-  if (reversal->stored_added.n > 0) {
+  const bool changes_schema = undo_declarations_change_schema(d, reversal->collection);
+  if (changes_schema && reversal->stored_added.n > 0) {
     *has_filled = true;
     const enum outcome outcome =
         migrate(d, client, reversal, (struct interim_schema){.removed = reversal->stored_added});
     if (outcome != OUTCOME_DONE) return outcome;
   }
-  if (!undo_plan_stores_in(plan, reversal->collection)) return OUTCOME_DONE;
+  /* After a removal or a rename, later undos need the interim schema's note in the history. */
+  const bool is_needed = undo_plan_stores_in(plan, reversal->collection)
+                             ? changes_schema || reversal->lost.n > 0
+                             : changes_schema && has_old_names(reversal);
+  if (!is_needed) return OUTCOME_DONE;
   return admit_old_documents(d, client, reversal,
                              old_schema_rejects_write(plan, rules, reversal->collection));
 }
@@ -208,7 +229,7 @@ static enum outcome prepare_schema(struct undo_declarations *d, struct client *c
 enum outcome undo_declarations_begin(struct undo_declarations *d, struct client *client,
                                      const struct undo_plan *plan, const struct undo_rules *rules,
                                      bool *outdates_plan) {
-  if (d->plan.steps.n == 0) return OUTCOME_DONE;
+
   /* The user may have taken long to confirm, and somebody else's declaration must stay. */
   enum outcome outcome = undo_declarations_plan(d, client);
   for (size_t i = 0; i < d->reversals.n && outcome == OUTCOME_DONE; i++)
@@ -218,7 +239,7 @@ enum outcome undo_declarations_begin(struct undo_declarations *d, struct client 
 
   if (outcome == OUTCOME_DONE) outcome = end_restrictions(d, client, plan, outdates_plan);
   for (size_t i = 0; i < d->reversals.n && outcome == OUTCOME_DONE; i++)
-    if (undo_declarations_change_schema(d, d->reversals.at[i]->collection))
+    if (d->reversals.at[i]->is_taken_back)
       outcome = prepare_schema(d, client, d->reversals.at[i], plan, rules, outdates_plan);
   if (outcome == OUTCOME_DONE) client->error[0] = '\0';
   return outcome;
@@ -244,9 +265,9 @@ static enum outcome keep_violations(struct undo_declarations *d, struct client *
   if (!old->is_table || reversal->old == NULL) return OUTCOME_DONE;
   struct bytes names = {0};
   struct interim_schema interim = {.base = old,
-                                   .mistake_revision = reversal->last_revision,
+                                   .reversal = reversal,
                                    .optional = choose_fields(old, cannot_be_filled, reversal->old, &names)};
-  outcome = declare_interim(d, client, old->collection, &interim, INTERIM_FILLING);
+  outcome = declare_interim(d, client, &interim, INTERIM_FILLING);
   ARRAY_CLOSE(interim.optional);
   bytes_close(&names);
   return is_refusal(client, outcome) ? OUTCOME_DONE : outcome;

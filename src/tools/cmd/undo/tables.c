@@ -2,6 +2,7 @@
 
 #include "base/array.h"
 #include "cmd/undo/fields.h"
+#include "cmd/undo/interim.h"
 #include "schema/completion.h"
 #include "schema/migration.h"
 
@@ -14,7 +15,9 @@ struct schema_version {
   struct bytes collection; /* owned */
   uint64_t revision;
   enum schema_kind kind;
-  struct schema *schema; /* a reference, which is compiled on first use; NULL for a removal */
+  struct schema *schema;     /* a reference, which is compiled on first use; NULL for a removal */
+  uint64_t noted_first;      /* of an interim schema: the first revision that its undo has taken back */
+  uint64_t taken_back_first; /* if an undo has taken this schema back: likewise; otherwise 0 */
   bool knows_updated;
   struct completed_document empty; /* the document {} after an undo, which shows the `updated` fields */
   struct slice updated[SCHEMA_TIMESTAMPS_MAX]; /* their quoted names; they point into `empty` */
@@ -67,6 +70,7 @@ static void add_version(void *argument, struct slice collection, uint64_t revisi
   bytes_append_slice(&version.collection, collection);
   if (text.n > 0 && json_check(stored.json, tables->seed, &error)) {
     version.kind = stored.kind;
+    version.noted_first = interim_first_revision(json_trim(stored.json));
     if (stored.is_extended)
       version.schema = schema_new_extended_table(stored.json);
     else if (stored.kind == SCHEMA_TABLE)
@@ -83,6 +87,17 @@ static void add_version(void *argument, struct slice collection, uint64_t revisi
   tables->versions.n++;
 }
 
+/* The newest undo comes first, since an undo that is taken back takes back nothing. */
+static void mark_taken_back_schemas(struct undo_tables *tables) {
+  for (size_t i = tables->versions.n; i-- > 0;) {
+    struct schema_version *interim = &tables->versions.at[i];
+    if (interim->noted_first == 0 || interim->taken_back_first != 0) continue;
+    const size_t first =
+        position_after(tables, slice_of_bytes(&interim->collection), interim->noted_first - 1);
+    for (size_t k = first; k <= i; k++) tables->versions.at[k].taken_back_first = interim->noted_first;
+  }
+}
+
 struct undo_tables *undo_tables_new(struct past *past, uint64_t since, const undo_reversals *reversals,
                                     const uint8_t *seed) {
   struct undo_tables *tables = memory_zalloc(sizeof *tables);
@@ -91,6 +106,7 @@ struct undo_tables *undo_tables_new(struct past *past, uint64_t since, const und
   for (size_t i = 0; i < reversals->n; i++)
     if (reversals->at[i]->is_taken_back) *ARRAY_PUSH(tables->reversals) = reversals->at[i];
   past_visit_schemas(past, since, (struct past_schema_visitor){add_version, tables});
+  mark_taken_back_schemas(tables);
   return tables;
 }
 
@@ -259,6 +275,7 @@ static struct bytes apply_later_schemas(const struct undo_tables *tables, const 
   bytes_append_slice(&own, slice_of_bytes(&text));
   for (size_t i = position_after(tables, collection, record->revision); i < end; i++) {
     const struct schema_version *version = &tables->versions.at[i];
+    if (record->revision < version->taken_back_first) continue;
     drop_colliding_defaults(version, slice_of_bytes(&own), &text);
     apply_names(version, &own);
     /* A strict schema fills nothing, but today's converts the times that an undo writes. */
@@ -377,7 +394,8 @@ static struct bytes apply_later_names(const struct undo_tables *tables, const st
   const size_t end = position_after(tables, collection, UINT64_MAX);
   struct bytes text = copy_body(tables, record);
   for (size_t i = position_after(tables, collection, record->revision); i < end; i++)
-    apply_names(&tables->versions.at[i], &text);
+    if (record->revision >= tables->versions.at[i].taken_back_first)
+      apply_names(&tables->versions.at[i], &text);
   return text;
 }
 

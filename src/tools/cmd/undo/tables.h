@@ -9,7 +9,8 @@
  * has ruled out. undo_tables_adapt() corrects both for the version that the undo writes. If the collection
  * has no schema any more, it also leaves the defaults out.
  *
- * If the undo takes a collection's schemas back, the old one counts as today's (reversal.h). */
+ * If the undo takes a collection's schemas back, the old one counts as today's (reversal.h). Schemas that an
+ * earlier undo has taken back complete no version from before them. */
 #ifndef CORACLE_CMD_UNDO_TABLES_H
 #define CORACLE_CMD_UNDO_TABLES_H
 

@@ -52,9 +52,11 @@ static inline bool keeps_other_writes(const struct undo_options *options) {
   return names_mistake(options) || options->declarations || options->tables != NULL;
 }
 
-/* Returns true if the undo has declarations to change. */
+/* Returns true if the undo has declarations to change, if only for a while. */
 static inline bool changes_declarations(const struct undo *undo) {
-  return undo->options->declarations && undo->declarations.plan.steps.n > 0;
+  const struct undo_declarations *d = &undo->declarations;
+  return undo->options->declarations &&
+         (d->plan.steps.n > 0 || (d->reversals.n > 0 && undo->plan.writes_n > 0));
 }
 
 static inline bool is_from_copy(const struct undo *undo) {
