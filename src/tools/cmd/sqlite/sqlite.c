@@ -211,7 +211,8 @@ static bool run(struct database_import *import) {
     fputs("Nothing was changed.\n", stderr);
     return false;
   }
-  const uint64_t before = import->options->dry_run ? 0 : undo_offer_read_revision(import->client);
+  const bool offers_undo = !import->options->dry_run && import->client->options->output == CLIENT_TEXT;
+  const uint64_t before = offers_undo ? undo_offer_read_revision(import->client) : 0;
   const bool is_done = import->options->dry_run || destination_transfer(&import->destination);
   if (!is_done) print_error(import);
   print_summary(import);
