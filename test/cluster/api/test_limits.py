@@ -139,6 +139,7 @@ CONSTANTS = {
     "Seconds without a request": ("IDLE_DEADLINE_MS", 1000),
     "Requests from one address that lack a needed token": ("REFUSED_MAX", 1),
     "Rejected lines that a restore lists": ("RESTORE_LISTED_MAX", 1),
+    "Collections that a restore's dry run lists": ("COUNTED_COLLECTIONS_MAX", 1),
     "Documents that a restore tries again after a unique conflict": ("POSTPONED_BYTES_MAX", 1),
     "Imports and restores": ("IMPORTS_MAX", 1),
     "Bytes of a schema": ("SCHEMA_BYTES_MAX", 1),

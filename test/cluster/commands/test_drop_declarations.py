@@ -1,4 +1,4 @@
-"""Goal: `coracle drop --declarations` removes the named collections whole, and no others, and its undo brings them back.
+"""Goal: `coracle drop --declarations` removes only the named collections, and its undo brings them back.
 Method: real nodes with related tables. Each printed undo is pasted into a shell."""
 
 import json

@@ -1,5 +1,5 @@
-"""Goal: `restore --existing keep` adds only what is missing, `--tables` and `--dry-run` touch nothing else, and a restore
-announces its changes of declarations.
+"""Goal: `restore --existing keep` adds only what is missing, `--tables` and `--dry-run` touch nothing else, and a
+restore announces its changes of declarations.
 Method: real nodes with related tables. A restore whose body is held back lets other things happen while it runs."""
 
 import itertools

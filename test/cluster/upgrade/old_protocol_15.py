@@ -107,10 +107,12 @@ def test_the_new_modes_of_a_restore_need_a_new_leader(make_cluster, founder, oth
     make_shop(old)
     file = tmp_path / "night.ndjson"
     process.run(tmp_path, "backup", file, "--node", old.address, status=0)
-    process.run(tmp_path, "drop", "customers,invoices,notes", "--declarations", "--yes", "--node", old.address, status=0)
+    drop = "drop", "customers,invoices,notes", "--declarations", "--yes"
+    process.run(tmp_path, *drop, "--node", old.address, status=0)
     for node in (old, new):
         for option in ("--existing=keep", "--tables=notes", "--dry-run"):
-            assert "need 0.9.0" in process.run(tmp_path, "restore", file, option, "--node", node.address, status=1).stderr
+            refused = process.run(tmp_path, "restore", file, option, "--node", node.address, status=1)
+            assert "need 0.9.0" in refused.stderr
         for query in ("existing=keep", "collections=notes", "dry_run=true"):
             answer = node.request("POST", f"/v1/collections?{query}", file.read_text(), {"Content-Type": NDJSON})
             assert answer.code == "invalid_parameter"

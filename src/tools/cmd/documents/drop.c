@@ -167,13 +167,6 @@ static enum outcome confirm(struct removal *r) {
 
 /* ---- Removing ---- */
 
-/* The read is linearizable, so its revision covers all earlier changes. */
-static enum outcome read_revision(const struct removal *r, uint64_t *revision) {
-  const enum outcome outcome = get_path(r->client, r->options, "/v1/collections?limit=1");
-  if (outcome == OUTCOME_DONE) *revision = r->client->reply.revision;
-  return outcome;
-}
-
 /* Removes either the references, or all other declarations. */
 static enum outcome remove_declarations(struct removal *r, bool references) {
   for (enum phase phase = 0; phase < PHASE_NEVER; phase++)
@@ -202,18 +195,18 @@ static enum outcome drop_documents(struct removal *r) {
 }
 
 static enum outcome remove_all(struct removal *r) {
-  enum outcome outcome = read_revision(r, &r->before);
+  /* This read is linearizable, and waits for a leader. */
+  enum outcome outcome = get_path(r->client, r->options, "/v1/collections?limit=1");
   if (outcome != OUTCOME_DONE) return outcome;
+  r->before = r->client->reply.revision;
   retry_make_key(r->change);
   bulk_catch_interrupt();
   outcome = remove_declarations(r, true);
   if (outcome == OUTCOME_DONE) outcome = drop_documents(r);
   if (outcome == OUTCOME_DONE) outcome = remove_declarations(r, false);
+  if (outcome == OUTCOME_DONE) r->client->error[0] = '\0'; /* of a request that was repeated */
   /* A request without an answer may still take effect, so no revision is known to be the last. */
-  if (outcome == OUTCOME_UNAVAILABLE) return outcome;
-  if (outcome != OUTCOME_DONE) client_print_error(r->client);
-  read_revision(r, &r->after); /* a failure only costs the printed undo */
-  r->client->error[0] = '\0';
+  if (outcome != OUTCOME_UNAVAILABLE) r->after = undo_offer_read_revision(r->client);
   return outcome;
 }
 

@@ -1,6 +1,7 @@
 #include "cmd/restore/preview.h"
 
 #include "cmd/documents/output.h"
+#include "cmd/undo/offer.h"
 #include "declarations/schemas.h"
 #include "declarations/search.h"
 #include "filter/query.h"
@@ -32,9 +33,8 @@ static void note_collection(struct restore_preview *p, struct slice collection) 
   for (size_t i = 0; i < p->chosen.n; i++)
     if (slice_equal(collection, p->chosen.at[i].name)) p->is_last_chosen = p->chosen.at[i].is_found = true;
   if (p->is_last_chosen && p->collections.n <= RESTORE_NAMES_BYTES_MAX &&
-      collection_name_is_valid(collection) && !past_list_has(slice_of_bytes(&p->collections), collection))
-    bytes_printf(&p->collections, "%s%.*s", p->collections.n > 0 ? "," : "", (int)collection.n,
-                 collection.at);
+      collection_name_is_valid(collection))
+    undo_offer_add_table(&p->collections, collection);
 }
 
 /* This function and the next two return false if the line is invalid. */
@@ -204,7 +204,7 @@ void restore_preview_compare(struct restore_preview *p, struct client *client) {
   ARRAY_CLOSE(plan.steps);
   for (size_t i = 0; i < p->backup.collections.n; i++)
     if (!has_declarations(&p->cluster, p->backup.collections.at[i]))
-      bytes_printf(&p->undeclared, "%s%s", p->undeclared.n > 0 ? "," : "", p->backup.collections.at[i]);
+      undo_offer_add_table(&p->undeclared, slice_of(p->backup.collections.at[i]));
 }
 
 void restore_preview_append(const struct restore_preview *p, struct bytes *out) {

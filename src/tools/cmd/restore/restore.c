@@ -5,6 +5,7 @@
 #include "cmd/commands.h"
 #include "cmd/documents/bulk.h"
 #include "cmd/restore/preview.h"
+#include "cmd/undo/offer.h"
 #include "terminal/clock.h"
 
 #include <errno.h>
@@ -378,13 +379,6 @@ static bool may_change_declarations(const struct restore_preview *preview) {
   return preview->is_known ? preview->changes.n > 0 : preview->backup.items.n > 0;
 }
 
-/* Returns the cluster's revision by a linearizable read, or 0. */
-static uint64_t read_revision(struct client *client) {
-  const bool is_read = client_request(client, "GET", "/v1/collections?limit=1", NULL);
-  client->error[0] = '\0';
-  return is_read ? client->reply.revision : 0;
-}
-
 /* The log does not say which request has made a declaration, so the undo selects those by the revisions
  * around the restore, and by its collections. It goes to standard error, since programs read the other
  * output. */
@@ -393,7 +387,7 @@ static void print_undo(struct client *client, const struct restore_options *opti
                        const struct upload *upload) {
   const struct restore_preview *preview = &source->preview;
   const bool has_declarations = may_change_declarations(preview);
-  const uint64_t after = has_declarations && upload->before != 0 ? read_revision(client) : 0;
+  const uint64_t after = has_declarations && upload->before != 0 ? undo_offer_read_revision(client) : 0;
   const bool has_range = after > upload->before;
   if (upload->revision == 0 && (upload->may_have_documents || !has_range)) {
     if (upload->may_have_documents) fputs(SEE_HISTORY_ADVICE, stderr);
@@ -449,7 +443,7 @@ static bool restore_into(struct client *client, const struct restore_options *op
   retry_make_key(upload.change);
   /* A pipe's declarations are not known yet. */
   if (offers_undo(options, view) && (!source->is_previewed || may_change_declarations(&source->preview)))
-    upload.before = read_revision(client);
+    upload.before = undo_offer_read_revision(client);
   const bool is_sent = send_backup_with_retries(client, source, options, &upload);
   /* The first line of a pipe is known only once it has been sent. */
   if (is_sent && !source->is_file) way_back_warn(client, way_back, protocol_version_of(&source->text));

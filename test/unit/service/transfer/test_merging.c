@@ -187,6 +187,6 @@ TEST(what_it_can_be) {
   assert_non_null(strstr(c.body, "fail (the default), replace or merge"));
   ask(&c, "POST", "/v1/collections?existing=merge", NDJSON, "{}");
   assert_problem(&c, 400, "invalid_parameter");
-  assert_non_null(strstr(c.body, "fail (the default) or replace."));
+  assert_non_null(strstr(c.body, "fail (the default), replace or keep."));
   client_close(&c);
 }
