@@ -331,6 +331,15 @@ ALLOWED = [
         "routes", "^coracle restore", new_route("GET /v1/collections( with limit)?"),
     ),
     Allowed(
+        "0.6.0 0.7.0 0.8.0", "A change of declarations reads its revisions for its undo, but works without an answer.",
+        "routes", "coracle (schema|declarations apply|reference|index remove|import)",
+        new_route("GET /v1/(cluster|collections( with limit)?)"),
+    ),
+    Allowed(
+        "0.6.0 0.7.0 0.8.0", "An undo names the declarations that it leaves, and the history says how they changed.",
+        r"returned/stdout/(left_declarations|kept_declarations|changes/\d+/details)$", applies=is_addition,
+    ),
+    Allowed(
         "0.6.0 0.7.0 0.8.0", "A restore names the revision before its first write, for its undo.",
         "returned/headers/coracle-revision-before$", r"^POST /v1/collections(\?| )", is_addition,
     ),

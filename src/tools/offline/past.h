@@ -228,7 +228,7 @@ struct past_series {
 };
 /* Finds the series of a declaration, a filling or a drop. */
 void past_find_series(struct past *, uint64_t revision, struct past_series *);
-/* Finds the declarations during a restore or import, and right behind it. */
+/* Finds the declarations around a restore, or an import that has declared its tables. */
 void past_find_series_of_load(struct past *, const struct past_request *, struct past_series *);
 void past_series_close(struct past_series *);
 /* Returns true if an entry after `since` and up to `until` tries to change a declaration of the subject. */

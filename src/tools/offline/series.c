@@ -173,10 +173,28 @@ void past_find_series(struct past *past, uint64_t revision, struct past_series *
   if (series->since >= revision || series->until < revision) past_series_close(series);
 }
 
+/* An import of a database declares its tables right before its rows. Returns the revision before them, or
+ * UINT64_MAX if the import has no such declarations. */
+static uint64_t find_start_of_import(struct past *past, const struct past_request *request) {
+  struct past_series before = {0};
+  struct series_search search = {
+      .past = past, .series = &before, .given = UINT64_MAX, .pause_ms_max = PAUSE_MS_MAX, .is_ended = true};
+  run_search(past, &search, 0, request->first - 1);
+  const bool declares = search.has_addition && !search.is_ended &&
+                        is_soon_after(past, before.until, request->first, PAUSE_MS_MAX);
+  const uint64_t since = declares ? before.since : UINT64_MAX;
+  past_series_close(&before);
+  return since;
+}
+
 void past_find_series_of_load(struct past *past, const struct past_request *request,
                               struct past_series *series) {
   /* A restore makes its first declarations itself, after the leader has noted `since`. */
-  const uint64_t since = smaller_of(request->origin.since, request->first - 1);
+  const uint64_t since = request->origin.kind == ORIGIN_RESTORE
+                             ? smaller_of(request->origin.since, request->first - 1)
+                             : find_start_of_import(past, request);
+  *series = (struct past_series){0};
+  if (since == UINT64_MAX) return;
   *series = (struct past_series){.since = since, .until = request->last};
   struct series_search search = {
       .past = past, .series = series, .pause_ms_max = LOAD_PAUSE_MS_MAX, .follows_load = true};

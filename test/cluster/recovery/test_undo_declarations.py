@@ -4,6 +4,7 @@ Method: one real node, and a table for each case. test_undo_declarations_model.p
 import json
 import re
 import shlex
+import sqlite3
 import threading
 from collections.abc import Callable
 from typing import Any
@@ -157,6 +158,25 @@ def test_a_first_table_loses_its_defaults_and_converted_times(node: Node, first_
     people.mark()
     fields = {"title": {"x-renamed-from": "name"}, "due": TIME, "paid": {"default": False}}
     people.take_back(people.declare(fields, removed="phone"))
+    assert people.state() == people.before
+
+
+@pytest.mark.long
+@pytest.mark.deadlines
+def test_an_import_has_declarations_only_if_it_began_with_them(node: Node) -> None:
+    people = People(node, None)
+    people.db.put("people/indexes/name")
+    assert "declarations" not in people.undo("--change", people.to, "--dry-run")
+
+    people.db.put("people/p3", {})
+    people.mark()
+    path = node.folder / "boats.db"
+    with sqlite3.connect(path) as database:
+        database.executescript("CREATE TABLE boats (a); CREATE INDEX i ON boats (a); INSERT INTO boats VALUES (1)")
+    command(node, "import", path)
+    rows = people.db.send("GET", "boats/1").header("etag").strip('"')
+    assert "boats: remove the table" in people.undo("--change", rows, "--dry-run")
+    people.undo("--change", rows, "--declarations")
     assert people.state() == people.before
 
 

@@ -217,6 +217,7 @@ def seeds_from(first: int) -> range:
     return range(first, min(first + SEEDS_PER_CLUSTER, LAST + 1))
 
 
+@pytest.mark.deadlines  # a pause would split the declarations that the history proposes together
 @pytest.mark.parametrize("first", range(FIRST, LAST + 1, SEEDS_PER_CLUSTER))
 def test_the_undo_survives_ctrl_c(
     make_cluster: Callable[..., Cluster], fake_node: Callable[..., FakeNode], first: int
@@ -239,6 +240,7 @@ def test_the_undo_survives_ctrl_c(
 
 
 @pytest.mark.long
+@pytest.mark.deadlines
 @pytest.mark.parametrize("first", range(FIRST, LAST + 1, SEEDS_PER_CLUSTER))
 def test_the_undo_survives_its_leader(
     make_cluster: Callable[..., Cluster], fake_node: Callable[..., FakeNode], first: int
