@@ -2,6 +2,7 @@
 
 #include "schema/extensions.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 #define INTERIM_KEYWORD "x-undo"
@@ -63,6 +64,7 @@ static void append_renamed_property(const struct renamed_field *field, struct sl
 
 /* Returns the rules that a lenient schema keeps for a field. */
 static struct slice lenient_rules(const struct interim_schema *s, struct slice name, struct slice rules) {
+  assert(s->base != NULL); /* the field is one of its own */
   if (slice_is(name, "id") && s->base->is_serial)
     return slice_of("{\"type\":\"integer\",\"" SERIAL_KEYWORD "\":true}");
   const bool is_timestamp = s->base->is_table && json_type(field_of(rules, "x-timestamp")) == JSON_STRING;
