@@ -111,7 +111,9 @@ static void join(struct series_search *s, uint64_t revision, const struct comman
   series->has_drop |= command->type == COMMAND_DROP;
   series->has_declaration |= command->type != COMMAND_DROP;
   s->has_addition |= !only_removes(command);
-  bytes_append_slice(&s->keys, key);
+  /* A plan weakens an index, or frees a search's field, by removing it and declaring it again. */
+  if (command->type != COMMAND_REMOVE_INDEX && command->type != COMMAND_REMOVE_SEARCH)
+    bytes_append_slice(&s->keys, key);
 
   /* A filling moves references, so it outlasts their verification. */
   if (s->is_filling && !command_changes_schema(command->type)) return;
