@@ -31,7 +31,7 @@ for (const colorScheme of ['light', 'dark']) {
     await press(page, 'Add');
     await press(page, 'Remove: price is 12.5');
     await examine(page, 'documents');
-    for (const name of ['Import', 'Export', 'Drop', 'New']) {
+    for (const name of ['Import', 'Export', 'Empty collection', 'Delete collection', 'New']) {
       await (name === 'New' ? press : pick)(page, name);
       await page.getByRole('dialog').waitFor();
       await examine(page, name);
@@ -101,7 +101,7 @@ for (const [width, height] of SCREENS) {
     await page.getByText(/As of revision/).waitFor();
     await fits('a document');
     await press(page, 'Close');
-    for (const name of ['Import', 'Export', 'Drop', 'New']) {
+    for (const name of ['Import', 'Export', 'Empty collection', 'Delete collection', 'New']) {
       await (name === 'New' ? press : pick)(page, name);
       await page.getByRole('dialog').waitFor();
       await fits(name);

@@ -223,7 +223,7 @@ test('the order is remembered, 12,50 is no price, and a drop empties the view', 
 
   await ask(cluster.leader, 'DELETE', '/v1/collections/prices');
   await see(page, 'This collection has no documents.');
-  assert.deepEqual(await menuItems(page), ['Import', 'Export', 'Drop']);
+  assert.deepEqual(await menuItems(page), ['Import', 'Export', 'Empty collection', 'Delete collection']);
 });
 
 const NASTY = [

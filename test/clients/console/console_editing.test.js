@@ -200,13 +200,13 @@ test('import, export and drop', { timeout: LIMIT_MS }, async (t) => {
   const exported = readFileSync(await download.path(), 'utf8');
   assert.match(exported, /^\{"id":"[0-9A-Z]{26}","n": 1\}\n\{"id":"b1","n":1\.0\}\n$/);
 
-  await press(page, 'Remove: n is less than 3'); // a part of a collection has no Drop
-  await pick(page, 'Drop');
+  await press(page, 'Remove: n is less than 3'); // a part of a collection cannot be emptied
+  await pick(page, 'Empty collection');
   await type(page, 'Type the collection name to confirm', 'fleets');
-  await press(page, 'Drop collection');
+  await press(page, 'Empty collection');
   await page.getByText('The name does not match').waitFor();
   await type(page, 'Type the collection name to confirm', 'fleet');
-  await press(page, 'Drop collection');
-  await page.getByText('Dropped fleet.').waitFor();
+  await press(page, 'Empty collection');
+  await page.getByText('Emptied fleet.').waitFor();
   assert.equal(await stored('/v1/collections/fleet'), '[]');
 });

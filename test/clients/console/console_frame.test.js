@@ -168,7 +168,7 @@ test('tools appear where they are of use, times stay exact, and Cancel closes di
     'fresh / 1': () => link(page, '1').click(),
     'Change documents in fresh': () => pick(page, 'Change all 1'),
     'Import into fresh': () => pick(page, 'Import'),
-    'Drop fresh': () => pick(page, 'Drop'),
+    'Empty fresh': () => pick(page, 'Empty collection'),
   };
   for (const [name, show] of Object.entries(dialogs)) {
     await show();
@@ -184,13 +184,19 @@ test('the menu and the health open and close by the keyboard', OPTIONS, async (t
   await shows(page, ['1', '2', '3', '4']);
   await button(page, 'New').waitFor();
   await button(page, 'More actions').focus();
-  const steps = [['ArrowDown', 'Import'], ['ArrowUp', 'Drop'], ['ArrowUp', 'Change all 4'], ['End', 'Drop']];
+  const steps = [
+    ['ArrowDown', 'Import'],
+    ['ArrowUp', 'Delete collection'],
+    ['Home', 'Import'],
+    ['End', 'Delete collection'],
+    ['ArrowUp', 'Empty collection'],
+  ];
   for (const [key, name] of steps) {
     await keys.press(key);
     assert.ok(await hasFocus(menuItem(page, name)), `${key} leads to ${name}`);
   }
   const colour = (name) => menuItem(page, name).evaluate((item) => getComputedStyle(item).color);
-  assert.notEqual(await colour('Drop'), await colour('Export'));
+  assert.notEqual(await colour('Empty collection'), await colour('Export'));
   await examine(page, 'the menu');
   await keys.press('Enter');
   await see(dialog(page), 'will be deleted');
@@ -203,7 +209,7 @@ test('the menu and the health open and close by the keyboard', OPTIONS, async (t
   const before = await link(page, '1').boundingBox();
   await label(page, 'Choose 1').check();
   assert.deepEqual(await link(page, '1').boundingBox(), before, 'choosing moves no row');
-  assert.deepEqual(await menuItems(page), ['Import', 'Export', 'Drop']);
+  assert.deepEqual(await menuItems(page), ['Import', 'Export', 'Empty collection', 'Delete collection']);
 
   await health(page);
   const [badge, details] = [page.locator('#health'), label(page, 'Health')];

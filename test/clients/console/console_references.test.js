@@ -167,9 +167,9 @@ test('a delete says what goes with it, and its undo brings all back', OPTIONS, a
   assert.deepEqual(await all(), before);
 
   await page.goto(urlOf('boards'));
-  await pick(page, 'Drop');
+  await pick(page, 'Empty collection');
   await link(page, '7 documents of cards').waitFor();
-  await press(page, 'delete all documents instead');
+  await press(page, 'let the references do that');
   await see(page, 'still refer to cards / 5 by card.');
   assert.ok(await button(page, 'Delete 3 documents').isDisabled());
   await link(page, 'Documents of bills').click();

@@ -73,7 +73,7 @@ for (const [name, handsOf] of Object.entries(HANDS)) {
     await hands.check(label(page, 'time to live'));
     await row(page, '4').getByText('never expires').waitFor();
     assert.match(page.url(), /\?tags:contains:or=bug&id:in:or=1,2&columns=id,status,tags,n,%40ttl$/);
-    assert.ok(!(await menuItems(page)).includes('Drop'));
+    assert.ok(!(await menuItems(page)).includes('Empty collection'));
 
     await hands.pick('Delete all 5');
     await dialog(page).getByText('tags has bug or id is any of 1, 2').waitFor();
@@ -100,10 +100,10 @@ test("each undo of a deletion keeps a table's timestamps", OPTIONS, async (t) =>
   await press(page, 'Undo');
   await see(page, 'Restored a.');
   assert.deepEqual(await list('timed'), before);
-  await pick(page, 'Drop');
+  await pick(page, 'Empty collection');
   await type(page, 'Type the collection name to confirm', 'timed');
-  await press(page, 'Drop collection');
-  await see(page, 'Dropped timed.');
+  await press(page, 'Empty collection');
+  await see(page, 'Emptied timed.');
   await undo(page);
   assert.deepEqual(await list('timed'), before);
 });
@@ -115,7 +115,7 @@ test('the dialogs warn if the disks have no room for the undo', OPTIONS, async (
     route.fulfill({ response: await route.fetch(), json: { limited_by: 'disk', schema: null } }),
   );
   const warning = 'An undo may be impossible, because the disk has no room';
-  await pick(page, 'Drop');
+  await pick(page, 'Empty collection');
   await dialog(page).getByText(warning).waitFor();
   await press(page, 'Cancel');
   await box(page, 2).click();
@@ -160,10 +160,10 @@ test('ids sort as numbers, and chosen rows stay chosen from page to page', OPTIO
   await runLine(dialog(page));
   assert.equal((await send('GET', 'numbers/11')).status, 404);
   await press(page, 'Close');
-  await pick(page, 'Drop');
+  await pick(page, 'Empty collection');
   await type(page, 'Type the collection name to confirm', 'numbers');
-  await press(page, 'Drop collection');
-  await see(page, 'Dropped numbers.');
+  await press(page, 'Empty collection');
+  await see(page, 'Emptied numbers.');
   await undo(page);
   assert.equal(await count('numbers?id:exists=true'), 158);
 });
@@ -441,7 +441,7 @@ test('a token is offered only what it may do', OPTIONS, async (t) => {
     await button(page, 'More actions').waitFor();
     if (token === reader) {
       assert.deepEqual(await menuItems(page), ['Export']);
-      assert.equal(await page.getByRole('button', { name: /^(Change|Delete|New|Import|Drop)/ }).count(), 0);
+      assert.equal(await page.getByRole('button', { name: /^(Change|Delete|New|Import|Empty)/ }).count(), 0);
       assert.equal(await page.getByRole('checkbox').count(), 0);
       continue;
     }

@@ -86,7 +86,8 @@ const VIEWS = {
     '/c/orders?status:eq=paid',
     (page) => see(page, 'Mast & More').then(() => type(page, 'Search for an id or text', 'total > 500')),
   ],
-  drop: ['/c/orders', (page) => pick(page, 'Drop')],
+  drop: ['/c/orders', (page) => pick(page, 'Empty collection')],
+  removal: ['/c/repairs', (page) => pick(page, 'Delete table').then(() => see(page, 'its name again'))],
   import: [
     '/c/orders',
     async (page) => {

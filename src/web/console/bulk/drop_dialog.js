@@ -1,9 +1,10 @@
-// The dialog that drops a collection. A drop has no actions, so any child in another collection refuses it.
+// The dialog that empties a collection by a drop, which keeps its declarations. A drop has no actions, so any child in
+// another collection refuses it.
 
 import { referencesTo } from '../relations/children.js';
 import { askReads } from '../relations/names.js';
 import { ActionDialog, VERBATIM } from '../shared/action_dialog.js';
-import { documents, load } from '../shared/collections.js';
+import { documents, listedSchema, load } from '../shared/collections.js';
 import { curl } from '../shared/curl.js';
 import { button, fill, make } from '../shared/dom.js';
 import { Fields, labelOf } from '../shared/fields.js';
@@ -40,21 +41,23 @@ function dropRefusal(name, obstacles, dialog) {
     withDialogs(({ ChangeDialog }) => new ChangeDialog(new Fields(name), 'delete', { filters: [], expires: false }));
   };
   const canDelete = obstacles.every((one) => one.on_delete !== 'refuse' && may('write', one.collection));
-  const offer = canDelete ? [', or ', button('delete all documents instead', deleteAll, { class: 'link' })] : [];
+  const offer = canDelete ? [', or ', button('let the references do that', deleteAll, { class: 'link' })] : [];
   return make(
     'div',
     { class: 'effects warning', role: 'alert' },
-    make('p', {}, make('b', {}, `${name} cannot be dropped`), ', because these refer to it:'),
+    make('p', {}, make('b', {}, `${name} cannot be emptied`), ', because these refer to it:'),
     make('ul', {}, ...lines),
-    make('p', {}, 'A drop never changes other collections. Delete or change them first', ...offer, '.'),
+    make('p', {}, 'Emptying never changes other collections. Delete or change them first', ...offer, '.'),
   );
 }
 
 /** @param {string} collection @param {number | undefined} count */
 export function openDrop(collection, count) {
   const name = make('input', { ...VERBATIM, required: true });
-  const scope = make('div', {}, `${count === undefined ? 'All documents' : documents(count)} will be deleted.`);
-  const question = make('label', {}, 'Type the collection name to confirm', name);
+  const noun = listedSchema(collection)?.table ? 'table' : 'collection';
+  const kept = noun === 'table' ? 'The table stays, with its fields and indexes.' : 'Any schema and indexes stay.';
+  const scope = make('div', {}, `${count === undefined ? 'All documents' : documents(count)} will be deleted. ${kept}`);
+  const question = make('label', {}, `Type the ${noun} name to confirm`, name);
   const outlook = new UndoOutlook(collection, 'drop');
   const showObstacles = async () => {
     const obstacles = await obstaclesOf(collection, dialog.closing.signal).catch(() => []); // the node still decides
@@ -63,7 +66,7 @@ export function openDrop(collection, count) {
     question.hidden = dialog.button.hidden = dialog.curl.element.hidden = true;
     dialog.cancel.focus();
   };
-  const dialog = new ActionDialog(`Drop ${collection}`, 'Drop collection', {
+  const dialog = new ActionDialog(`Empty ${collection}`, `Empty ${noun}`, {
     isDanger: true,
     line: () => curl(here().url + pathOf(collection), { method: 'DELETE' }),
     act: async () => {
@@ -76,7 +79,7 @@ export function openDrop(collection, count) {
       dialog.close();
       const before = revisionBefore(headers);
       const change = { collection, before, beforeOwn: before, last: before && before + 1, onlyMissing: true, outlook };
-      tellUndo(`Dropped ${collection}.`, change);
+      tellUndo(`Emptied ${collection}.`, change);
       await load();
     },
   });

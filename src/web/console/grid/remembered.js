@@ -2,6 +2,8 @@
 
 import { valueOf, withValue } from '../shared/route.js';
 
+export const PARAMETERS = ['sort', 'collation', 'columns'];
+
 /** @param {string} collection @param {string} parameter of the address @param {string} [value] none forgets it */
 export function remember(collection, parameter, value) {
   try {
@@ -10,6 +12,11 @@ export function remember(collection, parameter, value) {
   } catch {
     // The browser keeps nothing for this page. The address still has the choice.
   }
+}
+
+/** A new collection of that name may lack the fields. @param {string} collection */
+export function forgetAll(collection) {
+  for (const parameter of PARAMETERS) remember(collection, parameter);
 }
 
 /** Adds the remembered value of a parameter, unless the query has its own.

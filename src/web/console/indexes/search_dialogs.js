@@ -8,6 +8,7 @@ import { here } from '../shared/nodes.js';
 import { tell } from '../shared/notices.js';
 import { ask, hasCode } from '../shared/request.js';
 import { searchPath } from '../shared/search.js';
+import { DeclarationUndo } from '../shared/undo_line.js';
 
 const FIELDS_MAX = 16;
 const WEIGHT_MAX = 100;
@@ -67,9 +68,12 @@ export function openSearchDeclaration(collection, search) {
     act: async (dialog) => {
       const repeated = fields.value().find(([name], n, all) => all.findIndex(([other]) => other === name) < n);
       if (repeated) throw new Error(`The field ${repeated[0]} is named twice. Empty one of the two.`);
-      await ask(path, { method: 'PUT', body: json(), headers: { 'Content-Type': 'application/json' } });
+      const undo = new DeclarationUndo(collection);
+      const request = { method: 'PUT', body: json(), headers: { 'Content-Type': 'application/json' } };
+      await undo.record(() => ask(path, request));
       dialog.close();
-      tell(search ? 'Changed the ranked search.' : 'Made the ranked search.');
+      if (search) undo.tell('Changed the ranked search.');
+      else tell('Made the ranked search.');
     },
   }).open(fields.element, make('label', {}, 'Language', language), search && make('small', {}, effect));
 }
@@ -81,11 +85,12 @@ export function openSearchRemoval(collection) {
     isDanger: true,
     line: () => curl(here().url + path, { method: 'DELETE' }),
     act: async (dialog) => {
-      await ask(path, { method: 'DELETE' }).catch((error) => {
+      const undo = new DeclarationUndo(collection);
+      await undo.record(() => ask(path, { method: 'DELETE' })).catch((error) => {
         if (!hasCode(error, 'search_not_found')) throw error; // the response to an earlier try may have been lost
       });
       dialog.close();
-      tell('Removed the ranked search.');
+      undo.tell('Removed the ranked search.');
     },
   }).open(make('p', {}, `From then on, every request that searches ${collection} with match fails.`));
 }

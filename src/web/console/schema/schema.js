@@ -16,6 +16,7 @@ import { tell } from '../shared/notices.js';
 import { askText, hasCode, leaderLink, mayHaveHappened, messageOf, Problem, rest, write } from '../shared/request.js';
 import { may, onRights } from '../shared/rights.js';
 import { TheirVersion } from '../shared/their_version.js';
+import { DeclarationUndo } from '../shared/undo_line.js';
 import { written } from '../shared/written.js';
 import { FieldDialog } from './field_dialog.js';
 import { fieldList } from './field_list.js';
@@ -490,8 +491,10 @@ export class SchemaTab {
     const { step, kind, collection } = this;
     const text = this.checkedJson();
     if (text === undefined || (await this.isOutdated({ text, kind }))) return;
+    const undo = new DeclarationUndo(collection);
+    const replaces = Boolean(this.declared?.text);
     try {
-      await this.put(this.pathFor(step), text, step === FILL);
+      await undo.record(() => this.put(this.pathFor(step), text, step === FILL));
     } catch (error) {
       // An interrupted filling has declared the draft. Only the filling is left to do.
       if (this.declared?.filling && isSame(this.declared, { text, kind })) this.endDraft();
@@ -503,8 +506,10 @@ export class SchemaTab {
       return;
     }
     this.endDraft();
-    if (kind !== 'table') tell(`Declared the schema of ${collection}.`);
-    else tell(`Declared the table ${collection}${step === FILL ? ', and filled its documents' : ''}.`);
+    const filled = step === FILL ? ', and filled its documents' : '';
+    const news = `Declared the ${kind === 'table' ? 'table' : 'schema of'} ${collection}${filled}.`;
+    if (replaces) undo.tell(news);
+    else tell(news);
   }
 
   /** Shows what a write has left. */
@@ -550,14 +555,15 @@ export class SchemaTab {
       line: () => curl(here().url + this.path, { method: 'DELETE' }),
       act: async (dialog) => {
         if (await this.isOutdated({ text: '' })) return dialog.close();
-        await write('DELETE', this.path).catch((error) => {
+        const undo = new DeclarationUndo(this.collection);
+        await undo.record(() => write('DELETE', this.path)).catch((error) => {
           if (!hasCode(error, 'schema_not_found')) throw error; // the response to an earlier try may have been lost
         });
         dialog.close();
         this.declared = { text: '' };
         this.endDraft();
         announceDeclarations();
-        return tell(`Removed the schema of ${this.collection}.`);
+        return undo.tell(`Removed the schema of ${this.collection}.`);
       },
     }).open(make('p', {}, `Without its schema, ${this.collection} takes any document. The documents stay.`));
   }

@@ -58,7 +58,7 @@ export function reportOf(check, next, hasRemovals) {
   const { collection, checked, violations, documents, incomplete, filling = [], warnings = [] } = check;
   const all = counted(checked, 'document');
   const losses = Object.entries(check.removed_values ?? {})
-    .map(([name, count]) => `Filling deletes ${counted(count, 'value')} of ${name}. That has no undo.`);
+    .map(([name, count]) => `Filling deletes ${counted(count, 'value')} of ${name}.`);
   const notes = [...losses, ...warnings].map((warning) => make('p', { class: 'warning' }, warning));
   if (violations > 0) {
     const list = documentList(collection, documents);

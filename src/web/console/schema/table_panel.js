@@ -11,6 +11,8 @@ import { tell } from '../shared/notices.js';
 import { askText, leaderLink, messageOf } from '../shared/request.js';
 import { may, rights } from '../shared/rights.js';
 import { go } from '../shared/route.js';
+import { DeclarationUndo } from '../shared/undo_line.js';
+import { UndoOutlook } from '../shared/undo_outlook.js';
 import { counted } from '../shared/written.js';
 import { captioned, FieldRow, selectOf } from './field_row.js';
 import { documentList } from './schema_check.js';
@@ -26,17 +28,19 @@ const IDS = [
   ['string', 'Text, generated unless you give one'],
   ['integer', 'An integer that you give'],
 ];
-const NO_UNDO = 'A removal has no undo. Only a backup, or coracle recover --into, has the values afterwards.';
+const UNDO = 'Afterwards you get the command that undoes this. It works as long as a node’s history has the values.';
 const HEADINGS = ['', 'Field', 'Type', 'Default', 'Required', 'Unique'];
 
 /** @type {import('./table_saving.js').Send} */
 const send = (method, path, body) =>
   askText(path, { method, body, headers: body ? { 'Content-Type': 'application/json' } : {} });
 
-/** @param {string} table @param {import('./table_saving.js').Consequence[]} consequences @returns {Promise<boolean>} */
-function confirmChanges(table, consequences) {
+/** @param {string} table @param {import('./table_saving.js').Consequence[]} consequences
+ * @param {UndoOutlook} outlook @returns {Promise<boolean>} */
+function confirmChanges(table, consequences, outlook) {
   const window = new Dialog(`Save the changes to ${table}?`, 'transfer consequences');
   const hasLoss = consequences.some(({ isLoss }) => isLoss);
+  if (hasLoss) outlook.renew();
   return new Promise((resolve) => {
     const agree = () => {
       resolve(true);
@@ -48,7 +52,8 @@ function confirmChanges(table, consequences) {
     window.open(
       make('ul', {}, ...consequences.map(({ title, text }) =>
         make('li', {}, make('b', {}, title), make('p', {}, text)))),
-      hasLoss && make('p', { class: 'warning' }, NO_UNDO),
+      hasLoss && make('small', {}, UNDO),
+      hasLoss && outlook.element,
       make('footer', { class: 'actions' }, proceed, back));
     back.focus(); // a second Enter does no harm
   });
@@ -64,6 +69,12 @@ export class TablePanel {
     /** @type {'editing' | 'checking' | 'storing'} */
     this.phase = 'editing';
     this.hasWritten = false;
+    this.isSaved = false;
+    /** Why the last save has failed. @type {string | undefined} */
+    this.failure = undefined;
+    this.outlook = new UndoOutlook(draft.name, 'patch');
+    /** A new table has no earlier state to go back to. */
+    this.undo = this.creates ? undefined : new DeclarationUndo(draft.name, this.outlook);
     /** @type {Map<Row, FieldRow>} */
     this.views = new Map();
     /** @type {Row | undefined} */
@@ -88,11 +99,15 @@ export class TablePanel {
     this.saveButton = button('', () => this.save(), { class: 'main' });
   }
 
+  get isStoring() {
+    return this.phase === 'storing';
+  }
+
   show() {
     const { window, draft } = this;
-    window.hasUnsaved = () => draft.isDirty || this.phase === 'storing';
+    window.hasUnsaved = () => draft.isDirty || this.isStoring;
     window.mayLeave = () => this.mayLeave();
-    window.closing.signal.addEventListener('abort', () => this.phase !== 'storing' && this.announceWrites());
+    window.closing.signal.addEventListener('abort', () => this.isStoring || this.end());
     window.element.addEventListener('keydown', (event) => this.handleKey(event));
     // This comes before a row's own listener, which may replace the control.
     this.inputs.addEventListener('input', ({ target }) => {
@@ -106,7 +121,7 @@ export class TablePanel {
   }
 
   mayLeave() {
-    if (this.phase !== 'storing') return !this.draft.isDirty || this.window.askToDiscard(this.state);
+    if (!this.isStoring) return !this.draft.isDirty || this.window.askToDiscard(this.state);
     const close = button('Close the panel', () => this.window.close(), { class: 'link' });
     fill(this.state, 'Saving cannot be stopped, and continues as long as this page is open. ', close);
     close.focus();
@@ -304,15 +319,18 @@ export class TablePanel {
     } catch (cause) {
       refusals = cause instanceof Refused ? cause.refusals : [{ text: messageOf(cause), cause }];
     }
+    const wasStoring = this.isStoring;
+    if (wasStoring) await this.undo?.end();
     this.enter('editing');
+    this.isSaved = isSaved;
+    this.failure = refusals[0]?.text;
 
     if (window.closing.signal.aborted) {
-      if (isSaved) tell(`Saved the table ${draft.name}.`);
-      else if (this.hasWritten && refusals[0])
-        tell(`The table ${draft.name} is not completely saved.`, '', undefined, make('p', {}, refusals[0].text));
-      this.announceWrites();
-    } else if (isSaved) this.finish();
-    else {
+      if (wasStoring) this.end();
+    } else if (isSaved) {
+      window.close();
+      if (this.creates) go({ collection: draft.name, query: [] });
+    } else {
       this.draw();
       if (refusals.length > 0) this.showRefusals(refusals);
     }
@@ -323,22 +341,23 @@ export class TablePanel {
   async confirm(consequences) {
     if (this.window.closing.signal.aborted) return false;
     fill(this.state);
-    if (consequences.length > 0 && !(await confirmChanges(this.draft.name, consequences))) return false;
+    if (consequences.length > 0 && !(await confirmChanges(this.draft.name, consequences, this.outlook))) return false;
     this.enter('storing', 'Saving…');
+    await this.undo?.begin();
     return true;
   }
 
-  finish() {
+  /** Tells what was stored, once the panel is closed and has stopped saving. */
+  end() {
+    if (!this.hasWritten) return;
+    announceDeclarations();
     const { name } = this.draft;
-    const { warnings } = this.saving.report;
-    this.window.close();
-    if (this.creates) go({ collection: name, query: [] });
-    const details = warnings && make('p', {}, warnings.join(' '));
-    if (this.hasWritten) tell(`${this.creates ? 'Created' : 'Saved'} the table ${name}.`, '', undefined, details);
-  }
-
-  announceWrites() {
-    if (this.hasWritten) announceDeclarations();
+    const saved = `${this.creates ? 'Created' : 'Saved'} the table ${name}.`;
+    const news = this.isSaved ? saved : `The table ${name} is not completely saved.`;
+    const remark = this.isSaved ? this.saving.report.warnings?.join(' ') : this.failure;
+    const note = remark ? make('p', {}, remark) : undefined;
+    if (this.undo) this.undo.tell(news, note);
+    else tell(news, '', undefined, note);
   }
 }
 

@@ -43,7 +43,7 @@ const getSchema = (send, name) =>
 const firstIds = (send, name) => getJson(send, `${collectionPath(name)}?fields=id&limit=2&count=false`);
 
 /** @param {Send} send @param {string} name @returns {Promise<StoredTable>} */
-async function readTable(send, name) {
+export async function readTable(send, name) {
   const [schema, indexes, references = [], search] = await Promise.all([
     getSchema(send, name),
     getJson(send, '/v1/indexes'),

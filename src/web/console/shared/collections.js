@@ -1,10 +1,12 @@
-// The collections and their counts, beside every view. A collection with a schema is listed even without documents.
+// The collections and their counts, beside every view. A collection with a declaration is listed even without
+// documents, since its name is still taken.
 
 import { button, byId, fill, make, say, set } from './dom.js';
 import { icon } from './icons.js';
 import { askText, isRefusal, nextOf, rest } from './request.js';
 import { may, onRights } from './rights.js';
 import { go, hashOf, route } from './route.js';
+import { token } from './token.js';
 import { counted, written } from './written.js';
 
 const EVERY_MS = 1500;
@@ -21,6 +23,9 @@ const lines = new Map();
 let known;
 /** By collection. @type {Map<string, {revision: number, strict?: true, table?: true}>} */
 let schemas = new Map();
+/** The collections with an index, a search or a reference, and the token and revision for which that holds.
+ * @type {{names: string[], asOf?: string}} */
+let declaring = { names: [] };
 let pages = 1;
 let hasMore = false;
 let refusal = '';
@@ -82,12 +87,27 @@ async function askSchemas() {
   }
 }
 
-/** Adds the collections that have only a schema, unless they belong on a later page.
+/** These lists can be long, so they are requested only after a write. An old node or a proxy may refuse each.
+ * @param {string | null} revision of the cluster @returns {Promise<typeof declaring>} */
+async function askDeclaring(revision) {
+  const asOf = `${token()} ${revision}`;
+  if (asOf === declaring.asOf) return declaring;
+  const lists = await Promise.allSettled(['indexes', 'searches', 'references'].map(async (kind) => {
+    const { text } = await askText(`/v1/${kind}`, { isQuiet: true, isOptional: true });
+    return JSON.parse(text).map((/** @type {{collection: string}} */ { collection }) => collection);
+  }));
+  const isLost = lists.some((one) => one.status === 'rejected' && one.reason instanceof TypeError); // of a fetch
+  if (isLost) return declaring;
+  return { names: lists.flatMap((one) => (one.status === 'fulfilled' ? one.value : [])), asOf };
+}
+
+/** Adds the collections that have only declarations, unless they belong on a later page.
  * @param {Collection[]} found @param {boolean} isAll */
 function addEmpty(found, isAll) {
   const names = new Set(found.map(({ name }) => name));
   const last = found.at(-1)?.name ?? '';
-  for (const name of schemas.keys()) if (!names.has(name) && (isAll || name < last)) found.push({ name, count: 0 });
+  for (const name of new Set([...schemas.keys(), ...declaring.names]))
+    if (!names.has(name) && (isAll || name < last)) found.push({ name, count: 0 });
   found.sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
@@ -96,12 +116,14 @@ export async function load() {
   /** @type {Collection[]} */
   const found = [];
   let next = `/v1/collections?limit=${PAGE}`;
+  let revision = null;
   for (let page = 0; page < pages && next; page++) {
     const { text, headers } = await askText(next, { isQuiet: true });
     found.push(...JSON.parse(text));
     next = nextOf(headers);
+    revision = headers.get('Coracle-Revision');
   }
-  schemas = await declared;
+  [schemas, declaring] = await Promise.all([declared, askDeclaring(revision)]);
   addEmpty(found, next === '');
   const isSame = known?.length === found.length && found.every(({ name }) => lines.has(name));
   known = found;

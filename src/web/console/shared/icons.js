@@ -11,6 +11,7 @@ const PATHS = {
   data: 'M2.5 4a5.5 2 0 0 0 11 0a5.5 2 0 0 0-11 0v8a5.5 2 0 0 0 11 0V4M2.5 8a5.5 2 0 0 0 11 0',
   download: 'M8 2v8M5 7l3 3 3-3M2.5 11v2.5h11V11',
   edit: 'M2.5 13.5l.5-3 8-8L13.5 5l-8 8zM9.5 4L12 6.5',
+  erase: 'M6 13.5l-4-4 7-7 5 5-6 6M5 6.5l5 5M6 13.5h8',
   filter: 'M2 4h12M4.5 8h7M6.5 12h3',
   first: 'M4 4v8M12 4L8 8l4 4',
   more: 'M2.5 7.5h1v1h-1zM7.5 7.5h1v1h-1zM12.5 7.5h1v1h-1z',

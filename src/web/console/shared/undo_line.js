@@ -5,6 +5,7 @@ import { quote } from './curl.js';
 import { CurlLine } from './curl_line.js';
 import { make } from './dom.js';
 import { tell } from './notices.js';
+import { askText } from './request.js';
 
 const DEFAULT_NODE = 'http://127.0.0.1:8001'; // of the commands
 
@@ -81,15 +82,76 @@ function undoOf(change) {
   return { command: undoCommand([], ['--change', String(change.beforeOwn + 1)], change.outlook), warning: '' };
 }
 
-/** @param {string} text what has happened @param {Undoable} change
- * @param {string} [action] @param {() => void} [act] as for tell() */
-export function tellUndo(text, change, action, act) {
-  const { command, warning } = undoOf(change) ?? {};
-  if (!command) return tell(text, action, act);
+/** @param {string} command @param {string | false | undefined} warning @param {string} risk of the outlook */
+function detailsOf(command, warning, risk) {
   const line = new CurlLine('The command that undoes it');
   line.show(command);
   const how = 'Put "sudo" first if it runs as a service, or "docker exec -it CONTAINER" if it runs in a container.';
   const hint = make('p', {}, `To undo it, run this on the host of a node. ${how}`, warning);
-  const risk = change.outlook.warning !== '' && make('p', {}, make('b', {}, change.outlook.warning));
-  return tell(text, action, act, make('div', { class: 'undo' }, hint, line.element, risk));
+  return make('div', { class: 'undo' }, hint, line.element, risk !== '' && make('p', {}, make('b', {}, risk)));
+}
+
+/** @param {string} text what has happened @param {Undoable} change
+ * @param {string} [action] @param {() => void} [act] as for tell() */
+export function tellUndo(text, change, action, act) {
+  const { command, warning } = undoOf(change) ?? {};
+  return tell(text, action, act, command ? detailsOf(command, warning, change.outlook.warning) : undefined);
+}
+
+/** The read is linearizable, so its revision covers all earlier changes. A failure only costs the undo's command. */
+const currentRevision = () =>
+  askText('/v1/collections?limit=1', { isQuiet: true }).then(({ headers }) => lastRevision(headers), () => undefined);
+
+/** The undo of requests that change a collection's declarations. The log has no change id for those, so the command
+ * selects them by the revisions around them. */
+export class DeclarationUndo {
+  /** @param {string} collection
+   * @param {{change?: string, keepsTimestamps: boolean, warning: string}} [outlook] if documents change too */
+  constructor(collection, outlook = { keepsTimestamps: false, warning: '' }) {
+    this.collection = collection;
+    this.outlook = outlook;
+    this.hasBegun = false;
+    /** @type {number | undefined} */
+    this.before = undefined;
+    /** @type {number | undefined} */
+    this.last = undefined;
+  }
+
+  /** False if nothing was sent, or if the cluster has had no write meanwhile. */
+  get hasChanged() {
+    return this.hasBegun && (this.before === undefined || this.last !== this.before);
+  }
+
+  /** Call it right before the first request. Further calls do nothing, unless nothing has changed so far. */
+  async begin() {
+    if (this.hasChanged) return;
+    this.before = await currentRevision();
+    this.last = undefined;
+    this.hasBegun = true;
+  }
+
+  /** Call it after the last request, also if that has failed. */
+  async end() {
+    if (this.hasBegun) this.last = await currentRevision();
+  }
+
+  /** @template T @param {() => Promise<T>} requests @returns {Promise<T>} */
+  async record(requests) {
+    await this.begin();
+    return requests().finally(() => this.end());
+  }
+
+  /** @param {string} text what has happened @param {Node} [note] is shown above the command */
+  tell(text, note) {
+    const { collection, before, last, outlook } = this;
+    if (!this.hasChanged) return tell(text, '', undefined, note);
+    const selection = ['--declarations', '--to', String(before), '--until', String(last)];
+    // A filling may take long, and other clients write meanwhile. Only a drop is a write of our own.
+    if (outlook.change !== 'drop') selection.push('--keep-writes');
+    const details = before && last
+      ? detailsOf(undoCommand([collection], selection, outlook), '', outlook.warning)
+      : detailsOf('coracle history', ' It proposes the undo.', outlook.warning);
+    if (note) details.prepend(note);
+    return tell(text, '', undefined, details);
+  }
 }

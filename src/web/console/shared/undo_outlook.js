@@ -5,7 +5,8 @@ import { make, say } from './dom.js';
 import { here, isReached, places } from './nodes.js';
 import { pathOf } from './request.js';
 
-/** @typedef {{limited_by?: 'disk' | 'bytes' | 'off' | null, schema?: string | null, code?: string}} UndoForecast */
+/** @typedef {{limited_by?: 'disk' | 'bytes' | 'off' | null, schema?: string | null, code?: string,
+ *   referenced?: true, hidden_references?: true}} UndoForecast */
 
 /** A node that has given no forecast may have room, so nothing is ruled out then.
  * @param {(UndoForecast & {name: string})[]} forecasts */
@@ -30,6 +31,8 @@ export class UndoOutlook {
     this.warning = '';
     /** The undo needs --keep-timestamps, and all nodes that answer know it. */
     this.keepsTimestamps = false;
+    /** References lead to the collection, and some from collections that the token may not read. */
+    this.isReferenced = this.hasHiddenReferences = false;
     this.path = '';
     /** Resolves when the nodes have answered the last update(). It never rejects. */
     this.ready = Promise.resolve();
@@ -46,6 +49,12 @@ export class UndoOutlook {
     return this.ready;
   }
 
+  /** Asks again for the whole collection. */
+  renew() {
+    this.path = '';
+    return this.update();
+  }
+
   /** @param {string} path */
   async askNodes(path) {
     this.path = path;
@@ -58,6 +67,8 @@ export class UndoOutlook {
     const isTable = forecasts.some(({ schema }) => schema === 'table');
     const hasOldNode = forecasts.some(({ code }) => code === 'not_found');
     this.keepsTimestamps = isTable && this.change !== 'patch' && !hasOldNode;
+    this.isReferenced = forecasts[0].referenced === true;
+    this.hasHiddenReferences = forecasts[0].hidden_references === true;
     this.warning = undoWarning(forecasts);
     this.element.hidden = this.warning === '';
     say(this.element, this.warning);
