@@ -5,7 +5,7 @@
 //
 // Chosen rows, and edits such as an increment, go in transactions. Each write is conditional on a revision, and each
 // transaction has an idempotency key. So every document is changed once, whichever node dies. The matches of a ranked
-// search go in transactions too, because a change by filter refuses `match`.
+// search or of a parent's name go in transactions too, because a change by filter refuses `match` and `$has`.
 
 import { editsOf } from '../editor/edits.js';
 import { curl } from '../shared/curl.js';
@@ -16,7 +16,7 @@ import { askList, filterFor, rowsOf } from '../shared/list.js';
 import { here } from '../shared/nodes.js';
 import { ask, newKey, pathOf, Problem, write } from '../shared/request.js';
 import { queryText } from '../shared/route.js';
-import { hasMatch } from '../shared/search.js';
+import { isOnlyForLists } from '../shared/search.js';
 import { stored } from '../shared/stored.js';
 import { lastRevision, revisionBefore } from '../shared/undo_line.js';
 
@@ -81,8 +81,9 @@ export function curlForRows(collection, chosen, edit) {
   return lines.join('; ');
 }
 
-/** Lists all matches of a ranked search at one moment. A change moves a document in the ranking, so pages could have it
- * twice. @param {string} collection @param {Pairs} filters @param {number} [fieldsSince] */
+/** Lists all matches at one moment. A change moves a document in a ranking, so pages could have it twice. It may also
+ * rename the parent of a later one.
+ * @param {string} collection @param {Pairs} filters @param {number} [fieldsSince] */
 export async function allMatches(collection, filters, fieldsSince) {
   const request = { headers: { Accept: 'application/x-ndjson' }, fieldsSince };
   const { text } = await askList(collection, [...filters, ['fields', 'id'], ['with', 'revision']], request);
@@ -149,7 +150,7 @@ export class Transactions {
       this.queue = (await this.list([filterFor(this.contested.slice(0, 1))])).rows;
       return void this.contested.shift();
     }
-    if (this.filters && hasMatch(this.filters)) return this.queueAll(this.filters);
+    if (this.filters && isOnlyForLists(this.filters)) return this.queueAll(this.filters);
     const { rows, next } = await this.list(this.after ? [['after', this.after]] : []);
     this.queue = rows;
     this.after = next ? rows.at(-1)?.id : undefined;

@@ -2,7 +2,6 @@
 // filters are fixed when it opens, so the count, the curl line and the request always have the same ones.
 // A delete also says what references take with it.
 
-import { clausesOf, sentenceOf } from '../grid/conditions.js';
 import { Naming } from '../relations/names.js';
 import { countOf, documents, reloadCounts } from '../shared/collections.js';
 import { CurlLine } from '../shared/curl_line.js';
@@ -10,7 +9,7 @@ import { Dialog } from '../shared/dialog.js';
 import { button, fill, make, say, set } from '../shared/dom.js';
 import { count } from '../shared/list.js';
 import { hasCode, leaderLink, mayHaveHappened, messageOf, newKey, Problem } from '../shared/request.js';
-import { hasMatch } from '../shared/search.js';
+import { isOnlyForLists } from '../shared/search.js';
 import { lastRevision, revisionBefore, tellUndo } from '../shared/undo_line.js';
 import { UndoOutlook } from '../shared/undo_outlook.js';
 import { written } from '../shared/written.js';
@@ -72,8 +71,7 @@ export class ChangeDialog {
     this.stop = button('Stop', () => (this.shallStop = true), { hidden: true });
     this.cancel = this.window.cancelButton();
     this.line = new CurlLine();
-    const clauses = clausesOf(target.filters ?? []).map((clause) => clause.map((pair) => sentenceOf(pair, fields)));
-    const chips = clauses.map((clause) => make('li', {}, make('span', {}, clause.join(' or '))));
+    const chips = (target.clauses ?? []).map((clause) => make('li', {}, make('span', {}, clause)));
     const onsubmit = (/** @type {Event} */ event) => {
       event.preventDefault();
       this.act(() => this.confirm());
@@ -107,7 +105,7 @@ export class ChangeDialog {
 
   /** Whether one request by filter makes the change, and not a series of transactions. */
   isByFilter() {
-    return !this.target.rows && this.edit().isRepeatable && !hasMatch(this.filters);
+    return !this.target.rows && this.edit().isRepeatable && !isOnlyForLists(this.filters);
   }
 
   /** Returns the revision at which the matches were counted. */
@@ -187,7 +185,7 @@ export class ChangeDialog {
     try {
       this.updateOutlook();
       if (target.rows) line = curlForRows(collection, target.rows, this.edit());
-      else if (n && !hasMatch(this.filters)) line = curlByFilter(collection, this.filters, n, this.edit());
+      else if (n && !isOnlyForLists(this.filters)) line = curlByFilter(collection, this.filters, n, this.edit());
     } catch {
       // The form is incomplete, which preview() says.
     }

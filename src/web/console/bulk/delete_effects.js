@@ -10,7 +10,7 @@ import { partAt, read } from '../shared/json.js';
 import { filterFor } from '../shared/list.js';
 import { askText, hasCode, leaderLink, messageOf, pathOf, Problem } from '../shared/request.js';
 import { hashOf, queryText } from '../shared/route.js';
-import { hasMatch } from '../shared/search.js';
+import { isOnlyForLists } from '../shared/search.js';
 import { stored } from '../shared/stored.js';
 import { allMatches } from './bulk_writes.js';
 
@@ -29,7 +29,7 @@ async function dryRuns(collection, chosen, filters, signal) {
     const headers = { Prefer: 'return=minimal', ...(body && { 'Content-Type': 'application/json' }) };
     return JSON.parse((await askText(path, { method: 'DELETE', body, headers, signal })).text);
   };
-  if (!chosen && !hasMatch(filters)) return [await run(filters)];
+  if (!chosen && !isOnlyForLists(filters)) return [await run(filters)];
   const ids = (chosen ?? (await allMatches(collection, filters))).map(({ members }) => members.get('id')?.source);
   const runs = [];
   while (ids.length > 0)

@@ -20,7 +20,8 @@ const sizeOf = ({ count, sum }) => Number(sum ?? count);
 const amountOf = ({ count, sum }) => (sum === undefined ? written(count) : withCommas(sum));
 
 /** A string that looks like another value keeps its quotes. @param {Group} group */
-function nameOf({ value }) {
+function nameOf({ value, name }) {
+  if (name) return name;
   if (!value) return 'no value';
   if (value.members) return 'objects';
   return looksLikeJson(value.text ?? '') ? value.source : textOf(value);
@@ -45,7 +46,7 @@ export function tableOf(groups, { path, sum }, total, onChoice) {
     // A click on the button reaches the row.
     const about = { title: name, 'data-key': `group ${group.value?.source}`, class: 'link' };
     const label = canFilter(group) ? button(name, () => {}, about) : name;
-    const head = make('th', { scope: 'row', class: group.value?.text === undefined && 'word' }, label);
+    const head = make('th', { scope: 'row', class: !group.name && group.value?.text === undefined && 'word' }, label);
     const attributes = canFilter(group) ? { class: 'filter', onclick: () => onChoice(group) } : {};
     return make('tr', attributes, head, ...numbers(group), make('td', { class: 'bar' }, bar));
   });

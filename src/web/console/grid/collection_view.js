@@ -1,5 +1,6 @@
 // A collection: its actions, its tabs, and its documents with their filters, pages and live changes.
 
+import { isByName } from '../relations/name_filters.js';
 import { ActionBar } from './action_bar.js';
 import { Advice } from './advice.js';
 import { clusterId } from '../shared/cluster.js';
@@ -7,27 +8,28 @@ import { CollectionTabs } from './collection_tabs.js';
 import { countOf, documents, listedSchema, onCounts } from '../shared/collections.js';
 import { ColumnChooser } from './column_chooser.js';
 import { listOf, TTL } from '../shared/columns.js';
-import { conditionOf, fitted, pairOf } from './conditions.js';
+import { conditionOf, fitted, pairOf, sentencesOf } from './conditions.js';
 import { declarationsOf, onDeclarations } from '../shared/declarations.js';
 import { button, fill, make, say, set } from '../shared/dom.js';
 import { follow, publish } from '../shared/feed.js';
 import { Fields, itemsOf, unquoted } from '../shared/fields.js';
 import { Filters } from './filters.js';
 import { iconButton } from '../shared/icons.js';
-import { askRows, changedRow, count, filterFor, firstForFilter, load, ROWS, withFound } from '../shared/list.js';
+import { askRows, changedRow, count, filterFor, firstForFilter, ROWS } from '../shared/list.js';
 import { Menu } from '../shared/menu.js';
 import { tell } from '../shared/notices.js';
 import { withCurrentNames } from './old_names.js';
+import { filtersOf, load, needsLookup } from './page_loading.js';
 import { couldShow, showPages } from './pages.js';
 import { Refresher } from './refresher.js';
-import { remember, withRemembered } from './remembered.js';
+import { PARAMETERS, remember, withRemembered } from './remembered.js';
 import { isAboutField, isRefusal, messageOf, needsNewerNode, pathOf, pause, Problem } from '../shared/request.js';
 import { may, onRights } from '../shared/rights.js';
 import { conditionsOf, go, hashOf, queryText, rowsKey, sorted, valueOf, withValue } from '../shared/route.js';
-import { hasMatch, withoutMatch } from '../shared/search.js';
+import { hasJoin, isOnlyForLists, withoutMatch } from '../shared/search.js';
 import { Selection } from './selection.js';
 import { Summary } from './summary.js';
-import { DocumentTable } from './table.js';
+import { DocumentTable, NO_MATCH } from './table.js';
 import { editTable, withDialogs } from '../frame/with_dialogs.js';
 import { written } from '../shared/written.js';
 
@@ -57,8 +59,10 @@ export class CollectionView {
     this.wasOpened = false;
     /** The revision of the schema that was last compared with the grid's. @type {number | undefined} */
     this.schemaRevision = listedSchema(name)?.revision;
-    /** Changes of documents that a ranked search may or may not find, by id. @type {Map<string, Change>} */
+    /** Changes of documents that may or may not match, by id. @type {Map<string, Change>} */
     this.unchecked = new Map();
+    /** A parent has changed since the rows were last compared with the filters on names. */
+    this.hasChangedParent = false;
     /** @type {Route} */
     this.route = { collection: name, query: [] };
     this.fields = new Fields(name);
@@ -124,15 +128,20 @@ export class CollectionView {
     this.tabs.close();
   }
 
-  /** The filters of the list, as they are sent. */
-  get conditions() {
-    return withFound(conditionsOf(this.route.query), this.page?.found);
+  /** The page, if it is that of the address. */
+  get loaded() {
+    return this.shown === rowsKey(this.route.query) ? this.page : undefined;
   }
 
-  /** Only the loaded list tells how a search is sent, so an action on its matches waits. A second click replaces
-   * the first, and another list cancels it. @param {() => void} act */
+  /** The filters of the list, as they are sent. Until it is loaded, they are those of the address. */
+  get conditions() {
+    return conditionsOf(this.loaded?.query ?? this.route.query);
+  }
+
+  /** Only the loaded list tells how a search or a name is sent, so an action on its matches waits. A second click
+   * replaces the first, and another list cancels it. @param {() => void} act */
   afterSearch(act) {
-    if (!valueOf(this.route.query, 'q') || this.shown === rowsKey(this.route.query)) act();
+    if (!needsLookup(this.route.query) || this.loaded) act();
     else this.waiting = { act, signal: this.loading.signal };
   }
 
@@ -155,7 +164,8 @@ export class CollectionView {
     if (this.tabs.current) return this.tabs.current === 'indexes' ? '/v1/indexes' : '';
     const { query } = this.route;
     const { columns } = this.table;
-    const list = this.page && this.shown === rowsKey(query) ? this.page.query : undefined;
+    const list = this.loaded?.query;
+    if (!list && query.some((pair) => isByName(conditionOf(pair)))) return '';
     let pairs = list ?? sorted(this.conditions, valueOf(query, 'sort'), valueOf(query, 'collation'));
     pairs = withValue(pairs, 'offset', valueOf(query, 'offset'));
     if (valueOf(query, 'columns')) pairs = withValue(pairs, 'fields', this.fieldList);
@@ -166,7 +176,7 @@ export class CollectionView {
   show(route) {
     // Remembered choices go into the address, so that it shows the same to others. The order is added only when the
     // collection is opened, so that Back and a shared link lead to the rows that they had.
-    const parameters = !this.wasOpened && route.query.length === 0 ? ['sort', 'collation', 'columns'] : ['columns'];
+    const parameters = !this.wasOpened && route.query.length === 0 ? PARAMETERS : ['columns'];
     const query = parameters.reduce((pairs, name) => withRemembered(this.name, pairs, name), route.query);
     this.wasOpened = true;
     if (query !== route.query) {
@@ -200,7 +210,7 @@ export class CollectionView {
     this.showTotal();
     try {
       const declaring = this.loadDeclarations(signal);
-      const page = await load(this.name, query, signal).finally(() => declaring);
+      const page = await load(this.fields, query, declaring, signal).finally(() => declaring);
       signal.throwIfAborted();
       this.showPage(page);
       if (this.waiting?.signal === signal) this.waiting.act();
@@ -208,8 +218,7 @@ export class CollectionView {
       if (page.total === undefined) this.counter.request(signal);
       this.fitFilters(signal);
       const since = `${await clusterId()}-${page.revision}`;
-      const filters = withoutMatch(conditionsOf(page.query));
-      await follow([['collection', this.name], ...filters], since, signal, (change) => this.take(change));
+      await follow(this.feedQuery(page), since, signal, (change) => this.take(change));
     } catch (error) {
       if (signal.aborted) return;
       // The old rows stay, and the foot of the page says how old they are. They go if the token has ended, if the
@@ -220,6 +229,21 @@ export class CollectionView {
       await pause(AGAIN_MS);
       if (!signal.aborted) this.reload();
     }
+  }
+
+  /** A list by names depends on the parents too. The feed would apply its filters to those, so it gets none.
+   * @param {Page} page @returns {Pairs} */
+  feedQuery(page) {
+    if (!hasJoin(page.query)) return [['collection', this.name], ...withoutMatch(conditionsOf(page.query))];
+    return [['collection', [...new Set([this.name, ...this.namedParents()])].join()]];
+  }
+
+  /** Returns the collections whose names decide which documents the loaded list has. */
+  namedParents() {
+    const { found } = this.loaded ?? {};
+    const searched = found?.kind === 'union' ? found.byName.map(({ condition }) => condition) : [];
+    const conditions = [...this.route.query.map(conditionOf).filter(isByName), ...searched];
+    return conditions.flatMap(({ path }) => this.fields.parentOf(path) ?? []);
   }
 
   /** The list works without the declarations, so a failure returns undefined. @param {AbortSignal} signal */
@@ -299,7 +323,7 @@ export class CollectionView {
     this.advice.showOrder(page);
     if (page.rows.length > 0) this.say('');
     else if (page.offset > 0) this.say('This page of the list has no documents any more.');
-    else if (!page.found?.isId && /^[-\d.,\s]+$/.test(valueOf(query, 'q') ?? '')) this.say(NO_NUMBER);
+    else if (page.found?.kind !== 'id' && /^[-\d.,\s]+$/.test(valueOf(query, 'q') ?? '')) this.say(NO_NUMBER);
     else if (this.conditions.length > 0) this.say('No document matches the filters.');
     else if (this.fields.declared?.isTable) this.say('This table has no documents yet.', this.firstSteps);
     else this.say('This collection has no documents.', this.firstSteps);
@@ -365,16 +389,27 @@ export class CollectionView {
       offersAll && { key: 'change', icon: 'edit', text: `Change ${all}`, act: changeAll },
       offersAll && isFiltered &&
         { key: 'delete', icon: 'trash', text: `Delete ${all}`, act: deleteAll, isDanger: true },
-      // With a filter, Drop would also take the documents that are not shown.
-      mayWrite && !isFiltered && { key: 'drop', icon: 'trash', text: 'Drop', act: this.acts.drop, isDanger: true },
+      // With a filter, these would also take the documents that are not shown.
+      ...(mayWrite && !isFiltered ? this.itemsForWhole() : []),
     ]);
+  }
+
+  /** @returns {import('../shared/menu.js').MenuItem[]} */
+  itemsForWhole() {
+    const noun = listedSchema(this.name)?.table ? 'table' : 'collection';
+    const remove = () => withDialogs(({ RemovalDialog }) => new RemovalDialog(this.name));
+    return [
+      { key: 'drop', icon: 'erase', text: `Empty ${noun}`, act: this.acts.drop, isDanger: true },
+      { key: 'remove', icon: 'trash', text: `Delete ${noun}`, act: remove, isDanger: true },
+    ];
   }
 
   /** @param {'change' | 'delete'} action @param {boolean} isForAll */
   openChange(action, isForAll) {
     const rows = [...this.selection.chosen.values()];
     const expires = (isForAll ? (this.page?.rows ?? []) : rows).some((row) => row.expires);
-    const selected = isForAll ? { filters: this.conditions } : { rows };
+    const clauses = sentencesOf(this.route.query, this.loaded, this.fields);
+    const selected = isForAll ? { filters: this.conditions, clauses } : { rows };
     const target = { ...selected, expires, fieldsSince: this.page?.revision };
     withDialogs(({ ChangeDialog }) => new ChangeDialog(this.fields, action, target, {
       begin: () => isForAll && this.loading.abort(), // a million change events would keep the page busy
@@ -391,7 +426,9 @@ export class CollectionView {
 
   /** @param {Change} change @returns {boolean} false if the list is loaded again */
   take(change) {
-    publish(change);
+    const { id = '', collection = this.name } = change;
+    const isOwn = collection === this.name;
+    if (isOwn) publish(change);
     this.summary.outdate();
     if (change.dropped) this.selection.reset();
     if (change.refusal === 'schema_replaced') tell(CHANGED_FIELD);
@@ -399,14 +436,19 @@ export class CollectionView {
       this.reload();
       return false;
     }
-    const { id = '' } = change;
     const { signal } = this.loading;
-    this.unchecked.delete(id);
-    if (!change.document || !hasMatch(this.conditions)) this.showChange(change);
-    else if (this.unchecked.size < ROWS || this.table.shown.has(id)) this.unchecked.set(id, change);
-    else this.countUnseen();
+    this.hasChangedParent ||= this.namedParents().includes(collection);
+    if (isOwn) this.takeOwn(id, change);
     if (this.conditions.length > 0 || change.deleted) this.counter.request(signal);
     return !signal.aborted;
+  }
+
+  /** @param {string} id @param {Change} change of a document of this collection */
+  takeOwn(id, change) {
+    this.unchecked.delete(id);
+    if (!change.document || !isOnlyForLists(this.conditions)) this.showChange(change);
+    else if (this.unchecked.size < ROWS || this.table.shown.has(id)) this.unchecked.set(id, change);
+    else this.countUnseen();
   }
 
   /** @param {Change} change */
@@ -415,32 +457,69 @@ export class CollectionView {
     else if (!this.table.take(change) && this.page && couldShow(this.page, change.id ?? '')) this.countUnseen();
   }
 
-  countUnseen() {
-    this.unseen++;
+  countUnseen(changes = 1) {
+    this.unseen += changes;
     say(this.news, `Show ${written(this.unseen)} more ${this.unseen === 1 ? 'change' : 'changes'}`);
     this.news.hidden = false;
   }
 
-  /** /v1/changes refuses `match`, so a list tells which of the changed documents match. @param {AbortSignal} signal */
-  async checkMatches(signal) {
-    const rest = Array.from(this.unchecked.values(), changedRow);
-    while (rest.length > 0) {
+  /** Returns the ids of the rows that match now. @param {Row[]} rows @param {AbortSignal} signal */
+  async matchingIds(rows, signal) {
+    const { name, conditions } = this;
+    const request = { signal, isQuiet: true };
+    const ids = new Set();
+    for (const rest = [...rows]; rest.length > 0; ) {
       const asked = rest.splice(0, firstForFilter(rest).length);
-      const request = { signal, isQuiet: true };
-      const { rows } = await askRows(this.name, [...this.conditions, filterFor(asked), ['fields', 'id']], request);
-      for (const { id, revision } of asked) {
-        const change = this.unchecked.get(id);
-        if (change?.revision !== revision) continue; // it has changed again, or the list is another one
-        this.unchecked.delete(id);
-        this.showChange(rows.some((row) => row.id === id) ? change : { id, revision, left: true });
-      }
+      const answer = await askRows(name, [...conditions, filterFor(asked), ['fields', 'id']], request);
+      for (const { id } of answer.rows) ids.add(id);
     }
+    return ids;
+  }
+
+  /** /v1/changes refuses `match` and `$has`, so a list tells which of the changed documents match.
+   * @param {AbortSignal} signal */
+  async checkMatches(signal) {
+    const asked = Array.from(this.unchecked.values(), changedRow);
+    const matching = await this.matchingIds(asked, signal);
+    for (const { id, revision } of asked) {
+      const change = this.unchecked.get(id);
+      if (change?.revision !== revision) continue; // it has changed again, or the list is another one
+      this.unchecked.delete(id);
+      this.showChange(matching.has(id) ? change : { id, revision, left: true });
+    }
+  }
+
+  /** Strikes the rows that a parent's new name has taken out of the list, and tells of those that it has brought in.
+   * @param {number} total of the matches @param {AbortSignal} signal */
+  async checkParents(total, signal) {
+    this.hasChangedParent = false;
+    const rows = this.table.presentRows();
+    const matching = await this.matchingIds(rows, signal);
+    signal.throwIfAborted();
+    for (const { id } of rows.filter((row) => !matching.has(row.id))) this.table.strike(id, NO_MATCH);
+    const expected = this.table.isAll ? matching.size : (this.matches ?? total) - (rows.length - matching.size);
+    if (total > expected && rows.length === 0) this.reload();
+    else if (total > expected && this.unseen === 0) this.countUnseen(total - expected);
+  }
+
+  /** A union names the matches in the text by their ids, so it cannot notice by itself that they have changed.
+   * @param {AbortSignal} signal */
+  async isUnionOutdated(signal) {
+    if (this.loaded?.found?.kind !== 'union') return false;
+    const { filters } = await filtersOf(this.fields, this.route.query, signal);
+    signal.throwIfAborted();
+    return queryText(filters) !== queryText(this.conditions);
   }
 
   /** @param {AbortSignal} signal */
   async recount(signal) {
+    if (await this.isUnionOutdated(signal)) {
+      this.reload();
+      return;
+    }
     await this.checkMatches(signal);
     const { total, cost } = await count(this.name, this.conditions, { signal, isQuiet: true });
+    if (this.hasChangedParent) await this.checkParents(total, signal);
     this.matches = total;
     this.showTotal();
     if (this.page) this.advice.showCost(this.page.query, cost, signal);

@@ -1,6 +1,10 @@
 // Filters as the API writes them, FIELD:OPERATOR=VALUE, and as people read them.
 
-import { itemsOf, labelOf, looksLikeJson, pathTo, stepsOf } from '../shared/fields.js';
+import { NAME_OPERATORS, nameFilters, withFilters } from '../relations/name_filters.js';
+import { askReads, documentsIn, readPath } from '../relations/names.js';
+import { itemsOf, labelOf, looksLikeJson, pathTo, stepsOf, unquoted } from '../shared/fields.js';
+import { sample } from '../shared/list.js';
+import { may } from '../shared/rights.js';
 import { isPeriod, mistakeInTime } from './time_conditions.js';
 
 /** Each operator with its words, and the kinds of values that it fits. An array has other words for some.
@@ -36,6 +40,9 @@ const OPERATORS = [
 /** No array equals a single value, so these operators are meant for its elements. @type {Record<string, string>} */
 const FOR_ARRAYS = { eq: 'contains', in: 'containsAny', ne: 'notContains' };
 
+/** The same for a reference, if the value is meant as the parent's name. @type {Record<string, string>} */
+const FOR_NAMES = { eq: 'named', ne: 'notNamed', contains: 'nameContains' };
+
 /** The operators that can be typed into the search box. @type {Record<string, string>} */
 const SIGNS = { '=': 'eq', '==': 'eq', '!=': 'ne', '<': 'lt', '<=': 'lte', '>': 'gt', '>=': 'gte', '~': 'contains' };
 
@@ -46,8 +53,18 @@ export function typedCondition(text, fields) {
   if (!value || !SIGNS[sign]) return undefined;
   const exact = fields.pathFor(name.trim());
   const alike = [...fields.known.keys()].filter((path) => labelOf(path).toLowerCase() === exact.toLowerCase());
-  const path = fields.known.has(exact) ? exact : alike.length === 1 && alike[0];
+  // The heading of a reference also shows the parents' collection.
+  const byParent = fields.referencePaths().filter((one) => fields.parentOf(one)?.toLowerCase() === exact.toLowerCase());
+  const candidates = alike.length > 0 ? alike : byParent;
+  const path = fields.known.has(exact) ? exact : candidates.length === 1 && candidates[0];
   return path ? { path, operator: SIGNS[sign], value, isAlternative: false } : undefined;
+}
+
+/** Whether the grid shows names in this field. @param {string} path
+ * @param {import('../shared/fields.js').Fields} fields */
+export function showsNames(path, fields) {
+  const parent = fields.parentOf(path);
+  return parent !== undefined && may('read', parent);
 }
 
 const AS_TEXT = 'If you mean this text, put it in double quotes.';
@@ -56,11 +73,15 @@ const QUOTED = /^"([^"\\]|\\.)*"$/;
 /** A node compares with any value as a text, so with "is not" each of these mistakes would match all documents.
  * @param {Condition} condition @param {import('../shared/fields.js').Fields} fields */
 export function mistakeInValue(condition, fields) {
-  const { path, value } = condition;
+  const { path, operator, value } = condition;
+  const hasNames = showsNames(path, fields);
+  if (NAME_OPERATORS.has(operator) || (hasNames && Object.hasOwn(FOR_NAMES, operator))) return undefined;
   const inTime = mistakeInTime(condition, fields.known.get(path));
   if (inTime) return inTime;
   if (QUOTED.test(value) || looksLikeJson(value)) return undefined;
   if (/^("|['‘“„].*['’”“]$)/.test(value)) return 'Put a text between two double quotes ("), or use no quotes.';
+  if (hasNames && fields.hasOnly(path, 'number'))
+    return `${value} is not an id. To filter by a name, choose "is named".`;
   if (fields.hasOnly(path, 'number')) return `${value} is not a number. Write it like 1234.50. ${AS_TEXT}`;
   return fields.hasOnly(path, 'boolean') ? `Write true or false. ${AS_TEXT}` : undefined;
 }
@@ -107,6 +128,28 @@ export async function fitted(condition, fields) {
   return fields.hasOnly(path, 'array') ? { ...condition, operator: FOR_ARRAYS[operator] } : condition;
 }
 
+/** Turns "artist is Abba" into "artist is named Abba", unless the value is meant as an id. An id wins where both fit.
+ * @param {Condition} condition @param {import('../shared/fields.js').Fields} fields @returns {Promise<Condition>} */
+export async function fittedToNames(condition, fields) {
+  const { path, operator, value } = condition;
+  if (!showsNames(path, fields) || !Object.hasOwn(FOR_NAMES, operator) || value === 'null') return condition;
+  const text = unquoted(value);
+  const isPart = operator === 'contains';
+  const byName = { ...condition, operator: FOR_NAMES[operator], value: isPart ? value : text };
+  if (fields.hasOnly(path, 'number') && (isPart || !looksLikeJson(value))) return byName;
+
+  const finds = async (/** @type {Pairs} */ filters) => (await sample(fields.collection, filters)).length > 0;
+  const isId = async () =>
+    !isPart && (await askReads([{ path: readPath(fields.parentOf(path) ?? '', text), fields: 'id' }]))
+      .flatMap(documentsIn).length > 0;
+  const isStored = () => finds([[`${path}:${isPart ? 'contains' : 'eq'}`, value]]);
+  const isName = async () =>
+    finds(withFilters([], await nameFilters([{ ...byName, operator: isPart ? 'nameContains' : 'named' }], fields)));
+  // A node refuses a text that cannot be an id, and the parents may have no names.
+  const [hasId, hasValue, hasName] = await Promise.all([isId, isStored, isName].map((ask) => ask().catch(() => false)));
+  return hasName && !hasId && !hasValue ? byName : condition;
+}
+
 /** @param {string} operator */
 export const takesList = (operator) => ['in', 'notIn', 'inCaseless', 'containsAny'].includes(operator);
 
@@ -119,7 +162,7 @@ export function operandFor(operator, typed) {
 /** @param {string} operator @param {string} value @param {Field | undefined} field */
 function wordsFor(operator, value, field) {
   if (operator === 'notContains' && field?.kinds.has('date') && isPeriod(value)) return 'is not on or in';
-  return operatorsFor(field).get(operator) ?? operatorsFor(undefined).get(operator);
+  return NAME_OPERATORS.get(operator) ?? operatorsFor(field).get(operator) ?? operatorsFor(undefined).get(operator);
 }
 
 /** @param {Pair} pair @param {import('../shared/fields.js').Fields} fields */
@@ -141,6 +184,19 @@ export function sentenceOf(pair, fields) {
 /** Groups filters into those that must all match. The alternatives are one group. @param {Pairs} filters */
 export function clausesOf(filters) {
   const alternatives = filters.filter((pair) => conditionOf(pair).isAlternative);
-  const others = filters.filter((pair) => !alternatives.includes(pair) && pair[0] !== 'words').map((pair) => [pair]);
+  const others = filters.filter((pair) => !alternatives.includes(pair)).map((pair) => [pair]);
   return alternatives.length > 0 ? [...others, alternatives] : others;
+}
+
+/** Returns the filters of a list in words: all must match.
+ * @param {Pairs} address @param {Page | undefined} page is needed only for a search
+ * @param {import('../shared/fields.js').Fields} fields */
+export function sentencesOf(address, page, fields) {
+  const found = page?.found;
+  const conditions = address.filter(([name]) => name.includes(':'));
+  const clauses = clausesOf(conditions);
+  if (found?.kind === 'union')
+    clauses.unshift([['q', found.search], ...found.byName.map(({ condition }) => pairOf(condition))]);
+  else if (found) clauses.unshift(page.query.slice(0, 1)); // the search is sent first
+  return clauses.map((clause) => clause.map((pair) => sentenceOf(pair, fields)).join(' or '));
 }

@@ -1,10 +1,14 @@
 // The bar with the search and the conditions of a list. A condition is typed into the search box, or put together in a
 // form, which offers the operators and values that fit the chosen field.
 
-import { asAlternative, clausesOf, conditionOf, fitted, pairOf, sentenceOf } from './conditions.js';
+import { isByName, MIXED_ALTERNATIVES, NAME_OPERATORS } from '../relations/name_filters.js';
+import { askName, namesOf } from '../relations/parent_names.js';
+import { documents } from '../shared/collections.js';
+import { asAlternative, clausesOf, conditionOf, fitted, fittedToNames } from './conditions.js';
+import { pairOf, sentenceOf, showsNames } from './conditions.js';
 import { mistakeInTyped, mistakeInValue, operandFor, operatorsFor, takesList, typedCondition } from './conditions.js';
-import { button, fill, make, renew, set } from '../shared/dom.js';
-import { itemsOf } from '../shared/fields.js';
+import { button, fill, make, renew, say, set } from '../shared/dom.js';
+import { itemsOf, unquoted } from '../shared/fields.js';
 import { icon, iconButton } from '../shared/icons.js';
 import { changed, sorted, valueOf } from '../shared/route.js';
 import { fittedToTimes } from './time_conditions.js';
@@ -113,8 +117,9 @@ export class Filters {
 
   /** Says how the search was understood. Words in quotes are no id, so they find the text. @param {Page} [page] */
   showFound(page) {
-    if (!page?.found?.isId) {
-      this.showSearched(page?.searched ?? []);
+    if (page?.found?.kind !== 'id') {
+      this.showSearched(page?.found?.searched ?? []);
+      if (page?.found) this.showNameMatches(page.found);
       return page && this.warnOfText();
     }
     const searchText = () => {
@@ -125,6 +130,21 @@ export class Filters {
     const isLeftOut = page.rows.length === 0 && page.offset === 0;
     const text = isLeftOut ? 'A document has this id, but does not match the filters. ' : 'Found by its id. ';
     return fill(this.found, text, button('Search the text instead', searchText, { class: 'link' }));
+  }
+
+  /** Each link turns the search into a filter on one reference. @param {Found} found */
+  showNameMatches({ kind, byName }) {
+    if (byName.length === 0) return;
+    const links = byName.flatMap(({ condition, count }, n) => {
+      const filter = () => {
+        this.search.value = '';
+        this.onQuery([...changed(this.query, 'q'), pairOf(condition)], false);
+      };
+      const text = `${documents(count)} by ${this.fields.nameOf(condition.path)}`;
+      return [n > 0 ? ' · ' : '', button(text, filter, { class: 'link' })];
+    });
+    const text = kind === 'union' ? 'Includes matches in the names of parents: ' : 'Names of parents match too. Show ';
+    this.found.append(make('span', { class: 'by-name' }, text, ...links));
   }
 
   /** The search box may look like a filter while the rows are those of a search. */
@@ -158,11 +178,13 @@ export class Filters {
   }
 
   offerOperators() {
-    const operators = operatorsFor(this.typedField);
+    const [first, ...rest] = operatorsFor(this.typedField);
+    const hasNames = showsNames(this.fields.pathFor(this.field.value), this.fields);
+    const operators = [first, ...(hasNames ? NAME_OPERATORS : []), ...rest];
     const words = this.operator.selectedOptions[0]?.text;
     const option = (/** @type {[string, string]} */ [value, text]) =>
       make('option', { value, selected: text === words && this.operator.selectedIndex > 0 }, text);
-    fill(this.operator, ...Array.from(operators, option));
+    fill(this.operator, ...operators.map(option));
     this.offerValues();
   }
 
@@ -171,7 +193,19 @@ export class Filters {
     const example = operator === 'prefix' ? '2026-12-01, 2026-12' : 'value';
     this.value.hidden = this.value.disabled = operator.includes('=');
     set(this.value, { placeholder: takesList(operator) ? 'one, another' : example });
-    suggest(this.values, operator === 'prefix' ? [] : (this.typedField?.values ?? []));
+    const isForNames = NAME_OPERATORS.has(operator);
+    suggest(this.values, operator === 'prefix' || isForNames ? [] : (this.typedField?.values ?? []));
+    if (isForNames) this.offerNames();
+  }
+
+  /** Suggests the names of the parents that the loaded documents have. */
+  async offerNames() {
+    const [field, operator] = [this.field.value, this.operator.value];
+    const parent = this.fields.parentOf(this.fields.pathFor(field)) ?? '';
+    const ids = [...(this.typedField?.values ?? [])].filter((value) => value !== 'null').map(unquoted);
+    const names = await namesOf(parent, ids).catch(() => []);
+    if (field !== this.field.value || operator !== this.operator.value) return;
+    suggest(this.values, new Set(names.flatMap((name) => name || [])));
   }
 
   /** Checks the value as the user wrote it, since operandFor() may add quotes. @param {Condition} condition */
@@ -193,7 +227,7 @@ export class Filters {
     const condition = { path, operator, value, isAlternative: this.joint.value === 'or' && this.conditions.length > 0 };
     const mistake = !fixed && this.mistakeInForm(condition);
     if (mistake) {
-      fill(this.found, make('span', { class: 'wrong' }, mistake));
+      this.refuse(mistake);
       return;
     }
     this.value.value = '';
@@ -201,15 +235,22 @@ export class Filters {
     this.add(condition);
   }
 
+  /** @param {string} mistake */
+  refuse(mistake) {
+    fill(this.found, make('span', { class: 'wrong' }, mistake));
+  }
+
   /** @param {Condition} condition */
   async add(condition) {
     const { isAlternative } = condition;
-    const added = pairOf(await fitted(this.withTimes(condition), this.fields));
+    const added = await fitted(await fittedToNames(this.withTimes(condition), this.fields), this.fields);
     // "Or" joins the alternatives that exist, or else the last condition.
     const { conditions } = this;
     const partner = isAlternative && !conditions.some((pair) => conditionOf(pair).isAlternative) && conditions.at(-1);
     const query = this.query.map((pair) => (pair === partner ? asAlternative(pair, true) : pair));
-    this.onQuery([...changed(query, 'q', this.search.value.trim()), added], false);
+    const alternatives = isAlternative ? query.map(conditionOf).filter((other) => other.isAlternative) : [];
+    if (alternatives.some((other) => isByName(other) !== isByName(added))) this.refuse(MIXED_ALTERNATIVES);
+    else this.onQuery([...changed(query, 'q', this.search.value.trim()), pairOf(added)], false);
   }
 
   /** @param {Pair} pair @param {Pairs} clause */
@@ -225,9 +266,19 @@ export class Filters {
     const parts = clause.map((pair, n) => {
       const text = sentenceOf(pair, this.fields);
       const remove = button('×', () => this.remove(pair, clause), { 'aria-label': `Remove: ${text}` });
-      return make('div', {}, n > 0 && make('b', {}, 'or'), make('span', { title: text }, text), remove);
+      return make('div', {}, n > 0 && make('b', {}, 'or'), this.chipText(pair, text), remove);
     });
     return make('li', {}, ...parts);
+  }
+
+  /** A condition on a parent's id shows the name too. @param {Pair} pair @param {string} text */
+  chipText(pair, text) {
+    const { path, operator, value } = conditionOf(pair);
+    const parent = this.fields.parentOf(path) ?? '';
+    const element = make('span', { title: text }, text);
+    if (['eq', 'ne'].includes(operator) && value !== 'null' && showsNames(path, this.fields))
+      askName(parent, unquoted(value), (name) => say(element, name ? `${text} (${name})` : text));
+    return element;
   }
 
   /** @param {Pairs} query */

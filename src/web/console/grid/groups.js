@@ -1,5 +1,7 @@
 // Requests for the groups of a list, and the filters that select the documents of one group.
 
+import { idIn } from '../relations/names.js';
+import { namesOf } from '../relations/parent_names.js';
 import { conditionOf } from './conditions.js';
 import { itemOf, itemsOf, operandOf, pathTo, stepsOf, unquoted } from '../shared/fields.js';
 import { read } from '../shared/json.js';
@@ -50,6 +52,22 @@ export async function loadGroups(collection, query, signal) {
   return { groups: groupsOf(text), total };
 }
 
+/** Gives the groups of a reference the names of their parents. Parents with one name are told apart by their ids. If
+ * the names cannot be read, the ids stay.
+ * @param {string} parent the collection @param {Group[]} groups @returns {Promise<Group[]>} */
+export async function withNames(parent, groups) {
+  const ids = [...new Set(groups.flatMap(({ value }) => idIn(value) ?? []))];
+  const names = await namesOf(parent, ids).catch(() => ids.map(() => ''));
+  return groups.map((group) => {
+    const id = idIn(group.value);
+    if (id === undefined) return group;
+    const name = names[ids.indexOf(id)];
+    if (name === undefined) return { ...group, name: `${id} (missing)` };
+    const isShared = name !== '' && names.indexOf(name) !== names.lastIndexOf(name);
+    return { ...group, name: isShared ? `${name} (${id})` : name };
+  });
+}
+
 /** Returns the count and the sum of all matches. An array's groups overlap, so they cannot be added up.
  * @param {string} collection @param {Pairs} filters @param {string} sum @param {AbortSignal} signal */
 export const loadTotal = async (collection, filters, sum, signal) =>
@@ -82,9 +100,9 @@ function candidatesFor({ path, characters }, value, groups, isArray) {
   return isArray && operator === 'eq' && !hasTwin ? [on(path, 'contains'), ...ways] : ways;
 }
 
-/** Returns the filters with those added that select as many documents as the group has. If documents have changed
- * meanwhile, none may fit, and the likeliest are taken.
- * @param {import('../shared/fields.js').Fields} fields @param {Pairs} filters
+/** Returns the filters to add, so that they select as many documents as the group has. If documents have
+ * changed meanwhile, none may fit, and the likeliest are taken.
+ * @param {import('../shared/fields.js').Fields} fields @param {Pairs} filters as they are sent
  * @param {Grouping} grouping @param {Group} group
  * @param {Group[]} groups @param {AbortSignal} signal @returns {Promise<Pairs>} */
 export async function filtersFor(fields, filters, grouping, group, groups, signal) {
@@ -92,8 +110,8 @@ export async function filtersFor(fields, filters, grouping, group, groups, signa
   const isNew = (/** @type {Pair} */ pair) => !filters.some((other) => other.join('=') === pair.join('='));
   const candidates = candidatesFor(grouping, group.value, groups, fields.hasOnly(grouping.path, 'array'))
     .filter((added) => !hasAlternatives(added) || !hasAlternatives(filters)) // a list has only one set of them
-    .map((added) => [...filters, ...added.filter(isNew)]);
-  for (const candidate of candidates)
-    if ((await count(fields.collection, candidate, { signal })).total === group.count) return candidate;
+    .map((added) => added.filter(isNew));
+  for (const added of candidates)
+    if ((await count(fields.collection, [...filters, ...added], { signal })).total === group.count) return added;
   return candidates[0];
 }

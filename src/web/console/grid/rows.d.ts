@@ -27,15 +27,32 @@ interface IdOrder {
   isSerial?: boolean;
 }
 
+/** The documents whose parent by one reference has the words of a search in its name. */
+interface NameMatch {
+  /** It selects them in an address. */
+  condition: Condition;
+  /** The same as JSON, for a node. */
+  filter: string;
+  count: number;
+}
+
+/** How a search was understood. */
+interface Found {
+  /** A union has the matches in the documents' text, and those of `byName`. The other kinds leave the latter out. */
+  kind: 'id' | 'text' | 'ranked' | 'union';
+  search: string;
+  /** The fields of the collection's declared search. */
+  searched: string[];
+  byName: NameMatch[];
+}
+
 /** A page of a list. */
 interface Page {
   rows: Row[];
   /** The filters and the order that were sent. */
   query: Pairs;
-  /** The search, if it is an id or is ranked, and the filters that were sent in its place. */
-  found?: { search: string; filters: Pairs; isId: boolean };
-  /** The fields of the collection's declared search. They are asked for only if the list has a search. */
-  searched?: string[];
+  /** Missing unless the list has a search. */
+  found?: Found;
   order: IdOrder;
   /** The offset of its first row. */
   offset: number;
@@ -88,6 +105,8 @@ interface Condition {
 interface Target {
   rows?: Row[];
   filters?: Pairs;
+  /** Those filters in words: all must match. */
+  clauses?: string[];
   /** Some documents of the list have a time to live. */
   expires: boolean;
   /** The revision of the list that the user has seen. Its fields are the ones that the user means. */
@@ -127,6 +146,8 @@ interface Group {
   /** Missing for the documents that lack the field. */
   value?: Value;
   count: number;
+  /** The name of the parent that the value refers to. */
+  name?: string;
   /** An exact decimal. */
   sum?: string;
 }

@@ -1,17 +1,17 @@
 // The summary of a list: counts and sums by a field, or by day. The address says which, as `group` and `sum`.
 
+import { mayRead } from '../relations/names.js';
 import { tableOf, timelineOf } from './chart.js';
 import { curl } from '../shared/curl.js';
 import { CurlLine } from '../shared/curl_line.js';
 import { fill, make, renew, say, set } from '../shared/dom.js';
 import { itemOf, labelOf } from '../shared/fields.js';
-import { filtersFor, groupingOf, groupItem, groupsQuery, loadGroups, loadTotal } from './groups.js';
+import { filtersFor, groupingOf, groupItem, groupsQuery, loadGroups, loadTotal, withNames } from './groups.js';
 import { iconButton } from '../shared/icons.js';
 import { here } from '../shared/nodes.js';
 import { Refresher } from './refresher.js';
 import { messageOf, pathOf, Problem } from '../shared/request.js';
 import { conditionsOf, queryText, withValue } from '../shared/route.js';
-import { asInAddress } from '../shared/search.js';
 import { written } from '../shared/written.js';
 
 const DAY = 10; // characters of an ISO 8601 time
@@ -35,6 +35,8 @@ export class Summary {
     this.filters = [];
     /** The query of the groups that are shown or loading, and the response that is shown. */
     this.asked = this.drawn = '';
+    /** The schema and references for which they were requested. */
+    this.declared = '';
     this.loading = new AbortController();
     this.refresher = new Refresher((signal) => this.load(signal));
     const choose = () => this.go(this.by.value, this.sum.value);
@@ -96,10 +98,10 @@ export class Summary {
     this.query = query;
     this.element.hidden = !grouping;
     set(this.toggle, { 'aria-expanded': String(Boolean(grouping)) });
-    const schema = this.fields.declared?.text;
-    if (asked === this.asked && schema === this.schema) return;
+    const declared = JSON.stringify([this.fields.declared?.text, this.fields.declared?.references]);
+    if (asked === this.asked && declared === this.declared) return;
     this.asked = asked;
-    this.schema = schema;
+    this.declared = declared;
     if (grouping) this.showChoices(grouping);
     else this.charts.hidden = true;
     say(this.state, 'Counting…');
@@ -137,7 +139,7 @@ export class Summary {
     this.outdated.hidden = true;
     try {
       const [{ groups, total }, all] = await Promise.all([
-        loadGroups(collection, groupsQuery(filters, grouping), signal),
+        this.loadNamed(grouping, signal),
         grouping.sum ? loadTotal(collection, filters, grouping.sum, signal) : undefined,
       ]);
       const part = `The ${groups.length} ${grouping.characters ? 'latest' : 'largest'} of ${written(total)} groups.`;
@@ -151,6 +153,17 @@ export class Summary {
       this.drawn = '';
       if (!(error instanceof Problem && error.status >= 400 && error.status < 500)) this.refresh();
     }
+  }
+
+  /** @param {Grouping} grouping @param {AbortSignal} signal */
+  async loadNamed(grouping, signal) {
+    const { fields } = this;
+    const { groups, total } = await loadGroups(fields.collection, groupsQuery(this.filters, grouping), signal);
+    const parent = fields.parentOf(grouping.path);
+    if (parent === undefined || grouping.characters > 0) return { groups, total };
+    const named = (await mayRead(parent)) ? await withNames(parent, groups) : groups;
+    signal.throwIfAborted();
+    return { groups: named, total };
   }
 
   /** @param {Group[]} groups @param {Grouping} grouping @param {Group | undefined} all */
@@ -169,9 +182,9 @@ export class Summary {
     const { signal } = this.loading;
     set(this.charts, { 'aria-busy': true });
     try {
-      const filters = await filtersFor(this.fields, this.filters, grouping, group, groups, signal);
+      const added = await filtersFor(this.fields, this.filters, grouping, group, groups, signal);
       const rest = this.query.filter((pair) => !conditionsOf([pair]).length && pair[0] !== 'offset');
-      this.onQuery([...asInAddress(filters), ...rest], false);
+      this.onQuery([...conditionsOf(this.query), ...added, ...rest], false);
     } catch (error) {
       if (!signal.aborted) say(this.state, messageOf(error));
     }

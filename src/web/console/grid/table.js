@@ -10,6 +10,7 @@ import { pause } from '../shared/request.js';
 import { valueOf } from '../shared/route.js';
 import { SECOND } from '../shared/written.js';
 
+export const NO_MATCH = 'This document no longer matches the filters';
 const MARKED_MS = 2500;
 const DOUBLE_CLICK_MS = 300;
 /** A ULID, a UUID, or a long hexadecimal id. The table shows only its end, in which it differs from its neighbours. */
@@ -50,7 +51,7 @@ export class DocumentTable {
   /** @param {Page | undefined} page undefined: only the columns have changed @param {Pairs} query as in the address */
   show(page, query) {
     const chosen = valueOf(query, 'columns');
-    const rows = page?.rows ?? this.inOrder().filter(({ line }) => !line.title).map(({ row }) => row);
+    const rows = page?.rows ?? this.presentRows();
     const focused = document.activeElement;
     if (page) {
       this.isAll = page.isLast && page.offset === 0;
@@ -75,6 +76,11 @@ export class DocumentTable {
 
   inOrder() {
     return [...this.shown.values()].sort((a, b) => a.line.rowIndex - b.line.rowIndex);
+  }
+
+  /** Returns the rows that are not struck out. */
+  presentRows() {
+    return this.inOrder().filter(({ line }) => !line.title).map(({ row }) => row);
   }
 
   /** Whether a column is aligned to the right. @param {string} path @param {Row[]} rows */
@@ -201,7 +207,7 @@ export class DocumentTable {
     const shown = this.shown.get(id);
     if (shown && revision <= shown.row.revision) return true;
     if (!change.document) {
-      this.strike(id, change.deleted ? 'Deleted' : 'This document no longer matches the filters');
+      this.strike(id, change.deleted ? 'Deleted' : NO_MATCH);
       return true;
     }
     if (!shown && (!this.isAll || this.shown.size === ROWS)) return false;

@@ -1,11 +1,13 @@
 // The name by which people know a document, such as its title. No schema says which fields hold it, so the console
 // chooses them by their names, from the collection's first documents.
 
+import { clusterId } from '../shared/cluster.js';
 import { textOf } from '../shared/columns.js';
 import { pathTo } from '../shared/fields.js';
 import { read } from '../shared/json.js';
 import { rowOf } from '../shared/list.js';
 import { askText, Problem } from '../shared/request.js';
+import { may } from '../shared/rights.js';
 
 const SAMPLE_DOCUMENTS = 20;
 const KEPT_MS = 30000;
@@ -23,6 +25,12 @@ export async function askReads(reads, signal) {
   const request = { method: 'POST', body: JSON.stringify({ reads }), headers: { 'Content-Type': 'application/json' } };
   const { text } = await askText('/v1/reads', { ...request, signal, isQuiet: true });
   return read(text, 6).members?.get('results')?.items ?? [];
+}
+
+/** Waits until the token's permissions are known. @param {string} collection */
+export async function mayRead(collection) {
+  if (!may('read')) await clusterId(); // the permissions come with it
+  return may('read', collection);
 }
 
 /** Returns a document's path for a read. @param {string} collection @param {string} id */

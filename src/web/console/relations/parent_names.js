@@ -1,12 +1,10 @@
 // Shows a reference as a link with its parent's name. All names that a page needs from one collection come in one
 // request.
 
-import { clusterId } from '../shared/cluster.js';
 import { fill, make, set } from '../shared/dom.js';
 import { pause } from '../shared/request.js';
-import { may } from '../shared/rights.js';
 import { hashOf } from '../shared/route.js';
-import { askReads, documentsIn, idIn, readPath, withNaming } from './names.js';
+import { askReads, documentsIn, idIn, mayRead, readPath, withNaming } from './names.js';
 
 const READS_MAX = 1000; // of a request
 const REMEMBERED_MAX = 5000;
@@ -20,15 +18,21 @@ const waiting = new Map();
 /** The last names, by readPath(). Without them, a row would flicker at each change. @type {Map<string, string>} */
 const remembered = new Map();
 
+/** Returns '' for a parent without a name, and undefined for a missing parent.
+ * @param {string} collection @param {string[]} ids no more than one request can read */
+export const namesOf = (collection, ids) =>
+  withNaming(collection, async (naming) => {
+    const reads = ids.map((id) => ({ path: readPath(collection, id), fields: naming.fields }));
+    const results = reads.length > 0 ? await askReads(reads) : [];
+    return results.map(documentsIn).map(([parent]) => parent && naming.named(parent).name);
+  });
+
 /** @param {string} collection @param {Map<string, NameListener[]>} queue @param {string[]} ids */
 async function answer(collection, queue, ids) {
   const listeners = ids.map((id) => queue.get(id) ?? []);
   const paths = ids.map((id) => readPath(collection, id));
   for (const id of ids) queue.delete(id);
-  const names = await withNaming(collection, async (naming) => {
-    const results = await askReads(paths.map((path) => ({ path, fields: naming.fields })));
-    return results.map(documentsIn).map(([parent]) => parent && naming.named(parent).name);
-  });
+  const names = await namesOf(collection, ids);
   if (remembered.size > REMEMBERED_MAX) remembered.clear();
   for (const [n, name] of names.entries()) {
     remembered.set(paths[n], name ?? '');
@@ -76,8 +80,7 @@ export function parentLink(collection, id) {
  * @param {HTMLElement} cell @param {string} collection of the parent @param {Value | undefined} value */
 export async function showParent(cell, collection, value) {
   const id = idIn(value);
-  if (!may('read')) await clusterId(); // the permissions come with it
-  if (id === undefined || !may('read', collection)) return;
+  if (id === undefined || !(await mayRead(collection))) return;
   set(cell, { title: undefined });
   fill(cell, parentLink(collection, id));
 }

@@ -33,7 +33,13 @@ export function curl(url, { method = 'GET', json, headers = {}, options = [] } =
   if (method !== usual) words.push('-X', method);
   if (token()) words.push('-H "Authorization: Bearer $CORACLE_TOKEN"'); // the line is there to be seen
   for (const [name, value] of Object.entries(headers)) words.push('-H', quote(`${name}: ${value}`));
-  return [...words, ...options, quote(url)].join(' ');
+  // Nobody could read a filter as JSON in a URL, so curl does the escaping.
+  const [path, query = ''] = url.split('?');
+  const filter = method === 'GET' && query.split('&').find((parameter) => parameter.startsWith('filter='));
+  if (!filter) return [...words, ...options, quote(url)].join(' ');
+  const rest = query.split('&').filter((parameter) => parameter !== filter).join('&');
+  const target = quote(rest ? `${path}?${rest}` : path);
+  return [...words, ...options, '-G', target, '--data-urlencode', quote(decodeURIComponent(filter))].join(' ');
 }
 
 /** Pages that came from another host over plain HTTP have no navigator.clipboard. @param {string} text */

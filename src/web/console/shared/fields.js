@@ -107,6 +107,11 @@ export class Fields {
     return this.declared?.references.find(({ field }) => pathTo(...stepsOf(field)) === path)?.to;
   }
 
+  /** Returns the fields that have a reference. */
+  referencePaths() {
+    return this.declared?.references.map(({ field }) => pathTo(...stepsOf(field))) ?? [];
+  }
+
   /** @param {Row[]} rows */
   learn(rows) {
     for (const { members } of rows) this.learnObject([], members);

@@ -4,13 +4,11 @@
 import { read } from './json.js';
 import { askText, isOldNode, nextOf, pathOf, Problem } from './request.js';
 import { conditionsOf, queryText, sorted, valueOf } from './route.js';
-import { searchedFields } from './search.js';
 import { SECOND } from './written.js';
 
 export const ROWS = 50;
 const SAMPLE_ROWS = 10;
 const SMALL_MAX = 20000; // documents; sorting so many by id costs no noticeable time
-const ID_LENGTH_MAX = 512;
 const FILTER_LENGTH_MAX = 600; // characters; escaped, they still fit into a URL
 const DIGITS = /^\d{1,30}$/;
 
@@ -87,19 +85,9 @@ export async function count(collection, filters, request) {
   return { ...answer, total: answer.total ?? 0 };
 }
 
-/** Returns the filter for the document with exactly this id, if there is one. The node finds it without a scan.
- * @param {string} collection @param {string} text @param {AbortSignal} signal @returns {Promise<Pair | undefined>} */
-async function findId(collection, text, signal) {
-  if (!text || text.length > ID_LENGTH_MAX) return undefined;
-  const forms = /^-?(0|[1-9]\d*)$/.test(text) ? [text, `"${text}"`] : [JSON.stringify(text)];
-  const answer = await askList(collection, [['id:in', forms.join(',')], ['fields', 'id']], { signal });
-  const id = read(answer.text).items?.[0]?.members?.get('id');
-  return id && (id.text ?? id.source) === text ? ['id:eq', id.source] : undefined;
-}
-
 /** Finds out whether the ids are numbers or strings of digits, and whether sorting by them is cheap.
  * @param {string} collection @param {AbortSignal} signal @returns {Promise<IdOrder>} */
-async function idOrderOf(collection, signal) {
+export async function idOrderOf(collection, signal) {
   const first = await askList(collection, [['limit', String(ROWS)], ['fields', 'id']], { signal });
   const { text, total = 0, isSerial } = first;
   /** @type {unknown[]} */
@@ -141,35 +129,9 @@ function sortFor(sort, { kind, isSmall, index }) {
   return isSmall && !/^-?id$|,/.test(sort) ? `${sort},id` : sort;
 }
 
-/** Returns the query with the filters that are sent in place of its search.
- * @param {Pairs} query @param {Page['found']} found @returns {Pairs} */
-export const withFound = (query, found) =>
-  query.flatMap((pair) => (found && pair[0] === 'q' && pair[1] === found.search ? found.filters : [pair]));
-
-/** Loads a page. A search for exactly an id lists that document. Any other search is ranked if the collection declares
- * a search, and else looks in all text.
- * @param {string} collection @param {Pairs} address the query of the view @param {AbortSignal} signal
- * @returns {Promise<Page>} */
-export async function load(collection, address, signal) {
-  const search = valueOf(address, 'q') ?? '';
-  const [order, id, searched] = await Promise.all([
-    idOrderOf(collection, signal),
-    findId(collection, search.trim(), signal),
-    search ? searchedFields(collection, signal) : [],
-  ]);
-  /** @type {Page['found']} */
-  let found;
-  if (id) found = { search, filters: [id], isId: true };
-  else if (searched.length > 0 && !valueOf(address, 'text')) {
-    found = { search, filters: [['match', search], ['words', 'typing']], isId: false };
-    if (!valueOf(address, 'sort')) order.kind = 'text'; // sorting numeric ids would replace the ranking
-  }
-  return { ...(await loadInOrder(collection, withFound(address, found), order, signal)), found, searched };
-}
-
-/** @param {string} collection @param {Pairs} address @param {IdOrder} order @param {AbortSignal} signal
- * @returns {Promise<Page>} */
-async function loadInOrder(collection, address, order, signal) {
+/** Loads a page. @param {string} collection @param {Pairs} address with the filters as they are sent
+ * @param {IdOrder} order @param {AbortSignal} signal @returns {Promise<Page>} */
+export async function loadInOrder(collection, address, order, signal) {
   const filters = conditionsOf(address);
   const sort = sortFor(valueOf(address, 'sort') ?? '', order);
   const query = sorted(filters, sort, valueOf(address, 'sort') && valueOf(address, 'collation'));

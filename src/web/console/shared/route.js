@@ -4,6 +4,7 @@
 //     #/                                        the cluster
 //     #/data  #/activity  #/tokens  #/backups   the other views
 //     #/c/items?price:lt=5&sort=-price          documents; the parameters are those of the API
+//     #/c/items?maker:named=Acme                by the name of a parent, which only the console knows
 //     #/c/items?columns=id,price                with these columns
 //     #/c/items?group=kind&sum=price            with a summary
 //     #/c/items?q=oar&text=all                  searched in all text, although a search is declared
@@ -48,7 +49,7 @@ export const sorted = (query, sort, collation) =>
   withValue(changed(query, 'sort', sort), 'collation', sort && collation);
 
 /** Those that make a list smaller. @param {Pairs} query */
-export const conditionsOf = (query) => query.filter(([name]) => /^(q|match|words)$|:/.test(name));
+export const conditionsOf = (query) => query.filter(([name]) => /^(q|match|words|filter)$|:/.test(name));
 
 /** @param {Route} route */
 export const viewOf = ({ view = 'cluster', collection }) => (collection === undefined ? view : 'data');

@@ -5,12 +5,16 @@ import { askText, pathOf, Problem } from './request.js';
 /** @param {Pairs} query as it is sent */
 export const hasMatch = (query) => query.some(([name]) => name === 'match');
 
+/** Whether the filters test parents. The console sends a filter as JSON only for that.
+ * @param {Pairs} query as it is sent */
+export const hasJoin = (query) => query.some(([name]) => name === 'filter');
+
+/** Whether only a list takes these filters. Bulk updates and the change feed refuse `match` and `$has`.
+ * @param {Pairs} query as it is sent */
+export const isOnlyForLists = (query) => hasMatch(query) || hasJoin(query);
+
 /** @param {Pairs} query */
 export const withoutMatch = (query) => query.filter(([name]) => name !== 'match' && name !== 'words');
-
-/** Writes the filters that were sent as the address has them. @param {Pairs} query @returns {Pairs} */
-export const asInAddress = (query) =>
-  query.filter(([name]) => name !== 'words').map(([name, value]) => [name === 'match' ? 'q' : name, value]);
 
 /** @param {string} collection */
 export const searchPath = (collection) => `${pathOf(collection)}/search/current`;
