@@ -111,6 +111,8 @@ export class DeclarationUndo {
     this.collection = collection;
     this.outlook = outlook;
     this.hasBegun = false;
+    /** As the outlook had it before the first request, when the table still had its schema. */
+    this.keepsTimestamps = false;
     /** @type {number | undefined} */
     this.before = undefined;
     /** @type {number | undefined} */
@@ -128,6 +130,7 @@ export class DeclarationUndo {
     this.before = await currentRevision();
     this.last = undefined;
     this.hasBegun = true;
+    this.keepsTimestamps = this.outlook.keepsTimestamps;
   }
 
   /** Call it after the last request, also if that has failed. */
@@ -146,10 +149,10 @@ export class DeclarationUndo {
     const { collection, before, last, outlook } = this;
     if (!this.hasChanged) return tell(text, '', undefined, note);
     const selection = ['--declarations', '--to', String(before), '--until', String(last)];
-    // A filling may take long, and other clients write meanwhile. Only a drop is a write of our own.
-    if (outlook.change !== 'drop') selection.push('--keep-writes');
+    // The writes of other clients in that range must stay. Only a drop is a write of our own.
+    selection.push(outlook.change === 'drop' ? '--only-bulk' : '--keep-writes');
     const details = before && last
-      ? detailsOf(undoCommand([collection], selection, outlook), '', outlook.warning)
+      ? detailsOf(undoCommand([collection], selection, this), '', outlook.warning)
       : detailsOf('coracle history', ' It proposes the undo.', outlook.warning);
     if (note) details.prepend(note);
     return tell(text, '', undefined, details);
