@@ -208,7 +208,8 @@ test('a summary names the parents, unless the token may not read them', OPTIONS,
   // Only a restore can leave a child without its parent.
   const backup = await ask(cluster.leader, 'GET', '/v1/collections', { headers: { accept: 'application/x-ndjson' } });
   const all = backup.text.trim().split('\n');
-  const reference = JSON.stringify({ collection: 'bills', references: { buyer: { to: 'buyers', on_delete: 'refuse' } } });
+  const references = { buyer: { to: 'buyers', on_delete: 'refuse' } };
+  const reference = JSON.stringify({ collection: 'bills', references });
   const body = `${[all[0], reference, all.at(-1)].join('\n')}\n`;
   const headers = { 'content-type': 'application/x-ndjson' };
   const restored = await ask(cluster.leader, 'POST', '/v1/collections?existing=replace&edited=true', { body, headers });

@@ -35,10 +35,12 @@ async function stateOf(name, headers) {
 /** Makes a table with every kind of declaration. */
 async function makeTable(name) {
   const updated = { type: 'string', format: 'date-time', 'x-timestamp': 'updated' };
-  const properties = { id: SERIAL, title: { type: 'string' }, size: NULLABLE, after: NULLABLE, owner: NULLABLE, updated };
+  const numbers = { size: NULLABLE, after: NULLABLE, owner: NULLABLE };
+  const properties = { id: SERIAL, title: { type: 'string' }, ...numbers, updated };
   await send('PUT', `${name}/schema/current?table=true`, { properties });
   await send('PUT', 'owners/1', { id: 1, name: 'Ada' });
-  await fillWith(cluster.leader, name, 3, (id) => ({ id, title: `No ${id}`, size: id, after: id - 1 || null, owner: 1 }));
+  const documentOf = (id) => ({ id, title: `No ${id}`, size: id, after: id - 1 || null, owner: 1 });
+  await fillWith(cluster.leader, name, 3, documentOf);
   await send('PUT', `${name}/indexes/title?unique=true`);
   await send('PUT', `${name}/search/current`, { fields: { title: 1 } });
   await send('PUT', `${name}/references/after?to=${name}`);

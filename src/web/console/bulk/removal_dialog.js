@@ -29,7 +29,9 @@ const HIDDEN_CHILD = 'A collection that your token may not read refers to it. Us
  * @param {StoredTable} stored @returns {RemovalStep[]} */
 function stepsFor({ text, search, indexes, references }) {
   /** @type {RemovalStep[]} */
-  const steps = references.map(({ field }) => ({ kind: 'reference', path: `/references/${encodeURIComponent(field)}` }));
+  const steps = [];
+  for (const { field } of references)
+    steps.push({ kind: 'reference', path: `/references/${encodeURIComponent(field)}` });
   steps.push({ kind: 'documents', path: '' });
   if (text) steps.push({ kind: 'schema', path: '/schema/current' });
   if (search) steps.push({ kind: 'search', path: '/search/current' });

@@ -81,7 +81,7 @@ export function mistakeInValue(condition, fields) {
   if (QUOTED.test(value) || looksLikeJson(value)) return undefined;
   if (/^("|['‘“„].*['’”“]$)/.test(value)) return 'Put a text between two double quotes ("), or use no quotes.';
   if (hasNames && fields.hasOnly(path, 'number'))
-    return `${value} is not an id. To filter by a name, choose "is named".`;
+    return `${value} is not an id. For a name, choose "is named".`;
   if (fields.hasOnly(path, 'number')) return `${value} is not a number. Write it like 1234.50. ${AS_TEXT}`;
   return fields.hasOnly(path, 'boolean') ? `Write true or false. ${AS_TEXT}` : undefined;
 }
