@@ -100,9 +100,9 @@ test("each undo of a deletion keeps a table's timestamps", OPTIONS, async (t) =>
   await press(page, 'Undo');
   await see(page, 'Restored a.');
   assert.deepEqual(await list('timed'), before);
-  await pick(page, 'Empty collection');
-  await type(page, 'Type the collection name to confirm', 'timed');
-  await press(page, 'Empty collection');
+  await pick(page, 'Empty table');
+  await type(page, 'Type the table name to confirm', 'timed');
+  await press(page, 'Empty table');
   await see(page, 'Emptied timed.');
   await undo(page);
   assert.deepEqual(await list('timed'), before);
