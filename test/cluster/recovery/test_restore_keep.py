@@ -1,5 +1,5 @@
-"""Goal: `restore --existing keep` adds only what is missing, `--tables` and `--dry-run` touch nothing else, and a restore
-announces its changes of declarations.
+"""Goal: `restore --existing keep` adds only what is missing, `--tables` and `--dry-run` touch nothing else, and a
+restore announces its changes of declarations.
 Method: real nodes with related tables. A restore whose body is held back lets other things happen while it runs."""
 
 import itertools
@@ -136,6 +136,19 @@ def test_removed_tables_return_whole_and_the_undo_removes_them_again(node: Node)
     assert terminal.end(b"y\n")[0] == 0 and state_of(node) == before
     paste_undo(node, terminal.text)
     assert state_of(node) == dropped
+
+
+def test_the_undo_of_mere_declarations_keeps_later_ones(node: Node) -> None:
+    db = Database(node)
+    declare_table(node, "drafts", CUSTOMER)
+    file = back_up(node)
+    command(node, "drop", "drafts", "--declarations", "--yes")
+    before = declarations_of(node)
+    piped = command(node, "restore", "-", *KEEP, input=file.read_text())
+    assert db.get("drafts/schema/current")
+    db.put("notes/indexes/text")
+    paste_undo(node, piped.stderr)
+    assert db.delete("notes/indexes/text").status == 204 and declarations_of(node) == before
 
 
 def test_a_repeat_completes_the_declarations(node: Node) -> None:

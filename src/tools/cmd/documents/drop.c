@@ -4,7 +4,6 @@
  * while their schemas and unique indexes still guard them, and then the other declarations. A second run
  * finds and removes only what an interrupted one has left. The counters of serial ids stay. */
 #include "base/protocol.h"
-#include "base/shell_word.h"
 #include "cmd/commands.h"
 #include "cmd/declarations/declarations.h"
 #include "cmd/documents/bulk.h"
@@ -43,8 +42,7 @@ static void append_amounts(uint64_t documents_n, uint64_t declarations_n, struct
 static void name_collections(struct removal *r) {
   for (size_t i = 0; i < r->options->arguments.n; i++)
     for (struct slice list = slice_of(r->options->arguments.at[i]), name; query_next_item(&list, &name);)
-      if (!declarations_name_collection(&r->wanted, name))
-        *ARRAY_PUSH(r->wanted.collections) = memory_strndup(name.at, name.n);
+      declarations_add_collection(&r->wanted, name);
 }
 
 static enum outcome count_documents(const struct removal *r, const char *collection, uint64_t *n) {
@@ -65,7 +63,8 @@ static enum outcome make_plan(struct removal *r) {
     outcome = declarations_read_cluster(r->client, r->options, &r->wanted, &r->present);
   if (outcome != OUTCOME_DONE) return outcome;
   r->plan = (struct plan){.file = &r->wanted, .cluster = &r->present};
-  return plan_make(&r->plan) ? OUTCOME_DONE : OUTCOME_FAILED;
+  plan_compare(&r->plan);
+  return OUTCOME_DONE;
 }
 
 /* Fails if a collection that is to stay refers to this one. The forecast knows of references that the token
@@ -108,7 +107,10 @@ static enum outcome look_ahead(struct removal *r) {
         .collection = r->wanted.collections.at[i], .is_drop = true, .documents_n = i == largest};
     struct undo_outlook outlook;
     undo_outlook_find(r->client, &drop, &r->view, &outlook);
-    outcome = require_no_other_children(r, drop.collection, references, &outlook);
+    /* The forecast needs the permission to write, so nobody confirms a removal that cannot begin. */
+    const bool is_denied = r->client->reply.status == 403 && reply_is_problem_of_node(&r->client->reply);
+    outcome =
+        is_denied ? OUTCOME_DENIED : require_no_other_children(r, drop.collection, references, &outlook);
     keeps_timestamps |= outlook.keeps_timestamps;
     if (i == largest)
       r->outlook = outlook;
@@ -165,24 +167,13 @@ static enum outcome confirm(struct removal *r) {
 
 /* ---- Removing ---- */
 
-/* The read is linearizable, so its revision covers all earlier changes. */
-static enum outcome read_revision(const struct removal *r, uint64_t *revision) {
-  const enum outcome outcome = get_path(r->client, r->options, "/v1/collections?limit=1");
-  if (outcome == OUTCOME_DONE) *revision = r->client->reply.revision;
-  return outcome;
-}
-
-/* Removes either the references, or all other declarations. Each step is a plan of its own, so that an
- * interrupt stops the work after it. */
+/* Removes either the references, or all other declarations. */
 static enum outcome remove_declarations(struct removal *r, bool references) {
-  struct document_options options = *r->options;
-  options.prune = true;
   for (enum phase phase = 0; phase < PHASE_NEVER; phase++)
     for (size_t i = 0; i < r->plan.steps.n && bulk_interrupt() == 0; i++) {
-      struct step *step = &r->plan.steps.at[i];
+      const struct step *step = &r->plan.steps.at[i];
       if (step->phase != phase || (step->present->kind == DECLARED_REFERENCE) != references) continue;
-      const struct plan single = {.file = &r->wanted, .cluster = &r->present, .steps = {.at = step, .n = 1}};
-      const enum outcome outcome = plan_run_phase(r->client, &options, &single, phase);
+      const enum outcome outcome = plan_take_step(r->client, r->options, &r->plan, step);
       if (outcome != OUTCOME_DONE) return outcome;
       r->removed_n++;
     }
@@ -204,18 +195,18 @@ static enum outcome drop_documents(struct removal *r) {
 }
 
 static enum outcome remove_all(struct removal *r) {
-  enum outcome outcome = read_revision(r, &r->before);
+  /* This read is linearizable, and waits for a leader. */
+  enum outcome outcome = get_path(r->client, r->options, "/v1/collections?limit=1");
   if (outcome != OUTCOME_DONE) return outcome;
+  r->before = r->client->reply.revision;
   retry_make_key(r->change);
   bulk_catch_interrupt();
   outcome = remove_declarations(r, true);
   if (outcome == OUTCOME_DONE) outcome = drop_documents(r);
   if (outcome == OUTCOME_DONE) outcome = remove_declarations(r, false);
+  if (outcome == OUTCOME_DONE) r->client->error[0] = '\0'; /* of a request that was repeated */
   /* A request without an answer may still take effect, so no revision is known to be the last. */
-  if (outcome == OUTCOME_UNAVAILABLE) return outcome;
-  if (outcome != OUTCOME_DONE) client_print_error(r->client);
-  read_revision(r, &r->after); /* a failure only costs the printed undo */
-  r->client->error[0] = '\0';
+  if (outcome != OUTCOME_UNAVAILABLE) r->after = undo_offer_read_revision(r->client);
   return outcome;
 }
 
