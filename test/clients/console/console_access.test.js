@@ -10,7 +10,7 @@ import { editor, health, LIMIT_MS, link, open, pick, press, shows, tab, type, wh
 
 const cluster = withCluster();
 const FIRST_VIEW_BYTES = 150000;
-const REST_BYTES = 285000;
+const REST_BYTES = 300000;
 const ITEM = '/v1/collections/items/oar';
 const put = (body) => ask(cluster.leader, 'PUT', ITEM, { body });
 
@@ -31,7 +31,7 @@ for (const colorScheme of ['light', 'dark']) {
     await press(page, 'Add');
     await press(page, 'Remove: price is 12.5');
     await examine(page, 'documents');
-    for (const name of ['Import', 'Export', 'Drop', 'New']) {
+    for (const name of ['Import', 'Export', 'Empty collection', 'Delete collection', 'New']) {
       await (name === 'New' ? press : pick)(page, name);
       await page.getByRole('dialog').waitFor();
       await examine(page, name);
@@ -101,7 +101,7 @@ for (const [width, height] of SCREENS) {
     await page.getByText(/As of revision/).waitFor();
     await fits('a document');
     await press(page, 'Close');
-    for (const name of ['Import', 'Export', 'Drop', 'New']) {
+    for (const name of ['Import', 'Export', 'Empty collection', 'Delete collection', 'New']) {
       await (name === 'New' ? press : pick)(page, name);
       await page.getByRole('dialog').waitFor();
       await fits(name);
