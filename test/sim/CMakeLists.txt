@@ -23,6 +23,7 @@ add_library(coracle_world STATIC
   world_foreign.c
   world_ledger.c
   world_letter.c
+  world_loss.c
   world_model.c
   world_names.c
   world_net.c
@@ -62,7 +63,8 @@ add_library(coracle_sim OBJECT
   coracle_sim.c
   crowd.c crowd_check.c crowd_request.c
   deposed.c
-  faults.c faults_copy.c faults_network.c faults_room.c faults_standby.c faults_store.c strangers.c
+  faults.c faults_copy.c faults_loss.c faults_network.c faults_room.c faults_standby.c faults_store.c
+  strangers.c
   heap.c
   late_copies.c
   links.c

@@ -389,6 +389,8 @@ static bool do_fault(struct sim *s, enum fault fault) {
     return lose_sender(s);
   case FAULT_STANDBY:
     return harm_standby(s);
+  case FAULT_LOSS:
+    return plan_loss(s, node);
   case FAULTS_N:
     break;
   }
@@ -437,6 +439,7 @@ static void processes_due(struct sim *s) {
 
 void faults_due(struct sim *s) {
   copies_due(s);
+  loss_due(s);
   processes_due(s);
   if (s->memberless >= 0 && !world_lacks_members(s->world, s->memberless)) s->memberless = -1;
   if (is_due(s, s->heal_ms)) heal_partition(s);
@@ -464,6 +467,7 @@ uint64_t faults_next_ms(const struct sim *s) {
   if (strangers_arrive(s)) earlier(&next_ms, world_now_ms(s->world) + HEARTBEAT_MS);
   earlier(&next_ms, s->stranger_ms);
   earlier(&next_ms, copies_next_ms(s));
+  earlier(&next_ms, s->loss.from_ms);
   for (int i = 0; i < FAULTS_N; i++) earlier(&next_ms, s->fault_ms[i]);
   for (int i = 0; i < sim_lasting_nodes(s); i++) {
     earlier(&next_ms, s->restart_ms[i]);
@@ -499,6 +503,7 @@ void faults_end(struct sim *s) {
   if (s->foreign >= 0) end_foreign(s);
   if (s->removed >= 0) end_removed(s);
   copies_end(s);
+  loss_end(s);
   if (s->stranger_ms != 0 && (strangers(s) > 0 || happens(s, 50)))
     strangers_let_go(s);
   else

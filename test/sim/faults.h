@@ -25,12 +25,23 @@ void begin_anew(struct sim *, int node);
 void restart_later(struct sim *, int node);
 
 /* faults_copy.c */
+/* Ends its process, and starts it again after that time. */
+void end_for(struct sim *, int node, uint64_t ms);
+/* Ends other nodes for two seconds, until these two are needed for a majority. */
+void leave_a_majority(struct sim *, int node, int leader);
 /* Copies a disk; or lets the copy that there is take the disk's place. */
 bool copy_disk(struct sim *, int node);
 void copies_due(struct sim *);
 /* When to look again; 0: there is nothing to see to. */
 uint64_t copies_next_ms(const struct sim *);
 void copies_end(struct sim *);
+
+/* faults_loss.c */
+/* The node's disk is to lose the end of its log, at the next suitable moment. */
+bool plan_loss(struct sim *, int node);
+void loss_due(struct sim *);
+/* Gives up a loss that has not happened yet. */
+void loss_end(struct sim *);
 
 /* faults_network.c */
 void set_weather(struct sim *);

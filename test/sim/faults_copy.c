@@ -11,7 +11,7 @@
  * others, too. */
 #include "faults.h"
 
-enum { WAITS_MS = 2000 };
+enum { WAITS_MS = 2000, WRITES_MS = 1000 };
 
 /* What there is to know of the node, by whoever leads its term. False: nobody does who can tell it. */
 static bool knows_all(const struct sim *s, int leader, int node) {
@@ -42,24 +42,26 @@ static void drop_copy(struct sim *s) {
   s->puts_back = false;
 }
 
-static void end_for(struct sim *s, int node, uint64_t ms) {
+void end_for(struct sim *s, int node, uint64_t ms) {
   world_kill(s->world, node);
   s->restart_ms[node] = world_now_ms(s->world) + ms;
   s->resume_ms[node] = 0;
 }
 
 /* Those that are needed for a majority stay: what is written now nobody else has. */
-static void leave_a_majority(struct sim *s, int node, int leader) {
-  enum { WRITES_MS = 1000 };
-  struct world *w = s->world;
+void leave_a_majority(struct sim *s, int node, int leader) {
   int left = s->plan.nodes;
   for (int i = 0; i < s->plan.nodes; i++) {
     if (i == node || i == leader || 2 * (left - 1) <= s->plan.nodes || !may_end(s, i)) continue;
     end_for(s, i, 2 * WRITES_MS);
     left--;
   }
+}
+
+static void wait_for_rare_writes(struct sim *s, int node, int leader) {
+  leave_a_majority(s, node, leader);
   s->down_ms += sim_dice(s, WRITES_MS);
-  struct world_disk *newer = happens(s, 50) ? world_copy_disk(w, node) : NULL;
+  struct world_disk *newer = happens(s, 50) ? world_copy_disk(s->world, node) : NULL;
   if (newer == NULL) return;
   world_free_copy(s->copy);
   s->copy = newer;
@@ -80,7 +82,7 @@ bool copy_disk(struct sim *s, int node) {
   if (s->copy == NULL || !may_wipe(s, node) || leader < 0 || leader == node) return false;
   s->puts_back = true;
   s->down_ms = world_now_ms(w);
-  if (happens(s, 70)) leave_a_majority(s, node, leader);
+  if (happens(s, 70)) wait_for_rare_writes(s, node, leader);
   return true;
 }
 

@@ -159,6 +159,13 @@ static void draw_copies(struct plan *plan) {
 }
 
 /* Likewise. */
+static void draw_losses(struct plan *plan) {
+  struct random random = {.state = plan->seed * 0xff51afd7ed558ccdu + 1};
+  if (plan->durable && plan->nodes > 2 && one_in(&random, 3))
+    plan->every_ms[FAULT_LOSS] = between(&random, 500, 5000);
+}
+
+/* Likewise. */
 static void draw_room(struct plan *plan) {
   struct random random = {.state = plan->seed * 0xa3b195354a39b70du + 1};
   plan->every_ms[FAULT_MEMORY] = draw_rate(&random, 3000, 30000);
@@ -348,6 +355,7 @@ void plan_draw(struct plan *plan, uint64_t seed, enum workload workload) {
   draw_expiry(plan);
   draw_lost_members(plan);
   draw_copies(plan);
+  draw_losses(plan);
   draw_room(plan);
   draw_eviction(plan);
   draw_store(plan);
@@ -385,7 +393,8 @@ const char *fault_text(enum fault fault) {
                                               [FAULT_DROP] = "drop",
                                               [FAULT_SENDER] = "lost sender",
                                               [FAULT_FORGET] = "forget",
-                                              [FAULT_STANDBY] = "harmed standby"};
+                                              [FAULT_STANDBY] = "harmed standby",
+[FAULT_LOSS] = "lost end of a log"};
   return texts[fault];
 }
 

@@ -77,6 +77,7 @@ enum fault {
   FAULT_SENDER,    /* a leader is lost while it sends a snapshot to a follower without memory */
   FAULT_FORGET,    /* every node is to delete its past */
   FAULT_STANDBY,   /* the standby ends, stops, lacks room, is cut off, or loses its disk */
+  FAULT_LOSS,      /* a disk loses the end of its log, but keeps its commit file */
   FAULTS_N,
 };
 
@@ -281,6 +282,11 @@ struct sim {
   uint64_t leave_ms;       /* when the visitor goes; 0: there is none */
   uint64_t stranger_ms;    /* when the other program ends that wants the election address; 0: there is none */
   uint64_t rejoin_ms;      /* when its data is deleted, so that it can join as a new one */
+  struct {
+    int node;                   /* that is to lose the end of its log, ... */
+    uint64_t from_ms, until_ms; /* ... in this time; 0: none is */
+    struct world_disk *copy;    /* its disk goes back to this; NULL: it loses only frames */
+  } loss;
   /* What happened, for the summary. */
   unsigned faults_n[FAULTS_N];
   uint64_t counts[COUNTS_N];

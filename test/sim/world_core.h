@@ -5,6 +5,7 @@
  *   world_disk.c      what a process has on its disk, and on the way there
  *   world_directory.c the files that hold it
  *   world_copy.c      an older copy takes its place
+ *   world_loss.c      it loses the end of its log
  *   world_trial.c     what if it ended now, or were damaged
  *   world_net.c       datagrams, and who can reach whom
  *   world_stream.c    connections

@@ -302,7 +302,9 @@ static void voters_reason(struct join *j, const struct join_situation *s) {
   const unsigned majority = voters / 2 + 1;
   char text[ADVICE_BYTES_MAX];
   const char *advice = "", *about_secret = secret_advice(j, last_heard_ms, text, sizeof text);
-  if (reached >= majority)
+  if (s->raft.acknowledged.index != 0 && about_secret == NULL)
+    advice = ". This node has lost log entries, and waits for a leader that has them: see 'coracle status'";
+  else if (reached >= majority)
     advice = "; an election is under way";
   else if (about_secret != NULL)
     advice = about_secret;

@@ -162,7 +162,14 @@ static void leader_completeness(const struct coracle_raft *raft, const struct ra
     const uint64_t index = event->message->vote_request.last_index;
     rule(raft, "A server votes only for a candidate whose log is at least as up-to-date as its own",
          term > before->last.term || (term == before->last.term && index >= before->last.index));
+
+    /* A disk may lose entries, which the paper rules out. lost.c explains these two rules. */
+    rule(raft, "A server that has lost entries votes as if it had them",
+         raft_is_as_new((struct coracle_raft_position){term, index}, raft->acknowledged));
   }
+
+  if (raft->acknowledged.index != 0)
+    rule(raft, "A server that has lost entries only follows", raft->role == CORACLE_RAFT_FOLLOWER);
 
   if (acted_as_leader(raft, before) && raft->commit_index > before->committed.index) {
     size_t replicas = 0;

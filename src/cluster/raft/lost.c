@@ -1,17 +1,23 @@
-/* A follower whose log lacks what it had acknowledged: somebody has put an older copy of its disk back, of a
- * virtual machine perhaps. It has lost entries that a majority was counted with, and votes.
+/* A server whose log lacks entries that it had stored: its disk has lost synced writes, or somebody has put
+ * an older copy of the disk back. A majority may have been counted with those entries.
  *
- * The leader notices. On each new stream it first asks the follower for the last entry that it has
- * acknowledged (ACKNOWLEDGED). A follower that has lost it:
+ * Once the server knows the last of them (raft->acknowledged), it asks for no votes, and gives its own only
+ * to candidates whose logs are at least as new. So it votes as it would have voted with the log that it lost.
+ * Every majority that elects a leader includes a server that was counted for a committed entry, and that
+ * server still refuses a candidate without the entry. If no other holder of the entry runs, the cluster waits
+ * (protocol-aware recovery: Alagappan et al., FAST 2018). All of this ends when the log is as new again.
  *
- *   - counts as having voted for this leader in this term, which it may have done;
- *   - asks for no votes, and gives its own only to candidates whose logs are at least as new as what it had.
- *     So it votes as it would have voted with the log that it lost, and every entry that it was counted for
- *     stays as safe as before: a candidate without it gets this vote as little as those of the others;
- *   - makes that durable, and only then answers.
+ * The server learns of the loss in one of two ways.
  *
- * The leader then counts it for nothing that it has not acknowledged anew. What was committed with its help
- * before stays committed: the votes above protect that. Once the log is as new again all of this is over. */
+ * At its start, the program may name an entry that it had noted as committed. That protects the entry and all
+ * before it, but no later one that the server had acknowledged. The entry may be of an earlier term than the
+ * leader that committed it (Figure 3.7). But then the server heard of the commit before it had an entry of
+ * that leader's term, so it was not counted for that commit.
+ *
+ * Or the leader notices. On each new stream it first asks the follower for the last entry that it has
+ * acknowledged (ACKNOWLEDGED). A follower that has lost it counts as having voted for this leader in this
+ * term, which it may have done. It makes the vote and the entry's position durable, and only then answers.
+ * The leader then counts it for nothing that it has not acknowledged anew. */
 #include "raft/core.h"
 
 bool raft_is_as_new(struct coracle_raft_position a, struct coracle_raft_position b) {

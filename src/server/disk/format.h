@@ -93,7 +93,9 @@
  *   - The stamp equals the newest meta record's stamp.
  *   - The log or the newest snapshot has this index and term.
  *
- * If the index lies beyond the log, the node warns that committed entries are lost.
+ * If checksum and stamp are right, but the log's last entry has a lower term, or the same term and a lower
+ * index, the node warns that committed entries are lost. In the second case, its whole log is committed.
+ * Unless it is the only voter, it installs the position as the file `acknowledged`, if that has no newer one.
  *
  * A power cut may leave the file empty or all zeros. Any other wrong checksum is damage, but does not stop
  * the node.
@@ -102,7 +104,7 @@
  *
  * The node installs the file before it answers the leader, so a wrong length or checksum is damage. At
  * startup, the node deletes the file if the log has caught up, or if the file's stamp differs from the
- * newest meta record's stamp. */
+ * newest meta record's stamp. Otherwise it raises its term to the file's, if that is higher. */
 #ifndef CORACLE_DISK_FORMAT_H
 #define CORACLE_DISK_FORMAT_H
 

@@ -498,6 +498,9 @@ struct disk {
   uint64_t snapshot;           /* index of the one in force; 0: there is none */
   bool has_unborn;             /* disk_replace() left a snapshot whose generation never came into force */
   bool acknowledged_is_former; /* there is a file `acknowledged` that is of no use any more */
+  uint64_t start_term;         /* that of the meta files, or the later one of a lost entry */
+  /* A lost entry that only the commit file names; index 0: there is none. */
+  struct coracle_raft_position acknowledged_to_install;
 
   struct snapshot_writer *writer;         /* owned; NULL: no image is under way */
   uint64_t refused_index;                 /* of an own image there was no room for; 0: none */

@@ -192,6 +192,17 @@ static int read_log(struct disk *disk, struct disk_found *found, const struct un
 
 /* ---- Positions in the log ---- */
 
+/* Compares the ends of two logs, as a vote does (section 3.6.1 of the dissertation). */
+static bool is_as_new(struct coracle_raft_position a, struct coracle_raft_position b) {
+  return a.term > b.term || (a.term == b.term && a.index >= b.index);
+}
+
+static struct coracle_raft_position end_of_log(const struct disk_found *found) {
+  const uint64_t entries_term = found->entries_n > 0 ? found->entries[found->entries_n - 1]->term : 0;
+  const uint64_t term = entries_term > found->snapshot.term ? entries_term : found->snapshot.term;
+  return (struct coracle_raft_position){.term = term, .index = found->last_index};
+}
+
 /* Finds the entry that the node had acknowledged and that its log lacks. */
 static int read_acknowledged(struct disk *disk, struct disk_found *found, struct disk_fault *fault) {
   uint8_t content[POSITION_FILE_BYTES + 1] = {0}; /* one more, to find a file that is too long */
@@ -204,11 +215,8 @@ static int read_acknowledged(struct disk *disk, struct disk_found *found, struct
     error = position_get(content, n, stamp_acknowledged, ACKNOWLEDGED_NAME, &stamp, &last, fault);
   if (error != 0) return error;
 
-  const uint64_t entries_term = found->entries_n > 0 ? found->entries[found->entries_n - 1]->term : 0;
-  const uint64_t term = entries_term > found->snapshot.term ? entries_term : found->snapshot.term;
-  const bool log_is_as_new = term > last.term || (term == last.term && found->last_index >= last.index);
   /* Another identity has acknowledged nothing that this one would have to remember. */
-  disk->acknowledged_is_former = !stamp_equal(&stamp, &disk->meta.stamp) || log_is_as_new;
+  disk->acknowledged_is_former = !stamp_equal(&stamp, &disk->meta.stamp) || is_as_new(end_of_log(found), last);
   if (!disk->acknowledged_is_former) found->acknowledged = last;
   return 0;
 }
@@ -238,17 +246,10 @@ static int read_commit(const struct disk *disk, struct disk_found *found, struct
  * generation in force, and the log or the snapshot has an entry of this very index and term. For only
  * committed entries of this cluster are ever noted; an entry is the same wherever index and term are (log
  * matching, section 3.5 of the dissertation), and so are all before it; and a committed entry stays
- * committed, whatever is lost afterwards. Any other file, or none, proves no entry committed.
- *
- * Only durable entries are noted, so a shorter log has lost its end. The node reports that, but starts: a
- * copy of a running node's directory looks the same, and so does a power cut without fsync. */
+ * committed, whatever is lost afterwards. A log that ends before that entry, but in its term, has only
+ * entries that came before it. Any other file, or none, proves no entry committed. */
 static void find_commit(struct disk_found *found, struct coracle_raft_position last) {
-  if (last.index > found->last_index)
-    snprintf(found->loss, sizeof found->loss,
-             "the log ends at entry %" PRIu64 ", but entries up to %" PRIu64
-             " were committed. The disk has lost the last writes, or this directory was copied while in use. "
-             "If no other node has those writes, repeat them",
-             found->last_index, last.index);
+  if (last.index > found->last_index && last.term == end_of_log(found).term) last.index = found->last_index;
   uint64_t term = 0;
   if (last.index == found->snapshot.index) {
     term = found->snapshot.term;
@@ -260,6 +261,39 @@ static void find_commit(struct disk_found *found, struct coracle_raft_position l
     return;
   }
   if (term == last.term) found->commit_index = last.index;
+}
+
+/* Judges by the newest configuration in the log or the snapshot, as the consensus core will. */
+static bool is_sole_voter(const struct disk_found *found, uint64_t id) {
+  struct coracle_raft_configuration members = found->snapshot.configuration;
+  for (size_t i = found->entries_n; i-- > 0 && found->entries[i]->index > found->snapshot.index;) {
+    const struct coracle_raft_entry *entry = found->entries[i];
+    if (entry->type != CORACLE_RAFT_CONFIGURATION) continue;
+    if (coracle_raft_configuration_decode(entry->data, entry->bytes, &members) != 0) return false;
+    break;
+  }
+  const struct coracle_raft_member *self = coracle_raft_configuration_find(&members, id);
+  return self != NULL && self->voter && coracle_raft_configuration_voters(&members) == 1;
+}
+
+/* Only durable entries are noted as committed, so a log that is older than the commit file has lost its end.
+ * A copy of a running node's directory can look the same. The node starts, but the entry counts as one that
+ * it has acknowledged: it votes as if it had the entry, and does not lead. raft/lost.c has the argument.
+ *
+ * A sole voter is exempt, since no other node can be elected and send it the entry. The exemption is made
+ * here, and not in the core, so that an older release finds no file `acknowledged` either. */
+static void find_loss(struct disk *disk, struct disk_found *found, struct coracle_raft_position committed) {
+  const struct coracle_raft_position end = end_of_log(found);
+  if (is_as_new(end, committed)) return;
+  const bool is_exempt = is_sole_voter(found, disk->meta.stamp.id);
+  snprintf(found->loss, sizeof found->loss,
+           "the log ends at entry %" PRIu64 "%s, but entries up to %" PRIu64
+           " were committed. The disk has lost the last writes, or this directory was copied while in use%s",
+           end.index, end.term < committed.term ? " of an older term" : "", committed.index,
+           is_exempt ? ". If no other node has those writes, repeat them" : "");
+  if (is_exempt || is_as_new(found->acknowledged, committed)) return;
+  found->acknowledged = disk->acknowledged_to_install = committed;
+  disk->acknowledged_is_former = false;
 }
 
 /* ---- Reading all of it ---- */
@@ -279,12 +313,13 @@ int disk_read(const struct files *files, const struct disk_options *options, str
   if (error == 0) error = read_log(disk, found, &unborn, fault);
   if (error == 0) error = find_members(disk, found, fault);
   if (error == 0) error = read_acknowledged(disk, found, fault);
-  if (error == 0) find_commit(found, commit);
   if (error != 0) {
     disk_found_close(found);
     disk_free(disk);
     return error;
   }
+  find_commit(found, commit);
+  find_loss(disk, found, commit);
 
   /* Other nodes take messages with a greater start number for newer ones. The clock helps where the directory
    * is a restored copy: its numbers were used already. */
@@ -294,9 +329,12 @@ int disk_read(const struct files *files, const struct disk_options *options, str
   found->start = disk->start;
   found->id = meta->stamp.id;
   memcpy(found->cluster, meta->stamp.cluster, sizeof found->cluster);
+  /* The meta files may have been lost with the entry. Then the node must still refuse the leaders of earlier
+   * terms. It needs no vote in the entry's term, since no candidate of that term has the entry. */
+  disk->start_term = found->acknowledged.term > meta->term ? found->acknowledged.term : meta->term;
   found->raft =
-      (struct coracle_raft_restored){.term = meta->term,
-                                     .voted_for = meta->voted_for,
+      (struct coracle_raft_restored){.term = disk->start_term,
+                                     .voted_for = disk->start_term == meta->term ? meta->voted_for : 0,
                                      .snapshot = found->snapshot.index > 0 ? &found->snapshot : NULL,
                                      .entries = found->entries,
                                      .entries_n = found->entries_n,
@@ -353,6 +391,17 @@ uint64_t disk_start_memory_bytes(struct disk_sizes sizes) {
 
 /* ---- Mending ---- */
 
+/* The running node overwrites the commit file before it has caught up. So a loss that only this file shows
+ * must first be durable in the file `acknowledged`, or the next start would not know of it. */
+static int mend_acknowledged(struct disk *disk, struct disk_fault *fault) {
+  if (disk->acknowledged_is_former) return acknowledged_write(disk, (struct coracle_raft_position){0}, fault);
+  if (disk->acknowledged_to_install.index == 0) return 0;
+  int error;
+  do error = acknowledged_write(disk, disk->acknowledged_to_install, fault);
+  while (error == CORACLE_EFULL && (disk_shrink_history(disk) || log_give_up_spare(disk->log)));
+  return error;
+}
+
 int disk_mend(struct disk *disk, struct disk_fault *fault) {
   const struct files *files = disk->files;
   struct meta *meta = &disk->meta;
@@ -385,8 +434,7 @@ int disk_mend(struct disk *disk, struct disk_fault *fault) {
   history_start(disk); /* it takes the leftovers that are of use to it */
   do error = log_mend(disk->log, fault);
   while (error == CORACLE_EFULL && disk_shrink_history(disk));
-  if (error == 0 && disk->acknowledged_is_former)
-    error = acknowledged_write(disk, (struct coracle_raft_position){0}, fault);
+  if (error == 0) error = mend_acknowledged(disk, fault);
 
   /* A snapshot of a generation that never came into force must be gone for good before the log grows, or it
    * would look like another node's. */
@@ -397,6 +445,10 @@ int disk_mend(struct disk *disk, struct disk_fault *fault) {
   /* The files found are relied on from now on, so they must not go missing unnoticed: a crash may have come
    * before the meta files knew of them. */
   meta->start = disk->start;
+  if (meta->term < disk->start_term) {
+    meta->term = disk->start_term;
+    meta->voted_for = 0;
+  }
   if (meta->snapshot < disk->snapshot) meta->snapshot = disk->snapshot;
   if (meta->segment < log_number(disk->log)) meta->segment = log_number(disk->log);
   do error = meta_write(files, meta, fault);

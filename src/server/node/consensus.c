@@ -78,8 +78,9 @@ static void log_own_copy(struct node *node) {
   if (status.acknowledged.index == 0) return;
   put_lost(status.acknowledged.index, status.last_index, &lost);
   outbox_log(&node->outbox, NODE_LOG_WARN,
-             "the data directory of this node is an old copy: it lacks %.*s that the node had acknowledged. "
-             "The node fetches the missing entries from the leader, and cannot become leader until then",
+             "the data directory of this node has lost writes, or is an old copy: it lacks %.*s that the node "
+             "had acknowledged. The node fetches the missing entries from the leader, and cannot become leader "
+             "until then",
              (int)lost.n, (const char *)lost.data);
   bytes_close(&lost);
 }
@@ -154,8 +155,7 @@ static void carry_out(struct node *node, const struct coracle_raft_effects *effe
                installed->bytes);
   if (persist->acknowledged_changed && persist->acknowledged.index == 0)
     outbox_log(&node->outbox, NODE_LOG_INFO,
-               "this node has recovered all log entries that were lost when its data directory was replaced "
-               "by an old copy");
+               "this node has recovered all log entries that its data directory had lost");
   else if (persist->acknowledged_changed)
     log_own_copy(node);
 

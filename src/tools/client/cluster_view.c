@@ -27,6 +27,11 @@ static struct cluster_number number_of(const json_t *object, const char *key) {
   return (struct cluster_number){known, known ? (uint64_t)json_integer_value(value) : 0};
 }
 
+static struct cluster_entry entry_of(const json_t *object, const char *key) {
+  const json_t *entry = json_object_get(object, key);
+  return (struct cluster_entry){json_is_object(entry), number_of(entry, "term").n, number_of(entry, "index").n};
+}
+
 static void read_member(const json_t *json, struct cluster_view *view) {
   static const char scheme[] = "http://";
   const json_t *up = json_object_get(json, "up"), *counts = json_object_get(json, "counts");
@@ -152,6 +157,8 @@ int cluster_view_parse(struct cluster_view *view, struct slice body) {
   view->commit = number_of(root, "commit");
   view->applied = number_of(root, "applied");
   view->term = number_of(root, "term");
+  view->last_entry = entry_of(root, "last_entry");
+  view->lost_entry = entry_of(root, "lost_entry");
   view->protocol = number_of(root, "protocol_version");
   view->uptime_ms = number_of(root, "uptime_ms");
   view->clock_ms = number_of(root, "clock_ms");
@@ -216,6 +223,12 @@ void cluster_view_close(struct cluster_view *view) {
 const struct cluster_member *cluster_view_member(const struct cluster_view *view, const char *id) {
   for (size_t i = 0; i < view->members_n; i++)
     if (strcmp(view->members[i].id, id) == 0) return &view->members[i];
+  return NULL;
+}
+
+const struct cluster_finding *cluster_view_finding(const struct cluster_view *view, const char *code) {
+  for (size_t i = 0; i < view->findings_n; i++)
+    if (strcmp(view->findings[i].code, code) == 0) return &view->findings[i];
   return NULL;
 }
 

@@ -60,6 +60,12 @@ struct cluster_finding {
   char *peer_id;   /* the other end of a broken link; NULL for other findings */
 };
 
+/* A position in the log. */
+struct cluster_entry {
+  bool known;
+  uint64_t term, index; /* 0 unless it is known */
+};
+
 struct cluster_view {
   char *cluster_id; /* empty: the node is in no cluster yet */
   char *self;       /* id of the node that answered */
@@ -69,6 +75,8 @@ struct cluster_view {
   struct cluster_number commit;  /* the last log entry that the node knows to be committed */
   struct cluster_number applied; /* the last log entry that is in its documents */
   struct cluster_number term;
+  struct cluster_entry last_entry; /* of its log; a node tells it while it has no leader, since 0.9.0 */
+  struct cluster_entry lost_entry; /* the last one that it had stored, while its log lacks that */
   struct cluster_number protocol;  /* the cluster's version */
   struct cluster_number uptime_ms; /* of the node's process */
   struct cluster_number clock_ms;  /* the cluster clock, by which documents expire */
@@ -100,6 +108,9 @@ void cluster_view_close(struct cluster_view *);
 
 /* The member of that id, or NULL. */
 const struct cluster_member *cluster_view_member(const struct cluster_view *, const char *id);
+
+/* The first finding with that code, or NULL. */
+const struct cluster_finding *cluster_view_finding(const struct cluster_view *, const char *code);
 
 /* How many of the voters that count can fail once the member is out of the cluster. NULL: now. */
 uint64_t cluster_view_may_fail(const struct cluster_view *, const struct cluster_member *removed);

@@ -30,6 +30,7 @@ struct round {
   struct credentials credentials; /* each thread begins with a copy */
   const char *ca;
   char path[SURVEY_PATH_BYTES]; /* may be empty */
+  bool adds_path;
   pthread_mutex_t lock;
   size_t holders; /* threads that have not ended, and the caller */
   size_t asked;   /* nodes that have not answered yet */
@@ -127,7 +128,7 @@ static void *ask_node(void *argument) {
 
   inquiry.deadline_ms =
       clock_now_ms() + (uint64_t)clock_stretch_ms(NODE_MS); /* its name may have taken long */
-  if (task->round->path[0] != '\0') {
+  if (task->round->path[0] != '\0' && !task->round->adds_path) {
     ask_for_path(&inquiry, task->round->path);
     goto done;
   }
@@ -149,6 +150,10 @@ static void *ask_node(void *argument) {
 
   /* A node hides its size from a client that sees only some collections. The secret shows all of them. */
   if (!node->view.data_bytes.known) inquiry.credentials.is_needed = true;
+  if (task->round->adds_path) {
+    ask_for_path(&inquiry, task->round->path);
+    goto done;
+  }
   if (ask(&inquiry, "/v1/collections?consistency=stale&limit=1000", clock_stretch_ms(NODE_MS)) &&
       reply->status == 200) {
     json_t *collections = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
@@ -188,6 +193,7 @@ static bool ask_all(struct survey *survey, const struct survey_address *addresse
   round->credentials = *survey->credentials;
   round->ca = survey->ca;
   if (survey->path != NULL) snprintf(round->path, sizeof round->path, "%s", survey->path);
+  round->adds_path = survey->adds_path;
   pthread_mutex_init(&round->lock, NULL);
   round->holders = n + 1;
   round->n = round->asked = n;
@@ -377,8 +383,8 @@ static bool takes_writes(const struct survey *survey, struct health *health) {
 
 /* ---- Health: the notes ---- */
 
-static bool is_noted(const struct health *health, const char *text) {
-  return health->notes.n > 0 && memmem(health->notes.data, health->notes.n, text, strlen(text)) != NULL;
+static bool has_text(const struct bytes *lines, const char *text) {
+  return lines->n > 0 && memmem(lines->data, lines->n, text, strlen(text)) != NULL;
 }
 
 /* Adds a line to the notes, unless they have that line already. */
@@ -389,8 +395,10 @@ __attribute__((format(printf, 3, 4))) static void note(struct health *health, bo
   va_start(arguments, format);
   vsnprintf(text, sizeof text, format, arguments);
   va_end(arguments);
-  if (!is_noted(health, text)) bytes_printf(&health->notes, "%s\n", text);
-  if (is_warning && health->verdict == HEALTH_WELL) health->verdict = HEALTH_ATTENTION;
+  if (!has_text(&health->notes, text)) bytes_printf(&health->notes, "%s\n", text);
+  if (!is_warning) return;
+  if (!has_text(&health->warnings, text)) bytes_printf(&health->warnings, "%s\n", text);
+  if (health->verdict == HEALTH_WELL) health->verdict = HEALTH_ATTENTION;
 }
 
 /* Notes the findings of `view`: those about the node `name`, or all if `name` is NULL. Broken links are left
@@ -431,7 +439,7 @@ static void note_member(const struct survey *survey, struct health *health,
   if (!http_node_may_lead_to(survey->nodes[0].address.text, node->address.text))
     note(health, true, "Node %s has no TLS, unlike other nodes. Give it a certificate.", member->name);
   /* Without writes most nodes are not ready, for the reason that the summary gives. */
-  if (node->unready != NULL && !is_noted(health, node->unready) &&
+  if (node->unready != NULL && !has_text(&health->notes, node->unready) &&
       (health->verdict != HEALTH_NO_WRITES || member->contact == CLUSTER_CONTACT_SILENT))
     note(health, !member->standby, "Node %s is running, but is not ready: %s", member->name, node->unready);
 }
@@ -574,6 +582,77 @@ static void correct_summary(struct health *health) {
   bytes_append_string(summary, ", because links between them are broken");
 }
 
+/* ---- Health: lost entries ---- */
+
+/* Compares the ends of two logs, as a vote does. */
+static bool is_as_new(struct cluster_entry a, struct cluster_entry b) {
+  return a.term > b.term || (a.term == b.term && a.index >= b.index);
+}
+
+/* Returns the member's own view, or NULL if it has no vote or has not answered. */
+static const struct cluster_view *view_of_voter(const struct survey *survey,
+                                                const struct cluster_member *member) {
+  const struct survey_node *node = member->votes ? survey_find(survey, member->id) : NULL;
+  return node != NULL ? &node->view : NULL;
+}
+
+/* Returns the voter that has lost the newest entry, or NULL if none has lost one. */
+static const struct cluster_member *find_greatest_loss(const struct survey *survey,
+                                                       const struct cluster_view *view) {
+  const struct cluster_member *found = NULL;
+  struct cluster_entry newest = {0};
+  for (size_t i = 0; i < view->members_n; i++) {
+    const struct cluster_view *voter = view_of_voter(survey, &view->members[i]);
+    if (voter == NULL || is_as_new(newest, voter->lost_entry)) continue;
+    newest = voter->lost_entry;
+    found = &view->members[i];
+  }
+  return found;
+}
+
+/* A voter that has lost an entry does not lead, and votes only for a log that has it (raft/lost.c). So a
+ * majority may be running, and elect nobody. Then this names the voters to start. It names 'coracle recover',
+ * which gives the entry up, only if all voters have said that they lack it. */
+static void note_lost_entry(const struct survey *survey, struct health *health,
+                            const struct cluster_member *loser) {
+  const struct cluster_view *view = health->view;
+  const struct cluster_entry lost = view_of_voter(survey, loser)->lost_entry;
+  const struct cluster_member *best = loser; /* it has the newest log that is known */
+  struct bytes absent = {0}, untold = {0};
+  for (size_t i = 0; i < view->members_n; i++) {
+    const struct cluster_member *member = &view->members[i];
+    const struct cluster_view *voter = view_of_voter(survey, member);
+    if (!member->votes) continue;
+    if (voter == NULL)
+      bytes_printf(&absent, "%s%s", absent.n > 0 ? ", " : "", member->name);
+    else if (!voter->last_entry.known)
+      bytes_printf(&untold, "%s%s", untold.n > 0 ? ", " : "", member->name);
+    else if (!is_as_new(view_of_voter(survey, best)->last_entry, voter->last_entry))
+      best = member;
+  }
+
+  const bool is_found = is_as_new(view_of_voter(survey, best)->last_entry, lost);
+  if (!is_found) {
+    health->summary.n = 0;
+    bytes_printf(&health->summary, "node %s has lost entry %" PRIu64 ", and the cluster waits for a voter that has it",
+                 loser->name, lost.index);
+  }
+  if (absent.n > 0)
+    note(health, true, "Start the missing voters: %s. Writes resume when a majority is running, and one "
+         "of them has entry %" PRIu64 ".", bytes_text(&absent), lost.index);
+  else if (!is_found && untold.n > 0)
+    note(health, true, "These voters do not tell whether they have entry %" PRIu64 ": %s. If no leader is "
+         "elected, upgrade them, and run 'coracle status' again.", lost.index, bytes_text(&untold));
+  else if (!is_found)
+    note(health, true, "Every voter lacks entry %" PRIu64 ". To continue without the lost writes, stop all nodes, "
+         "and run 'coracle recover' on the data directory of node %s, which has the newest log. See \"Lost "
+         "entries\" in reference/recovery.md.", lost.index, best->name);
+  bytes_close(&absent);
+  bytes_close(&untold);
+}
+
+/* ---- Health: all together ---- */
+
 void health_merge(const struct survey *survey, struct health *health) {
   *health = (struct health){.view = survey_best_view(survey)};
   const struct cluster_view *view = health->view;
@@ -588,6 +667,7 @@ void health_merge(const struct survey *survey, struct health *health) {
   note_findings(health, view, NULL);
   for (size_t i = 0; i < view->members_n; i++) note_member(survey, health, &view->members[i]);
   note_links(survey, health);
+  const struct cluster_member *loser = view->leader[0] == '\0' ? find_greatest_loss(survey, view) : NULL;
   if (health->verdict != HEALTH_NO_WRITES) {
     const struct cluster_member *leader = cluster_view_member(view, view->leader);
     bytes_append_string(&health->summary, "writes are taken");
@@ -603,8 +683,10 @@ void health_merge(const struct survey *survey, struct health *health) {
     if (view->summary[0] == '\0' &&
         view->voters_n < view->size.n) /* a node before 0.2.0 has no such finding */
       note(health, true, "The cluster has too few voters. Run 'coracle members' for details.");
+  } else if (loser != NULL) {
+    note_lost_entry(survey, health, loser);
   } else if (view->members_n > 0 && count_reached(survey, view) <= view->voters_n / 2) {
-    note(health, false,
+    note(health, true,
          "Writes resume automatically when a majority of the voters is running. If that majority is "
          "permanently lost, see 'coracle recover --help'.");
   }
@@ -615,4 +697,5 @@ void health_merge(const struct survey *survey, struct health *health) {
 void health_close(struct health *health) {
   bytes_close(&health->summary);
   bytes_close(&health->notes);
+  bytes_close(&health->warnings);
 }

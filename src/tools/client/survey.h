@@ -46,6 +46,7 @@ struct survey {
   const char *ca;                        /* likewise: of the option; NULL: not given */
   /* If the caller sets a path, nodes are asked for that instead of their version, readiness and documents. */
   const char *path;
+  bool adds_path; /* only the documents are left out for it */
   char cluster_id[40]; /* set by the caller, or found. Empty: none is known */
   struct survey_node nodes[SURVEY_NODES_MAX];
   size_t n;
@@ -85,6 +86,7 @@ struct health {
   uint64_t may_fail;    /* the leader's number of voters, or fewer if links between them are broken */
   struct bytes summary; /* one line, without its end */
   struct bytes notes;   /* lines with a problem or a remedy each */
+  struct bytes warnings; /* those of the notes that need attention */
   /* The view of the node that knows most, the leader if possible; it belongs to the survey. NULL: nobody
    * answers. */
   const struct cluster_view *view;

@@ -43,7 +43,7 @@ static void append_next_start(const struct directory_report *report, struct byte
   if (found->acknowledged.index > 0)
     bytes_printf(
         out,
-        "; this directory is an old copy that lacks entry %" PRIu64 " of term %" PRIu64
+        "; this directory lacks entry %" PRIu64 " of term %" PRIu64
         ", which the node had acknowledged: the node cannot become leader until it has that entry again",
         found->acknowledged.index, found->acknowledged.term);
   if (*found->cut != '\0') bytes_printf(out, "; %s", found->cut);

@@ -43,7 +43,9 @@ static int check_recoverable(const struct disk_found *found, const struct recove
                              const struct recovery *recovery, struct disk_fault *fault) {
   const struct coracle_raft_configuration *configuration = &recovery->configuration;
   const struct coracle_raft_member *self = coracle_raft_configuration_find(configuration, found->id);
-  const bool is_alone = self != NULL && self->voter && coracle_raft_configuration_voters(configuration) == 1;
+  /* A node that has lost entries does not lead, even if the rest of its log shows it as the only voter. */
+  const bool is_alone = self != NULL && self->voter && coracle_raft_configuration_voters(configuration) == 1 &&
+                        found->acknowledged.index == 0;
   const uint64_t until = request->until;
   if (cluster_id_is_none(found->cluster)) {
     disk_fault_set(fault,
@@ -203,6 +205,7 @@ static int try_load_data(const struct files *files, const struct recovery_reques
                                 .last_index = found.last_index,
                                 .snapshot_index = found.snapshot.index,
                                 .last_term = state_last_term(&found),
+                                .lost_index = found.acknowledged.index,
                                 .has_damaged_snapshot = lacks_image(&found),
                                 .until = request->until == UINT64_MAX ? found.last_index : request->until,
                                 .configuration = found.snapshot.configuration};
@@ -438,6 +441,11 @@ static void append_data_summary(const struct recover_options *options, const str
                  recovery->corrupt, recovery->first_corrupt);
   if (*recovery->cut != '\0') bytes_printf(out, "  %s\n", recovery->cut);
   if (*recovery->loss != '\0') bytes_printf(out, "  %s\n", recovery->loss);
+  if (recovery->lost_index != 0)
+    bytes_printf(out,
+                 "  This node has lost entries up to %" PRIu64
+                 ". If another voter has them, start that voter instead.\n",
+                 recovery->lost_index);
   if (recovery->has_damaged_snapshot)
     bytes_append_string(
         out, "  The newest snapshot is damaged. The history replaces it, and nothing is missing.\n");

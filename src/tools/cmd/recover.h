@@ -31,6 +31,7 @@ struct recovery {
   uint64_t term;
   uint64_t last_index, snapshot_index;
   uint64_t last_term;        /* of the entry at last_index */
+  uint64_t lost_index;       /* of the last entry that the log had, and lacks; 0: none */
   bool has_damaged_snapshot; /* the history stands in for it */
   struct fence_record fence; /* of the old cluster */
   uint64_t until;            /* the revision to recover; equals last_index if nothing is rolled back */

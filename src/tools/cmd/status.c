@@ -1,8 +1,9 @@
-/* `coracle status` shows a cluster's health, once or every second. */
+/* `coracle status` shows a cluster's health, once or every second, or only its problems. */
 #include "base/protocol.h"
 #include "client/client.h"
 #include "client/survey.h"
 #include "cmd/commands.h"
+#include "cmd/problems.h"
 #include "terminal/clock.h"
 
 #include <inttypes.h>
@@ -194,18 +195,32 @@ static json_t *json_standing(const struct survey *survey, const struct standing 
   return object;
 }
 
-/* Appends the verdict, the nodes and the findings as one line of JSON, in printable ASCII. */
+static json_t *json_lines(const struct bytes *lines) {
+  json_t *array = json_array();
+  for (size_t at = 0; at < lines->n;) {
+    const char *line = (const char *)lines->data + at;
+    const size_t n = (size_t)((const char *)memchr(line, '\n', lines->n - at) - line);
+    json_array_append_new(array, json_stringn(line, n));
+    at += n + 1;
+  }
+  return array;
+}
+
+/* Appends the object as one line of printable ASCII, and frees it. */
+static void append_json(json_t *object, struct bytes *out) {
+  char *text = json_dumps(object, JSON_COMPACT | JSON_ENSURE_ASCII);
+  bytes_append_string(out, text);
+  bytes_append_string(out, "\n");
+  free(text);
+  json_decref(object);
+}
+
+/* Appends the verdict, the nodes and the findings. */
 static void status_json(const struct survey *survey, const struct health *health, struct bytes *out) {
   static const struct cluster_view empty;
   const struct cluster_view *view = health->view != NULL ? health->view : &empty;
   const struct cluster_member *leader = health->view != NULL ? cluster_view_member(view, view->leader) : NULL;
-  json_t *object = json_object(), *nodes = json_array(), *notes = json_array();
-  for (size_t at = 0; at < health->notes.n;) {
-    const char *line = (const char *)health->notes.data + at;
-    const size_t n = (size_t)((const char *)memchr(line, '\n', health->notes.n - at) - line);
-    json_array_append_new(notes, json_stringn(line, n));
-    at += n + 1;
-  }
+  json_t *object = json_object(), *nodes = json_array();
   for (size_t i = 0; i < view->members_n; i++) {
     const struct standing standing = standing_of(survey, view, &view->members[i]);
     json_array_append_new(nodes, json_standing(survey, &standing));
@@ -213,7 +228,7 @@ static void status_json(const struct survey *survey, const struct health *health
   json_object_set_new(object, "verdict", json_string(health_verdict_text(health->verdict)));
   json_object_set_new(object, "writes_taken", json_boolean(health->verdict != HEALTH_NO_WRITES));
   json_object_set_new(object, "summary", json_stringn((const char *)health->summary.data, health->summary.n));
-  json_object_set_new(object, "notes", notes);
+  json_object_set_new(object, "notes", json_lines(&health->notes));
   json_object_set_new(object, "cluster_id", json_text(view->cluster_id));
   json_object_set_new(object, "leader", json_text(leader != NULL ? leader->name : NULL));
   json_object_set_new(object, "term", json_number(view->term));
@@ -228,24 +243,21 @@ static void status_json(const struct survey *survey, const struct health *health
           ? json_pack("{ssso}", "time", backup->backup_time, "age_s", json_number(backup->backup_age_s))
           : json_null());
   json_object_set_new(object, "nodes", nodes);
-  char *text = json_dumps(object, JSON_COMPACT | JSON_ENSURE_ASCII);
-  bytes_append_string(out, text);
-  bytes_append_string(out, "\n");
-  free(text);
-  json_decref(object);
+  append_json(object, out);
 }
 
 /* ---- The command ---- */
 
 struct status_options {
   struct client_options client;
-  bool watch, ready;
+  bool watch, ready, check;
 };
 
 /* The last survey, and the addresses for the next one. */
 struct observation {
   struct credentials credentials;
   const char *ca;
+  bool needs_metrics;
   struct survey survey;
   struct health health;
   struct survey_address known[SURVEY_NODES_MAX];
@@ -265,6 +277,8 @@ static void know(struct observation *seen, const char *address) {
  * observation then stays as it was. */
 static bool look(struct observation *seen, int interrupt_fd) {
   struct survey survey = {.credentials = &seen->credentials, .ca = seen->ca};
+  survey.path = seen->needs_metrics ? "/metrics" : NULL;
+  survey.adds_path = seen->needs_metrics;
   memcpy(survey.cluster_id, seen->survey.cluster_id, sizeof survey.cluster_id);
   if (!survey_take(&survey, seen->known, seen->known_n, interrupt_fd)) {
     survey_close(&survey);
@@ -295,6 +309,15 @@ static void describe(const struct observation *seen, enum client_output output, 
   text->colour = colours[seen->health.verdict];
 }
 
+static void print_once(struct observation *seen, enum client_output output, struct screen_text *text) {
+  for (int looks = 1; seen->health.may_pass && looks < PASSING_LOOKS; looks++) {
+    clock_pause_ms(PASSING_MS);
+    look(seen, -1);
+  }
+  describe(seen, output, text);
+  screen_print(text);
+}
+
 static void watch(struct observation *seen, enum client_output output, struct screen_text *text) {
   struct screen screen;
   int64_t begin_ms, left_ms;
@@ -306,6 +329,33 @@ static void watch(struct observation *seen, enum client_output output, struct sc
     left_ms = begin_ms + WATCH_MS - (int64_t)clock_now_ms();
   } while (screen_wait(&screen, left_ms > PAUSE_MS ? (int)left_ms : PAUSE_MS) && !ferror(stdout));
   screen_close(&screen);
+}
+
+/* The node has not answered, and the reason does not say what to do. */
+static bool needs_advice(const struct survey_node *node) {
+  return !node->is_refused && !node->says_remedy;
+}
+
+/* Prints the problems, and returns whether there are any. A problem that passes within a second, such as an
+ * election, is no reason for an alarm. */
+static bool print_problems(struct observation *seen, const struct client *client) {
+  struct bytes problems = {0}, json = {0};
+  problems_list(&seen->survey, &seen->health, clock_wall_ms(), &problems);
+  for (int looks = 1; problems.n > 0 && seen->health.view != NULL && looks < PASSING_LOOKS; looks++) {
+    clock_pause_ms(PASSING_MS);
+    look(seen, -1);
+    problems.n = 0;
+    problems_list(&seen->survey, &seen->health, clock_wall_ms(), &problems);
+  }
+  if (seen->health.view == NULL && needs_advice(&seen->survey.nodes[0]))
+    bytes_printf(&problems, "%s\n", client_advice_on_nodes(client));
+
+  const bool is_any = problems.n > 0, is_json = client->options->output == CLIENT_JSON;
+  if (is_json) append_json(json_pack("{so}", "problems", json_lines(&problems)), &json);
+  fputs(bytes_text(is_json ? &json : &problems), stdout);
+  bytes_close(&problems);
+  bytes_close(&json);
+  return is_any;
 }
 
 /* /readyz needs no credentials, so a closed cluster counts no refusal for this. */
@@ -320,8 +370,9 @@ static bool print_readiness(struct client *client) {
 
 static bool check_options(const void *values, struct bytes *why) {
   const struct status_options *options = values;
-  if (!options->ready || !options->watch) return true;
-  bytes_append_string(why, "--ready and --watch exclude each other: remove one of them");
+  if (options->check + options->ready + options->watch <= 1) return true;
+  bytes_printf(why, "%s and %s exclude each other: remove one of them", options->check ? "--check" : "--ready",
+               options->watch ? "--watch" : "--ready");
   return false;
 }
 
@@ -331,6 +382,13 @@ int status_command(int argc, char **argv) {
       {
           FLAG_OPTION("watch", offsetof(struct status_options, watch)),
           .help = "Refresh the status every second, until you press Ctrl-C or q.",
+      },
+      {
+          FLAG_OPTION("check", offsetof(struct status_options, check)),
+          .has_no_variable = true,
+          .help = "Print nothing and exit with 0 if all is well. Otherwise print each problem with its remedy, "
+                  "and exit with 1, even if the cluster accepts writes. This is an alarm for cron. It needs "
+                  "the permission to watch all collections.",
       },
       {
           FLAG_OPTION("ready", offsetof(struct status_options, ready)),
@@ -360,6 +418,7 @@ int status_command(int argc, char **argv) {
 
   credentials_open(&seen.credentials, options.client.secret_file);
   seen.ca = options.client.ca;
+  seen.needs_metrics = options.check;
   /* A health check is about one node, so no other may answer for it. */
   if (options.ready && options.client.node == NULL) options.client.node = DEFAULT_NODE;
   client_open(&client, command.name, &options.client);
@@ -372,30 +431,24 @@ int status_command(int argc, char **argv) {
   }
   know(&seen, client.node);
   look(&seen, -1);
-  if (seen.health.view == NULL) {
+  if (options.check) {
+    status = print_problems(&seen, &client) ? 1 : 0;
+  } else if (seen.health.view == NULL) {
     fprintf(stderr, "coracle status: %s\n", seen.survey.nodes[0].fault);
-    if (!seen.survey.nodes[0].is_refused && !seen.survey.nodes[0].says_remedy)
-      fprintf(stderr, "%s\n", client_advice_on_nodes(&client));
+    if (needs_advice(&seen.survey.nodes[0])) fprintf(stderr, "%s\n", client_advice_on_nodes(&client));
     status = 1;
-    goto done;
-  }
-  if (options.watch) {
-    watch(&seen, options.client.output, &text);
   } else {
-    for (int looks = 1; seen.health.may_pass && looks < PASSING_LOOKS; looks++) {
-      clock_pause_ms(PASSING_MS);
-      look(&seen, -1);
-    }
-    describe(&seen, options.client.output, &text);
-    screen_print(&text);
+    if (options.watch)
+      watch(&seen, options.client.output, &text);
+    else
+      print_once(&seen, options.client.output, &text);
+    status = seen.health.verdict == HEALTH_NO_WRITES ? 1 : 0;
   }
-  status = seen.health.verdict == HEALTH_NO_WRITES ? 1 : 0;
   if (fflush(stdout) != 0 || ferror(stdout)) {
     fprintf(stderr, "coracle status: cannot write to standard output\n");
     status = 1;
   }
 
-done:
   client_close(&client);
   bytes_close(&text.lines);
   health_close(&seen.health);
