@@ -162,7 +162,7 @@ static void draw_copies(struct plan *plan) {
 static void draw_losses(struct plan *plan) {
   struct random random = {.state = plan->seed * 0xff51afd7ed558ccdu + 1};
   if (plan->durable && plan->nodes > 2 && one_in(&random, 3))
-    plan->every_ms[FAULT_LOSS] = between(&random, 500, 5000);
+    plan->every_ms[FAULT_LOSS] = between(&random, 200, 2000);
 }
 
 /* Likewise. */
@@ -394,7 +394,7 @@ const char *fault_text(enum fault fault) {
                                               [FAULT_SENDER] = "lost sender",
                                               [FAULT_FORGET] = "forget",
                                               [FAULT_STANDBY] = "harmed standby",
-[FAULT_LOSS] = "lost end of a log"};
+                                              [FAULT_LOSS] = "lost end of a log"};
   return texts[fault];
 }
 

@@ -146,8 +146,8 @@ void world_free_copy(struct world_disk *); /* NULL is fine */
 /* The copy, which is the world's from here on, takes its disk's place. It must not be running, and have had
  * no other identity then. */
 void world_put_copy_back(struct world *, int node, struct world_disk *copy);
-/* Returns a copy of its disk that has lost the end of the log, but has today's commit file: made of the older
- * copy, which is freed, or with NULL of the disk itself. NULL: there is no loss now that the node must notice. */
+/* Returns a copy of its disk that has lost the end of the log, but has today's commit file. It is made of the
+ * older copy, which it takes over, or else of the disk itself. NULL: no such loss is possible just now. */
 struct world_disk *world_copy_with_loss(struct world *, int node, struct world_disk *older);
 /* Its commit file names the last entry of its log, and nothing is on its way to the disk. */
 bool world_commit_covers_log(const struct world *, int node);

@@ -1,5 +1,6 @@
 /* A disk that has lost the end of its log, and whose commit file shows that. Either the last frames of its
- * newest segment are zeros, or all other files are those of an earlier moment, as in a copy of a running node.
+ * newest segment are zeros, or all other files are those of an earlier moment, as in a copy of a running
+ * node.
  *
  * The result takes the disk's place as an old copy does (world_copy.c). Its model says what each start must
  * know from then on: the lost entry, and that entry's term. */
@@ -92,12 +93,12 @@ static bool is_sole_voter(const struct world_disk *disk) {
   return self != NULL && self->voter && coracle_raft_configuration_voters(&members) == 1;
 }
 
-/* Gives the copy the disk's commit file, durably. False: that file does not name the entry, perhaps because a
- * power cut has taken it. */
+/* Gives the copy the disk's commit file, durably. False: that file does not name the entry. */
 static bool keep_commit_file(const struct world_disk *disk, struct world_disk *copy, uint64_t index) {
   struct bytes content = {0};
   bool names_it = false;
-  if (fake_files_content(disk->directory.files, "commit", &content) && content.n >= STAMP_BYTES + sizeof index) {
+  if (fake_files_content(disk->directory.files, "commit", &content) &&
+      content.n >= STAMP_BYTES + sizeof index) {
     struct reader r = reader_of(content.data + STAMP_BYTES, sizeof index);
     names_it = get_u64(&r) == index;
   }

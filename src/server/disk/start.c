@@ -216,7 +216,8 @@ static int read_acknowledged(struct disk *disk, struct disk_found *found, struct
   if (error != 0) return error;
 
   /* Another identity has acknowledged nothing that this one would have to remember. */
-  disk->acknowledged_is_former = !stamp_equal(&stamp, &disk->meta.stamp) || is_as_new(end_of_log(found), last);
+  disk->acknowledged_is_former =
+      !stamp_equal(&stamp, &disk->meta.stamp) || is_as_new(end_of_log(found), last);
   if (!disk->acknowledged_is_former) found->acknowledged = last;
   return 0;
 }

@@ -77,11 +77,12 @@ static void log_own_copy(struct node *node) {
   node_status(node, &status);
   if (status.acknowledged.index == 0) return;
   put_lost(status.acknowledged.index, status.last_index, &lost);
-  outbox_log(&node->outbox, NODE_LOG_WARN,
-             "the data directory of this node has lost writes, or is an old copy: it lacks %.*s that the node "
-             "had acknowledged. The node fetches the missing entries from the leader, and cannot become leader "
-             "until then",
-             (int)lost.n, (const char *)lost.data);
+  outbox_log(
+      &node->outbox, NODE_LOG_WARN,
+      "the data directory of this node has lost writes, or is an old copy: it lacks %.*s that the node "
+      "had acknowledged. The node fetches the missing entries from the leader, and cannot become leader "
+      "until then",
+      (int)lost.n, (const char *)lost.data);
   bytes_close(&lost);
 }
 

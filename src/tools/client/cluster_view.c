@@ -29,7 +29,8 @@ static struct cluster_number number_of(const json_t *object, const char *key) {
 
 static struct cluster_entry entry_of(const json_t *object, const char *key) {
   const json_t *entry = json_object_get(object, key);
-  return (struct cluster_entry){json_is_object(entry), number_of(entry, "term").n, number_of(entry, "index").n};
+  return (struct cluster_entry){json_is_object(entry), number_of(entry, "term").n,
+                                number_of(entry, "index").n};
 }
 
 static void read_member(const json_t *json, struct cluster_view *view) {

@@ -634,19 +634,26 @@ static void note_lost_entry(const struct survey *survey, struct health *health,
   const bool is_found = is_as_new(view_of_voter(survey, best)->last_entry, lost);
   if (!is_found) {
     health->summary.n = 0;
-    bytes_printf(&health->summary, "node %s has lost entry %" PRIu64 ", and the cluster waits for a voter that has it",
+    bytes_printf(&health->summary,
+                 "node %s has lost entry %" PRIu64 ", and the cluster waits for a voter that has it",
                  loser->name, lost.index);
   }
   if (absent.n > 0)
-    note(health, true, "Start the missing voters: %s. Writes resume when a majority is running, and one "
-         "of them has entry %" PRIu64 ".", bytes_text(&absent), lost.index);
+    note(health, true,
+         "Start the missing voters: %s. Writes resume when a majority is running, and one "
+         "of them has entry %" PRIu64 ".",
+         bytes_text(&absent), lost.index);
   else if (!is_found && untold.n > 0)
-    note(health, true, "These voters do not tell whether they have entry %" PRIu64 ": %s. If no leader is "
-         "elected, upgrade them, and run 'coracle status' again.", lost.index, bytes_text(&untold));
+    note(health, true,
+         "These voters do not tell whether they have entry %" PRIu64 ": %s. If no leader is "
+         "elected, upgrade them, and run 'coracle status' again.",
+         lost.index, bytes_text(&untold));
   else if (!is_found)
-    note(health, true, "Every voter lacks entry %" PRIu64 ". To continue without the lost writes, stop all nodes, "
+    note(health, true,
+         "Every voter lacks entry %" PRIu64 ". To continue without the lost writes, stop all nodes, "
          "and run 'coracle recover' on the data directory of node %s, which has the newest log. See \"Lost "
-         "entries\" in reference/recovery.md.", lost.index, best->name);
+         "entries\" in reference/recovery.md.",
+         lost.index, best->name);
   bytes_close(&absent);
   bytes_close(&untold);
 }

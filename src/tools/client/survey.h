@@ -46,7 +46,7 @@ struct survey {
   const char *ca;                        /* likewise: of the option; NULL: not given */
   /* If the caller sets a path, nodes are asked for that instead of their version, readiness and documents. */
   const char *path;
-  bool adds_path; /* only the documents are left out for it */
+  bool adds_path;      /* only the documents are left out for it */
   char cluster_id[40]; /* set by the caller, or found. Empty: none is known */
   struct survey_node nodes[SURVEY_NODES_MAX];
   size_t n;
@@ -82,10 +82,10 @@ enum health_verdict {
 
 struct health {
   enum health_verdict verdict;
-  bool may_pass;        /* there are enough voters and no leader yet: look again in a moment */
-  uint64_t may_fail;    /* the leader's number of voters, or fewer if links between them are broken */
-  struct bytes summary; /* one line, without its end */
-  struct bytes notes;   /* lines with a problem or a remedy each */
+  bool may_pass;         /* there are enough voters and no leader yet: look again in a moment */
+  uint64_t may_fail;     /* the leader's number of voters, or fewer if links between them are broken */
+  struct bytes summary;  /* one line, without its end */
+  struct bytes notes;    /* lines with a problem or a remedy each */
   struct bytes warnings; /* those of the notes that need attention */
   /* The view of the node that knows most, the leader if possible; it belongs to the survey. NULL: nobody
    * answers. */

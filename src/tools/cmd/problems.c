@@ -63,10 +63,11 @@ static void check_certificate(const struct survey_node *node, const char *name, 
   if (!left_s.known || left_s.n >= CERTIFICATE_S_MIN) return;
   if (lifetime_s.known && left_s.n > lifetime_s.n / CERTIFICATE_LIFETIME_PART) return;
   cluster_text_span(left_s.n * 1000, left);
-  bytes_printf(out,
-               "The certificate of node %s %s%s. Overwrite its file with a new certificate; the node loads it "
-               "within a minute.\n",
-               name, left_s.n > 0 ? "expires in " : "has expired", left_s.n > 0 ? left : "");
+  bytes_printf(
+      out,
+      "The certificate of node %s %s%s. Overwrite its file with a new certificate; the node loads it "
+      "within a minute.\n",
+      name, left_s.n > 0 ? "expires in " : "has expired", left_s.n > 0 ? left : "");
 }
 
 /* ---- The cluster ---- */
@@ -114,8 +115,9 @@ static void check_first_backup(const struct survey *survey, const struct cluster
     has_documents |= metric_of(node, "coracle_documents").n > 0;
   }
   if (has_documents && cluster_age_ms(view, wall_ms) > FIRST_BACKUP_MS)
-    bytes_append_string(out, "The cluster has documents, but no backup. Run 'coracle backup FILE' now. For "
-                             "nightly ones, run 'systemctl enable --now coracle-backup.timer' on one host.\n");
+    bytes_append_string(out,
+                        "The cluster has documents, but no backup. Run 'coracle backup FILE' now. For "
+                        "nightly ones, run 'systemctl enable --now coracle-backup.timer' on one host.\n");
 }
 
 void problems_list(const struct survey *survey, const struct health *health, uint64_t wall_ms,
@@ -150,7 +152,8 @@ void problems_list(const struct survey *survey, const struct health *health, uin
     }
   }
   if (is_denied)
-    bytes_append_string(out, "Disks, memory and certificates cannot be checked without the permission to watch "
-                             "all collections. Run 'coracle token add check --may watch', and put the new "
-                             "token into CORACLE_TOKEN.\n");
+    bytes_append_string(out,
+                        "Disks, memory and certificates cannot be checked without the permission to watch "
+                        "all collections. Run 'coracle token add check --may watch', and put the new "
+                        "token into CORACLE_TOKEN.\n");
 }

@@ -44,7 +44,8 @@ static int check_recoverable(const struct disk_found *found, const struct recove
   const struct coracle_raft_configuration *configuration = &recovery->configuration;
   const struct coracle_raft_member *self = coracle_raft_configuration_find(configuration, found->id);
   /* A node that has lost entries does not lead, even if the rest of its log shows it as the only voter. */
-  const bool is_alone = self != NULL && self->voter && coracle_raft_configuration_voters(configuration) == 1 &&
+  const bool is_alone = self != NULL && self->voter &&
+                        coracle_raft_configuration_voters(configuration) == 1 &&
                         found->acknowledged.index == 0;
   const uint64_t until = request->until;
   if (cluster_id_is_none(found->cluster)) {

@@ -371,8 +371,8 @@ static bool print_readiness(struct client *client) {
 static bool check_options(const void *values, struct bytes *why) {
   const struct status_options *options = values;
   if (options->check + options->ready + options->watch <= 1) return true;
-  bytes_printf(why, "%s and %s exclude each other: remove one of them", options->check ? "--check" : "--ready",
-               options->watch ? "--watch" : "--ready");
+  bytes_printf(why, "%s and %s exclude each other: remove one of them",
+               options->check ? "--check" : "--ready", options->watch ? "--watch" : "--ready");
   return false;
 }
 
@@ -386,9 +386,10 @@ int status_command(int argc, char **argv) {
       {
           FLAG_OPTION("check", offsetof(struct status_options, check)),
           .has_no_variable = true,
-          .help = "Print nothing and exit with 0 if all is well. Otherwise print each problem with its remedy, "
-                  "and exit with 1, even if the cluster accepts writes. This is an alarm for cron. It needs "
-                  "the permission to watch all collections.",
+          .help =
+              "Print nothing and exit with 0 if all is well. Otherwise print each problem with its remedy, "
+              "and exit with 1, even if the cluster accepts writes. This is an alarm for cron. It needs "
+              "the permission to watch all collections.",
       },
       {
           FLAG_OPTION("ready", offsetof(struct status_options, ready)),

@@ -1,5 +1,5 @@
 """Goal: the manual's command for --then copies a backup with Debian's rclone to a WebDAV server, and only a copy that
-has arrived counts as the last backup."""
+has arrived counts as the last backup. With the manual's remote for encryption, the copy hides the documents."""
 
 import re
 import shutil
@@ -47,3 +47,23 @@ def test_a_copy_counts_when_it_has_arrived(tmp_path):
 
         assert "does not count" in run(tmp_path, *backup, tmp_path / "second", status=1, **settings).stderr
         assert node.view()["last_backup"]["time"] == time
+
+
+def test_an_encrypted_copy_comes_back(tmp_path):
+    def rclone(*words, **more):
+        return subprocess.check_output(["rclone", *words], env=clean_environment(tmp_path) | settings, text=True, **more)
+
+    (command,) = re.findall(r"^CORACLE_THEN='(rclone .*)'$", PAGE.read_text(), re.M)
+    (remote,) = re.findall(r"^```ini\n(\[offsite\].*?)^```", PAGE.read_text(), re.M | re.S)
+    settings = {"RCLONE_CONFIG": str(tmp_path / "rclone.conf")}
+    remote = remote.replace("OBSCURED", rclone("obscure", "-", input="a long password\n"))
+    (tmp_path / "rclone.conf").write_text(f"[storage]\ntype = alias\nremote = {tmp_path / 'far'}\n{remote}")
+    with closing(Maker(tmp_path)) as make_cluster:
+        node = make_cluster(1).start().wait_leader()
+        assert node.put("a", '{"name": "Ada Lovelace"}').status == 201
+        run(tmp_path, "backup", "--node", node.address, "--then", command, tmp_path / "nightly", status=0, **settings)
+    (copy,) = (path for path in (tmp_path / "far").rglob("*") if path.is_file())
+    assert b"Lovelace" in (tmp_path / "nightly").read_bytes() and b"Lovelace" not in copy.read_bytes()
+    (tmp_path / "back").mkdir()
+    rclone("copy", "offsite:coracle", ".", cwd=tmp_path / "back")
+    assert (tmp_path / "back/nightly").read_bytes() == (tmp_path / "nightly").read_bytes()

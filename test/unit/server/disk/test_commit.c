@@ -1,6 +1,7 @@
 /* Goal: the file `commit` is believed when what it says is true for certain, and else says nothing: a torn
  * one, one of another identity, one that is newer than the log. It never keeps a node from starting or
- * writing. */
+ * writing. An entry that it names and that the log lacks is remembered as lost, unless the node is the only
+ * voter. */
 #include "disk/disk.h"
 
 #include "fake_files.h"
@@ -17,6 +18,9 @@ struct scene {
   struct fake_files *files;
   struct disk *disk;
   uint64_t sequence;
+  struct coracle_raft_position lost; /* as the last start has found these */
+  uint64_t term;
+  bool warns;
 };
 
 static uint64_t open_disk(struct scene *s) {
@@ -26,6 +30,9 @@ static uint64_t open_disk(struct scene *s) {
   assert_int_equal(disk_open(fake_files_table(s->files), &options, &s->disk, &found, &fault), 0);
   const uint64_t commit_index = found.commit_index;
   assert_int_equal(found.raft.commit_index, commit_index);
+  s->lost = found.raft.acknowledged;
+  s->term = found.raft.term;
+  s->warns = found.loss[0] != '\0';
   disk_found_close(&found);
   return commit_index;
 }
@@ -94,10 +101,10 @@ TEST(what_was_noted_is_known_again) {
   scene_end(&s);
 }
 
-/* Of an index beyond the log, or of another term there: this log may hold anything else. */
+/* Of an index beyond the log in a later term, or of another term there: this log may hold anything else. */
 TEST(what_the_log_does_not_have_is_not_believed) {
   struct scene s = scene_new();
-  assert_int_equal(note(&s, 6, 2), 0);
+  assert_int_equal(note(&s, 6, 3), 0);
   assert_int_equal(restart(&s, false), 0);
   assert_int_equal(note(&s, 4, 2), 0);
   write_entries(&s, 4, 3, 4);
@@ -157,5 +164,93 @@ TEST(a_sick_disk_is_told) {
   assert_int_equal(note(&s, 4, 2), 0);
   fake_files_fail(s.files, FAKE_BIT(FAKE_WRITE), 0, -EIO);
   assert_int_equal(note(&s, 5, 2), CORACLE_EIO);
+  scene_end(&s);
+}
+
+/* ---- Lost entries ---- */
+
+/* Appends entry 6 of term 2: a configuration of that many voters, of which this node is the first. */
+static void write_voters(struct scene *s, uint32_t n) {
+  struct coracle_raft_configuration voters = {.members_n = n};
+  struct disk_fault fault;
+  for (uint32_t i = 0; i < n; i++)
+    voters.members[i] = (struct coracle_raft_member){.id = ID + i, .voter = true};
+  struct coracle_raft_entry *entry = coracle_raft_configuration_entry(&voters);
+  entry->index = ENTRIES_N + 1;
+  entry->term = 2;
+  struct batch *batch = batch_new();
+  batch_add(batch, ++s->sequence, &(struct coracle_raft_persist){.entries = &entry, .entries_n = 1}, false);
+  assert_int_equal(disk_write(s->disk, batch, &fault), 0);
+  batch_free(batch);
+  coracle_raft_entry_unref(entry);
+}
+
+TEST(a_lost_entry_is_known_until_the_log_has_it_again) {
+  struct scene s = scene_new();
+  write_voters(&s, 3);
+  assert_int_equal(note(&s, 9, 2), 0);
+  assert_int_equal(restart(&s, false), 6); /* all that is left was committed too */
+  assert_true(s.warns && s.lost.term == 2 && s.lost.index == 9);
+  assert_int_equal(note(&s, 7, 2), 0); /* an earlier loss does not replace it */
+  restart(&s, false);
+  assert_int_equal(s.lost.index, 9);
+  assert_int_equal(note(&s, 6, 2), 0);
+  restart(&s, true);
+  assert_int_equal(s.lost.index, 9);
+  write_entries(&s, 7, 2, 0);
+  restart(&s, true);
+  assert_true(!s.warns && s.lost.index == 0 && !fake_files_exists(s.files, "acknowledged"));
+  scene_end(&s);
+}
+
+/* The lost write had replaced the end of the log, and the term was lost with it. */
+TEST(a_lost_entry_may_have_a_lower_index_and_a_higher_term) {
+  struct scene s = scene_new();
+  assert_int_equal(note(&s, 4, 3), 0);
+  assert_int_equal(restart(&s, false), 0);
+  assert_true(s.warns && s.lost.term == 3 && s.lost.index == 4 && s.term == 3);
+  fake_files_take(s.files, "commit");
+  fake_files_take(s.files, "acknowledged");
+  restart(&s, true);
+  assert_int_equal(s.term, 3); /* the meta files have it */
+  scene_end(&s);
+}
+
+TEST(a_sole_voter_only_warns) {
+  struct scene s = scene_new();
+  write_voters(&s, 1);
+  assert_int_equal(note(&s, 9, 2), 0);
+  restart(&s, false);
+  assert_true(s.warns && s.lost.index == 0 && !fake_files_exists(s.files, "acknowledged"));
+  scene_end(&s);
+}
+
+TEST(a_start_that_is_killed_forgets_no_lost_entry) {
+  const struct disk_options options = {.fresh_id = ID, .salt_seed = 1, .segment_bytes = 4096};
+  struct disk_found found;
+  struct disk_fault fault;
+  uint64_t changes = 0;
+  for (int error = CORACLE_EIO; error != 0; changes++) {
+    struct scene s = scene_new();
+    assert_int_equal(note(&s, 9, 3), 0);
+    disk_free(s.disk);
+    fake_files_crash_after(s.files, changes);
+    error = disk_open(fake_files_table(s.files), &options, &s.disk, &found, &fault);
+    if (error == 0) disk_found_close(&found);
+    restart(&s, error == 0); /* only a finished start may lose the commit file */
+    assert_true(s.lost.index == 9 && s.term == 3);
+    scene_end(&s);
+  }
+  assert_true(changes > 5);
+}
+
+TEST(a_lost_entry_takes_the_room_of_the_spare_segment) {
+  struct scene s = scene_new();
+  struct disk_fault fault;
+  assert_int_equal(disk_tidy(s.disk, &fault), 0);
+  assert_int_equal(note(&s, 9, 2), 0);
+  fake_files_set_room(s.files, fake_files_used(s.files));
+  restart(&s, false);
+  assert_true(fake_files_is_durable(s.files, "acknowledged"));
   scene_end(&s);
 }

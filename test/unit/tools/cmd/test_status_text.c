@@ -5,6 +5,7 @@
 
 #include "client/survey.h"
 #include "cmd/commands.h"
+#include "cmd/problems.h"
 #include "unit.h"
 
 #define MEMBER(id, name, more)                                                                               \
@@ -234,4 +235,88 @@ TEST(versions_that_differ) {
     for (size_t node = 0; node < 3; node++) survey.nodes[node].commit = copy(cases[i].commits[node]);
     assert_notes(&survey, HEALTH_WELL, cases[i].notes);
   }
+}
+
+/* ---- Lost entries ---- */
+
+#define THREE UNKNOWN("1", "a") "," UNKNOWN("2", "b") "," UNKNOWN("3", "c")
+#define LAST(term, index) ",\"last_entry\":{\"term\":" #term ",\"index\":" #index "}"
+#define LOST(term, index) ",\"lost_entry\":{\"term\":" #term ",\"index\":" #index "}"
+
+/* Node a has lost entry 9 of term 2, and b has a longer log of an older term. */
+static void assert_advice_on_loss(const char *view_of_c, const char *expected) {
+  struct survey survey = {0};
+  add(&survey, "h1:8001", VIEW("1", "null", LAST(2, 7) LOST(2, 9), THREE), NULL, "no leader");
+  add(&survey, "h2:8001", VIEW("2", "null", LAST(1, 20), THREE), NULL, "no leader");
+  add(&survey, "h3:8001", view_of_c, view_of_c == NULL ? "refused" : NULL,
+      view_of_c != NULL ? "no leader" : NULL);
+  assert_notes(&survey, HEALTH_NO_WRITES, expected);
+}
+
+TEST(recover_is_named_only_if_every_voter_lacks_the_entry) {
+  assert_advice_on_loss(NULL,
+                        "Node c cannot be reached from here: refused. Start the node, or check its log.\n"
+                        "Start the missing voters: c. Writes resume when a majority is running, and one "
+                        "of them has entry 9.\n");
+  assert_advice_on_loss(VIEW("3", "null", LAST(2, 9), THREE), "");
+  assert_advice_on_loss(VIEW("3", "null", "", THREE),
+                        "These voters do not tell whether they have entry 9: c. If no leader is elected, "
+                        "upgrade them, and run 'coracle status' again.\n");
+  assert_advice_on_loss(
+      VIEW("3", "null", LAST(2, 9) LOST(2, 10), THREE),
+      "Every voter lacks entry 10. To continue without the lost writes, stop all nodes, and "
+      "run 'coracle recover' on the data directory of node c, which has the newest log. See "
+      "\"Lost entries\" in reference/recovery.md.\n");
+}
+
+/* ---- --check ---- */
+
+#define HOURS_MS(n) ((n)*UINT64_C(3600000))
+#define OLD_CLUSTER "000000000001c07ac10f000000000000" /* founded at the first millisecond */
+
+/* One node with these metrics, and more fields in its view. `expected` begins the problems; NULL: none. */
+static void assert_problem(const char *metrics, const char *more, uint64_t wall_ms, const char *expected) {
+  struct survey survey = {.cluster_id = OLD_CLUSTER};
+  struct health health;
+  struct bytes view = {0}, problems = {0};
+  bytes_printf(&view,
+               "{\"cluster_id\":\"" OLD_CLUSTER "\",\"size\":1,\"self\":\"1\",\"leader\":" LEADER
+               "%s,\"members\":[" UP("1", "a") "]}",
+               more);
+  add(&survey, "h1:8001", bytes_text(&view), NULL, NULL);
+  survey.nodes[0].path_status = 200;
+  survey.nodes[0].path_text = copy(metrics);
+  health_merge(&survey, &health);
+  problems_list(&survey, &health, wall_ms, &problems);
+  if (expected != NULL && problems.n > strlen(expected)) problems.n = strlen(expected);
+  assert_string_equal(bytes_text(&problems), expected != NULL ? expected : "");
+  bytes_close(&view);
+  bytes_close(&problems);
+  health_close(&health);
+  survey_close(&survey);
+}
+
+#define DISK(free) "\ncoracle_disk_size_bytes 104857600\ncoracle_disk_free_bytes " #free "\n"
+#define MEMORY(free) "\ncoracle_memory_limit_bytes 104857600\ncoracle_memory_free_bytes " #free "\n"
+#define CERTIFICATE(left, life)                                                                              \
+  "\ncoracle_certificate_expires_in_seconds " #left "\ncoracle_certificate_lifetime_seconds " #life "\n"
+
+TEST(the_check_has_the_thresholds_of_the_alerts) {
+  assert_problem(DISK(10485760), "", 1, NULL);
+  assert_problem(DISK(10485759), "", 1, "Node a has only 9 of 100 MiB free on its disk. Free");
+  assert_problem(MEMORY(26214400), "", 1, NULL);
+  assert_problem(MEMORY(26214399), "", 1, "Node a has only 24 of 100 MiB of memory left. Give");
+  assert_problem(CERTIFICATE(604800, 7776000), "", 1, NULL);
+  assert_problem(CERTIFICATE(604799, 7776000), "", 1, "The certificate of node a expires in 6d. Overwrite");
+  assert_problem(CERTIFICATE(129601, 518400), "", 1, NULL);
+  assert_problem(CERTIFICATE(129600, 518400), "", 1, "The certificate of node a expires in 36h. Overwrite");
+  assert_problem(CERTIFICATE(0, 518400), "", 1, "The certificate of node a has expired. Overwrite");
+}
+
+TEST(the_first_backup_is_overdue_after_26_hours) {
+  static const char *const none = ",\"last_backup\":null", *const documents = "\ncoracle_documents 4\n";
+  assert_problem(documents, none, HOURS_MS(26), NULL);
+  assert_problem(documents, none, HOURS_MS(27), "The cluster has documents, but no backup. Run");
+  assert_problem("\ncoracle_documents 0\ncoracle_documents_bytes 9\n", none, HOURS_MS(27), NULL);
+  assert_problem(documents, ",\"last_backup\":{\"age_s\":5}", HOURS_MS(27), NULL);
 }
