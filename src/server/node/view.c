@@ -207,6 +207,13 @@ static void fill_refusals(struct node *node, struct api_view *view, const struct
   view->memory_out = node->memory.condition == STORAGE_MEMORY_OUT;
 }
 
+static struct coracle_raft_position end_of_log(const struct coracle_raft *raft, uint64_t last_index) {
+  const struct coracle_raft_snapshot *snapshot = coracle_raft_snapshot(raft);
+  const uint64_t term =
+      last_index == snapshot->index ? snapshot->term : coracle_raft_term_at(raft, last_index);
+  return (struct coracle_raft_position){.term = term, .index = last_index};
+}
+
 const struct api_view *node_view(struct node *node) {
   struct api_view *view = &node->view;
   struct join_situation situation;
@@ -258,6 +265,8 @@ const struct api_view *node_view(struct node *node) {
   memcpy(view->cluster, cluster, sizeof view->cluster);
   view->report.stopped_copy = alarm_text(node, &node->copies.asked);
   view->report.running_copy = alarm_text(node, &node->copies.doubled);
+  view->report.last_entry = end_of_log(replica_raft(node->replica), raft->last_index);
+  view->report.lost_entry = raft->acknowledged;
   view->drops_log = node->memory.drops_log;
   view->report.memory_used_bytes = node->memory.used_bytes;
   view->report.memory_accepted_bytes =

@@ -235,15 +235,7 @@ static struct slice find_search_without_memory(const struct store *store) {
 struct health_report_inputs health_gather_inputs(const struct exchange *x, bool hides, struct error *error) {
   const bool sees_all = !hides || x->call->grant->collections.n == 0;
   const struct store *store = replica_store(x->replica);
-  const struct coracle_raft *raft = replica_raft(x->replica);
-  struct coracle_raft_status status;
-  coracle_raft_status(raft, x->view->now_ms, &status);
-  const uint64_t last_term = status.last_index >= status.first_index
-                                 ? coracle_raft_term_at(raft, status.last_index)
-                                 : coracle_raft_snapshot(raft)->term;
   struct health_report_inputs facts = {
-      .last_entry = {.term = last_term, .index = status.last_index},
-      .lost_entry = status.acknowledged,
       .writes_refused = x->view->role == CORACLE_RAFT_LEADER ? writes_refused_reason(x, error) : NULL,
       .data_bytes = sees_all ? store_bytes(store) : 0,
       .data_bytes_max = x->api->data_bytes_max,
@@ -287,8 +279,8 @@ enum api_action cluster_get(struct exchange *x) {
   field_u64(&body, "commit", view->commit);
   field_u64(&body, "applied", view->applied);
   /* With these, a client can tell which voter can be elected. */
-  if (view->has_cluster && view->leader == NULL) append_entry(&body, "last_entry", facts.last_entry);
-  if (facts.lost_entry.index != 0) append_entry(&body, "lost_entry", facts.lost_entry);
+  if (view->has_cluster && view->leader == NULL) append_entry(&body, "last_entry", view->report.last_entry);
+  if (view->report.lost_entry.index != 0) append_entry(&body, "lost_entry", view->report.lost_entry);
   field_node_id(&body, "self", view->id);
   field_u64_or_null(&body, "size", view->has_cluster, view->report.size);
   field_u64_or_null(&body, "protocol_version", view->has_cluster, replica_protocol_version(x->replica));

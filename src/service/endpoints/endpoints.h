@@ -78,8 +78,6 @@ struct health_report_inputs {
   struct slice unfinished_table;           /* the first of them */
   size_t unverified_references_n;          /* likewise */
   const struct reference *unverified_reference;
-  struct coracle_raft_position last_entry; /* of this node's log */
-  struct coracle_raft_position lost_entry; /* the last one that the log had, and lacks; index 0: none */
 };
 
 /* Gathers the inputs. With `hides`, it leaves out what the client's token may not see. They may point into

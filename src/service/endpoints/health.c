@@ -313,11 +313,11 @@ static void add_local_findings(struct finding_list *out, const struct api_view *
     add_finding(out, "copied_node", WARNING, view->name, "%s", view->report.running_copy);
   if (view->report.stopped_copy != NULL)
     add_finding(out, "copied_node", INFO, view->name, "%s", view->report.stopped_copy);
-  if (facts->lost_entry.index != 0)
+  if (view->report.lost_entry.index != 0)
     add_finding(out, "entries_lost", WARNING, view->name,
                 "Node %s has lost log entries up to %" PRIu64 ", and cannot lead until it has them again. "
                 "Check its disk, unless its data directory was restored from a copy.",
-                view->name, facts->lost_entry.index);
+                view->name, view->report.lost_entry.index);
   add_capacity_findings(out, view, facts);
   const struct slice searched =
       facts->sees_names ? facts->search_without_memory : slice_of("a collection that its log names");

@@ -97,6 +97,8 @@ struct api_diagnostics {
   const char *running_copy;     /* a warning that two processes have one member's id */
   const char *stopped_copy;     /* a note that a copy of this node has been started */
   const char *other_cluster;    /* a warning that both clusters of a recovery have running nodes */
+  struct coracle_raft_position last_entry; /* of this node's log */
+  struct coracle_raft_position lost_entry; /* the last one that the log had, and lacks; index 0: none */
   const struct api_raft_log_stats *progress;
   const struct api_request_counters *requests;
   const struct api_events *events;
