@@ -51,7 +51,8 @@ def test_a_copy_counts_when_it_has_arrived(tmp_path):
 
 def test_an_encrypted_copy_comes_back(tmp_path):
     def rclone(*words, **more):
-        return subprocess.check_output(["rclone", *words], env=clean_environment(tmp_path) | settings, text=True, **more)
+        environment = clean_environment(tmp_path) | settings
+        return subprocess.check_output(["rclone", *words], env=environment, text=True, **more)
 
     (command,) = re.findall(r"^CORACLE_THEN='(rclone .*)'$", PAGE.read_text(), re.M)
     (remote,) = re.findall(r"^```ini\n(\[offsite\].*?)^```", PAGE.read_text(), re.M | re.S)

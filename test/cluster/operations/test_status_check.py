@@ -15,6 +15,7 @@ from client import LOOPBACK, wait_until
 from fake_node import ok
 from members.test_standby import add_standby, wait_copied
 from process import BINARY, clean_environment, free_port, run
+from storage.test_scrub import SCRUBS, flip
 
 
 def check(node, *options, **environment):
@@ -133,6 +134,16 @@ def test_a_disk_fills_up(make_cluster, tmp_path):
             assert run(tmp_path, "status", "--node", node.address, status=0).stdout.startswith("healthy")
         finally:
             node.stop()
+
+
+@pytest.mark.long
+def test_a_followers_disk_was_repaired(make_cluster):
+    leader, (follower, _) = make_cluster(3, SCRUBS).start().wait_formed()
+    assert leader.put("a", "{}").status == 201
+    wait_sound(leader)
+    flip(follower.data_dir / "meta-1")
+    wait_problem(leader, f"^Node {follower.name} has repaired 1 damaged file")
+    run(leader.folder, "status", "--node", leader.address, status=0)
 
 
 @pytest.mark.long
