@@ -83,20 +83,20 @@ struct api_events {
  * and writes are handled. Every pointer may be NULL. */
 struct api_diagnostics {
   uint64_t uptime_ms;
-  uint64_t founded_wall_ms;     /* Unix time at which the cluster was founded; 0 if unknown */
-  uint32_t size;                /* the configured number of voters */
-  bool needs_resize;            /* three nodes or more have one vote, and nobody has chosen that */
-  bool is_forming;              /* `size` is only the default of a young cluster with one voter */
-  bool is_temporary;            /* no other node can join this one */
-  bool may_fail_known;          /* true only on the leader, since no other node knows `may_fail` */
-  uint32_t may_fail;            /* number of voters that can fail without losing the majority */
-  const char *no_vote_reason;   /* why some learners are not promoted */
-  const char *writes_stalled;   /* why this leader's writes do not reach a majority */
-  const char *handover_failure; /* why this leader could not transfer its leadership */
-  const char *other_history;    /* a warning that restored nodes have begun a second history */
-  const char *running_copy;     /* a warning that two processes have one member's id */
-  const char *stopped_copy;     /* a note that a copy of this node has been started */
-  const char *other_cluster;    /* a warning that both clusters of a recovery have running nodes */
+  uint64_t founded_wall_ms;                /* Unix time at which the cluster was founded; 0 if unknown */
+  uint32_t size;                           /* the configured number of voters */
+  bool needs_resize;                       /* three nodes or more have one vote, and nobody has chosen that */
+  bool is_forming;                         /* `size` is only the default of a young cluster with one voter */
+  bool is_temporary;                       /* no other node can join this one */
+  bool may_fail_known;                     /* true only on the leader, since no other node knows `may_fail` */
+  uint32_t may_fail;                       /* number of voters that can fail without losing the majority */
+  const char *no_vote_reason;              /* why some learners are not promoted */
+  const char *writes_stalled;              /* why this leader's writes do not reach a majority */
+  const char *handover_failure;            /* why this leader could not transfer its leadership */
+  const char *other_history;               /* a warning that restored nodes have begun a second history */
+  const char *running_copy;                /* a warning that two processes have one member's id */
+  const char *stopped_copy;                /* a note that a copy of this node has been started */
+  const char *other_cluster;               /* a warning that both clusters of a recovery have running nodes */
   struct coracle_raft_position last_entry; /* of this node's log */
   struct coracle_raft_position lost_entry; /* the last one that the log had, and lacks; index 0: none */
   const struct api_raft_log_stats *progress;
