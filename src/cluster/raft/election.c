@@ -265,6 +265,7 @@ void raft_receive_vote_request(struct coracle_raft *raft, const struct coracle_r
  * it did here: what was given up for that goes on. */
 static void resume_pre_candidacy(struct coracle_raft *raft, const struct raft_peer *peer,
                                  const struct coracle_raft_message *grant) {
+  if (raft->acknowledged.index != 0) return; /* it has learned of lost entries since it asked: lost.c */
   if (raft->role != CORACLE_RAFT_FOLLOWER || raft->leader != 0 || peer->vote != VOTE_REFUSED ||
       grant->round != raft->round || grant->term != raft->term + 1)
     return;

@@ -130,6 +130,31 @@ TEST(it_does_not_vote_again_in_this_term) {
   cluster_free(c);
 }
 
+TEST(a_late_pre_vote_does_not_make_it_a_candidate) {
+  struct cluster *c = begin(3, 5);
+  c->links_by_hand = true;
+  cluster_restart(c, 2);
+  assert_int_equal(cluster_campaign(c, 2), 0);
+  struct coracle_raft_message reply = {.type = CORACLE_RAFT_VOTE_REPLY,
+                                       .from = 1,
+                                       .to = 2,
+                                       .term = status_of(c, 2)->term,
+                                       .round = cluster_find(c, 2, 1, CORACLE_RAFT_VOTE_REQUEST)->round,
+                                       .vote_reply = {.pre = true}};
+  assert_int_equal(cluster_receive(c, 2, &reply), 0);
+  cluster_open(c, 1, 2);
+  cluster_deliver(c, 1, 2, CORACLE_RAFT_ACKNOWLEDGED);
+  cluster_crash(c, 1);
+  cluster_run(c, 3 * ELECTION_TIMEOUT_MS);
+  assert_true(status_of(c, 2)->acknowledged.index != 0 && status_of(c, 2)->leader == 0);
+
+  reply.term++;
+  reply.vote_reply.granted = true;
+  assert_int_equal(cluster_receive(c, 2, &reply), 0);
+  assert_int_equal(status_of(c, 2)->role, CORACLE_RAFT_FOLLOWER);
+  cluster_free(c);
+}
+
 /* The leader alone and this follower had it: that was a majority. */
 TEST(nobody_is_elected_without_what_it_had_acknowledged) {
   struct cluster *c = begin(3, 5);
