@@ -258,6 +258,13 @@ struct health_report_inputs health_gather_inputs(const struct exchange *x, bool 
   return facts;
 }
 
+static void append_entry(struct bytes *out, const char *name, struct coracle_raft_position entry) {
+  field_open_nested(out, name, "{");
+  field_u64(out, "index", entry.index);
+  field_u64(out, "term", entry.term);
+  bytes_append_string(out, "}");
+}
+
 enum api_action cluster_get(struct exchange *x) {
   const struct api_view *view = x->view;
   struct bytes body = {0};
@@ -271,6 +278,9 @@ enum api_action cluster_get(struct exchange *x) {
   field_leader(&body, view);
   field_u64(&body, "commit", view->commit);
   field_u64(&body, "applied", view->applied);
+  /* With these, a client can tell which voter can be elected. */
+  if (view->has_cluster && view->leader == NULL) append_entry(&body, "last_entry", view->report.last_entry);
+  if (view->report.lost_entry.index != 0) append_entry(&body, "lost_entry", view->report.lost_entry);
   field_node_id(&body, "self", view->id);
   field_u64_or_null(&body, "size", view->has_cluster, view->report.size);
   field_u64_or_null(&body, "protocol_version", view->has_cluster, replica_protocol_version(x->replica));
