@@ -16,7 +16,8 @@
 
 enum {
   LISTED_KEYS_MAX = 10000,  /* the values of one filter */
-  REQUEST_ITEMS_MAX = 1000, /* the reads of a request, or the operations of a transaction */
+  REQUEST_ITEMS_MAX = 1000, /* the keys of several fields in a request, or a transaction's operations */
+  ALTERNATIVES_MAX = 32,    /* the keys of one read, if they have several fields */
   REQUEST_BYTES = 512 * 1024,
   ROUNDS_MAX = 8,
   /* A refused row costs its whole transaction, so transactions shrink to this size while rows are refused. */
@@ -219,25 +220,38 @@ static size_t append_read_of_list(struct step *step, size_t n_max, struct slice 
   return n;
 }
 
-/* Appends a read for each of the next keys. Lists for several fields would match all their combinations. */
-static size_t append_read_of_each(struct step *step, size_t n_max) {
-  const struct import_key *key = step->target->key;
+/* Appends a filter for the row's key. */
+static void append_alternative(const struct import_target *target, const struct import_item *row,
+                               struct bytes *out) {
+  const struct import_key *key = target->key;
+  struct slice values[INDEX_FIELDS_MAX];
+  import_key_find_values(key, text_of_row(target, row), values);
+  for (size_t i = 0; i < key->paths.n; i++) {
+    bytes_append_string(out, i > 0 ? "," : "{");
+    bytes_append_slice(out, slice_of_bytes(&key->fields[i].quoted));
+    bytes_append_string(out, ignores_case(key, i, values[i]) ? ":{\"eqCaseless\":" : ":{\"eq\":");
+    bytes_append_slice(out, values[i]);
+    bytes_append_string(out, "}");
+  }
+  bytes_append_string(out, "}");
+}
+
+/* Appends reads for the next keys, which have several fields, and returns their number. Lists would match all
+ * combinations of the values, and a read for each key costs the node twice as much as an alternative. */
+static size_t append_reads_of_alternatives(struct step *step, size_t n_max, struct slice after) {
   struct bytes *out = &step->body;
   size_t n = 0;
-  for (; n < n_max && out->n < REQUEST_BYTES; n++) {
-    struct slice values[INDEX_FIELDS_MAX];
-    import_key_find_values(key, text_of_row(step->target, step->rows.at[step->first + n]), values);
-    if (n > 0) bytes_append_string(out, ",");
-    begin_read(step->target, (struct slice){0}, out);
-    for (size_t i = 0; i < key->paths.n; i++) {
-      bytes_append_string(out, i > 0 ? "," : "{");
-      bytes_append_slice(out, slice_of_bytes(&key->fields[i].quoted));
-      bytes_append_string(out, ignores_case(key, i, values[i]) ? ":{\"eqCaseless\":" : ":{\"eq\":");
-      bytes_append_slice(out, values[i]);
-      bytes_append_string(out, "}");
+  for (; n < n_max && (out->n < REQUEST_BYTES || after.n > 0); n++) {
+    if (n % ALTERNATIVES_MAX == 0) {
+      if (n > 0) bytes_append_string(out, "]}},");
+      begin_read(step->target, after, out);
+      bytes_append_string(out, "{\"$or\":[");
+    } else {
+      bytes_append_string(out, ",");
     }
-    bytes_append_string(out, "}}");
+    append_alternative(step->target, step->rows.at[step->first + n], out);
   }
+  bytes_append_string(out, "]}}");
   return n;
 }
 
@@ -248,7 +262,7 @@ static void take_document(struct step *step, struct slice stored) {
   const struct digest digest = import_key_digest(step->target->key, values);
   HASH_FOR_EACH (struct hash_link, link, &step->keys, digest.low) {
     struct import_item *row = link->item;
-    if (row->key.high == digest.high && row->outcome == IMPORT_WAITS)
+    if (row->key.high == digest.high && row->outcome == IMPORT_WAITS && !row->exists)
       take_match(step->target, row, stored, values);
   }
 }
@@ -266,23 +280,29 @@ static bool take_results(struct step *step, struct bytes *next) {
     if (json_type(documents) != JSON_ARRAY) continue;
     for (struct json_cursor rest = json_open(documents); json_next_element(&rest, &stored);)
       if (json_type(stored) == JSON_OBJECT) take_document(step, stored);
-    if (json_type(after) == JSON_STRING && step->target->key->paths.n == 1) bytes_append_slice(next, after);
+    if (json_type(after) == JSON_STRING && next->n == 0) bytes_append_slice(next, after);
   }
   return true;
 }
 
 static bool find_next_documents(struct step *step) {
-  const size_t n_max = smaller_of(step->size, step->rows.n - step->first);
+  const bool has_one_field = step->target->key->paths.n == 1;
+  size_t n = smaller_of(step->size, step->rows.n - step->first);
   struct bytes after = {0};
   bool is_answered;
-  size_t n;
   do {
     step->body.n = 0;
     bytes_append_string(&step->body, "{\"reads\":[");
-    n = step->target->key->paths.n == 1 ? append_read_of_list(step, n_max, slice_of_bytes(&after))
-                                        : append_read_of_each(step, n_max);
+    n = has_one_field ? append_read_of_list(step, n, slice_of_bytes(&after))
+                      : append_reads_of_alternatives(step, n, slice_of_bytes(&after));
     bytes_append_string(&step->body, "]}");
     is_answered = post(step, "/v1/reads", NULL) && take_results(step, &after);
+    /* A cursor belongs to one read, so large documents are fetched with one read at a time. */
+    if (after.n > 0 && !has_one_field && n > ALTERNATIVES_MAX) {
+      step->size = ALTERNATIVES_MAX;
+      bytes_close(&after);
+      return true;
+    }
   } while (is_answered && after.n > 0);
   bytes_close(&after);
   if (!is_answered) return split_or_refuse(step, n);
