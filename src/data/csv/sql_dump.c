@@ -52,6 +52,9 @@ static bool has_statements(struct slice text) {
 
 enum sql_dump sql_dump_recognise(struct slice file) {
   const struct slice text = {file.at, smaller_of(file.n, BYTES_TRIED)};
+  /* pg_dump's formats "custom" and "tar". */
+  if (begins_with(text, "PGDMP\x01") || (begins_with(text, "toc.dat") && find(text, "PGDMP\x01") != NULL))
+    return SQL_DUMP_POSTGRESQL_ARCHIVE;
   /* These programs sign their dumps in the first comments. The first table may come much later. */
   const struct slice statements = skip_comments(text);
   const struct slice comments = {text.at, statements.n > 0 ? (size_t)(statements.at - text.at) : text.n};
@@ -62,4 +65,21 @@ enum sql_dump sql_dump_recognise(struct slice file) {
   if (!has_statements(text)) return SQL_DUMP_NONE;
   if (find(text, ") ENGINE=") != NULL) return SQL_DUMP_MYSQL;
   return find(text, "CREATE TABLE public.") != NULL ? SQL_DUMP_POSTGRESQL : SQL_DUMP_SQLITE;
+}
+
+bool sql_dump_is_cut_off(struct slice file) {
+  enum { EDGE_BYTES = 512 };
+  const size_t n = smaller_of(file.n, EDGE_BYTES);
+  const struct slice head = {file.at, n}, tail = {file.at + file.n - n, n};
+  /* Users may have appended statements of their own. */
+  if (find(head, "-- PostgreSQL database") != NULL) return find(file, " dump complete") == NULL;
+  if (!begins_with(head, "PRAGMA foreign_keys=OFF;") || find(head, "BEGIN TRANSACTION;") == NULL)
+    return false;
+  return find(file, "COMMIT;") == NULL || find(tail, "\nROLLBACK; -- due to errors") != NULL;
+}
+
+bool sql_dump_lacks_tables(struct slice file) {
+  for (size_t at = 0; at < file.n; at++)
+    if (begins_with((struct slice){file.at + at, file.n - at}, "CREATE ")) return false;
+  return true;
 }

@@ -5,10 +5,24 @@
 
 #include "base/bytes.h"
 
-enum sql_dump { SQL_DUMP_NONE, SQL_DUMP_SQLITE, SQL_DUMP_POSTGRESQL, SQL_DUMP_MYSQL };
+enum sql_dump {
+  SQL_DUMP_NONE,
+  SQL_DUMP_SQLITE,
+  SQL_DUMP_POSTGRESQL,
+  SQL_DUMP_POSTGRESQL_ARCHIVE,
+  SQL_DUMP_MYSQL
+};
 
 /* Looks only at the first 32 KiB, which may have any bytes. A dump without signs of another database counts
  * as SQLite's. */
 enum sql_dump sql_dump_recognise(struct slice file);
+
+/* These read the whole file. */
+
+/* True if the dump begins as pg_dump's or sqlite3's do, but does not end so. Its database would load it
+ * without an error. */
+bool sql_dump_is_cut_off(struct slice file);
+/* True if the dump seems to have only rows, and no statement that creates their tables. */
+bool sql_dump_lacks_tables(struct slice file);
 
 #endif

@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 from client import DEADLINE_S, Answer, request, wait_until
 from cluster import Maker
-from process import run
+from process import BINARY, run
 
 ROOT = Path(__file__).resolve().parents[3]
 sys.path.append(str(ROOT / "test/bench"))
@@ -458,3 +458,38 @@ def test_failure_midway(database: Database, target: Target) -> None:
     assert script.returncode != 0
     assert "is truncated" in target.restore(beginning.decode() + rest, status=1)
     assert target.get("t") == [] and target.declarations() == {}
+
+
+def advise_on_dump(target: Target, *options: str) -> str:
+    """Dumps a database, and removes it and its roles. Returns what `coracle import` says to the file."""
+    server, file = target.database, target.folder / "my shop.sql"
+    server.sql("""CREATE ROLE "it's me"; CREATE ROLE guest""")
+    server.sql('CREATE DATABASE "my shop"')
+    with server.start("-d", "my shop", "-c", """CREATE TABLE boats (id serial PRIMARY KEY, at timestamp);
+            INSERT INTO boats (at) VALUES ('2026-03-01 12:00');
+            ALTER TABLE boats OWNER TO "it's me"; GRANT SELECT ON boats TO guest, PUBLIC""") as psql:
+        assert psql.wait(DEADLINE_S) == 0
+    subprocess.run([find_postgres() / "pg_dump", *options, "-f", file, "my shop"], env=server.environment, check=True)
+    server.sql('DROP DATABASE "my shop"')
+    server.sql("""DROP ROLE "it's me", guest""")
+    words = ["import", file, "--timezone=Europe/Berlin", "--node", target.node.address]
+    return run(target.folder, *words, status=1).stderr
+
+
+@pytest.mark.parametrize("option", ["--format=plain", "--inserts", "--create", "--clean", "--format=custom", "-Ft"])
+def test_the_commands_for_a_dump(target: Target, option: str) -> None:
+    lines = [line for line in advise_on_dump(target, option).splitlines() if line.startswith("  ")]
+    script = "\n".join(lines).replace("/usr/share/coracle", str(ROOT / "packaging"))
+    (target.folder / "coracle").symlink_to(Path(BINARY).resolve())
+    own = {"PATH": f"{target.folder}:{find_postgres()}", "HOME": str(target.folder)}
+    done = subprocess.run(script, shell=True, env=target.database.environment | own, capture_output=True, text=True,
+                          timeout=DEADLINE_S, check=False)
+    for statement in ("DATABASE IF EXISTS dump", 'DATABASE IF EXISTS "my shop"', """ROLE IF EXISTS "it's me", guest"""):
+        target.database.sql(f"DROP {statement}")
+    assert done.returncode == 0, done
+    assert json.loads(target.send("GET", "boats").body) == [{"id": 1, "at": "2026-03-01T11:00:00.000Z"}]
+
+
+def test_no_command_loads_a_dump_that_drops_a_database(target: Target) -> None:
+    advice = advise_on_dump(target, "--create", "--clean")
+    assert "only on a spare" in advice and "<" not in advice
