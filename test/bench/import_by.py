@@ -2,6 +2,7 @@
 """What `coracle import --by` costs, against a merge by id: time, and the command's memory for each row.
 
     python3 -B test/bench/import_by.py BUILD/coracle [--rows 1000000] [--rounds 1] [--unique true|caseless]
+                                       [--by email|shop,email]
 
 One node has a serial table with a unique index on e-mail addresses. The command merges a new value into every row, by
 id and by address in turns, from NDJSON in random order. The memory for each row is the growth of the command's peak
@@ -19,8 +20,10 @@ from measure import ClusterMaker, Failure, ask, import_documents, in_turns, pars
 
 from node import Node
 
-FIELDS = {"id": {"type": "integer", "x-serial": True}, "email": {"type": "string"}, "points": {"type": "integer"}}
-KEYS = {"id": '"id":{0}', "email": '"email":"user{0}@example.org"'}
+FIELDS = {"id": {"type": "integer", "x-serial": True}, "email": {"type": "string"}, "points": {"type": "integer"},
+          "shop": {"type": "integer"}}
+KEYS = {"id": '"id":{0}', "email": '"email":"user{0}@example.org"',
+        "shop,email": '"shop":{0},"email":"user{0}@example.org"'}
 
 
 def write_rows(path: Path, key: str, numbers: list[int], points: int) -> Path:
@@ -33,7 +36,7 @@ def merge(node: Node, file: Path, key: str) -> tuple[float, float, int]:
     """Returns the seconds, the processor seconds of command and node, and the command's peak of memory in bytes."""
     words = [node.binary, "import", file, "--collection=users", "--existing=merge", "--node", node.address]
     began_s, node_before_s, peak_bytes = time.monotonic(), node.processor_s(), 0
-    with subprocess.Popen(words + (["--by=email"] if key == "email" else []), stdin=subprocess.DEVNULL,
+    with subprocess.Popen(words + ([f"--by={key}"] if key != "id" else []), stdin=subprocess.DEVNULL,
                           stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as command:
         # The peak that wait4() reports would include this process's memory before the exec.
         while (ended := os.wait4(command.pid, os.WNOHANG))[0] == 0:
@@ -51,12 +54,12 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
     node = make_cluster(1, ["--expect", "1"]).start().wait_leader()
     file, numbers = make_cluster.folder / "rows.ndjson", list(range(1, options.rows + 1))
     ask(node, "PUT", "/v1/collections/users/schema/current?table=true", {"properties": FIELDS})
-    ask(node, "PUT", f"/v1/collections/users/indexes/email?unique={options.unique}")
-    import_documents(node, write_rows(file, "email", numbers, 0), "users")
+    ask(node, "PUT", f"/v1/collections/users/indexes/{options.by}?unique={options.unique}")
+    import_documents(node, write_rows(file, options.by, numbers, 0), "users")
     random.Random(1).shuffle(numbers)
 
-    results: dict[str, list[tuple[float, float, int]]] = {key: [] for key in KEYS}
-    for points, key in enumerate(in_turns(list(KEYS), options.rounds), 1):
+    results: dict[str, list[tuple[float, float, int]]] = {key: [] for key in ("id", options.by)}
+    for points, key in enumerate(in_turns(list(results), options.rounds), 1):
         results[key].append(merge(node, write_rows(file, key, numbers, points), key))
         if int(node.get(f"/v1/collections/users?points:eq={points}").header("x-total-count")) != options.rows:
             raise Failure(f"the merge by {key} has missed rows")
@@ -65,11 +68,11 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
         print(f"by {key:5}: {seconds:5.1f} s, {processor_s:5.1f} s of CPU, {peak_bytes / 2**20:4.0f} MiB")
 
     few = numbers[:min(20_000, options.rows // 2)]
-    growth_bytes = medians["email"][2] - merge(node, write_rows(file, "email", few, 0), "email")[2]
-    time_ratio, processor_ratio = (medians["email"][i] / medians["id"][i] for i in (0, 1))
+    growth_bytes = medians[options.by][2] - merge(node, write_rows(file, options.by, few, 0), options.by)[2]
+    time_ratio, processor_ratio = (medians[options.by][i] / medians["id"][i] for i in (0, 1))
     print(f"--by takes {time_ratio:.2f} times the time, {processor_ratio:.2f} times the CPU, "
           f"and {growth_bytes / (options.rows - len(few)):.0f} bytes for each row")
 
 
 if __name__ == "__main__":
-    run_benchmark(measure, parser_of(__doc__, rows=1_000_000, rounds=1, unique="true").parse_args())
+    run_benchmark(measure, parser_of(__doc__, rows=1_000_000, rounds=1, unique="true", by="email").parse_args())

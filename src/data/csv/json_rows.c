@@ -50,16 +50,18 @@ static bool take_item_of(const char *option, const char **list, struct slice nam
   return true;
 }
 
-/* Returns the option's item for that column. Its `at` is NULL if there is none. */
+/* Returns the option's last item for that column, as in CSV. Its `at` is NULL if there is none. */
 static struct slice find_item(const struct csv *csv, const char *option, struct slice name, size_t *budget) {
   enum { ITEM_UNITS = 8 };
-  struct slice item;
+  struct slice item, last = {0};
   for (const char *list = csv_list_option(&csv->options, option); list != NULL;) {
-    if (take_item_of(option, &list, name, &item)) return item;
-    csv_next_item(&list, &item);
+    if (take_item_of(option, &list, name, &item))
+      last = item;
+    else
+      csv_next_item(&list, &item);
     budget_spend(budget, ITEM_UNITS + item.n);
   }
-  return (struct slice){0};
+  return last;
 }
 
 /* Applies the options and the schema to a new column, which has only its name. */

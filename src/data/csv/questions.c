@@ -245,7 +245,8 @@ void csv_explain(const struct csv *csv, struct bytes *out) {
   const bool has_list = csv->options.text != NULL || csv->options.numbers != NULL ||
                         csv->options.missing != NULL || csv->options.skip != NULL ||
                         csv->options.rename != NULL;
-  if (additions > 1 || (additions == 1 && has_list))
+  /* A command may repeat these options. */
+  if (is_request && (additions > 1 || (additions == 1 && has_list)))
     bytes_append_string(out, "\n"
                              "Give each option only once; separate several values with commas.");
 }

@@ -25,18 +25,21 @@
       },                                                                                                     \
       {                                                                                                      \
           TEXT_OPTION("skip", "COLUMN,...", offsetof(type, csv.skip)),                                       \
+          .is_list = true,                                                                                   \
           .initial_help = "none",                                                                            \
           .max = 64 * 1024,                                                                                  \
           .help = "Columns to leave out. An import also takes top-level fields of JSON.",                    \
       },                                                                                                     \
       {                                                                                                      \
           TEXT_OPTION("rename", "COLUMN=FIELD,...", offsetof(type, csv.rename)),                             \
+          .is_list = true,                                                                                   \
           .initial_help = "none",                                                                            \
           .max = 64 * 1024,                                                                                  \
           .help = "Columns to store under other names. An import also takes top-level fields of JSON.",      \
       },                                                                                                     \
       {                                                                                                      \
           TEXT_OPTION("missing", "WORD,...", offsetof(type, csv.missing)),                                   \
+          .is_list = true,                                                                                   \
           .initial_help = "none",                                                                            \
           .max = 256,                                                                                        \
           .help = "Words that mean \"no value\" in columns of numbers or booleans, such as N/A. Such cells " \
@@ -51,6 +54,7 @@
       },                                                                                                     \
       {                                                                                                      \
           NUMBER_OPTION("last", "LINE", offsetof(type, csv.last)),                                           \
+          .last_counts = true,                                                                               \
           .initial_help = "the last line of the file",                                                       \
           .min = 1,                                                                                          \
           .max = UINT32_MAX,                                                                                 \
@@ -59,18 +63,21 @@
       },                                                                                                     \
       {                                                                                                      \
           CHOICE_OPTION("decimal", offsetof(type, csv.decimal)),                                             \
+          .last_counts = true,                                                                               \
           .choices = CSV_DECIMALS,                                                                           \
           .initial = "auto",                                                                                 \
           .help = "The decimal separator: a comma as in 1.234,50, or a point as in 1,234.50.",               \
       },                                                                                                     \
       {                                                                                                      \
           CHOICE_OPTION("separator", offsetof(type, csv.separator)),                                         \
+          .last_counts = true,                                                                               \
           .choices = CSV_SEPARATORS,                                                                         \
           .initial = "auto",                                                                                 \
           .help = "The character that separates columns.",                                                   \
       },                                                                                                     \
       {                                                                                                      \
           CHOICE_OPTION("quotes", offsetof(type, csv.quotes)),                                               \
+          .last_counts = true,                                                                               \
           .choices = CSV_QUOTES,                                                                             \
           .initial = "auto",                                                                                 \
           .help = "How cells are quoted. With double, a cell may be enclosed in double quotes. With none, "  \
@@ -79,6 +86,7 @@
       },                                                                                                     \
       {                                                                                                      \
           CHOICE_OPTION("escapes", offsetof(type, csv.escapes)),                                             \
+          .last_counts = true,                                                                               \
           .choices = CSV_ESCAPES,                                                                            \
           .initial = "auto",                                                                                 \
           .help = "With backslash, a backslash escapes the next character, as in the files of MySQL. "       \
@@ -92,6 +100,7 @@
       },                                                                                                     \
       {                                                                                                      \
           CHOICE_OPTION("short", offsetof(type, csv.short_rows)),                                            \
+          .last_counts = true,                                                                               \
           .choices = CSV_SHORTS,                                                                             \
           .initial = "refuse",                                                                               \
           .help = "Whether a row may have fewer cells than there are columns. The missing cells at the end " \
@@ -99,6 +108,7 @@
       },                                                                                                     \
       {                                                                                                      \
           NUMBER_OPTION("header", "LINE", offsetof(type, csv.header)),                                       \
+          .last_counts = true,                                                                               \
           .initial_help = "the first line of the file, after any title lines",                               \
           .min = 1,                                                                                          \
           .max = UINT32_MAX,                                                                                 \
@@ -106,7 +116,7 @@
       },                                                                                                     \
   {                                                                                                          \
     TEXT_OPTION("encoding", "NAME", offsetof(type, csv.encoding)),                                           \
-        .initial_help = "detected, or asked for", .max = 64,                                                 \
+        .last_counts = true, .initial_help = "detected, or asked for", .max = 64,                            \
         .help = "The file's character encoding, named as in iconv(1), such as windows-1252.",                \
   }
 

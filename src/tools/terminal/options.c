@@ -401,7 +401,7 @@ static bool read_option(const struct option_command *command, int argc, char **a
     return false;
   }
   const bool is_repeated = given[option - command->options];
-  if (is_repeated && option->kind != OPTION_TEXTS && !option->is_list) {
+  if (is_repeated && option->kind != OPTION_TEXTS && !option->is_list && !option->last_counts) {
     bytes_printf(error, "--%s is given twice", option->name);
     return false;
   }

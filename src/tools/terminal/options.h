@@ -43,6 +43,7 @@ struct option {
   /* A further rule for a value that parsed: NULL when it is fine, else what is wrong: "is not ...". */
   const char *(*refuse)(const void *field);
   bool is_list;         /* TEXT: a repeated option counts as one, with commas between its values */
+  bool last_counts;     /* a later value replaces the earlier one, so that an advised value can be appended */
   bool has_no_variable; /* the option says what one command does, so the environment must not set it */
 };
 

@@ -47,7 +47,7 @@ def offers(errors: str) -> list[str]:
 
 
 def commands(errors: str) -> list[str]:
-    return re.findall(r"^  ((?:coracle|sqlite3) .*)$", errors, re.MULTILINE)
+    return re.findall(r"^  ((?:coracle|sqlite3|iconv) .*)$", errors, re.MULTILINE)
 
 
 @pytest.mark.parametrize("form", ["csv", "ndjson"])
@@ -116,6 +116,48 @@ def test_a_key_that_no_index_can_have(table: Keyed) -> None:
     assert "no index can have a field of that name" in shell(table, command).stderr
 
 
+@pytest.mark.parametrize(("form", "rows", "given", "advised"), [
+    ("csv", [{"v": 1, "x": "a", "y": "b"}], "--skip=x", "--skip=y"),
+    ("ndjson", [{"a": 1, "nam": "b"}], "--rename=a=v", "--rename=nam=name"),
+    ("csv", [{"v": "?"}, {"v": "n/a"}, {"v": 1}], "--missing=n/a", "--missing='?'"),
+    ("csv", [{"v": 1.5}, {"v": 1.0}], "--decimal=comma", "--decimal=point"),
+    ("ndjson", [{"v": 1, "name_": "a"}], "--rename=name_=nme", "--rename=name_=name"),
+])
+def test_advice_on_top_of_the_same_option(table: Keyed, form: str, rows: list[Json], given: str, advised: str) -> None:
+    table.declare(id=SERIAL, v={"type": "number"}, name=TEXT)
+    command = f"{save(table, form, rows)} {given}"
+    assert advised in offers(shell(table, command).stderr)
+    done = shell(table, f"{command} {advised}")
+    assert done.returncode == 0 and table.values()[-1] == 1, done
+
+
+@pytest.mark.parametrize("form", ["csv", "ndjson"])
+@pytest.mark.parametrize(("name", "given"), [("ID", ""), ("old", "--rename=old=id"), ("old", "--id=old")])
+def test_advice_to_ignore_the_ids(table: Keyed, form: str, name: str, given: str) -> None:
+    command = save(products(table), form, [{name: 9, "no": 2, "price": 11}]) + " --existing=merge --by=no"
+    replaces = given.startswith("--id")
+    assert f"{'replace --id with' if replaces else 'pass'} --skip={name}\n" in shell(table, f"{command} {given}").stderr
+    assert shell(table, f"{command} {'' if replaces else given} --skip={name}").returncode == 0
+    assert table.rows("id", "price") == [(1, 11), (2, 20)]
+
+
+def test_no_advice_on_a_key_that_would_fail(table: Keyed) -> None:
+    command = save(products(table), "csv", [{"article": 2, "price": 11}]) + " --existing=merge --by=article"
+    errors = shell(table, command).stderr
+    assert "add --rename" in errors and commands(errors) == []
+    assert "--id and --by name the same column" in shell(table, f"{command} --id=article").stderr
+    assert shell(table, f"{command} --rename=article=no").returncode == 0
+
+
+def test_the_command_after_a_merge_with_generated_ids(table: Keyed) -> None:
+    words = save(products(table), "csv", [{"no": 2}]).split()[1:]
+    text, _ = converse([BINARY, *words, "--existing=merge"], ["n", "", ""], table.folder)
+    refused = table.folder / "rows.refused.csv"
+    refused.write_text(refused.read_text().replace(",2\n", ",3\n"))
+    assert shell(table, commands(text.replace("\r", ""))[0]).returncode == 0
+    assert table.rows("no") == [(2,), (1,), (3,)]
+
+
 @pytest.mark.parametrize("existing", ["merge", "replace"])
 def test_enter_takes_the_unique_field(table: Keyed, existing: str) -> None:
     words = save(products(table), "csv", [{"no": 2, "price": 11}, {"no": 1, "price": 21}]).split()[1:]
@@ -147,19 +189,38 @@ DUMP = "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE {0}(id intege
        "INSERT INTO {0} VALUES(1,'Swallow');\nCOMMIT;\n"
 
 
-def test_a_dump_of_sqlite(table: Keyed) -> None:
-    (table.folder / "my shop.sql").write_text(DUMP.format(table.name))
+def paste(table: Keyed, errors: str) -> subprocess.CompletedProcess[str]:
+    return shell(table, "\n".join(commands(errors)))
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
+def test_a_dump_of_sqlite(table: Keyed, encoding: str) -> None:
+    text = DUMP.format(table.name).replace("v text", "v datetime").replace("Swallow", "2026-03-01 12:00")
+    (table.folder / "my shop.sql").write_text(text, encoding=encoding)
     (table.folder / "my shop.db").write_text("another file")
-    done = table.run("import", "my shop.sql", "--new-ids", cwd=table.folder, status=1)
-    assert [shell(table, line).returncode for line in commands(done.stderr)] == [0, 0]
-    assert table.values() == ["Swallow"]
+    done = table.run("import", "my shop.sql", "--new-ids", "--timezone=+01:00", cwd=table.folder, status=1)
+    if encoding == "utf-16":
+        done = paste(table, done.stderr)
+    assert paste(table, done.stderr).returncode == 0
+    assert table.values() == ["2026-03-01T11:00:00.000Z"]
+
+
+def test_a_dump_that_loads_in_part_is_not_imported(table: Keyed) -> None:
+    (table.folder / "shop.sql").write_text(DUMP.format(table.name) + "INSERT INTO missing VALUES(1);\n")
+    done = table.run("import", "shop.sql", cwd=table.folder, status=1)
+    assert paste(table, done.stderr).returncode == 1 and table.documents() == []
+
+
+POSTGRESQL = "--\n-- PostgreSQL database dump\n--\n\n\\restrict x\nSET statement_timeout = 0;\n"
 
 
 @pytest.mark.parametrize(("text", "advice"), [
-    ("--\n-- PostgreSQL database dump\n--\n\n\\restrict x\nSET statement_timeout = 0;\n", "from-postgres.sql"),
+    (POSTGRESQL + "CREATE TABLE t ();\n-- PostgreSQL database dump complete\n", "from-postgres.sql"),
+    (POSTGRESQL + "CREATE TABLE t ();\n", "end is missing"),
+    (DUMP.format("t").replace("COMMIT;", ""), "end is missing"),
     ("/*M!999999\\- enable the sandbox mode */\n-- MariaDB dump 10.19\n", "MySQL or MariaDB"),
     ("\ufeff/* x */ create table t (a);\r\n", "sqlite3"),
-    ("BEGIN;\nINSERT INTO t VALUES (1);\n", "sqlite3"),
+    ("BEGIN;\nINSERT INTO t VALUES (1);\n", "creates no tables"),
 ])
 def test_other_dumps(table: Keyed, text: str, advice: str) -> None:
     assert advice in table.load(text)

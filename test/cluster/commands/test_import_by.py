@@ -171,6 +171,16 @@ def test_large_documents_and_small_requests(make_cluster: Maker, tmp_path: Path)
         assert table.upsert(text, "no", existing="replace", status=0).stdout.startswith(outcome)
 
 
+def test_pages_of_a_key_of_several_fields(table: Keyed) -> None:
+    """Goal: no document is missed if the first read of a request has several pages, and others follow it."""
+    table.index("a,b")
+    for outcome, letter in (("70 created", "a"), ("0 created, 70 replaced", "b")):
+        text = as_json([{"a": n % 7, "b": n // 7, "v": letter * (100_000 if letter == "a" and n < 30 else 1)}
+                        for n in range(70)])
+        assert table.upsert(text, "a,b", existing="replace", status=0).stdout.startswith(outcome)
+    assert table.values() == ["b"] * 70
+
+
 def test_a_limited_token_and_the_undo(table: Keyed) -> None:
     before = products(table).documents()
     secret = ("--secret-file", table.node.folder.parent / "secret")

@@ -141,11 +141,12 @@ def test_the_warning_stands_next_to_the_question(move: Move) -> None:
 
 
 def test_wrong_zones_are_refused(move: Move) -> None:
-    move.sql("CREATE TABLE zoned (n integer, at datetime); INSERT INTO zoned VALUES (1, '2026-03-01 12:00')")
+    move.sql("""CREATE TABLE zoned (n integer, at datetime, unix datetime);
+        INSERT INTO zoned VALUES (1, '2026-03-01 12:00', 1700000000)""")
     for zones, status, why in [
         ("UTC +01:00", 2, "given twice"), ("zoned.at=", 2, "needs a zone"), ("zoned.at=Mars", 1, "Mars is unknown"),
         ("zoned.no=UTC", 1, 'no column "zoned.no"'), ("UTC zoned.n=UTC", 1, "does not become times"),
-        ("zoned.at=UTC Zoned.at=+01:00", 1, "Choose one"),
+        ("zoned.at=UTC Zoned.at=+01:00", 1, "Choose one"), ("UTC zoned.unix=+01:00", 1, "from a moment in UTC"),
     ]:
         assert why in move.run_without_change(*(f"--timezone={zone}" for zone in zones.split()), status=status)
     move.file.write_text("id\n1\n")

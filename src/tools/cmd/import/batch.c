@@ -288,9 +288,10 @@ void import_take_failure(struct import_target *target, struct import_item *item,
     item->conflicts_n++;
     target->has_lost_race = true;
   } else if (target->key != NULL && has_taken_id) {
-    import_refuse_item(
-        target, item,
-        slice_of("a document with another key has this id. To ignore the file's ids, pass --skip=id"));
+    struct bytes why = {0};
+    bytes_printf(&why, "a document with another key has this id. %s", bytes_text(&target->id_advice));
+    import_refuse_item(target, item, slice_of_bytes(&why));
+    bytes_close(&why);
   } else if (has_taken_id) {
     /* That is no error if both documents are equal. If the schema has completed the line, the node has
      * compared them. Otherwise the item is marked, and the stored document is fetched later. */
@@ -430,5 +431,6 @@ void import_target_close(struct import_target *target) {
   bytes_close(&target->body);
   bytes_close(&target->line);
   bytes_close(&target->operations);
+  bytes_close(&target->id_advice);
   free(target->sent);
 }

@@ -59,6 +59,8 @@ struct import {
 
 /* Finds the key of --by, and gives it to the target. False: `why` has the reason, or else client->error. */
 bool import_choose_key(struct import *, struct bytes *why);
+/* Sets the target's advice on ignoring the file's ids. JSON reveals their field only while it is read. */
+void import_update_id_advice(struct import *);
 /* Tells the user which --by would find the documents. At a terminal, the user may set that option so. */
 void import_propose_key(struct import *);
 

@@ -107,6 +107,7 @@ static const struct option OPTIONS[] = {
     },
     {
         TEXT_OPTION("documents", "FIELD", offsetof(struct import_options, documents)),
+        .last_counts = true,
         .initial_help = "the documents are at the top level of the JSON file",
         .max = 1024,
         .help = "The field of a JSON file that contains the documents, such as features or hits/hits. A "
@@ -141,6 +142,7 @@ static const struct option OPTIONS[] = {
     },
     {
         CHOICE_OPTION("unix", offsetof(struct import_options, csv.unix_unit)),
+        .last_counts = true,
         .choices = CSV_UNIX_UNITS,
         .initial = "auto",
         .help = "The unit of times that are numbers since 1970. With auto, they are taken only if their size "
@@ -157,6 +159,7 @@ static const struct option OPTIONS[] = {
     },
     {
         CHOICE_OPTION("dates", offsetof(struct import_options, csv.dates)),
+        .last_counts = true,
         .choices = CSV_DATE_ORDERS,
         .initial = "auto",
         .help = "Whether a date such as 01/03/2026 begins with the day or the month. It applies to the dates "
@@ -164,6 +167,7 @@ static const struct option OPTIONS[] = {
     },
     {
         NUMBER_OPTION("century", "YEAR", offsetof(struct import_options, csv.century)),
+        .last_counts = true,
         .initial_help = "asked for",
         .min = CSV_CENTURY_MIN,
         .max = CSV_CENTURY_MAX,
@@ -724,6 +728,7 @@ static int store_file(struct import *import) {
       if (!import->is_interactive) import_warn_of_doubled_backslashes(import);
       return 1;
     }
+    if (import->target.key != NULL) import_update_id_advice(import);
     is_stored = merged_ids_remove_copies(&import->merged_ids, &import->target, &import->batch,
                                          id_copy_field(import)) &&
                 import_store(&import->target, &import->batch);

@@ -251,6 +251,7 @@ struct import_target {
   bool has_lost_race;      /* another writer has come between a row's look-up and its write */
   bool cannot_continue;    /* the last failure would come again at any node */
   struct bytes operations; /* owned; for the rows that have found their documents */
+  struct bytes id_advice;  /* owned; for a row whose id contradicts its key */
 };
 
 /* Looks for the cluster and its leader. False: client->error has the reason. */

@@ -108,6 +108,16 @@ static bool is_named_by_option(struct import *import) {
   return true;
 }
 
+/* A strict schema refuses an index on a field that it does not know. A name with a path is left to the node.
+ */
+static bool is_unknown_to_schema(const struct import *import, struct slice field) {
+  const bool may_be_path =
+      import->source.form != IMPORT_CSV && (*field.at == '/' || memchr(field.at, '.', field.n) != NULL);
+  return import->schema != NULL && schema_has_field_types(import->schema) && !may_be_path &&
+         !slice_is(field, "id") &&
+         schema_summarize_field(import->schema, field, &(size_t){SIZE_MAX}).kinds == 0;
+}
+
 static void explain_missing_index(const struct import *import, struct slice others, struct bytes *why) {
   struct slice names[NAMED_MAX];
   struct bytes index = {0}, field = {0};
@@ -115,6 +125,7 @@ static void explain_missing_index(const struct import *import, struct slice othe
   size_t i = 0;
   for (; i < n; i++, field.n = 0) {
     if (!append_field_of(import, names[i], &field) || !can_be_indexed(slice_of_bytes(&field))) break;
+    if (is_unknown_to_schema(import, slice_of_bytes(&field))) break;
     if (i > 0) bytes_append_string(&index, ",");
     /* In JSON, a name may be a path already. */
     if (import->source.form == IMPORT_CSV ||
@@ -126,12 +137,20 @@ static void explain_missing_index(const struct import *import, struct slice othe
   if (i < n) {
     bytes_append_string(why, "--by names “");
     terminal_show(names[i], SIZE_MAX, why);
-    bytes_append_string(
-        why, field.n > 0
-                 ? "”, but no index can have a field of that name. Store the column under a plainer one"
-                 : "”, but the file has no such column to import");
+    if (field.n == 0)
+      bytes_append_string(why, "”, but the file has no such column to import");
+    else if (!can_be_indexed(slice_of_bytes(&field)))
+      bytes_append_string(
+          why, "”, but no index can have a field of that name. Store the column under a plainer one");
+    else
+      bytes_append_string(why,
+                          "”, but the schema has no such field. If it has another name there, add --rename");
   } else if (n > INDEX_FIELDS_MAX) {
     bytes_printf(why, "--by needs a unique index, which can have at most %d fields", INDEX_FIELDS_MAX);
+  } else if (slice_is(slice_of_bytes(&index), "id") && import->reading.csv.id != NULL) {
+    bytes_append_string(
+        why,
+        "--id and --by name the same column. Keep --id if it has the documents' ids, and otherwise --by");
   } else if (slice_is(slice_of_bytes(&index), "id")) {
     bytes_append_string(why, "--by names the ids, by which documents are found anyway. Leave it out");
   } else {
@@ -140,7 +159,8 @@ static void explain_missing_index(const struct import *import, struct slice othe
     append_index_command(import, slice_of_bytes(&index), why);
   }
   if (others.n > 0)
-    bytes_printf(why, "\nThe collection's unique indexes allow:%.*s", (int)others.n, others.at);
+    bytes_printf(why, "\nIn place of your --by, the collection's unique indexes allow:%.*s", (int)others.n,
+                 others.at);
   bytes_close(&index);
   bytes_close(&field);
 }
@@ -210,6 +230,22 @@ bool import_choose_key(struct import *import, struct bytes *why) {
     is_chosen = check_key_column(import, i, why);
   if (is_chosen) import->target.key = &import->key;
   return is_chosen;
+}
+
+void import_update_id_advice(struct import *import) {
+  const struct import_source *source = &import->source;
+  const struct csv *csv = source->converts_json ? &source->json_rows.csv : &source->csv;
+  const struct csv_column *column = csv_find_field(&csv->columns, slice_of("id"));
+  const char *option = import->reading.csv.id;
+  struct bytes name = {0}, *advice = &import->target.id_advice;
+  if (column != NULL && (option == NULL || source->form == IMPORT_CSV))
+    csv_append_column_name(csv, (size_t)(column - csv->columns.all), &name);
+  else
+    bytes_append_string(&name, option != NULL ? option : "id");
+  advice->n = 0;
+  bytes_printf(advice, "To ignore the file's ids, %s --skip=", option != NULL ? "replace --id with" : "pass");
+  shell_word_append(advice, slice_of_bytes(&name));
+  bytes_close(&name);
 }
 
 /* ---- A proposal ---- */

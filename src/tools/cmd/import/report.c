@@ -50,7 +50,11 @@ static void append_options(const struct import_options *options, struct bytes *o
 static void append_command(const struct import_options *options, struct bytes *out) {
   bytes_append_string(out, "  coracle import ");
   shell_word_append(out, slice_of(options->file));
-  append_options(options, out);
+  /* Only a terminal's answer can combine a merge with generated ids, which find no document anyway. */
+  struct import_options allowed = *options;
+  if (allowed.existing == IMPORT_MERGE && (allowed.new_ids || allowed.first_id != NULL))
+    allowed.existing = IMPORT_FAIL;
+  append_options(&allowed, out);
   bytes_append_string(out, "\n");
 }
 

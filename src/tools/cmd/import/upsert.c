@@ -134,11 +134,8 @@ static enum import_outcome outcome_of_change(const struct import_item *row) {
 
 static void refuse_other_id(struct import_target *target, struct import_item *row, struct slice stored_id) {
   struct bytes why = {0};
-  bytes_printf(
-      &why,
-      "the document with this key has the id %.*s, but the row has another. To ignore the file's ids, "
-      "pass --skip=id",
-      (int)stored_id.n, stored_id.at);
+  bytes_printf(&why, "the document with this key has the id %.*s, but the row has another. %s",
+               (int)stored_id.n, stored_id.at, bytes_text(&target->id_advice));
   import_refuse_item(target, row, slice_of_bytes(&why));
   bytes_close(&why);
 }

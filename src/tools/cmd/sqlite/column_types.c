@@ -261,6 +261,12 @@ static void check_requests(struct catalog *catalog, const struct sql_table *tabl
     database_fail(catalog->db,
                   "--timezone names the column \"%s\", which does not become times. Leave its zone out",
                   column->name);
+  const bool has_only_numbers = (column->seen.types & SQL_NUMBERS) && !column->seen.lacks_zone;
+  if (column->zone->column != NULL && kind == CONVERT_TIME && has_only_numbers && !zone_is_utc(column->zone))
+    database_fail(catalog->db,
+                  "--timezone names the column \"%s\", but its numbers count from a moment in UTC. Leave its "
+                  "zone out",
+                  column->name);
 }
 
 void choose_conversions(struct catalog *catalog, struct sql_table *table) {
