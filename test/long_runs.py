@@ -62,6 +62,11 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
             pytest("cluster/storage/test_torture.py", TORTURE_ROUNDS=size("ROUNDS", scaled(300, least=8))),
             pytest("cluster/storage/test_disk_calls.py", CALLS="all"),
         ],
+        "scrub": [
+            pytest(
+                "cluster/storage/test_scrub.py", "-k", "no_damage", SCRUB_SECONDS=size("SECONDS", scaled(600, least=12))
+            ),
+        ],
         "once": [
             pytest("cluster/transactions/test_exactly_once.py", TORTURE_ROUNDS=size("KILLS", scaled(200, least=8))),
         ],
@@ -120,6 +125,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
             pytest("cluster/recovery/test_undo_model.py", UNDO_SEEDS=f"1..{scaled(500)}"),
             pytest("cluster/recovery/test_undo_change_model.py", CHANGE_SEEDS=f"1..{scaled(300)}"),
             pytest("cluster/recovery/test_undo_series_model.py", SERIES_SEEDS=f"1..{scaled(500)}"),
+            pytest("cluster/recovery/test_undo_declarations_model.py", DECLARATION_SEEDS=f"1..{scaled(350)}"),
         ],
         "year": [
             pytest("clients/year/test_year.py", YEARS=size("YEARS", scaled(10)), YEAR_ROUNDS=20, YEAR_ORDERS=3000),
