@@ -128,7 +128,7 @@ def test_advice_on_top_of_the_same_option(table: Keyed, form: str, rows: list[Js
     command = f"{save(table, form, rows)} {given}"
     assert advised in offers(shell(table, command).stderr)
     done = shell(table, f"{command} {advised}")
-    assert done.returncode == 0 and table.values()[-1] == 1, done
+    assert done.returncode == 0 and float(table.values()[-1]) == 1, done
 
 
 @pytest.mark.parametrize("form", ["csv", "ndjson"])
