@@ -415,7 +415,8 @@ WITH keys AS (
   JOIN pg_index ON indrelid = part_id
   CROSS JOIN generate_series(1, indnkeyatts) AS position
   CROSS JOIN pg_get_indexdef(indexrelid, position, true) AS expression
-  CROSS JOIN regexp_replace(expression, '^(?:lower|upper)\((".*"|\w+)(?:::text)?\)$', '\1') AS column_sql
+  CROSS JOIN regexp_replace(expression, -- 'coracle export' writes the COLLATE
+    '^(?:lower|upper)\(((?:"[^"]*")+|\w+)(?:::text)?(?: COLLATE "C")?\)$', '\1') AS column_sql
   LEFT JOIN :fields f ON (f.table_id, quote_ident(attname)) = (p.table_id, column_sql)
     AND (expression = column_sql OR indcollation[position - 1] <> 0) -- lower() of a range is something else
   LEFT JOIN pg_collation c ON c.oid = indcollation[position - 1]

@@ -224,6 +224,16 @@ def test_rules(database: Database, target: Target) -> None:
     assert declared["profiles"]["schema"]["properties"]["id"] == {"type": "integer"}
 
 
+def test_the_caseless_indexes_of_an_export(database: Database, target: Target) -> None:
+    """Goal: an index that `coracle export --format postgresql` has written comes back as it was."""
+    database.sql("""CREATE TABLE users (id serial PRIMARY KEY, email text, "Nick" varchar(9));
+        CREATE UNIQUE INDEX ON users (lower(email COLLATE "C"));
+        CREATE UNIQUE INDEX ON users (lower("Nick" COLLATE "C"));
+        INSERT INTO users (email, "Nick") VALUES ('ann', 'a')""")
+    assert "Uniqueness that is lost" not in target.move()
+    assert target.post("users", email="ANN") == target.post("users", Nick="A") == "not_unique"
+
+
 def test_keys_and_names(database: Database, target: Target) -> None:
     odd = '"Order ""%s\' $$ \\ :keep\x1b"'
     database.sql(f"""
