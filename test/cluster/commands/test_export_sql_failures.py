@@ -174,3 +174,13 @@ def test_a_terminal(tmp_path: Path) -> None:
     assert terminal.end(b"")[0] == 0
     assert "100 %  2 of 2 documents" in terminal.text and "Exported 2 documents in 1 table" in terminal.text
     assert not any(text in terminal.text for text in ("\x1b]", "\x9b", "\u202e"))
+
+
+def test_a_collection_that_the_token_may_not_read_is_not_empty(shared_trio: Cluster, tmp_path: Path) -> None:
+    node = shared_trio.wait_leader()
+    Database(node).put("boats/1", {})
+    token = node.request("POST", "/v1/tokens", '{"name":"t","may":"read","collections":["oars"]}').json()["token"]
+    options = "--file=a.db", "--allow-empty", "--node", node.address
+    assert "may read in oars" in fail(tmp_path, *options, "--tables=oars,boats", status=6, CORACLE_TOKEN=token)
+    run(tmp_path, "export", *options, "--tables=oars", cwd=tmp_path, status=0, CORACLE_TOKEN=token)
+    assert Sqlite(tmp_path / "a.db", {}).sql("SELECT count(*) FROM oars") == [(0,)]

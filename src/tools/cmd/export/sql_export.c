@@ -100,6 +100,23 @@ static enum outcome read_cluster(struct sql_export *e) {
   return outcome;
 }
 
+/* A node leaves out the collections that the token may not read. --allow-empty must not take one of those for
+ * an empty collection, so a count asks the node. */
+static enum outcome require_permissions(struct sql_export *e) {
+  if (!e->plan.is_partial || e->plan.chosen == NULL || e->options->backup != NULL) return OUTCOME_DONE;
+  enum outcome outcome = OUTCOME_DONE;
+  for (struct slice list = slice_of(e->plan.chosen), name;
+       outcome == OUTCOME_DONE && query_next_item(&list, &name);) {
+    if (export_find_table(&e->plan, name) != NULL) continue;
+    char *collection = memory_strndup(name.at, name.n);
+    const struct document_options whole = {.arguments = {.at = {collection}, .n = 1},
+                                           .timeout_ms = e->options->timeout_ms};
+    outcome = request_count(e->client, &whole, &(uint64_t){0});
+    free(collection);
+  }
+  return outcome;
+}
+
 /* A misspelt name, or the wrong cluster, must not give an empty export in silence. */
 static bool check_collections(struct sql_export *e) {
   struct export_plan *plan = &e->plan;
@@ -150,6 +167,7 @@ static enum outcome make_plan(struct sql_export *e) {
     outcome = export_read_file(&e->plan, e->options->backup) ? OUTCOME_DONE : OUTCOME_FAILED;
   /* A full spool stops the reading, so its error replaces that of a truncated backup. */
   if (!check_spool(e)) return OUTCOME_FAILED;
+  if (outcome == OUTCOME_DONE) outcome = require_permissions(e);
   if (outcome != OUTCOME_DONE) return outcome;
   if (!check_collections(e)) return OUTCOME_MISSING;
   return complete_plan(&e->plan) && check_spool(e) ? OUTCOME_DONE : OUTCOME_FAILED;
