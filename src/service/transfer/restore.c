@@ -186,6 +186,7 @@ static void count_batch(const struct exchange *x, struct restore *r, struct bulk
     const bool exists = store_get(replica_store(x->replica), write->collection, write->id) != NULL;
     const enum document_outcome if_exists = r->replaces ? DOCUMENT_REPLACED : DOCUMENT_KEPT;
     restore_scope_count(&r->scope, x, write->collection, exists ? if_exists : DOCUMENT_CREATED);
+    restore_migration_count(&r->settings.migration, write->collection, &write->draft.completed);
     writer_finish(batch, write);
   }
   writer_restart(batch);
@@ -326,9 +327,11 @@ static enum api_action check_store(struct exchange *x, struct restore *r, enum r
   if (r->replaces || r->keeps || !restore_scope_has_documents(&r->scope, x)) return API_WORKING;
   struct error error;
   error_set(&error, PROBLEM_NOT_EMPTY,
-            "The cluster already has documents. Restore into an empty cluster, or use existing=replace, "
+            "%s, or use existing=replace, "
             "which overwrites documents that have the same id and deletes none. To add only the missing "
-            "documents, use existing=keep.");
+            "documents, use existing=keep.",
+            r->scope.chosen.n > 0 ? "One of the chosen collections already has documents. Choose empty ones"
+                                  : "The cluster already has documents. Restore into an empty cluster");
   return restore_stop(x, r, 0, &error);
 }
 

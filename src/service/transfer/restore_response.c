@@ -70,7 +70,13 @@ enum api_action restore_respond_finished(struct exchange *x, const struct restor
     rejections_append_fields(rejections, &body);
   }
   restore_scope_append_fields(&r->scope, r->keeps, &body);
-  if (r->is_dry_run) field_bool(&body, "dry_run", true);
+  if (r->is_dry_run) {
+    field_bool(&body, "dry_run", true);
+    field_text(
+        &body, "dry_run_note",
+        "Unique values, orphans, free space and the backup's declarations were not checked, so the restore "
+        "may store less.");
+  }
   restored_settings_append_fields(&r->settings, &body);
   restored_references_append_fields(&r->references, &body);
   if (r->tokens_n > 0) field_u64(&body, "tokens", r->tokens_n);

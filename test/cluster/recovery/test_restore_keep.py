@@ -4,6 +4,10 @@ Method: real nodes with related tables. A restore whose body is held back lets o
 
 import itertools
 import json
+import os
+import re
+import shlex
+import signal
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -39,6 +43,11 @@ def back_up(node: Node) -> Path:
 
 def restore(node: Node, *words: Any, **more: Any) -> Any:
     return json.loads(command(node, "restore", *words, "--output=json", **more).stdout)
+
+
+def paste_repeat(node: Node, output: str, **more: Any) -> Any:
+    (line,) = re.findall(r"coracle (restore --existing keep [^\r\n]*)", output)
+    return command(node, *shlex.split(line), **more)
 
 
 def state_of(node: Node) -> Any:
@@ -107,6 +116,7 @@ def test_a_taken_unique_value_is_reported_with_its_orphans(node: Node) -> None:
     db, file = Database(node), back_up(node)
     db.delete("customers/1")
     db.put("customers/9", {"email": "c1@example.com"})
+    assert "Unique values, orphans, free space" in command(node, "restore", file, *KEEP, "--dry-run").stdout
     failed = command(node, "restore", file, *KEEP, status=1).stderr
     assert "customers/1: " in failed and "The first orphans: 3, 6" in failed and "again with --existing keep" in failed
     db.put("customers/9", {"email": "c9@example.com"})
@@ -121,7 +131,9 @@ def test_missing_documents_follow_a_table_that_has_changed(node: Node) -> None:
     fields = {"id": INVOICE["id"], "customer": INVOICE["customer"], "paid": {"type": "boolean", "default": False}}
     declare_table(node, "invoices", fields | {"sum": {"type": "number", "minimum": 2, "x-renamed-from": "total"}})
     declarations = declarations_of(node)
-    assert restore(node, file, *KEEP)["created"] == 3 and declarations_of(node) == declarations
+    counted, done = restore(node, file, *KEEP, "--dry-run"), restore(node, file, *KEEP)
+    assert counted["migrated_tables"] == done["migrated_tables"] and counted["created"] == 3
+    assert done["created"] == 3 and declarations_of(node) == declarations
     assert db.get("invoices/3") == {"id": 3, "customer": 1, "sum": 3, "paid": False}
     assert "invoices:" not in command(node, "restore", file, "--existing=replace", "--dry-run", status=1).stdout
 
@@ -162,6 +174,47 @@ def test_a_repeat_completes_the_declarations(node: Node) -> None:
     assert state_of(node) == before
 
 
+@pytest.mark.parametrize("is_piped", [False, True])
+def test_the_printed_command_adds_missing_declarations(node: Node, is_piped: bool) -> None:
+    db, before = Database(node), state_of(node)
+    file = back_up(node).rename(node.folder / "last night's")
+    source, more = (["-"], {"input": file.read_text()}) if is_piped else ([file], {})
+    command(node, "drop", "customers", "invoices", "--declarations", "--yes")
+    assert "customers: add the table" in command(node, "restore", *KEEP, "--dry-run", *source, **more).stdout
+
+    # The unique index is rejected, and the collection gets its other declarations.
+    db.put("customers/9", {"id": 9, "email": "c1@example.com"})
+    failed = command(node, "restore", *KEEP, *source, status=1, **more).stderr
+    db.delete("customers/9")
+    assert "restore --existing" not in paste_repeat(node, failed, **more).stderr and state_of(node) == before
+
+    # A restore that has not seen the interruption offers the additions, but no replacement.
+    db.refer("invoices", "customer", "customers", "refuse")
+    before = state_of(node)
+    db.delete("customers/indexes/email")
+    listed = command(node, "restore", *KEEP, *source, **more).stderr
+    assert "--declare=customers " in listed and state_of(node) != before
+    paste_repeat(node, listed, **more)
+    assert state_of(node) == before
+    named = command(node, "restore", *KEEP, "--declare=invoices", *source, **more).stderr
+    assert "replace the reference" in named.partition("does NOT make")[2] and state_of(node) == before
+
+
+def test_an_interrupt_prints_the_command_that_finishes(node: Node) -> None:
+    db, file, before = Database(node), back_up(node), state_of(node)
+    command(node, "drop", "customers", "invoices", "--declarations", "--yes")
+    text, pipe = file.read_text(), node.folder / "pipe"
+    os.mkfifo(pipe)
+    with begin(node.folder, "restore", pipe, *KEEP, "--node", node.address) as restoring, pipe.open("w") as feed:
+        feed.write(text[:text.index('{"end"')])
+        feed.flush()
+        wait_until("a part is stored", lambda: db.count("invoices") > 0)
+        restoring.send_signal(signal.SIGINT)
+        assert restoring.wait(DEADLINE_S) == -signal.SIGINT
+        paste_repeat(node, restoring.stderr.read(), input=text)
+    assert state_of(node) == before
+
+
 @pytest.mark.long
 @pytest.mark.elections
 @pytest.mark.parametrize("path", ["/v1/collections/invoices?limit=1", "/v1/indexes"])
@@ -199,7 +252,7 @@ def test_tables_chooses_collections(node: Node) -> None:
         assert state_of(node) == before
     for wrong in ("collections=", "collections=a/b", "collections=~tokens", "declare=a", "existing=keep&tokens=true"):
         assert node.request("POST", f"/v1/collections?{wrong}", file.read_text(), NDJSON).code == "invalid_parameter"
-    for wrong in ("--tables=a,,b", "--tables=a&existing=replace", "--check"):
+    for wrong in ("--tables=a,,b", "--tables=a&existing=replace", "--check", "--declare=a"):
         command(node, "restore", file, "--dry-run", wrong, status=2)
 
 

@@ -5,6 +5,7 @@
 #include "declarations/schemas.h"
 #include "declarations/search.h"
 #include "filter/query.h"
+#include "offline/past.h"
 #include "schema/extensions.h"
 #include "tables/names.h"
 #include "terminal/clock.h"
@@ -21,6 +22,7 @@ enum {
 
 void restore_preview_open(struct restore_preview *p, const struct restore_options *options) {
   *p = (struct restore_preview){.options = options, .backup.path = options->file};
+  if (options->declare != NULL) bytes_append_string(&p->declarable, options->declare);
   if (options->tables == NULL) return;
   for (struct slice list = slice_of(options->tables), name; query_next_item(&list, &name);)
     *ARRAY_PUSH(p->chosen) = (struct chosen_table){.name = name};
@@ -169,6 +171,11 @@ static bool has_declarations(const struct declarations *all, const char *collect
   return false;
 }
 
+/* Only --existing replace takes such a step. An index is not replaced, but made unique. */
+static bool is_replacement(const struct step *step) {
+  return step->present != NULL && step->wanted->kind != DECLARED_INDEX;
+}
+
 /* Returns the list that the step belongs to, or NULL if it is no difference that the user must know of. */
 static struct bytes *list_of(struct restore_preview *p, const struct step *step) {
   const struct declared *wanted = step->wanted;
@@ -176,10 +183,11 @@ static struct bytes *list_of(struct restore_preview *p, const struct step *step)
   if (wanted == NULL || wanted->uses_removed_field || step->action == STEP_RECREATE ||
       step->action == STEP_VERIFY || step->action == STEP_FINISH_TABLE)
     return NULL;
-  if (p->options->existing == RESTORE_KEEP)
-    return has_declarations(&p->cluster, wanted->collection) ? &p->left_out : &p->changes;
-  const bool is_replacement = step->present != NULL && wanted->kind != DECLARED_INDEX;
-  return is_replacement && p->options->existing == RESTORE_FAIL ? NULL : &p->changes;
+  if (p->options->existing == RESTORE_KEEP) {
+    const bool is_declarable = past_list_has(slice_of_bytes(&p->declarable), slice_of(wanted->collection));
+    return is_declarable && !is_replacement(step) ? &p->changes : &p->left_out;
+  }
+  return is_replacement(step) && p->options->existing == RESTORE_FAIL ? NULL : &p->changes;
 }
 
 void restore_preview_compare(struct restore_preview *p, struct client *client) {
@@ -192,6 +200,9 @@ void restore_preview_compare(struct restore_preview *p, struct client *client) {
   for (size_t i = 0; i < p->cluster.items.n; i++)
     if (p->cluster.items.at[i].is_extended) follow_table(&p->backup, &p->cluster.items.at[i]);
   declarations_sort(&p->backup);
+  for (size_t i = 0; i < p->backup.collections.n; i++)
+    if (!has_declarations(&p->cluster, p->backup.collections.at[i]))
+      undo_offer_add_table(&p->declarable, slice_of(p->backup.collections.at[i]));
 
   struct plan plan = {.file = &p->backup, .cluster = &p->cluster};
   plan_compare(&plan);
@@ -200,16 +211,18 @@ void restore_preview_compare(struct restore_preview *p, struct client *client) {
     struct bytes *list = list_of(p, &step);
     step.needs_prune = false;
     if (list != NULL) step_append(&step, list);
+    if (list == &p->left_out && !is_replacement(&step))
+      undo_offer_add_table(&p->incomplete, slice_of(step.wanted->collection));
   }
   ARRAY_CLOSE(plan.steps);
-  for (size_t i = 0; i < p->backup.collections.n; i++)
-    if (!has_declarations(&p->cluster, p->backup.collections.at[i]))
-      undo_offer_add_table(&p->undeclared, slice_of(p->backup.collections.at[i]));
 }
 
-void restore_preview_append(const struct restore_preview *p, struct bytes *out) {
+void restore_preview_append_changes(const struct restore_preview *p, struct bytes *out) {
   if (p->changes.n > 0) bytes_append_string(out, "The restore changes these declarations:\n");
   bytes_append_slice(out, slice_of_bytes(&p->changes));
+}
+
+void restore_preview_append_left_out(const struct restore_preview *p, struct bytes *out) {
   if (p->left_out.n > 0)
     bytes_append_string(out, "It does NOT make these changes, since their collections have declarations:\n");
   bytes_append_slice(out, slice_of_bytes(&p->left_out));
@@ -223,5 +236,6 @@ void restore_preview_close(struct restore_preview *p) {
   declarations_close(&p->cluster);
   bytes_close(&p->changes);
   bytes_close(&p->left_out);
-  bytes_close(&p->undeclared);
+  bytes_close(&p->declarable);
+  bytes_close(&p->incomplete);
 }

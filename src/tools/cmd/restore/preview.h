@@ -24,9 +24,12 @@ struct restore_preview {
 
   /* The result of restore_preview_compare(). */
   bool is_known;
-  struct bytes changes;    /* a line for each declaration that the restore adds or changes; owned */
-  struct bytes left_out;   /* likewise for those that --existing keep leaves out; owned */
-  struct bytes undeclared; /* the collections that have declarations only in the backup, with commas; owned */
+  struct bytes changes;  /* a line for each declaration that the restore adds or changes; owned */
+  struct bytes left_out; /* likewise for those that --existing keep leaves out; owned */
+  /* Two lists of collections, with commas; owned. */
+  struct bytes
+      declarable; /* --existing keep may add declarations: these have none, or --declare names them */
+  struct bytes incomplete; /* they lack a declaration, which --existing keep leaves out */
 };
 
 void restore_preview_open(struct restore_preview *, const struct restore_options *);
@@ -36,8 +39,9 @@ void restore_preview_take_line(void *preview, const struct backup_line *);
 bool restore_preview_require_tables(const struct restore_preview *, struct client *);
 /* Looks up the cluster's declarations. A failure only leaves `is_known` false. */
 void restore_preview_compare(struct restore_preview *, struct client *);
-/* Appends the changes and the declarations that are left out, each under its heading. */
-void restore_preview_append(const struct restore_preview *, struct bytes *out);
+/* Each of these appends its list under a heading, unless the list is empty. */
+void restore_preview_append_changes(const struct restore_preview *, struct bytes *out);
+void restore_preview_append_left_out(const struct restore_preview *, struct bytes *out);
 void restore_preview_close(struct restore_preview *);
 
 #endif

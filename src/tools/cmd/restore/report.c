@@ -122,6 +122,8 @@ static void print_dry_run(const json_t *answer) {
     bytes_append_string(&text,
                         "The backup's tokens would be restored too, unless you pass --without-tokens.\n");
   bytes_append_string(&text, "This is a dry run, so nothing was changed.\n");
+  printable_append(&text, string_field(answer, "dry_run_note"));
+  bytes_append_string(&text, "\n");
   client_print(&text);
   bytes_close(&text);
 }

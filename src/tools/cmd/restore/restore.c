@@ -1,12 +1,14 @@
 /* The options of `coracle restore`, and its steps: it checks the backup, asks, and sends it. */
 #include "cmd/restore/restore.h"
 
+#include "base/shell_word.h"
 #include "cmd/backup_text.h"
 #include "cmd/commands.h"
 #include "cmd/documents/bulk.h"
 #include "cmd/restore/preview.h"
 #include "cmd/undo/offer.h"
 #include "terminal/clock.h"
+#include "terminal/signals.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -37,6 +39,15 @@ static const struct option OPTIONS[] = {
         .max = RESTORE_NAMES_BYTES_MAX,
         .has_no_variable = true,
         .help = "Restore only these collections, with their declarations, and no tokens.",
+    },
+    {
+        TEXT_OPTION("declare", "COLLECTION,...", offsetof(struct restore_options, declare)),
+        .initial_help = "none",
+        .max = RESTORE_NAMES_BYTES_MAX,
+        .has_no_variable = true,
+        .help = "With --existing keep: add the missing declarations of these collections, even if they have "
+                "some. "
+                "This finishes an interrupted restore.",
     },
     {
         FLAG_OPTION("dry-run", offsetof(struct restore_options, dry_run)),
@@ -70,7 +81,10 @@ static bool check_options(const void *values, struct bytes *why) {
   if (options->check && (options->tables != NULL || options->dry_run))
     return reject_argument("--check",
                            "checks the whole file, without a cluster: leave out --tables and --dry-run", why);
-  return options->tables == NULL || check_collection_list(options->tables, why);
+  if (options->declare != NULL && options->existing != RESTORE_KEEP)
+    return reject_argument("--declare", "needs --existing keep", why);
+  return (options->tables == NULL || check_collection_list(options->tables, why)) &&
+         (options->declare == NULL || check_collection_list(options->declare, why));
 }
 
 static const struct option_command COMMAND = {
@@ -230,19 +244,24 @@ static void append_warning(const struct client *client, const struct restore_opt
         out, "Tokens and their rights will be overwritten too, unless you pass --without-tokens.\n");
 }
 
-/* Lists the declarations, and asks the user before a cluster with documents is changed. */
-static bool confirm(struct client *client, const struct restore_options *options,
-                    const struct restore_preview *preview) {
+static void list_declarations(const struct restore_options *options, const struct restore_preview *preview,
+                              bool lists_changes) {
   struct bytes text = {0};
-  restore_preview_append(preview, &text);
+  if (lists_changes) restore_preview_append_changes(preview, &text);
+  restore_preview_append_left_out(preview, &text);
   if (options->dry_run && options->client.output == CLIENT_TEXT)
     client_print(&text);
   else if (options->dry_run || options->existing == RESTORE_KEEP || isatty(STDERR_FILENO))
     fputs(bytes_text(&text), stderr);
   if (options->dry_run && !preview->is_known)
     fputs("coracle restore: warning: the declarations were not compared\n", stderr);
+  bytes_close(&text);
+}
 
-  text.n = 0;
+/* Asks the user before a cluster with documents is changed. */
+static bool confirm(struct client *client, const struct restore_options *options,
+                    const struct restore_preview *preview) {
+  struct bytes text = {0};
   const bool asks = options->existing != RESTORE_FAIL && !options->yes && !options->dry_run &&
                     strcmp(options->file, "-") != 0;
   if (asks) append_warning(client, options, preview, &text);
@@ -269,7 +288,8 @@ static void advise_options(struct client *client) {
 
 /* The uploads of one restore. */
 struct upload {
-  struct bytes path;            /* owned */
+  struct bytes path;            /* without the parameter declare; owned */
+  const char *declare;          /* that parameter for the next upload; NULL: none */
   char change[RETRY_KEY_BYTES]; /* the id that makes them one change in the history */
   uint64_t revision;            /* of an entry that one of them has written; 0: none is known */
   uint64_t before;              /* the cluster's revision before them; 0: it is not known */
@@ -299,11 +319,15 @@ static bool send_backup(struct client *client, struct backup_source *source, str
                                             .type = "application/x-ndjson",
                                             .rewind = rewind_backup_source,
                                             .read = read_backup_source};
-  const char *path = bytes_text(&upload->path);
+  struct bytes whole_path = {0};
+  bytes_append_slice(&whole_path, slice_of_bytes(&upload->path));
+  if (upload->declare != NULL) bytes_printf(&whole_path, "&declare=%s", upload->declare);
+  const char *path = bytes_text(&whole_path);
   /* The uploads of a file are numbered, so that an abandoned one cannot undo later writes. */
   if (source->is_large_file) client_fetch_stamp(client, path, stream.type);
   const bool is_stored = source->is_file ? client_post_change(client, path, upload->change, &stream)
                                          : client_post_once(client, path, &stream);
+  bytes_close(&whole_path);
   if (upload->revision == 0) upload->revision = revision_of_change(&client->reply);
   const struct slice response = response_of(client, JSON_OBJECT);
   if (number_of(response, "documents") + number_of(response, "stored") > 0 ||
@@ -316,17 +340,25 @@ static bool send_backup(struct client *client, struct backup_source *source, str
   return json_type(field_of(response, "rejections")) == JSON_ARRAY;
 }
 
+/* Returns the list of collections if one option or parameter can hold it, and otherwise NULL. */
+static const char *as_option(struct bytes *names) {
+  return names->n > 0 && names->n <= RESTORE_NAMES_BYTES_MAX ? bytes_text(names) : NULL;
+}
+
+/* Returns --declare for a repeat, or NULL. A failed attempt may have stored some declarations of a
+ * collection, which must not keep the others out. */
+static const char *declare_of_repeat(const struct restore_options *options, struct restore_preview *preview) {
+  const char *declarable = as_option(&preview->declarable);
+  return options->existing == RESTORE_KEEP && declarable != NULL ? declarable : options->declare;
+}
+
 /* Sends the backup. If a leader failure interrupts the upload, sends it again where that is safe. */
 static bool send_backup_with_retries(struct client *client, struct backup_source *source,
                                      const struct restore_options *options, struct upload *upload) {
   /* A retry meets what the failed attempt has stored, so it needs --existing, and a seekable file. */
   const bool may_repeat = source->is_file && (options->existing != RESTORE_FAIL || options->dry_run);
   bool is_stored = send_backup(client, source, upload);
-  /* The failed attempt may have stored some declarations of a collection, which must not keep the others out.
-   */
-  struct bytes *undeclared = &source->preview.undeclared;
-  if (options->existing == RESTORE_KEEP && undeclared->n > 0 && undeclared->n <= RESTORE_NAMES_BYTES_MAX)
-    bytes_printf(&upload->path, "&declare=%s", bytes_text(undeclared));
+  upload->declare = declare_of_repeat(options, &source->preview);
   for (int i = 1; !is_stored && may_repeat && source->error == 0 && i < ATTEMPTS_MAX; i++) {
     if (!reply_is_unavailable(&client->reply) && !reply_has_error_code(&client->reply, "stale_attempt"))
       break;
@@ -408,6 +440,72 @@ static void print_undo(struct client *client, const struct restore_options *opti
   bytes_close(&text);
 }
 
+/* ---- Finishing a restore with --existing keep ---- */
+
+/* Appends the heading, and a command that repeats the restore. `tables` and `declare` may be NULL. */
+static void append_repeat(const struct client *client, const struct cluster_view *view,
+                          const struct backup_source *source, const char *heading, const char *tables,
+                          const char *declare, struct bytes *out) {
+  const struct restore_options *options = source->preview.options;
+  bytes_printf(out, "%s, %s:\n  coracle restore --existing keep", heading,
+               source->is_file ? "run" : "pipe the backup into");
+  /* With the equals sign, a name that begins with a hyphen is no option. No name needs quotes. */
+  if (tables != NULL) bytes_printf(out, " --tables=%s", tables);
+  if (declare != NULL) bytes_printf(out, " --declare=%s", declare);
+  if (options->edited) bytes_append_string(out, " --edited");
+  append_connection_options(client, view, out);
+  shell_argument_append(out, slice_of(source->is_file ? options->file : "-"));
+  bytes_append_string(out, "\n");
+}
+
+static struct bytes interrupt_notice; /* complete before the handler is set */
+
+static void on_interrupt(int number) {
+  const ssize_t written = write(STDERR_FILENO, interrupt_notice.data, interrupt_notice.n);
+  (void)written; /* nothing else can be done */
+  signals_die(number);
+}
+
+/* Sends the backup. An interrupt meanwhile ends the command with advice. */
+static bool send_interruptibly(struct client *client, const struct cluster_view *view,
+                               struct backup_source *source, const struct restore_options *options,
+                               struct upload *upload) {
+  if (options->existing != RESTORE_KEEP || options->dry_run)
+    return send_backup_with_retries(client, source, options, upload);
+  bytes_append_string(
+      &interrupt_notice,
+      "\ncoracle restore: interrupted; a part of the backup may be stored, and references may be "
+      "unverified.\n");
+  if (!view->has_history_off) bytes_append_string(&interrupt_notice, SEE_HISTORY_ADVICE);
+  append_repeat(client, view, source, "To finish the restore", options->tables,
+                declare_of_repeat(options, &source->preview), &interrupt_notice);
+  signals_catch_interrupt_once(on_interrupt);
+  const bool is_sent = send_backup_with_retries(client, source, options, upload);
+  signals_reset_interrupts();
+  bytes_close(&interrupt_notice);
+  return is_sent;
+}
+
+/* A plain repeat would leave out the missing declarations of a collection that has got some. */
+static void print_repeat(const struct client *client, const struct cluster_view *view,
+                         struct backup_source *source, bool is_unfinished) {
+  struct restore_preview *preview = &source->preview;
+  const struct restore_options *options = preview->options;
+  const char *incomplete = as_option(&preview->incomplete);
+  /* A pipe is compared after the restore, when the collections may no longer be declarable. */
+  const char *declare =
+      !source->is_previewed && incomplete != NULL ? incomplete : declare_of_repeat(options, preview);
+  struct bytes text = {0};
+  if (is_unfinished)
+    append_repeat(client, view, source, "To finish the restore", options->tables, declare, &text);
+  else if (incomplete != NULL)
+    append_repeat(client, view, source,
+                  "To add the missing declarations too, as after an interrupted restore",
+                  options->dry_run ? options->tables : incomplete, incomplete, &text);
+  fputs(bytes_text(&text), stderr);
+  bytes_close(&text);
+}
+
 /* ---- The command ---- */
 
 /* Reports an upload that the node has dealt with. */
@@ -435,22 +533,31 @@ static bool restore_into(struct client *client, const struct restore_options *op
     restore_preview_compare(&source->preview, client);
     /* A failed request may have led away from the leader. */
     if (!source->preview.is_known && !client_find_leader(client, NULL)) return false;
+    list_declarations(options, &source->preview, true);
   }
   if (!confirm(client, options, &source->preview)) return false;
 
-  struct upload upload = {0};
+  struct upload upload = {.declare = options->declare};
   append_path(options, view->summary[0] == '\0', &upload.path);
   retry_make_key(upload.change);
   /* A pipe's declarations are not known yet. */
   if (offers_undo(options, view) && (!source->is_previewed || may_change_declarations(&source->preview)))
     upload.before = undo_offer_read_revision(client);
-  const bool is_sent = send_backup_with_retries(client, source, options, &upload);
+  const bool is_sent = send_interruptibly(client, view, source, options, &upload);
   /* The first line of a pipe is known only once it has been sent. */
   if (is_sent && !source->is_file) way_back_warn(client, way_back, protocol_version_of(&source->text));
   const bool is_done = is_sent && finish(client, options, source);
+  const bool has_rejections = is_sent && number_of(response_of(client, JSON_OBJECT), "rejected") > 0;
   if (!is_done) client_print_error(client);
   if (offers_undo(options, view) && (is_sent || upload.may_have_documents))
     print_undo(client, options, source, view, &upload);
+  if (is_sent && !source->is_previewed && (options->dry_run || options->existing == RESTORE_KEEP)) {
+    restore_preview_compare(&source->preview, client);
+    list_declarations(options, &source->preview, options->dry_run);
+  }
+  const bool is_unfinished = !options->dry_run && (is_sent ? has_rejections : upload.may_have_documents);
+  if (options->existing == RESTORE_KEEP && (is_sent || is_unfinished))
+    print_repeat(client, view, source, is_unfinished);
   bytes_close(&upload.path);
   return is_done;
 }

@@ -17,7 +17,8 @@ struct restore_options {
   struct client_options client;
   enum restore_mode existing;
   bool without_tokens, check, edited, dry_run, yes;
-  const char *tables; /* NULL: all collections */
+  const char *tables;  /* NULL: all collections */
+  const char *declare; /* NULL: --existing keep changes no collection that has declarations */
   const char *file;
 };
 
