@@ -289,6 +289,18 @@ test('what a token may not do is not offered', { timeout: LIMIT_MS }, async (t) 
   assert.equal(await watcher.button(/^Download/).count(), 0);
 });
 
+test('a document that opens before the sign-in gets its form', { timeout: LIMIT_MS }, async (t) => {
+  const page = await open(t, 'about:blank');
+  const isOpen = page.locator('dialog.editor').waitFor();
+  await page.route('**/v1/**', (route) => isOpen.then(() => route.continue()));
+  const refused = page.waitForResponse('**/tickets/schema/current');
+  await page.goto(`${cluster.followers[0].url}/#/c/tickets/17`);
+  await refused;
+  await type(page, 'Token', tokens.reader);
+  await page.keyboard.press('Enter');
+  await page.getByText('Go to the JSON').waitFor();
+});
+
 test('the token in use is renewed, limited and removed', { timeout: LIMIT_MS }, async (t) => {
   await add('own', 'manage');
   const { page, see, press, choose, newToken } = await visit(t, '/tokens', tokens.own);

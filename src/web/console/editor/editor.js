@@ -20,6 +20,7 @@ import { may, onRights } from '../shared/rights.js';
 import { go } from '../shared/route.js';
 import { remove, restore, revision, stored } from '../shared/stored.js';
 import { TheirVersion } from '../shared/their_version.js';
+import { token } from '../shared/token.js';
 import { tellUndo } from '../shared/undo_line.js';
 import { UndoOutlook } from '../shared/undo_outlook.js';
 import { withDialogs } from '../frame/with_dialogs.js';
@@ -200,8 +201,7 @@ export class Editor {
     this.showRights();
     const loading = this.id === undefined ? Promise.resolve(undefined) : stored(this.collection, this.id);
     const opened = loading.then((found) => found?.text ?? copy, () => undefined);
-    // The JSON can be edited without a form.
-    const [seen, form] = await Promise.all([loading, formFor(this, opened).catch(() => undefined)]);
+    const [seen, form] = await Promise.all([loading, this.loadForm(opened)]);
     const unique = form && !seen && !copy ? await uniqueFields(this).catch(() => []) : [];
     this.form = form;
     if (form) this.field.element.before(form.element);
@@ -215,6 +215,16 @@ export class Editor {
     this.showForm();
     this.firstFocus().focus();
     this.look();
+  }
+
+  /** The JSON can be edited without a form. Only the document's request asks for a token, so the other requests are
+   * repeated if the user has signed in meanwhile. @param {Promise<string | undefined>} opened the document's text */
+  async loadForm(opened) {
+    const used = token();
+    const [form] = await Promise.all([formFor(this, opened).catch(() => undefined), opened]);
+    if (token() === used) return form;
+    this.referencesLoaded = this.loadReferences();
+    return formFor(this, opened).catch(() => undefined);
   }
 
   /** A table's new document is typed into the form, which has all its fields. */
