@@ -102,6 +102,20 @@ test('a reference from another collection refuses the delete before any change',
   await listed(page, 'pins').click();
   await pick(page, 'Delete collection');
   await see(page, 'the reference from board to boards');
+
+  // A late child refuses the drop, so the line must stop before the index.
+  await send('PUT', 'pins/1', { id: 1 });
+  await send('PUT', 'pins/indexes/n');
+  await press(page, 'Cancel');
+  await pick(page, 'Delete collection');
+  await see(page, /the index(es)? on .*\bn\b/);
+  await send('PUT', 'tags/references/pin?to=pins');
+  await send('PUT', 'tags/1', { pin: 1 });
+  await assert.rejects(runLine(dialog(page)));
+  await send('GET', 'pins/indexes/n');
+  await send('DELETE', 'tags/1');
+  await send('DELETE', 'tags/references/pin');
+  await send('PUT', 'pins/references/board?to=boards');
   await runLine(dialog(page));
   assert.deepEqual(await stateOf('pins'), []);
 });

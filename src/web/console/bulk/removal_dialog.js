@@ -77,9 +77,11 @@ export class RemovalDialog {
     this.look().catch((error) => say(this.scope, messageOf(error)));
   }
 
+  /** The line stops at a refusal, since documents that stay must keep their schema. */
   curlLine() {
     const url = here().url + pathOf(this.collection);
-    return this.steps.map(({ path }) => curl(url + path, { method: 'DELETE' })).join('; ');
+    const request = { method: 'DELETE', options: ['--fail-with-body'] };
+    return this.steps.map(({ path }) => curl(url + path, request)).join(' && ');
   }
 
   /** Shows what a delete would remove now, or why it is refused. Returns whether it is allowed. */
