@@ -12,12 +12,11 @@ import { curl } from '../shared/curl.js';
 import { declarationsOf } from '../shared/declarations.js';
 import { stepsOf, valueAt } from '../shared/fields.js';
 import { pointerTo, read } from '../shared/json.js';
-import { askList, filterFor, rowsOf } from '../shared/list.js';
+import { askList, filterFor, firstForFilter, rowsOf } from '../shared/list.js';
 import { here } from '../shared/nodes.js';
 import { ask, newKey, pathOf, Problem, write } from '../shared/request.js';
 import { queryText } from '../shared/route.js';
 import { isOnlyForLists } from '../shared/search.js';
-import { stored } from '../shared/stored.js';
 import { lastRevision, revisionBefore } from '../shared/undo_line.js';
 
 const OPERATIONS_MAX = 128; // of a transaction
@@ -83,20 +82,24 @@ export function curlForRows(collection, chosen, edit) {
 
 /** Lists all matches at one moment. A change moves a document in a ranking, so pages could have it twice. It may also
  * rename the parent of a later one.
- * @param {string} collection @param {Pairs} filters @param {number} [fieldsSince] */
-export async function allMatches(collection, filters, fieldsSince) {
+ * @param {string} collection @param {Pairs} filters @param {number} [fieldsSince]
+ * @param {boolean} [isWhole] whether the rows have all fields, and not only the id */
+export async function allMatches(collection, filters, fieldsSince, isWhole = false) {
   const request = { headers: { Accept: 'application/x-ndjson' }, fieldsSince };
-  const { text } = await askList(collection, [...filters, ['fields', 'id'], ['with', 'revision']], request);
+  /** @type {Pairs} */
+  const fields = isWhole ? [] : [['fields', 'id']];
+  const { text } = await askList(collection, [...filters, ...fields, ['with', 'revision']], request);
   return rowsOf(`[${text.trim().replaceAll('\n', ',')}]`);
 }
 
 /** Whether a document differs from its row only by what the action `null` writes. If a proxy hides the references, any
- * field may be one. @param {Row} row @param {Stored} now
+ * field may be one. @param {Row} row @param {Row} now
  * @param {import('../shared/declarations.js').Declarations} declarations */
-function isOnlyNulled({ members }, now, { references, columns }) {
-  const seen = Array.from(members, ([name, { source }]) => `${JSON.stringify(name)}:${source}`);
+function isOnlyNulled(row, now, { references, columns }) {
+  const documentOf = (/** @type {Row} */ { members }) =>
+    read(`{${Array.from(members, ([name, { source }]) => `${JSON.stringify(name)}:${source}`).join(',')}}`);
   const pointers = references.map(({ field }) => pointerTo(stepsOf(field)));
-  return editsOf(read(`{${seen.join(',')}}`), read(now.text)).every(({ steps, after }) => {
+  return editsOf(documentOf(row), documentOf(now)).every(({ steps, after }) => {
     if (after?.source === 'null') return pointers.length === 0 || pointers.includes(pointerTo(steps));
     return columns.some(({ name, rules }) => name === steps[0] && rules.timestamp === 'updated');
   });
@@ -137,6 +140,8 @@ export class Transactions {
     this.last = undefined;
     /** @type {import('../shared/declarations.js').Declarations | undefined} */
     this.declarations = undefined;
+    /** Whether the queue has whole documents, and not only their ids. */
+    this.hasWholeRows = !filters;
   }
 
   get isDone() {
@@ -157,9 +162,14 @@ export class Transactions {
     return undefined;
   }
 
-  /** @param {Pairs} filters */
+  /** A delete may set a later match's reference to null, after which it matches no more. Only the whole document tells
+   * that from somebody else's change. @param {Pairs} filters */
   async queueAll(filters) {
-    this.queue = await allMatches(this.collection, filters, this.fieldsSince);
+    if (this.edit.mayCascade) {
+      const { references } = (this.declarations ??= await declarationsOf(this.collection));
+      this.hasWholeRows = references.some((reference) => reference.on_delete === 'null');
+    }
+    this.queue = await allMatches(this.collection, filters, this.fieldsSince, this.hasWholeRows);
     this.after = undefined;
   }
 
@@ -210,21 +220,23 @@ export class Transactions {
   }
 
   /** An earlier transaction may have deleted a queued document, or set its reference to null. That is no conflict.
-   * Returns whether it has, and updates the queue. @param {number} index */
+   * Returns whether it has, and updates the queue. The next documents are often its siblings, so they are checked too.
+   * @param {number} index */
   async followOwnCascade(index) {
-    const row = this.queue[index];
-    const now = await stored(this.collection, row.id);
-    if (!now) {
-      this.changed += this.queue.splice(index, 1).length;
-      return true;
-    }
-    const revision = Number(now.etag.replace(/\D/g, ''));
-    const mayBeOwn = revision > Math.max(row.revision, this.before ?? 0) && revision <= (this.last ?? 0);
-    if (this.filters || !mayBeOwn) return false; // a match is listed again
-    this.declarations ??= await declarationsOf(this.collection);
-    if (!isOnlyNulled(row, now, this.declarations)) return false;
-    this.queue[index] = { ...row, revision };
-    return true;
+    const rows = firstForFilter(this.queue.slice(index, index + OPERATIONS_MAX));
+    const listed = await allMatches(this.collection, [filterFor(rows)], undefined, this.hasWholeRows);
+    const current = new Map(listed.map((row) => [row.id, row]));
+    const declarations = (this.declarations ??= await declarationsOf(this.collection));
+    const remaining = rows.flatMap((row) => {
+      const now = current.get(row.id);
+      if (!now) return [];
+      const mayBeOwn = now.revision > Math.max(row.revision, this.before ?? 0) && now.revision <= (this.last ?? 0);
+      const isOwn = this.hasWholeRows && mayBeOwn && isOnlyNulled(row, now, declarations);
+      return [isOwn ? { ...row, revision: now.revision } : row];
+    });
+    this.queue.splice(index, rows.length, ...remaining);
+    this.changed += rows.length - remaining.length;
+    return remaining[0] !== rows[0];
   }
 
   /** Takes the document that has failed out of the queue. @param {{operation: number, problem: any}} failure */
