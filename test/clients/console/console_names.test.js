@@ -201,6 +201,52 @@ test('a change reaches all matches although it renames their own parent', OPTION
   assert.deepEqual(await idsOf('crew?name:ne=Mutineer'), [2000]);
 });
 
+test('a delete reaches all matches although it sets their references to null', OPTIONS, async (t) => {
+  // The bosses 1 and 2 match too, and their children are in later transactions.
+  const bossOf = (id) => (id <= 2 ? 1 : 2);
+  await fillWith(cluster.leader, 'staff', 1100, (id) => ({ id, name: id <= 2 ? 'Chief' : 'Hand', boss: bossOf(id) }));
+  await send('PUT', 'staff/2000', { id: 2000, name: 'Hand', boss: 3 });
+  await send('PUT', 'staff/references/boss?to=staff&on_delete=null');
+  const page = await open(t, urlOf('staff?boss:named=chief'));
+  // Somebody else changes two rows. The delete then sets the reference of the second to null.
+  const interfere = async (route) => {
+    await send('PATCH', 'staff/998', { boss: 2000 });
+    await send('PATCH', 'staff/999', { name: 'Mate' });
+    await route.continue();
+  };
+  await page.route('**/v1/transactions', interfere, { times: 1 });
+  await pick(page, 'Delete all 1,100');
+  await see(dialog(page), 'null');
+  await press(page, 'Delete 1,100 documents');
+  await dialog(page).waitFor({ state: 'detached' });
+  assert.deepEqual(await idsOf('staff?sort=id'), [998, 999, 2000]);
+  await see(page, 'Deleted 1,098 of 1,100 documents.');
+});
+
+test('the matches in the own text do not wait for the names', OPTIONS, async (t) => {
+  await fill('owners', [{ id: 1, name: 'Tern' }, { id: 2, name: 'Gull' }]);
+  await fill('boats', [{ id: 1, name: 'Swift', owner: 1 }, { id: 2, name: 'Tern', owner: 2 }, { id: 3, owner: 2 }]);
+  await refer('boats', 'owner', 'owners');
+  const page = await open(t, urlOf('boats'));
+  let release;
+  const released = new Promise((resolve) => (release = resolve));
+  await page.route(/boats\?.*filter=/, (route) => released.then(() => route.continue()));
+  await type(page, SEARCH, 'gull');
+  await see(page, 'No match so far.');
+  await type(page, SEARCH, 'tern');
+  await shows(page, ['2']);
+  await see(page, 'Still searching the names of parents');
+  await row(page, '2').getByRole('checkbox').check();
+  await pick(page, 'Export');
+
+  release();
+  await shows(page, ['1', '2']);
+  const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download as NDJSON')]);
+  assert.deepEqual(readFileSync(await download.path(), 'utf8').match(/(?<="id":)\d/g), ['1', '2']);
+  await see(page, 'Includes matches in the names of parents');
+  assert.ok(await row(page, '2').getByRole('checkbox').isChecked());
+});
+
 test('a summary names the parents, unless the token may not read them', OPTIONS, async (t) => {
   await fill('buyers', [{ id: 1, name: 'Lund' }, { id: 2, name: 'Lund' }, { id: 3, name: HOSTILE }, { id: 4 }]);
   const buyers = [1, 2, 3, 4, 99, null];

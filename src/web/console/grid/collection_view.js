@@ -141,7 +141,7 @@ export class CollectionView {
   /** Only the loaded list tells how a search or a name is sent, so an action on its matches waits. A second click
    * replaces the first, and another list cancels it. @param {() => void} act */
   afterSearch(act) {
-    if (!needsLookup(this.route.query) || this.loaded) act();
+    if (!needsLookup(this.route.query) || (this.loaded && !this.loaded.found?.awaitsNames)) act();
     else this.waiting = { act, signal: this.loading.signal };
   }
 
@@ -210,7 +210,8 @@ export class CollectionView {
     this.showTotal();
     try {
       const declaring = this.loadDeclarations(signal);
-      const page = await load(this.fields, query, declaring, signal).finally(() => declaring);
+      const loading = load(this.fields, query, declaring, signal, (early) => this.showEarly(early));
+      const page = await loading.finally(() => declaring);
       signal.throwIfAborted();
       this.showPage(page);
       if (this.waiting?.signal === signal) this.waiting.act();
@@ -304,11 +305,18 @@ export class CollectionView {
     this.showTotal();
   }
 
+  /** Shows a search without its matches by name, unless those are on the screen already. @param {Page} page */
+  showEarly(page) {
+    const { kind, search } = this.page?.found ?? {};
+    if (kind !== 'union' || search !== page.found?.search) this.showPage({ ...page, total: undefined });
+  }
+
   /** @param {Page} page */
   showPage(page) {
     const { query } = this.route;
-    // Rows of the former list may have been chosen while this one was loading.
-    if (queryText(conditionsOf(this.page?.query ?? [])) !== queryText(conditionsOf(page.query))) this.selection.reset();
+    // Rows of the former list may have been chosen while this one was loading. Names only add rows to a search.
+    const isSame = queryText(conditionsOf(this.page?.query ?? [])) === queryText(conditionsOf(page.query));
+    if (!isSame && !this.loaded?.found?.awaitsNames) this.selection.reset();
     if (this.shown !== rowsKey(query)) this.scroll.scrollTop = 0;
     this.page = page;
     this.shown = rowsKey(query);
@@ -322,12 +330,19 @@ export class CollectionView {
     this.showTable(page);
     this.advice.showOrder(page);
     if (page.rows.length > 0) this.say('');
+    else this.explainEmpty(page);
+    if (this.fields.declared?.columns.length) this.scroll.hidden = false; // the headings show what a document needs
+  }
+
+  /** @param {Page} page without rows */
+  explainEmpty(page) {
+    const { query } = this.route;
+    if (page.found?.awaitsNames) this.say('No match so far.');
     else if (page.offset > 0) this.say('This page of the list has no documents any more.');
     else if (page.found?.kind !== 'id' && /^[-\d.,\s]+$/.test(valueOf(query, 'q') ?? '')) this.say(NO_NUMBER);
     else if (this.conditions.length > 0) this.say('No document matches the filters.');
     else if (this.fields.declared?.isTable) this.say('This table has no documents yet.', this.firstSteps);
     else this.say('This collection has no documents.', this.firstSteps);
-    if (this.fields.declared?.columns.length) this.scroll.hidden = false; // the headings show what a document needs
   }
 
   /** @param {Page} [page] without it, the table keeps its rows */

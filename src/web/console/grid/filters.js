@@ -133,7 +133,8 @@ export class Filters {
   }
 
   /** Each link turns the search into a filter on one reference. @param {Found} found */
-  showNameMatches({ kind, byName }) {
+  showNameMatches({ kind, byName, awaitsNames }) {
+    if (awaitsNames) this.found.append(make('span', { class: 'by-name' }, 'Still searching the names of parents…'));
     if (byName.length === 0) return;
     const links = byName.flatMap(({ condition, count }, n) => {
       const filter = () => {

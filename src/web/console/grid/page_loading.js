@@ -5,14 +5,16 @@ import { isByName, joinedJson, MIXED_ALTERNATIVES } from '../relations/name_filt
 import { nameFilters, nameMatches, withFilters } from '../relations/name_filters.js';
 import { read } from '../shared/json.js';
 import { askList, idOrderOf, loadInOrder, ROWS } from '../shared/list.js';
-import { Problem } from '../shared/request.js';
+import { pause, Problem } from '../shared/request.js';
 import { conditionsOf, queryText, valueOf } from '../shared/route.js';
 import { searchedFields } from '../shared/search.js';
 import { conditionOf } from './conditions.js';
 
 /** @typedef {import('../shared/fields.js').Fields} Fields */
+/** @typedef {{filters: Pairs, found?: Found}} Lookup */
 
 const ID_LENGTH_MAX = 512;
+const PATIENCE_MS = 400; // for the names of parents, so that a quick search draws its rows only once
 const QUERY_LENGTH_MAX = 5000; // of the filters in a URL, which also needs room for an order and for ids
 
 /** Whether only a loaded list tells which filters are sent for this address. @param {Pairs} address */
@@ -60,8 +62,9 @@ async function unionOf(collection, others, inText, byName, signal) {
  * other search is ranked if the collection declares a search, and else looks in all text. Both also look at the names
  * of parents.
  * @param {Fields} fields with the collection's declarations @param {Pairs} address @param {AbortSignal} signal
- * @returns {Promise<{filters: Pairs, found?: Found}>} */
-export async function filtersOf(fields, address, signal) {
+ * @param {(inText: Lookup) => void} [beforeNames] gets the search without the names, before those are looked up
+ * @returns {Promise<Lookup>} */
+export async function filtersOf(fields, address, signal, beforeNames) {
   const { collection } = fields;
   const search = valueOf(address, 'q');
   const others = await otherFilters(fields, address, signal);
@@ -75,23 +78,46 @@ export async function filtersOf(fields, address, signal) {
   const isRanked = searched.length > 0 && !valueOf(address, 'text');
   /** @type {Pairs} */
   const inText = isRanked ? [['match', search], ['words', 'typing']] : [['q', search]];
+  const filters = [...inText, ...others];
+  const kind = isRanked ? 'ranked' : 'text';
+  if (fields.referencePaths().length > 0)
+    beforeNames?.({ filters, found: { kind, search, searched, byName: [], awaitsNames: true } });
   const byName = await nameMatches(search, fields, others, signal);
   const union = byName.length > 0 ? await unionOf(collection, others, inText, byName, signal) : undefined;
   if (union) return { filters: union, found: { kind: 'union', search, searched, byName } };
-  return { filters: [...inText, ...others], found: { kind: isRanked ? 'ranked' : 'text', search, searched, byName } };
+  return { filters, found: { kind, search, searched, byName } };
 }
 
 /** @param {Fields} fields @param {Pairs} address the query of the view
  * @param {Promise<void>} declaring resolves when `fields` has the references @param {AbortSignal} signal
+ * @param {(page: Page) => void} showEarly gets the matches in the documents' own text, if those by name take long
  * @returns {Promise<Page>} */
-export async function load(fields, address, declaring, signal) {
+export async function load(fields, address, declaring, signal, showEarly) {
+  const ordering = idOrderOf(fields.collection, signal);
+  const rest = address.filter((pair) => conditionsOf([pair]).length === 0);
+  const pageOf = async (/** @type {Lookup} */ { filters, found }) => {
+    const order = { ...(await ordering) };
+    // Sorting numeric ids would replace the ranking.
+    if (found?.kind === 'ranked' && !valueOf(address, 'sort')) order.kind = 'text';
+    return { ...(await loadInOrder(fields.collection, [...filters, ...rest], order, signal)), found };
+  };
+
+  let awaitsNames = true;
+  const loadEarly = async (/** @type {Lookup} */ inText) => {
+    await pause(PATIENCE_MS);
+    if (!awaitsNames) return;
+    const page = await pageOf(inText).catch(() => undefined); // the complete list reports any error
+    if (page && awaitsNames && !signal.aborted) showEarly(page);
+  };
   const lookUp = async () => {
     if (needsLookup(address)) await declaring;
-    return filtersOf(fields, address, signal);
+    return filtersOf(fields, address, signal, loadEarly);
   };
-  const [order, { filters, found }] = await Promise.all([idOrderOf(fields.collection, signal), lookUp()]);
-  // Sorting numeric ids would replace the ranking.
-  if (found?.kind === 'ranked' && !valueOf(address, 'sort')) order.kind = 'text';
-  const rest = address.filter((pair) => conditionsOf([pair]).length === 0);
-  return { ...(await loadInOrder(fields.collection, [...filters, ...rest], order, signal)), found };
+  try {
+    const [lookup] = await Promise.all([lookUp(), ordering]);
+    awaitsNames = lookup.found?.kind === 'union';
+    return await pageOf(lookup);
+  } finally {
+    awaitsNames = false;
+  }
 }

@@ -44,6 +44,8 @@ interface Found {
   /** The fields of the collection's declared search. */
   searched: string[];
   byName: NameMatch[];
+  /** The names of parents are still being searched, so a longer list may replace this one. */
+  awaitsNames?: boolean;
 }
 
 /** A page of a list. */

@@ -11,6 +11,7 @@ import { askReads, mayRead, withNaming } from './names.js';
 
 const WORDS_MAX = 16; // as in the parameter `q`
 const REFERENCES_MAX = 16; // that one search looks at
+const LOOKUPS_MAX = 3; // at a time; a browser has only six connections to a node, and the list needs one
 
 /** With their words. */
 export const NAME_OPERATORS = new Map([
@@ -133,5 +134,8 @@ export async function nameMatches(search, fields, others, signal) {
     const { total } = await count(fields.collection, withFilters(others, [filter]), { signal, isQuiet: true });
     return total > 0 ? [{ condition, filter, count: total }] : [];
   };
-  return (await Promise.all(paths.map((path) => matchOf(path).catch(() => [])))).flat();
+  const matches = [];
+  while (paths.length > 0 && !signal.aborted)
+    matches.push(...(await Promise.all(paths.splice(0, LOOKUPS_MAX).map((path) => matchOf(path).catch(() => [])))));
+  return matches.flat();
 }
