@@ -283,6 +283,16 @@ ALLOWED = [
         "routes", "^coracle import .*(merge|replace)", new_route("GET /v1/indexes"),
     ),
     Allowed(
+        "0.6.0 0.7.0 0.8.0", "A merge advised --new-ids for a row without an id, and then refused that option.",
+        r"returned/\S+\.refused\.\w+/\d+$", "^coracle import .*merge",
+        lambda each: each.now == str(each.was).replace(
+            "--new-ids to generate ids", "--by to find documents by a unique field"),
+    ),
+    Allowed(
+        "0.8.0", "The import of a database counts the rows that stay behind.",
+        "returned/stdout/rows_left_behind$", "^coracle import", is_addition,
+    ),
+    Allowed(
         "0.8.0", "An import advised leaving out a column that may be the rows' key. It now offers it as the id first.",
         r"returned/body/(\d+/)?optional_questions/\d+/choices", IMPORT,
         lambda each: "these are the ids" in json.dumps(each.new.returned),

@@ -227,3 +227,27 @@ def test_two_restored_voters(make_cluster):
     survivor.wipe()
     survivor.start()
     assert_ended(cluster.nodes, "CoracleCopiedOrRestored", "two_histories")
+
+
+@pytest.mark.skipif(mounts.why_not() is not None, reason=str(mounts.why_not()))
+def test_a_damaged_file(make_cluster, tmp_path):
+    """Method: the repair has to wait, since the disk has no room for a snapshot."""
+    mounts.enter_namespace()
+    cluster = make_cluster(1, ["--expect", "1", "--scrub-interval", "1s"])
+    with mounts.Tmpfs(tmp_path / "disk", 64) as disk:
+        cluster.nodes[0].data_dir = disk.point / "data"
+        node = cluster.start().wait_leader()
+        for number in range(5):
+            assert node.put(f"{number}", json.dumps({"text": "x" * 900_000})).status == 201
+        wait_until("it has a spare", (node.data_dir / "log/spare").exists)
+        (disk.point / "ballast").write_bytes(bytes(disk.free_bytes - MIB))
+        wait_until("it sees that", lambda: "MiB free on its disk" in status(node).stdout, every_s=0.2)
+        with open(max(node.data_dir.glob("log/0*")), "r+b") as segment:
+            segment.write(b"damage")
+        assert_named([node], "has 1 damaged file, .* Keep it running", "CoracleDiskDamaged")
+        assert_alert([node], "CoracleDiskRepaired", False, "disk_repaired")
+
+        (disk.point / "ballast").unlink()
+        assert_named([node], "has repaired 1 damaged file", "CoracleDiskRepaired", "disk_repaired")
+        assert_alert([node], "CoracleDiskDamaged", False)
+        node.stop()
