@@ -67,7 +67,8 @@ struct listing {
   size_t current;             /* the row that took the last change */
   uint64_t omitted;           /* the number of older rows that were removed */
   size_t body_bytes;
-  uint64_t now_ms; /* the time of day before the files were read */
+  struct bytes place; /* the options with which a proposed undo finds the cluster and this history */
+  uint64_t now_ms;    /* the time of day before the files were read */
 };
 
 static void row_close(struct listing *listing, struct row *row) {
@@ -351,20 +352,24 @@ static bool is_undone_alone(const struct listing *listing, const struct row *row
   return listing->subject.id.n > 0 && !past_is_atomic(row->request);
 }
 
-static void append_data_dir(const struct history_options *options, struct bytes *out) {
+static void append_place(const struct history_options *options, const struct local_node *node,
+                         struct bytes *out) {
+  local_node_append_node_option(node, out);
   if (options->local.data_dir == NULL) return;
   bytes_append_string(out, " --data-dir");
   shell_argument_append(out, slice_of(options->local.data_dir));
 }
 
-/* Finds the declarations that seem to belong to a restore or a drop. The caller closes the series. */
+/* Finds the declarations that seem to belong to a restore, an import or a drop. The caller closes the series.
+ */
 static struct past_series find_series_of_row(const struct listing *listing, const struct row *row) {
   struct past_series series = {0};
   struct past_request request;
   struct disk_fault ignored; /* the proposed undo reports it */
   if (listing->subject.id.n > 0 || listing->token != NULL) return series;
   if (row->request == ORIGIN_DROP) past_find_series(listing->past, row->first, &series);
-  if (row->request == ORIGIN_RESTORE && past_find_request(listing->past, row->first, &request, &ignored) == 0)
+  if ((row->request == ORIGIN_RESTORE || row->request == ORIGIN_IMPORT) &&
+      past_find_request(listing->past, row->first, &request, &ignored) == 0)
     past_find_series_of_load(listing->past, &request, &series);
   if (!series.has_declaration) past_series_close(&series);
   return series;
@@ -373,14 +378,15 @@ static struct past_series find_series_of_row(const struct listing *listing, cons
 /* The revisions are spelt out, so that the command means the same after its own declarations. */
 static void append_series(const struct past_series *series, struct bytes *out) {
   if (series->collections.n > 0)
-    undo_offer_append_options(series->since, series->until, slice_of_bytes(&series->collections),
-                              series->has_drop ? UNDO_WITH_BULK : UNDO_ONLY_DECLARATIONS, out);
+    undo_offer_append_options(
+        series->since, series->until, slice_of_bytes(&series->collections),
+        series->has_drop || series->has_undo_writes ? UNDO_WITH_BULK : UNDO_ONLY_DECLARATIONS, out);
   else
     bytes_printf(out, " --declarations --to %" PRIu64 " --until %" PRIu64, series->since, series->until);
 }
 
-static void append_undo_command(const struct history_options *options, const struct listing *listing,
-                                const struct row *row, const struct past_series *series, struct bytes *out) {
+static void append_undo_command(const struct listing *listing, const struct row *row,
+                                const struct past_series *series, struct bytes *out) {
   const struct past_subject *subject = &listing->subject;
   bool looks_like_option = false;
   struct bytes words = {0};
@@ -395,14 +401,13 @@ static void append_undo_command(const struct history_options *options, const str
   /* A table's schema may have gone before its documents. */
   if (row->keeps_timestamps || (series->has_drop && listing->knows_kept_timestamps))
     bytes_append_string(out, " --keep-timestamps");
-  append_data_dir(options, out);
+  bytes_append_slice(out, slice_of_bytes(&listing->place));
   if (looks_like_option) bytes_printf(out, " --%s", bytes_text(&words));
   bytes_close(&words);
 }
 
 /* Returns the last revision of the declarations that the proposal includes, or 0. */
-static uint64_t append_proposal(const struct history_options *options, const struct listing *listing,
-                                const struct row *row, struct bytes *out) {
+static uint64_t append_proposal(const struct listing *listing, const struct row *row, struct bytes *out) {
   if (row->request == ORIGIN_NONE && row->has_operations) {
     bytes_printf(
         out,
@@ -423,26 +428,33 @@ static uint64_t append_proposal(const struct history_options *options, const str
   terminal_show(slice_of_bytes(&row->token), SIZE_MAX, out);
   struct past_series series = find_series_of_row(listing, row);
   const uint64_t last_declaration = series.until;
+  /* The history cannot tell an import's own tables from those that a user has declared just before it. */
+  const bool offers_both = series.has_declaration && row->request == ORIGIN_IMPORT;
   bytes_printf(out, " at revision %" PRIu64 "%s%s, and keep all other writes:\n  ", row->first,
                is_undone_alone(listing, row) ? " in this document" : "",
-               series.has_declaration ? " with the declarations around it" : "");
-  append_undo_command(options, listing, row, &series, out);
+               series.has_declaration && !offers_both ? " with the declarations around it" : "");
+  if (offers_both) {
+    append_undo_command(listing, row, &(struct past_series){0}, out);
+    bytes_append_string(
+        out, "\nTo take back the declarations around it too, such as the tables of a SQLite database:\n  ");
+  }
+  append_undo_command(listing, row, &series, out);
   bytes_append_string(out, "\n");
   past_series_close(&series);
   return last_declaration;
 }
 
-static void append_proposal_for_declarations(const struct history_options *options,
-                                             const struct listing *listing, struct bytes *out) {
+static void append_proposal_for_declarations(const struct listing *listing, struct bytes *out) {
   struct past_series series;
   past_find_series(listing->past, listing->last_declaration, &series);
   if (series.has_declaration) {
-    bytes_printf(out,
-                 "\nTo take back the declarations up to revision %" PRIu64
-                 ", and keep all other writes:\n  coracle undo",
-                 series.until);
+    bytes_printf(
+        out, "\nTo take back the %s up to revision %" PRIu64 ", and keep all other writes:\n  coracle undo",
+        series.is_undo ? "undo" : "declarations", series.until);
     append_series(&series, out);
-    append_data_dir(options, out);
+    if (series.has_undo_writes && listing->knows_kept_timestamps)
+      bytes_append_string(out, " --keep-timestamps");
+    bytes_append_slice(out, slice_of_bytes(&listing->place));
     bytes_append_string(out, "\n");
   }
   past_series_close(&series);
@@ -450,18 +462,22 @@ static void append_proposal_for_declarations(const struct history_options *optio
 
 /* Proposes undos for the last declarations, unless a bulk change is newer or includes them, for the newest
  * write, and for the last bulk change. */
-static void append_proposals(const struct history_options *options, const struct listing *listing,
-                             struct bytes *out) {
+static void append_proposals(const struct listing *listing, struct bytes *out) {
   const struct row *bulk = last_bulk_change(listing), *newest = &listing->newest;
-  struct bytes of_bulk = {0};
-  const uint64_t included = bulk != NULL ? append_proposal(options, listing, bulk, &of_bulk) : 0;
+  struct bytes of_newest = {0}, of_bulk = {0};
+  uint64_t included = bulk != NULL ? append_proposal(listing, bulk, &of_bulk) : 0;
+  /* The newest write may be an import whose row is left out, since so many declarations follow it. */
+  if (newest->first != 0 && (bulk == NULL || bulk->first != newest->first)) {
+    const uint64_t last = append_proposal(listing, newest, &of_newest);
+    if (last > included) included = last;
+  }
   if (listing->last_declaration > included && (bulk == NULL || listing->last_declaration > bulk->last))
-    append_proposal_for_declarations(options, listing, out);
+    append_proposal_for_declarations(listing, out);
   else if (newest->first == 0)
     bytes_append_string(out, "\nThis part of the history has no single change to undo.\n");
-  if (newest->first != 0 && (bulk == NULL || bulk->first != newest->first))
-    append_proposal(options, listing, newest, out);
+  bytes_append_slice(out, slice_of_bytes(&of_newest));
   bytes_append_slice(out, slice_of_bytes(&of_bulk));
+  bytes_close(&of_newest);
   bytes_close(&of_bulk);
 }
 
@@ -470,8 +486,7 @@ static void add_cell(struct table *table, struct slice text, bool may_be_several
   table_text(table, text, SIZE_MAX);
 }
 
-static void append_text(const struct history_options *options, const struct local_node *node,
-                        const struct listing *listing, struct bytes *out) {
+static void append_text(const struct local_node *node, const struct listing *listing, struct bytes *out) {
   const bool is_of_all = listing->subject.collection.n == 0;
   struct table table = {.columns = 5 + is_of_all, .right = is_of_all ? "110000" : "11000"};
   struct bytes change = {0};
@@ -505,7 +520,7 @@ static void append_text(const struct history_options *options, const struct loca
   if (listing->omitted > 0)
     bytes_printf(out, "\nOlder changes are left out. To see them, pass --until %" PRIu64 ".\n",
                  listing->rows[0].first - (listing->rows[0].kind != ROW_STATE));
-  append_proposals(options, listing, out);
+  append_proposals(listing, out);
 }
 
 /* ---- JSON ---- */
@@ -600,10 +615,13 @@ static int show_history(const struct history_options *options) {
     /* check_options() has accepted the arguments. */
     if (options->arguments.n > 0) (void)local_node_read_subject(&options->arguments, &listing.subject, NULL);
     error = list_changes(options, node.past, &listing, &fault);
-    if (error == 0 && options->output == CLIENT_JSON)
+    if (error == 0 && options->output == CLIENT_JSON) {
       append_json(&listing, &out);
-    else if (error == 0)
-      append_text(options, &node, &listing, &out);
+    } else if (error == 0) {
+      append_place(options, &node, &listing.place);
+      append_text(&node, &listing, &out);
+    }
+    bytes_close(&listing.place);
     for (size_t i = 0; i < listing.n; i++) row_close(&listing, &listing.rows[i]);
     row_close(&listing, &listing.newest);
     free(listing.rows);

@@ -1,7 +1,10 @@
 #include "cmd/local_node.h"
 
 #include "base/memory.h"
+#include "base/shell_word.h"
+#include "client/default_node.h"
 #include "csv/csv.h"
+#include "join/join.h"
 #include "net/net.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
@@ -189,6 +192,36 @@ int local_node_find_revision(struct past *past, const struct moment *moment,
 }
 
 /* ---- The command line ---- */
+
+/* A node takes plain HTTP over the loopback, also if it has a certificate. */
+static void append_address(const struct join_member *member, struct bytes *out) {
+  char text[ADDRESS_TEXT_MAX];
+  const bool is_local = address_is_loopback(&member->http);
+  bytes_printf(out, "%s%s", out->n > 0 ? "," : "", member->host.has_tls && !is_local ? "https://" : "");
+  if (member->host.name[0] != '\0' && !is_local)
+    bytes_printf(out, "%s:%u", member->host.name, (unsigned)member->host.port);
+  else
+    bytes_append_string(out, address_format(&member->http, text));
+}
+
+void local_node_append_node_option(const struct local_node *node, struct bytes *out) {
+  struct coracle_raft_configuration members;
+  struct bytes nodes = {0};
+  past_read_members(node->past, &members);
+  /* If the directory's own node is not running, any voter may be. */
+  for (uint32_t i = 0; i < members.members_n; i++) {
+    const struct coracle_raft_member *member = &members.members[i];
+    struct join_member info;
+    if ((node->owner.in_use ? member->id == node->owner.id : member->voter) &&
+        join_member_decode(member, &info) == 0)
+      append_address(&info, &nodes);
+  }
+  if (nodes.n > 0 && !slice_is(slice_of_bytes(&nodes), DEFAULT_NODE)) {
+    bytes_append_string(out, " --node");
+    shell_argument_append(out, slice_of_bytes(&nodes));
+  }
+  bytes_close(&nodes);
+}
 
 const char *local_node_refuse_moment(const void *field) {
   static struct disk_fault fault;

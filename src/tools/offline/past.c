@@ -127,6 +127,20 @@ uint64_t past_next_range(struct past *past, uint64_t revision) {
   return UINT64_MAX;
 }
 
+void past_read_members(struct past *past, struct coracle_raft_configuration *members) {
+  struct disk_fault ignored;
+  struct snapshot_reader *image;
+  struct log_record entry;
+  members->members_n = 0;
+  if (past_seek(past, past->newest, &image, &ignored) != 0) return;
+  if (image != NULL) *members = snapshot_reader_of(image)->configuration;
+  snapshot_reader_free(image);
+  while (history_next(past->history, &entry, &ignored) == 0 && entry.index != 0)
+    if (entry.entry_type == CORACLE_RAFT_CONFIGURATION &&
+        coracle_raft_configuration_decode(entry.data.at, entry.data.n, members) != 0)
+      members->members_n = 0;
+}
+
 /* ---- Writes ---- */
 
 bool past_list_has(struct slice list, struct slice name) {

@@ -43,6 +43,10 @@ uint64_t past_newest(const struct past *);
  */
 uint64_t past_oldest(struct past *);
 
+struct coracle_raft_configuration;
+/* Reads the cluster's members at past_newest(). There are none if the files do not tell them. */
+void past_read_members(struct past *, struct coracle_raft_configuration *);
+
 /* Returns the wall clock when the node first noted the revision, or 0 if that is not known. The revision was
  * written in the second before, unless the node was away then. *was_away tells that; it may be NULL. */
 uint64_t past_time_of(const struct past *, uint64_t revision, bool *was_away);
@@ -220,11 +224,15 @@ struct past_request {
 MUST_CHECK int past_find_request(struct past *, uint64_t revision, struct past_request *,
                                  struct disk_fault *);
 
+/* The note in the schemas that an undo declares on its way (cmd/undo/interim.h). */
+#define INTERIM_KEYWORD "x-undo"
+
 /* The declarations and drops that one command seems to have made. All zero if there are none. */
 struct past_series {
   uint64_t since, until;    /* the revision before its first entry, and that of its last */
   struct bytes collections; /* their names with commas; empty for a restore or import; owned */
   bool has_declaration, has_drop;
+  bool is_undo, has_undo_writes; /* it is an undo's, and may include that undo's documents */
 };
 /* Finds the series of a declaration, a filling or a drop. */
 void past_find_series(struct past *, uint64_t revision, struct past_series *);

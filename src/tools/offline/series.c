@@ -40,6 +40,11 @@ static bool begins_verification(const struct command *command) {
   return command->type == COMMAND_DECLARE_REFERENCES && count_in(command->body, "\"unverified\":true") > 0;
 }
 
+static bool declares_interim(const struct command *command) {
+  return command->type == COMMAND_DECLARE_SCHEMA &&
+         count_in(command->body, "{\"" INTERIM_KEYWORD "\":{\"first\":") > 0;
+}
+
 static bool only_removes(const struct command *command) {
   return command->type == COMMAND_DROP || command->type == COMMAND_REMOVE_INDEX ||
          command->type == COMMAND_REMOVE_SCHEMA || command->type == COMMAND_REMOVE_SEARCH ||
@@ -69,12 +74,32 @@ struct series_search {
   uint64_t given;             /* the search ends with the series that has this revision */
   uint64_t pause_ms_max;
   bool follows_load; /* the series continues a restore or import */
+  bool only_adds;    /* it continues an import, which has only indexes and references left to declare */
   bool is_ended;     /* no further entry joins the series */
   bool has_addition;
   struct bytes keys;
   struct bytes unfinished; /* the collection whose filling or verification is under way, or empty */
   bool is_filling;
+  uint64_t undo_change;  /* the change id of the undo whose writes the series has */
+  struct bytes interims; /* the collections that an undo has yet to give their old schemas, with commas */
 };
+
+static void add_to_list(struct bytes *list, struct slice name) {
+  if (!past_list_has(slice_of_bytes(list), name))
+    bytes_printf(list, "%s%.*s", list->n > 0 ? "," : "", (int)name.n, name.at);
+}
+
+static void remove_from_list(struct bytes *list, struct slice name) {
+  const struct slice all = slice_of_bytes(list);
+  struct bytes rest = {0};
+  for (size_t begin = 0, end = 0; begin < all.n; begin = ++end) {
+    while (end < all.n && all.at[end] != ',') end++;
+    const struct slice one = {all.at + begin, end - begin};
+    if (!slice_equal(one, name)) add_to_list(&rest, one);
+  }
+  bytes_close(list);
+  *list = rest;
+}
 
 static bool is_soon_after(const struct past *past, uint64_t earlier, uint64_t later, uint64_t pause_ms_max) {
   /* The node has not yet noted the time of its last second of entries. */
@@ -93,9 +118,15 @@ static bool continues_unfinished(const struct series_search *s, const struct com
 static bool may_join(struct series_search *s, uint64_t revision, const struct command *command,
                      struct bytes *key) {
   if (continues_unfinished(s, command)) return true;
+  /* An undo declares several schemas for one collection. */
+  if (command->type != COMMAND_DROP && past_list_has(slice_of_bytes(&s->interims), command->collection))
+    return true;
+  if (s->only_adds && (only_removes(command) || command_changes_schema(command->type))) return false;
   if (s->is_ended || !is_soon_after(s->past, s->series->until, revision, s->pause_ms_max)) return false;
-  if (command->type == COMMAND_DROP && (s->has_addition || s->follows_load)) return false;
-  if (s->series->has_drop && !only_removes(command)) return false;
+  if (command->type == COMMAND_DROP && (s->has_addition || s->follows_load || s->series->is_undo))
+    return false;
+  const bool has_deleted = s->series->has_drop || (s->series->has_undo_writes && !s->has_addition);
+  if (has_deleted && !only_removes(command)) return false;
   /* A restore verifies the references that it has suspended, and may then replace them. */
   if (s->follows_load && is_about_references(command->type)) return true;
   return strstr(bytes_text(&s->keys), bytes_text(key)) == NULL;
@@ -105,9 +136,13 @@ static void join(struct series_search *s, uint64_t revision, const struct comman
                  struct slice key) {
   struct past_series *series = s->series;
   series->until = revision;
-  if (!past_list_has(slice_of_bytes(&series->collections), command->collection))
-    bytes_printf(&series->collections, "%s%.*s", series->collections.n > 0 ? "," : "",
-                 (int)command->collection.n, command->collection.at);
+  add_to_list(&series->collections, command->collection);
+  if (declares_interim(command)) {
+    series->is_undo = true;
+    add_to_list(&s->interims, command->collection);
+  } else if (command_changes_schema(command->type)) {
+    remove_from_list(&s->interims, command->collection);
+  }
   series->has_drop |= command->type == COMMAND_DROP;
   series->has_declaration |= command->type != COMMAND_DROP;
   s->has_addition |= !only_removes(command);
@@ -126,18 +161,50 @@ static void begin_series(struct series_search *s, uint64_t revision) {
   past_series_close(s->series);
   s->series->since = revision - 1;
   s->is_ended = s->has_addition = s->is_filling = false;
-  s->keys.n = s->unfinished.n = 0;
+  s->keys.n = s->unfinished.n = s->interims.n = 0;
+}
+
+static bool only_deletes(struct entry_writes writes) {
+  for (struct command write; entry_writes_next(&writes, &write);)
+    if (write.type != COMMAND_DELETE) return false;
+  return true;
+}
+
+/* An undo stores documents under interim schemas. One that only deletes needs none, and removes declarations
+ * before and after that. */
+static void take_undo_writes(struct series_search *s, uint64_t revision, struct entry_writes writes) {
+  struct past_series *series = s->series;
+  const uint64_t change = writes.command.origin.change;
+  const bool deletes = only_deletes(writes);
+  const bool follows_removals =
+      !s->is_ended && !s->has_addition && !series->has_drop &&
+      (series->has_undo_writes ? change == s->undo_change
+                               : is_soon_after(s->past, series->until, revision, s->pause_ms_max));
+  if (s->interims.n == 0 && !(deletes && follows_removals)) {
+    s->is_ended = true;
+    if (!deletes || revision > s->given) return;
+    begin_series(s, revision);
+  }
+  series->is_undo = series->has_undo_writes = true;
+  series->until = revision;
+  s->undo_change = change;
+  for (struct command write; entry_writes_next(&writes, &write);)
+    add_to_list(&series->collections, write.collection);
 }
 
 /* A client's write to one of its collections ends a series, unless a long request is still at work. */
 static void take_writes(struct series_search *s, uint64_t revision, struct entry_writes writes) {
+  if (past_is_undo(writes.command.origin.kind) && !s->follows_load) {
+    take_undo_writes(s, revision, writes);
+    return;
+  }
   const struct slice collections = slice_of_bytes(&s->series->collections);
   const bool is_own_work =
       writes.command.origin.kind == ORIGIN_FILL || writes.command.type == COMMAND_CHECK_UNIQUE;
   if (is_own_work && !s->is_ended && (s->is_filling || past_list_has(collections, writes.command.collection)))
     s->series->until = revision;
   if (past_is_undo(writes.command.origin.kind)) s->is_ended = true;
-  if (is_own_work || s->follows_load || s->unfinished.n > 0) return;
+  if (is_own_work || s->follows_load || s->series->is_undo || s->unfinished.n > 0) return;
   for (struct command write; !s->is_ended && entry_writes_next(&writes, &write);)
     s->is_ended = past_list_has(collections, write.collection);
 }
@@ -165,6 +232,7 @@ static void run_search(struct past *past, struct series_search *s, uint64_t sinc
   visit_entries(past, since, until, take_entry, s);
   bytes_close(&s->keys);
   bytes_close(&s->unfinished);
+  bytes_close(&s->interims);
 }
 
 void past_find_series(struct past *past, uint64_t revision, struct past_series *series) {
@@ -198,8 +266,11 @@ void past_find_series_of_load(struct past *past, const struct past_request *requ
   *series = (struct past_series){0};
   if (since == UINT64_MAX) return;
   *series = (struct past_series){.since = since, .until = request->last};
-  struct series_search search = {
-      .past = past, .series = series, .pause_ms_max = LOAD_PAUSE_MS_MAX, .follows_load = true};
+  struct series_search search = {.past = past,
+                                 .series = series,
+                                 .pause_ms_max = LOAD_PAUSE_MS_MAX,
+                                 .follows_load = true,
+                                 .only_adds = request->origin.kind == ORIGIN_IMPORT};
   run_search(past, &search, request->last, past->newest);
   series->collections.n = 0;
   series->has_declaration = past_has_declarations(past, NULL, series->since, series->until);

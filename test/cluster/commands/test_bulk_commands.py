@@ -96,7 +96,8 @@ class Proxy:
         if path == "/livez":  # a probe runs beside the command's request
             return 200, "{}", {}
         body = self.fake.asked[-1].removeprefix(f"{method} {path}").strip()
-        headers = {k: v for k, v in self.fake.headers.items() if k in ("Content-Type", "Prefer", "Idempotency-Key")}
+        passed = ("Content-Type", "Prefer", "Idempotency-Key", "If-Match")
+        headers = {k: v for k, v in self.fake.headers.items() if k in passed}
         answer = self.node.request(method, path, body.encode() or None, headers)
         if "Idempotency-Key" in headers:
             self.writes += 1

@@ -46,7 +46,7 @@ def test_many_changes_are_few_rows(make_cluster):
         "had 0 documents", "IN BULK: 1,000 created", "IN BULK: 1,000 replaced", "DROPPED with 1,000 documents",
         "29 created", "created n29",
     ], text  # fmt: skip
-    assert text.endswith(f"  coracle undo --change {drop} --data-dir {node.data_dir}\n")
+    assert text.endswith(f"  coracle undo --change {drop} --node {node.address} --data-dir {node.data_dir}\n")
     assert re.findall(r"coracle undo --change (\d+)", text) == [str(last), str(drop)]
     assert re.findall(r"coracle undo --change (\d+)", history(node, "--until", drop).stdout) == [str(drop)]
     assert f"pass --until {drop - 1}." in history(node, "items", "--limit", 2).stdout
@@ -84,7 +84,7 @@ def test_all_collections_are_listed(make_cluster):
         "- - users removed the unique index mail", "- - - added the token shop", "anyone write users created ada",
     ], text  # fmt: skip
     assert changes(node)[-3].items() >= {"kind": "setting", "collection": "users", "name": "mail"}.items()
-    run(node.folder, *text.splitlines()[-1].split()[1:], "--node", node.address, "--yes", status=0, **secret)
+    run(node.folder, *text.splitlines()[-1].split()[1:], "--yes", status=0, **secret)
     assert [document["price"] for document in node.get(ITEMS).json()] == [3, 2, 2]
 
 
@@ -126,7 +126,7 @@ def test_the_versions_of_a_document(make_cluster):
     assert '"n": 1.10}' in history(node, "--output", "json", "--", "items", name).stdout
     text = history(node, "--", "items", name).stdout + history(node, "items").stdout
     assert not re.search("[\u009b\u202e]", text)
-    word = re.search(r"coracle undo --change \d+ --data-dir \S+ -- items (.*)", text)[1]
+    word = re.search(r"coracle undo --change \d+ --node \S+ --data-dir \S+ -- items (.*)", text)[1]
     echoed = run(node.folder, wrapper=["bash", "-c", f"printf %s {word}"]).stdout
     assert echoed == name, text
 

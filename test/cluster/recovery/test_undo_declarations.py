@@ -12,9 +12,11 @@ from typing import Any
 import pytest
 from client import wait_until
 from cluster import Cluster
-from commands.test_bulk_commands import DENIED
+from commands.test_bulk_commands import DENIED, Proxy
 from commands.test_table_commands import CONFLICT, FAILED, USAGE
+from fake_node import FakeNode
 from node import Node
+from process import run
 from recovery.test_history_command import changes, history
 from related import Database, command, documents_of
 from shop import declarations_of, declare_table, new_token
@@ -53,6 +55,16 @@ class People:
 
     def take_back(self, until: int, *words: Any, **more: Any) -> str:
         return self.undo("--to", self.to, "--until", until, "--declarations", "--keep-writes", *words, **more)
+
+    def proposals(self) -> str:
+        last = self.revision()
+        wait_until("the history has all", lambda: history(self.node, "--until", last, status=None).returncode == 0)
+        return history(self.node).stdout
+
+    def paste(self, shown: str) -> str:
+        """Runs the first undo with declarations as it was printed, so it must find the cluster by itself."""
+        line = re.findall(r"^  coracle (undo .*--declarations.*)", shown, re.M)[0]
+        return run(self.node.folder, *shlex.split(line), "--yes", status=0).stdout
 
 
 @pytest.fixture
@@ -102,6 +114,80 @@ def test_the_history_says_what_changed_and_an_undo_can_be_undone(node: Node) -> 
     assert "title back to name" in shown and "remove the field paid" in shown and people.state() == people.before
     people.undo("people", "--to", last, "--declarations")
     assert people.state() == mistaken
+
+
+@pytest.mark.parametrize("is_proposed", [True, pytest.param(False, marks=pytest.mark.long)])
+@pytest.mark.parametrize("mistake", ["removal", *(pytest.param(m, marks=pytest.mark.long) for m in ("rename", "drop"))])
+def test_the_undo_of_an_undo_can_be_pasted(node: Node, mistake: str, is_proposed: bool) -> None:
+    people = People(node, PERSON | {"seen": TIME | {"x-timestamp": "updated"}})
+    fields = {"name": TEXT, "seen": TIME | {"x-timestamp": "updated"}}
+    if mistake == "drop":
+        command(node, "drop", "people", "--declarations", "--yes")
+    elif mistake == "rename":
+        people.declare(fields | {"mobile": PERSON["phone"] | {"x-renamed-from": "phone"}})
+    else:
+        people.declare(fields, removed="phone")
+    mistaken = people.state()
+    shown = people.undo("people", "--to", people.to, "--declarations", "--keep-timestamps")
+    for expected in (mistaken, people.before):
+        shown = people.paste(people.proposals() if is_proposed else shown)
+        assert people.state() == expected
+
+
+def test_a_script_deletes_later_values_only_if_it_says_so(node: Node) -> None:
+    people = People(node)
+    until = people.declare(PERSON | {"paid": {"default": False}, "note": TEXT})
+    for name, patch in [("p0", {"paid": True, "note": "a"}), ("p1", {"note": "b"}), ("p2", {"paid": True})]:
+        people.db.send("PATCH", f"people/{name}", patch)
+    people.db.send("PATCH", "people/p2", {"paid": False})
+    written = people.state()
+    shown = people.take_back(until, status=CONFLICT)
+    assert "paid, and DELETE its values, including 1 that" in shown and "--delete-later-values" in shown
+    assert json.loads(people.take_back(until, "--dry-run", "--output=json"))["later_values"] == 3
+    assert people.state() == written
+
+    shown = people.take_back(until, "--delete-later-values")
+    assert people.state() == people.before
+    people.paste(shown)
+    assert people.state() == written
+
+
+def test_a_write_during_the_undo_gets_no_default_for_its_value(node: Node, fake_node: Callable[..., FakeNode]) -> None:
+    people, fake = People(node, PERSON | {"phone": TEXT | {"default": "none"}}), fake_node("p")
+    until = people.declare({"name": TEXT}, removed="phone")
+    names = ["C", "B", "A"]
+
+    class Racer(Proxy):
+        def get(self, request: tuple[str, str], default: Any) -> tuple[int, str, dict[str, str]]:
+            if request[1].startswith("/v1/transactions") and names:
+                patch = {"name": names.pop()}
+                for path in ("people/p0", "people/p1"):
+                    people.db.send("PATCH", path, patch)
+                    people.before[0][path] |= patch
+            return super().get(request, default)
+
+    Racer(fake, node, lambda _: False)
+    report = json.loads(people.take_back(until, "--node", fake.address, "--output=json", "--diff"))
+    assert not names and people.state() == people.before
+    assert report["plan"]["revert"] == report["result"]["written"] == len(report["changes"]) == 3
+    assert report["written_again"] == []
+
+
+@pytest.mark.long
+def test_the_undo_names_what_later_documents_keep(node: Node) -> None:
+    people = People(node, PERSON | {"plan": {"default": "free"}})
+    until = people.declare(PERSON | {"plan": {"default": "gold"}})
+    assert 'keep the default "gold" of the field "plan"' in people.take_back(until)
+
+    people.mark()
+    people.db.delete("people/schema/current")
+    until = people.revision()
+    people.db.put("people/odd", {"name": 7})
+    shown = people.take_back(until, status=CONFLICT)
+    assert "people/odd: " in shown and "--fill" not in shown and "next write" not in shown
+    people.db.delete("people/odd")
+    people.take_back(until)
+    assert people.state() == people.before
 
 
 def test_a_declaration_that_was_changed_again_stays(node: Node) -> None:
@@ -176,7 +262,9 @@ def test_an_import_has_declarations_only_if_it_began_with_them(node: Node) -> No
     command(node, "import", path)
     rows = people.db.send("GET", "boats/1").header("etag").strip('"')
     assert "boats: remove the table" in people.undo("--change", rows, "--dry-run")
-    people.undo("--change", rows, "--declarations")
+    shown = people.proposals()
+    assert f"coracle undo --change {rows} --node" in shown
+    people.paste(shown)
     assert people.state() == people.before
 
 

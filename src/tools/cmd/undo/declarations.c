@@ -210,7 +210,10 @@ static void describe_fields(const struct undo_declarations *d, const struct undo
   }
   for (size_t i = 0; changes_schema && i < reversal->stored_added.n; i++) {
     begin_line(reversal, "remove the field", reversal->stored_added.at[i], out);
-    bytes_append_string(out, ", and DELETE its values, also later ones\n");
+    const uint64_t later_n = i < reversal->later_values.n ? reversal->later_values.at[i] : 0;
+    bytes_append_string(out, ", and DELETE its values");
+    if (later_n > 0) bytes_printf(out, ", including %s that clients have written since", GROUPED(later_n));
+    bytes_append_string(out, "\n");
   }
   for (size_t i = 0; writes && i < reversal->lost.n; i++) {
     begin_line(reversal, "bring back the values of", reversal->lost.at[i], out);
@@ -218,9 +221,32 @@ static void describe_fields(const struct undo_declarations *d, const struct undo
   }
 }
 
+/* The history cannot tell a default from the same value in a client's request, so those values stay. */
+static void warn_of_changed_defaults(struct undo_declarations *d, const struct undo_reversal *reversal) {
+  const struct declared *now = declarations_find_schema(&d->present, reversal->collection);
+  const struct slice old = properties_of(declarations_find_schema(&d->wanted, reversal->collection));
+  if (now == NULL || !now->is_table) return;
+  struct slice quoted, rules;
+  for (struct json_cursor rest = json_open(properties_of(now)); json_next_member(&rest, &quoted, &rules);) {
+    const struct slice old_rules = find_rule(old, quoted), value = field_of(rules, "default");
+    if (old_rules.n == 0 || json_type(value) == JSON_NULL ||
+        schemas_are_equal(value, field_of(old_rules, "default")))
+      continue;
+    bytes_printf(&d->warnings, "  %s: documents that were written meanwhile keep the default ",
+                 reversal->collection);
+    terminal_show_json(value, &d->warnings);
+    bytes_append_string(&d->warnings, " of the field ");
+    terminal_show_json(quoted, &d->warnings);
+    bytes_append_string(&d->warnings, "\n");
+  }
+}
+
 void undo_declarations_describe(struct undo_declarations *d, const struct undo_plan *documents) {
-  for (size_t i = 0; i < d->reversals.n; i++)
-    if (d->reversals.at[i]->is_taken_back) describe_fields(d, d->reversals.at[i], documents, &d->changes);
+  for (size_t i = 0; i < d->reversals.n; i++) {
+    if (!d->reversals.at[i]->is_taken_back) continue;
+    describe_fields(d, d->reversals.at[i], documents, &d->changes);
+    if (documents != NULL) warn_of_changed_defaults(d, d->reversals.at[i]);
+  }
   for (enum phase phase = 0; phase <= PHASE_NEVER; phase++)
     for (size_t i = 0; i < d->plan.steps.n; i++)
       if (d->plan.steps.at[i].phase == phase) step_append(&d->plan.steps.at[i], &d->changes);

@@ -31,6 +31,7 @@ struct undo_declarations {
 
   struct declarations wanted, present; /* the parts of `before` and `now` that are yet to be taken back */
   struct plan plan;
+  uint64_t later_values_n; /* that clients have written into the fields which the undo removes */
   /* Lines for the user, which are safe for a terminal. */
   struct bytes changes, kept, warnings, failures;
 };

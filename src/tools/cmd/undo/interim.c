@@ -5,8 +5,6 @@
 #include <assert.h>
 #include <inttypes.h>
 
-#define INTERIM_KEYWORD "x-undo"
-
 static struct slice keyword_of(const struct declared *schema, const char *keyword) {
   return schema != NULL ? field_of(slice_of_bytes(&schema->json), keyword) : slice_of("null");
 }

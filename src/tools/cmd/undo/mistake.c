@@ -31,7 +31,7 @@ static void take_series(struct undo *undo) {
   undo->request = (struct past_request){0};
   undo->to = series->since;
   undo->until = series->until;
-  if (series->has_drop)
+  if (series->has_drop || series->has_undo_writes)
     undo->rules.only_bulk = true;
   else
     undo->keeps_writes = true;

@@ -131,17 +131,14 @@ static size_t count_shown(const struct undo *undo, const struct undo_notes *note
   return undo->options->diff ? notes->n : smaller_of(notes->n, UNDO_FAILURES_MAX);
 }
 
-/* Appends each list of documents that the user should look at, with their reasons. Without --diff, a list
- * shows only its first documents. */
-static void append_lists(const struct undo *undo, struct bytes *out) {
-  for (size_t list = 0; list < UNDO_LISTS_N; list++) {
-    const struct undo_notes *notes = &undo->plan.lists[list];
-    const size_t shown_n = count_shown(undo, notes);
-    if (notes->n > 0) bytes_printf(out, "%s:\n", LISTS[list].heading);
-    for (size_t i = 0; i < shown_n; i++) append_reason(undo, notes->all[i].name, notes->all[i].reason, out);
-    if (notes->n > shown_n)
-      bytes_printf(out, "  and %s more; --diff names all\n", GROUPED(notes->n - shown_n));
-  }
+/* Appends a list of documents that the user should look at, with their reasons. Without --diff, it shows only
+ * its first documents. */
+static void append_list(const struct undo *undo, enum undo_list list, struct bytes *out) {
+  const struct undo_notes *notes = &undo->plan.lists[list];
+  const size_t shown_n = count_shown(undo, notes);
+  if (notes->n > 0) bytes_printf(out, "%s:\n", LISTS[list].heading);
+  for (size_t i = 0; i < shown_n; i++) append_reason(undo, notes->all[i].name, notes->all[i].reason, out);
+  if (notes->n > shown_n) bytes_printf(out, "  and %s more; --diff names all\n", GROUPED(notes->n - shown_n));
 }
 
 static void append_lines(const char *heading, const struct bytes *lines, struct bytes *out) {
@@ -155,6 +152,8 @@ static void append_declarations(const struct undo *undo, struct bytes *out) {
   char heading[100];
   snprintf(heading, sizeof heading, "Declarations of revisions %" PRIu64 " to %" PRIu64, d->since + 1,
            d->until);
+  if (d->until == d->since + 1)
+    snprintf(heading, sizeof heading, "Declarations of revision %" PRIu64, d->until);
   if (!undo->options->declarations)
     snprintf(heading, sizeof heading,
              "This leaves the declarations as they are. With --declarations, it would");
@@ -263,7 +262,7 @@ void undo_append_plan(const struct undo *undo, struct bytes *out) {
   }
   table_end(&table, out);
   bytes_close(&ids);
-  append_lists(undo, out);
+  for (enum undo_list list = 0; list < UNDO_LISTS_N; list++) append_list(undo, list, out);
   append_declarations(undo, out);
   append_remarks(undo, out);
 }
@@ -271,7 +270,10 @@ void undo_append_plan(const struct undo *undo, struct bytes *out) {
 void undo_append_report(const struct undo *undo, struct bytes *out) {
   const struct undo_report *report = &undo->report;
   const uint64_t *counts = report->counts, failures_n = count_failures(report);
-  bytes_printf(out, "Written: %s of %s.\n", GROUPED(counts[UNDO_WRITTEN]), GROUPED(undo->plan.writes_n));
+  bytes_printf(out, "Written: %s of %s.\n", GROUPED(counts[UNDO_WRITTEN]),
+               GROUPED(undo->written_before_n + undo->plan.writes_n));
+  if (undo->is_recounted && undo->plan.counts[UNDO_KEEP_LATER] > undo->first_counts[UNDO_KEEP_LATER])
+    append_list(undo, UNDO_LATER_WRITES, out);
   if (counts[UNDO_TOO_LATE] > 0)
     bytes_printf(out, "Expired meanwhile: %s.\n", GROUPED(counts[UNDO_TOO_LATE]));
   if (failures_n > 0) bytes_printf(out, "Left as they are: %s.\n", GROUPED(failures_n));
@@ -330,7 +332,7 @@ static void append_json_version(const struct undo *undo, const char *name, struc
   bytes_append_string(out, "}");
 }
 
-static void append_json_changes(const struct undo *undo, struct bytes *out) {
+static void append_json_changes(const struct undo *undo, bool may_print, struct bytes *out) {
   struct bytes change = {0};
   bytes_append_string(out, ",\"changes\":[");
   for (size_t i = 0; i < undo->plan.writes_n; i++) {
@@ -344,10 +346,18 @@ static void append_json_changes(const struct undo *undo, struct bytes *out) {
     bytes_append_string(&change, "}");
     if (i > 0) bytes_append_string(out, ",");
     terminal_show_json(slice_of_bytes(&change), out);
-    print_if_long(out);
+    if (may_print) print_if_long(out);
   }
   bytes_append_string(out, "]");
   bytes_close(&change);
+}
+
+void undo_keep_first_count(struct undo *undo) {
+  if (undo->is_recounted) return;
+  undo->is_recounted = true;
+  memcpy(undo->first_counts, undo->plan.counts, sizeof undo->first_counts);
+  if (undo->options->diff && undo->options->client.output == CLIENT_JSON)
+    append_json_changes(undo, false, &undo->first_changes);
 }
 
 /* Prints one JSON object with the revisions, the counts of plan and result, the listed documents and the
@@ -359,7 +369,8 @@ void undo_print_json(const struct undo *undo) {
   field_u64(&out, "until", undo->until);
   field_u64(&out, "from", undo->from);
   field_open_nested(&out, "plan", "{");
-  for (size_t i = 0; i < UNDO_ACTIONS_N; i++) field_u64(&out, ACTIONS[i].field, undo->plan.counts[i]);
+  const uint64_t *counts = undo->is_recounted ? undo->first_counts : undo->plan.counts;
+  for (size_t i = 0; i < UNDO_ACTIONS_N; i++) field_u64(&out, ACTIONS[i].field, counts[i]);
   bytes_append_string(&out, "}");
   field_open_nested(&out, "result", "{");
   for (size_t i = 0; i < UNDO_RESULTS_N; i++) field_u64(&out, RESULTS[i], undo->report.counts[i]);
@@ -382,6 +393,7 @@ void undo_print_json(const struct undo *undo) {
   if (undo->plan.omits_defaults) field_bool(&out, "omits_defaults", true);
   const struct undo_declarations *d = &undo->declarations;
   append_json_lines(undo->options->declarations ? "declarations" : "left_declarations", &d->changes, &out);
+  if (d->later_values_n > 0) field_u64(&out, "later_values", d->later_values_n);
   append_json_lines("kept_declarations", &d->kept, &out);
   append_json_lines("refused_declarations", &d->failures, &out);
   append_json_lines("warnings", &d->warnings, &out);
@@ -392,7 +404,8 @@ void undo_print_json(const struct undo *undo) {
   struct bytes shown = {0};
   terminal_show_json(slice_of_bytes(&out), &shown);
   shown.n--; /* the closing brace */
-  if (undo->options->diff) append_json_changes(undo, &shown);
+  bytes_append_slice(&shown, slice_of_bytes(&undo->first_changes));
+  if (undo->options->diff && !undo->is_recounted) append_json_changes(undo, true, &shown);
   bytes_append_string(&shown, "}\n");
   client_print(&shown);
   bytes_close(&shown);

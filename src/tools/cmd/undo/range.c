@@ -1,7 +1,7 @@
 #include "cmd/undo/range.h"
 
 #include "base/memory.h"
-#include "cmd/undo/fields.h"
+#include "cmd/undo/document.h"
 
 #include <assert.h>
 #include <search.h>
@@ -16,30 +16,6 @@ struct transaction {
   bool is_split;  /* the user's choices leave one of its documents out */
 };
 
-/* A document that the mistake has written. Its versions are completed ones (tables.h), except `source`. */
-struct document {
-  struct undo_name name;
-  size_t transaction;           /* the position of a transaction of the mistake that has written it, or 0 */
-  uint64_t partial_revision;    /* such a transaction that also writes outside the subject, or 0 */
-  struct store_record *base;    /* a reference to the version that holds `name`, and `wanted` unless merged */
-  struct store_record *current; /* a reference, or NULL */
-  struct undo_version wanted;
-  struct store_record *source;    /* a reference to the stored version for undo_adapt_write(), or NULL */
-  struct undo_timeline *timeline; /* the writes that are yet to be merged, or NULL; owned */
-  uint64_t revision;              /* of the last write */
-  char *merged;                   /* the wanted body if no version has it; owned */
-  char *conflict;                 /* why a part of the mistake stays, or NULL; owned */
-  bool is_selected;               /* --where matches it */
-  enum undo_author first_author;
-  uint8_t writes_n; /* it stops at 2 */
-  bool has_later_write;
-  bool is_only_filled;  /* the mistake's only writes of it are fillings */
-  bool is_id_reused;    /* a client has created it again with other content */
-  bool is_current_copy; /* `current` is not the record of the replay's store */
-  bool is_all_in_bulk;  /* only bulk changes of the range have written it, and those take no lock */
-  bool omits_defaults;  /* as in struct undo_write */
-};
-
 /* A drop that is no part of the mistake. One of the documents that it has deleted shows whether it is
  * undone. */
 struct drop {
@@ -50,381 +26,40 @@ struct drop {
 };
 
 static size_t count_documents(const struct undo_range *range) {
-  return range->documents.n / sizeof(struct document *);
+  return range->documents.n / sizeof(struct undo_document *);
 }
 
-static struct document *document_at(const struct undo_range *range, size_t i) {
-  return ((struct document **)(void *)range->documents.data)[i];
+static struct undo_document *document_at(const struct undo_range *range, size_t i) {
+  return ((struct undo_document **)(void *)range->documents.data)[i];
 }
 
 static int compare_documents(const void *a, const void *b) {
-  return undo_compare_names(&((const struct document *)a)->name, &((const struct document *)b)->name);
+  return undo_compare_names(&((const struct undo_document *)a)->name,
+                            &((const struct undo_document *)b)->name);
 }
 
 static int compare_pointers(const void *a, const void *b) {
-  return compare_documents(*(struct document *const *)a, *(struct document *const *)b);
+  return compare_documents(*(struct undo_document *const *)a, *(struct undo_document *const *)b);
 }
 
-/* Estimates the memory that a document takes beside the replay's store, with its part of the plan. */
-static uint64_t memory_of(const struct document *document) {
-  enum { DOCUMENT_BYTES = 320 };
-  assert(!document->is_current_copy || document->current != NULL);
-  /* The current version counts only if it is a copy, since the replay's store holds it otherwise. */
-  return DOCUMENT_BYTES + document->name.id.n +
-         (document->timeline != NULL ? sizeof *document->timeline + document->timeline->bytes : 0) +
-         (document->base != document->current ? document->base->body_bytes : 0) +
-         (document->is_current_copy ? document->current->body_bytes : 0) +
-         (document->source != NULL && document->source != document->base ? document->source->body_bytes : 0) +
-         (document->merged != NULL ? document->wanted.body.n : 0) +
-         (document->conflict != NULL ? strlen(document->conflict) : 0);
+/* Returns a revision after which no undo in the history writes the document. */
+static uint64_t last_undo_of(const struct undo_range *range, struct undo_name name) {
+  return range->knows_undos ? past_last_undo(&range->undos, name.collection, name.id) : UINT64_MAX;
 }
 
-/* Takes over the reference to the completed version. */
-static void set_current(struct document *document, struct store_record *completed,
-                        const struct store_record *stored) {
-  store_record_unref(document->current);
-  document->current = completed;
-  document->is_current_copy = completed != stored;
+/* These two count the document's memory anew, for the replay's limit. */
+static void follow_write(struct undo_range *range, struct undo_document *document,
+                         struct store_record *stored, enum undo_author author, uint64_t revision) {
+  range->visitor.held_bytes -= undo_document_memory(document);
+  undo_document_follow(range->rules, document, stored, author, revision, last_undo_of(range, document->name));
+  range->visitor.held_bytes += undo_document_memory(document);
 }
 
-/* Makes a whole version the wanted one. */
-static void set_wanted(struct document *document, struct store_record *record) {
-  free(document->merged);
-  document->merged = NULL;
-  document->wanted = undo_version_of(record);
-  if (record == NULL) return;
-  store_record_ref(record);
-  store_record_unref(document->base);
-  document->base = record;
-  document->name = undo_name_of(record);
-}
-
-static void set_wanted_body(struct document *document, struct slice body) {
-  free(document->merged);
-  document->merged = memory_strndup(body.at, body.n);
-  document->wanted.body = (struct slice){document->merged, body.n};
-}
-
-/* Makes a step's version the wanted one. That differs from the step's record if undos have cancelled
- * writes. */
-static void set_wanted_step(struct document *document, const struct undo_step *step) {
-  const struct slice body = step->version.body;
-  set_wanted(document, body.at != NULL ? step->record : NULL);
-  if (body.at != NULL && !slice_equal(document->wanted.body, body)) set_wanted_body(document, body);
-  document->wanted.expires_ms = step->version.expires_ms;
-}
-
-/* Notes the newest stored version that is no part of the mistake. To save memory, the document holds it only
- * if the plan may need its timestamp, or must tell its own fields from outdated defaults. */
-static void set_source(const struct undo_rules *rules, struct document *document, struct store_record *stored,
-                       const struct store_record *completed) {
-  store_record_unref(document->source);
-  document->source = NULL;
-  if (completed == stored || !document->is_selected) return;
-  struct bytes adapted = {0};
-  struct undo_adaptation adaptation = {.keeps_defaults = rules->keep_defaults};
-  if (rules->keep_timestamps ||
-      undo_tables_adapt(rules->tables, stored, store_record_body(completed), &adaptation, &adapted))
-    document->source = store_record_ref(stored);
-  bytes_close(&adapted);
-}
-
-/* A deleted document may hold only its stored version, in place of the wanted one. This completes it
- * again. */
-static void complete_wanted(const struct undo_rules *rules, struct document *document) {
-  if (document->base != document->source) return;
-  struct store_record *completed = undo_tables_complete(rules->tables, document->source);
-  set_wanted(document, completed);
-  store_record_unref(completed);
-}
-
-/* ---- Later writes ---- */
-
-/* Adds a reason why a part of the mistake stays to the document's list for the user. The reason is `before`,
- * a field's name (which may be empty) and `after`. */
-static void add_conflict(struct document *document, const char *before, struct slice name,
-                         const char *after) {
-  enum { NAME_BYTES_MAX = 200, TEXT_BYTES_MAX = 1000 };
-  struct bytes text = {0};
-  const char *earlier = document->conflict != NULL ? document->conflict : "";
-  const size_t n = strlen(earlier);
-  /* A document may have thousands of conflicts. A full list ends with "...", and takes no more. */
-  if (n > TEXT_BYTES_MAX) return;
-  bytes_printf(&text, "%s%s%s", earlier, n > 0 ? "; " : "", before);
-  /* A long name is cut, but not inside a character of UTF-8. */
-  size_t shown = smaller_of(name.n, NAME_BYTES_MAX);
-  while (shown < name.n && (name.at[shown] & 0xc0) == 0x80) shown--;
-  bytes_printf(&text, "%.*s%s", (int)shown, shown > 0 ? name.at : "", after);
-  if (text.n > TEXT_BYTES_MAX) bytes_append_string(&text, "; ...");
-  free(document->conflict);
-  document->conflict = memory_strndup(bytes_text(&text), text.n);
-  bytes_close(&text);
-}
-
-static void add_document_conflict(struct document *document, const char *reason) {
-  add_conflict(document, reason, (struct slice){0}, "");
-}
-
-static void add_field_conflict(void *document, struct slice path, struct slice wanted, struct slice now) {
-  (void)wanted, (void)now;
-  add_conflict(document, "the field ", path, " was changed since");
-}
-
-/* Returns the wanted deadline after a later write. If that write has changed the deadline, it wins. That is a
- * conflict if the undo wanted a third one. */
-static uint64_t merge_deadlines(struct document *document, uint64_t old_ms, uint64_t new_ms) {
-  const uint64_t wanted_ms = document->wanted.expires_ms;
-  if (old_ms == new_ms) return wanted_ms;
-  if (!undo_has_deadline(wanted_ms, old_ms) && !undo_has_deadline(wanted_ms, new_ms))
-    add_document_conflict(document, "its time to live was changed since");
-  return new_ms;
-}
-
-/* Merges a deletion or expiry of the version `old`, which is no part of the mistake, into the wanted
- * version. */
-static void keep_deletion(struct document *document, struct undo_version old, bool is_expiry) {
-  const struct undo_version wanted = document->wanted;
-  const bool had_wanted_deadline = undo_has_deadline(wanted.expires_ms, old.expires_ms);
-  /* The document has expired by a deadline that the mistake has set, so the undo still brings it back. */
-  if (is_expiry && !had_wanted_deadline) return;
-  /* Otherwise it stays deleted. The user is told if a client has deleted a version with the mistake in it. */
-  const bool had_mistake = !slice_equal(wanted.body, old.body) || !had_wanted_deadline;
-  if (!is_expiry && wanted.body.at != NULL && had_mistake && !document->is_only_filled)
-    add_document_conflict(document, "it was deleted since");
-  set_wanted(document, NULL);
-}
-
-/* Merges a write that is no part of the mistake into the wanted version, which is the document as it would be
- * without the mistake. The write has replaced `old`. Where both differ from `old`, the write wins, and the
- * document gets a conflict. */
-static void keep_write(const struct undo_range *range, struct document *document, struct undo_version old,
-                       const struct undo_step *step) {
-  const struct undo_version wanted = document->wanted, new = step->version;
-  document->has_later_write = true;
-  if (new.body.at == NULL) {
-    keep_deletion(document, old, step->author == BY_EXPIRY);
-    return;
-  }
-  /* If the body was the wanted one before the write, or is so after it, nothing in it is left to take
-   * back. */
-  const bool has_mistake = !slice_equal(wanted.body, old.body) && !slice_equal(wanted.body, new.body);
-
-  /* The mistake has created the document, or this write does. There are no fields to merge, so it wins
-   * whole. */
-  if (wanted.body.at == NULL || old.body.at == NULL) {
-    if (has_mistake)
-      add_document_conflict(document, old.body.at == NULL ? "it was created again since"
-                                                          : "it was written again since it was created");
-    if (has_mistake && old.body.at == NULL && !is_by_undo(step->author)) document->is_id_reused = true;
-    set_wanted_step(document, step);
-    return;
-  }
-
-  /* All three versions exist. The deadline and each field that the write has left alone keep their wanted
-   * values. */
-  const uint64_t expires_ms = merge_deadlines(document, old.expires_ms, new.expires_ms);
-  struct bytes merged = {0};
-  bool differs_from_new = false;
-  if (has_mistake && undo_is_json(range->rules, wanted.body) && undo_is_json(range->rules, old.body) &&
-      undo_is_json(range->rules, new.body))
-    differs_from_new = fields_merge(wanted.body, old.body, new.body, &merged,
-                                    &(struct field_visitor){add_field_conflict, document});
-  else if (has_mistake)
-    add_document_conflict(document, "it was changed since, and a version of it is not valid JSON");
-  set_wanted_step(document, step);
-  document->wanted.expires_ms = expires_ms;
-  if (differs_from_new) set_wanted_body(document, slice_of_bytes(&merged));
-  bytes_close(&merged);
-}
-
-/* Reports the fields that have their wanted values in `new`, but not in `old`. */
-static void find_set_back(const struct undo_range *range, const struct document *document, struct slice old,
-                          struct slice new, const struct field_visitor *visitor) {
-  const struct slice bodies[] = {document->wanted.body, old, new};
-  if (slice_equal(document->wanted.body, old)) return;
-  for (size_t i = 0; i < sizeof bodies / sizeof *bodies; i++)
-    if (bodies[i].at != NULL && !undo_is_json(range->rules, bodies[i])) return;
-  fields_find_set_back(document->wanted.body, old, new, visitor);
-}
-
-/* Notes a conflict if a later write may only seem to have corrected a field, by giving it its old value.
- *
- * A counter may pass its old value by chance, and then still has the mistake in it. Likewise a later transfer
- * may bring an account to its old balance. Taking back only the other half of the mistake would change the
- * sum, so in a transaction any value counts. */
-static void add_set_back(void *argument, struct slice path, struct slice old, struct slice new) {
-  struct document *document = argument;
-  const bool is_in_transaction = document->transaction != 0;
-  (void)old;
-  if (!is_in_transaction && !fields_may_accumulate(new)) return;
-  if (path.n == 0)
-    add_document_conflict(document, "another write has set it back since");
-  else
-    add_conflict(document, "another write has set the field ", path, " back since");
-}
-
-/* Merges a later filling into the wanted version. Its default must not replace a value that comes back. */
-static void keep_filling(struct document *document, struct undo_version old, const struct undo_step *step) {
-  const struct undo_version wanted = document->wanted, new = step->version;
-  if (wanted.body.at == NULL || old.body.at == NULL || new.body.at == NULL) return;
-  struct bytes merged = {0};
-  if (slice_equal(wanted.body, old.body))
-    set_wanted_body(document, new.body);
-  else if (fields_merge(new.body, old.body, wanted.body, &merged, NULL))
-    set_wanted_body(document, slice_of_bytes(&merged));
-  bytes_close(&merged);
-}
-
-/* Updates the version that the undo wants with one write, which has replaced `old`. The mistake's own writes
- * are skipped, and that takes them back. */
-static void merge_step(const struct undo_range *range, struct document *document, struct undo_version old,
-                       const struct undo_step *step) {
-  if (is_by_mistake(step->author)) return;
-  if (step->author == BY_FILLING) {
-    keep_filling(document, old, step);
-    return;
-  }
-  /* A write that computes from stored values may reach an old value by chance, which is a conflict. An expiry
-   * computes nothing. Neither does an import or restore, but it may have corrected only one part of a
-   * transaction. */
-  if (step->author != BY_EXPIRY && (step->author != BY_LOAD || document->transaction != 0))
-    find_set_back(range, document, old.body, step->version.body,
-                  &(struct field_visitor){add_set_back, document});
-  keep_write(range, document, old, step);
-}
-
-/* ---- Earlier undos ---- */
-
-static void note_field(void *is_found, struct slice path, struct slice from, struct slice to) {
-  (void)path, (void)from, (void)to;
-  *(bool *)is_found = true;
-}
-
-/* The mistake may be an undo whose old values a cancelled write has had too. If this undo wrote them, later
- * ones would conclude that it has brought that write back. So the document stays. */
-static void keep_if_ambiguous(const struct undo_range *range, struct document *document) {
-  const struct undo_timeline *timeline = document->timeline;
-  const struct slice now = undo_version_of(document->current).body;
-  bool is_after_undo = false, is_ambiguous = false;
-  for (const struct undo_step *step = timeline->steps.at; step < timeline->steps.at + timeline->steps.n;
-       step++) {
-    /* Has another write, after the mistaken undo, stored a value that the document now lacks and this undo
-     * wants? The record shows that even if the write was cancelled. */
-    if (is_after_undo && !is_by_mistake(step->author))
-      find_set_back(range, document, now, undo_version_of(step->record).body,
-                    &(struct field_visitor){note_field, &is_ambiguous});
-    is_after_undo = is_after_undo || step->author == BY_MISTAKEN_UNDO;
-  }
-  if (!is_ambiguous) return;
-  add_document_conflict(document, "another write has set it back since, and was undone too");
-  set_wanted(document, document->current);
-}
-
-static void close_timeline(struct document *document) {
-  if (document->timeline != NULL) undo_timeline_close(document->timeline);
-  free(document->timeline);
-  document->timeline = NULL;
-}
-
-/* Computes the version that the undo wants from the writes that the document's timeline has collected, and
- * frees the timeline. Writes that earlier undos have taken back do not count. */
-static void merge_timeline(const struct undo_range *range, struct document *document) {
-  struct undo_timeline *timeline = document->timeline;
-  if (timeline == NULL) return;
-  undo_timeline_cancel(timeline, range->rules);
-
-  /* Start from the version before the mistake. An earlier undo that went back further has rewritten it, and
-   * so includes an ordinary mistake. If the mistake is itself an undo, the other may instead have brought an
-   * older write back, which then conflicts like any later write. */
-  const struct undo_step *steps = timeline->steps.at, *before_mistake = &steps[0], *mistake = &steps[1];
-  if (document->first_author == BY_MISTAKEN_UNDO &&
-      !undo_is_same_version(range->rules, document->wanted, before_mistake->version))
-    keep_write(range, document, undo_version_of(mistake->record), before_mistake);
-  set_wanted_step(document, before_mistake);
-
-  for (size_t i = 1; i < timeline->steps.n; i++) {
-    const struct undo_version old = steps[i - 1].version;
-    if (!undo_timeline_is_cancelled(timeline, range->rules, i)) {
-      merge_step(range, document, old, &steps[i]);
-      continue;
-    }
-    /* A cancelled step may still have spelled the document anew, or rounded its deadline up. The wanted
-     * version follows, so that the undo does not write just for that. */
-    if (undo_is_same_version(range->rules, document->wanted, old))
-      set_wanted_step(document, &steps[i]);
-    else if (undo_has_deadline(document->wanted.expires_ms, old.expires_ms))
-      document->wanted.expires_ms = steps[i].version.expires_ms;
-  }
-  keep_if_ambiguous(range, document);
-  close_timeline(document);
-}
-
-/* Returns true if the history may have an undo that writes the document after that revision. */
-static bool may_have_undo_after(const struct undo_range *range, struct undo_name name, uint64_t revision) {
-  return !range->knows_undos || revision < past_last_undo(&range->undos, name.collection, name.id);
-}
-
-/* Begins the timeline with the version before the mistake, and the mistake's first write. */
-static void begin_timeline(struct document *document) {
-  document->timeline = memory_zalloc(sizeof *document->timeline);
-  undo_timeline_add(document->timeline, document->wanted.body.at != NULL ? document->base : NULL, BY_OTHER);
-  undo_timeline_add(document->timeline, document->current, document->first_author);
-}
-
-/* Takes the replay's next write of a document that the mistake has written. It becomes the current version,
- * and is merged into the version that the undo wants. `stored` is NULL for a deletion. */
-static void follow_write(struct undo_range *range, struct document *document, struct store_record *stored,
-                         enum undo_author author, uint64_t revision) {
-  struct store_record *completed = undo_tables_complete(range->rules->tables, stored);
-  range->visitor.held_bytes -=
-      memory_of(document); /* it is counted anew at the end, for the replay's limit */
-  complete_wanted(range->rules, document);
-
-  /* An undo in the history cancels writes before it. So while one may still come, the writes wait in a
-   * timeline. Most documents are written only once, so the timeline begins at the second write, which may be
-   * that undo. */
-  if (document->writes_n == 0) document->first_author = author;
-  if (document->writes_n == 1 && document->is_selected &&
-      may_have_undo_after(range, document->name, revision - 1))
-    begin_timeline(document);
-  if (document->writes_n < 2) document->writes_n++;
-
-  if (!document->is_selected)
-    set_wanted(document, completed); /* --where leaves the document out, so all its writes stay */
-  else if (document->timeline != NULL)
-    undo_timeline_add(document->timeline, completed, author);
-  else
-    merge_step(range, document, undo_version_of(document->current),
-               &(struct undo_step){completed, author, undo_version_of(completed)});
-  set_current(document, completed, stored);
-  document->revision = revision;
-  /* The wanted version now builds on this good write, and takes its timestamp from it. */
-  if (stored != NULL && (author == BY_OTHER || author == BY_LOAD))
-    set_source(range->rules, document, stored, completed);
-  /* A dropped table must not be in memory twice. Until its next write, a document that the mistake has only
-   * deleted holds just its stored version, from which complete_wanted() makes the wanted one again. */
-  if (stored == NULL && document->writes_n == 1 && document->source != NULL)
-    set_wanted(document, document->source);
-
-  /* After the document's last undo, the waiting writes can be merged. */
-  if (document->timeline != NULL && !may_have_undo_after(range, document->name, revision))
-    merge_timeline(range, document);
-  range->visitor.held_bytes += memory_of(document);
-}
-
-/* A filling leaves the completed version as it is, so it only gives the document a new revision. */
-static void follow_filling(struct undo_range *range, struct document *document,
+static void follow_filling(struct undo_range *range, struct undo_document *document,
                            const struct past_change *change) {
-  struct store_record *record = undo_tables_complete(range->rules->tables, change->record);
-  if (undo_is_unchanged(&(struct undo_write){.wanted = undo_version_of(document->current), .now = record})) {
-    range->visitor.held_bytes -= memory_of(document);
-    set_current(document, record, change->record);
-    range->visitor.held_bytes += memory_of(document);
-    return;
-  }
-  /* An unfinished table was replaced by one with other defaults. The values that were stored must stay. */
-  store_record_unref(record);
-  follow_write(range, document, change->record, BY_LOAD, change->revision);
+  range->visitor.held_bytes -= undo_document_memory(document);
+  undo_document_follow_filling(range->rules, document, change, last_undo_of(range, document->name));
+  range->visitor.held_bytes += undo_document_memory(document);
 }
 
 /* ---- Drops ---- */
@@ -436,14 +71,14 @@ static void add_drop_step(const struct undo_range *range, struct drop *drop, str
   store_record_unref(record);
 }
 
-static bool is_missing_from(const struct document *document, struct slice collection) {
+static bool is_missing_from(const struct undo_document *document, struct slice collection) {
   return document->current == NULL && slice_equal(document->name.collection, collection);
 }
 
 /* If the document is missing, counts each later drop of its collection as another client's deletion of it.
  * Without the mistake, that drop would have deleted it, so the undo must not bring it back. A drop that was
  * undone does not count. */
-static void apply_later_drops(struct undo_range *range, struct document *document) {
+static void apply_later_drops(struct undo_range *range, struct undo_document *document) {
   for (size_t i = 0; i < range->drops.n && document->current == NULL; i++) {
     const struct drop *drop = queue_at(&range->drops, i);
     if (!drop->is_undone && drop->revision > document->revision &&
@@ -455,7 +90,7 @@ static void apply_later_drops(struct undo_range *range, struct document *documen
 /* Returns true if a document of the mistake was already missing when its collection was dropped. */
 static bool drop_misses_document(const struct undo_range *range, const struct past_change *drop) {
   for (size_t i = 0; i < count_documents(range); i++) {
-    const struct document *document = document_at(range, i);
+    const struct undo_document *document = document_at(range, i);
     if (is_missing_from(document, drop->collection) && document->revision != drop->revision) return true;
   }
   return false;
@@ -484,7 +119,7 @@ static void follow_drop_samples(struct undo_range *range, const struct past_chan
     range->last_deleted = store_record_ref(change->previous);
   }
   /* A sample's writes matter only up to its last undo. */
-  for (size_t i = 0; i < range->drops.n && may_have_undo_after(range, name, change->revision - 1); i++) {
+  for (size_t i = 0; i < range->drops.n && change->revision <= last_undo_of(range, name); i++) {
     struct drop *drop = queue_at(&range->drops, i);
     if (undo_compare_names(&drop->name, &name) == 0)
       add_drop_step(range, drop, change->record, undo_author_of(change));
@@ -499,7 +134,7 @@ static struct transaction *transaction_at(const struct undo_range *range, size_t
 
 /* Returns the transaction that stands for all those linked to the document, or NULL if none has written it.
  * This is the find of a union-find structure; positions count from 1. */
-static struct transaction *find_root(const struct undo_range *range, const struct document *document) {
+static struct transaction *find_root(const struct undo_range *range, const struct undo_document *document) {
   for (size_t position = document->transaction; position != 0;) {
     struct transaction *transaction = transaction_at(range, position);
     if (transaction->parent == position) return transaction;
@@ -511,7 +146,7 @@ static struct transaction *find_root(const struct undo_range *range, const struc
 }
 
 /* Notes that the mistake's transaction of that revision has written the document. */
-static void join_transaction(struct undo_range *range, struct document *document, uint64_t revision) {
+static void join_transaction(struct undo_range *range, struct undo_document *document, uint64_t revision) {
   /* Writes come in order, so the transaction is the newest one, or begins here as a set of its own. */
   size_t newest = range->transactions.n;
   if (newest == 0 || transaction_at(range, newest)->group.revision != revision) {
@@ -527,20 +162,12 @@ static void join_transaction(struct undo_range *range, struct document *document
 
 /* ---- The changes ---- */
 
-/* Begins to follow a document at the mistake's first write of it. The undo wants the version before that
- * write. */
-static struct document *add_document(struct undo_range *range, const struct past_change *change) {
-  struct store_record *first = change->previous != NULL ? change->previous : change->record;
-  struct document *document = memory_alloc(sizeof *document);
-  *document = (struct document){.is_selected = undo_selects(range->rules, first), .is_all_in_bulk = true};
-  set_wanted(document, first); /* this gives it its name, even if it has no previous version */
-  struct store_record *previous = undo_tables_complete(range->rules->tables, change->previous);
-  set_wanted(document, previous);
-  set_source(range->rules, document, change->previous, previous);
-  store_record_unref(previous);
+/* Begins to follow a document at the mistake's first write of it. */
+static struct undo_document *add_document(struct undo_range *range, const struct past_change *change) {
+  struct undo_document *document = undo_document_new(range->rules, change);
   if (tsearch(document, &range->tree, compare_documents) == NULL) memory_exhausted();
-  bytes_append(&range->documents, &document, sizeof(struct document *));
-  range->visitor.held_bytes += memory_of(document);
+  bytes_append(&range->documents, &document, sizeof(struct undo_document *));
+  range->visitor.held_bytes += undo_document_memory(document);
   return document;
 }
 
@@ -574,17 +201,17 @@ static bool is_in_bulk_change(const struct undo_range *range, const struct past_
   return ends_bulk_change(range, change);
 }
 
-static struct document *find_document(const struct undo_range *range, const struct past_change *change) {
-  const struct document key = {.name = {change->collection, change->id}};
-  struct document *const *found = tfind(&key, &range->tree, compare_documents);
+static struct undo_document *find_document(const struct undo_range *range, const struct past_change *change) {
+  const struct undo_document key = {.name = {change->collection, change->id}};
+  struct undo_document *const *found = tfind(&key, &range->tree, compare_documents);
   return found != NULL ? *found : NULL;
 }
 
 /* Takes one write that the undo is to take back. */
-static void follow_mistake(struct undo_range *range, struct document *document,
+static void follow_mistake(struct undo_range *range, struct undo_document *document,
                            const struct past_change *change) {
   range->mistakes_n++;
-  document->is_only_filled = false;
+  document->is_only_filled = document->has_lost_values = false;
   /* An ordinary write may have taken a lock, so the plan will leave the document alone if it expires. */
   if (!change->is_bulk && !change->continues_bulk && !ends_bulk_change(range, change))
     document->is_all_in_bulk = false;
@@ -606,7 +233,7 @@ static void follow_reversed_filling(struct undo_range *range, const struct undo_
                                     const struct past_change *change) {
   const struct reversed_schema *table = undo_reversal_at(reversal, change->revision);
   const bool is_mistake = table != NULL && table->revision <= reversal->last_revision;
-  struct document *document = find_document(range, change);
+  struct undo_document *document = find_document(range, change);
   if ((document == NULL && !is_mistake) || change->previous == NULL) return;
   struct store_record *before = undo_tables_complete(range->rules->tables, change->previous);
   struct store_record *after = undo_tables_complete(range->rules->tables, change->record);
@@ -620,6 +247,7 @@ static void follow_reversed_filling(struct undo_range *range, const struct undo_
   if (document == NULL) {
     document = add_document(range, change);
     document->is_only_filled = true;
+    document->has_lost_values = reversal->old != NULL && reversal->lost.n > 0;
   }
   follow_write(range, document, change->record, is_mistake ? BY_MISTAKE : BY_FILLING, change->revision);
 }
@@ -654,7 +282,7 @@ static void visit_write(struct undo_range *range, const struct past_change *chan
   if (reversal != NULL) follow_early_filling(range, reversal, *change);
 
   /* Any other filling is neither a mistake nor another client's write. */
-  struct document *followed = find_document(range, change);
+  struct undo_document *followed = find_document(range, change);
   if (change->origin.kind == ORIGIN_FILL) {
     if (followed != NULL) follow_filling(range, followed, change);
     return;
@@ -676,7 +304,7 @@ static void visit_write(struct undo_range *range, const struct past_change *chan
 /* After a gap in the history, all that has happened to a document in it counts as one write. */
 static void bridge_gap(struct undo_range *range, const struct past_change *change) {
   for (size_t i = 0; i < count_documents(range); i++) {
-    struct document *document = document_at(range, i);
+    struct undo_document *document = document_at(range, i);
     struct store_record *record = store_get(change->store, document->name.collection, document->name.id);
     /* The store is the state behind the gap, which begins at `missing_revision`. */
     const bool was_written = record != NULL && record->revision >= range->missing_revision;
@@ -789,26 +417,8 @@ struct verdict {
   const char *conflict;    /* why a part of the mistake stays, or NULL */
 };
 
-/* Makes the wanted version the one to write: without outdated defaults, and perhaps with its old time. */
-static void adapt_wanted(const struct undo_range *range, struct document *document) {
-  complete_wanted(range->rules, document);
-  struct undo_write write = {.wanted = document->wanted, .now = document->current};
-  struct bytes adapted = {0};
-  if (undo_adapt_write(&write, document->source, range->rules, &adapted)) {
-    /* A new record replaces the completed one, so that the body is held only once. */
-    struct store_record *record = store_record_with_body(document->source, slice_of_bytes(&adapted));
-    set_wanted(document, record);
-    document->wanted.expires_ms = write.wanted.expires_ms;
-    document->omits_defaults = write.omits_defaults;
-    store_record_unref(record);
-  }
-  bytes_close(&adapted);
-  store_record_unref(document->source);
-  document->source = NULL;
-}
-
 /* Decides what the undo would do with one document if no transaction tied it to others. */
-static struct verdict verdict_of(const struct undo_range *range, const struct document *document,
+static struct verdict verdict_of(const struct undo_range *range, const struct undo_document *document,
                                  uint64_t clock_ms) {
   const struct undo_write write = {.name = document->name,
                                    .wanted = document->wanted,
@@ -831,7 +441,7 @@ static struct verdict verdict_of(const struct undo_range *range, const struct do
 
 /* Notes how one document's verdict affects its group of transactions, which is taken back whole or not at
  * all. `root` stands for the group. */
-static void judge_for_group(struct transaction *root, const struct document *document,
+static void judge_for_group(struct transaction *root, const struct undo_document *document,
                             struct verdict verdict) {
   const enum undo_action action = verdict.action;
   const bool is_overtaken = verdict.conflict != NULL;
@@ -851,8 +461,8 @@ static void judge_for_group(struct transaction *root, const struct document *doc
 
 /* Adds a document's verdict to the plan, with its notes for the user. `root` stands for the transactions with
  * which it must be taken back together, or is NULL. */
-static void plan_document(struct undo_plan *plan, struct transaction *root, const struct document *document,
-                          struct verdict verdict) {
+static void plan_document(struct undo_plan *plan, struct transaction *root,
+                          const struct undo_document *document, struct verdict verdict) {
   const struct undo_name name = document->name;
   if (document->is_id_reused && document->current != NULL) *ARRAY_PUSH(plan->reused_ids) = name;
   /* A conflict with a later write is listed and counted. The document's other fields are still reverted, so
@@ -874,7 +484,8 @@ static void plan_document(struct undo_plan *plan, struct transaction *root, cons
 
   /* The document will be written. Warn if a later write may have set the mistaken value on purpose, or if
    * only a part of a transaction is taken back. */
-  if (verdict.conflict == NULL && document->has_later_write && document->current != NULL)
+  if (verdict.conflict == NULL && document->has_later_write && document->current != NULL &&
+      !document->has_lost_values)
     undo_plan_note(plan, UNDO_WRITTEN_AGAIN, (struct undo_note){name, "it was written again since"});
   if (root != NULL && root->is_split) plan->split_revision = root->group.revision;
   if (document->partial_revision != 0) plan->split_revision = document->partial_revision;
@@ -884,7 +495,7 @@ static void plan_document(struct undo_plan *plan, struct transaction *root, cons
 void undo_range_plan(struct undo_range *range, struct undo_plan *plan, uint64_t clock_ms) {
   *plan = (struct undo_plan){0};
   if (range->documents.n > 0)
-    qsort(range->documents.data, count_documents(range), sizeof(struct document *), compare_pointers);
+    qsort(range->documents.data, count_documents(range), sizeof(struct undo_document *), compare_pointers);
 
   /* A later drop was undone if its deletion of the sample document, which is step 1, is cancelled. */
   for (size_t i = 0; i < range->drops.n; i++) {
@@ -896,34 +507,22 @@ void undo_range_plan(struct undo_range *range, struct undo_plan *plan, uint64_t 
   /* Finish each wanted version. One document can keep its whole transaction from being taken back, so all
    * are judged before any is planned. */
   for (size_t i = 0; i < count_documents(range); i++) {
-    struct document *document = document_at(range, i);
+    struct undo_document *document = document_at(range, i);
     apply_later_drops(range, document);
-    merge_timeline(range, document);
-    adapt_wanted(range, document);
+    undo_document_finish(range->rules, document);
     struct transaction *root = find_root(range, document);
     if (root != NULL) judge_for_group(root, document, verdict_of(range, document, clock_ms));
   }
   for (size_t i = 0; i < count_documents(range); i++) {
-    const struct document *document = document_at(range, i);
+    const struct undo_document *document = document_at(range, i);
     if (document->is_selected)
       plan_document(plan, find_root(range, document), document, verdict_of(range, document, clock_ms));
   }
   undo_plan_order(plan);
 }
 
-static void free_document(void *argument) {
-  struct document *document = argument;
-  store_record_unref(document->base);
-  store_record_unref(document->current);
-  store_record_unref(document->source);
-  free(document->merged);
-  free(document->conflict);
-  close_timeline(document);
-  free(document);
-}
-
 void undo_range_close(struct undo_range *range) {
-  tdestroy(range->tree, free_document);
+  tdestroy(range->tree, undo_document_free);
   bytes_close(&range->documents);
   for (size_t i = 1; i <= range->transactions.n; i++) free(transaction_at(range, i)->obstacle);
   queue_close(&range->transactions);

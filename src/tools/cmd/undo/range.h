@@ -4,10 +4,7 @@
  *     undo_range_follow(&range, past, &subject, &fault);
  *     undo_range_plan(&range, &plan, clock_ms);
  *
- * From the mistake's first write of a document on, this keeps a wanted version beside the real one. Each
- * other write is merged into the wanted version, and wins wherever both have changed something. Comparing
- * with today's version alone would miss a field that was changed and changed back. A write and its undo
- * cancel out (timeline.h), so the writes of a document are merged only once its last undo is known.
+ * This chooses the mistake's writes, and follows each of their documents (document.h) to the newest revision.
  *
  * A transaction is taken back whole or not at all. Each document has only one wanted version, so transactions
  * that share a document form one group.

@@ -247,10 +247,27 @@ enum outcome undo_declarations_begin(struct undo_declarations *d, struct client 
 
 /* ---- After the documents ---- */
 
+/* Appends a line for each document that a check of a schema names. */
+static void append_violations(struct slice check, const char *collection, struct bytes *out) {
+  const struct slice documents = field_of(check, "documents");
+  if (json_type(documents) != JSON_ARRAY) return;
+  struct bytes text = {0};
+  struct slice document;
+  for (struct json_cursor rest = json_open(documents); json_next_element(&rest, &document);) {
+    bytes_printf(out, "    %s/", collection);
+    terminal_show(text_of(document, "id", &text), SIZE_MAX, out);
+    bytes_append_string(out, ": ");
+    terminal_show(text_of(document, "detail", &text), SIZE_MAX, out);
+    bytes_append_string(out, "\n");
+  }
+  bytes_close(&text);
+}
+
 /* Documents that break a rule of the old schema stay, as with --keep-existing. They are older than that rule,
- * or were written while it was gone. A table still fills them, as far as its defaults go. */
+ * or were written while it was gone. A table still fills them, as far as its defaults go. `check` gets the
+ * node's report on them. */
 static enum outcome keep_violations(struct undo_declarations *d, struct client *client,
-                                    const struct step *step) {
+                                    const struct step *step, struct bytes *check) {
   struct declared *old = wanted_schema(d, step->wanted->collection);
   struct schema_request request = step_schema_request(&d->requests, step);
   request.dry_run = true;
@@ -258,8 +275,7 @@ static enum outcome keep_violations(struct undo_declarations *d, struct client *
   const uint64_t violations_n = number_of(response_of(client, JSON_OBJECT), "violations");
   if (outcome != OUTCOME_DONE || violations_n == 0) return outcome;
   old->keeps_existing = true;
-  bytes_printf(&d->warnings, "  %s: %s document%s a rule of the schema, and must fit at the next write\n",
-               old->collection, GROUPED(violations_n), violations_n == 1 ? " breaks" : "s break");
+  bytes_append_slice(check, response_of(client, JSON_OBJECT));
 
   const struct undo_reversal *reversal = undo_reversals_find(&d->reversals, slice_of(old->collection));
   if (!old->is_table || reversal->old == NULL) return OUTCOME_DONE;
@@ -273,18 +289,37 @@ static enum outcome keep_violations(struct undo_declarations *d, struct client *
   return is_refusal(client, outcome) ? OUTCOME_DONE : outcome;
 }
 
+/* Even with --keep-existing, a strict schema checks names and types. So it may be refused after all. */
+static void report_violations(struct undo_declarations *d, const char *collection, struct slice check,
+                              bool is_refused) {
+  const uint64_t n = number_of(check, "violations");
+  struct bytes *out = is_refused ? &d->failures : &d->warnings;
+  bytes_printf(out, "  %s: %s document%s a rule of the schema%s\n", collection, GROUPED(n),
+               n == 1 ? " breaks" : "s break",
+               is_refused
+                   ? ". Correct or delete those with a wrong type or an unknown field, and repeat the undo"
+                   : ", and must fit at the next write");
+  append_violations(check, collection, out);
+}
+
 static enum outcome take_last_step(struct undo_declarations *d, struct client *client,
                                    const struct step *step) {
   const struct declared *wanted = step->wanted;
   enum outcome outcome = OUTCOME_DONE;
+  struct bytes check = {0};
   if (wanted != NULL && wanted->kind == DECLARED_SCHEMA && !wanted->keeps_existing)
-    outcome = keep_violations(d, client, step);
+    outcome = keep_violations(d, client, step, &check);
   if (outcome == OUTCOME_DONE) outcome = plan_take_step(client, &d->requests, &d->plan, step);
-  if (!is_refusal(client, outcome)) return outcome;
-  bytes_append_string(&d->failures, "  ");
-  terminal_show(slice_of(client->error), SIZE_MAX, &d->failures);
-  bytes_append_string(&d->failures, "\n");
-  return OUTCOME_DONE;
+  const bool is_refused = is_refusal(client, outcome);
+  if (check.n > 0) report_violations(d, step_subject(step)->collection, slice_of_bytes(&check), is_refused);
+  /* The node's own advice on such documents names options that an undo lacks. */
+  if (is_refused && (check.n == 0 || outcome != OUTCOME_CONFLICT)) {
+    bytes_append_string(&d->failures, "  ");
+    terminal_show(slice_of(client->error), SIZE_MAX, &d->failures);
+    bytes_append_string(&d->failures, "\n");
+  }
+  bytes_close(&check);
+  return is_refused ? OUTCOME_DONE : outcome;
 }
 
 enum outcome undo_declarations_finish(struct undo_declarations *d, struct client *client) {

@@ -137,6 +137,7 @@ void undo_reversal_free(struct undo_reversal *r) {
   ARRAY_CLOSE(r->schemas);
   ARRAY_CLOSE(r->added);
   ARRAY_CLOSE(r->stored_added);
+  ARRAY_CLOSE(r->later_values);
   ARRAY_CLOSE(r->lost);
   ARRAY_CLOSE(r->texts);
   free(r);

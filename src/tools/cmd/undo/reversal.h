@@ -37,9 +37,10 @@ struct undo_reversal {
   ARRAY_OF(struct reversed_schema) schemas; /* all after `since`, in order; at least one */
   field_names added;                        /* later schemas have them, and the old one refuses them */
   field_names stored_added;                 /* those of them that no filling has removed since */
-  field_names lost;                         /* the mistake's fillings have deleted their values */
-  ARRAY_OF(char *) texts;                   /* of names; owned */
-  bool is_taken_back;                       /* otherwise the schema stays, and so do its fillings */
+  ARRAY_OF(uint64_t) later_values; /* for each of those: the number that clients have written, once counted */
+  field_names lost;                /* the mistake's fillings have deleted their values */
+  ARRAY_OF(char *) texts;          /* of names; owned */
+  bool is_taken_back;              /* otherwise the schema stays, and so do its fillings */
 };
 
 typedef ARRAY_OF(struct undo_reversal *) undo_reversals;

@@ -7,6 +7,7 @@
 #include "cmd/commands.h"
 #include "cmd/documents/references.h"
 #include "cmd/timeout_option.h"
+#include "cmd/undo/offer.h"
 #include "cmd/undo/sequence.h"
 #include "filter/overreach.h"
 #include "filter/stars.h"
@@ -20,7 +21,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { LAG_PAUSE_MS = 100 };
+enum { LAG_PAUSE_MS = 100, RECOUNTS_MAX = 10 };
 
 #define UNDO_FLAG(name, field)                                                                               \
   FLAG_OPTION(name, offsetof(struct undo_options, field)), .has_no_variable = true
@@ -67,6 +68,11 @@ static const struct option OPTIONS[] = {
     {
         UNDO_FLAG("keep-writes", keep_writes),
         .help = "With --declarations: take back only declarations, and keep all writes of clients.",
+    },
+    {
+        UNDO_FLAG("delete-later-values", delete_later_values),
+        .help = "With --declarations and --yes: remove a new field even if clients have written values into "
+                "it since. Otherwise nothing is changed then.",
     },
     {
         UNDO_FLAG("split-transactions", rules.split_transactions),
@@ -166,6 +172,8 @@ static void point_to_history(const struct option_arguments *arguments, struct by
 
 /* Returns NULL if the options fit --declarations, or its absence. */
 static const char *find_fault_of_declarations(const struct undo_options *options) {
+  if (!options->declarations && options->delete_later_values)
+    return "--delete-later-values needs --declarations";
   if (!options->declarations) return options->keep_writes ? "--keep-writes needs --declarations" : NULL;
   if (options->rules.token != NULL)
     return "the history does not know which token has made a declaration, so --declarations excludes "
@@ -401,7 +409,10 @@ static enum outcome plan_declarations(struct undo *undo, struct past *past) {
   /* A filling keeps the `updated` timestamps, and so does its undo. */
   if (undo->keeps_writes && undo->protocol_version >= PROTOCOL_KEPT_TIMESTAMPS)
     undo->rules.keep_timestamps = true;
-  return undo_declarations_plan(d, &undo->client);
+  const enum outcome outcome = undo_declarations_plan(d, &undo->client);
+  if (outcome == OUTCOME_DONE && undo_count_later_values(undo, past, &fault) != 0)
+    return fail(undo, fault.text);
+  return outcome;
 }
 
 static enum outcome plan_documents(struct undo *undo, struct past *past) {
@@ -566,20 +577,55 @@ static enum outcome begin_declarations(struct undo *undo) {
   return make_plan(undo);
 }
 
+/* Counts the documents again, and writes those that are left. */
+static enum outcome write_again(struct undo *undo) {
+  const struct undo_report last = undo->report;
+  undo_keep_first_count(undo);
+  undo_report_close(&undo->report);
+  undo->written_before_n = last.counts[UNDO_WRITTEN];
+  undo->report =
+      (struct undo_report){.failures_max = last.failures_max, .counts[UNDO_WRITTEN] = undo->written_before_n};
+  close_plan(undo);
+  const enum outcome outcome = make_plan(undo);
+  if (outcome != OUTCOME_DONE || undo->plan.writes_n == 0) return outcome;
+  return undo_write_plan(&undo->client, &undo->target, &undo->plan, &undo->report);
+}
+
 static enum outcome write_documents(struct undo *undo, struct bytes *out) {
   if (undo->plan.writes_n == 0) return OUTCOME_DONE;
   /* A mark in the change id tells later undos that this one takes back no other undo. */
   const bool takes_back_only_ordinary_writes =
       keeps_other_writes(undo->options) && !undo->range.takes_back_undo;
   undo_make_change_id(takes_back_only_ordinary_writes, undo->target.change_id);
-  const enum outcome outcome = undo_write_plan(&undo->client, &undo->target, &undo->plan, &undo->report);
+  enum outcome outcome = undo_write_plan(&undo->client, &undo->target, &undo->plan, &undo->report);
+  /* The old table would fill its default into a document that another client's write has kept from getting
+   * its value back. */
+  const int recounts_max = undo->options->declarations && !is_from_copy(undo) ? RECOUNTS_MAX : 0;
+  for (int i = 0; i < recounts_max && outcome == OUTCOME_DONE && undo->report.counts[UNDO_CHANGED] > 0; i++)
+    outcome = write_again(undo);
   undo_append_report(undo, out);
   return outcome;
+}
+
+/* Returns the names of the collections that the undo changes, with commas. The caller closes the result. */
+static struct bytes list_changed_collections(const struct undo *undo) {
+  struct bytes tables = {0};
+  const struct declarations *named = &undo->declarations.named;
+  for (size_t i = 0; i < named->collections.n; i++)
+    undo_offer_add_table(&tables, slice_of(named->collections.at[i]));
+  for (size_t i = 0; i < undo->plan.writes_n; i++) {
+    const struct slice collection = undo->plan.writes[i].name.collection;
+    if (i == 0 || !slice_equal(collection, undo->plan.writes[i - 1].name.collection))
+      undo_offer_add_table(&tables, collection);
+  }
+  return tables;
 }
 
 /* Makes the plan's changes, and appends the report. If some are left, it also appends how to continue. */
 static enum outcome write_and_report(struct undo *undo, struct bytes *out) {
   const bool has_declarations = changes_declarations(undo);
+  const uint64_t before = has_declarations ? undo_offer_read_revision(&undo->client) : 0;
+  struct bytes tables = has_declarations ? list_changed_collections(undo) : (struct bytes){0};
   undo->is_confirmed = true;
   enum outcome outcome = has_declarations ? begin_declarations(undo) : OUTCOME_DONE;
   if (outcome == OUTCOME_DONE) outcome = write_documents(undo, out);
@@ -590,7 +636,11 @@ static enum outcome write_and_report(struct undo *undo, struct bytes *out) {
   }
   if (outcome == OUTCOME_DONE && count_failures(&undo->report) + undo->declarations.failures.n > 0)
     outcome = OUTCOME_CONFLICT;
-  if (outcome != OUTCOME_DONE) undo_append_advice(undo, out);
+  if (outcome == OUTCOME_DONE)
+    undo_append_own_undo(undo, before, slice_of_bytes(&tables), out);
+  else
+    undo_append_advice(undo, out);
+  bytes_close(&tables);
   return outcome;
 }
 
@@ -602,6 +652,16 @@ static bool plan_leaves_part_of_mistake(const struct undo *undo) {
   return names_mistake(undo->options) && (left_n > 0 || may_miss_writes(undo));
 }
 
+/* --yes was given before the plan was known, so it does not cover the loss of other clients' writes. */
+static enum outcome refuse_to_delete_values(struct undo *undo) {
+  const uint64_t n = undo->declarations.later_values_n;
+  client_fail(&undo->client,
+              "nothing was changed, because the undo would delete %s value%s that clients have written into "
+              "new fields. To accept that, add --delete-later-values",
+              GROUPED(n), n == 1 ? "" : "s");
+  return OUTCOME_CONFLICT;
+}
+
 /* Shows the plan, asks, writes, and prints the result. Returns the command's exit status. */
 static enum outcome confirm_and_write(struct undo *undo) {
   const bool has_changes = undo->plan.writes_n > 0 || changes_declarations(undo);
@@ -611,7 +671,10 @@ static enum outcome confirm_and_write(struct undo *undo) {
 
   enum outcome outcome = OUTCOME_DONE;
   struct bytes text = {0};
-  if (will_write)
+  if (will_write && undo->declarations.later_values_n > 0 && undo->options->yes &&
+      !undo->options->delete_later_values)
+    outcome = refuse_to_delete_values(undo);
+  else if (will_write)
     outcome = write_and_report(undo, &text);
   else if (has_changes)
     bytes_append_string(&text, "This is a dry run, so nothing was changed.\n");
@@ -679,6 +742,7 @@ int undo_command(int argc, char **argv) {
 
   undo_report_close(&undo.report);
   bytes_close(&undo.ambiguity);
+  bytes_close(&undo.first_changes);
   close_plan(&undo);
   undo_declarations_close(&undo.declarations);
   past_series_close(&undo.series);

@@ -13,7 +13,7 @@ struct undo_options {
   struct option_arguments arguments;
   const char *to, *until, *where, *tables;
   struct undo_rules rules;
-  bool declarations, keep_writes, keep_new, diff, dry_run, yes;
+  bool declarations, keep_writes, delete_later_values, keep_new, diff, dry_run, yes;
   uint64_t change, timeout_ms;
 };
 
@@ -40,6 +40,13 @@ struct undo {
   struct undo_plan plan;
   bool is_confirmed;
   struct undo_report report;
+
+  /* An undo with declarations counts again if other clients write its documents. These keep the first count.
+   */
+  bool is_recounted;
+  uint64_t first_counts[UNDO_ACTIONS_N];
+  struct bytes first_changes; /* the JSON for --diff */
+  uint64_t written_before_n;  /* documents, before the present plan */
 };
 
 /* Returns false if the user wants all changes since --to taken back. */
@@ -81,11 +88,18 @@ static inline uint64_t count_failures(const struct undo_report *report) {
 /* Sets `to`, `until`, the request, and the revisions of the declarations, as the options name them. */
 enum outcome undo_find_mistake(struct undo *, struct past *);
 
+/* ---- later_values.c ---- */
+
+/* Sets the numbers of later values in the declarations, and in their reversals. */
+MUST_CHECK int undo_count_later_values(struct undo *, struct past *, struct disk_fault *);
+
 /* ---- output.c ---- */
 
 /* These two describe the plan, before the user confirms it. */
 void undo_print_differences(const struct undo *);
 void undo_append_plan(const struct undo *, struct bytes *out);
+/* Keeps those parts of the plan that the report needs after another count. */
+void undo_keep_first_count(struct undo *);
 /* These two tell what was done. */
 void undo_append_report(const struct undo *, struct bytes *out);
 void undo_append_declarations_report(const struct undo *, struct bytes *out);
@@ -96,5 +110,7 @@ void undo_print_json(const struct undo *);
 
 /* Tells how to continue an incomplete undo. */
 void undo_append_advice(const struct undo *, struct bytes *out);
+/* Tells how to take back an undo that has changed declarations after the revision `before`. */
+void undo_append_own_undo(struct undo *, uint64_t before, struct slice tables, struct bytes *out);
 
 #endif

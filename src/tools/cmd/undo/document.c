@@ -1,0 +1,403 @@
+#include "cmd/undo/document.h"
+
+#include "base/memory.h"
+#include "cmd/undo/fields.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+uint64_t undo_document_memory(const struct undo_document *document) {
+  enum { DOCUMENT_BYTES = 320 };
+  assert(!document->is_current_copy || document->current != NULL);
+  /* The current version counts only if it is a copy, since the replay's store holds it otherwise. */
+  return DOCUMENT_BYTES + document->name.id.n +
+         (document->timeline != NULL ? sizeof *document->timeline + document->timeline->bytes : 0) +
+         (document->base != document->current ? document->base->body_bytes : 0) +
+         (document->is_current_copy ? document->current->body_bytes : 0) +
+         (document->source != NULL && document->source != document->base ? document->source->body_bytes : 0) +
+         (document->merged != NULL ? document->wanted.body.n : 0) +
+         (document->conflict != NULL ? strlen(document->conflict) : 0);
+}
+
+/* Takes over the reference to the completed version. */
+static void set_current(struct undo_document *document, struct store_record *completed,
+                        const struct store_record *stored) {
+  store_record_unref(document->current);
+  document->current = completed;
+  document->is_current_copy = completed != stored;
+}
+
+/* Makes a whole version the wanted one. */
+static void set_wanted(struct undo_document *document, struct store_record *record) {
+  free(document->merged);
+  document->merged = NULL;
+  document->wanted = undo_version_of(record);
+  if (record == NULL) return;
+  store_record_ref(record);
+  store_record_unref(document->base);
+  document->base = record;
+  document->name = undo_name_of(record);
+}
+
+static void set_wanted_body(struct undo_document *document, struct slice body) {
+  free(document->merged);
+  document->merged = memory_strndup(body.at, body.n);
+  document->wanted.body = (struct slice){document->merged, body.n};
+}
+
+/* Makes a step's version the wanted one. That differs from the step's record if undos have cancelled
+ * writes. */
+static void set_wanted_step(struct undo_document *document, const struct undo_step *step) {
+  const struct slice body = step->version.body;
+  set_wanted(document, body.at != NULL ? step->record : NULL);
+  if (body.at != NULL && !slice_equal(document->wanted.body, body)) set_wanted_body(document, body);
+  document->wanted.expires_ms = step->version.expires_ms;
+}
+
+/* Notes the newest stored version that is no part of the mistake. To save memory, the document holds it only
+ * if the plan may need its timestamp, or must tell its own fields from outdated defaults. */
+static void set_source(const struct undo_rules *rules, struct undo_document *document,
+                       struct store_record *stored, const struct store_record *completed) {
+  store_record_unref(document->source);
+  document->source = NULL;
+  if (completed == stored || !document->is_selected) return;
+  struct bytes adapted = {0};
+  struct undo_adaptation adaptation = {.keeps_defaults = rules->keep_defaults};
+  if (rules->keep_timestamps ||
+      undo_tables_adapt(rules->tables, stored, store_record_body(completed), &adaptation, &adapted))
+    document->source = store_record_ref(stored);
+  bytes_close(&adapted);
+}
+
+/* A deleted document may hold only its stored version, in place of the wanted one. This completes it
+ * again. */
+static void complete_wanted(const struct undo_rules *rules, struct undo_document *document) {
+  if (document->base != document->source) return;
+  struct store_record *completed = undo_tables_complete(rules->tables, document->source);
+  set_wanted(document, completed);
+  store_record_unref(completed);
+}
+
+struct undo_document *undo_document_new(const struct undo_rules *rules, const struct past_change *change) {
+  struct store_record *first = change->previous != NULL ? change->previous : change->record;
+  struct undo_document *document = memory_alloc(sizeof *document);
+  *document = (struct undo_document){.is_selected = undo_selects(rules, first), .is_all_in_bulk = true};
+  set_wanted(document, first); /* this gives it its name, even if it has no previous version */
+  struct store_record *previous = undo_tables_complete(rules->tables, change->previous);
+  set_wanted(document, previous);
+  set_source(rules, document, change->previous, previous);
+  store_record_unref(previous);
+  return document;
+}
+
+/* ---- Later writes ---- */
+
+/* Adds a reason why a part of the mistake stays to the document's list for the user. The reason is `before`,
+ * a field's name (which may be empty) and `after`. */
+static void add_conflict(struct undo_document *document, const char *before, struct slice name,
+                         const char *after) {
+  enum { NAME_BYTES_MAX = 200, TEXT_BYTES_MAX = 1000 };
+  struct bytes text = {0};
+  const char *earlier = document->conflict != NULL ? document->conflict : "";
+  const size_t n = strlen(earlier);
+  /* A document may have thousands of conflicts. A full list ends with "...", and takes no more. */
+  if (n > TEXT_BYTES_MAX) return;
+  bytes_printf(&text, "%s%s%s", earlier, n > 0 ? "; " : "", before);
+  /* A long name is cut, but not inside a character of UTF-8. */
+  size_t shown = smaller_of(name.n, NAME_BYTES_MAX);
+  while (shown < name.n && (name.at[shown] & 0xc0) == 0x80) shown--;
+  bytes_printf(&text, "%.*s%s", (int)shown, shown > 0 ? name.at : "", after);
+  if (text.n > TEXT_BYTES_MAX) bytes_append_string(&text, "; ...");
+  free(document->conflict);
+  document->conflict = memory_strndup(bytes_text(&text), text.n);
+  bytes_close(&text);
+}
+
+static void add_document_conflict(struct undo_document *document, const char *reason) {
+  add_conflict(document, reason, (struct slice){0}, "");
+}
+
+static void add_field_conflict(void *document, struct slice path, struct slice wanted, struct slice now) {
+  (void)wanted, (void)now;
+  add_conflict(document, "the field ", path, " was changed since");
+}
+
+/* Returns the wanted deadline after a later write. If that write has changed the deadline, it wins. That is a
+ * conflict if the undo wanted a third one. */
+static uint64_t merge_deadlines(struct undo_document *document, uint64_t old_ms, uint64_t new_ms) {
+  const uint64_t wanted_ms = document->wanted.expires_ms;
+  if (old_ms == new_ms) return wanted_ms;
+  if (!undo_has_deadline(wanted_ms, old_ms) && !undo_has_deadline(wanted_ms, new_ms))
+    add_document_conflict(document, "its time to live was changed since");
+  return new_ms;
+}
+
+/* Merges a deletion or expiry of the version `old`, which is no part of the mistake, into the wanted
+ * version. */
+static void keep_deletion(struct undo_document *document, struct undo_version old, bool is_expiry) {
+  const struct undo_version wanted = document->wanted;
+  const bool had_wanted_deadline = undo_has_deadline(wanted.expires_ms, old.expires_ms);
+  /* The document has expired by a deadline that the mistake has set, so the undo still brings it back. */
+  if (is_expiry && !had_wanted_deadline) return;
+  /* Otherwise it stays deleted. The user is told if a client has deleted a version with the mistake in it. */
+  const bool had_mistake = !slice_equal(wanted.body, old.body) || !had_wanted_deadline;
+  if (!is_expiry && wanted.body.at != NULL && had_mistake && !document->is_only_filled)
+    add_document_conflict(document, "it was deleted since");
+  set_wanted(document, NULL);
+}
+
+/* Merges a write that is no part of the mistake into the wanted version, which is the document as it would be
+ * without the mistake. The write has replaced `old`. Where both differ from `old`, the write wins, and the
+ * document gets a conflict. */
+static void keep_write(const struct undo_rules *rules, struct undo_document *document,
+                       struct undo_version old, const struct undo_step *step) {
+  const struct undo_version wanted = document->wanted, new = step->version;
+  document->has_later_write = true;
+  if (new.body.at == NULL) {
+    keep_deletion(document, old, step->author == BY_EXPIRY);
+    return;
+  }
+  /* If the body was the wanted one before the write, or is so after it, nothing in it is left to take
+   * back. */
+  const bool has_mistake = !slice_equal(wanted.body, old.body) && !slice_equal(wanted.body, new.body);
+
+  /* The mistake has created the document, or this write does. There are no fields to merge, so it wins
+   * whole. */
+  if (wanted.body.at == NULL || old.body.at == NULL) {
+    if (has_mistake)
+      add_document_conflict(document, old.body.at == NULL ? "it was created again since"
+                                                          : "it was written again since it was created");
+    if (has_mistake && old.body.at == NULL && !is_by_undo(step->author)) document->is_id_reused = true;
+    set_wanted_step(document, step);
+    return;
+  }
+
+  /* All three versions exist. The deadline and each field that the write has left alone keep their wanted
+   * values. */
+  const uint64_t expires_ms = merge_deadlines(document, old.expires_ms, new.expires_ms);
+  struct bytes merged = {0};
+  bool differs_from_new = false;
+  if (has_mistake && undo_is_json(rules, wanted.body) && undo_is_json(rules, old.body) &&
+      undo_is_json(rules, new.body))
+    differs_from_new = fields_merge(wanted.body, old.body, new.body, &merged,
+                                    &(struct field_visitor){add_field_conflict, document});
+  else if (has_mistake)
+    add_document_conflict(document, "it was changed since, and a version of it is not valid JSON");
+  set_wanted_step(document, step);
+  document->wanted.expires_ms = expires_ms;
+  if (differs_from_new) set_wanted_body(document, slice_of_bytes(&merged));
+  bytes_close(&merged);
+}
+
+/* Reports the fields that have their wanted values in `new`, but not in `old`. */
+static void find_set_back(const struct undo_rules *rules, const struct undo_document *document,
+                          struct slice old, struct slice new, const struct field_visitor *visitor) {
+  const struct slice bodies[] = {document->wanted.body, old, new};
+  if (slice_equal(document->wanted.body, old)) return;
+  for (size_t i = 0; i < sizeof bodies / sizeof *bodies; i++)
+    if (bodies[i].at != NULL && !undo_is_json(rules, bodies[i])) return;
+  fields_find_set_back(document->wanted.body, old, new, visitor);
+}
+
+/* Notes a conflict if a later write may only seem to have corrected a field, by giving it its old value.
+ *
+ * A counter may pass its old value by chance, and then still has the mistake in it. Likewise a later transfer
+ * may bring an account to its old balance. Taking back only the other half of the mistake would change the
+ * sum, so in a transaction any value counts. */
+static void add_set_back(void *argument, struct slice path, struct slice old, struct slice new) {
+  struct undo_document *document = argument;
+  const bool is_in_transaction = document->transaction != 0;
+  (void)old;
+  if (!is_in_transaction && !fields_may_accumulate(new)) return;
+  if (path.n == 0)
+    add_document_conflict(document, "another write has set it back since");
+  else
+    add_conflict(document, "another write has set the field ", path, " back since");
+}
+
+/* Merges a later filling into the wanted version. Its default must not replace a value that comes back. */
+static void keep_filling(struct undo_document *document, struct undo_version old,
+                         const struct undo_step *step) {
+  const struct undo_version wanted = document->wanted, new = step->version;
+  if (wanted.body.at == NULL || old.body.at == NULL || new.body.at == NULL) return;
+  struct bytes merged = {0};
+  if (slice_equal(wanted.body, old.body))
+    set_wanted_body(document, new.body);
+  else if (fields_merge(new.body, old.body, wanted.body, &merged, NULL))
+    set_wanted_body(document, slice_of_bytes(&merged));
+  bytes_close(&merged);
+}
+
+/* Updates the version that the undo wants with one write, which has replaced `old`. The mistake's own writes
+ * are skipped, and that takes them back. */
+static void merge_step(const struct undo_rules *rules, struct undo_document *document,
+                       struct undo_version old, const struct undo_step *step) {
+  if (is_by_mistake(step->author)) return;
+  if (step->author == BY_FILLING) {
+    keep_filling(document, old, step);
+    return;
+  }
+  /* A write that computes from stored values may reach an old value by chance, which is a conflict. An expiry
+   * computes nothing. Neither does an import or restore, but it may have corrected only one part of a
+   * transaction. */
+  if (step->author != BY_EXPIRY && (step->author != BY_LOAD || document->transaction != 0))
+    find_set_back(rules, document, old.body, step->version.body,
+                  &(struct field_visitor){add_set_back, document});
+  keep_write(rules, document, old, step);
+}
+
+/* ---- Earlier undos ---- */
+
+static void note_field(void *is_found, struct slice path, struct slice from, struct slice to) {
+  (void)path, (void)from, (void)to;
+  *(bool *)is_found = true;
+}
+
+/* The mistake may be an undo whose old values a cancelled write has had too. If this undo wrote them, later
+ * ones would conclude that it has brought that write back. So the document stays. */
+static void keep_if_ambiguous(const struct undo_rules *rules, struct undo_document *document) {
+  const struct undo_timeline *timeline = document->timeline;
+  const struct slice now = undo_version_of(document->current).body;
+  bool is_after_undo = false, is_ambiguous = false;
+  for (const struct undo_step *step = timeline->steps.at; step < timeline->steps.at + timeline->steps.n;
+       step++) {
+    /* Has another write, after the mistaken undo, stored a value that the document now lacks and this undo
+     * wants? The record shows that even if the write was cancelled. */
+    if (is_after_undo && !is_by_mistake(step->author))
+      find_set_back(rules, document, now, undo_version_of(step->record).body,
+                    &(struct field_visitor){note_field, &is_ambiguous});
+    is_after_undo = is_after_undo || step->author == BY_MISTAKEN_UNDO;
+  }
+  if (!is_ambiguous) return;
+  add_document_conflict(document, "another write has set it back since, and was undone too");
+  set_wanted(document, document->current);
+}
+
+static void close_timeline(struct undo_document *document) {
+  if (document->timeline != NULL) undo_timeline_close(document->timeline);
+  free(document->timeline);
+  document->timeline = NULL;
+}
+
+/* Computes the version that the undo wants from the writes that the document's timeline has collected, and
+ * frees the timeline. Writes that earlier undos have taken back do not count. */
+static void merge_timeline(const struct undo_rules *rules, struct undo_document *document) {
+  struct undo_timeline *timeline = document->timeline;
+  if (timeline == NULL) return;
+  undo_timeline_cancel(timeline, rules);
+
+  /* Start from the version before the mistake. An earlier undo that went back further has rewritten it, and
+   * so includes an ordinary mistake. If the mistake is itself an undo, the other may instead have brought an
+   * older write back, which then conflicts like any later write. */
+  const struct undo_step *steps = timeline->steps.at, *before_mistake = &steps[0], *mistake = &steps[1];
+  if (document->first_author == BY_MISTAKEN_UNDO &&
+      !undo_is_same_version(rules, document->wanted, before_mistake->version))
+    keep_write(rules, document, undo_version_of(mistake->record), before_mistake);
+  set_wanted_step(document, before_mistake);
+
+  for (size_t i = 1; i < timeline->steps.n; i++) {
+    const struct undo_version old = steps[i - 1].version;
+    if (!undo_timeline_is_cancelled(timeline, rules, i)) {
+      merge_step(rules, document, old, &steps[i]);
+      continue;
+    }
+    /* A cancelled step may still have spelled the document anew, or rounded its deadline up. The wanted
+     * version follows, so that the undo does not write just for that. */
+    if (undo_is_same_version(rules, document->wanted, old))
+      set_wanted_step(document, &steps[i]);
+    else if (undo_has_deadline(document->wanted.expires_ms, old.expires_ms))
+      document->wanted.expires_ms = steps[i].version.expires_ms;
+  }
+  keep_if_ambiguous(rules, document);
+  close_timeline(document);
+}
+
+/* Begins the timeline with the version before the mistake, and the mistake's first write. */
+static void begin_timeline(struct undo_document *document) {
+  document->timeline = memory_zalloc(sizeof *document->timeline);
+  undo_timeline_add(document->timeline, document->wanted.body.at != NULL ? document->base : NULL, BY_OTHER);
+  undo_timeline_add(document->timeline, document->current, document->first_author);
+}
+
+/* ---- Following the writes ---- */
+
+void undo_document_follow(const struct undo_rules *rules, struct undo_document *document,
+                          struct store_record *stored, enum undo_author author, uint64_t revision,
+                          uint64_t last_undo) {
+  struct store_record *completed = undo_tables_complete(rules->tables, stored);
+  complete_wanted(rules, document);
+
+  /* An undo in the history cancels writes before it. So while one may still come, the writes wait in a
+   * timeline. Most documents are written only once, so the timeline begins at the second write, which may be
+   * that undo. */
+  if (document->writes_n == 0) document->first_author = author;
+  if (document->writes_n == 1 && document->is_selected && revision <= last_undo) begin_timeline(document);
+  if (document->writes_n < 2) document->writes_n++;
+
+  if (!document->is_selected)
+    set_wanted(document, completed); /* --where leaves the document out, so all its writes stay */
+  else if (document->timeline != NULL)
+    undo_timeline_add(document->timeline, completed, author);
+  else
+    merge_step(rules, document, undo_version_of(document->current),
+               &(struct undo_step){completed, author, undo_version_of(completed)});
+  set_current(document, completed, stored);
+  document->revision = revision;
+  /* The wanted version now builds on this good write, and takes its timestamp from it. */
+  if (stored != NULL && (author == BY_OTHER || author == BY_LOAD))
+    set_source(rules, document, stored, completed);
+  /* A dropped table must not be in memory twice. Until its next write, a document that the mistake has only
+   * deleted holds just its stored version, from which complete_wanted() makes the wanted one again. */
+  if (stored == NULL && document->writes_n == 1 && document->source != NULL)
+    set_wanted(document, document->source);
+
+  /* After the document's last undo, the waiting writes can be merged. */
+  if (document->timeline != NULL && revision >= last_undo) merge_timeline(rules, document);
+}
+
+/* A filling leaves the completed version as it is, so it only gives the document a new revision. */
+void undo_document_follow_filling(const struct undo_rules *rules, struct undo_document *document,
+                                  const struct past_change *change, uint64_t last_undo) {
+  struct store_record *record = undo_tables_complete(rules->tables, change->record);
+  if (undo_is_unchanged(&(struct undo_write){.wanted = undo_version_of(document->current), .now = record})) {
+    set_current(document, record, change->record);
+    return;
+  }
+  /* An unfinished table was replaced by one with other defaults. The values that were stored must stay. */
+  store_record_unref(record);
+  undo_document_follow(rules, document, change->record, BY_LOAD, change->revision, last_undo);
+}
+
+/* Makes the wanted version the one to write: without outdated defaults, and perhaps with its old time. */
+static void adapt_wanted(const struct undo_rules *rules, struct undo_document *document) {
+  complete_wanted(rules, document);
+  struct undo_write write = {.wanted = document->wanted, .now = document->current};
+  struct bytes adapted = {0};
+  if (undo_adapt_write(&write, document->source, rules, &adapted)) {
+    /* A new record replaces the completed one, so that the body is held only once. */
+    struct store_record *record = store_record_with_body(document->source, slice_of_bytes(&adapted));
+    set_wanted(document, record);
+    document->wanted.expires_ms = write.wanted.expires_ms;
+    document->omits_defaults = write.omits_defaults;
+    store_record_unref(record);
+  }
+  bytes_close(&adapted);
+  store_record_unref(document->source);
+  document->source = NULL;
+}
+
+void undo_document_finish(const struct undo_rules *rules, struct undo_document *document) {
+  merge_timeline(rules, document);
+  adapt_wanted(rules, document);
+}
+
+void undo_document_free(void *argument) {
+  struct undo_document *document = argument;
+  store_record_unref(document->base);
+  store_record_unref(document->current);
+  store_record_unref(document->source);
+  free(document->merged);
+  free(document->conflict);
+  close_timeline(document);
+  free(document);
+}
