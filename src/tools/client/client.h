@@ -37,6 +37,7 @@ struct client_options {
       .max = CLIENT_NODES_MAX * HTTP_NODE_MAX - 1,                                                           \
       .allowed = "a name or an IP address, and a port, such as 127.0.0.1:8001, [::1]:8001 or "               \
                  "https://a.example:8001",                                                                   \
+      .last_counts = true,                                                                                   \
       .refuse = client_validate_node_option,                                                                 \
       .help = "The HTTP address of any node of the cluster. Prefix it with https:// to use TLS. "            \
               "Several addresses, separated by commas, are tried in turn.",                                  \

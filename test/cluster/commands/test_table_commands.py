@@ -83,7 +83,7 @@ def test_schema_adds_a_field_and_goes_back(node: Node) -> None:
     shown = command(node, "schema", "items")
     assert (json.loads(shown.stdout), shown.stderr) == (OLD, "items is a table.\n")
 
-    assert "Filled 2 documents of items: /paid\nTo undo this" in set_schema(node, NEW, "--fill").stdout
+    assert set_schema(node, NEW, "--fill").stdout.endswith("Filled 2 documents of items: /paid\n")
     kinds = {"--strict": "table", "--no-table": "strict", "--table": "table", "--no-strict": "plain"}
     for option, wanted in kinds.items():
         set_schema(node, NEW, option)

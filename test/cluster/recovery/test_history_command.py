@@ -84,7 +84,7 @@ def test_all_collections_are_listed(make_cluster):
         "- - users removed the unique index mail", "- - - added the token shop", "anyone write users created ada",
     ], text  # fmt: skip
     assert changes(node)[-3].items() >= {"kind": "setting", "collection": "users", "name": "mail"}.items()
-    run(node.folder, *text.splitlines()[-1].split()[1:], "--yes", status=0, **secret)
+    run(node.folder, *text.splitlines()[-1].split()[1:], "--node", node.address, "--yes", status=0, **secret)
     assert [document["price"] for document in node.get(ITEMS).json()] == [3, 2, 2]
 
 

@@ -102,7 +102,7 @@ static enum outcome apply(struct client *client, const struct document_options *
   const enum outcome outcome = plan_apply(client, options, plan);
   /* A request without an answer may still take effect, so no revision is known to be the last. */
   if (plan->done_n > 0 && outcome != OUTCOME_UNAVAILABLE)
-    undo_offer_print(client, before, slice_of_bytes(&tables), UNDO_ONLY_DECLARATIONS, stdout);
+    undo_offer_print(client, before, slice_of_bytes(&tables), UNDO_ONLY_DECLARATIONS);
   bytes_close(&tables);
   return outcome;
 }

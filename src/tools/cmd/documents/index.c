@@ -391,7 +391,7 @@ static enum outcome remove_index(struct client *client, const struct document_op
     client_fail(client, "the index may have been removed: %s", client->error);
   if (outcome != OUTCOME_DONE && !reply_has_error_code(&client->reply, missing)) return outcome;
   if (options->client.output == CLIENT_TEXT) printf("Removed the index (%s).\n", kind);
-  undo_offer_print(client, before, slice_of(options->arguments.at[0]), UNDO_ONLY_DECLARATIONS, stdout);
+  undo_offer_print(client, before, slice_of(options->arguments.at[0]), UNDO_ONLY_DECLARATIONS);
   return OUTCOME_DONE;
 }
 

@@ -159,8 +159,7 @@ static enum outcome declare_given(struct client *client, const struct document_o
   const enum outcome outcome = declare(client, options, &r);
   if (outcome != OUTCOME_DONE) return outcome;
   /* A new reference is simply removed again. */
-  if (client->reply.status != 201)
-    undo_offer_print(client, before, r.collection, UNDO_ONLY_DECLARATIONS, stdout);
+  if (client->reply.status != 201) undo_offer_print(client, before, r.collection, UNDO_ONLY_DECLARATIONS);
   way_back_warn(client, way_back, PROTOCOL_REFERENCES);
   /* A reference on a misspelt field would check nothing. */
   struct bytes warning = {0};
@@ -205,7 +204,7 @@ static enum outcome remove_reference(struct client *client, const struct documen
   if (outcome != OUTCOME_DONE && !reply_has_error_code(&client->reply, "reference_not_found")) return outcome;
   if (options->client.output == CLIENT_TEXT)
     puts("The reference is removed. Its index and the documents stay.");
-  undo_offer_print(client, before, r->collection, UNDO_ONLY_DECLARATIONS, stdout);
+  undo_offer_print(client, before, r->collection, UNDO_ONLY_DECLARATIONS);
   return OUTCOME_DONE;
 }
 

@@ -147,7 +147,7 @@ static uint64_t read_revision_for_undo(struct client *client, const struct schem
 }
 
 static void print_undo(struct client *client, const struct schema_options *options, uint64_t before) {
-  undo_offer_print(client, before, slice_of(options->arguments.at[0]), UNDO_ONLY_DECLARATIONS, stdout);
+  undo_offer_print(client, before, slice_of(options->arguments.at[0]), UNDO_ONLY_DECLARATIONS);
 }
 
 static enum outcome remove_schema(struct client *client, const struct schema_options *options) {

@@ -180,11 +180,10 @@ static bool plan_and_confirm(struct database_import *import) {
   return question_confirm("Import these tables?", QUESTION_DEFAULT_YES);
 }
 
-/* The undo goes to standard error, since programs read the other output. */
 static void print_undo(struct database_import *import, uint64_t before) {
   struct bytes tables = {0};
   FOR_EACH_TABLE (table, &import->catalog) undo_offer_add_table(&tables, slice_of(table->collection));
-  undo_offer_print(import->client, before, slice_of_bytes(&tables), UNDO_WITH_BULK, stderr);
+  undo_offer_print(import->client, before, slice_of_bytes(&tables), UNDO_WITH_BULK);
   bytes_close(&tables);
 }
 

@@ -3,6 +3,7 @@
 #include "terminal/clock.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 enum { REQUEST_MS = 2000 };
 
@@ -41,8 +42,7 @@ void undo_offer_append_options(uint64_t before, uint64_t after, struct slice tab
                (int)tables.n, tables.at, scope == UNDO_WITH_BULK ? "--only-bulk" : "--keep-writes");
 }
 
-void undo_offer_print(struct client *client, uint64_t before, struct slice tables, enum undo_scope scope,
-                      FILE *file) {
+void undo_offer_print(struct client *client, uint64_t before, struct slice tables, enum undo_scope scope) {
   const uint64_t after = before != 0 ? undo_offer_read_revision(client) : 0;
   if (after <= before || !ask_briefly(client, "/v1/cluster")) return;
   struct cluster_view view = {0};
@@ -50,7 +50,8 @@ void undo_offer_print(struct client *client, uint64_t before, struct slice table
     struct bytes text = {0};
     undo_offer_append_options(before, after, tables, scope, &text);
     append_connection_options(client, &view, &text);
-    fprintf(file, "To undo this, run on a node's host:\n  coracle undo%s\n", bytes_text(&text));
+    fflush(stdout); /* the result comes first */
+    fprintf(stderr, "To undo this, run on a node's host:\n  coracle undo%s\n", bytes_text(&text));
     bytes_close(&text);
   }
   cluster_view_close(&view);

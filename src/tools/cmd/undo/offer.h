@@ -2,7 +2,7 @@
  *
  *     const uint64_t before = undo_offer_read_revision(client);
  *     ...
- *     undo_offer_print(client, before, slice_of(collection), UNDO_ONLY_DECLARATIONS, stdout);
+ *     undo_offer_print(client, before, slice_of(collection), UNDO_ONLY_DECLARATIONS);
  *
  * The log has no origin for declarations, so the undo names the revisions and the collections. A failed
  * request only costs the printed undo. It replaces client->reply, but leaves client->error as it is. */
@@ -10,8 +10,6 @@
 #define CORACLE_CMD_UNDO_OFFER_H
 
 #include "cmd/declarations/declarations.h"
-
-#include <stdio.h>
 
 /* Which writes of these revisions the undo takes back. */
 enum undo_scope {
@@ -21,9 +19,9 @@ enum undo_scope {
 
 /* Returns a revision that includes all acknowledged changes, or 0 if no node tells it at once. */
 uint64_t undo_offer_read_revision(struct client *);
-/* Prints nothing if there is no undo, or nothing has changed since `before`. `tables` has names with commas.
- */
-void undo_offer_print(struct client *, uint64_t before, struct slice tables, enum undo_scope, FILE *);
+/* Prints to standard error, since programs read the other output. Prints nothing if there is no undo, or
+ * nothing has changed since `before`. `tables` has names with commas. */
+void undo_offer_print(struct client *, uint64_t before, struct slice tables, enum undo_scope);
 
 /* Appends the undo's options that choose the revisions and the collections. */
 void undo_offer_append_options(uint64_t before, uint64_t after, struct slice tables, enum undo_scope,
