@@ -58,7 +58,7 @@ struct disk_space {
   uint64_t appended_bytes;   /* to the log by this process */
 
   /* The node's part in repairing damaged files (node/repair.c). */
-  bool repair_needs_segment; /* the log must first continue in a new segment */
+  bool repair_needs_segment; /* the log must continue in a new segment; a repair_index comes before that */
   uint64_t repair_index; /* a new snapshot of at least this index makes them needless; 0: none is needed */
 };
 

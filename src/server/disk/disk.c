@@ -304,6 +304,12 @@ static int install(struct disk *disk, const struct batch_step *step, struct disk
     if (error != 0) return error;
   }
 
+  /* Behind the damage of a segment, the record would make a start refuse (scrub/repairs.c). */
+  if (step->keep_log && repairs_find(disk, SCRUB_SEGMENT, log_number(disk->log)) != NULL) {
+    error = log_begin_segment(disk->log, fault);
+    if (error != 0 && error != CORACLE_EFULL) return error;
+  }
+
   /* The record says what becomes of the log. Without it, after a crash, Figure 5.3's rule does. */
   const struct log_record record = {
       .type = LOG_SNAPSHOT, .index = snapshot->index, .term = snapshot->term, .keep = step->keep_log};

@@ -552,8 +552,9 @@ struct scrub_cursor {
 
 struct scrub_damage {
   struct scrub_file file;
-  bool is_rewritten; /* a snapshot of the same index has replaced the file */
-  bool has_failed;   /* a repair has failed, and that was logged */
+  uint64_t appended_bytes; /* of the log, when the damage was found */
+  bool is_rewritten;       /* a snapshot of the same index has replaced the file */
+  bool has_failed;         /* a repair has failed, and that was logged */
 };
 
 struct scrubber {

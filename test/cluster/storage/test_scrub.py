@@ -223,6 +223,24 @@ def test_a_lost_data_directory_still_ends_its_node(make_cluster: Maker, how: str
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("folder", ["log", "snapshot"])
+def test_a_sole_node_outlives_a_lost_folder(make_cluster: Maker, folder: str) -> None:
+    """Goal: no repair ends the process whose memory is the last copy. Method: a pass is due before the node has
+    looked at its folders twice."""
+    cluster = make_cluster(1, SCRUBS).start()
+    node = cluster.wait_leader()
+    take_snapshot(cluster, node)
+    wait_scrubbed([node])
+    node.pause()
+    shutil.rmtree(node.data_dir / folder)
+    time.sleep(1)
+    node.resume()
+    wait_until("it notices", lambda: not node.is_running or node.logged("keeps running only because"))
+    assert not node.logged("scrub: .* is missing")
+    assert '"kept"' in run(node.folder, "backup", "--node", node.address, status=0).stdout
+
+
+@pytest.mark.long
 @pytest.mark.elections
 def test_a_repair_waits_for_a_majority(make_cluster: Maker) -> None:
     """Method: the leader has an entry in its damaged segment that it cannot commit."""
@@ -365,7 +383,7 @@ def test_a_kill_at_each_call_of_a_repair(make_cluster: Maker, call: str) -> None
             wait_until("it is killed or repaired", lambda: not node.is_running or node.logged("scrub: repaired"))
         was_killed = not node.is_running
         node.kill()
-        if any(node.data_dir.glob("snapshot/0*")):
+        if any(node.data_dir.glob("snapshot/0*")) and newest(node, "log/0*") != segment:
             assert list(documents(node.start().wait_ready())) == [("items", "kept")]
         else:
             assert node.start_to_fail() == 1 and node.logged(f"{segment.name} is damaged")

@@ -37,7 +37,8 @@ struct scrub_damage *repairs_find(const struct disk *disk, enum scrub_kind kind,
 void repairs_add(struct disk *disk, struct scrub_file file, const char *problem) {
   struct scrubber *s = &disk->scrub;
   if (repairs_find(disk, file.kind, file.number) != NULL) return;
-  *(struct scrub_damage *)queue_push(&s->damage) = (struct scrub_damage){.file = file};
+  *(struct scrub_damage *)queue_push(&s->damage) =
+      (struct scrub_damage){.file = file, .appended_bytes = disk->log->appended_bytes};
   s->next_repair_ms = 0;
   disk_fault_set(
       queue_push(&s->lines),
@@ -59,6 +60,16 @@ static uint64_t index_past_segment(const struct log *log, uint64_t number) {
   return lowest;
 }
 
+/* A start takes a segment whose last frames are zeroed for a shorter one, but refuses it once anything
+ * follows. So an idle log gets the snapshot first, and its next segment then needs no earlier one. On a busy
+ * log the next write follows anyway, and that snapshot would have to be followed by another. */
+static bool is_snapshot_first(const struct disk *disk) {
+  const struct log *log = disk->log;
+  const struct scrub_damage *damage = repairs_find(disk, SCRUB_SEGMENT, log_number(log));
+  return damage != NULL && damage->appended_bytes == log->appended_bytes && log->place.last_term != 0 &&
+         log_last_index(log) > disk->snapshot;
+}
+
 void repairs_fill_space(const struct disk *disk, struct disk_space *space) {
   const struct log *log = disk->log;
   if (repairs_find(disk, SCRUB_SNAPSHOT, disk->snapshot) != NULL) space->repair_index = disk->snapshot;
@@ -73,6 +84,7 @@ void repairs_fill_space(const struct disk *disk, struct disk_space *space) {
     else if (index > space->repair_index)
       space->repair_index = index;
   }
+  if (space->repair_needs_segment) space->repair_index = is_snapshot_first(disk) ? log_last_index(log) : 0;
 }
 
 /* Once the segment is needless, it must not stay as a trailing one. */

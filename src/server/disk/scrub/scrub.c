@@ -190,11 +190,24 @@ static bool is_history_deleted(const struct disk *disk) {
   return !disk_notes_name(disk, name) || io_is_missing(disk->files, name);
 }
 
+static int stop_listing(void *argument, const char *name) {
+  (void)argument, (void)name;
+  return 1;
+}
+
+/* Without its folders the data directory counts as gone (net/disk_thread.c). A repair would fail to make a
+ * file there, which ends the process, and its memory may be the last copy of the documents. */
+static bool lacks_folder(const struct files *files) {
+  return files->list(files->context, LOG_FOLDER, stop_listing, NULL) == -ENOENT ||
+         files->list(files->context, SNAPSHOT_FOLDER, stop_listing, NULL) == -ENOENT;
+}
+
 static void report_if_missing(struct disk *disk, struct scrub_file file, const char *name) {
   struct disk_fault problem;
   if (file.kind >= SCRUB_HISTORY_SEGMENT && is_history_deleted(disk)) return;
   disk_fault_set(&problem, "%s is missing", name);
-  if (io_was_deleted_alone(disk->files, name)) repairs_add(disk, file, problem.text);
+  if (io_was_deleted_alone(disk->files, name) && !lacks_folder(disk->files))
+    repairs_add(disk, file, problem.text);
 }
 
 /* The check of a file has failed. A lack of descriptors or memory says nothing about the file. */

@@ -136,7 +136,7 @@ static int step(void) {
   for (struct disk_fault line; disk_scrub_next_line(s.disk, &line);) bytes_printf(&s.log, "%s\n", line.text);
   const struct disk_space space = disk_get_space(s.disk);
   int error = 0;
-  if (space.repair_needs_segment)
+  if (space.repair_needs_segment && space.repair_index == 0)
     error = write_batch(NULL, true);
   else if (space.repair_index != 0 && space.repair_index <= s.committed)
     error = snapshot();
@@ -247,14 +247,51 @@ TEST(a_flip_anywhere_in_a_segment_is_found) {
   }
 }
 
-/* A start would take that for a torn write, and lose the entry. */
-TEST(a_zeroed_last_frame_is_damage) {
+static void zero_last_frames(void) {
   struct bytes content = {0};
-  begin(1, false);
   fake_files_content(s.fake, NEWEST, &content);
   for (size_t i = SEGMENT_FRAMES_OFFSET; i < content.n; i++)
     if (content.data[i] != 0) fake_files_flip(s.fake, NEWEST, i, content.data[i]);
   bytes_close(&content);
+}
+
+/* A start would take that for a torn write, and lose the entry. */
+TEST(a_zeroed_last_frame_is_damage) {
+  begin(1, false);
+  zero_last_frames();
+  assert_repaired(1);
+  end();
+}
+
+TEST(a_crash_in_the_repair_of_zeroed_last_frames_never_prevents_the_start) {
+  begin(1, false);
+  zero_last_frames();
+  const uint64_t unrepaired = cut_power_and_start(FAKE_LOSE_NONE);
+  assert_in_range(unrepaired, 1, s.last - 1);
+  end();
+  for (int cuts_power = 0; cuts_power < 2; cuts_power++)
+    for (uint64_t changes = 0, has_crashed = true; has_crashed; changes++) {
+      begin(changes + 1, false);
+      zero_last_frames();
+      fake_files_crash_after(s.fake, changes);
+      scrub();
+      has_crashed = fake_files_has_crashed(s.fake);
+      const uint64_t last = cut_power_and_start(cuts_power ? FAKE_RANDOM : FAKE_LOSE_NONE);
+      if (last != s.last && (last != unrepaired || !has_crashed))
+        fail_msg("crash after %d changes: %s", (int)changes, s.fault.text);
+      end();
+    }
+}
+
+TEST(a_busy_log_leaves_its_damaged_segment_before_the_snapshot) {
+  begin_empty(1, SEGMENT_BYTES);
+  assert_int_equal(append(1), 0);
+  harm("log/0000000000000001", FLIP);
+  scrub();
+  assert_int_equal(append(1), 0);
+  const struct disk_space space = disk_get_space(s.disk);
+  assert_true(space.repair_needs_segment && space.repair_index == 0);
+  commit();
   assert_repaired(1);
   end();
 }
