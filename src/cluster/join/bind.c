@@ -49,6 +49,11 @@ static bool is_asking_for_votes(const struct join_situation *s) {
   return s->member && (s->raft.role == CORACLE_RAFT_PRE_CANDIDATE || s->raft.role == CORACLE_RAFT_CANDIDATE);
 }
 
+const char *bind_campaign_text(const struct join_situation *s) {
+  return s->raft.acknowledged.index != 0 ? "waiting for a leader that has the lost log entries"
+                                         : "asking for votes";
+}
+
 static bool wants_address(const struct join *j, const struct join_situation *s) {
   if (j->options.is_standby) return false;
   if (join_is_fresh(j)) return !bind_hears_foreign_cluster(j);
@@ -139,8 +144,8 @@ void join_bound(struct join *j, const struct join_situation *s, uint64_t now_ms)
   } else if (join_leads(s)) {
     join_log(j, NODE_LOG_INFO, "bound the election address %s, so that new nodes can find this leader", address);
   } else if (!is_asking_for_votes(s)) {
-    join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL,
-               "step 2: bound the election address %s; asking for votes", address);
+    join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL, "step 2: bound the election address %s; %s", address,
+               bind_campaign_text(s));
     join_act(j, JOIN_DO_CAMPAIGN);
     j->campaign_pending = true;
   }

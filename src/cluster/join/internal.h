@@ -286,6 +286,8 @@ void bind_found(struct join *);
 void bind_release(struct join *);
 /* Logs step 2 for a new leader whose campaign did not begin with binding the address, as in a hand-over. */
 void bind_log_victory(struct join *);
+/* Returns the words for step 2. The core ignores the campaign of a node that has lost entries. */
+const char *bind_campaign_text(const struct join_situation *);
 /* Drops the log, takes a new id and starts fresh: under the old id nothing is promised any more. */
 void bind_yield(struct join *, const char *why);
 /* A cluster was heard of. A fresh node founds nothing for a while then, for that cluster may only be without

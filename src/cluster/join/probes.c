@@ -265,7 +265,7 @@ void probes_tick(struct join *j, const struct join_situation *s) {
   if (j->campaign_at_ms == 0 || j->now_ms < j->campaign_at_ms || join_holds_back(j, s)) return;
   j->campaign_at_ms = 0;
   if (join_hears_leader(s) || !s->raft.voter || s->raft.role != CORACLE_RAFT_FOLLOWER || j->removed) return;
-  join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL, "step 2: asking for votes");
+  join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL, "step 2: %s", bind_campaign_text(s));
   join_act(j, JOIN_DO_CAMPAIGN);
 }
 

@@ -612,7 +612,8 @@ static const struct cluster_member *find_greatest_loss(const struct survey *surv
 
 /* A voter that has lost an entry does not lead, and votes only for a log that has it (raft/lost.c). So a
  * majority may be running, and elect nobody. Then this names the voters to start. It names 'coracle recover',
- * which gives the entry up, only if all voters have said that they lack it. */
+ * which gives the entry up, only if all voters have said that they lack it. A learner or a standby may still
+ * have it, and only a leader lists the standbys. */
 static void note_lost_entry(const struct survey *survey, struct health *health,
                             const struct cluster_member *loser) {
   const struct cluster_view *view = health->view;
@@ -649,11 +650,14 @@ static void note_lost_entry(const struct survey *survey, struct health *health,
          "elected, upgrade them, and run 'coracle status' again.",
          lost.index, bytes_text(&untold));
   else if (!is_found)
-    note(health, true,
-         "Every voter lacks entry %" PRIu64 ". To continue without the lost writes, stop all nodes, "
-         "and run 'coracle recover' on the data directory of node %s, which has the newest log. See \"Lost "
-         "entries\" in reference/recovery.md.",
-         lost.index, best->name);
+    note(
+        health, true,
+        "Every voter lacks entry %" PRIu64 ". If you have a standby or a learner, it may have the lost "
+        "writes: compare the line 'last entry' of 'coracle inspect', and recover from the newest log. "
+        "Otherwise stop all nodes, and run 'coracle recover' on the data directory of node %s, which has the "
+        "newest log of the voters. The lost writes are then gone. See \"Lost entries\" in "
+        "reference/recovery.md.",
+        lost.index, best->name);
   bytes_close(&absent);
   bytes_close(&untold);
 }

@@ -9,6 +9,7 @@ import struct
 import pytest
 from client import wait_until
 from documents import wait_same
+from members.test_standby import add_standby, wait_copied
 from process import kill_together, run
 from recovery.test_offline import inspect_json
 
@@ -71,6 +72,7 @@ def test_the_cluster_waits_for_the_voter_that_has_the_entry(trio):
     done = status_with(f"Start the missing voters: {holder.name}.", behind)
     assert done.returncode == 1 and done.stdout.startswith(f"no writes: node {loser.name} has lost entry ")
     assert "recover" not in done.stdout
+    loser.wait_logged("step 2: .*waiting for a leader that has the lost log entries")
     assert behind.get("/v1/collections/items/paid?wait_ms=0").status == 503
 
     holder.start()
@@ -114,6 +116,26 @@ def test_copies_of_running_nodes_are_recovered(trio):
         node.start().wait_ready()
     assert sorted(wait_same(trio.nodes)) == [("items", "first"), ("items", "second")]
     assert newest.put("after", "{}").status == 201
+
+
+@pytest.mark.long
+def test_a_standby_has_the_entry_that_every_voter_lacks(trio):
+    leader, _ = trio.wait_formed()
+    voters, standby = list(trio.nodes), add_standby(trio).start()
+    wait_copied(leader, standby)
+    write(leader, "paid", trio.nodes)
+    kill_together(trio.nodes)
+    for node in voters:
+        lose(node, "paid")
+        node.start()
+    assert "a standby or a learner, it may have the lost writes" in status_with("Every voter lacks", leader).stdout
+
+    kill_together(voters)
+    newest = max(trio.nodes, key=lambda node: inspect_json(node)["next_start"]["last_index"])
+    assert newest is standby
+    run(standby.folder, "recover", standby.data_dir, "--yes", status=0)
+    standby.options.remove("--standby")
+    assert standby.start().wait_ready().get("/v1/collections/items/paid").status == 200
 
 
 @pytest.mark.long

@@ -264,9 +264,11 @@ TEST(recover_is_named_only_if_every_voter_lacks_the_entry) {
                         "upgrade them, and run 'coracle status' again.\n");
   assert_advice_on_loss(
       VIEW("3", "null", LAST(2, 9) LOST(2, 10), THREE),
-      "Every voter lacks entry 10. To continue without the lost writes, stop all nodes, and "
-      "run 'coracle recover' on the data directory of node c, which has the newest log. See "
-      "\"Lost entries\" in reference/recovery.md.\n");
+      "Every voter lacks entry 10. If you have a standby or a learner, it may have the lost writes: compare "
+      "the line 'last entry' of 'coracle inspect', and recover from the newest log. Otherwise stop all "
+      "nodes, "
+      "and run 'coracle recover' on the data directory of node c, which has the newest log of the voters. "
+      "The lost writes are then gone. See \"Lost entries\" in reference/recovery.md.\n");
 }
 
 /* ---- --check ---- */
