@@ -33,23 +33,36 @@ def wait_problem(node, pattern, *options):
     return wait_until(f"the check says: {pattern}", look)
 
 
-def wait_sound(node):
-    """The nodes report this machine's disk and memory, so a machine that is short of them has no sound cluster."""
+def shortage_of_machine(node):
+    """The nodes report this machine's disk and memory. Returns patterns for the lines that a shortage causes."""
     values = {name: value for (name, _), value in monitoring.parse(node.get("/metrics").body.decode())[1].items()}
+    patterns = []
     if values["coracle_memory_free_bytes"] < 0.3 * values["coracle_memory_limit_bytes"]:
-        pytest.skip("this machine is short of memory")
+        patterns += [r"Node \S+ has only \d+ of \d+ MiB of memory left"]
+        patterns += [r"Node \S+ uses \d+ % of the \d+ MiB of memory"]
     if values.get("coracle_disk_free_bytes", 0) < 0.11 * values.get("coracle_disk_size_bytes", 0):
-        pytest.skip("this machine is short of disk space")
-    wait_until("the check is silent", lambda: check(node) == [])
+        patterns += [r"Node \S+ has (only )?\d+ of \d+ MiB free on its disk"]
+    return patterns
+
+
+def without(patterns, lines):
+    return [line for line in lines if not any(re.match(pattern, line) for pattern in patterns)]
+
+
+def wait_sound(node):
+    """Waits until the check reports nothing but the machine's shortage. Returns the patterns of that."""
+    shortage = shortage_of_machine(node)
+    wait_until("the check is silent", lambda: without(shortage, check(node)) == [])
+    return shortage
 
 
 def lose_one_after_the_other(cluster):
     leader, (first, second) = cluster.wait_formed()
     assert leader.put("a", "{}").status == 201
-    wait_sound(second)
+    shortage = wait_sound(second)
 
     first.kill()
-    failover, away, unreached = wait_problem(second, f"^Node {first.name} is out of contact")
+    failover, away, unreached = without(shortage, wait_problem(second, f"^Node {first.name} is out of contact"))
     assert failover.startswith("Writes stop if one more voter fails") and f"'coracle remove {first.name}'" in away
     assert unreached.startswith(f"Node {first.name} cannot be reached from here")
     run(leader.folder, "status", "--node", leader.address, status=0)
@@ -71,7 +84,7 @@ def test_options_that_contradict_it(tmp_path):
 
 def check_with_tokens_and_an_old_backup(cluster):
     node = cluster.wait_leader()
-    wait_sound(node)
+    shortage = wait_sound(node)
     assert node.request("POST", f"/v1/cluster/backups?age_ms={27 * 3600 * 1000}").status == 204
     secret = {"CORACLE_SECRET_FILE": str(cluster.folder / "secret")}
 
@@ -81,12 +94,13 @@ def check_with_tokens_and_an_old_backup(cluster):
     whole = token("add", "check", "--may", "watch")
     limited = token("add", "shop", "--may", "read", "--collections", "items")
     token("set", "anyone", "--may", "nothing")
-    (overdue,) = check(node, CORACLE_TOKEN=whole)
+    (overdue,) = without(shortage, check(node, CORACLE_TOKEN=whole))
     assert overdue.startswith("The last backup is 27 hours old. Run")
-    seen, unseen = check(node, CORACLE_TOKEN=limited)
+    seen, unseen = without(shortage, check(node, CORACLE_TOKEN=limited))
     assert seen == overdue and "cannot be checked without the permission to watch all collections" in unseen
     assert check(node)[0].startswith("The cluster cannot be checked")
-    assert json.loads(check(node, "--output=json", **secret)[0]) == {"problems": [overdue]}
+    report = json.loads(check(node, "--output=json", **secret)[0])
+    assert list(report) == ["problems"] and without(shortage, report["problems"]) == [overdue]
 
 
 @pytest.mark.long
@@ -99,9 +113,9 @@ def test_a_standby_is_away(trio):
     leader, _ = trio.wait_formed()
     standby = add_standby(trio).start()
     wait_copied(leader, standby)
-    wait_sound(leader)
+    shortage = wait_sound(leader)
     standby.kill()
-    assert len(wait_problem(leader, "^Standby s is out of contact")) == 1
+    assert len(without(shortage, wait_problem(leader, "^Standby s is out of contact"))) == 1
 
 
 def check_a_certificate_that_runs_out(cluster, folder):
@@ -154,8 +168,10 @@ def test_the_line_for_cron(make_cluster, fake_node, tmp_path):
     (command,) = re.findall(r"^\*/10 \* \* \* \* root (.*)", monitoring.GUIDE.read_text(), re.M)
     command, replaced = re.subn(r"https://[^/]+", service.url, command)
     assert replaced == 1
-    wait_sound(node)
-    for address, is_sound in (node.address, True), (f"{LOOPBACK}:{free_port()}", False):
+    shortage, calls = wait_sound(node), 0
+    for address, is_up in (node.address, True), (f"{LOOPBACK}:{free_port()}", False):
         variables = {"PATH": f"{Path(BINARY).parent}:{os.defpath}", "CORACLE_NODE": address}
         done = subprocess.run(["sh", "-c", command], env=clean_environment(tmp_path) | variables, capture_output=True)
-        assert (done.stdout + done.stderr == b"") == is_sound and len(service.asked) == 1
+        lines = (done.stdout + done.stderr).decode().splitlines()
+        calls += lines == []
+        assert (without(shortage, lines) == []) == is_up and len(service.asked) == calls
