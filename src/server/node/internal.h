@@ -302,7 +302,7 @@ struct node {
   struct capacity capacity;
   struct disk_space disk_space;
   uint64_t repair_sequence, repair_retry_ms; /* of the last request for a new segment */
-  bool disk_reports_full; /* storage.full is also true while space is kept */
+  bool disk_reports_full;                    /* storage.full is also true while space is kept */
   enum kept_space {
     KEPT_NOTHING,
     KEPT_FOR_DROP, /* the next segment would take the space for a snapshot without the largest collection */

@@ -116,9 +116,8 @@ def test_the_history_says_what_changed_and_an_undo_can_be_undone(node: Node) -> 
     assert people.state() == mistaken
 
 
-@pytest.mark.parametrize("is_proposed", [True, pytest.param(False, marks=pytest.mark.long)])
 @pytest.mark.parametrize("mistake", ["removal", *(pytest.param(m, marks=pytest.mark.long) for m in ("rename", "drop"))])
-def test_the_undo_of_an_undo_can_be_pasted(node: Node, mistake: str, is_proposed: bool) -> None:
+def test_the_undo_of_an_undo_can_be_pasted(node: Node, mistake: str) -> None:
     people = People(node, PERSON | {"seen": TIME | {"x-timestamp": "updated"}})
     fields = {"name": TEXT, "seen": TIME | {"x-timestamp": "updated"}}
     if mistake == "drop":
@@ -129,8 +128,9 @@ def test_the_undo_of_an_undo_can_be_pasted(node: Node, mistake: str, is_proposed
         people.declare(fields, removed="phone")
     mistaken = people.state()
     shown = people.undo("people", "--to", people.to, "--declarations", "--keep-timestamps")
+    assert "coracle undo" not in shown  # users run the commands that an undo prints, in order to finish it
     for expected in (mistaken, people.before):
-        shown = people.paste(people.proposals() if is_proposed else shown)
+        people.paste(people.proposals())
         assert people.state() == expected
 
 

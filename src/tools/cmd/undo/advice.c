@@ -2,7 +2,6 @@
 #include "cmd/undo/undo.h"
 
 #include "base/shell_word.h"
-#include "cmd/undo/offer.h"
 
 #include <inttypes.h>
 
@@ -147,22 +146,6 @@ static bool is_rejected_by_mistake(const struct undo *undo) {
 static void append_undo_with_declarations(const struct undo *undo, struct bytes *out) {
   bytes_append_string(out, "A schema of these revisions rejects old documents. To take it back too:\n");
   append_second_undo(undo, true, out);
-}
-
-void undo_append_own_undo(struct undo *undo, uint64_t before, struct slice tables, struct bytes *out) {
-  const uint64_t after = before != 0 ? undo_offer_read_revision(&undo->client) : 0;
-  if (after <= before) return;
-  const bool has_written = undo->report.counts[UNDO_WRITTEN] > 0;
-  bytes_append_string(out, "To undo this, run on a node's host:\n  coracle undo");
-  undo_offer_append_options(before, after, tables, has_written ? UNDO_WITH_BULK : UNDO_ONLY_DECLARATIONS,
-                            out);
-  const bool keeps_timestamps = undo->rules.keep_timestamps || undo->plan.counts[UNDO_DELETE] > 0;
-  if (has_written && keeps_timestamps && undo->protocol_version >= PROTOCOL_KEPT_TIMESTAMPS)
-    bytes_append_string(out, " --keep-timestamps");
-  append_connection_options(&undo->client, NULL, out);
-  /* A copy lacks this undo. */
-  if (!is_from_copy(undo)) append_option("data-dir", undo->options->local.data_dir, out);
-  bytes_append_string(out, "\n");
 }
 
 void undo_append_advice(const struct undo *undo, struct bytes *out) {

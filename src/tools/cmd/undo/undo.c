@@ -7,7 +7,6 @@
 #include "cmd/commands.h"
 #include "cmd/documents/references.h"
 #include "cmd/timeout_option.h"
-#include "cmd/undo/offer.h"
 #include "cmd/undo/sequence.h"
 #include "filter/overreach.h"
 #include "filter/stars.h"
@@ -607,25 +606,9 @@ static enum outcome write_documents(struct undo *undo, struct bytes *out) {
   return outcome;
 }
 
-/* Returns the names of the collections that the undo changes, with commas. The caller closes the result. */
-static struct bytes list_changed_collections(const struct undo *undo) {
-  struct bytes tables = {0};
-  const struct declarations *named = &undo->declarations.named;
-  for (size_t i = 0; i < named->collections.n; i++)
-    undo_offer_add_table(&tables, slice_of(named->collections.at[i]));
-  for (size_t i = 0; i < undo->plan.writes_n; i++) {
-    const struct slice collection = undo->plan.writes[i].name.collection;
-    if (i == 0 || !slice_equal(collection, undo->plan.writes[i - 1].name.collection))
-      undo_offer_add_table(&tables, collection);
-  }
-  return tables;
-}
-
 /* Makes the plan's changes, and appends the report. If some are left, it also appends how to continue. */
 static enum outcome write_and_report(struct undo *undo, struct bytes *out) {
   const bool has_declarations = changes_declarations(undo);
-  const uint64_t before = has_declarations ? undo_offer_read_revision(&undo->client) : 0;
-  struct bytes tables = has_declarations ? list_changed_collections(undo) : (struct bytes){0};
   undo->is_confirmed = true;
   enum outcome outcome = has_declarations ? begin_declarations(undo) : OUTCOME_DONE;
   if (outcome == OUTCOME_DONE) outcome = write_documents(undo, out);
@@ -636,11 +619,7 @@ static enum outcome write_and_report(struct undo *undo, struct bytes *out) {
   }
   if (outcome == OUTCOME_DONE && count_failures(&undo->report) + undo->declarations.failures.n > 0)
     outcome = OUTCOME_CONFLICT;
-  if (outcome == OUTCOME_DONE)
-    undo_append_own_undo(undo, before, slice_of_bytes(&tables), out);
-  else
-    undo_append_advice(undo, out);
-  bytes_close(&tables);
+  if (outcome != OUTCOME_DONE) undo_append_advice(undo, out);
   return outcome;
 }
 

@@ -110,7 +110,5 @@ void undo_print_json(const struct undo *);
 
 /* Tells how to continue an incomplete undo. */
 void undo_append_advice(const struct undo *, struct bytes *out);
-/* Tells how to take back an undo that has changed declarations after the revision `before`. */
-void undo_append_own_undo(struct undo *, uint64_t before, struct slice tables, struct bytes *out);
 
 #endif
