@@ -146,9 +146,9 @@ def test_a_script_deletes_later_values_only_if_it_says_so(node: Node) -> None:
     assert json.loads(people.take_back(until, "--dry-run", "--output=json"))["later_values"] == 3
     assert people.state() == written
 
-    shown = people.take_back(until, "--delete-later-values")
+    people.take_back(until, "--delete-later-values")
     assert people.state() == people.before
-    people.paste(shown)
+    people.paste(people.proposals())
     assert people.state() == written
 
 
