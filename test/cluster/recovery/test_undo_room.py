@@ -43,7 +43,7 @@ else:
     CASES = [(1, 8, "patch"), (1, 10, "delete-one"), (1, 25, "drop"), (1, 25, "patch"), (1, 25, "null")]
 StartOnDisks = Callable[..., Cluster]
 REASON = mounts.why_not()
-pytestmark = pytest.mark.skipif(REASON is not None, reason=str(REASON))
+pytestmark = [pytest.mark.long, pytest.mark.skipif(REASON is not None, reason=str(REASON))]
 
 
 @pytest.fixture

@@ -18,6 +18,8 @@ import pytest
 from lines import NDJSON, collection_path
 from process import run
 
+pytestmark = pytest.mark.long
+
 FIRST, LAST = map(int, os.environ.get("CORACLE_SERIES_SEEDS", "1..10").split(".."))
 SEEDS_PER_NODE = 20  # each undo reads the node's whole log
 IDS = [f"d{number}" for number in range(8)]

@@ -20,7 +20,7 @@ from lines import NDJSON, results_of
 from node import Node
 from process import is_sanitized, run
 
-pytestmark = pytest.mark.skipif(is_sanitized(), reason="sanitizers map terabytes")
+pytestmark = [pytest.mark.long, pytest.mark.skipif(is_sanitized(), reason="sanitizers map terabytes")]
 
 MakeCluster = Callable[..., Cluster]
 EVENTS = "/v1/collections/events"
@@ -231,7 +231,6 @@ def test_a_full_node_has_a_way_back(disks: Any, make_cluster: MakeCluster, limit
         assert "note" not in node.get(EVENTS + "/new").json()
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("tenths", [4, 10])
 def test_a_rename_has_room_for_its_indexes(disks: Any, make_cluster: MakeCluster, tenths: int) -> None:
     """The documents keep their size, so only the copies of their indexes need room."""

@@ -10,7 +10,7 @@ from full_nodes import MIB, cap
 from lines import check_created, collection_path, import_lines, make_lines
 from process import is_sanitized
 
-pytestmark = pytest.mark.skipif(is_sanitized(), reason="sanitizers map terabytes")
+pytestmark = [pytest.mark.long, pytest.mark.skipif(is_sanitized(), reason="sanitizers map terabytes")]
 
 
 def fill(node, collection, size):
@@ -52,7 +52,6 @@ def test_the_log_leaves_room_for_updates(make_cluster):
         wait_until("there is room", lambda: node.put(str(number % 10), body).status in (200, 201))
 
 
-@pytest.mark.long
 def test_a_follower_outlives_the_sender_of_its_snapshot(make_cluster):
     """Method: the follower has no room for the snapshot, so the transfer stands until its limit is raised. Only the
     first leader compacts its log, so the second sends entries."""

@@ -10,7 +10,7 @@ from process import is_sanitized
 from storage.test_memory_cap import MIB, cap
 
 INDEXES = 16
-pytestmark = pytest.mark.skipif(is_sanitized(), reason="sanitizers map terabytes")
+pytestmark = [pytest.mark.long, pytest.mark.skipif(is_sanitized(), reason="sanitizers map terabytes")]
 
 
 def declare(node):
