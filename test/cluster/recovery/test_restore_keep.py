@@ -222,15 +222,19 @@ def test_the_command_continues_at_the_next_leader(make_cluster: MakeCluster, pat
     """The leader is killed among the documents, or among the declarations."""
     cluster = make_cluster(3).start()
     leader, (follower, _) = cluster.wait_formed()
-    make_shop(leader, invoices_n=60_000).put("invoices/indexes/total?unique=true")
+    make_shop(leader, invoices_n=20_000).put("invoices/indexes/total?unique=true")
     file, before = back_up(leader), state_of(leader)
     command(leader, "drop", "customers", "invoices", "--declarations", "--yes")
+    dropped = state_of(leader)
     with begin(follower.folder, "restore", file, *KEEP, "--node", follower.address) as restoring:
         wait_until("the restore has got there", lambda: follower.get(path).json(), every_s=0.001)
         leader.kill()
-        assert restoring.wait(DEADLINE_S) == 0, restoring.stderr.read()
+        _, messages = restoring.communicate(timeout=DEADLINE_S)
+        assert restoring.returncode == 0, messages
     cluster.wait_leader(cluster.running)
     assert state_of(follower) == before
+    paste_undo(follower, messages)
+    assert state_of(follower) == dropped
 
 
 def test_tables_chooses_collections(node: Node) -> None:

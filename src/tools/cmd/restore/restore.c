@@ -421,7 +421,7 @@ static void print_undo(struct client *client, const struct restore_options *opti
   const bool has_declarations = may_change_declarations(preview);
   const uint64_t after = has_declarations && upload->before != 0 ? undo_offer_read_revision(client) : 0;
   const bool has_range = after > upload->before;
-  if (upload->revision == 0 && (upload->may_have_documents || !has_range)) {
+  if (upload->revision == 0 && !has_range) {
     if (upload->may_have_documents) fputs(SEE_HISTORY_ADVICE, stderr);
     return;
   }
@@ -434,7 +434,9 @@ static void print_undo(struct client *client, const struct restore_options *opti
     bytes_printf(&text, " --tables=%.*s", (int)preview->collections.n,
                  (const char *)preview->collections.data);
   if (has_declarations) bytes_append_string(&text, " --declarations");
-  if (upload->revision == 0) bytes_append_string(&text, " --keep-writes");
+  /* A lost response, or an older leader, has not named the restore's entries. */
+  if (upload->revision == 0)
+    bytes_append_string(&text, upload->may_have_documents ? " --only-bulk" : " --keep-writes");
   append_connection_options(client, view, &text);
   fprintf(stderr, "%s\n", bytes_text(&text));
   bytes_close(&text);
