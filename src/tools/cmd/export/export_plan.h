@@ -36,7 +36,7 @@ enum column_type {
   COLUMN_UNPARSED_JSON, /* PostgreSQL's jsonb and numeric cannot hold some of its values */
 };
 
-/* What the documents have in one field. */
+/* A summary of the values that the documents have in one field. */
 struct seen_values {
   uint64_t documents_n, nulls_n; /* that have the field; of them, with null */
   unsigned kinds;                /* KIND_TEXT and so on, without KIND_NULL */

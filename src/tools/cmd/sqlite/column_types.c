@@ -98,7 +98,7 @@ static bool holds_bare_uuids(const struct sql_column *column) {
           column_type_has(column, "UUID"));
 }
 
-/* ---- What the plan says ---- */
+/* ---- The plan's notes and doubts ---- */
 
 static void note(struct catalog *catalog, const struct sql_table *table, const struct sql_column *column,
                  enum note_topic topic) {
