@@ -14,6 +14,7 @@ import signal
 import socket
 import subprocess
 import termios
+import time
 from pathlib import Path
 
 import client
@@ -302,12 +303,34 @@ def test_its_reader_stops(start_demo):
 
 def test_on_a_terminal(start_demo):
     """Goal: colours there, and Ctrl-C as typed, which the terminal sends to the demo's process group."""
-    demo = start_demo(terminal=True).wait_for(GOES_ON)
+    demo = start_demo("--pause", "0s", terminal=True).wait_for(GOES_ON)
     assert "\033[" in demo.text
     assert "!!" not in demo.text
     os.write(demo.reader, b"\x03")
     assert demo.status() == 0
     demo.assert_nothing_left()
+
+
+def test_ctrl_c_ends_a_pause(start_demo):
+    """Goal: a terminal shows the election step by step. Method: the pause outlasts the test."""
+    demo = start_demo("--pause", "1h", terminal=True).wait_for("step 1: ")
+    os.write(demo.reader, b"\x03")
+    assert demo.status() == 128 + signal.SIGINT
+    assert "Step 2 of 8" not in demo.text and "!!" not in demo.text
+    demo.assert_nothing_left()
+
+
+def test_a_terminal_gets_pauses_between_the_parts(start_demo):
+    """Method: the last part cannot appear before all pauses are over, however fast the machine is."""
+    begun = time.monotonic()
+    demo = start_demo("--once", "--pause", "300ms", terminal=True, NO_COLOR="1").wait_for("== Summary")
+    assert time.monotonic() - begun >= 0.3 * (len(headings(demo.text)) - 1)
+    assert demo.status() == 0
+
+
+def test_a_pipe_gets_no_pause(start_demo):
+    """Method: a single pause would outlast the test."""
+    assert start_demo("--once", "--pause", "1h").status() == 0
 
 
 def test_make_demo_ends_without_a_terminal(start_demo, tmp_path):
@@ -336,7 +359,7 @@ def test_make_demo_ends_without_a_terminal(start_demo, tmp_path):
     ids=["terminal", "pipe", "nohup", "ARGS"],
 )
 def test_make_demo_keeps_the_nodes(start_demo, command, terminal):
-    demo = start_demo(command=command, terminal=terminal).wait_for(GOES_ON)
+    demo = start_demo(command=command, terminal=terminal, CORACLE_PAUSE="0s").wait_for(GOES_ON)
     assert len(of_nodes(demo.folder)) == 3
     if terminal:
         os.write(demo.reader, b"\x03")
@@ -349,7 +372,7 @@ def test_make_demo_keeps_the_nodes(start_demo, command, terminal):
 
 def test_no_color(start_demo):
     """Goal: NO_COLOR is obeyed on a terminal."""
-    demo = start_demo("--once", terminal=True, NO_COLOR="1")
+    demo = start_demo("--once", "--pause", "0s", terminal=True, NO_COLOR="1")
     assert demo.status() == 0
     assert "\033" not in demo.text
 

@@ -318,7 +318,7 @@ static int remove_one(const char *path, const struct stat *about, int type, stru
 /* ---- The command ---- */
 
 struct demo_options {
-  uint64_t nodes;
+  uint64_t nodes, pause_ms;
   bool once, once_without_terminal;
 };
 
@@ -329,6 +329,13 @@ static const struct option OPTIONS[] = {
         .min = DEMO_NODES_MIN,
         .max = DEMO_NODES_MAX,
         .help = "How many nodes to start.",
+    },
+    {
+        DURATION_OPTION("pause", offsetof(struct demo_options, pause_ms)),
+        .initial = "2s",
+        .max = DAY_MS,
+        .help = "How long to wait between the parts of the demonstration, so that you can read them. The "
+                "demo waits only if its output is a terminal.",
     },
     {
         FLAG_OPTION("once", offsetof(struct demo_options, once)),
@@ -393,9 +400,10 @@ int demo_command(int argc, char **argv) {
   /* The input decides, since a user who pipes the output into tee(1) can still type Ctrl-C. */
   const bool is_unattended = options.once_without_terminal && !is_under_nohup && !isatty(STDIN_FILENO);
   const bool goes_on = !options.once && !is_unattended;
+  const int pause_ms = isatty(STDOUT_FILENO) ? (int)options.pause_ms : 0;
   narrator_init(&narrator, STDOUT_FILENO, stop_fd);
   const bool is_fine =
-      open_cluster(&cluster, options.nodes, &narrator, stop_fd) && demo_tour(&cluster, goes_on);
+      open_cluster(&cluster, options.nodes, &narrator, stop_fd) && demo_tour(&cluster, goes_on, pause_ms);
   while (is_fine && goes_on && !demo_cluster_is_stopped(&cluster)) {
     wait_for_news(&cluster, demo_log_wait_ms(&cluster.log, clock_now_ms()));
     show_due(&cluster, clock_now_ms());

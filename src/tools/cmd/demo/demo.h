@@ -216,8 +216,10 @@ size_t demo_cluster_show_step(struct demo_cluster *, int step);
  * nodes' last lines. The later parts are tried all the same, unless there is no cluster at all.
  *
  * True when every part went as it should; then, if the cluster `goes_on`, the tour ends with the nodes'
- * addresses and lines to try on them. Ends early, false, when the user stops the demo. */
-bool demo_tour(struct demo_cluster *, bool goes_on);
+ * addresses and lines to try on them. Ends early, false, when the user stops the demo.
+ *
+ * The tour waits `pause_ms` between its parts, so that a part does not scroll away unread. */
+bool demo_tour(struct demo_cluster *, bool goes_on, int pause_ms);
 
 /* Tells whether all n views name the same cluster and leader, and exactly these n nodes as voters. A node
  * that did not respond has an empty view. */

@@ -18,6 +18,7 @@ enum {
   POLL_TIMEOUT_MS = 1000, /* of a request that is made again and again */
   POLL_PAUSE_MS = 10,
   FAILOVER_PAUSE_NS = 200000, /* between attempts to write while there is no leader */
+  STEPS_PER_PAUSE = 4,        /* so many steps of the election take as long as one pause between parts */
   DOCUMENTS_KEPT = 20,        /* written before the leader is killed */
   ACHIEVEMENTS_MAX = 16,      /* lines of the summary */
   TEXT_MAX = 200,             /* bytes of a line of the summary, a path, a body; with the NUL */
@@ -39,6 +40,7 @@ struct tour {
   size_t killed; /* index of the leader before */
   bool has_killed, has_returned;
   bool goes_on;                              /* the cluster keeps running after the tour */
+  int pause_ms;                              /* for the reader, between the parts */
   struct cluster_view views[DEMO_NODES_MAX]; /* the last response of each node to GET /v1/cluster */
   char ids[DEMO_NODES_MAX][TEXT_MAX];        /* of the nodes, as they formed the cluster */
   struct http_client_reply reply;            /* to the last request */
@@ -262,6 +264,9 @@ static bool show_election(struct tour *tour) {
     if (demo_cluster_show_step(tour->cluster, step) == 0)
       missing_n += (size_t)snprintf(missing + missing_n, sizeof missing - missing_n, "%sstep %d",
                                     missing_n > 0 ? ", " : "", step);
+    /* The steps together are taller than a screen. */
+    demo_cluster_pause(tour->cluster, tour->pause_ms / STEPS_PER_PAUSE);
+    if (is_stopped(tour)) return false;
   }
   narrator_print(tour->narrator, NARRATOR_STEP,
                  "Meanwhile the leader adds the followers to the cluster, one at a time");
@@ -541,17 +546,22 @@ static void invite(struct tour *tour) {
   narrator_print(tour->narrator, NARRATOR_TEXT, "See the cluster in a browser: %s/", url);
 }
 
-bool demo_tour(struct demo_cluster *cluster, bool goes_on) {
+bool demo_tour(struct demo_cluster *cluster, bool goes_on, int pause_ms) {
   static void (*const parts[])(struct tour *) = {show_document, show_redirect, show_failover,
                                                  show_return,   show_refusal,  show_summary};
   struct tour tour = {.cluster = cluster,
                       .goes_on = goes_on,
+                      .pause_ms = pause_ms,
                       .narrator = cluster->narrator,
                       .nodes = cluster->nodes,
                       .nodes_n = cluster->nodes_n};
   const bool has_leader = show_election(&tour);
-  for (size_t i = 0; has_leader && i < sizeof parts / sizeof parts[0] && !is_stopped(&tour); i++)
+  for (size_t i = 0; has_leader && i < sizeof parts / sizeof parts[0]; i++) {
+    demo_cluster_pause(cluster, pause_ms);
+    if (is_stopped(&tour)) break;
     parts[i](&tour);
+  }
+  if (goes_on && !tour.failed) demo_cluster_pause(cluster, pause_ms);
   const bool is_fine = !tour.failed && !is_stopped(&tour);
   if (is_fine && goes_on) invite(&tour);
   http_client_reply_close(&tour.reply);
