@@ -182,7 +182,7 @@ def curl_version():
 
 
 def for_this_curl(command):
-    """The command as docs/api.md tells the user of an old curl to type it."""
+    """The command as docs/quickstart.md tells the user of an old curl to type it."""
     if "%header{" in command and curl_version() < (7, 84):
         pytest.skip("the page needs curl 7.84, for %header")
     if "curl " in command and curl_version() < (7, 82):

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from client import LOOPBACK, wait_until
-from pages import ULID, commands_of, open_terminal, run_page, taken
+from pages import ULID, commands_of, for_this_curl, open_terminal, run_page, taken
 from process import free_port
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -26,7 +26,7 @@ PAGES = {
     "relations.md": 5,
     "search.md": 8,
     "changes.md": 5,
-    "tables.md": 32,
+    "tables.md": 27,
     "import-export.md": 11,
     "transactions.md": 8,
     "recipes.md": 15,
@@ -76,7 +76,7 @@ def test_readme(tmp_path):
             part = [one for one in shown if begin < one.number < end]
             assert part
             for one in part:
-                output, status = terminal.run(one.command)
+                output, status = terminal.run(for_this_curl(one.command))
                 told = f"{one}\nprints\n{output}\nand the page has\n" + "\n".join(one.output)
                 assert status == 0 and prints(output, one.output), told
 
