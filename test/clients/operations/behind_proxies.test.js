@@ -49,10 +49,9 @@ before(() => {
   const addresses = "['http://127.0.0.1:8001', 'http://127.0.0.1:8002', 'http://127.0.0.1:8003']";
   save('site/inventory.html', replaced(docs('examples/inventory.html'), { [addresses]: "['']" }));
   save('site/coracle.js', CLIENT_JS);
-  const [, follow] = /```js\n(const items[^]*?\nfollow\(\);\n)```/.exec(docs('changes.md'));
   const script = `const names = (items) => [...items.values()].map((item) => item.name);
     const show = (items) => (document.body.textContent = names(items).join());
-    ${follow}`;
+    ${docs('examples/follow.js')}`;
   save('site/changes.html', `<!doctype html><body></body><script type="module">${script}</script>`);
 });
 

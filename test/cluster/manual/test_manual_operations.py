@@ -68,6 +68,8 @@ def test_the_life_of_a_cluster(tmp_path, early):
     step meets them. In the end, both the standby and the backup have given back the first document and token."""
     pages = PAGE, MONITORING, SECURITY, BACKUPS
     headings = [heading for heading in sections(*pages) if heading not in {*ONLY_BY_HAND, *early}]
+    headings.remove("Stop the main site")  # This drill leads to the recovery, which stands earlier on its page.
+    headings.insert(headings.index("From a standby"), "Stop the main site")
     with Machines(tmp_path, 7) as machines, client_without_token(machines):
         for heading in headings[:2]:
             follow(machines, heading)
