@@ -138,8 +138,8 @@ def test_curl_that_retries_prints_no_refusal(page):
 
 def test_all_commands_are_listed():
     """Goal: the table at the head of docs/reference/options.md has the commands of `coracle help`, and no others."""
-    listed = re.findall(r"^\| `(\w+)` \|", (ROOT / "docs/reference/options.md").read_text(), re.M)
-    assert listed[1:] == re.findall(r"^  (\w+) ", help_of(), re.M)
+    table = (ROOT / "docs/reference/options.md").read_text().partition("| commands |")[2].partition("\n\n")[0]
+    assert sorted(re.findall(r"`(\w+)`", table)) == sorted(re.findall(r"^  (\w+) ", help_of(), re.M))
 
 
 def test_variables_are_there():
