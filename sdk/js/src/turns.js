@@ -1,4 +1,15 @@
-// Lets the transactions of one client take turns where they conflict. docs/internals/clients.md has the rules.
+// Lets the transactions of one client take turns where they conflict. docs/internals/clients.md has the terms.
+//
+// - A transaction enters lines at three moments. For an early turn, it enters those of the reads that it is expected to
+//   change, or to check while the client is changing them. Before its commit, it enters those of the reads that it
+//   changes. After a conflict, it enters the line of the read that has changed, and every existing line of its reads.
+// - A list gets a line only after a conflict. If a list causes a transaction's third, sixth, ninth, ... conflict, the
+//   transaction also waits in a line for the list's whole collection.
+// - Transactions that only check a read share its line. When one of them gets its turn, the others start too.
+// - Otherwise a line lets one transaction run at a time, and more while they leave the read's result unchanged. So one
+//   change to a widely read document slows its readers only briefly.
+// - A conflict is blamed on another process, unless the client itself wrote to that document or collection while the
+//   transaction ran.
 //
 // Turns only save work: the commit's checks keep a transaction correct, with or without its turn. Nothing can deadlock,
 // since a waiting transaction holds no turn, and all lines have the same order.

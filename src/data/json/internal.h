@@ -90,7 +90,10 @@ enum walked {
 /* Any budget but 0 makes progress. */
 enum walked walker_next(struct walker *, size_t *budget);
 
-/* ---- Advice for likely mistakes in patches: mistakes.c ---- */
+/* ---- Advice for likely mistakes in patches: mistakes.c ----
+ *
+ * A dotted name such as "address.city" counts as a mistake only if it is a new field, and the document has an
+ * object `address`. With application/json, so does `min` or `max` on an operation other than `increment`. */
 
 /* The optional fields of an increment operation. */
 enum increment_field { INCREMENT_MIN, INCREMENT_MAX, INCREMENT_FROM, INCREMENT_FIELDS };

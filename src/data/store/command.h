@@ -7,7 +7,7 @@
  *   offset  bytes
  *   0       1      enum command_type
  *   1       1      enum command_condition
- *   2       8      revision, for COMMAND_IF_REVISION; else 0
+ *   2       8      revision, for COMMAND_IF_REVISION and COMMAND_IF_BASE; else 0
  *   10      1      n = length of the collection's name, 1 to 128
  *   11      n      collection
  *   11+n    2      m = length of the id, 1 to 512
@@ -93,7 +93,7 @@
  *   1       16     digest of the client's idempotency key
  *   17      16     digest of the request
  *   33      16     note of the proposer, given back when the same request comes again
- *   49      rest   the command, of another type than this
+ *   49      rest   the command, of another type than this; it may be a CLOCK that holds a command
  *
  * COMMAND_SCOPED_ONCE does the same for a key that belongs to one token:
  *
@@ -110,7 +110,7 @@
  *   1       1      enum origin_kind, plus 128 if the entry has a change id
  *   2       1      n = length of the token's name, 0 to ORIGIN_TOKEN_BYTES_MAX
  *   3       n      the token's name
- *   3+n     16     only with a change id: that id, which is not 0, and the revision `since`
+ *   3+n     16     only with a change id: that id, which is not 0, and the revision `since`, 8 bytes each
  *           rest   the command */
 #ifndef CORACLE_STORE_COMMAND_H
 #define CORACLE_STORE_COMMAND_H

@@ -5,7 +5,8 @@
  * in the same log entry. Nothing lowers or removes it. The store gives out no numbers; the leader does
  * (writes/serial_ids.h).
  *
- * A counter is a document of COUNTERS_COLLECTION, whose body has the decimal digits. */
+ * A counter is a document of COUNTERS_COLLECTION. Its id is the collection's name, and its body has the
+ * decimal digits. */
 #ifndef CORACLE_STORE_COUNTERS_H
 #define CORACLE_STORE_COUNTERS_H
 

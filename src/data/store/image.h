@@ -15,28 +15,31 @@
  *   16      8      d = documents
  *   24      8      b = bytes of all documents (collections + ids + bodies + times)
  *   32      16     state hash (store.h), low half first
- *   48      4      e = idempotency keys
+ *   48      4      e = idempotency keys, at most 1,000,000
  *   52      4      i = bytes of the clock, the protocol version, the marks and the indexes
  *   56      8      XXH3-64 of the 56 bytes before: the tag of the image
- *   64             d records, 15 * d + b bytes:
+ *   64             d records, 15 * d + b bytes; names and ids are compared as unsigned bytes:
  *             8      revision of the document, 1 to that of the header
- *             4      k = length of the body
+ *             4      k = length of the body, 1 to IMAGE_BODY_BYTES_MAX
  *             2      m = length of the id; 0x8000 is added where the document expires
  *             1      n = length of the collection's name
  *             n+m+k  collection, id, body
  *             8      when it expires, at least 1; only where it does
  *                  e keys, 60 * e bytes:
- *             16     digest of the key
+ *             16     digest of the key; no two are equal
  *             16     digest of the request
  *             16     note
- *             8      revision of the command
- *             1      enum store_outcome
- *             1      enum store_outcome of the operation that failed, if that is REFUSED, else 0
- *             2      the operation that failed, if that is REFUSED, else 0
+ *             8      revision of the command: above the previous key's, and at most that of the header
+ *             1      enum store_outcome, but not BASE_MOVED, KEY_REUSED or FULL
+ *             1      enum store_outcome of the operation that failed, if that is REFUSED, else 0. It is
+ *                    EXISTS, NOT_FOUND, PRECONDITION_FAILED, NOT_UNIQUE or TOO_MANY_VALUES
+ *             2      the operation that failed, if that is REFUSED, else 0. It is at most 9,999; below
+ *                    protocol version 15 at most 999, and below 12 at most 127
  *                  clock, protocol version, marks and indexes, i bytes:
- *             8      the clock, at least 1; 0 if there is none; only from version 4 on
+ *             8      the clock; only from version 4 on. From version 5 on, it is 0 if there is none
  *             8      the cluster's protocol version, at least 10; only from version 6 on
- *             8      revision of the command that first raised it; only from version 6 on
+ *             8      revision of the command that first raised it; only from version 6 on. In version 7
+ *                    alone, this and the protocol version are both 0 if it was never raised
  *             8      revision of the last forget; 0 if there was none; only from version 6 on
  *             2      t = the number of marks, at least 1 in version 9; only from version 9 on
  *             32*t   the marks (store/marks.h)
@@ -51,7 +54,7 @@
  *             1      enum uniqueness
  *             1      1 if the index is removed when its check fails, else 0
  *             8      revision of the declaration while its check runs, else 0
- *             2      c = length of the id up to which the check has come
+ *             2      c = length of the id up to which the check has come; 0 if no check runs
  *             c      that id
  *
  * From version 7 on the last part comes first, right behind the header. So the tables of unique indexes can

@@ -10,6 +10,7 @@
  *     a collection     if those documents are many or unknown   unless it creates its document
  *
  * So the first kind finds the documents that enter a result, and the others those that change or leave.
+ * Groups, counts above 0, and lists with an offset or over 500 documents have the collection's hash.
  *
  * A read with joins, $has or expansions is not divided so finely. Its key is all its collections, and its
  * only hash is that of the key. Every write to one of these collections has that hash.
