@@ -38,17 +38,32 @@
 
 /* ---- The lock ---- */
 
-/* Creates `path` and its missing parents (mode 0700), and takes an exclusive lock on the file `lock` in it,
- * held until data_dir_close() or the end of the process. Returns the lock's file descriptor (>= 0), or
- * CORACLE_EBUSY when another process holds it, CORACLE_EIO for anything else; `why` then holds one sentence
- * that names the path and the system's reason. */
-MUST_CHECK int data_dir_open(const char *path, char *why, size_t why_bytes);
-void data_dir_close(int lock);
+/* A data directory that this process has locked. It holds two locks. Every release respects the one on the
+ * file `lock`, and it also works between hosts. The one on the directory outlives a deletion of that file. */
+struct data_dir {
+  int directory, lock; /* descriptors; -1: closed */
+};
+#define DATA_DIR_CLOSED ((struct data_dir){-1, -1})
+
+/* Creates `path` and its missing parents (mode 0700), and locks it until data_dir_close() or the end of the
+ * process. Returns CORACLE_EBUSY when another process uses it, CORACLE_EIO for anything else; `why` then
+ * holds one sentence that names the path and the system's reason. */
+MUST_CHECK int data_dir_open(const char *path, struct data_dir *, char *why, size_t why_bytes);
+void data_dir_close(struct data_dir *); /* it may be closed already */
+
+enum data_dir_lock {
+  DATA_DIR_LOCK_HELD,
+  DATA_DIR_LOCK_LOST,  /* the file was deleted or replaced */
+  DATA_DIR_LOCK_TAKEN, /* another process has locked the file that has replaced it */
+};
+enum data_dir_lock data_dir_check_lock(const struct data_dir *);
+/* Makes a lost lock's file again, with its note. CORACLE_EBUSY if it is taken, CORACLE_EFULL, CORACLE_EIO. */
+MUST_CHECK int data_dir_lock_again(struct data_dir *, struct disk_fault *);
 
 enum { DATA_DIR_NOTE_BYTES_MAX = 200 };
 /* Notes in the lock's file how the directory is used, for later starts: one line, without its end. Where
  * there is no room the note is missing. */
-void data_dir_note(int lock, const char *line);
+void data_dir_note(const struct data_dir *, const char *line);
 
 /* Tells whether a process uses the directory, without making or keeping anything. CORACLE_ENOTFOUND when
  * there is no such directory, CORACLE_EIO. */

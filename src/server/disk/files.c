@@ -349,7 +349,7 @@ bool io_is_missing(const struct files *files, const char *name) {
 }
 
 bool io_was_deleted_alone(const struct files *files, const char *name) {
-  return io_is_missing(files, name) && !io_is_missing(files, "lock");
+  return io_is_missing(files, name) && !io_is_missing(files, LOCK_NAME);
 }
 
 int io_write(const struct files *files, int file, const char *name, uint64_t offset, const void *data,

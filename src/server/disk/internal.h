@@ -21,6 +21,7 @@
 #include "disk/history.h"
 #include "disk/scrub.h"
 
+#define LOCK_NAME "lock"
 #define LOG_FOLDER "log"
 #define SNAPSHOT_FOLDER "snapshot"
 #define SNAPSHOT_INCOMING SNAPSHOT_FOLDER "/incoming" /* a snapshot that is being written */

@@ -11,6 +11,7 @@
  *   log/spare                    made again
  *   a segment, the snapshot      the node writes a new snapshot (node/repair.c), and the file is deleted
  *   a file of the history        deleted, which leaves a gap; of the notes of time, only the damaged ones
+ *   lock, log/, snapshot/        made again by the disk's thread (net/disk_thread.c), before their files
  *
  * Segments are chained, so none is ever rewritten. Every step of their repair is also a step of an ordinary
  * compaction, and is as safe against a crash. The history refuses a file that is known to be damaged. Damage
@@ -38,5 +39,16 @@ bool disk_scrub_next_line(struct disk *, struct disk_fault *line);
 /* Notes all missing files as damaged, without waiting for a pass. Returns false if they will not be repaired:
  * the scrub is off, or the whole directory is being emptied. */
 bool disk_scrub_missing_files(struct disk *);
+
+/* ---- A deleted lock or folder ---- */
+
+/* Returns true if a meta file is as this node has written it. Otherwise the directory may have been emptied
+ * or replaced. */
+bool disk_has_own_meta(const struct disk *);
+size_t disk_count_missing_files(const struct disk *);
+/* Makes a deleted folder again, durably. CORACLE_EFULL, CORACLE_EIO. */
+MUST_CHECK int disk_make_folder_again(struct disk *, const char *name, struct disk_fault *);
+/* Counts a repair that the caller has made. */
+struct scrub_measures disk_scrub_count_repair(struct disk *, uint64_t now_ms);
 
 #endif

@@ -82,7 +82,7 @@ struct disk_thread {
   struct history_measures history; /* only the thread changes it */
   struct disk_space space;         /* likewise */
   struct scrub_measures scrub;     /* likewise */
-  int lock;  /* the directory's, from data_dir_open(); the caller's */
+  struct data_dir *look_dir; /* the directory at that path, or NULL; the caller's */
   bool gone; /* the directory is */
   struct histogram writes;
   uint64_t persisted;
@@ -96,6 +96,7 @@ struct disk_thread {
   struct disk *disk; /* the caller's */
   struct log log;
   const char *path;      /* of the directory, from the first look on */
+  struct data_dir *dir;  /* likewise; it may be NULL */
   bool writes_in_place;  /* its file system needs no free space to write into an allocated file */
   bool has_no_inodes;    /* its file system counts inodes, and none is free */
   struct batch *writing; /* owned */
@@ -110,6 +111,8 @@ struct disk_thread {
   bool has_folder, has_log_folder;
   bool forgets;    /* it was deleted, and nothing is written any more */
   unsigned misses; /* looks in a row that have not found them */
+  uint64_t next_rebuild_ns; /* the lock and the folders are not checked before this time */
+  bool has_failed_rebuild;  /* and that was logged */
 };
 
 /* ---- On the thread ---- */
@@ -123,16 +126,35 @@ static _Noreturn void end_process(struct disk_thread *t, const struct disk_fault
   _exit(1);
 }
 
-/* The disk has failed. Returns only if that is because the directory was deleted. */
-static void heed_failure(struct disk_thread *t, const struct disk_fault *fault) {
-  struct stat lock;
-  uv_mutex_lock(&t->mutex);
-  const bool is_deleted = t->lock >= 0 && fstat(t->lock, &lock) == 0 && lock.st_nlink == 0;
-  t->gone = is_deleted;
-  uv_mutex_unlock(&t->mutex);
-  if (!is_deleted) end_process(t, fault);
+static bool is_missing(const char *folder, const char *name) {
+  struct bytes path = {0};
+  bytes_printf(&path, "%s/%s", folder, name);
+  const bool is = access(bytes_text(&path), F_OK) != 0 && errno == ENOENT;
+  bytes_close(&path);
+  return is;
+}
+
+static bool lacks_folder(const struct disk_thread *t) {
+  return is_missing(t->path, "log") || is_missing(t->path, "snapshot");
+}
+
+static bool lacks_lock_or_folder(const struct disk_thread *t) {
+  return t->dir != NULL && (data_dir_check_lock(t->dir) != DATA_DIR_LOCK_HELD || lacks_folder(t));
+}
+
+/* The directory counts as gone for good, and nothing is written any more. */
+static void give_up_directory(struct disk_thread *t) {
   t->forgets = true;
+  uv_mutex_lock(&t->mutex);
+  t->gone = true;
+  uv_mutex_unlock(&t->mutex);
   uv_async_send(&t->news);
+}
+
+/* The disk has failed. Returns only if that is because the directory, or a folder of it, was deleted. */
+static void heed_failure(struct disk_thread *t, const struct disk_fault *fault) {
+  if (!lacks_lock_or_folder(t)) end_process(t, fault);
+  give_up_directory(t);
 }
 
 /* Space that is kept for the superuser does not count. */
@@ -191,14 +213,6 @@ static bool is_same_folder(const char *path, struct stat *first, bool *is_known)
   return now.st_dev == first->st_dev && now.st_ino == first->st_ino;
 }
 
-static bool is_missing(const char *folder, const char *name) {
-  struct bytes path = {0};
-  bytes_printf(&path, "%s/%s", folder, name);
-  const bool is = access(bytes_text(&path), F_OK) != 0 && errno == ENOENT;
-  bytes_close(&path);
-  return is;
-}
-
 /* Whether files were deleted, and their folders left. */
 static bool lacks_part(const struct disk_thread *t, const char *path) {
   char names[DISK_PARTS_MAX][FILES_NAME_BYTES_MAX];
@@ -225,6 +239,85 @@ static void look_at_folder(struct disk_thread *t, const char *path) {
   uv_mutex_lock(&t->mutex);
   t->gone = t->forgets || t->misses >= MISSES_MIN;
   uv_mutex_unlock(&t->mutex);
+}
+
+/* A directory that was deleted, moved, unmounted, emptied or replaced must stay as it is. So must a folder
+ * that no scrub would fill again. */
+static bool may_rebuild(struct disk_thread *t) {
+  struct bytes log = {0};
+  bytes_printf(&log, "%s/log", t->path);
+  const bool is_own =
+      is_same_folder(t->path, &t->folder, &t->has_folder) &&
+      (is_missing(t->path, "log") || is_same_folder(bytes_text(&log), &t->log_folder, &t->has_log_folder));
+  bytes_close(&log);
+  const bool has_scrub = disk_scrub_due_ms(t->disk) != UINT64_MAX;
+  return is_own && (has_scrub || !lacks_folder(t)) && disk_has_own_meta(t->disk);
+}
+
+/* Somebody may be emptying the directory, which must then end up empty. So this waits until no file has gone
+ * for a second. It counts its pauses, since the clock goes on while the whole machine stands still. */
+static void wait_for_end_of_deletions(const struct disk_thread *t) {
+  enum { PAUSES_N = 10, STILL_MS = 100 };
+  size_t missing_n = SIZE_MAX;
+  for (int pauses = 0; pauses < PAUSES_N; pauses++) {
+    const size_t n = disk_count_missing_files(t->disk);
+    if (n != missing_n) pauses = 0;
+    missing_n = n;
+    uv_sleep(STILL_MS);
+  }
+}
+
+/* Takes the result of making `name` again. Returns true for a success. */
+static bool report_rebuilt(struct disk_thread *t, const char *name, int error,
+                           const struct disk_fault *fault) {
+  if (error != 0 && !t->has_failed_rebuild)
+    log_printf(&t->log, NODE_LOG_WARN, "scrub: %s is missing, and cannot be repaired yet: %s", name,
+               fault->text);
+  t->has_failed_rebuild = error != 0;
+  if (error != 0) return false;
+  log_printf(&t->log, NODE_LOG_WARN,
+             "scrub: repaired %s: it was missing, and was made again. Find out what has deleted it", name);
+  const struct scrub_measures measures = disk_scrub_count_repair(t->disk, uv_hrtime() / 1000000);
+  uv_mutex_lock(&t->mutex);
+  t->scrub = measures;
+  uv_mutex_unlock(&t->mutex);
+  uv_async_send(&t->news);
+  return true;
+}
+
+/* Makes a deleted lock or folder again. This comes before all other work, which would fail without them. */
+static void rebuild_directory(struct disk_thread *t) {
+  enum { CHECKS_APART_MS = 10, TRIES_APART_MS = 1000 };
+  struct disk_fault fault;
+  const uint64_t now_ns = uv_hrtime();
+  if (t->forgets || now_ns < t->next_rebuild_ns) return;
+  t->next_rebuild_ns = now_ns + CHECKS_APART_MS * 1000000ull;
+  if (!lacks_lock_or_folder(t)) return;
+  t->next_rebuild_ns = now_ns + TRIES_APART_MS * 1000000ull;
+  if (!t->has_failed_rebuild && may_rebuild(t)) wait_for_end_of_deletions(t);
+
+  /* Older releases, and other hosts, do not see the lock on the directory itself. */
+  const enum data_dir_lock lock = data_dir_check_lock(t->dir);
+  if (lock == DATA_DIR_LOCK_TAKEN) {
+    log_printf(&t->log, NODE_LOG_ERROR,
+               "the file %s/lock was replaced, and another process uses the data directory. This node writes "
+               "nothing more there",
+               t->path);
+    give_up_directory(t);
+    return;
+  }
+  if (!may_rebuild(t)) return;
+  if (lock == DATA_DIR_LOCK_LOST && !report_rebuilt(t, "lock", data_dir_lock_again(t->dir, &fault), &fault))
+    return;
+  if (is_missing(t->path, "log")) {
+    if (!report_rebuilt(t, "log/", disk_make_folder_again(t->disk, "log", &fault), &fault)) return;
+    t->has_log_folder = false; /* the next look takes the new one */
+  }
+  if (is_missing(t->path, "snapshot") &&
+      !report_rebuilt(t, "snapshot/", disk_make_folder_again(t->disk, "snapshot", &fault), &fault))
+    return;
+  disk_scrub_missing_files(t->disk);
+  t->next_rebuild_ns = 0;
 }
 
 /* Trims the history, and logs when a limit makes it shorter than --history. */
@@ -259,6 +352,7 @@ static void look_at_room(struct disk_thread *t) {
   uv_mutex_lock(&t->mutex);
   const char *path = t->look_at;
   t->look_at = NULL;
+  if (path != NULL) t->dir = t->look_dir;
   uv_mutex_unlock(&t->mutex);
   if (path == NULL) return;
   look_at_folder(t, path);
@@ -322,6 +416,7 @@ static bool write_batch(struct disk_thread *t) {
     const bool is_ending = t->ending;
     uv_mutex_unlock(&t->mutex);
     if (is_ending) return false;
+    rebuild_directory(t);
     load_entries(t); /* a follower that catches up may be the next leader, with room */
     look_at_room(t);
     error = disk_tidy(t->disk, &fault);
@@ -488,7 +583,9 @@ static void run(void *argument) {
   uint64_t begun_ns;
   pthread_setname_np(pthread_self(), "coracle-disk");
   for (bool goes_on = true; goes_on;) {
-    switch (wait_for_work(t)) {
+    const enum disk_work work = wait_for_work(t);
+    if (work != WORK_END) rebuild_directory(t);
+    switch (work) {
     case WORK_WRITE:
       /* Nothing is written after a batch that was given up: like a crash, this loses only a tail. */
       goes_on = write_batch(t);
@@ -596,7 +693,6 @@ struct disk_thread *disk_thread_start(uv_loop_t *loop, struct disk *disk, const 
   t->log = *log;
   t->tell = tell;
   t->argument = argument;
-  t->lock = -1;
   t->gathered = batch_new();
   t->writing = batch_new();
   t->tidy_due = true;
@@ -674,9 +770,9 @@ void disk_thread_sample(struct disk_thread *t, uint64_t fresh_ms) {
   unlock_and_wake(t, t->state == RESTS);
 }
 
-void disk_thread_look(struct disk_thread *t, const char *data_dir, int lock) {
+void disk_thread_look(struct disk_thread *t, const char *data_dir, struct data_dir *dir) {
   uv_mutex_lock(&t->mutex);
-  t->lock = lock;
+  t->look_dir = dir;
   t->look_at = data_dir;
   unlock_and_wake(t, t->state == RESTS);
 }

@@ -299,10 +299,10 @@ static int open_chosen(struct search *search, struct home *home, char *why, size
     folders_new_name(search->folders, search->n, &wish, name);
   bytes_printf(&home->path, "%s/%s", search->place, name);
   bytes_append(&home->path, "", 1);
-  home->lock = data_dir_open((const char *)home->path.data, why, why_bytes);
-  if (home->lock < 0) return home->lock;
+  const int error = data_dir_open((const char *)home->path.data, &home->lock, why, why_bytes);
+  if (error != 0) return error;
   snprintf(note, sizeof note, "%s %s", wish.name, address_format(&wish.election, election));
-  data_dir_note(home->lock, note);
+  data_dir_note(&home->lock, note);
   explain_choice(search, taken, home);
   bytes_append(&home->told, "", 1);
   return 0;
@@ -312,8 +312,7 @@ int home_open(struct home *home, const char *given, const struct folders_wish *w
               size_t why_bytes) {
   if (given != NULL) {
     bytes_append(&home->path, given, strlen(given) + 1);
-    home->lock = data_dir_open(given, why, why_bytes);
-    return home->lock < 0 ? home->lock : 0;
+    return data_dir_open(given, &home->lock, why, why_bytes);
   }
   char *place = files_default_path("XDG_DATA_HOME", "/.local/share", "");
   if (place == NULL) {
@@ -334,10 +333,9 @@ int home_open(struct home *home, const char *given, const struct folders_wish *w
 }
 
 void home_close(struct home *home) {
-  if (home->lock >= 0) data_dir_close(home->lock);
+  data_dir_close(&home->lock);
   bytes_close(&home->path);
   bytes_close(&home->told);
-  home->lock = -1;
 }
 
 /* ---- Reading the directory ---- */

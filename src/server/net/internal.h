@@ -227,9 +227,9 @@ void disk_thread_note_commit(struct disk_thread *, const struct disk_commit *);
  * node_fresh_ms(). */
 void disk_thread_sample(struct disk_thread *, uint64_t fresh_ms);
 /* Asks how much room the file system of that directory has, and whether the path still leads to the directory
- * that it led to at the first call: on this thread it may take long. `lock` is the directory's. Path and lock
- * must live as long as the thread. */
-void disk_thread_look(struct disk_thread *, const char *data_dir, int lock);
+ * that it led to at the first call: on this thread it may take long. The path and `dir` must live as long as
+ * the thread, which may change `dir`. Without `dir`, it repairs no lock or folder. */
+void disk_thread_look(struct disk_thread *, const char *data_dir, struct data_dir *dir);
 /* Ends the thread when everything that was added is durable; writes that a full disk has no room for are
  * given up. The last news say that it has ended. */
 void disk_thread_end(struct disk_thread *);
@@ -282,7 +282,7 @@ struct shell {
   /* The disk. */
   struct disk_thread *disk_thread; /* owned; NULL: storage is memory */
   const char *data_dir;            /* the caller's, as is its lock */
-  int data_lock;
+  struct data_dir *data_lock;
   uint64_t persist_asked;   /* the newest sequence that was given to it */
   uint64_t persisted;       /* the newest that the node was told of */
   bool disk_full;           /* as the node was told */
@@ -353,7 +353,7 @@ struct shell {
 MUST_CHECK int shell_open(struct shell *, enum node_log_level, const char *name, bool hangup_is_ignored);
 /* Lets the disk's thread start. The path and the lock of data_dir_open() must live as long as the shell. 0,
  * or CORACLE_EIO when the system has no thread to give. */
-MUST_CHECK int shell_start_disk(struct shell *, struct disk *, const char *data_dir, int lock);
+MUST_CHECK int shell_start_disk(struct shell *, struct disk *, const char *data_dir, struct data_dir *lock);
 /* Runs the node until NODE_EXIT. Returns the exit status. */
 int shell_run(struct shell *);
 /* Closes every socket and handle, and releases the node and the shell's parts. If a look-up of a host name
@@ -509,10 +509,10 @@ void folders_new_name(const struct folder *all, size_t n, const struct folders_w
 
 /* The data directory of this process. */
 struct home {
-  struct bytes path; /* with a NUL */
-  int lock;          /* of disk/disk.h: no other process uses the directory; -1: not locked */
-  struct bytes told; /* why it is this one: the log has it behind the path. Empty, or with a NUL */
-  bool is_warning;   /* the user should read that: there is other data that may have been meant */
+  struct bytes path;    /* with a NUL */
+  struct data_dir lock; /* while it is open, no other process uses the directory */
+  struct bytes told;    /* why it is this one: the log has it behind the path. Empty, or with a NUL */
+  bool is_warning;      /* the user should read that: there is other data that may have been meant */
 };
 /* Takes the directory that was `given`, or else chooses a folder in ~/.local/share/coracle. 0, or an error
  * with one sentence in `why`: CORACLE_EBUSY; CORACLE_EIO; CORACLE_ENOTFOUND when the environment does not say

@@ -300,7 +300,7 @@ static int run(struct start *start, int listener) {
       goto close_shell;
     }
     disk_found_close(&recovery->found); /* the node has it */
-    if (shell_start_disk(shell, recovery->disk, recovery->data_dir, start->home.lock) != 0) {
+    if (shell_start_disk(shell, recovery->disk, recovery->data_dir, &start->home.lock) != 0) {
       snprintf(start->why, sizeof start->why,
                "cannot start the disk thread, with %" PRIu64 " of %" PRIu64
                " MiB of memory left: raise the process's memory or task limit",
@@ -378,7 +378,7 @@ int serve(const struct serve_options *given) {
   struct start start = {.options = &options,
                         .is_durable = options.storage == SERVE_DISK,
                         .parent = getppid(),
-                        .home = {.lock = -1}};
+                        .home = {.lock = DATA_DIR_CLOSED}};
   int status = STATUS_FAILED;
   start.hangup_is_ignored = set_signals_for_start();
   memory_detect_limits();

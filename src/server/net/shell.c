@@ -116,7 +116,7 @@ static void on_disk_news(void *argument, const struct disk_news *news) {
   uv_stop(&shell->loop);
 }
 
-int shell_start_disk(struct shell *shell, struct disk *disk, const char *data_dir, int lock) {
+int shell_start_disk(struct shell *shell, struct disk *disk, const char *data_dir, struct data_dir *lock) {
   shell->data_dir = data_dir;
   shell->data_lock = lock;
   last_backup_load(shell);

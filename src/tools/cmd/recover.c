@@ -601,12 +601,13 @@ static int recover_into_directory(const struct files *files, struct recovery_req
                                   const uint8_t key[STORE_HASH_KEY_BYTES], struct disk_fault *fault) {
   char message[MESSAGE_BYTES_MAX];
   struct files into;
-  const int lock = data_dir_open(options->into, message, sizeof message);
-  if (lock < 0) {
+  struct data_dir lock;
+  int error = data_dir_open(options->into, &lock, message, sizeof message);
+  if (error != 0) {
     disk_fault_set(fault, "%s", message);
-    return lock;
+    return error;
   }
-  int error = files_open(options->into, &into);
+  error = files_open(options->into, &into);
   if (error == 0) {
     request->into = &into;
     error = recovery_execute(files, request, identity, key, fault);
@@ -614,7 +615,7 @@ static int recover_into_directory(const struct files *files, struct recovery_req
   } else {
     disk_fault_set(fault, "cannot open %s: %s", options->into, strerror(-error));
   }
-  data_dir_close(lock);
+  data_dir_close(&lock);
   if (error != 0) {
     const struct disk_fault cause = *fault;
     disk_fault_set(fault, "%s. The directory %s is not complete: remove it", cause.text, options->into);
@@ -784,17 +785,18 @@ static int lock_and_recover(const struct files *files, const struct recover_opti
   }
   if (options->into != NULL)
     return check_directory_is_empty(options->into) ? confirm_and_run_recovery(files, options) : 1;
-  const int lock = data_dir_open(options->path, message, sizeof message);
-  if (lock < 0) {
+  struct data_dir lock;
+  const int error = data_dir_open(options->path, &lock, message, sizeof message);
+  if (error != 0) {
     terminal_error("coracle recover: %s%s", message,
-                   lock == CORACLE_EBUSY && !options->unfence
+                   error == CORACLE_EBUSY && !options->unfence
                        ? ": stop the node, or pass --into DIR, which leaves this directory unchanged"
                        : "");
     return 1;
   }
   const int status =
       options->unfence ? unfence(files, options->path) : confirm_and_run_recovery(files, options);
-  data_dir_close(lock);
+  data_dir_close(&lock);
   return status;
 }
 

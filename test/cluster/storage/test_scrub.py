@@ -2,9 +2,10 @@
 Method: files are harmed under nodes that scrub all the time. `coracle inspect` and a restart then judge them."""
 
 import contextlib
+import fcntl
 import os
+import re
 import shutil
-import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -222,22 +223,76 @@ def test_a_lost_data_directory_still_ends_its_node(make_cluster: Maker, how: str
     assert ("items", "kept") in wait_same(cluster.nodes)
 
 
+def delete_while_paused(node: Node, names: list[str]) -> None:
+    node.pause()
+    for path in (node.data_dir / name for name in names):
+        shutil.rmtree(path) if path.is_dir() else path.unlink()
+    node.resume()
+
+
 @pytest.mark.long
-@pytest.mark.parametrize("folder", ["log", "snapshot"])
-def test_a_sole_node_outlives_a_lost_folder(make_cluster: Maker, folder: str) -> None:
-    """Goal: no repair ends the process whose memory is the last copy. Method: a pass is due before the node has
-    looked at its folders twice."""
-    cluster = make_cluster(1, SCRUBS).start()
+@pytest.mark.parametrize("names", ["lock", "lock meta-1", "log", "snapshot", "lock log snapshot history meta-2"])
+def test_a_deleted_lock_or_folder_is_made_again(make_cluster: Maker, names: str) -> None:
+    """Method: the large writes need a new segment and a snapshot, which must not end the only node."""
+    cluster = make_cluster(1, ["--compact-bytes", "4000000"]).start()
     node = cluster.wait_leader()
     take_snapshot(cluster, node)
-    wait_scrubbed([node])
+    delete_while_paused(node, names.split())
+    for number in range(20):
+        assert node.put(f"{number % 2}", LARGE).status in (200, 201)
+    for name in {"lock", "log", "snapshot"} & set(names.split()):
+        node.wait_logged(f"repaired {name}/?: it was missing")
+    wait_until("all is repaired", lambda: findings(node) & {"disk_damaged", "disk_repaired"} == {"disk_repaired"})
+    with open(node.data_dir / "lock") as lock, pytest.raises(BlockingIOError):
+        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    assert not node.logged("was deleted, moved or unmounted")
+    assert len(restart_and_compare(cluster)) == 3
+
+
+@pytest.mark.long
+def test_an_idle_follower_rebuilds_its_folders(make_cluster: Maker) -> None:
+    cluster = make_cluster(3).start()
+    leader, (node, _) = cluster.wait_formed()
+    take_snapshot(cluster, leader)
+    paths = [newest(node, "log/0*"), newest(node, "snapshot/0*")]
+    delete_while_paused(node, ["lock", "log", "snapshot"])
+    for path in paths:
+        wait_repaired(node, path)
+    assert ("items", "kept") in restart_and_compare(cluster)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("names", ["log", "snapshot", "lock meta-1 meta-2", "log snapshot meta-1 meta-2"])
+def test_a_sole_node_outlives_what_it_does_not_rebuild(make_cluster: Maker, names: str) -> None:
+    """Goal: nothing is made without a scrub, or without a meta file. The process has the last copy, and stays."""
+    cluster = make_cluster(1, SCRUBS if "meta" in names else ["--scrub-interval", "off"]).start()
+    node = cluster.wait_leader()
+    take_snapshot(cluster, node)
+    delete_while_paused(node, names.split())
+    node.wait_logged("keeps running only because")
+    assert not any((node.data_dir / name).exists() for name in names.split())
+    assert '"kept"' in run(node.folder, "backup", "--stale", "--node", node.address, status=0).stdout
+    node.kill()
+
+
+@pytest.mark.long
+def test_two_nodes_never_share_a_directory(make_cluster: Maker) -> None:
+    cluster = make_cluster(1).start()
+    node = cluster.wait_leader()
+    second = cluster.new_node("b")
+    second.data_dir, second.expected_down = node.data_dir, True
     node.pause()
-    shutil.rmtree(node.data_dir / folder)
-    time.sleep(1)
-    node.resume()
-    wait_until("it notices", lambda: not node.is_running or node.logged("keeps running only because"))
-    assert not node.logged("scrub: .* is missing")
-    assert '"kept"' in run(node.folder, "backup", "--node", node.address, status=0).stdout
+    (node.data_dir / "lock").unlink()
+    assert second.start().exit_status() == 1 and second.logged("is in use by another process")
+
+    # An older release locks only the file.
+    with open(node.data_dir / "lock", "x") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        node.resume()
+        node.wait_logged("another process uses the data directory")
+        node.wait_logged("was deleted, moved or unmounted")
+        assert node.put("after", "{}").status == 507
+    node.kill()
 
 
 @pytest.mark.long
@@ -252,7 +307,18 @@ def test_a_repair_waits_for_a_majority(make_cluster: Maker) -> None:
         leader.put("open", "{}", timeout_s=0.5)
     segment = newest(leader, "log/0*")
     flip(segment)
-    wait_until("the damage is reported", lambda: "disk_damaged" in findings(leader))
+    wait_until("the damage is reported", lambda: {"disk_damaged", "no_leader"} <= findings(leader))
+
+    node, file = ("--node", leader.address), leader.folder / "FILE"
+    said = " ".join(run(leader.folder, "status", *node, status=None).stdout.split())
+    (advice,) = re.findall(r"If this lasts, run 'coracle ([^']*) FILE'", said)
+    run(leader.folder, *advice.split(), file, *node, status=0)
+    assert '"kept"' in file.read_text() and '"open"' not in file.read_text()
+    run(leader.folder, "restore", "--check", file, status=0)
+    assert not (leader.data_dir / "last-backup").exists()
+    assert "--stale saves" in run(leader.folder, "backup", *node, status=1).stderr
+    assert "excludes --keep" in run(leader.folder, "backup", "--stale", "--keep", 1, ".", *node, status=1).stderr
+
     followers[0].start()
     wait_repaired(leader, segment)
     followers[1].start()

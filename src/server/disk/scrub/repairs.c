@@ -158,8 +158,7 @@ void repairs_step(struct disk *disk, uint64_t now_ms) {
     const int result = repair(disk, damage, &fault);
     if (result == 0) {
       disk_fault_set(queue_push(&s->lines), "scrub: repaired %s: %s", name, outcomes[damage->file.kind]);
-      s->measures.repaired_n++;
-      s->measures.repaired_ms = now_ms;
+      disk_scrub_count_repair(disk, now_ms);
       /* Damage seldom comes alone, and the new snapshot has moved unchecked files to the history. */
       if (damage->file.kind == SCRUB_SEGMENT || damage->file.kind == SCRUB_SNAPSHOT) s->next_pass_ms = now_ms;
       queue_remove(&s->damage, i);

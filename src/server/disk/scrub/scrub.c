@@ -195,8 +195,8 @@ static int stop_listing(void *argument, const char *name) {
   return 1;
 }
 
-/* Without its folders the data directory counts as gone (net/disk_thread.c). A repair would fail to make a
- * file there, which ends the process, and its memory may be the last copy of the documents. */
+/* A repair would fail to make a file in a missing folder. The disk's thread either makes the folder again, or
+ * takes the directory for gone (net/disk_thread.c). */
 static bool lacks_folder(const struct files *files) {
   return files->list(files->context, LOG_FOLDER, stop_listing, NULL) == -ENOENT ||
          files->list(files->context, SNAPSHOT_FOLDER, stop_listing, NULL) == -ENOENT;
@@ -276,7 +276,7 @@ bool disk_scrub_next_line(struct disk *disk, struct disk_fault *line) {
 }
 
 bool disk_scrub_missing_files(struct disk *disk) {
-  if (disk->options.scrub_interval_ms == 0 || io_is_missing(disk->files, "lock")) return false;
+  if (disk->options.scrub_interval_ms == 0 || io_is_missing(disk->files, LOCK_NAME)) return false;
   struct queue files = QUEUE_OF(struct scrub_file);
   list_files(disk, &files);
   for (size_t i = 0; i < files.n; i++) {
@@ -287,4 +287,42 @@ bool disk_scrub_missing_files(struct disk *disk) {
   }
   queue_close(&files);
   return true;
+}
+
+/* ---- A deleted lock or folder ---- */
+
+bool disk_has_own_meta(const struct disk *disk) {
+  struct disk_fault ignored;
+  return meta_check(disk->files, &disk->meta, 0, &ignored) == 0 ||
+         meta_check(disk->files, &disk->meta, 1, &ignored) == 0;
+}
+
+size_t disk_count_missing_files(const struct disk *disk) {
+  struct queue files = QUEUE_OF(struct scrub_file);
+  size_t missing_n = 0;
+  list_files(disk, &files);
+  for (size_t i = 0; i < files.n; i++) {
+    char name[FILES_NAME_BYTES_MAX];
+    scrub_file_name(*(const struct scrub_file *)queue_at(&files, i), name);
+    missing_n += io_is_missing(disk->files, name);
+  }
+  queue_close(&files);
+  return missing_n;
+}
+
+int disk_make_folder_again(struct disk *disk, const char *name, struct disk_fault *fault) {
+  const struct files *files = disk->files;
+  /* That snapshot cannot be finished. With the folder back, its failure would look like one of the disk. */
+  if (disk->writer != NULL && strcmp(name, SNAPSHOT_FOLDER) == 0) {
+    disk_fault_set(fault, "a snapshot was being written into it");
+    return CORACLE_EIO;
+  }
+  const int error = files->make_directory(files->context, name);
+  return error != 0 ? disk_fault_system(fault, error, "create", name) : io_sync_directory(files, "", fault);
+}
+
+struct scrub_measures disk_scrub_count_repair(struct disk *disk, uint64_t now_ms) {
+  disk->scrub.measures.repaired_n++;
+  disk->scrub.measures.repaired_ms = now_ms;
+  return disk->scrub.measures;
 }

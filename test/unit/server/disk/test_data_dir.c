@@ -58,15 +58,15 @@ static void assert_mode(const char *name, mode_t expected) {
 /* The directory must be refused with that code, in a sentence that has its path and the given words. */
 static void assert_refused(const char *name, int code, const char *words) {
   memset(why, 0, sizeof why);
-  assert_int_equal(data_dir_open(under_scratch(name), why, sizeof why), code);
+  assert_int_equal(data_dir_open(under_scratch(name), &(struct data_dir){0}, why, sizeof why), code);
   assert_non_null(strstr(why, path));
   assert_non_null(strstr(why, words));
 }
 
 static void open_and_close(const char *name) {
-  int lock = data_dir_open(under_scratch(name), why, sizeof why);
-  assert_true(lock >= 0);
-  data_dir_close(lock);
+  struct data_dir lock;
+  assert_int_equal(data_dir_open(under_scratch(name), &lock, why, sizeof why), 0);
+  data_dir_close(&lock);
 }
 
 TEST_WITH(missing_parents_are_made_private, make_scratch, remove_scratch) {
@@ -98,7 +98,7 @@ static pid_t hold_in_child(const char *name) {
   pid_t child = fork();
   assert_true(child >= 0);
   if (child == 0) {
-    held = data_dir_open(under_scratch(name), why, sizeof why) >= 0;
+    held = data_dir_open(under_scratch(name), &(struct data_dir){0}, why, sizeof why) == 0;
     alarm(CHILD_LIFE_S);
     if (write(ready[1], &held, 1) == 1) pause();
     _exit(1);
@@ -123,25 +123,55 @@ TEST_WITH(only_one_process_at_a_time, make_scratch, remove_scratch) {
 }
 
 TEST_WITH(a_closed_directory_is_free, make_scratch, remove_scratch) {
-  int lock = data_dir_open(under_scratch("data"), why, sizeof why);
-  assert_true(lock >= 0);
+  struct data_dir lock;
+  assert_int_equal(data_dir_open(under_scratch("data"), &lock, why, sizeof why), 0);
   assert_refused("data", CORACLE_EBUSY, "another process");
-  data_dir_close(lock);
+  data_dir_close(&lock);
   kill_child(hold_in_child("data"));
+}
+
+TEST_WITH(a_deleted_lock_file_admits_nobody, make_scratch, remove_scratch) {
+  struct data_dir lock;
+  struct data_dir_owner owner;
+  struct disk_fault fault;
+  assert_int_equal(data_dir_open(under_scratch("data"), &lock, why, sizeof why), 0);
+  data_dir_note(&lock, "note");
+  assert_int_equal(data_dir_check_lock(&lock), DATA_DIR_LOCK_HELD);
+  assert_int_equal(unlink(under_scratch("data/lock")), 0);
+  assert_int_equal(data_dir_check_lock(&lock), DATA_DIR_LOCK_LOST);
+  assert_refused("data", CORACLE_EBUSY, "another process");
+  assert_int_equal(access(under_scratch("data/lock"), F_OK), -1);
+  assert_int_equal(data_dir_owner(under_scratch("data"), &owner), 0);
+  assert_true(owner.in_use);
+
+  /* An older release locks only the file. */
+  const int older = open(under_scratch("data/lock"), O_RDWR | O_CREAT, 0600);
+  assert_int_equal(flock(older, LOCK_EX), 0);
+  assert_int_equal(data_dir_check_lock(&lock), DATA_DIR_LOCK_TAKEN);
+  assert_int_equal(data_dir_lock_again(&lock, &fault), CORACLE_EBUSY);
+  close(older);
+  assert_int_equal(data_dir_check_lock(&lock), DATA_DIR_LOCK_LOST);
+  assert_int_equal(data_dir_lock_again(&lock, &fault), 0);
+  assert_int_equal(data_dir_check_lock(&lock), DATA_DIR_LOCK_HELD);
+  assert_int_equal(data_dir_owner(under_scratch("data"), &owner), 0);
+  assert_string_equal(owner.note, "note");
+  data_dir_close(&lock);
+  open_and_close("data");
 }
 
 /* A program that the holder starts and that outlives it must not keep the directory. */
 TEST_WITH(the_lock_is_not_inherited, make_scratch, remove_scratch) {
   pid_t child;
   char *const arguments[] = {"sleep", "30", NULL};
-  int lock = data_dir_open(under_scratch("data"), why, sizeof why);
-  assert_true(lock >= 0);
+  struct data_dir lock;
+  assert_int_equal(data_dir_open(under_scratch("data"), &lock, why, sizeof why), 0);
   assert_int_equal(posix_spawnp(&child, "sleep", NULL, NULL, arguments, NULL), 0);
-  data_dir_close(lock);
-  int again = data_dir_open(under_scratch("data"), why, sizeof why);
+  data_dir_close(&lock);
+  struct data_dir again;
+  const int error = data_dir_open(under_scratch("data"), &again, why, sizeof why);
   kill_child(child);
-  assert_true(again >= 0);
-  data_dir_close(again);
+  assert_int_equal(error, 0);
+  data_dir_close(&again);
 }
 
 TEST_WITH(a_file_in_its_place_is_refused, make_scratch, remove_scratch) {
@@ -173,7 +203,7 @@ TEST_WITH(an_unwritable_parent_is_refused, make_scratch, remove_scratch) {
   assert_true(child >= 0);
   if (child == 0) {
     if (geteuid() == 0 && setuid(NOBODY) != 0) _exit(2);
-    int code = data_dir_open(under_scratch("parent/data"), why, sizeof why);
+    int code = data_dir_open(under_scratch("parent/data"), &(struct data_dir){0}, why, sizeof why);
     _exit(code == CORACLE_EIO && strstr(why, path) != NULL && strstr(why, strerror(EACCES)) != NULL ? 0 : 1);
   }
   assert_int_equal(waitpid(child, &status, 0), child);
@@ -184,12 +214,12 @@ TEST_WITH(impossible_paths_are_refused, make_scratch, remove_scratch) {
   char name[300];
   memset(name, 'x', sizeof name - 1);
   name[sizeof name - 1] = '\0';
-  assert_int_equal(data_dir_open(name, why, sizeof why), CORACLE_EIO);
+  assert_int_equal(data_dir_open(name, &(struct data_dir){0}, why, sizeof why), CORACLE_EIO);
   assert_non_null(strstr(why, strerror(ENAMETOOLONG)));
-  assert_int_equal(data_dir_open("", why, sizeof why), CORACLE_EIO);
+  assert_int_equal(data_dir_open("", &(struct data_dir){0}, why, sizeof why), CORACLE_EIO);
 
   char small[8]; /* a reason that does not fit is cut, not overrun */
-  assert_int_equal(data_dir_open(name, small, sizeof small), CORACLE_EIO);
+  assert_int_equal(data_dir_open(name, &(struct data_dir){0}, small, sizeof small), CORACLE_EIO);
   assert_int_equal(strlen(small), sizeof small - 1);
 }
 
@@ -206,16 +236,15 @@ TEST_WITH(looking_leaves_no_trace, make_scratch, remove_scratch) {
   assert_false(in_use);
   assert_int_equal(stat(under_scratch("data/lock"), &status), -1);
 
-  int lock = data_dir_open(under_scratch("data"), why, sizeof why);
-  assert_true(lock >= 0);
+  struct data_dir lock;
+  assert_int_equal(data_dir_open(under_scratch("data"), &lock, why, sizeof why), 0);
   assert_int_equal(data_dir_look(under_scratch("data"), &in_use, why, sizeof why), 0);
   assert_true(in_use);
-  data_dir_close(lock);
+  data_dir_close(&lock);
   assert_int_equal(data_dir_look(under_scratch("data"), &in_use, why, sizeof why), 0);
   assert_false(in_use);
-  lock = data_dir_open(under_scratch("data"), why, sizeof why);
-  assert_true(lock >= 0);
-  data_dir_close(lock);
+  assert_int_equal(data_dir_open(under_scratch("data"), &lock, why, sizeof why), 0);
+  data_dir_close(&lock);
 
   assert_int_equal(unlink(under_scratch("data/lock")), 0);
   assert_int_equal(symlink("../elsewhere", under_scratch("data/lock")), 0);
@@ -252,16 +281,16 @@ TEST_WITH(a_note_is_found_again, make_scratch, remove_scratch) {
   memset(long_note, 'x', sizeof long_note - 1);
   long_note[sizeof long_note - 1] = '\0';
   assert_int_equal(data_dir_owner(under_scratch("data"), &owner), CORACLE_EIO);
-  int lock = data_dir_open(under_scratch("data"), why, sizeof why);
-  assert_true(lock >= 0);
+  struct data_dir lock;
+  assert_int_equal(data_dir_open(under_scratch("data"), &lock, why, sizeof why), 0);
   assert_int_equal(data_dir_owner(under_scratch("data"), &owner), 0);
   assert_true(owner.in_use);
   assert_string_equal(owner.note, "");
-  data_dir_note(lock, long_note);
+  data_dir_note(&lock, long_note);
   assert_int_equal(data_dir_owner(under_scratch("data"), &owner), 0);
   assert_int_equal(strlen(owner.note), DATA_DIR_NOTE_BYTES_MAX);
-  data_dir_note(lock, "short");
-  data_dir_close(lock);
+  data_dir_note(&lock, "short");
+  data_dir_close(&lock);
   assert_int_equal(data_dir_owner(under_scratch("data"), &owner), 0);
   assert_false(owner.in_use);
   assert_string_equal(owner.note, "short");

@@ -151,6 +151,28 @@ bool disk_scrub_missing_files(struct disk *disk) {
   return false;
 }
 
+bool disk_has_own_meta(const struct disk *disk) {
+  (void)disk;
+  return false;
+}
+
+size_t disk_count_missing_files(const struct disk *disk) {
+  (void)disk;
+  return 0;
+}
+
+int disk_make_folder_again(struct disk *disk, const char *name, struct disk_fault *fault) {
+  (void)disk;
+  (void)name;
+  return note_fault(fault, CORACLE_EIO);
+}
+
+struct scrub_measures disk_scrub_count_repair(struct disk *disk, uint64_t now_ms) {
+  (void)disk;
+  (void)now_ms;
+  return (struct scrub_measures){0};
+}
+
 static void play(bool held, int write_error, int tidy_error) {
   uv_mutex_lock(&played.mutex);
   played.held = held;
@@ -295,7 +317,7 @@ TEST(test_it_says_how_long_writes_take_and_what_room_there_is) {
   add_turn(scene, 1);
   wait_entered(1);
   add_turn(scene, 1);
-  disk_thread_look(scene->thread, "/", -1);
+  disk_thread_look(scene->thread, "/", NULL);
   let_one_through();
   while (scene->news.disk_bytes == 0) turn(scene);
   assert_true(scene->news.disk_free_bytes <= scene->news.disk_bytes);
@@ -304,7 +326,7 @@ TEST(test_it_says_how_long_writes_take_and_what_room_there_is) {
   uint64_t n = 0;
   for (size_t i = 0; i <= HISTOGRAM_BUCKETS; i++) n += scene->writes.counts[i];
   assert_int_equal(n, 2);
-  disk_thread_look(scene->thread, "/nowhere", -1); /* what cannot be looked up is as it was */
+  disk_thread_look(scene->thread, "/nowhere", NULL); /* what cannot be looked up is as it was */
   end(scene);
 }
 
@@ -314,15 +336,16 @@ TEST(test_the_directory_is_deleted) {
   struct scene *scene = begin();
   assert_non_null(mkdtemp(path));
   snprintf(file, sizeof file, "%s/lock", path);
-  const int lock = open(file, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-  assert_true(lock >= 0);
-  disk_thread_look(scene->thread, path, lock);
+  struct data_dir lock;
+  char why[200];
+  assert_int_equal(data_dir_open(path, &lock, why, sizeof why), 0);
+  disk_thread_look(scene->thread, path, &lock);
   while (scene->news.disk_bytes == 0) turn(scene);
   assert_false(scene->news.gone);
   assert_int_equal(unlink(file), 0);
   assert_int_equal(rmdir(path), 0);
   while (!scene->news.gone) {
-    disk_thread_look(scene->thread, path, lock);
+    disk_thread_look(scene->thread, path, &lock);
     turn(scene);
   }
   play(false, CORACLE_EIO, CORACLE_EIO);
@@ -333,7 +356,7 @@ TEST(test_the_directory_is_deleted) {
   assert_int_equal(played.entered, 1); /* nothing more is written */
   assert_true(scene->news.gone);
   end(scene);
-  close(lock);
+  data_dir_close(&lock);
 }
 
 /* Nothing is written before the turn has given all it has. */

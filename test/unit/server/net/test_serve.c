@@ -63,11 +63,11 @@ TEST(test_locked_data_dir) {
   struct server a;
   char why[256], line[256];
   struct serve_options options = net_options(&a, "a");
-  int lock = data_dir_open(a.data_dir, why, sizeof why);
-  assert_true(lock >= 0);
+  struct data_dir lock;
+  assert_int_equal(data_dir_open(a.data_dir, &lock, why, sizeof why), 0);
   snprintf(line, sizeof line, "coracle serve: data directory %s is in use by another process\n", a.data_dir);
   expect_failure(&a, &options, line);
-  data_dir_close(lock);
+  data_dir_close(&lock);
 }
 
 TEST(test_no_home) {
