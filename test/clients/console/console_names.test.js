@@ -208,8 +208,10 @@ test('a delete reaches all matches although it sets their references to null', O
   await send('PUT', 'staff/2000', { id: 2000, name: 'Hand', boss: 3 });
   await send('PUT', 'staff/references/boss?to=staff&on_delete=null');
   const page = await open(t, urlOf('staff?boss:named=chief'));
-  // Somebody else changes two rows. The delete then sets the reference of the second to null.
+  // Somebody else changes three rows, and moves the first to a parent that is deleted too. The delete then sets the
+  // references of the first and the last to null.
   const interfere = async (route) => {
+    await send('PATCH', 'staff/997', { boss: 3 });
     await send('PATCH', 'staff/998', { boss: 2000 });
     await send('PATCH', 'staff/999', { name: 'Mate' });
     await route.continue();
@@ -219,8 +221,8 @@ test('a delete reaches all matches although it sets their references to null', O
   await see(dialog(page), 'null');
   await press(page, 'Delete 1,100 documents');
   await dialog(page).waitFor({ state: 'detached' });
-  assert.deepEqual(await idsOf('staff?sort=id'), [998, 999, 2000]);
-  await see(page, 'Deleted 1,098 of 1,100 documents.');
+  assert.deepEqual(await idsOf('staff?sort=id'), [997, 998, 999, 2000]);
+  await see(page, 'Deleted 1,097 of 1,100 documents.');
 });
 
 test('the matches in the own text do not wait for the names', OPTIONS, async (t) => {

@@ -293,6 +293,57 @@ test('a chosen row is deleted after its own null, but not after a change by othe
   assert.deepEqual(await get('crew?fields=id'), [{ id: 4 }]);
 });
 
+test('a cycle of nulls is deleted whole, but not a row that was moved into it', OPTIONS, async (t) => {
+  await fillWith(cluster.leader, 'pairs', 5, (id) => ({ id, mate: [2, 1, 5, 3, 4][id - 1] }));
+  await refer('pairs', 'mate', 'pairs', 'null');
+  const page = await open(t, urlOf('pairs'));
+  await shows(page, ['1', '2', '3', '4', '5']);
+  await page.locator('thead [type=checkbox]').check();
+  await press(page, 'Delete 5 chosen');
+  await see(page, 'No other document is deleted or changed.');
+  await send('PUT', 'pairs/3', { id: 3, mate: 1 });
+  // This leaves one row for each transaction.
+  await page.route('**/v1/transactions', (route) => route.fulfill({ status: 413 }), { times: 3 });
+  await press(page, 'Delete 5 documents');
+  await see(page, 'Deleted 4 of 5 documents. Left out, because they have changed meanwhile: 3.');
+  assert.deepEqual(await get('pairs?fields=id'), [{ id: 3 }]);
+});
+
+// A halved batch has only the rows 1 and 2, so the row 4 waits for a later transaction.
+for (const [name, halvings, move] of [
+  ['trees', 0, { up: 1 }],
+  ['bushes', 1, { up: 1 }],
+  ['vines', 1, { pole: 'p' }],
+]) {
+  test(`a cascade takes no chosen row that others have changed: ${name}`, OPTIONS, async (t) => {
+    await fillWith(cluster.leader, name, 4, (id) => ({ id, up: id === 3 ? 2 : null }));
+    await send('PUT', `${name}-poles/p`, { plant: 1 });
+    await refer(`${name}-poles`, 'plant', name, 'cascade');
+    await refer(name, ...('up' in move ? ['up', name] : ['pole', `${name}-poles`]), 'cascade');
+    const page = await open(t, urlOf(name));
+    await shows(page, ['1', '2', '3', '4']);
+    await page.locator('thead [type=checkbox]').check();
+    await press(page, 'Delete 4 chosen');
+    await see(page, 'This also deletes:');
+    let sent = 0;
+    await page.route('**/v1/transactions', async (route) => {
+      if (sent === 0) await send('PATCH', `${name}/4`, move);
+      await (sent++ < halvings ? route.fulfill({ status: 413 }) : route.continue());
+    });
+    await press(page, 'Delete 4 documents');
+    await closed(page);
+    assert.equal((await get(name)).length, 4);
+    await see(page, 'changed meanwhile: 4. The other chosen rows stay too');
+
+    // The user sees the changed row, and confirms again.
+    await press(page, 'Delete 4 chosen');
+    await see(page, 'This also deletes:');
+    await press(page, 'Delete 4 documents');
+    await see(page, 'Deleted 4 documents.');
+    assert.deepEqual(await get(name), []);
+  });
+}
+
 test('a limited token is offered only what it may use', OPTIONS, async (t) => {
   await send('PUT', 'owners/ada', { name: 'Ada' });
   await send('PUT', 'ports/kiel', { name: 'Kiel' });

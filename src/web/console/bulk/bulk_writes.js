@@ -6,8 +6,13 @@
 // Chosen rows, and edits such as an increment, go in transactions. Each write is conditional on a revision, and each
 // transaction has an idempotency key. So every document is changed once, whichever node dies. The matches of a ranked
 // search or of a parent's name go in transactions too, because a change by filter refuses `match` and `$has`.
+//
+// A condition protects a row only from its own write, and references reach it from other rows. So a delete whose
+// cascade may take chosen rows also checks all that it has yet to delete. And a delete that sets references to null
+// begins with the children, since its null would hide that somebody else has given a row another parent.
 
 import { editsOf } from '../editor/edits.js';
+import { idIn } from '../relations/names.js';
 import { curl } from '../shared/curl.js';
 import { declarationsOf } from '../shared/declarations.js';
 import { stepsOf, valueAt } from '../shared/fields.js';
@@ -18,8 +23,12 @@ import { ask, newKey, pathOf, Problem, write } from '../shared/request.js';
 import { queryText } from '../shared/route.js';
 import { isOnlyForLists } from '../shared/search.js';
 import { lastRevision, revisionBefore } from '../shared/undo_line.js';
+import { written } from '../shared/written.js';
+
+/** @typedef {import('../shared/declarations.js').Reference} Reference */
 
 const OPERATIONS_MAX = 128; // of a transaction
+const CHECKS_MAX = 1000; // of a transaction
 const LISTED_MAX = 1000; // documents of a page
 const TRIES_MAX = 8; // for a document that others keep changing
 const PATCHES_LENGTH_MAX = 30000; // in one curl command, whose body must fit into an argument
@@ -57,14 +66,14 @@ export async function changeByFilter(collection, filters, limit, edit, changeId,
 /** @param {Row[]} rows @param {Edit} edit */
 const concerned = (rows, { needs }) => rows.filter((row) => !needs || valueAt(row, needs));
 
-/** @param {string} collection @param {Row[]} rows @param {Edit} edit */
-function transactionOf(collection, rows, { json, seconds }) {
+/** @param {string} collection @param {Row[]} rows @param {Edit} edit
+ * @param {Row[]} checked further rows that must be unchanged; their checks follow the writes */
+function transactionOf(collection, rows, { json, seconds }, checked = []) {
   const rest = (json ? `,"body":${json}` : '') + (seconds ? `,"expires_in":${seconds}` : '');
-  const operations = rows.map(({ id, revision }) => {
-    const path = `${collection}/${encodeURIComponent(id)}`;
-    return `{"method":"${json ? 'patch' : 'delete'}","path":"${path}","if_match":"\\"${revision}\\""${rest}}`;
-  });
-  return `{"operations":[${operations.join(',')}]}`;
+  const operationOf = (/** @type {string} */ method, /** @type {Row} */ { id, revision }, more = '') =>
+    `{"method":"${method}","path":"${collection}/${encodeURIComponent(id)}","if_match":"\\"${revision}\\""${more}}`;
+  const writes = rows.map((row) => operationOf(json ? 'patch' : 'delete', row, rest));
+  return `{"operations":[${[...writes, ...checked.map((row) => operationOf('check', row))].join(',')}]}`;
 }
 
 /** @param {string} collection @param {Row[]} chosen @param {Edit} edit */
@@ -92,15 +101,35 @@ export async function allMatches(collection, filters, fieldsSince, isWhole = fal
   return rowsOf(`[${text.trim().replaceAll('\n', ',')}]`);
 }
 
+/** @param {Row} row @param {Reference} reference */
+const parentOf = (row, { field }) => idIn(valueAt(row, field)) ?? '';
+
+/** Returns the rows with each child before its parents, as far as cycles allow.
+ * @param {Row[]} rows @param {Reference[]} references from their collection to itself */
+function childrenFirst(rows, references) {
+  const waiting = new Map(rows.map((row) => [row.id, { row, childrenLeft: 0 }]));
+  const parentsOf = (/** @type {Row} */ row) =>
+    references.flatMap((one) => (parentOf(row, one) !== row.id && waiting.get(parentOf(row, one))) || []);
+  for (const row of rows) for (const parent of parentsOf(row)) parent.childrenLeft++;
+  const ordered = new Set(rows.filter(({ id }) => waiting.get(id)?.childrenLeft === 0));
+  for (const row of ordered) {
+    for (const parent of parentsOf(row)) if (--parent.childrenLeft === 0) ordered.add(parent.row);
+  }
+  return [...new Set([...ordered, ...rows])];
+}
+
 /** Whether a document differs from its row only by what the action `null` writes. If a proxy hides the references, any
  * field may be one. @param {Row} row @param {Row} now
- * @param {import('../shared/declarations.js').Declarations} declarations */
-function isOnlyNulled(row, now, { references, columns }) {
+ * @param {import('../shared/declarations.js').Declarations} declarations
+ * @param {Set<string>} deleted the ids that are gone from the row's collection */
+function isOnlyNulled(row, now, { references, columns }, deleted) {
   const documentOf = (/** @type {Row} */ { members }) =>
     read(`{${Array.from(members, ([name, { source }]) => `${JSON.stringify(name)}:${source}`).join(',')}}`);
-  const pointers = references.map(({ field }) => pointerTo(stepsOf(field)));
+  // If the row's parent is still there, the null has replaced another one.
+  const nullable = references.filter((one) => one.to !== one.collection || deleted.has(parentOf(row, one)));
+  const pointers = nullable.map(({ field }) => pointerTo(stepsOf(field)));
   return editsOf(documentOf(row), documentOf(now)).every(({ steps, after }) => {
-    if (after?.source === 'null') return pointers.length === 0 || pointers.includes(pointerTo(steps));
+    if (after?.source === 'null') return references.length === 0 || pointers.includes(pointerTo(steps));
     return columns.some(({ name, rules }) => name === steps[0] && rules.timestamp === 'updated');
   });
 }
@@ -142,11 +171,16 @@ export class Transactions {
     this.declarations = undefined;
     /** Whether the queue has whole documents, and not only their ids. */
     this.hasWholeRows = !filters;
+    this.isOrdered = false;
+    /** The ids that its transactions have written, or that have gone with those. @type {Set<string>} */
+    this.finished = new Set();
+    /** A chosen row has changed, and the delete of the others might take it. */
+    this.isHalted = false;
   }
 
   get isDone() {
     const hasMore = this.queue.length > 0 || this.contested.length > 0 || this.after !== undefined;
-    return !hasMore || this.changed >= this.limit;
+    return !hasMore || this.isHalted || this.changed >= this.limit;
   }
 
   async step() {
@@ -182,9 +216,27 @@ export class Transactions {
     return { rows: rowsOf(text), next };
   }
 
+  async orderQueue() {
+    const { references } = (this.declarations ??= await declarationsOf(this.collection));
+    const nulling = references.filter(({ to, on_delete: action }) => to === this.collection && action === 'null');
+    this.queue = childrenFirst(this.queue, nulling);
+    this.isOrdered = true;
+  }
+
+  /** Takes rows from the front of the queue, once they are written. @param {number} n */
+  finish(n) {
+    for (const { id } of this.queue.splice(0, n)) this.finished.add(id);
+    this.changed += n;
+  }
+
   async commit() {
+    const { mayCascade, mayTakeOwnRows } = this.edit;
+    if (mayTakeOwnRows && this.queue.length > CHECKS_MAX)
+      throw new Error(`Cascades may delete these rows with each other, so choose at most ${written(CHECKS_MAX)}.`);
+    if (mayCascade && this.hasWholeRows && !this.isOrdered && !this.isUnsure) await this.orderQueue();
     const n = Math.min(this.size, this.queue.length, this.limit - this.changed);
-    const json = transactionOf(this.collection, this.queue.slice(0, n), this.edit);
+    const checked = mayTakeOwnRows ? this.queue.slice(n) : [];
+    const json = transactionOf(this.collection, this.queue.slice(0, n), this.edit, checked);
     // If the answer was lost, the same transaction is sent again with the same key.
     if (this.sent.json !== json) this.sent = { json, key: newKey() };
     try {
@@ -193,7 +245,7 @@ export class Transactions {
       this.isUnsure = false;
       this.last = Number(headers.get('ETag')?.replace(/\D/g, ''));
       this.before ??= this.last - 1;
-      this.changed += this.queue.splice(0, n).length;
+      this.finish(n);
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
       // Only the transaction's own result says what became of an earlier try.
@@ -216,7 +268,7 @@ export class Transactions {
     this.isUnsure = false;
     this.before ??= revisionBefore(headers);
     this.last = lastRevision(headers);
-    this.changed += this.queue.splice(0, 1).length;
+    this.finish(1);
   }
 
   /** An earlier transaction may have deleted a queued document, or set its reference to null. That is no conflict.
@@ -227,16 +279,33 @@ export class Transactions {
     const listed = await allMatches(this.collection, [filterFor(rows)], undefined, this.hasWholeRows);
     const current = new Map(listed.map((row) => [row.id, row]));
     const declarations = (this.declarations ??= await declarationsOf(this.collection));
+    for (const { id } of rows) if (!current.has(id)) this.finished.add(id);
     const remaining = rows.flatMap((row) => {
       const now = current.get(row.id);
       if (!now) return [];
       const mayBeOwn = now.revision > Math.max(row.revision, this.before ?? 0) && now.revision <= (this.last ?? 0);
-      const isOwn = this.hasWholeRows && mayBeOwn && isOnlyNulled(row, now, declarations);
+      const isOwn = this.hasWholeRows && mayBeOwn && isOnlyNulled(row, now, declarations, this.finished);
       return [isOwn ? { ...row, revision: now.revision } : row];
     });
     this.queue.splice(index, rows.length, ...remaining);
     this.changed += rows.length - remaining.length;
     return remaining[0] !== rows[0];
+  }
+
+  /** Ends the delete if others have changed chosen rows, and takes all those out of the queue. */
+  async haltAtChangedRows() {
+    /** @type {Map<string, number>} */
+    const revisions = new Map();
+    for (let rest = this.queue; rest.length > 0; ) {
+      const rows = firstForFilter(rest.slice(0, OPERATIONS_MAX));
+      for (const { id, revision } of await allMatches(this.collection, [filterFor(rows)])) revisions.set(id, revision);
+      rest = rest.slice(rows.length);
+    }
+    const changed = this.queue.filter(({ id, revision }) => (revisions.get(id) ?? revision) !== revision);
+    this.conflicts.push(...changed.map(({ id }) => id));
+    this.queue = this.queue.filter((row) => !changed.includes(row));
+    this.isHalted = changed.length > 0 && this.queue.length > 0;
+    return changed.length > 0;
   }
 
   /** Takes the document that has failed out of the queue. @param {{operation: number, problem: any}} failure */
@@ -245,8 +314,9 @@ export class Transactions {
     // That would happen to all other documents too.
     if (problem.code === 'schema_replaced') throw new Problem(problem.status, problem.detail, problem);
     if (this.edit.mayCascade && this.changed > 0 && (await this.followOwnCascade(operation))) return;
-    const [row] = this.queue.splice(operation, 1);
     const isConflict = ['precondition_failed', 'document_not_found'].includes(problem.code);
+    if (isConflict && this.edit.mayTakeOwnRows && (await this.haltAtChangedRows())) return;
+    const [row] = this.queue.splice(operation, 1);
     const tries = (this.tries.get(row.id) ?? 0) + 1;
     this.tries.set(row.id, tries);
     if (isConflict && this.filters && tries < TRIES_MAX) this.contested.push(row);

@@ -99,8 +99,8 @@ export class ChangeDialog {
 
   /** @returns {Edit} @throws {Error} if the form is incomplete */
   edit() {
-    const { mayCascade, isInParts } = this.effects;
-    return this.form?.read() ?? { isRepeatable: true, words: '', mayCascade, isInParts };
+    const { mayCascade, mayTakeOwnRows, isInParts } = this.effects;
+    return this.form?.read() ?? { isRepeatable: true, words: '', mayCascade, mayTakeOwnRows, isInParts };
   }
 
   /** Whether one request by filter makes the change, and not a series of transactions. */
@@ -309,6 +309,7 @@ export class ChangeDialog {
       job.changed === job.limit ? `${this.verb}d ${documents(job.changed)}.` : progress(),
       job.isUnsure && 'One more transaction may have taken effect.',
       job.conflicts.length > 0 && `Left out, because they have changed meanwhile: ${named(job.conflicts)}.`,
+      job.isHalted && 'The other chosen rows stay too, since a cascade might take those along. Check them all again.',
       job.rejected.length > 0 && `Left out, because the change does not fit: ${named(job.rejected)}.`,
     ];
     this.outcome = sentences.filter(Boolean).join(' ');

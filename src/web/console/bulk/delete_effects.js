@@ -4,6 +4,7 @@
 import { childrenRoute, referencesTo } from '../relations/children.js';
 import { idIn } from '../relations/names.js';
 import { documents } from '../shared/collections.js';
+import { allReferences } from '../shared/declarations.js';
 import { fill, make } from '../shared/dom.js';
 import { labelOf, stepsOf } from '../shared/fields.js';
 import { partAt, read } from '../shared/json.js';
@@ -54,6 +55,16 @@ export async function wouldCascade(collection, row, signal) {
   return runs?.some(({ cascaded, nulled }) => summed([cascaded, nulled]).length > 0);
 }
 
+/** Returns whether a chain of cascades leads from the collection back to it.
+ * @param {string} collection @param {import('../shared/declarations.js').Reference[]} references of all collections */
+function cascadesReturnTo(collection, references) {
+  const cascades = references.filter((reference) => reference.on_delete === 'cascade');
+  const childrenOf = (/** @type {string} */ name) => cascades.filter(({ to }) => to === name);
+  const reached = new Set(childrenOf(collection).map((child) => child.collection));
+  for (const name of reached) for (const child of childrenOf(name)) reached.add(child.collection);
+  return reached.has(collection);
+}
+
 /** Adds up counts by collection. @param {(Record<string, number> | undefined)[]} counts */
 function summed(counts) {
   /** @type {Map<string, number>} */
@@ -92,6 +103,8 @@ export class DeleteEffects {
     this.parts = make('input', { type: 'checkbox', onchange: onChange });
     /** A reference has an action, so an undo must include other documents. */
     this.mayCascade = false;
+    /** The delete of one chosen row may take another. */
+    this.mayTakeOwnRows = false;
     /** The number of other documents that change. */
     this.count = 0;
     this.isTooLarge = false;
@@ -145,6 +158,8 @@ export class DeleteEffects {
     const asking = element.hidden ? Promise.resolve([]) : dryRuns(collection, chosen, filters, signal);
     const runs = await (references ? asking : asking.catch(withoutDryRun));
     this.mayCascade ||= references?.some((reference) => reference.on_delete !== 'refuse') ?? runs?.length !== 0;
+    if (chosen && this.mayCascade)
+      this.mayTakeOwnRows = !references || cascadesReturnTo(collection, await allReferences({ signal }));
     if (runs) this.showCounts(runs, total);
     else fill(element, UNCOUNTED);
   }

@@ -129,6 +129,8 @@ interface Edit {
   needs?: string;
   /** References may delete or change other documents with a delete. */
   mayCascade?: boolean;
+  /** Cascades lead back to the collection, so the delete of one row may take another. */
+  mayTakeOwnRows?: boolean;
   /** A delete that is too large for one step goes in parts. */
   isInParts?: boolean;
   /** A sentence that describes it. */
