@@ -123,6 +123,7 @@ void integrity_exit_if_directory_gone(struct node *node) {
     outbox_log(
         &node->outbox, NODE_LOG_ERROR,
         "this node's data directory is gone; the node keeps running only because the cluster needs its vote. "
-        "Put the directory back, start the nodes that are down, or save the documents with 'coracle backup'");
+        "Put the directory back, start the nodes that are down, or save the documents with "
+        "'coracle backup --stale FILE'");
   }
 }

@@ -301,8 +301,9 @@ static void add_scrub_findings(struct finding_list *out, const struct api_view *
     add_finding(out, "disk_damaged", WARNING, view->name,
                 "Node %s has %" PRIu64 " damaged file%s, and may be unable to start again. Keep it running: "
                 "it repairs its files once it has a leader, and disk space for a snapshot. If this lasts, "
-                "run 'coracle backup FILE'.",
-                view->name, scrub->damaged_n, plural_suffix(scrub->damaged_n));
+                "run 'coracle backup %sFILE'.",
+                view->name, scrub->damaged_n, plural_suffix(scrub->damaged_n),
+                view->leader == NULL ? "--stale " : "");
   if (scrub->repaired_n > 0 && view->now_ms < scrub->repaired_ms + REPAIR_NOTICE_MS)
     add_finding(out, "disk_repaired", WARNING, view->name,
                 "Node %s has repaired %" PRIu64 " damaged file%s, and no document was lost. Its disk may be "

@@ -182,6 +182,7 @@ struct backup_options {
   struct client_options client;
   bool overwrite;
   bool tokens;
+  bool stale;
   uint64_t keep;    /* 0: not given */
   const char *then; /* NULL: not given */
   const char *file;
@@ -198,6 +199,12 @@ static const struct option OPTIONS[] = {
         FLAG_OPTION("tokens", offsetof(struct backup_options, tokens)),
         .help = "Also save the cluster's tokens, as hashes, so that clients can keep their tokens after a "
                 "restore. This requires the 'manage' permission.",
+    },
+    {
+        FLAG_OPTION("stale", offsetof(struct backup_options, stale)),
+        .has_no_variable = true,
+        .help = "Save the documents that the node has, even if there is no leader. They may lack the latest "
+                "writes, so this does not count as the cluster's last backup.",
     },
     {
         NUMBER_OPTION("keep", "N", offsetof(struct backup_options, keep)),
@@ -278,17 +285,20 @@ static bool empty_sink(struct sink *sink) {
 /* If no node answers, client->error has the reason of the first. */
 static bool ask_any_node(struct client *client, struct sink *sink) {
   char first_error[sizeof client->error] = "";
+  const char *advice = "";
   for (size_t i = 0; i < client->nodes_n; i++, client_next_node(client)) {
     if (ask(client, sink)) return true;
     if (!reply_is_unavailable(&client->reply) || !empty_sink(sink)) return false;
     if (i == 0) memcpy(first_error, client->error, sizeof first_error);
+    if (reply_has_error_code(&client->reply, "no_leader"))
+      advice = " Without a leader, --stale saves the documents that a node has.";
     if (client->reply.status == 0 || !client_find_leader(client, NULL) ||
         strcmp(client->current, client->node) == 0)
       continue;
     if (ask(client, sink)) return true;
     if (!reply_is_unavailable(&client->reply) || !empty_sink(sink)) return false;
   }
-  return client_fail(client, "%s", first_error);
+  return client_fail(client, "%s%s", first_error, advice);
 }
 
 static bool fetch(struct client *client, struct sink *sink) {
@@ -350,12 +360,17 @@ static bool output_keeps_nothing(void) {
                                    S_ISCHR(output.st_mode) && output.st_rdev == null.st_rdev);
 }
 
+static const char *request_path(const struct backup_options *options) {
+  if (options->stale)
+    return options->tokens ? "/v1/collections?consistency=stale&tokens=true"
+                           : "/v1/collections?consistency=stale";
+  return options->tokens ? "/v1/collections?tokens=true" : "/v1/collections";
+}
+
 /* `path` is empty for standard output. */
 static bool save(struct client *client, const struct backup_options *options, struct bytes *path) {
   const bool to_output = path->n == 0;
-  struct sink sink = {.fd = STDOUT_FILENO,
-                      .is_file = !to_output,
-                      .path = options->tokens ? "/v1/collections?tokens=true" : "/v1/collections"};
+  struct sink sink = {.fd = STDOUT_FILENO, .is_file = !to_output, .path = request_path(options)};
   struct backup_text *text = &sink.text;
   struct whole_file file = {.fd = -1};
   if (!to_output && !whole_file_open(client, &file, bytes_text(path), options->overwrite)) return false;
@@ -396,7 +411,8 @@ static bool save(struct client *client, const struct backup_options *options, st
   const bool replaces_older = !may_be_partial && replaces_older_backups(text);
   if (!send_away(client, options, path, replaces_older)) return false;
   /* The cluster expects a copy every day from then on, so a single one without --keep does not count. */
-  if (is_kept && !may_be_partial) confirm(client, begun_ms, options->then != NULL && options->keep > 0);
+  if (is_kept && !may_be_partial && !options->stale)
+    confirm(client, begun_ms, options->then != NULL && options->keep > 0);
   if (options->keep == 0) return true;
   if (replaces_older) return delete_old_backups(client, options->file, bytes_text(path), options->keep);
   fprintf(stderr, "coracle backup: no older backup is deleted, because this one %s\n",
@@ -422,6 +438,8 @@ static bool run(struct client *client, const void *values) {
   const char *name = options->file == NULL || strcmp(options->file, "-") == 0 ? NULL : options->file;
   struct stat about;
   struct bytes path = {0};
+  if (options->stale && options->keep > 0)
+    return client_fail(client, "--stale excludes --keep, since an outdated backup must not replace others");
   if (name == NULL && options->keep > 0)
     return client_fail(client, "--keep needs a directory: coracle backup --keep N DIRECTORY");
   if (name == NULL && options->then != NULL)
