@@ -163,6 +163,53 @@ def test_the_undo_of_mere_declarations_keeps_later_ones(node: Node) -> None:
     assert db.delete("notes/indexes/text").status == 204 and declarations_of(node) == before
 
 
+@pytest.mark.parametrize("existing", ["keep", "replace"])
+def test_the_undo_keeps_the_declarations_that_others_make_meanwhile(node: Node, existing: str) -> None:
+    """Method: the backup comes through a pipe, and others declare while its last line is held back."""
+    db, lines = Database(node), back_up(node).read_bytes().splitlines(keepends=True)
+    padding = b"\n" * 200_000  # it pushes the lines through all buffers
+    command(node, "drop", "customers", "invoices", "--declarations", "--yes")
+    os.mkfifo(pipe := node.folder / "pipe")
+    words = ["restore", pipe, "--existing", existing, "--without-tokens", "--edited", "--yes", "--node", node.address]
+    restoring = begin(node.folder, *words)
+    with open(pipe, "wb") as stream:
+        stream.write(b"".join(lines[:-1]) + padding)
+        stream.flush()
+        wait_until("the restore has begun", lambda: db.get("customers/1"))
+        db.put("invoices/indexes/total")
+        db.put("customers/search/current", {"fields": {"email": 5}})  # replace overwrites it
+        db.put("invoices/schema/current", {"required": ["total"]})  # and this
+        db.refer("invoices", "note", "notes", "null")
+        declare_table(node, "notes", {"id": {"type": "string"}, "text": {"type": "string"}})
+        others = [line for line in declarations_of(node) if line.get("index") != "email"]
+        stream.write(lines[-1])
+    said = restoring.communicate(timeout=DEADLINE_S)[1]
+    assert restoring.returncode == 0 and "others have made" not in said
+    assert len(declarations_of(node)) > len(others)
+    paste_undo(node, said)
+    assert declarations_of(node) == others and db.count("invoices") == 0
+
+
+def test_an_undo_rejects_a_wrong_list_of_revisions(node: Node) -> None:
+    words = ("undo", "--declarations", "--to", 1, "--until", 9)
+    for wrong in ("3,", "5-4", "-3", "3-", "x"):
+        assert "such as 11,14-16" in command(node, *words, f"--revisions={wrong}", status=2).stderr
+    assert "needs --declarations" in command(node, "undo", "--change", 3, "--revisions", 3, status=2).stderr
+
+
+def test_the_remedy_for_a_restored_orphan_works_as_printed(node: Node) -> None:
+    db, file = Database(node), back_up(node)
+    db.delete("customers/1")
+    said = command(node, "restore", file, *KEEP, "--tables=invoices").stderr
+    assert "Correct or delete those orphans" in said and "The first orphans: 3, 6" in said
+    (remedy,) = re.findall(r"'coracle (reference [^']*)'", said)
+    assert "Orphans: 3, 6" in command(node, *remedy.split(), status=4).stderr
+    assert db.send("PATCH", "invoices/3", {"customer": 2}).status == 200 and db.delete("invoices/6").status == 204
+    command(node, *remedy.split())
+    assert not any("unverified" in reference for reference in node.get("/v1/references").json())
+    assert db.delete("customers/2").status == 204 and db.get("invoices/3") is None  # it still cascades
+
+
 def test_a_repeat_completes_the_declarations(node: Node) -> None:
     db, file, before = Database(node), back_up(node), state_of(node)
     command(node, "drop", "customers", "invoices", "--declarations", "--yes")
@@ -233,6 +280,7 @@ def test_the_command_continues_at_the_next_leader(make_cluster: MakeCluster, pat
         assert restoring.returncode == 0, messages
     cluster.wait_leader(cluster.running)
     assert state_of(follower) == before
+    assert ("--revisions" in messages) != ("check that list before you confirm" in messages)
     paste_undo(follower, messages)
     assert state_of(follower) == dropped
 

@@ -7,6 +7,7 @@
 #include "cmd/documents/bulk.h"
 #include "cmd/restore/preview.h"
 #include "cmd/undo/offer.h"
+#include "cmd/undo/revisions.h"
 #include "terminal/clock.h"
 #include "terminal/signals.h"
 
@@ -294,6 +295,8 @@ struct upload {
   uint64_t revision;            /* of an entry that one of them has written; 0: none is known */
   uint64_t before;              /* the cluster's revision before them; 0: it is not known */
   bool may_have_documents;      /* a response has counted stored documents, or has left that open */
+  struct bytes declared;        /* the revisions of their declarations, as for undo --revisions; owned */
+  bool may_have_declared_more;  /* a response has not named them */
 };
 
 /* Only the options of this version add their parameters, which an older node refuses. */
@@ -313,6 +316,14 @@ static bool leaves_doubt(const struct client *client, const struct backup_source
   return source->text.bytes > 0 && (client->reply.status == 0 || reply_leaves_doubt(&client->reply));
 }
 
+/* Only the response of a finished restore names its declarations, and not that of an older leader. */
+static void note_declarations(struct upload *upload, const char *header) {
+  if (undo_revisions_are_valid(header))
+    bytes_printf(&upload->declared, "%s%s", upload->declared.n > 0 ? "," : "", header);
+  else if (strcmp(header, "none") != 0)
+    upload->may_have_declared_more = true;
+}
+
 /* Returns true if the node has dealt with all lines, although it may have rejected some. */
 static bool send_backup(struct client *client, struct backup_source *source, struct upload *upload) {
   const struct http_client_stream stream = {.context = source,
@@ -329,6 +340,7 @@ static bool send_backup(struct client *client, struct backup_source *source, str
                                          : client_post_once(client, path, &stream);
   bytes_close(&whole_path);
   if (upload->revision == 0) upload->revision = revision_of_change(&client->reply);
+  note_declarations(upload, client->reply.declarations);
   const struct slice response = response_of(client, JSON_OBJECT);
   if (number_of(response, "documents") + number_of(response, "stored") > 0 ||
       (!is_stored && leaves_doubt(client, source)))
@@ -411,14 +423,15 @@ static bool may_change_declarations(const struct restore_preview *preview) {
   return preview->is_known ? preview->changes.n > 0 : preview->backup.items.n > 0;
 }
 
-/* The log does not say which request has made a declaration, so the undo selects those by the revisions
- * around the restore, and by its collections. It goes to standard error, since programs read the other
- * output. */
+/* The log does not say which request has made a declaration, so the undo names the revisions of the restore's
+ * own. If they are not known, it takes all in the restore's collections and time, and the user is told so. It
+ * goes to standard error, since programs read the other output. */
 static void print_undo(struct client *client, const struct restore_options *options,
                        const struct backup_source *source, const struct cluster_view *view,
                        const struct upload *upload) {
   const struct restore_preview *preview = &source->preview;
-  const bool has_declarations = may_change_declarations(preview);
+  const bool has_declarations =
+      may_change_declarations(preview) && (upload->declared.n > 0 || upload->may_have_declared_more);
   const uint64_t after = has_declarations && upload->before != 0 ? undo_offer_read_revision(client) : 0;
   const bool has_range = after > upload->before;
   if (upload->revision == 0 && !has_range) {
@@ -434,10 +447,17 @@ static void print_undo(struct client *client, const struct restore_options *opti
     bytes_printf(&text, " --tables=%.*s", (int)preview->collections.n,
                  (const char *)preview->collections.data);
   if (has_declarations) bytes_append_string(&text, " --declarations");
+  const bool is_exact = has_range && !upload->may_have_declared_more;
+  if (is_exact)
+    bytes_printf(&text, " --revisions %.*s", (int)upload->declared.n, (const char *)upload->declared.data);
   /* A lost response, or an older leader, has not named the restore's entries. */
   if (upload->revision == 0)
     bytes_append_string(&text, upload->may_have_documents ? " --only-bulk" : " --keep-writes");
   append_connection_options(client, view, &text);
+  if (has_declarations && !is_exact)
+    bytes_append_string(&text,
+                        "\nIt also takes back the declarations that others have made in these collections "
+                        "during the restore. It lists them all, so check that list before you confirm.");
   fprintf(stderr, "%s\n", bytes_text(&text));
   bytes_close(&text);
 }
@@ -561,6 +581,7 @@ static bool restore_into(struct client *client, const struct restore_options *op
   if (options->existing == RESTORE_KEEP && (is_sent || is_unfinished))
     print_repeat(client, view, source, is_unfinished);
   bytes_close(&upload.path);
+  bytes_close(&upload.declared);
   return is_done;
 }
 

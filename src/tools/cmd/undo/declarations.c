@@ -2,17 +2,68 @@
 #include "cmd/undo/declarations.h"
 
 #include "cmd/undo/interim.h"
+#include "cmd/undo/revisions.h"
 #include "schema/extensions.h"
 #include "terminal/terminal.h"
 
 /* ---- The history ---- */
 
-static void follow_schema(struct undo_declarations *d, const struct past_change *change) {
-  const bool is_mistake = change->revision <= d->until;
+static bool is_part_of_mistake(const struct undo_declarations *d, const struct past_change *change) {
+  if (change->revision > d->until) return false;
+  if (d->revisions == NULL) return true;
+  /* A schema cannot be taken back past a later one that stays. */
+  const struct undo_reversal *reversal = undo_reversals_find(&d->reversals, change->collection);
+  const bool follows_kept_schema = command_changes_schema(change->command) && reversal != NULL &&
+                                   undo_reversal_at(reversal, UINT64_MAX)->revision > reversal->last_revision;
+  return undo_revisions_have(d->revisions, change->revision) && !follows_kept_schema;
+}
+
+static void follow_schema(struct undo_declarations *d, const struct past_change *change, bool is_mistake) {
   struct undo_reversal *reversal = undo_reversals_find(&d->reversals, change->collection);
+  /* With a list of revisions, the old schema may be one that somebody else has declared within the range. */
+  const uint64_t since = d->revisions != NULL ? change->revision - 1 : d->since;
   if (reversal == NULL && is_mistake)
-    reversal = *ARRAY_PUSH(d->reversals) = undo_reversal_new(change->collection, d->since, change->previous);
+    reversal = *ARRAY_PUSH(d->reversals) = undo_reversal_new(change->collection, since, change->previous);
   if (reversal != NULL) undo_reversal_add(reversal, change->revision, change->record, is_mistake);
+}
+
+/* Gives the declaration that is named like `like` another state, or none. The list stays sorted. */
+static void set_state(struct declarations *all, const struct declared *like, const struct declared *state) {
+  const struct declared *old = declarations_find(all, like);
+  if (old != NULL) {
+    struct declared *place = &all->items.at[old - all->items.at];
+    bytes_close(&place->json);
+    *place = all->items.at[--all->items.n];
+  }
+  if (state != NULL) declarations_add_copy(all, state);
+  declarations_sort(all);
+}
+
+/* The mistake has brought one declaration from `old` to `new`. If somebody else has changed it before, the
+ * undo goes back only to that state. */
+static void follow_declaration(struct undo_declarations *d, const struct declared *old,
+                               const struct declared *new) {
+  const struct declared *like = old != NULL ? old : new;
+  if (declared_equal(old, new)) return;
+  if (!declared_equal(old, declarations_find(&d->after, like))) set_state(&d->before, like, old);
+  set_state(&d->after, like, new);
+}
+
+/* An entry has all references of its collection, so only its differences belong to the mistake. */
+static void follow_mistake(struct undo_declarations *d, const struct past_change *change) {
+  struct declarations stored = {0};
+  declarations_read_stored(&stored, change->store, change->collection);
+  declarations_sort(&stored);
+  for (size_t i = 0; i < d->now.items.n; i++) {
+    const struct declared *old = &d->now.items.at[i];
+    if (slice_is(change->collection, old->collection))
+      follow_declaration(d, old, declarations_find(&stored, old));
+  }
+  for (size_t i = 0; i < stored.items.n; i++)
+    if (declarations_find(&d->now, &stored.items.at[i]) == NULL)
+      follow_declaration(d, NULL, &stored.items.at[i]);
+  declarations_close(&stored);
+  declarations_add_collection(&d->named, change->collection);
 }
 
 static void follow_change(void *argument, const struct past_change *change) {
@@ -25,18 +76,20 @@ static void follow_change(void *argument, const struct past_change *change) {
     if (!d->has_begun) {
       declarations_read_store(&d->before, change->store, d->subject);
       declarations_read_store(&d->after, change->store, d->subject);
+      declarations_sort(&d->before);
+      declarations_sort(&d->after);
     }
     declarations_read_store(&d->now, change->store, d->subject);
+    declarations_sort(&d->now);
     d->has_begun = true;
   }
   if (change->kind != PAST_SETTING) return;
 
+  const bool is_mistake = is_part_of_mistake(d, change);
+  if (is_mistake) follow_mistake(d, change);
   declarations_read_stored(&d->now, change->store, change->collection);
-  if (change->revision <= d->until) {
-    declarations_read_stored(&d->after, change->store, change->collection);
-    declarations_add_collection(&d->named, change->collection);
-  }
-  if (command_changes_schema(change->command)) follow_schema(d, change);
+  declarations_sort(&d->now);
+  if (command_changes_schema(change->command)) follow_schema(d, change, is_mistake);
 }
 
 /* Reversing a rename moves the field's indexes, search and references back, so that needs no step. */
@@ -60,10 +113,8 @@ int undo_declarations_follow(struct undo_declarations *d, struct past *past,
   d->subject = subject;
   const struct past_visitor visitor = {.change = follow_change, .argument = d};
   const int error = past_visit_changes(past, subject, d->since, past_newest(past), &visitor, fault);
-  declarations_sort(&d->before);
-  declarations_sort(&d->after);
-  declarations_sort(&d->now);
-  for (size_t i = 0; i < d->reversals.n; i++) give_old_names(&d->after, d->reversals.at[i], d->until);
+  for (size_t i = 0; i < d->reversals.n; i++)
+    give_old_names(&d->after, d->reversals.at[i], d->reversals.at[i]->last_revision);
   return error;
 }
 

@@ -17,9 +17,10 @@
 #include "cmd/declarations/declarations.h"
 #include "cmd/undo/plan.h"
 
-/* The caller sets the first three fields. It must not be moved. */
+/* The caller sets the first four fields. It must not be moved. */
 struct undo_declarations {
   uint64_t since, until; /* the revision before the mistake, and its last one */
+  const char *revisions; /* of those, only these are the mistake (revisions.h); NULL: all are */
   struct document_options requests;
 
   const struct past_subject *subject;

@@ -7,6 +7,7 @@
 #include "cmd/commands.h"
 #include "cmd/documents/references.h"
 #include "cmd/timeout_option.h"
+#include "cmd/undo/revisions.h"
 #include "cmd/undo/sequence.h"
 #include "filter/overreach.h"
 #include "filter/stars.h"
@@ -63,6 +64,14 @@ static const struct option OPTIONS[] = {
             "Also take back the schemas, indexes, searches and references of these revisions, unless they "
             "were changed again. A removed field gets its values back, and a renamed one its name. With "
             "--change, --to and --until choose only the declarations; without them, that is a guess.",
+    },
+    {
+        TEXT_OPTION("revisions", "LIST", offsetof(struct undo_options, revisions)),
+        .initial_help = "all between --to and --until",
+        .max = 64 * 1024,
+        .has_no_variable = true,
+        .help = "With --declarations, --to and --until: take back only the declarations of these revisions, "
+                "such as 11,14-16. 'coracle restore' prints its own.",
     },
     {
         UNDO_FLAG("keep-writes", keep_writes),
@@ -171,6 +180,10 @@ static void point_to_history(const struct option_arguments *arguments, struct by
 
 /* Returns NULL if the options fit --declarations, or its absence. */
 static const char *find_fault_of_declarations(const struct undo_options *options) {
+  if (options->revisions != NULL && (!options->declarations || options->until == NULL))
+    return "--revisions needs --declarations, --to and --until";
+  if (options->revisions != NULL && !undo_revisions_are_valid(options->revisions))
+    return "--revisions takes revisions and their ranges, such as 11,14-16";
   if (!options->declarations && options->delete_later_values)
     return "--delete-later-values needs --declarations";
   if (!options->declarations) return options->keep_writes ? "--keep-writes needs --declarations" : NULL;
@@ -399,6 +412,7 @@ static enum outcome plan_declarations(struct undo *undo, struct past *past) {
   struct undo_declarations *d = &undo->declarations;
   struct disk_fault fault;
   d->requests = (struct document_options){.timeout_ms = undo->target.timeout_ms, .prune = true, .fill = true};
+  d->revisions = undo->options->revisions;
   if (undo->subject.id.n > 0 || undo->rules.token != NULL) return OUTCOME_DONE;
   const int error = undo_declarations_follow(d, past, &undo->subject, &fault);
   if (!undo->options->declarations)
