@@ -246,6 +246,7 @@ struct sink {
   bool is_file;     /* it can be emptied for another attempt */
   int error;        /* why it could not be written; 0: it could */
   const char *path; /* of the request */
+  bool is_stale;    /* that request needs no leader */
   struct backup_text text;
   struct progress progress;
 };
@@ -290,8 +291,8 @@ static bool ask_any_node(struct client *client, struct sink *sink) {
     if (ask(client, sink)) return true;
     if (!reply_is_unavailable(&client->reply) || !empty_sink(sink)) return false;
     if (i == 0) memcpy(first_error, client->error, sizeof first_error);
-    if (reply_has_error_code(&client->reply, "no_leader"))
-      advice = " Without a leader, --stale saves the documents that a node has.";
+    if (!sink->is_stale && reply_has_error_code(&client->reply, "no_leader"))
+      advice = " (without a leader, --stale saves the documents that a node has)";
     if (client->reply.status == 0 || !client_find_leader(client, NULL) ||
         strcmp(client->current, client->node) == 0)
       continue;
@@ -370,7 +371,8 @@ static const char *request_path(const struct backup_options *options) {
 /* `path` is empty for standard output. */
 static bool save(struct client *client, const struct backup_options *options, struct bytes *path) {
   const bool to_output = path->n == 0;
-  struct sink sink = {.fd = STDOUT_FILENO, .is_file = !to_output, .path = request_path(options)};
+  struct sink sink = {
+      .fd = STDOUT_FILENO, .is_file = !to_output, .path = request_path(options), .is_stale = options->stale};
   struct backup_text *text = &sink.text;
   struct whole_file file = {.fd = -1};
   if (!to_output && !whole_file_open(client, &file, bytes_text(path), options->overwrite)) return false;
