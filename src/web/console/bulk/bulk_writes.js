@@ -216,7 +216,12 @@ export class Transactions {
     return { rows: rowsOf(text), next };
   }
 
-  async orderQueue() {
+  /** Prepares the queue for a delete whose references may reach its own rows. */
+  async prepareCascade() {
+    if (this.edit.mayTakeOwnRows && this.queue.length > CHECKS_MAX)
+      throw new Error(`Cascades may delete these rows with each other, so choose at most ${written(CHECKS_MAX)}.`);
+    // A transaction without a result must be repeated as it was.
+    if (!this.hasWholeRows || this.isOrdered || this.isUnsure) return;
     const { references } = (this.declarations ??= await declarationsOf(this.collection));
     const nulling = references.filter(({ to, on_delete: action }) => to === this.collection && action === 'null');
     this.queue = childrenFirst(this.queue, nulling);
@@ -230,12 +235,9 @@ export class Transactions {
   }
 
   async commit() {
-    const { mayCascade, mayTakeOwnRows } = this.edit;
-    if (mayTakeOwnRows && this.queue.length > CHECKS_MAX)
-      throw new Error(`Cascades may delete these rows with each other, so choose at most ${written(CHECKS_MAX)}.`);
-    if (mayCascade && this.hasWholeRows && !this.isOrdered && !this.isUnsure) await this.orderQueue();
+    if (this.edit.mayCascade) await this.prepareCascade();
     const n = Math.min(this.size, this.queue.length, this.limit - this.changed);
-    const checked = mayTakeOwnRows ? this.queue.slice(n) : [];
+    const checked = this.edit.mayTakeOwnRows ? this.queue.slice(n) : [];
     const json = transactionOf(this.collection, this.queue.slice(0, n), this.edit, checked);
     // If the answer was lost, the same transaction is sent again with the same key.
     if (this.sent.json !== json) this.sent = { json, key: newKey() };
