@@ -6,6 +6,7 @@ import fcntl
 import os
 import re
 import shutil
+import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -272,6 +273,24 @@ def test_a_sole_node_outlives_what_it_does_not_rebuild(make_cluster: Maker, name
     node.wait_logged("keeps running only because")
     assert not any((node.data_dir / name).exists() for name in names.split())
     assert '"kept"' in run(node.folder, "backup", "--stale", "--node", node.address, status=0).stdout
+    node.kill()
+
+
+@pytest.mark.long
+@pytest.mark.skipif(NO_MOUNTS is not None, reason=str(NO_MOUNTS))
+def test_an_unmounted_directory_is_not_made_anew(make_cluster: Maker, tmp_path: Path) -> None:
+    mounts.enter_namespace()
+    cluster = make_cluster(1, SCRUBS)
+    node = cluster.nodes[0]
+    node.data_dir = tmp_path / "disk"
+    node.data_dir.mkdir()
+    mounts.command("mount", "-t", "tmpfs", "tmpfs", node.data_dir)
+    try:
+        assert cluster.start().wait_leader().put("kept", "{}").status == 201
+    finally:
+        mounts.command("umount", "--lazy", node.data_dir)
+    node.wait_logged("keeps running only because")
+    assert not any(node.data_dir.iterdir()) and not node.logged("repaired")
     node.kill()
 
 
