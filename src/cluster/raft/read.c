@@ -1,7 +1,8 @@
 /* Reads without writing to the log (ReadIndex, section 6.4). What a leader has committed when a read arrives
  * is what the read must see, provided that the leader was one at that moment: a majority of the voters must
  * answer a heartbeat that was sent after the read came. Every heartbeat has a round of its own, so no answer
- * to an older one can be taken for it. A follower asks its leader for the index, over the stream.
+ * to an older one can be taken for it. A follower asks its leader for the index, over the stream. Where the
+ * two are a majority, that request takes the place of the round: is_confirmed_by_request().
  *
  * Reads share: those that come while a round is under way wait for the next one, and those that come while a
  * follower's request is under way share its next one. */
@@ -80,14 +81,39 @@ static void answer_read(struct coracle_raft *raft, const struct raft_read *read)
   raft_peer_find(raft, read->from)->read_index = read->index;
 }
 
+/* A request proves as much as its sender's answer to a round: the follower was still in this term after its
+ * reads had come. It puts its term into the request only then, and later reads wait for the next request. The
+ * leader is still in this term too. If the two are a majority, any later leader needs the vote of one of
+ * them, which ends the term for that one. So no later leader was elected before the reads came, and this
+ * leader's commit index covers every write that was acknowledged by then. No clock is involved.
+ *
+ *   - Voters count as in a round: by the leader's latest configuration, whatever the follower takes itself
+ *     for. A successor may have been elected by the configuration before, but the majorities of the two meet
+ *     (membership.c). Learners, standbys and a leader that is removing itself do not count.
+ *   - A transfer needs a majority's votes like any election. A pre-vote elects nobody.
+ *   - A request may be late or repeated. Its answer serves only the reads that came before it was first sent,
+ *     since it names the request's number. Each start of a server draws its first number anew.
+ *   - A follower that has lost entries (lost.c) still has its term, and its reads wait until it has applied
+ *     the index. A follower with an empty disk has a new id. Only an old copy of a disk takes a term back,
+ *     and its server would confirm a round just as wrongly.
+ *   - Followers of every version ask in this way, so the leader need not know their versions. */
+static bool is_confirmed_by_request(const struct coracle_raft *raft, const struct raft_peer *follower) {
+  const uint32_t voters = (uint32_t)raft_is_voter(raft) + (uint32_t)follower->voter;
+  return voters >= raft_quorum(raft) && knows_what_is_committed(raft);
+}
+
 static void answer_confirmed(struct coracle_raft *raft) {
   const uint64_t confirmed = confirmed_round(raft);
   size_t kept = 0;
   for (size_t i = 0; i < raft->reads_n; i++) {
     const struct raft_read read = raft->reads[i];
-    if (read.from != 0 && raft_peer_find(raft, read.from) == NULL) continue; /* a member no longer */
+    const struct raft_peer *follower = read.from != 0 ? raft_peer_find(raft, read.from) : NULL;
+    if (read.from != 0 && follower == NULL) continue; /* a member no longer */
     if (read.round != 0 && read.round <= confirmed)
       answer_read(raft, &read);
+    else if (follower != NULL && is_confirmed_by_request(raft, follower))
+      answer_read(raft,
+                  &(struct raft_read){.from = read.from, .number = read.number, .index = raft->commit_index});
     else
       raft->reads[kept++] = read;
   }
@@ -123,6 +149,7 @@ static bool request_is_under_way(const struct coracle_raft *raft) {
   return raft->reads_n > 0 && raft->reads[0].round != 0;
 }
 
+/* No read may join a request that is under way: the leader relies on that in is_confirmed_by_request(). */
 static void ask_leader(struct coracle_raft *raft) {
   if (!any_waits(raft) || request_is_under_way(raft)) return;
   raft->read_request++;

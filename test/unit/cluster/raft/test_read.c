@@ -224,8 +224,9 @@ TEST(a_change_of_members_may_confirm) {
 
 /* ---- Followers ---- */
 
+/* Among four voters, the two are no majority. test_read_request.c has the clusters in which they are. */
 TEST(a_follower_asks_its_leader) {
-  struct cluster *c = cluster_of(3, 1);
+  struct cluster *c = cluster_of(4, 1);
   assert_int_equal(cluster_propose(c, 1, 1), 0);
   cluster_settle(c); /* committed; the followers hear of it in a moment */
   assert_true(status_of(c, 2)->commit_index < status_of(c, 1)->commit_index);
@@ -233,6 +234,7 @@ TEST(a_follower_asks_its_leader) {
   cluster_deliver(c, 2, 1, CORACLE_RAFT_READ_REQUEST);
   assert_null(cluster_find(c, 1, 2, CORACLE_RAFT_READ_REPLY)); /* not before a round */
   deliver_round(c, 1, 3);
+  deliver_round(c, 1, 4);
   cluster_deliver(c, 1, 2, CORACLE_RAFT_READ_REPLY);
   assert_int_equal(index_of(c, read), status_of(c, 1)->commit_index);
   cluster_free(c);
@@ -245,7 +247,6 @@ TEST(a_followers_reads_share_requests) {
   for (size_t i = 0; i < 5; i++) reads[i] = begin_read(c, 3);
   cluster_deliver(c, 3, 1, CORACLE_RAFT_READ_REQUEST);
   assert_null(cluster_find(c, 3, 1, CORACLE_RAFT_READ_REQUEST));
-  deliver_round(c, 1, 3);
   cluster_deliver(c, 1, 3, CORACLE_RAFT_READ_REPLY);
   assert_int_equal(outcome(c, reads[0]), READ_READY);
   for (size_t i = 1; i < 5; i++) assert_int_equal(outcome(c, reads[i]), READ_WAITING);
@@ -387,7 +388,7 @@ TEST(what_answers_no_request_is_dropped) {
 
 /* Requests of strangers, of an older term, at a server that does not lead. */
 TEST(requests_that_are_none_are_dropped) {
-  struct cluster *c = cluster_of(3, 1);
+  struct cluster *c = cluster_of(4, 1);
   struct coracle_raft_message request = message(CORACLE_RAFT_READ_REQUEST, 9, 1, 1);
   assert_int_equal(cluster_receive(c, 1, &request), 0);
   assert_int_equal(status_of(c, 1)->counters.dropped_stranger, 1);
@@ -405,9 +406,11 @@ TEST(requests_that_are_none_are_dropped) {
     request.read_request.request = i;
     assert_int_equal(cluster_receive(c, 1, &request), 0);
   }
-  assert_int_equal(underway(c, CORACLE_RAFT_HEARTBEAT), 2);
-  deliver_round(c, 1, 2); /* of the first request */
-  deliver_round(c, 1, 2);
+  assert_int_equal(underway(c, CORACLE_RAFT_HEARTBEAT), 3);
+  for (int round = 0; round < 2; round++) { /* the first is that of the first request */
+    deliver_round(c, 1, 2);
+    deliver_round(c, 1, 3);
+  }
   assert_int_equal(cluster_find(c, 1, 2, CORACLE_RAFT_READ_REPLY)->read_reply.request, 3 * READS_LIMIT - 1);
   cluster_deliver(c, 1, 2, CORACLE_RAFT_READ_REPLY);
   assert_null(cluster_find(c, 1, 2, CORACLE_RAFT_READ_REPLY));
