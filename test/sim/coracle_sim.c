@@ -161,8 +161,13 @@ static void print_counts(const uint64_t counts[COUNTS_N]) {
   printf("readers of changes: %" PRIu64 " positions compared; resumed %" PRIu64 " times, %" PRIu64
          " of them behind the log; %" PRIu64 " resets\n",
          counts[COUNT_POSITIONS], counts[COUNT_RESUMED], counts[COUNT_WALKS], counts[COUNT_RESETS]);
-  printf("reads behind a successor's write: %" PRIu64 " at the old leader, %" PRIu64 " at its followers\n",
-         counts[COUNT_DEPOSED_READS], counts[COUNT_MISLED_READS]);
+  printf("reads behind a successor's write: %" PRIu64 " at the old leader, %" PRIu64
+         " at its voters, %" PRIu64 " at its learners\n",
+         counts[COUNT_DEPOSED_READS], counts[COUNT_MISLED_VOTER_READS], counts[COUNT_MISLED_LEARNER_READS]);
+  printf("of those at its voters and learners: %" PRIu64 " among three voters, %" PRIu64
+         " among five, %" PRIu64 " during a change of members, %" PRIu64 " while it removed itself\n",
+         counts[COUNT_MISLED_AMONG_THREE], counts[COUNT_MISLED_AMONG_FIVE], counts[COUNT_MISLED_IN_A_CHANGE],
+         counts[COUNT_MISLED_BY_LEAVER]);
   printf("%" PRIu64 " documents expired; locks: %" PRIu64 " taken, %" PRIu64 " renewed, %" PRIu64
          " released, %" PRIu64 " restarts outlasted\n",
          counts[COUNT_EXPIRED], counts[COUNT_TAKEN], counts[COUNT_RENEWED], counts[COUNT_RELEASED],

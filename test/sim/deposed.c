@@ -45,6 +45,22 @@ static bool is_in_minority(const struct partition *p, int node) {
   return (p->minority >> node & 1) != 0;
 }
 
+static struct coracle_raft_configuration members_of(struct world *w, int leader) {
+  return *coracle_raft_latest_configuration(replica_raft(node_replica(world_node(w, leader))));
+}
+
+static uint32_t count_voters(struct world *w, int leader) {
+  const struct coracle_raft_configuration members = members_of(w, leader);
+  return coracle_raft_configuration_voters(&members);
+}
+
+static bool is_voter(const struct partition *p, int node) {
+  struct world *w = p->sim->world;
+  struct coracle_raft_configuration members = members_of(w, p->leader);
+  const struct coracle_raft_member *member = coracle_raft_configuration_find(&members, world_id(w, node));
+  return member != NULL && member->voter;
+}
+
 /* ---- The clients ---- */
 
 static void call(struct partition *p, int node, enum client_method method) {
@@ -101,16 +117,36 @@ static void end_calls(struct partition *p) {
     client_close(&worker->client);
 }
 
-/* Counts the reads that would be stale if their node answered them from its store. */
+/* Returns true if the node runs, and takes the old leader for the leader of its term. */
+static bool believes_in_old_leader(const struct partition *p, int node, struct join_situation *situation) {
+  if (!world_is_running(p->sim->world, node)) return false;
+  node_situation(world_node(p->sim->world, node), situation);
+  return situation->member && situation->raft.term == p->term && situation->raft.leader != 0;
+}
+
+/* Counts a read that would be stale if the old leader confirmed it without asking the others. */
+static void count_read(const struct partition *p, int node) {
+  uint64_t *counts = p->sim->counts;
+  struct join_situation led, followed;
+  if (!believes_in_old_leader(p, p->leader, &led) || !believes_in_old_leader(p, node, &followed)) return;
+  if (node == p->leader) {
+    counts[COUNT_DEPOSED_READS]++;
+    return;
+  }
+  const uint32_t voters = count_voters(p->sim->world, p->leader);
+  counts[is_voter(p, node) ? COUNT_MISLED_VOTER_READS : COUNT_MISLED_LEARNER_READS]++;
+  counts[COUNT_MISLED_AMONG_THREE] += voters == 3;
+  counts[COUNT_MISLED_AMONG_FIVE] += voters == 5;
+  counts[COUNT_MISLED_IN_A_CHANGE] += !led.raft.configuration_committed;
+  counts[COUNT_MISLED_BY_LEAVER] += !led.raft.voter;
+}
+
 static void read_at_minority(struct partition *p) {
-  struct sim *s = p->sim;
-  for (int i = 0; i < s->world->options.nodes; i++) {
-    struct join_situation situation;
-    if (!is_in_minority(p, i) || !world_is_running(s->world, i)) continue;
+  struct world *w = p->sim->world;
+  for (int i = 0; i < w->options.nodes; i++) {
+    if (!is_in_minority(p, i) || !world_is_running(w, i)) continue;
     call(p, i, CLIENT_GET);
-    node_situation(world_node(s->world, i), &situation);
-    if (p->written_n > 0 && situation.member && situation.raft.term == p->term && situation.raft.leader != 0)
-      s->counts[i == p->leader ? COUNT_DEPOSED_READS : COUNT_MISLED_READS]++;
+    if (p->written_n > 0) count_read(p, i);
   }
 }
 
@@ -132,22 +168,6 @@ static void write_and_read(struct partition *p) {
 }
 
 /* ---- The faults ---- */
-
-static struct coracle_raft_configuration members_of(struct world *w, int leader) {
-  return *coracle_raft_latest_configuration(replica_raft(node_replica(world_node(w, leader))));
-}
-
-static uint32_t count_voters(struct world *w, int leader) {
-  const struct coracle_raft_configuration members = members_of(w, leader);
-  return coracle_raft_configuration_voters(&members);
-}
-
-static bool is_voter(const struct partition *p, int node) {
-  struct world *w = p->sim->world;
-  struct coracle_raft_configuration members = members_of(w, p->leader);
-  const struct coracle_raft_member *member = coracle_raft_configuration_find(&members, world_id(w, node));
-  return member != NULL && member->voter;
-}
 
 /* The minority mostly has as many voters as the others can do without. Learners and the standby come on top:
  * they must not count when a read is confirmed. */
@@ -218,9 +238,12 @@ static void heal(struct partition *p) {
   heal_partition(s);
 }
 
-/* Asks for three voters or more: with fewer, no successor is elected without the leader. */
-static void resize(struct sim *s) {
-  const uint32_t size = 3 + (uint32_t)sim_dice(s, (uint64_t)s->plan.nodes - 2);
+/* Returns three voters or more: with fewer, no successor is elected without the leader. */
+static uint32_t draw_size(struct sim *s) {
+  return 3 + (uint32_t)sim_dice(s, (uint64_t)s->plan.nodes - 2);
+}
+
+static void resize(struct sim *s, uint32_t size) {
   if (s->plan.durable) world_resize(s->world, world_leader(s->world), size);
 }
 
@@ -231,7 +254,7 @@ static void change_members(struct partition *p, bool removes) {
     world_remove(s->world, p->leader, happens(s, 70) ? p->leader : (int)sim_dice(s, (uint64_t)s->plan.nodes));
     return;
   }
-  resize(s);
+  resize(s, draw_size(s));
   pass(p, sim_dice(s, 3 + 4 * s->plan.disk_us / 1000));
 }
 
@@ -260,8 +283,10 @@ void deposed_check(struct sim *s, void (*converge)(struct sim *)) {
   faults_bring_back(s);
   for (int i = 1; i <= PARTITIONS; i++) {
     converge(s);
-    if (count_voters(s->world, world_leader(s->world)) < 3 || happens(s, 30)) {
-      resize(s);
+    /* A removal from four voters leaves three, where the leader and one follower begin to confirm reads. */
+    const bool wants_four = i == PARTITIONS && s->plan.nodes > 3 && happens(s, 50);
+    if (wants_four || count_voters(s->world, world_leader(s->world)) < 3 || happens(s, 30)) {
+      resize(s, wants_four ? 4 : draw_size(s));
       pass(&p, HEARTBEAT_MS);
       converge(s);
     }

@@ -189,8 +189,14 @@ enum count {
   COUNT_RESETS,
   COUNT_EXPIRED, /* documents */
   /* Of reads that were sent after a successor had acknowledged a write. */
-  COUNT_DEPOSED_READS, /* at a node that still led the term before */
-  COUNT_MISLED_READS,  /* at a node that still followed it */
+  COUNT_DEPOSED_READS,        /* at a node that still led the term before */
+  COUNT_MISLED_VOTER_READS,   /* at a voter that still followed that leader */
+  COUNT_MISLED_LEARNER_READS, /* ... or at a learner or standby */
+  /* The reads of the last two, by the leader's configuration. */
+  COUNT_MISLED_AMONG_THREE,
+  COUNT_MISLED_AMONG_FIVE,
+  COUNT_MISLED_IN_A_CHANGE, /* it was not committed */
+  COUNT_MISLED_BY_LEAVER,   /* ... and left the leader out */
   /* Of locks. */
   COUNT_TAKEN,
   COUNT_RENEWED,
