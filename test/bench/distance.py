@@ -6,6 +6,7 @@ import argparse
 import contextlib
 import math
 import socket
+import statistics
 import threading
 import time
 
@@ -24,6 +25,7 @@ REQUEST = f'"PUT", "/v1/collections/b/"..n, {JSON_HEADER}, document'
 SETUP = f"""local document = '{{"x":"' .. string.rep("x", {DOCUMENT_BYTES - 8}) .. '"}}'"""
 LOAD_SECONDS = 4  # times --seconds: a load begins with a few round trips in which little arrives
 TCP_PORT = 9000
+ROUND_TRIPS = 101
 COMPACT_BYTES = 4_000_000  # so that a snapshot leaves little of the log
 
 
@@ -109,6 +111,26 @@ def plain_tcp(network: Network, seconds: float) -> float:
             rate = receive(seconds / 2)
         thread.join()
     return rate
+
+
+def round_trip_ms(network: Network) -> float:
+    """Returns the median time in which a byte goes from one host to another and back, over plain TCP."""
+    source, target = network.hosts[:2]
+    times_ms = []
+    with socket_at(target) as listener, socket_at(source) as caller:
+        listener.bind((target.address, 0))
+        listener.listen()
+        caller.settimeout(DEADLINE_S)
+        caller.connect(listener.getsockname())
+        with listener.accept()[0] as echo:
+            echo.settimeout(DEADLINE_S)
+            for _ in range(ROUND_TRIPS):
+                begin = time.perf_counter()
+                caller.sendall(b"x")
+                echo.sendall(echo.recv(1))
+                caller.recv(1)
+                times_ms.append((time.perf_counter() - begin) * 1000)
+    return statistics.median(times_ms)
 
 
 def measure_distance(options: argparse.Namespace, figures: Figures, rounds: int) -> None:

@@ -1,18 +1,26 @@
 #!/usr/bin/env python3
-"""What a page of orders costs with their users and products, beside a plain page and MongoDB's $lookup.
+"""What a read costs: a page of orders with their users and products, or one document at a follower.
 
     python3 test/bench/reads.py BUILD/coracle [--documents 1000000] [--rounds 7] [--requests 300] [--nodes 1]
+    python3 test/bench/reads.py BUILD/coracle --followers [--beside PROGRAM] [--seconds 0.5] [--link-ms 5]
+
+The page is compared with a plain page, and with MongoDB's $lookup.
 
 An order refers to a user and, in each of its two lines, to a product, so a page of 20 looks up 60 documents. Each
 request is for another page, so few documents are in the processor's caches. Requests go one at a time, and the
 contestants take turns within a round. A figure is the median of the rounds. The time of a request ends when its
 response has arrived; the next column includes decoding it. MongoDB needs mongod on PATH and python3-pymongo.
-The exit status is 1 if the pages differ."""
+The exit status is 1 if the pages differ.
+
+With --followers, wrk reads one document at a time, in turns at the leader of three voters and at a follower. The nodes
+run on one host, and then, as root, in network namespaces with a round trip of --link-ms. The client is close to the
+node that it asks. A read's round trips are its median time, divided by that of a byte's echo over the same link."""
 
 import argparse
 import contextlib
 import itertools
 import json
+import os
 import random
 import statistics
 import time
@@ -20,13 +28,23 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from measure import ClusterMaker, Failure, import_documents, in_turns, parser_of, run_benchmark
+from measure import ClusterMaker, Failure, ask, import_documents, in_turns, parser_of, run_benchmark
 
+from cluster import Cluster
+from distance import round_trip_ms
+from hosts import HostCluster, Network, why_not
+from load_clients import Load, wrk
+from long_links import long_links
+from node import Node
 from orders import FIRST_CREATED, ORDERS, PAGE, Coracle, MongoDB, Page
-
 from process import Process
 
 EXPAND = "user:users,lines.*.product:products"
+DOCUMENT = "/v1/collections/d/one"
+LINK_BYTES_PER_S = 125e6
+
+
+# ---- A page with its related documents
 
 
 class Contestant(NamedTuple):
@@ -119,7 +137,7 @@ def time_round(contestant: Contestant, times: list[int]) -> tuple[float, float, 
     return (arrived - begin) * scale, (time.perf_counter() - begin) * scale, processor_s * scale
 
 
-def measure(maker: ClusterMaker, options: argparse.Namespace) -> None:
+def measure_pages(maker: ClusterMaker, options: argparse.Namespace) -> None:
     shop = write_shop(maker.folder, options.documents)
     rng = random.Random(1)
     times = (FIRST_CREATED + rng.randrange(PAGE, options.documents) for _ in itertools.count())
@@ -146,5 +164,65 @@ def measure(maker: ClusterMaker, options: argparse.Namespace) -> None:
         print(f"| {one.name} | {' | '.join(cells)} |")
 
 
+# ---- One document at a follower
+
+
+def start_cluster(cluster: Cluster, binary: str) -> tuple[Node, Node]:
+    """Returns the leader and a follower."""
+    for node in cluster.nodes:
+        node.binary = binary
+    leader, (follower, _) = cluster.start().wait_formed()
+    ask(leader, "PUT", DOCUMENT, {"name": "one"})
+    return leader, follower
+
+
+def compare_roles(maker: ClusterMaker, options: argparse.Namespace, network: Network | None) -> None:
+    """Prints a row for each program. With a network, its clusters share the hosts, and have different ports."""
+    programs = {"this": options.binary} | ({"beside": options.beside} if options.beside else {})
+    pairs = {}
+    for number, (name, binary) in enumerate(programs.items()):
+        if network is None:
+            cluster = maker(3)
+        else:
+            cluster = maker.adopt(HostCluster(maker.folder / name, network))
+            for node in cluster.nodes:
+                node.port, node.election_port = node.port + 2 * number, node.election_port + 2 * number
+        pairs[name] = start_cluster(cluster, binary)
+
+    loads: dict[Node, list[Load]] = {node: [] for pair in pairs.values() for node in pair}
+    for node in in_turns(list(loads), options.rounds):
+        loads[node].append(wrk(maker.folder, node.port, f'"GET", "{DOCUMENT}"', 1, 1, options.seconds, host=node.host))
+    link_ms = round_trip_ms(network) if network else None
+    for cluster in list(maker.made):
+        maker.end(cluster)
+
+    place = f"{link_ms:.1f} ms apart" if link_ms else "one host"
+    for name, (leader, follower) in pairs.items():
+        ratios = [ours.rate / leaders.rate for ours, leaders in zip(loads[follower], loads[leader])]
+        cells = [place, name]
+        for node in (leader, follower):
+            median_ms = statistics.median(load.median_ms for load in loads[node])
+            time_text = f"{median_ms / link_ms:.2f} round trips" if link_ms else f"{median_ms * 1000:.0f} µs"
+            cells.append(f"{statistics.median(load.rate for load in loads[node]):,.0f} ({time_text})")
+        cells.append(f"{statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})")
+        print(f"| {' | '.join(cells)} |", flush=True)
+
+
+def measure_followers(maker: ClusterMaker, options: argparse.Namespace) -> None:
+    print("Reads a second, one at a time, and the median time of one\n")
+    print("| nodes | program | at the leader | at a follower | follower ÷ leader |\n|---|---|---|---|---|")
+    compare_roles(maker, options, None)
+    if reason := why_not():
+        print(f"\nThe long links are left out: {reason}")
+        return
+    with Network(3) as network, long_links(network, options.link_ms / 1000, LINK_BYTES_PER_S):
+        compare_roles(maker, options, network)
+
+
 if __name__ == "__main__":
-    run_benchmark(measure, parser_of(__doc__, documents=1_000_000, rounds=7, requests=300, nodes=1).parse_args())
+    parser = parser_of(__doc__, documents=1_000_000, rounds=7, requests=300, nodes=1, seconds=0.5)
+    parser.add_argument("--followers", action="store_true", help="compare a follower with the leader")
+    parser.add_argument("--beside", type=os.path.abspath, help="another program, for --followers")
+    parser.add_argument("--link-ms", type=float, default=5, help="the round trip between the hosts (5)")
+    arguments = parser.parse_args()
+    run_benchmark(measure_followers if arguments.followers else measure_pages, arguments)
