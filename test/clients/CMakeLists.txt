@@ -86,6 +86,7 @@ coracle_suite(old_235bd97 OLD 235bd97
     ${upgrade}/old_way_back.py::test_a_repaired_directory_goes_back
     ${upgrade}/old_way_back.py::test_an_empty_and_a_recovered_cluster_go_back)
 coracle_suite(old_lost_entries OLD 235bd97 COMMAND ${pytest} ${upgrade}/old_lost_entries.py)
+coracle_suite(old_reads OLD 235bd97 COMMAND ${pytest} ${upgrade}/old_reads.py)
 foreach(release 5e71778 507965b fbb55ec bbb03b6 3e7bfdd 9ceb40b 235bd97)
   set(tier)
   if(release MATCHES "5e71778|507965b|fbb55ec|bbb03b6") # before 0.6.0
