@@ -94,8 +94,8 @@ static void answer_read(struct coracle_raft *raft, const struct raft_read *read)
  *   - A request may be late or repeated. Its answer serves only the reads that came before it was first sent,
  *     since it names the request's number. Each start of a server draws its first number anew.
  *   - A follower that has lost entries (lost.c) still has its term, and its reads wait until it has applied
- *     the index. A follower with an empty disk has a new id. Only an old copy of a disk takes a term back,
- *     and its server would confirm a round just as wrongly.
+ *     the index. A follower with an empty disk has a new id. One that has lost a synced term, as with an old
+ *     copy of its disk, would confirm a round just as wrongly, so a round would be no safer.
  *   - Followers of every version ask in this way, so the leader need not know their versions. */
 static bool is_confirmed_by_request(const struct coracle_raft *raft, const struct raft_peer *follower) {
   const uint32_t voters = (uint32_t)raft_is_voter(raft) + (uint32_t)follower->voter;
