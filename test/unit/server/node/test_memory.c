@@ -301,6 +301,7 @@ static void restart_full_node(bool has_snapshot) {
   set_left(w, follower, SOME_LEFT);
   assert_answer(w, follower, "GET", COLLECTION "/indexes/n", NULL, 200, "\"ready\"");
   assert_answer(w, leader, "PUT", COLLECTION "/indexes/m", NULL, 201, NULL);
+  world_run(w, NEWS_MS); /* the follower may answer before it has tried to build */
   assert_answer(w, follower, "GET", COLLECTION "/indexes/m", NULL, 200, "\"memory_short\"");
   world_free(w);
 }
