@@ -398,7 +398,7 @@ enum coracle_raft_role {
 
 struct coracle_raft_options {
   uint64_t id;                    /* this server; non-zero */
-  uint64_t seed;                  /* of the random election time-outs */
+  uint64_t seed;                  /* of election time-outs and numbers of requests; another at each start */
   uint32_t heartbeat_ms;          /* > 0 */
   uint32_t election_timeout_ms;   /* > heartbeat_ms; each wait is drawn from this to twice this */
   uint32_t append_bytes_max;      /* payload of one APPEND (at least one entry goes); 0: 1 MiB */
