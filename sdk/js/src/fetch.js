@@ -68,7 +68,7 @@ export const fetchTransport = {
   async send(node, { method, path, headers, body, lane }, seconds, signal, attempt) {
     const controller = new AbortController();
     const unlink = forwardAbort(signal, controller);
-    if (attempt) attempt.abandon = (cause) => controller.abort(cause);
+    if (attempt) attempt.abandon = controller.abort.bind(controller);
     const timer = startTimer(() => controller.abort(timeoutError(seconds)), seconds * 1000);
     const closes = now() < (closesUntil.get(node) ?? 0);
     try {

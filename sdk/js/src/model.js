@@ -142,21 +142,23 @@ export function groupReviver(collection) {
 export function withModels(tx) {
   /** @type {Record<'get' | 'add' | 'put' | 'queue', Function>} */
   const { get, add, put, queue } = tx;
-  tx.get = (collection, id, options) => {
-    const read = get.call(tx, collection, id, options);
-    if (modelOf(collection)) {
-      // This runs before the program gets the document. read.then() would count as the program's use of the read.
-      Promise.prototype.then.call(read, (document) => reviveDocument(collection, document), () => {});
-    }
-    return read;
+  /** @type {Pick<Transaction, 'get' | 'add' | 'put' | 'queue'>} */
+  const calls = {
+    get(collection, id, options) {
+      const read = get.call(tx, collection, id, options);
+      if (modelOf(collection)) {
+        // This runs before the program gets the document. read.then() would count as the program's use of the read.
+        Promise.prototype.then.call(read, (document) => reviveDocument(collection, document), () => {});
+      }
+      return read;
+    },
+    add: (collection, document, options) => add.call(tx, collection, fillForAdd(collection, document), options),
+    put: (collection, id, document, options) => put.call(tx, collection, id, fillForPut(collection, document), options),
+    queue(name, options) {
+      if (options?.model === undefined) return queue.call(tx, name);
+      const model = jobModel(check('The option model of tx.queue()', MODEL, options.model));
+      return queue.call(tx, { name, [MODEL_KEY]: model });
+    },
   };
-  tx.add = (collection, document, options) => add.call(tx, collection, fillForAdd(collection, document), options);
-  tx.put = (collection, id, document, options) =>
-    put.call(tx, collection, id, fillForPut(collection, document), options);
-  tx.queue = (name, options) => {
-    if (options?.model === undefined) return queue.call(tx, name);
-    const model = jobModel(check('The option model of tx.queue()', MODEL, options.model));
-    return queue.call(tx, { name, [MODEL_KEY]: model });
-  };
-  return tx;
+  return Object.assign(tx, calls);
 }

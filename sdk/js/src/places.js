@@ -39,10 +39,11 @@ export class Places {
         unlink();
         reject(signal.reason);
       });
-      waiter.admit = () => {
+      const admit = () => {
         unlink();
         resolve();
       };
+      waiter.admit = admit;
     });
   }
 

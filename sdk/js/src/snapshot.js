@@ -22,6 +22,7 @@ import { nextTask, now } from './time.js';
 /** @import { Coracle } from './client.js' */
 /** @import { Joins } from './joins.js' */
 /** @import { Matches, Page } from './matches.js' */
+/** @import { Turn } from './turns.js' */
 /** @import { Overlay } from './writes.js' */
 
 /** @typedef {{path: string, limit?: string, count?: unknown, guard?: unknown, fields?: string, etag?: string,
@@ -113,12 +114,10 @@ export class Snapshot {
   /** The collections of which the function has seen folded writes. @type {Set<string>} */
   folded = new Set();
   kinds;
-  /** May hold back the reads of a request, and return options for it.
-   *  @type {((reads: Map<string, Read>) => Promise<object | undefined>) | undefined} */
-  beforeReads;
-  /** @type {object | undefined} */
+  /** The turn's options for the next request. @type {object | undefined} */
   #nextOptions;
   #db;
+  #turn;
   #signal;
   /** @type {Set<ReadPromise>} */
   #pending = new Set();
@@ -138,9 +137,10 @@ export class Snapshot {
   #readDependencies = new ReadDependencies();
   #overlayDependencies = new OverlayDependencies();
 
-  /** @param {Coracle} db @param {AbortSignal} [signal] */
-  constructor(db, signal) {
+  /** @param {Coracle} db @param {Turn} turn which may hold back reads @param {AbortSignal} [signal] */
+  constructor(db, turn, signal) {
     this.#db = db;
+    this.#turn = turn;
     this.#signal = signal;
     this.kinds = schemaKindsOf(db);
     this.#hasContentEtags = now() >= (oldFormEnds.get(db) ?? 0);
@@ -350,7 +350,7 @@ export class Snapshot {
     const keys = reads.map(keyOfRead);
     // A read that is repeated keeps the limit that its etag belongs to.
     const wanted = new Map(keys.map((key, i) => [key, this.seen.get(key)?.read ?? reads[i]]));
-    this.#nextOptions = await this.beforeReads?.(wanted);
+    this.#nextOptions = await this.#turn.beforeReads(wanted, { takesLane: true });
     const added = [...wanted].filter(([key]) => !this.seen.has(key));
     requireFewReads(this.seen.size + added.length);
     // A document's revision says nothing about those that are joined to it.

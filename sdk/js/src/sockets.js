@@ -181,8 +181,9 @@ class SocketTransport {
     const pool = (pools[request.lane] ??= new Pool(node, request.lane, pools.addresses, this));
     return new Promise((resolve, reject) => {
       const call = new Call(request, seconds, resolve, reject);
-      if (signal) call.unlink = onAbort(signal, () => pool.abandon(call, new Error('The call was aborted.')));
-      if (attempt) attempt.abandon = (cause) => pool.abandon(call, cause);
+      const abandon = (/** @type {Error} */ cause) => pool.abandon(call, cause);
+      if (signal) call.unlink = onAbort(signal, () => abandon(new Error('The call was aborted.')));
+      if (attempt) attempt.abandon = abandon;
       pool.add(call);
     });
   }

@@ -110,8 +110,7 @@ export async function runTransaction(db, build, options, commit = (tx) => tx.com
   const turn = new Turn(db, signal, work);
   try {
     for (;;) {
-      const snapshot = new Snapshot(db, signal);
-      snapshot.beforeReads = (reads) => turn.beforeReads(reads, { takesLane: true });
+      const snapshot = new Snapshot(db, turn, signal);
       const tx = new Transaction(db, snapshot, turn, options);
       let isCommitting = false;
       try {

@@ -128,7 +128,8 @@ export class Turn {
   #commitLane;
   /** The tick in which it has begun to wait or to run. */
   #tick = 0;
-  #wake = () => {};
+  /** Ends its wait. @type {((value?: unknown) => void) | undefined} */
+  #wake;
   /** @type {ReturnType<typeof startTimer> | undefined} */
   #timer;
   #runBegan = now();
@@ -255,7 +256,7 @@ export class Turn {
     this.#mayBeEarly = false;
     this.#all.early.delete(this);
     if (this.#lines.length > 0) this.#moveTo(new Map());
-    this.#wake();
+    this.#wake?.();
     if (this.#all.early.size > 0) return;
     stopTimer(this.#all.tickTimer);
     this.#all.tickTimer = undefined;
@@ -342,8 +343,8 @@ export class Turn {
     this.#hasCollided = true;
     const [lines, began, signal, isEarly] = [this.#lines, now(), this.#signal, this.#all.early.has(this)];
     signal?.throwIfAborted();
-    const unlink = signal && onAbort(signal, () => this.#wake());
-    await new Promise((resolve) => (this.#wake = () => resolve(undefined)));
+    const unlink = signal && onAbort(signal, () => this.#wake?.());
+    await new Promise((resolve) => (this.#wake = resolve));
     unlink?.();
     signal?.throwIfAborted();
     this.#runBegan = now();
@@ -430,7 +431,7 @@ export class Turn {
     this.#isRunning = true;
     this.#tick = this.#all.tick;
     if (!this.#all.early.has(this)) this.#expireLater();
-    this.#wake();
+    this.#wake?.();
   }
 
   /** @param {Line} line */

@@ -79,7 +79,7 @@ export class QueueWorker {
   async step(stop) {
     if (this.#errors.length > 0) throw this.#errors.shift();
     const free = this.#options.concurrency - this.#running.size;
-    if (free === 0) return new Promise((resolve) => (this.#wake = () => resolve(undefined)));
+    if (free === 0) return new Promise((resolve) => (this.#wake = resolve));
     try {
       await this.#prepare(stop);
       if (stop.aborted) return;
