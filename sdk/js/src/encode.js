@@ -6,7 +6,7 @@ import { ID, check, checkOptions, describeValue, isOn, optionsOf } from './optio
 
 /** @import * as api from '../coracle.js' */
 
-const PLAIN_SEGMENT = /^[\w-]+$/;
+const PLAIN_TEXT = /^[\w-]+$/;
 
 /** Tells whether an object's own fields are its content. That is not so for an array, a Map or a promise.
  *  @param {any} value */
@@ -24,9 +24,14 @@ const jsonOf = (value) => (typeof value?.toJSON === 'function' ? value.toJSON(''
 /** Returns a copy of the value, as a node would get it. @param {unknown} value */
 export const copyAsJson = (value, field = '') => copyOfPlainData(value) ?? parse(stringify({ [field]: value }))[field];
 
-/** @param {any} name */
-export const segment = (name) =>
-  typeof name === 'string' && PLAIN_SEGMENT.test(name) ? name : encodeURIComponent(check('A name or an id', ID, name));
+/** Tells whether a value is a string that needs no escapes, in a URL or in JSON. @param {unknown} value */
+export const isPlainText = (value) => typeof value === 'string' && PLAIN_TEXT.test(value);
+
+/** @param {any} name @returns {string} */
+export function segment(name) {
+  if (isPlainText(name)) return name;
+  return Number.isSafeInteger(name) ? `${name}` : encodeURIComponent(check('A name or an id', ID, name));
+}
 
 /** Returns the name of a collection that may be given by its name. @param {any} collection */
 export const nameOf = (collection) =>
@@ -100,11 +105,11 @@ const INCREMENT = optionsOf('increment()', { min: AMOUNT, max: AMOUNT, from: AMO
 
 /** @param {[value?: api.Numeric | undefined, bounds?: api.Bounds | undefined]} given */
 export function increment(...given) {
-  const [value = 1, bounds] = given;
+  const value = given[0] === undefined ? 1 : given[0];
   if (given.length > 0 && given[0] === undefined) {
     warnOnce('increment(undefined) adds 1. Is a variable unset? To add 1, write increment(1).');
   }
-  const { min, max, from = 0 } = checkOptions(INCREMENT, bounds);
+  const { min, max, from = 0 } = checkOptions(INCREMENT, given[1]);
   return new Change({ op: 'increment', value: check('The value of increment()', AMOUNT, value), from, min, max });
 }
 
@@ -230,10 +235,17 @@ export function mergePatch(changes) {
   throw new TypeError(`The patch is ${describeValue(changes)}, but must be an object such as { status: "open" }.`);
 }
 
+/** @param {Record<string, unknown>} changes */
+function hasInnerObject(changes) {
+  for (const field in changes) if (typeof changes[field] === 'object' && changes[field] !== null) return true;
+  return false;
+}
+
 /** Returns a JSON patch if the patch is one, or has a change such as increment(). @param {any} changes */
 export function encodePatch(changes) {
   if (Array.isArray(changes)) return changes;
   if (isRecord(changes)) {
+    if (!hasInnerObject(changes)) return changes;
     const given = withoutUnsetElements(changes, true);
     return hasChange(given) ? appendOperations([], given, '', 0) : markElements(given, true);
   }

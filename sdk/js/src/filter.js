@@ -12,7 +12,7 @@
 // A node of 0.2.0 treats null and "null" as equal in ne, notIn, $or and a path with `*`. It also accepts a change by
 // filter whose only condition is an empty notIn.
 
-import { copyAsJson, nameOf } from './encode.js';
+import { copyAsJson, isPlainText, nameOf } from './encode.js';
 import { ExactNumber, stringify } from './json.js';
 import { TEXT, check, describeValue, isPlainObject } from './options.js';
 import { isDate, isSet } from './realms.js';
@@ -24,8 +24,8 @@ import { isDate, isSet } from './realms.js';
  *  @property {object} whole
  *  @property {string[] | undefined} released the query parameters for a node of 0.2.0, if it can take the filter */
 
-/** One condition, or one of $and, $or, $not and $has. `url` is missing if a URL cannot hold it, and may differ in
- *  corner cases unless `isExact`.
+/** One condition, or one of $and, $or, $not and $has. `entry` is its JSON. `url` is missing if a URL cannot hold it,
+ *  and may differ in corner cases unless `isExact`.
  *  @typedef {{entry: [string, unknown], url?: string[], isExact?: boolean}} Part */
 
 /** Where a filter stands. An `alternative` is directly in the outermost $or, and an `element` anywhere in an `any`.
@@ -41,25 +41,59 @@ const NEGATES = ['ne', 'notIn', 'notContains'];
 const ONLY_IN_JSON = ['isNull', 'eqCaseless', 'inCaseless', 'any'];
 const OPERATORS = ['eq', 'ne', 'any', ...TAKES_LIST, ...TAKES_BOOLEAN, ...TAKES_TEXT, ...COMPARES, ...SEARCHES];
 
-/** No mistake may drop a condition, since that would widen a delete. @param {unknown} filter @returns {Selection} */
-export function encodeFilter(filter) {
-  const parts = partsOf(filter, 'top');
-  /** @type {[string[], string[], Part[]]} */
-  const [conditions, released, inexact] = [[], [], []];
-  for (const part of parts) {
-    if (!part.isExact) inexact.push(part);
-    for (const condition of part.url ?? []) {
-      released.push(condition);
-      if (part.isExact) conditions.push(condition);
+/** The Selection of a program's filter. Most requests send only its conditions, so it makes the JSON on demand. */
+class EncodedFilter {
+  /** @type {string[]} */
+  conditions = [];
+  rest;
+  #parts;
+
+  /** @param {Part[]} parts */
+  constructor(parts) {
+    this.#parts = parts;
+    const inexact = [];
+    for (const part of parts) {
+      if (part.url && part.isExact) for (const condition of part.url) this.conditions.push(condition);
+      else inexact.push(part);
     }
+    this.rest = inexact.length > 0 ? joinParts(inexact) : undefined;
   }
-  return {
-    conditions,
-    rest: inexact.length > 0 ? joinParts(inexact) : undefined,
-    whole: joinParts(parts),
-    released: parts.every(({ url }) => url) ? released : undefined,
-  };
+
+  get whole() {
+    return joinParts(this.#parts);
+  }
+
+  get released() {
+    return this.#parts.every(({ url }) => url) ? this.#parts.flatMap(({ url }) => url ?? []) : undefined;
+  }
 }
+
+/** The Part of a condition that a URL can hold. Its JSON is made on demand, from values that nobody can change. */
+class UrlCondition {
+  #field;
+  #operator;
+  #values;
+  #isList;
+
+  /** @param {string} field @param {string} operator @param {unknown[]} values @param {boolean} isList
+   *  @param {string} suffix */
+  constructor(field, operator, values, isList, suffix) {
+    this.#field = field;
+    this.#operator = operator;
+    this.#values = values;
+    this.#isList = isList;
+    const { url, isExact } = conditionInUrl(field, operator, values, suffix);
+    this.url = url;
+    this.isExact = isExact;
+  }
+
+  get entry() {
+    return widenedEntry(this.#field, this.#operator, this.#values, this.#isList);
+  }
+}
+
+/** No mistake may drop a condition, since that would widen a delete. @param {unknown} filter @returns {Selection} */
+export const encodeFilter = (filter) => new EncodedFilter(partsOf(filter, 'top'));
 
 /** Returns the JSON of the filter of a join or a $has. @param {unknown} filter */
 export const encodeInnerFilter = (filter) => joinParts(partsOf(filter, 'nested'));
@@ -80,35 +114,37 @@ function joinParts(parts) {
 }
 
 /** @param {object} object */
-function entriesOf(object) {
+function keysOf(object) {
   const symbol = Object.getOwnPropertySymbols(object).find((key) => ({}).propertyIsEnumerable.call(object, key));
   if (symbol) throw new TypeError(`The filter has the key ${String(symbol)}. Fields and operators are strings.`);
-  return Object.entries(object);
+  return Object.keys(object);
 }
-
-/** @param {any} condition */
-const operatorsOf = (condition) => entriesOf(isPlainObject(condition) ? condition : { eq: condition });
 
 /** @param {any} filter @param {Place} place @returns {Part[]} */
 function partsOf(filter, place) {
   if (!isPlainObject(filter)) {
     throw new TypeError(`The filter is ${describeValue(filter)}, but must be an object, such as { status: "open" }.`);
   }
-  const parts = []; // flatMap() is several times slower.
-  for (const [key, value] of entriesOf(filter)) parts.push(...partsOfEntry(key, value, place));
+  const parts = [];
+  for (const key of keysOf(filter)) {
+    const value = filter[key];
+    if (isJunction(key, value, place)) {
+      parts.push(junctionPart(key, value, place));
+    } else if (isRelation(key, value)) {
+      parts.push(relationPart(value, place));
+    } else if (isPlainObject(value)) {
+      const operators = keysOf(value);
+      if (operators.length === 0) throw new TypeError(`The filter on "${key}" has no operator.`);
+      for (const operator of operators) parts.push(conditionPart(key, operator, value[operator], place));
+    } else if (place === 'element' && OPERATORS.includes(key)) {
+      parts.push(conditionPart(undefined, key, value, place));
+    } else if (Array.isArray(value)) {
+      throw new TypeError(`The filter on "${key}" is an array. Write { in: … } or { eq: … }.`);
+    } else {
+      parts.push(conditionPart(key, 'eq', value, place));
+    }
+  }
   return parts;
-}
-
-/** @param {string} key @param {any} value @param {Place} place @returns {Part[]} */
-function partsOfEntry(key, value, place) {
-  if (isJunction(key, value, place)) return [junctionPart(key, value, place)];
-  if (isRelation(key, value)) return [relationPart(value, place)];
-  const testsElement = place === 'element' && OPERATORS.includes(key) && !isPlainObject(value);
-  if (testsElement) return [conditionPart(undefined, key, value, place)];
-  if (Array.isArray(value)) throw new TypeError(`The filter on "${key}" is an array. Write { in: … } or { eq: … }.`);
-  const operators = operatorsOf(value);
-  if (operators.length === 0) throw new TypeError(`The filter on "${key}" has no operator.`);
-  return operators.map(([operator, operand]) => conditionPart(key, operator, operand, place));
 }
 
 /** @param {unknown} value */
@@ -147,8 +183,8 @@ export const isRelation = (key, value) => key === '$has' && isPlainObject(value)
 function relationPart(relation, place) {
   if (place === 'element') throw new TypeError('any does not take $has. Put a * into its field by, as in "tagIds.*".');
   const kind = 'one' in relation ? 'one' : 'many';
-  const unknown = entriesOf(relation).find(([name]) => ![kind, 'by', 'filter'].includes(name));
-  if (unknown) throw new TypeError(`$has with ${kind} takes only by and filter, but has "${unknown[0]}".`);
+  const unknown = keysOf(relation).find((name) => ![kind, 'by', 'filter'].includes(name));
+  if (unknown !== undefined) throw new TypeError(`$has with ${kind} takes only by and filter, but has "${unknown}".`);
   const by = check('The field by of $has', TEXT, relation.by);
   const filter = 'filter' in relation ? encodeInnerFilter(relation.filter) : undefined;
   return { entry: ['$has', { [kind]: nameOf(relation[kind]), by, filter }] };
@@ -165,10 +201,10 @@ function conditionPart(field, operator, operand, place) {
   }
   const isList = TAKES_LIST.includes(operator) && (Array.isArray(operand) || isSet(operand));
   const values = (isList ? [...operand] : [operand]).map((value) => checkedOperand(name, operator, value));
-  const entry = widenedEntry(field, operator, values, isList);
-  if (place === 'nested' || place === 'element' || ONLY_IN_JSON.includes(operator)) return { entry };
-  const { url, isExact } = conditionInUrl(name, operator, values, place === 'alternative' ? ':or' : '');
-  return { entry, url, isExact };
+  if (place === 'nested' || place === 'element' || ONLY_IN_JSON.includes(operator)) {
+    return { entry: widenedEntry(field, operator, values, isList) };
+  }
+  return new UrlCondition(name, operator, values, isList, place === 'alternative' ? ':or' : '');
 }
 
 /** @param {string | undefined} field @param {string} operator @param {unknown} operand @returns {Part['entry']} */
@@ -192,15 +228,22 @@ function widenedEntry(field, operator, values, isList) {
   return [NEGATES.includes(operator) ? '$and' : '$or', filters];
 }
 
-/** Strings keep their quotes, so that none is read as a number or a list.
- *  @param {string} field @param {string} operator @param {unknown[]} values @param {string} suffix */
+/** @param {string} text */
+const escaped = (text) => (isPlainText(text) ? text : encodeURIComponent(text));
+
+/** Strings keep their quotes, so that none is read as a number or a list. @param {unknown} value */
+function valueInUrl(value) {
+  if (Number.isSafeInteger(value)) return `${value}`;
+  return isPlainText(value) ? `%22${value}%22` : encodeURIComponent(stringify(value));
+}
+
+/** @param {string} field @param {string} operator @param {unknown[]} values @param {string} suffix */
 function conditionInUrl(field, operator, values, suffix) {
   // A URL cannot hold an empty list. Every document has an id, so this matches all of them, or none. Only in JSON can
   // a node see that an empty list would make a change select everything.
   if (values.length === 0) return { url: [`id:exists${suffix}=${operator === 'notIn'}`], isExact: operator !== 'notIn' };
-  const name = encodeURIComponent(field);
-  const texts = values.map((value) => (Number.isSafeInteger(value) ? `${value}` : encodeURIComponent(stringify(value))));
-  const url = [`${name}:${encodeURIComponent(operator)}${suffix}=${texts.join(',')}`];
+  const name = escaped(field);
+  const url = [`${name}:${escaped(operator)}${suffix}=${values.map(valueInUrl).join(',')}`];
   // In a URL, null also matches the string "null". A second condition excludes that, where one can be added.
   const meansText = values.includes(null) && !values.includes('null');
   const excludesText = meansText && (operator === 'eq' || operator === 'in') && !suffix && !field.includes('*');
@@ -212,6 +255,7 @@ function conditionInUrl(field, operator, values, suffix) {
 /** Returns a date as text, and any other value as it is. @param {string} field @param {string} operator
  *  @param {any} value */
 function checkedOperand(field, operator, value) {
+  if ((typeof value === 'string' || typeof value === 'number') && !TAKES_BOOLEAN.includes(operator)) return value;
   const advice = adviceOnOperand(field, operator, value);
   if (advice) throw new TypeError(`The filter on "${field}" has ${describeValue(value)} for ${operator}. ${advice}`);
   return isDate(value) ? value.toJSON() : value;
@@ -245,6 +289,7 @@ export function* conditionsOf(filter, place = 'top', isNegated = false) {
       for (const inner of [value].flat()) yield* conditionsOf(inner, 'nested', isNegated !== (field === '$not'));
       continue;
     }
-    for (const [operator, operand] of operatorsOf(value)) yield { field, operator, operand, isNegated };
+    const operators = isPlainObject(value) ? value : { eq: value };
+    for (const operator of keysOf(operators)) yield { field, operator, operand: operators[operator], isNegated };
   }
 }

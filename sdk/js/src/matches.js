@@ -75,14 +75,18 @@ async function sendInAnyForm(path, matches, send, sendInBody) {
   }
 }
 
+/** @param {string} condition */
+const unescaped = (condition) => (condition.includes('%') ? decodeURIComponent(condition) : condition);
+
 /** Returns a read of /v1/reads, which a transaction's check takes too. @param {Matches} matches */
-export function readOf({ name, selection: { conditions, rest, whole }, parameters }) {
+export function readOf({ name, selection, parameters }) {
+  const { conditions } = selection;
   /** @type {{path: string} & Record<string, any>} */
   const read = { path: segment(name) };
   // An index serves a range better as a condition than in JSON, where it has two alternatives.
   const hasWhere = conditions.length > 0 && conditions.join().length <= WHERE_BYTES_MAX;
-  if (hasWhere) read.where = conditions.map(decodeURIComponent);
-  read.filter = hasWhere ? rest : whole;
+  if (hasWhere) read.where = conditions.map(unescaped);
+  read.filter = hasWhere ? selection.rest : selection.whole;
   for (const parameter in parameters) {
     const value = parameters[parameter];
     if (isGiven(parameter, value)) read[parameter] = JSON_PARAMETERS.includes(parameter) ? value : String(value);

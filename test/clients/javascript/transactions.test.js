@@ -221,6 +221,16 @@ test('a patch keeps the fields of elements that the transaction has written itse
   }
 });
 
+test('a filter that is too long for conditions keeps the values that it had at the call', async () => {
+  const long = connect().collection('long');
+  await long.addAll([{ id: 'a' }, { id: 'b' }]);
+  const ids = ['a', ...Array.from({ length: 2000 }, (_, i) => `missing-${i}`)];
+  const list = long.list({ id: { in: ids } });
+  ids[0] = 'b';
+  assert.deepEqual(await list.toArray(), [{ id: 'a' }]);
+  assert.throws(() => long.list({ id: { in: [...ids, NaN] } }), /JSON has no NaN/);
+});
+
 test('the quick copy of a document equals the copy through its text', () => {
   const values = [
     { a: [1, -0, 0.1, null, 'é', { b: undefined, c: false }] }, { large: 2 ** 60 }, { when: new Date(0) }, [10n],
