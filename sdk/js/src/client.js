@@ -72,7 +72,8 @@ export class Coracle extends Cluster {
   /** @template R @param {(tx: Transaction) => R} build @param {api.TransactionOptions} [options] */
   async transaction(build, options) {
     const checked = checkOptions(TRANSACTION, options);
-    const [{ signal, combineWrites }, timestamps] = [checked, timestampsOf(checked)];
+    const { signal, combineWrites } = checked;
+    const timestamps = timestampsOf(checked);
     check('The first argument of transaction()', FUNCTION, build);
     return runTransaction(this, (tx) => build(withModels(tx)), { signal, combineWrites, timestamps, work: build });
   }

@@ -199,18 +199,18 @@ export class Collection {
   /** @param {unknown} filter @param {api.ListOptions<any>} [options] */
   list(filter = {}, options = undefined) {
     const wanted = listQuery('list', this, filter, options);
-    const pages = () => this.#pages(wanted);
+    const pages = () => pagesOf(wanted, (page) => fetchPage(this.#db, page));
     return {
       async *[Symbol.asyncIterator]() {
         for await (const { documents } of pages()) yield* documents;
       },
-      toArray: async () => (await allPages(pages())).documents,
+      toArray: async () => (await this.#allPages(wanted)).documents,
     };
   }
 
   /** @param {unknown} filter @param {api.ListOptions<any>} [options] */
   async page(filter = {}, options = undefined) {
-    return allPages(this.#pages(listQuery('page', this, filter, options)));
+    return this.#allPages(listQuery('page', this, filter, options));
   }
 
   /** @param {unknown} filter @param {api.PaginateOptions<any>} [options] */
@@ -220,7 +220,7 @@ export class Collection {
 
   /** @param {unknown} filter @param {api.FirstOptions<any>} [options] */
   async first(filter, options) {
-    return (await allPages(this.#pages(listQuery('first', this, filter, options)))).documents[0];
+    return (await this.#allPages(listQuery('first', this, filter, options))).documents[0];
   }
 
   /** @type {Methods['explain']} */
@@ -230,17 +230,17 @@ export class Collection {
 
   /** @type {Methods['count']} */
   async count(filter = {}, options = undefined) {
-    return (await allPages(this.#pages(countQuery(this, filter, options)))).total;
+    return (await this.#allPages(countQuery(this, filter, options))).total;
   }
 
   /** @type {Methods['groups']} */
   async groups(filter, options) {
-    return (await allPages(this.#pages(groupsQuery(this, filter, options)))).documents;
+    return (await this.#allPages(groupsQuery(this, filter, options))).documents;
   }
 
   /** @param {Query} wanted */
-  #pages(wanted) {
-    return pagesOf(wanted, (page) => fetchPage(this.#db, page));
+  #allPages(wanted) {
+    return allPages(wanted, (page) => fetchPage(this.#db, page));
   }
 
   /** @type {Methods['patchAll']} */

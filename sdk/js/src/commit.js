@@ -18,8 +18,9 @@ import { blameOldNode } from './versions.js';
 
 /** @typedef {{method: string, path: string, etag?: string, writes?: object[]}} Step */
 
-const FOLDED_COMMIT = { Prefer: `${MINIMAL.Prefer}, folded` };
-const FOLDED_WITH_DOCUMENTS = { Prefer: 'folded' };
+// The headers of a commit, by what its response has.
+const WITHOUT_DOCUMENTS = { plain: MINIMAL, folded: { Prefer: `${MINIMAL.Prefer}, folded` } };
+const WITH_DOCUMENTS = { plain: {}, folded: { Prefer: 'folded' } };
 
 /** Tells whether the leader needs ordered writes, or is too old for them or for a content check.
  *  @param {unknown} error @param {Step[]} operations @returns {error is CoracleError} */
@@ -44,7 +45,7 @@ function closingOperations(write) {
  *  @param {(reply: api.Reply) => void} [receive] asks for the stored documents, and gets the response */
 export async function sendCommit(db, operations, isFolded, options, timestamps, receive) {
   const { signal } = options;
-  const [plain, folded] = receive ? [{}, FOLDED_WITH_DOCUMENTS] : [MINIMAL, FOLDED_COMMIT];
+  const { plain, folded } = receive ? WITH_DOCUMENTS : WITHOUT_DOCUMENTS;
   const headers = { 'Idempotency-Key': newKey(), ...(isFolded ? folded : plain) };
   const path = `/v1/transactions${query({ timestamps })}`;
   const send = (/** @type {Step[]} */ some) =>

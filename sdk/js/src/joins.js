@@ -55,6 +55,7 @@ function encodeJoin(name, part) {
 
 /** Returns nothing if there is no join. @param {Joins} [joins] @returns {Joins | undefined} */
 export function encodeJoins(joins) {
+  if (!joins) return undefined;
   const parts = givenJoins(joins).map(([name, part]) => [name, encodeJoin(name, part)]);
   return parts.length > 0 ? Object.fromEntries(parts) : undefined;
 }
@@ -90,6 +91,7 @@ export function documentReviver(collection, joins) {
  *  @param {unknown} collection @param {{expand?: Record<string, unknown>, join?: Joins}} options
  *  @returns {((row: any) => void) | undefined} */
 export function rowReviver(collection, { expand, join }, hasScores = false) {
+  if (!expand && !join && !modelOf(collection)) return undefined;
   const targets = Object.entries(expand ?? {}).filter(([, target]) => modelOf(target));
   const reviveOwn = documentReviver(collection, join);
   if (!reviveOwn && targets.length === 0) return undefined;

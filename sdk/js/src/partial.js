@@ -69,6 +69,10 @@ export class PartialElements {
   /** @type {(ElementOrigin & {patched: string[]})[]} */
   #reused = [];
 
+  get areReused() {
+    return this.#reused.length > 0;
+  }
+
   /** @param {string} path @param {string} fields @param {object} document @param {Overlay} [overlay] of the read */
   noteRead(path, fields, document, overlay) {
     if (!/[./]/.test(fields)) return;

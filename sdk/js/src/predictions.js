@@ -4,10 +4,13 @@
 /** @import { Read } from './snapshot.js' */
 
 /** The keys of the reads that a transaction surely changes, of those that it may change, and of the others that its
- *  commit checks. All are empty if it only reads. @typedef {[string[], string[], string[]]} Changes */
+ *  commit checks. All are empty if it only reads.
+ *  @typedef {{sure: string[], possible: string[], checked: string[]}} Changes */
 
 /** How many more transactions must write, and must change each read, until the client expects that again.
  *  @typedef {{untilWrites: number, untilChanges: number[]}} History */
+
+/** A read's key, and those of the documents that it names. @typedef {{key: string, documents: string[]}} NamedRead */
 
 const PREDICTED_REQUESTS_MAX = 4;
 const PREDICTED_READS_MAX = 64; // of one request
@@ -30,7 +33,7 @@ const countDown = (left, hasHappened) => (hasHappened ? Math.max(left - 1, 0) : 
 export class Predictor {
   #histories;
   #shape;
-  /** @type {{shape: string, reads: {key: string, documents: string[]}[]}[]} */
+  /** @type {{shape: string, reads: NamedRead[]}[]} */
   #requests = [];
 
   /** @param {Map<string, History>} histories of the client, by shape @param {Function} [work] the program's function */
@@ -44,34 +47,36 @@ export class Predictor {
    *  @param {Map<string, Read>} wanted the reads of its next request, by their keys @returns {Changes | undefined} */
   predict(wanted) {
     if (this.#requests.length >= PREDICTED_REQUESTS_MAX || wanted.size > PREDICTED_READS_MAX) return undefined;
+    /** @type {NamedRead[]} */
     const reads = [];
     this.#shape += '\n';
-    for (const [key, read] of wanted) {
+    wanted.forEach((read, key) => {
       const withoutId = read.path.slice(0, read.path.indexOf('/') + 1) || read.path;
       this.#shape += ` ${withoutId}?${read.fields ?? ''}`;
       reads.push({ key, documents: documentKeys(key, read) });
-    }
+    });
     this.#requests.push({ shape: this.#shape, reads });
 
     const history = this.#histories.get(this.#shape);
     if (!history || history.untilWrites > 0) return undefined;
     /** @type {Changes} */
-    const [sure, possible, checked] = [[], [], []];
-    for (const [i, { key, documents }] of reads.entries()) {
+    const changes = { sure: [], possible: [], checked: [] };
+    reads.forEach(({ key, documents }, i) => {
       if (history.untilChanges[i] === 0) {
-        sure.push(...documents);
-        possible.push(key);
+        changes.sure.push(...documents);
+        changes.possible.push(key);
       } else {
-        checked.push(key, ...documents);
+        changes.checked.push(key, ...documents);
       }
-    }
-    return [sure, possible, checked];
+    });
+    return changes;
   }
 
   /** @param {Changes} changes of a run @param {boolean} wasSlow Then the next transaction gets no prediction. */
-  learn([sure, possible, checked], wasSlow) {
+  learn({ sure, possible, checked }, wasSlow) {
     if (this.#requests.length === 0) return;
-    const [changed, writes] = [new Set(sure), sure.length + possible.length + checked.length > 0];
+    const changed = new Set(sure);
+    const writes = sure.length + possible.length + checked.length > 0;
     if (this.#histories.size > HISTORIES_MAX) this.#histories.clear();
     for (const { shape, reads } of this.#requests) {
       const last = this.#histories.get(shape);

@@ -162,32 +162,71 @@ function nextPageSize({ parameters }, { documents: { length }, examined }, size)
   return examined > COSTLY_FACTOR * length ? Math.min(examined, LONG_PAGE_MAX) : PAGE_MAX;
 }
 
-/** Yields pages until the limit is reached. A node ends a page early if it is large.
- *  @param {Query} wanted @param {(page: Matches) => Page | Promise<Page>} fetch @returns {AsyncGenerator<Page>} */
-export async function* pagesOf(wanted, fetch) {
-  const seen = canRepeat(wanted) ? new SeenIds(wanted) : undefined;
-  const fieldsSince = new FieldsSince();
-  for (let left = wanted.limit, size = PAGE_MAX, position = {}; ; ) {
-    const request = pageRequest(wanted, left, { ...position, ...seen?.parameters }, size);
-    request.fieldsSince = fieldsSince;
-    const page = finishPage(wanted, await fetch(request), left);
+/** Asks for pages until the limit is reached. A node ends a page early if it is large. */
+class Pager {
+  hasMore = true;
+  #wanted;
+  #seen;
+  #fieldsSince = new FieldsSince();
+  #left;
+  #size = PAGE_MAX;
+  /** @type {object | undefined} */
+  #position;
+
+  /** @param {Query} wanted */
+  constructor(wanted) {
+    this.#wanted = wanted;
+    this.#seen = canRepeat(wanted) ? new SeenIds(wanted) : undefined;
+    this.#left = wanted.limit;
+  }
+
+  nextRequest() {
+    const request = pageRequest(this.#wanted, this.#left, this.#position, this.#size);
+    Object.assign(request.parameters, this.#seen?.parameters);
+    request.fieldsSince = this.#fieldsSince;
+    return request;
+  }
+
+  /** Returns the page as the caller gets it. @param {Page} fetched for the last request */
+  receive(fetched) {
+    const page = finishPage(this.#wanted, fetched, this.#left);
+    const seen = this.#seen;
     if (seen) {
-      size = nextPageSize(wanted, page, size);
+      this.#size = nextPageSize(this.#wanted, page, this.#size);
       page.documents = page.documents.filter((row) => seen.isNew(row));
     }
-    yield page;
-    left -= page.documents.length;
-    if (left === 0 || page.next === null) return;
-    position = wanted.isGrouped ? { offset: page.next } : { after: page.next, offset: undefined, count: false };
+    const { next } = page;
+    this.#left -= page.documents.length;
+    this.#position = this.#wanted.isGrouped ? { offset: next } : { after: next, offset: undefined, count: false };
+    this.hasMore = this.#left !== 0 && next !== null;
+    return page;
   }
 }
 
-/** @param {Query} wanted @param {number} left @param {object} [position] @returns {Matches} */
+/** @param {Query} wanted @param {(page: Matches) => Promise<Page>} fetch @returns {AsyncGenerator<Page>} */
+export async function* pagesOf(wanted, fetch) {
+  const pager = new Pager(wanted);
+  while (pager.hasMore) yield pager.receive(await fetch(pager.nextRequest()));
+}
+
+/** @param {Query} wanted @param {(page: Matches) => Promise<Page>} fetch */
+export async function allPages(wanted, fetch) {
+  const pager = new Pager(wanted);
+  const { documents, count } = pager.receive(await fetch(pager.nextRequest()));
+  while (pager.hasMore) {
+    for (const row of pager.receive(await fetch(pager.nextRequest())).documents) documents.push(row);
+  }
+  return { documents, total: count };
+}
+
+/** @param {Query} wanted @param {number} left @param {object} [position]
+ *  @returns {Matches & {isGrouped?: boolean}} */
 export function pageRequest(wanted, left, position, size = PAGE_MAX) {
-  const limit = wanted.isGrouped ? left : Math.min(left, size);
+  const { name, selection, isGrouped, signal, attemptSeconds, retrySeconds, fieldsSince } = wanted;
+  const limit = isGrouped ? left : Math.min(left, size);
   // In Node.js 20, a spread that is followed by a new field is several times slower than this.
   const parameters = Object.assign({}, wanted.parameters, { limit: limit === Infinity ? undefined : limit }, position);
-  return { ...wanted, parameters };
+  return { name, selection, parameters, isGrouped, signal, attemptSeconds, retrySeconds, fieldsSince };
 }
 
 /** @param {Query} wanted @param {Page} page @param {number} left @returns {Page} */
@@ -210,12 +249,4 @@ function shapePage({ isGrouped, periods, hasScores, parameters }, page, left) {
   // Without words there are no scores, but the caller expects the same shape.
   const rows = parameters.expand ? documents : documents.map((document) => ({ document }));
   return { ...page, documents: rows.map((row) => ({ ...row, score: 0 })) };
-}
-
-/** @param {AsyncIterable<Page>} pages */
-export async function allPages(pages) {
-  const all = [];
-  for await (const page of pages) all.push(page);
-  const documents = all.length === 1 ? all[0].documents : all.flatMap((page) => page.documents);
-  return { documents, total: all[0].count };
 }

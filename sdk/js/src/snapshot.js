@@ -32,6 +32,9 @@ import { nextTask, now } from './time.js';
  *  @typedef {{read: Read, resolve: (result: any) => void, reject: (error: unknown) => void,
  *             isAlone?: boolean}} Reader */
 
+/** A read in a request. Unless it `isWanted`, the request only confirms its etag. An earlier read has that `etag`.
+ *  @typedef {{key: string, read: Read, isWanted: boolean, etag: string | null | undefined}} Asked */
+
 const READS_MAX = 1000;
 const REPEATED_READS_MAX = 16; // So many earlier reads cost less than the risk of a second request.
 const PARTIAL_REQUESTS_MAX = 2; // If writes touch an omitted read so often, the next request has all reads.
@@ -58,6 +61,12 @@ function listOfOwnDocuments(collection, readers) {
   const overlay = [...readers.values()].flatMap(({ read }) => read.overlay ?? []);
   return { path: collection, filter, count: false, limit: `${readers.size}`, overlay };
 }
+
+/** @param {string} key @param {Read} read @returns {Asked} */
+const newlyAsked = (key, read) => ({ key, read, isWanted: true, etag: undefined });
+
+/** @param {Asked} asked */
+const isNewLongRead = ({ read, etag }) => etag === undefined && isLongRead(read);
 
 /** @param {number} count of different reads */
 function requireFewReads(count) {
@@ -161,7 +170,8 @@ export class Snapshot {
     return async (page) => {
       const read = readOf(page);
       if (overlay) read.overlay = overlay;
-      const result = await this.read('count' in read ? { ...read, limit: `${Math.min(left, LONG_PAGE_MAX)}` } : read);
+      if ('count' in read) read.limit = `${Math.min(left, LONG_PAGE_MAX)}`;
+      const result = await this.read(read);
       left -= result.documents.length;
       return result;
     };
@@ -202,7 +212,8 @@ export class Snapshot {
     this.#lateErrors = [];
     for (;;) {
       await nextTask();
-      const used = [...this.#required.splice(0), ...[...this.#pending].filter((read) => read.isUsed)];
+      const used = this.#required.splice(0);
+      for (const read of this.#pending) if (read.isUsed) used.push(read);
       if (used.length === 0) break;
       await Promise.all(used);
     }
@@ -271,6 +282,7 @@ export class Snapshot {
 
   /** Notes a conflict if the function has seen folded writes of a table. */
   checkFolded() {
+    if (this.folded.size === 0) return;
     const table = [...this.folded].find((collection) => this.kinds.of(collection) === 'table');
     if (table === undefined || this.conflict) return;
     const detail = `"${table}" has become a table, which the transaction's reads did not show. It had no effect.`;
@@ -349,9 +361,15 @@ export class Snapshot {
     this.#requireOpen();
     const keys = reads.map(keyOfRead);
     // A read that is repeated keeps the limit that its etag belongs to.
-    const wanted = new Map(keys.map((key, i) => [key, this.seen.get(key)?.read ?? reads[i]]));
+    /** @type {Map<string, Read>} */
+    const wanted = new Map();
+    keys.forEach((key, i) => wanted.set(key, this.seen.get(key)?.read ?? reads[i]));
     this.#nextOptions = await this.#turn.beforeReads(wanted, { takesLane: true });
-    const added = [...wanted].filter(([key]) => !this.seen.has(key));
+    /** @type {Asked[]} */
+    const added = [];
+    wanted.forEach((read, key) => {
+      if (!this.seen.has(key)) added.push(newlyAsked(key, read));
+    });
     requireFewReads(this.seen.size + added.length);
     // A document's revision says nothing about those that are joined to it.
     const triesAlone = this.seen.size > REPEATED_READS_MAX && reads.every((read) => isDocumentRead(read) && !read.join);
@@ -396,9 +414,9 @@ export class Snapshot {
     let sent = this.#overlayDependencies.unknownEntries(read, overlay);
     for (;;) {
       const marked = sent.map((own) => (this.checkedPaths.has(own.path) ? { ...own, checked: true } : own));
-      const wanted = new Map([[OVERLAID_KEY, { ...read, overlay: marked }]]);
+      const added = [newlyAsked(OVERLAID_KEY, { ...read, overlay: marked })];
       try {
-        const result = (await this.#fetchAll(wanted, [...wanted])).get(OVERLAID_KEY);
+        const result = (await this.#fetchAll(new Map(), added)).get(OVERLAID_KEY);
         const needed = this.#overlayDependencies.neededEntries(read, overlay, sent, result.dependencies);
         if (needed.length === sent.length) return { result, sent };
         sent = needed;
@@ -414,7 +432,7 @@ export class Snapshot {
   /** Returns the results only if the documents have not changed since the last confirmation.
    *  @param {Map<string, Read>} wanted */
   async #fetchUnchanged(wanted) {
-    const { results, revision } = await this.#send([...wanted], wanted);
+    const { results, revision } = await this.#send(Array.from(wanted, ([key, read]) => newlyAsked(key, read)));
     this.#requireOpen();
     // A missing document has no revision, and neither has a read with a content etag.
     const isUnchanged = results.every((result) => (result.revision ?? revision) <= this.#revision);
@@ -422,26 +440,28 @@ export class Snapshot {
   }
 
   /** Returns the results, or throws if an earlier read has changed.
-   *  @param {Map<string, Read>} wanted @param {[string, Read][]} added those that are not among the earlier reads */
+   *  @param {Map<string, Read>} wanted @param {Asked[]} added those that are not among the earlier reads */
   async #fetchAll(wanted, added) {
     const since = this.seen.size > REPEATED_READS_MAX ? this.#revision : undefined;
     for (let attempts = 0; ; attempts++) {
       const earlier = this.#readsToRepeat(wanted, attempts);
-      const all = [...earlier, ...added];
-      const reply = await this.#fetch(all, wanted, since);
+      const all = earlier.concat(added);
+      const reply = await (all.some(isNewLongRead) ? this.#sendShortFirst(all, since) : this.#send(all, since));
       this.#requireOpen();
-      const changed = earlier.find(([key], i) => this.seen.get(key)?.etag !== reply.results[i].etag);
-      if (changed) throw this.outdate([...this.seen.keys()].indexOf(changed[0]));
-      const resultOf = new Map(all.map(([key], i) => [key, reply.results[i]]));
+      const changed = earlier.find(({ etag }, i) => etag !== reply.results[i].etag);
+      if (changed) throw this.outdate([...this.seen.keys()].indexOf(changed.key));
+      /** @type {Map<string, any>} */
+      const resultOf = new Map();
+      all.forEach(({ key }, i) => resultOf.set(key, reply.results[i]));
 
       if (since !== undefined) {
         const touched = this.#readDependencies.noteWrites(reply);
         if (!touched) this.#overlayDependencies.clear(); // A schema may have changed.
         const confirmsAll = earlier.length === this.seen.size || touched?.every((key) => resultOf.has(key));
         if (!confirmsAll) continue;
-        for (const [key, { dependencies }] of resultOf) {
+        resultOf.forEach(({ dependencies }, key) => {
           if (key !== OVERLAID_KEY) this.#readDependencies.noteResult(key, dependencies);
-        }
+        });
       }
       this.#revision = reply.revision;
       return resultOf;
@@ -453,42 +473,42 @@ export class Snapshot {
   #readsToRepeat(wanted, attempts) {
     const { omissible } = this.#readDependencies;
     const omits = attempts < PARTIAL_REQUESTS_MAX && 2 * omissible.size >= this.seen.size;
-    /** @type {[string, Read][]} */
+    /** @type {Asked[]} */
     const reads = [];
-    this.seen.forEach(({ read }, key) => {
-      if (!omits || !omissible.has(key) || wanted.has(key)) reads.push([key, read]);
+    this.seen.forEach(({ read, etag }, key) => {
+      const isWanted = wanted.has(key);
+      if (!omits || !omissible.has(key) || isWanted) reads.push({ key, read, isWanted, etag });
     });
     return reads;
   }
 
   /** Most lists fit a short page, which every node gives. A longer list is read again as a whole, since it would have
-   *  to stay unchanged between two pages. @param {[string, Read][]} all @param {Map<string, Read>} wanted
-   *  @param {number} [since] */
-  async #fetch(all, wanted, since) {
-    const isLong = all.map(([key, read]) => !this.seen.has(key) && isLongRead(read));
+   *  to stay unchanged between two pages. @param {Asked[]} all @param {number} [since] */
+  async #sendShortFirst(all, since) {
+    const isLong = all.map(isNewLongRead);
     const limit = `${PAGE_MAX}`;
-    /** @type {[string, Read][]} */
-    const shortened = all.map(([key, read], i) => [key, isLong[i] ? { ...read, limit } : read]);
-    const short = await this.#send(shortened, wanted, since);
+    const shortened = all.map((asked, i) => (isLong[i] ? newlyAsked(asked.key, { ...asked.read, limit }) : asked));
+    const short = await this.#send(shortened, since);
     const isCut = short.results.some((page, i) => isLong[i] && page.next && page.documents.length === PAGE_MAX);
     try {
-      return isCut ? await this.#send(all, wanted, since) : short;
+      return isCut ? await this.#send(all, since) : short;
     } catch (error) {
       if (error instanceof CoracleError && REFUSED_READS.includes(error.status ?? 0)) return short;
       throw error;
     }
   }
 
-  /** Asks only for the etags of the reads that are not `wanted`. Nodes of 0.3.0 cannot do that for a list, and those
+  /** Asks only for the etags of the reads that are not wanted. Nodes of 0.3.0 cannot do that for a list, and those
    *  of 0.4.0 take only true for a guard, and have no content etags.
-   *  @param {[string, Read][]} all @param {Map<string, Read>} wanted
+   *  @param {Asked[]} all
    *  @param {number} [since] asks for the writes after this revision @returns {ReturnType<typeof fetchReads>} */
-  async #send(all, wanted, since) {
-    const brief = all.map(([key, given]) => {
+  async #send(all, since) {
+    // In Node.js 20, a spread that is followed by a new field is several times slower than Object.assign().
+    const brief = all.map(({ read: given, isWanted }) => {
       const read = given.etag && !this.#hasContentEtags ? { ...given, etag: undefined } : given;
-      if (wanted.has(key)) return read.guard && this.#hasOldGuard ? { ...read, guard: true } : read;
-      if (isDocumentRead(read)) return read.etag || read.join ? read : { ...read, fields: 'id' };
-      return { ...read, guard: undefined, documents: this.#hasOldNode ? undefined : false };
+      if (isWanted) return read.guard && this.#hasOldGuard ? { ...read, guard: true } : read;
+      if (isDocumentRead(read)) return read.etag || read.join ? read : Object.assign({}, read, { fields: 'id' });
+      return Object.assign({}, read, { guard: undefined, documents: this.#hasOldNode ? undefined : false });
     });
     const headers = since === undefined ? undefined : { Prefer: `written-since=${since}` };
     const options = { signal: this.#signal, headers, ...this.#nextOptions };
@@ -502,7 +522,7 @@ export class Snapshot {
       else if (!this.#hasOldGuard && String(error).includes('guard of a read must be')) this.#hasOldGuard = true;
       else if (this.#hasContentEtags && String(error).includes('unknown field "etag"')) this.#leaveContentEtags();
       else throw error;
-      return this.#send(all, wanted, since);
+      return this.#send(all, since);
     }
   }
 

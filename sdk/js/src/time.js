@@ -41,9 +41,8 @@ let lastId = 0n;
 
 /** Returns a ULID that is greater than the one before. */
 export function newId() {
-  const [high, low] = [randomWord(), randomWord()];
   const time = BigInt(Date.now()) << 80n;
-  lastId = (time > lastId ? time : lastId) + (BigInt(high) << 32n) + BigInt(low) + 1n;
+  lastId = (time > lastId ? time : lastId) + (BigInt(randomWord()) << 32n) + BigInt(randomWord()) + 1n;
   let id = '';
   for (const digit of lastId.toString(32)) id += '0123456789ABCDEFGHJKMNPQRSTVWXYZ'[parseInt(digit, 32)];
   return id.padStart(26, '0');
@@ -52,7 +51,8 @@ export function newId() {
 /** Returns a function that tells the milliseconds since now. It uses two clocks, since the monotonic one may stand
  *  still while the machine sleeps, and the other one may be set back. */
 export function stopwatch() {
-  const [monotonic, wall] = [now(), Date.now()];
+  const monotonic = now();
+  const wall = Date.now();
   return () => Math.max(now() - monotonic, Date.now() - wall);
 }
 
@@ -106,7 +106,8 @@ export function nextTask() {
   if (!environment.MessageChannel) return pause(0);
   return new Promise((resolve) => {
     const { port1, port2 } = new MessageChannel();
-    port1.onmessage = () => resolve(port1.close());
+    const end = () => resolve(port1.close());
+    port1.onmessage = end;
     port2.postMessage(0);
   });
 }

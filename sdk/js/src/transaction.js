@@ -15,7 +15,7 @@ import {
   ANY, FIELD_NAMES, ID, NO_JOINS, NO_MATCH, WRITE, check, checkOptions, isOn, optionsOf, orNull,
 } from './options.js';
 import { PartialElements } from './partial.js';
-import { allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
+import { allPages, countQuery, groupsQuery, listQuery } from './queries.js';
 import { NewIds, reserveIds } from './serial.js';
 import { Snapshot } from './snapshot.js';
 import { newId, nextTask } from './time.js';
@@ -30,6 +30,7 @@ import { Writes } from './writes.js';
 /** @import { Joins } from './joins.js' */
 /** @import { Lock } from './lock.js' */
 /** @import { Kind } from './options.js' */
+/** @import { Changes } from './predictions.js' */
 /** @import { Query } from './queries.js' */
 /** @import { Overlay } from './writes.js' */
 
@@ -116,7 +117,8 @@ export async function runTransaction(db, build, options, commit = (tx) => tx.com
       try {
         const result = await build(tx);
         await snapshot.settle(() => tx.combine());
-        if (await turn.giveWay(...tx.readsItChanges())) continue;
+        const { sure, possible, checked } = tx.readsItChanges();
+        if (await turn.giveWay(sure, possible, checked)) continue;
         isCommitting = true;
         await commit(tx);
         turn.succeed((key) => snapshot.seen.get(key)?.etag, tx.writtenPaths());
@@ -182,8 +184,10 @@ export class Transaction {
 
   /** @param {unknown} collection @param {api.Id} id @param {{join?: Joins}} [options] */
   get(collection, id, options) {
-    const [part, name] = [partParameters('get', options), nameOf(collection)];
-    const [path, join] = [`${segment(name)}/${segment(id)}`, encodeJoins(options?.join)];
+    const part = partParameters('get', options);
+    const name = nameOf(collection);
+    const path = `${segment(name)}/${segment(id)}`;
+    const join = encodeJoins(options?.join);
     if (!join) return this.#snapshot.track(this.#get(name, path, String(id), part));
     const reviveAll = documentReviver(collection, options?.join);
     return this.#snapshot.track(this.#getJoined(name, { path, join }, part, reviveAll));
@@ -233,7 +237,8 @@ export class Transaction {
 
   /** @param {unknown} collection @param {Iterable<api.Id>} ids @param {object} [options] */
   getMany(collection, ids, options) {
-    const [part, moment] = [partParameters('getMany', options), this.#now()];
+    const part = partParameters('getMany', options);
+    const moment = this.#now();
     const list = (/** @type {object} */ filter) => this.#list(listQuery('list', collection, filter), part, moment);
     return this.#snapshot.track(getByIds(ids, list));
   }
@@ -298,7 +303,7 @@ export class Transaction {
     if (wanted.limit === 0 && wanted.parameters.count === false) return Promise.resolve({ documents: [], total: 0 });
     const names = [wanted.name, ...(wanted.expanded ?? []), ...relatedTo(wanted)];
     if (names.some((name) => this.#written.has(segment(name)))) return this.#readOverlaid(wanted, moment, names);
-    const all = allPages(pagesOf(wanted, this.#snapshot.pageReader(wanted.limit)));
+    const all = allPages(wanted, this.#snapshot.pageReader(wanted.limit));
     if (moment.changes.length === 0) return all;
     return all.then(async (result) =>
       (await this.#missedChange(moment.changes, names)) ? this.#readOverlaid(wanted, moment, names) : result,
@@ -310,8 +315,8 @@ export class Transaction {
     const steps = await this.#stepsBefore(moment, names);
     if (relatedTo(wanted).length > 0) requireNoWrites(steps);
     return this.#writes.readOverlaid(steps, async (overlay) => {
-      const all = await allPages(pagesOf(wanted, this.#snapshot.pageReader(wanted.limit, overlay)));
-      return { ...all, overlay };
+      const { documents, total } = await allPages(wanted, this.#snapshot.pageReader(wanted.limit, overlay));
+      return { documents, total, overlay };
     });
   }
 
@@ -578,22 +583,23 @@ export class Transaction {
     return this.#writes.combine(({ index }) => this.#errors.has(index));
   }
 
-  /** Returns the keys of the reads that its writes seem sure to change, of those that they may change, and of the
-   *  others that the commit checks. @returns {[string[], string[], string[]]} */
+  /** Tells which of its reads the writes change. */
   readsItChanges() {
-    /** @type {[string[], string[], string[]]} */
-    const [sure, possible, checked] = [[], [], []];
-    for (const [key, { read }] of this.#snapshot.seen) {
+    /** @type {Changes} */
+    const changes = { sure: [], possible: [], checked: [] };
+    if (this.#writes.steps.length === 0) return changes;
+    const { sure, possible, checked } = changes;
+    this.#snapshot.seen.forEach(({ read }, key) => {
       const write = this.#written.get(read.path)?.write;
       if (write) (read.path.includes('/') && changesFields(write, read.fields) ? sure : possible).push(key);
       else if (relatedCollections(read).some((name) => this.#written.has(segment(name)))) possible.push(key);
-      else if (this.#writes.steps.length > 0) checked.push(key);
-    }
+      else checked.push(key);
+    });
     // Lists with different filters meet in the lines of the documents that they have read and change.
-    for (const [key, isPartial] of this.#isPartial) {
+    this.#isPartial.forEach((isPartial, key) => {
       if (!isPartial && this.#written.has(key) && !this.#snapshot.seen.has(key)) sure.push(key);
-    }
-    return [sure, possible, checked];
+    });
+    return changes;
   }
 
   writtenPaths() {
@@ -603,7 +609,7 @@ export class Transaction {
   /** Without writes there is nothing to send, since the last read has confirmed all others.
    *  @param {(reply: api.Reply) => void} [receive] gets the response, with the stored documents */
   async commit(receive) {
-    const [db, signal, snapshot] = [this.#db, this.#signal, this.#snapshot];
+    const snapshot = this.#snapshot;
     this.#isSent = true;
     for (;;) {
       snapshot.checkFolded();
@@ -611,9 +617,9 @@ export class Transaction {
       const { writes, isFolded } = this.#writes.operations();
       if (writes.length === 0) return;
       for (const { path, body } of this.#dotted) {
-        await rejectPathsInDocument(db, `/v1/collections/${path}`, body, signal);
+        await rejectPathsInDocument(this.#db, `/v1/collections/${path}`, body, this.#signal);
       }
-      await this.#partialElements.check(db, signal);
+      if (this.#partialElements.areReused) await this.#partialElements.check(this.#db, this.#signal);
 
       // The writes can change their form without another run of the function. The checks cannot.
       const refusal = await this.#send(writes, isFolded, receive);

@@ -6,7 +6,7 @@
 import { Predictor } from './predictions.js';
 import { now, onAbort, pause, startTimer, stopTimer } from './time.js';
 
-/** @import { History } from './predictions.js' */
+/** @import { Changes, History } from './predictions.js' */
 /** @import { Lane, Options } from './request.js' */
 /** @import { Read } from './snapshot.js' */
 
@@ -35,6 +35,12 @@ const RECENT_WRITES_MAX = 4096;
 
 /** Clients share their connections, and so these. @type {Lane[]} */
 const freeLanes = Array.from({ length: TURN_LANES }, (_, i) => /** @type {Lane} */ (`turn ${i}`));
+
+/** In most lines a transaction is alone. @param {Turn[]} turns @param {Turn} turn */
+function removeTurn(turns, turn) {
+  if (turns.length === 1) turns.pop();
+  else turns.splice(turns.indexOf(turn), 1);
+}
 
 /** The transactions that contend for one read. */
 class Line {
@@ -158,7 +164,7 @@ export class Turn {
    *  @param {Map<string, Read>} reads by their keys @returns {Promise<Options | undefined>} */
   async beforeReads(reads, { takesLane = false } = {}) {
     const changes = this.#mayBeEarly && this.#predictor.predict(reads);
-    const modes = changes && this.#modesFor(...changes);
+    const modes = changes && this.#modesFor(changes);
     if (!modes) return undefined;
     for (const key of modes.keys()) {
       const waiting = this.#all.lines.get(key)?.waiting.length ?? 0;
@@ -177,8 +183,8 @@ export class Turn {
   async giveWay(sure, possible = [], checked = []) {
     this.#endRun();
     this.#checked = checked;
-    this.#predictor.learn([sure, possible, checked], this.#runMs > EARLY_TICKS * this.#all.tickMs);
-    const modes = this.#modesFor(sure, possible, []);
+    this.#predictor.learn({ sure, possible, checked }, this.#runMs > EARLY_TICKS * this.#all.tickMs);
+    const modes = this.#modesFor({ sure, possible, checked: [] });
     if (!modes) return false;
     // A finished run is worth more than a prediction. But where others wait, the run is probably outdated.
     for (const key of sure) {
@@ -235,7 +241,8 @@ export class Turn {
 
   /** @param {(key: string) => unknown} [etagOf] @param {Iterable<string>} paths that the commit has written */
   succeed(etagOf, paths = this.#modes.keys()) {
-    const [all, time] = [this.#all, now()];
+    const all = this.#all;
+    const time = now();
     if (all.writtenAt.size > RECENT_WRITES_MAX) all.writtenAt.clear();
     for (const path of paths) all.writtenAt.set(path, time);
     if (!this.#isRunning) return;
@@ -263,10 +270,10 @@ export class Turn {
   }
 
   /** Returns its modes together with those for these Changes, or nothing if it needs no further turn.
-   *  @param {string[]} sure @param {string[]} possible @param {string[]} checked */
-  #modesFor(sure, possible, checked) {
+   *  @param {Changes} changes */
+  #modesFor({ sure, possible, checked }) {
     const { lines, writtenAt } = this.#all;
-    const changed = [...sure, ...possible.filter((key) => lines.has(key))];
+    const changed = sure.concat(possible.filter((key) => lines.has(key)));
     const exclusive = changed.filter((key) => this.#modes.get(key) !== 'exclusive');
     const isBusy = (/** @type {string} */ key) => (lines.has(key) ? !lines.get(key)?.isSlow : writtenAt.has(key));
     const shared = checked.filter((key) => isBusy(key) && !this.#modes.has(key));
@@ -341,7 +348,10 @@ export class Turn {
     this.#moveTo(modes);
     if (this.#isRunning) return false;
     this.#hasCollided = true;
-    const [lines, began, signal, isEarly] = [this.#lines, now(), this.#signal, this.#all.early.has(this)];
+    const lines = this.#lines;
+    const signal = this.#signal;
+    const isEarly = this.#all.early.has(this);
+    const began = now();
     signal?.throwIfAborted();
     const unlink = signal && onAbort(signal, () => this.#wake?.());
     await new Promise((resolve) => (this.#wake = resolve));
@@ -357,31 +367,48 @@ export class Turn {
   #moveTo(modes) {
     stopTimer(this.#timer);
     for (const line of this.#lines) {
-      const turns = this.#isRunning ? line.running : line.waiting;
-      turns.splice(turns.indexOf(this), 1);
-      if (this.#isRunning && this.#shares(line)) line.sharing--;
+      removeTurn(this.#isRunning ? line.running : line.waiting, this);
+      if (this.#isRunning && line.sharing > 0 && this.#shares(line)) line.sharing--;
     }
-    const lines = [...modes.keys()].map((key) => this.#all.lineOf(key));
-    for (const { waiting } of lines) {
-      let position = waiting.length;
-      while (position > 0 && waiting[position - 1].#ticket > this.#ticket) position--;
-      waiting.splice(position, 0, this);
+    const changed = this.#lines.slice();
+    this.#lines = [];
+    for (const key of modes.keys()) {
+      const line = this.#all.lineOf(key);
+      this.#waitIn(line);
+      this.#lines.push(line);
+      changed.push(line);
     }
-    const changed = [...this.#lines, ...lines];
-    [this.#lines, this.#modes, this.#isRunning, this.#tick] = [lines, modes, false, this.#all.tick];
+    this.#modes = modes;
+    this.#isRunning = false;
+    this.#tick = this.#all.tick;
     this.#readLane = undefined;
     this.#startNext(changed);
   }
 
+  /** @param {Line} line */
+  #waitIn({ waiting }) {
+    let position = waiting.length;
+    while (position > 0 && waiting[position - 1].#ticket > this.#ticket) position--;
+    if (position === waiting.length) waiting.push(this);
+    else waiting.splice(position, 0, this);
+  }
+
   /** @param {Line[]} changed the lines in which a turn may have come */
   #startNext(changed) {
+    /** One transaction is often first in many of these lines, and is examined only once. @type {Turn | undefined} */
+    let blocked;
     for (const line of changed) {
-      const first = line.waiting[0];
+      const first = line.waiting.at(0);
       if (!first) {
         if (line.running.length === 0) this.#all.remove(line);
-      } else if (first.#lines.every((each) => each.waiting[0] === first) && first.#fits()) {
+      } else if (first === blocked || first.#lines.some((each) => each.waiting[0] !== first) || !first.#fits()) {
+        blocked = first;
+      } else {
+        blocked = undefined;
         first.#start(changed);
-        for (const each of first.#lines) if (first.#shares(each)) Turn.#startSharers(each, changed);
+        for (const each of first.#lines) {
+          if (each.waiting.length > 0 && first.#shares(each)) Turn.#startSharers(each, changed);
+        }
       }
     }
   }
@@ -404,6 +431,7 @@ export class Turn {
   #blockers() {
     const blockers = [];
     for (const line of this.#lines) {
+      if (line.running.length === 0) continue;
       const shares = this.#shares(line);
       if (line.running.length - (shares ? line.sharing : 0) < line.width) continue;
       for (const other of line.running) if (!shares || !other.#shares(line)) blockers.push(other);
@@ -421,10 +449,10 @@ export class Turn {
 
   /** @param {Line[]} changed gets the lines in which another transaction may now be first */
   #start(changed) {
-    const [blocker] = this.#blockers();
+    const blocker = this.#blockers().at(0);
     this.#readLane = blocker && blocker.#commitLane;
     for (const line of this.#lines) {
-      line.waiting.splice(line.waiting.indexOf(this), 1);
+      removeTurn(line.waiting, this);
       this.#runIn(line);
       changed.push(line);
     }

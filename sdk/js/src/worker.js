@@ -22,7 +22,7 @@ import { Lease, RENEW_AFTER } from './lease.js';
 import { Lock } from './lock.js';
 import { fetchPage } from './matches.js';
 import { reviveDocument } from './model.js';
-import { allPages, pagesOf } from './queries.js';
+import { allPages } from './queries.js';
 import { newId, now } from './time.js';
 import { Watch } from './watch.js';
 
@@ -57,6 +57,7 @@ export class QueueWorker {
   #ran = new Set();
   /** The errors of jobs that could not be given up. step() throws them. @type {unknown[]} */
   #errors = [];
+  /** @type {(value?: unknown) => void} */
   #wake = () => {};
   #nextLook = 0;
   #claimsAtOnce = 1; // grows while claims find jobs
@@ -272,7 +273,7 @@ export class QueueWorker {
     const parameters = { fields: 'id,state,worker,tries,due', with: 'revision', count: false };
     const selection = encodeFilter({ state: 'running', due: { exists: true }, tries: { exists: true } });
     const wanted = { name: this.#jobs.name, selection, parameters, limit: Infinity, signal };
-    const { documents: running } = await allPages(pagesOf(wanted, (page) => fetchPage(this.#db, page)));
+    const { documents: running } = await allPages(wanted, (page) => fetchPage(this.#db, page));
     const workers = this.#db.collection(`${this.#jobs.name}.workers`).list({}, { fields: 'id', signal });
     const living = new Set(running.length > 0 ? (await workers.toArray()).map(({ id }) => id) : []);
     for (const { document: job, revision } of running) {

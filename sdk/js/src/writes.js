@@ -9,7 +9,7 @@ import { Conflict, CoracleError, hasCode } from './errors.js';
 import { getByIds } from './ids.js';
 import { stringify } from './json.js';
 import { applyPatch } from './patch.js';
-import { allPages, listQuery, pagesOf } from './queries.js';
+import { allPages, listQuery } from './queries.js';
 
 /** @import { Base, Write, WriteStep } from './combine.js' */
 /** @import { Snapshot } from './snapshot.js' */
@@ -321,7 +321,7 @@ export class Writes {
   async #listBases(name, filter) {
     const wanted = listQuery('list', name, filter);
     wanted.parameters.with = 'revision';
-    const { documents } = await allPages(pagesOf(wanted, this.#snapshot.pageReader(wanted.limit)));
+    const { documents } = await allPages(wanted, this.#snapshot.pageReader(wanted.limit));
     return documents.map((row) => ({ ...row, id: row.document.id }));
   }
 }
