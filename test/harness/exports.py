@@ -21,6 +21,7 @@ from process import run
 Document = dict[str, Any]
 TARGETS = ["sqlite", pytest.param("postgresql", marks=pytest.mark.long)]
 CHANGES_OF_IDS = "is text, since it has both", "has text, like the ids", "has integers, like the ids"
+MIXED = " has no type, since it has both strings and numbers"
 NUMBERS = itertools.count()  # of files and schemas
 
 
@@ -147,8 +148,13 @@ class Sqlite(Exported):
     def rows(self, table: str) -> list[Document]:
         readers: dict[str, Callable[[Any], Any]] = {
             "JSON TEXT": parse, "BOOLEAN": {0: False, 1: True}.__getitem__, "REAL": lambda n: Decimal(repr(n)),
-            "BLOB": lambda blob: base64.b64encode(blob).decode(), "": lambda n: Decimal(str(n))}
+            "BLOB": lambda blob: base64.b64encode(blob).decode(), "": lambda n: Decimal(str(n)),
+            "mixed": lambda value: value if isinstance(value, str) else Decimal(repr(value))}
         types = self.types(table)
+        # Only the report tells whether the text in a column without a type stands for strings or for numbers.
+        for collection, _, note in (note.partition(": ") for note in self.report["converted"]):
+            if self.table_of(collection) == table and note.endswith(MIXED):
+                types[note.removesuffix(MIXED)] = "mixed"
         return [{name: readers[kind](value) if value is not None and kind in readers else value
                  for (name, kind), value in zip(types.items(), row)}
                 for row in self.sql(f"SELECT * FROM {quoted(table)}")]

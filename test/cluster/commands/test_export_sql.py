@@ -131,6 +131,28 @@ def test_numbers(export: Export, backup: Callable[..., Path]) -> None:
         assert list(db.types("nested").values()) == ["bigint", "json", "json", "jsonb"]
 
 
+def test_strings_beside_numbers(export: Export, backup: Callable[..., Path]) -> None:
+    """Goal: SQLite gets such a column back as an import has found it, with its default and its unique index."""
+    notes = [7, "7", Decimal("2.5"), 2**62 + 1, "null", "", "Oar"]
+    db = export_and_compare(export, backup(
+        table("notes", {"note": {"type": ["string", "number"], "default": "007"}}),
+        *({"collection": name, "unique": "caseless", "index": "note"} for name in ("notes", "twins")),
+        *rows("notes", *({"note": note} for note in notes)),
+        *rows("rounded", {"note": "oar"}, {"note": 2**63}),
+        *rows("twins", {"note": "oar"}, {"note": 1}, {"note": Decimal("1.0")})))
+    if not isinstance(db, Sqlite):
+        assert db.types("notes")["note"] == "jsonb"
+        return
+    db.sql("INSERT INTO notes DEFAULT VALUES")
+    assert db.sql("SELECT quote(note) FROM notes") == [
+        (text,) for text in ("7", "'7'", "2.5", str(2**62 + 1), "'null'", "''", "'Oar'", "'007'")]
+    for twin in "7.0", "'OAR'":
+        with pytest.raises(Refused):
+            db.sql(f"INSERT INTO notes (note) VALUES ({twin})")
+    assert db.has_note("twins: the uniqueness of note: the rows have duplicates", "left_behind")
+    assert db.types("rounded")["note"] == "JSON TEXT"
+
+
 def test_the_rows_decide(export: Export, backup: Callable[..., Path]) -> None:
     long = random.Random(1).randbytes(3000).hex()
     schema = {"required": ["n"], "properties": {
@@ -151,7 +173,8 @@ def test_the_rows_decide(export: Export, backup: Callable[..., Path]) -> None:
         "children: the fields without a column are in the JSON column other_fields",
         "kept: at is text, since some of its values lack the declared format",
         "kept: blob is text, since some of its values lack the declared format",
-        "kept: n is JSON, since it has several types",
+        "kept: n has no type, since it has both strings and numbers" if isinstance(db, Sqlite)
+        else "kept: n is JSON, since it has several types",
         "mixed: id is text, since it has both strings and integers"]
     too_long = "children: the unique index on long: some values are too long for PostgreSQL's indexes"
     assert db.report["left_behind"][:-1] == [

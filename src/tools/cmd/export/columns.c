@@ -28,13 +28,16 @@ static enum column_type type_of_ids(const struct export_field *id) {
   return id->values.has_non_integer ? COLUMN_DECIMAL : COLUMN_INTEGER;
 }
 
-static enum column_type type_of_values(const struct export_field *field) {
+static enum column_type type_of_values(const struct export_plan *plan, const struct export_field *field) {
   const struct seen_values *seen = &field->values;
   const unsigned declared = declared_kinds(field), kinds = declared | seen->kinds;
   if (kinds == 0 && !field->is_listed) return COLUMN_TEXT;
   if (kinds == KIND_TEXT) return seen->has_other_string ? COLUMN_TEXT : field->string_type;
   if (kinds == KIND_BOOLEAN) return COLUMN_BOOLEAN;
   if (seen->has_non_jsonb) return COLUMN_UNPARSED_JSON;
+  /* A number that SQLite would round must be text, and could then not be told from a string. */
+  if (kinds == (KIND_NUMBER | KIND_TEXT) && plan->target == TARGET_SQLITE && !seen->has_rounded)
+    return COLUMN_MIXED;
   if (kinds != KIND_NUMBER) return COLUMN_JSON;
   if (!seen->has_non_integer && (declared == 0 || field->declared.is_integer)) return COLUMN_INTEGER;
   return seen->has_non_double ? COLUMN_DECIMAL : COLUMN_DOUBLE;
@@ -49,7 +52,7 @@ static void choose_type(struct export_plan *plan, struct export_table *table, st
     export_see_value(plan, field, default_json);
   }
   field->holds_ids = field == table->id;
-  field->type = field->holds_ids ? type_of_ids(field) : type_of_values(field);
+  field->type = field->holds_ids ? type_of_ids(field) : type_of_values(plan, field);
   if (field->type != COLUMN_TIME) field->defaults_to_now = false;
 }
 
@@ -98,6 +101,8 @@ static void note_type(struct export_plan *plan, const struct export_table *table
     change = "is json, since jsonb and numeric cannot hold U+0000 or so large a number";
   else if (column->type == COLUMN_JSON && has_several_kinds)
     change = "is JSON, since it has several types";
+  else if (column->type == COLUMN_MIXED)
+    change = "has no type, since it has both strings and numbers";
   else if (column->type == COLUMN_DECIMAL && plan->target == TARGET_SQLITE)
     change = "has no type, and holds as text the numbers that SQLite would round";
   else if (column->type == COLUMN_TEXT && column->values.kinds == (KIND_NUMBER | KIND_TEXT))

@@ -29,6 +29,7 @@ enum column_type {
   COLUMN_INTEGER, /* of 64 bits */
   COLUMN_DOUBLE,
   COLUMN_DECIMAL, /* a double would change some of its numbers */
+  COLUMN_MIXED,   /* strings and numbers, which only SQLite holds side by side */
   COLUMN_TIME,
   COLUMN_DATE,
   COLUMN_BLOB,
@@ -44,6 +45,7 @@ struct seen_values {
   bool has_other_string;         /* that lacks the field's string_type */
   bool has_non_integer;          /* a number that is no integer of 64 bits */
   bool has_non_double;           /* a number that a double would change */
+  bool has_rounded;              /* a number that is both, so SQLite has no type for it */
   bool has_non_jsonb;            /* a value that PostgreSQL cannot parse */
   char *id_with_nul;             /* of the first document whose string has U+0000, or NULL; owned */
 };
@@ -195,6 +197,8 @@ void export_rows_open(struct export_rows *, struct export_plan *, struct export_
 bool export_rows_next(struct export_rows *);
 void export_rows_close(struct export_rows *);
 
+/* Returns true if the column can have text, whose case an index may ignore. */
+bool export_holds_text(const struct export_field *column);
 /* Returns a value as its column holds it: a string's text, a blob's bytes, an integer's digits, or else the
  * JSON. The result may be in the buffer, and its .at is never NULL. */
 struct slice export_value_text(const struct export_field *column, struct slice json, struct bytes *buffer);

@@ -126,8 +126,11 @@ void export_see_value(struct export_plan *plan, struct export_field *field, stru
     seen->has_other_string = !has_string_type(field->string_type, json, &plan->scratch);
   if (type == JSON_NUMBER && !seen->has_non_integer)
     seen->has_non_integer = !fits_integer(field, json, &plan->scratch);
-  if (type == JSON_NUMBER && plan->target == TARGET_SQLITE && !seen->has_non_double)
-    seen->has_non_double = !export_fits_double(json, &plan->scratch);
+  if (type == JSON_NUMBER && plan->target == TARGET_SQLITE && !seen->has_rounded &&
+      !export_fits_double(json, &plan->scratch)) {
+    seen->has_non_double = true;
+    seen->has_rounded = !export_read_integer(json, &(int64_t){0});
+  }
   if (plan->target == TARGET_POSTGRESQL && !seen->has_non_jsonb)
     seen->has_non_jsonb = export_has_nul(json) || !all_numbers_fit_numeric(json);
 }
@@ -206,6 +209,10 @@ void export_rows_close(struct export_rows *rows) {
   spool_reader_close(&rows->reader);
   bytes_close(&rows->other_fields);
   free(rows->values);
+}
+
+bool export_holds_text(const struct export_field *column) {
+  return column->type == COLUMN_TEXT || column->type == COLUMN_MIXED;
 }
 
 struct slice export_value_text(const struct export_field *column, struct slice json, struct bytes *buffer) {

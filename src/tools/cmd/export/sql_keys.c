@@ -218,18 +218,23 @@ void export_append_reference_rules(const struct export_field *column, struct byt
 /* ---- Indexes ---- */
 
 /* Appends bytes that are equal if the values are equal in the index. */
-static void append_key(const struct export_field *column, struct slice text, bool is_caseless,
-                       struct bytes *key) {
+static void append_key(const struct export_field *column, struct slice json, bool is_caseless,
+                       struct bytes *buffer, struct bytes *key) {
   enum { NUMBER_KEY_EXTRA_BYTES = 8 };
+  const struct slice text = export_value_text(column, json, buffer);
+  const bool is_number = column->type == COLUMN_INTEGER || column->type == COLUMN_DOUBLE ||
+                         column->type == COLUMN_DECIMAL ||
+                         (column->type == COLUMN_MIXED && json_type(json) == JSON_NUMBER);
+  bytes_append(key, &is_number, sizeof is_number);
   const size_t begin = key->n;
-  if (column->type == COLUMN_INTEGER || column->type == COLUMN_DOUBLE || column->type == COLUMN_DECIMAL) {
+  if (is_number) {
     const size_t room = text.n + NUMBER_KEY_EXTRA_BYTES;
     const size_t n = json_number_key(text, bytes_reserve(key, room), room);
     key->n += n;
   } else {
     bytes_append_slice(key, text);
   }
-  if (is_caseless && column->type == COLUMN_TEXT)
+  if (is_caseless && !is_number && export_holds_text(column))
     for (size_t i = begin; i < key->n; i++)
       if (key->data[i] >= 'A' && key->data[i] <= 'Z') key->data[i] += 'a' - 'A';
   const size_t length = key->n - begin;
@@ -246,8 +251,7 @@ static bool has_duplicates(struct export_plan *plan, struct export_table *table,
       size_t n = 0;
       for (; n < index->columns_n && rows.values[index->columns[n]->position].at != NULL; n++) {
         const struct export_field *column = index->columns[n];
-        const struct slice text = export_value_text(column, rows.values[column->position], &plan->scratch);
-        append_key(column, text, index->is_caseless, &key);
+        append_key(column, rows.values[column->position], index->is_caseless, &plan->scratch, &key);
       }
       /* A row with a NULL conflicts with none. */
       is_found = n == index->columns_n && !key_set_add(&keys, export_hash(plan, slice_of_bytes(&key)));
@@ -280,8 +284,7 @@ static const char *find_columns(struct export_plan *plan, struct export_table *t
 
 static bool has_text(const struct export_index *index, bool with_nul) {
   for (size_t i = 0; i < index->columns_n; i++)
-    if (index->columns[i]->type == COLUMN_TEXT &&
-        (!with_nul || index->columns[i]->values.id_with_nul != NULL))
+    if (export_holds_text(index->columns[i]) && (!with_nul || index->columns[i]->values.id_with_nul != NULL))
       return true;
   return false;
 }

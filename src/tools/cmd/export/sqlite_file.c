@@ -7,6 +7,7 @@ static const char *const TYPES[] = {
     [COLUMN_TEXT] = " TEXT",   [COLUMN_BOOLEAN] = " BOOLEAN", [COLUMN_INTEGER] = " INTEGER",
     [COLUMN_DOUBLE] = " REAL", [COLUMN_DECIMAL] = "",         [COLUMN_TIME] = " DATETIME",
     [COLUMN_DATE] = " DATE",   [COLUMN_BLOB] = " BLOB",       [COLUMN_JSON] = " JSON TEXT",
+    [COLUMN_MIXED] = "",
 };
 
 struct sqlite_writer {
@@ -50,7 +51,8 @@ static void append_name(struct bytes *sql, const char *before, const struct byte
 }
 
 /* Returns SQLITE_INTEGER and so on. A column without a type stores each value as it is bound. */
-static int storage_class(const struct export_field *column, struct slice text, struct bytes *buffer) {
+static int storage_class(const struct export_field *column, struct slice json, struct slice text,
+                         struct bytes *buffer) {
   switch (column->type) {
   case COLUMN_BOOLEAN:
   case COLUMN_INTEGER:
@@ -58,6 +60,8 @@ static int storage_class(const struct export_field *column, struct slice text, s
   case COLUMN_DOUBLE:
     return SQLITE_FLOAT;
   case COLUMN_DECIMAL:
+  case COLUMN_MIXED:
+    if (column->type == COLUMN_MIXED && json_type(json) == JSON_STRING) return SQLITE_TEXT;
     if (export_read_integer(text, &(int64_t){0})) return SQLITE_INTEGER;
     return export_fits_double(text, buffer) ? SQLITE_FLOAT : SQLITE_TEXT;
   case COLUMN_BLOB:
@@ -69,8 +73,9 @@ static int storage_class(const struct export_field *column, struct slice text, s
 
 static void append_default(struct sqlite_writer *writer, const struct export_field *column) {
   struct bytes *sql = &writer->sql, buffer = {0};
-  const struct slice text = export_value_text(column, slice_of_bytes(&column->default_json), &buffer);
-  const int class = storage_class(column, text, &writer->plan->scratch);
+  const struct slice json = slice_of_bytes(&column->default_json);
+  const struct slice text = export_value_text(column, json, &buffer);
+  const int class = storage_class(column, json, text, &writer->plan->scratch);
   bytes_append_string(sql, " DEFAULT ");
   if (class == SQLITE_TEXT) {
     append_quoted(sql, '\'', text);
@@ -119,7 +124,7 @@ static bool create_indexes(struct sqlite_writer *writer, const struct export_tab
     append_name(sql, " ON ", &table->sql_name);
     for (size_t j = 0; j < index->columns_n; j++) {
       append_name(sql, j == 0 ? " (" : ", ", &index->columns[j]->sql_name);
-      if (index->is_caseless && index->columns[j]->type == COLUMN_TEXT)
+      if (index->is_caseless && export_holds_text(index->columns[j]))
         bytes_append_string(sql, " COLLATE NOCASE");
     }
     bytes_append_string(sql, ");");
@@ -137,7 +142,7 @@ static int bind_value(struct sqlite_writer *writer, sqlite3_stmt *insert, const 
   if (column->type == COLUMN_BOOLEAN) return sqlite.bind_int64(insert, at, json_type(json) == JSON_TRUE);
   const struct slice text = export_value_text(column, json, buffer);
   int64_t integer = 0;
-  switch (storage_class(column, text, &writer->plan->scratch)) {
+  switch (storage_class(column, json, text, &writer->plan->scratch)) {
   case SQLITE_INTEGER:
     export_read_integer(text, &integer);
     return sqlite.bind_int64(insert, at, integer);
