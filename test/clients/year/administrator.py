@@ -1,9 +1,11 @@
-"""The administrator types commands, and leaders die while they run. After a failure, the administrator does only what
-the manual says."""
+"""The administrator types commands, and leaders die and disks fail while they run. After a failure, the administrator
+does only what the manual says."""
 
 import collections
 import json
 import random
+import re
+import shlex
 import signal
 import subprocess
 import time
@@ -12,6 +14,7 @@ from typing import Any
 
 from client import DEADLINE_S, wait_until
 from cluster import Cluster
+from disks import Disks
 from node import Node
 from process import begin, kill_together, run
 
@@ -19,33 +22,47 @@ INTERRUPTED, INCOMPLETE = (1, 5, -signal.SIGKILL), 4  # exit statuses
 UNDOS_MAX = 50
 FAULTS = {"dead leader": 4, "dead leader and command": 3, "dead cluster": 2, "frozen leader": 1}  # with their weights
 # A fault comes after up to so many changes of progress().
-CHANGES_MAX = {"import": 12, "restore": 6, "undo": 2, "declarations": 2, "delete": 1, "backup": 0, "forget": 0}
+CHANGES_MAX = {
+    "import": 12, "merge": 1, "restore": 6, "undo": 3, "declarations": 2, "delete": 1, "backup": 0, "forget": 0,
+    "export": 0, "schema": 1, "drop": 3, "index": 0, "reference": 0,
+}
+BAD_DISK_SHARE = 0.1  # of the faults, which come just after some damage
 
 
 class Administrator:
     def __init__(self, cluster: Cluster, dice: random.Random, documents: int) -> None:
         self.cluster, self.dice, self.documents = cluster, dice, documents
         self.counts: collections.Counter[str] = collections.Counter()
+        self.disks = Disks(cluster, dice, self.counts)
 
-    def connection(self) -> list[str]:
+    def connected(self, words: Sequence[Any]) -> list[Any]:
+        """A command that Coracle has printed names its cluster already."""
+        if "--secret-file" in words:
+            return [*words]
         addresses = ",".join(node.address for node in self.dice.sample(self.cluster.nodes, 3))
-        return [f"--node={addresses}", f"--secret-file={self.cluster.folder / 'secret'}"]
+        return [*words, f"--node={addresses}", f"--secret-file={self.cluster.folder / 'secret'}"]
 
     def calmly(self, *words: Any, status: int | None = 0) -> subprocess.CompletedProcess[str]:
-        return run(self.cluster.folder, *words, *self.connection(), status=status)
+        return run(self.cluster.folder, *self.connected(words), status=status)
+
+    def declarations(self) -> str:
+        return self.calmly("declarations", "dump").stdout
 
     def progress(self, node: Node) -> object:
         """Returns a value that changes as a command proceeds, but seldom by the clerks' few writes."""
-        counts, *declared = (
-            node.get(f"/v1/{name}?consistency=stale").json() for name in ("collections", "schemas", "references")
+        counts, first_article, *declared = (
+            node.get(f"/v1/{name}?consistency=stale").json()
+            for name in ("collections", "collections/articles/1", "schemas", "references", "indexes")
         )
-        return 8 * sum(each["count"] for each in counts) // self.documents, declared
+        return 8 * sum(each["count"] for each in counts) // self.documents, first_article.get("cents"), declared
 
-    def strike(self, leader: Node, command: subprocess.Popen[str]) -> None:
+    def strike(self, leader: Node, kind: str, command: subprocess.Popen[str]) -> None:
         """Takes the leader away in one of several ways, and waits until the cluster is whole again."""
         (fault,) = self.dice.choices([*FAULTS], [*FAULTS.values()])
         self.counts[fault] += 1
-        self.counts["during a command"] += command.poll() is None
+        if has_bad_disk := self.dice.random() < BAD_DISK_SHARE:
+            self.disks.harm()
+        self.counts[f"faults during {kind}"] += command.poll() is None
         print(f"({fault})")
         if fault == "frozen leader":
             leader.pause()
@@ -58,26 +75,32 @@ class Administrator:
             kill_together(victims)
             for node in victims:
                 node.start()
+        if has_bad_disk:
+            self.disks.wait_repaired()
         self.cluster.wait_formed()
 
-    def under_fire(self, *words: Any, again_with: Sequence[str] = (), accepted: Sequence[int] = (0,)) -> str:
-        """Strikes during a command, and returns its output. After an interruption, one repetition must do."""
+    def attempt(self, *words: Any) -> tuple[int, str]:
+        """Strikes during a command, and returns its exit status and output."""
         print("$ coracle", *words)
-        leader = self.cluster.wait_leader()
-        seen, changes_left = self.progress(leader), self.dice.randint(0, CHANGES_MAX[words[0]])
-        with begin(self.cluster.folder, *words, *self.connection()) as command:
+        leader, kind = self.cluster.wait_leader(), "merge" if "--by" in words else words[0]
+        seen, changes_left = self.progress(leader), self.dice.randint(0, CHANGES_MAX[kind])
+        with begin(self.cluster.folder, *self.connected(words)) as command:
             try:
                 while changes_left and command.poll() is None:
                     time.sleep(0.002)
                     previous, seen = seen, self.progress(leader)
                     changes_left -= previous != seen
                 time.sleep(0.03 * self.dice.random() ** 3)
-                self.strike(leader, command)
+                self.strike(leader, kind, command)
                 output = "".join(command.communicate(timeout=DEADLINE_S))
             finally:
                 command.kill()
-        status = command.returncode
-        print(f"{output}exit status {status}")
+        print(f"{output}exit status {command.returncode}")
+        return command.returncode, output
+
+    def under_fire(self, *words: Any, again_with: Sequence[str] = (), accepted: Sequence[int] = (0,)) -> str:
+        """Returns the command's output. After an interruption, one repetition must do."""
+        status, output = self.attempt(*words)
         if status in INTERRUPTED:
             self.counts[f"repeated {words[0]}"] += 1
             again = self.calmly(*words, *again_with, status=None)
@@ -94,8 +117,9 @@ class Administrator:
         return wait_until("a number", lambda: self.cluster.wait_leader().request("POST", path).json()["first"])
 
     def find_history(self, since: int, until: int) -> tuple[Node, list[dict[str, Any]]]:
-        """Returns a node that has these revisions, and their rows. A snapshot from the leader leaves a gap."""
-        for node in self.dice.sample(self.cluster.nodes, 3):
+        """Returns a node that has these revisions, and their rows. A snapshot from the leader leaves a gap, and the
+        bad disk may get one at any time."""
+        for node in self.dice.sample([node for node in self.cluster.nodes if node is not self.disks.victim], 2):
             words = [f"--data-dir={node.data_dir}", f"--since={since}", f"--until={until}", "--limit=100000"]
             history = run(self.cluster.folder, "history", *words, "--output=json")
             rows = json.loads(history.stdout)["changes"] if history.returncode == 0 else []
@@ -113,6 +137,32 @@ class Administrator:
             for _ in range(UNDOS_MAX):
                 if "after the count" not in self.under_fire(*undo, accepted=(0, INCOMPLETE)):
                     break
+
+    def by_mistake(self, table: str, *words: Any) -> list[str]:
+        """Runs a command that changes the table's declarations, perhaps only in part, and returns its undo. A fault
+        may keep the command from printing one. The undo is then written as in the manual."""
+        since, words = self.revision(), (*words, "--output=text")
+        if is_calm := self.dice.random() < 0.5:
+            done = self.calmly(*words)
+            output = done.stdout + done.stderr
+            print("$ coracle", *words, f"\n{output}")
+        else:
+            status, output = self.attempt(*words)
+            assert status in (0, *INTERRUPTED), output
+        if printed := re.search(r"^ +coracle (undo .*)", output, re.MULTILINE):
+            self.counts["printed undos"] += 1
+            return shlex.split(printed[1])
+        assert not is_calm, output
+        self.counts["written undos"] += 1
+        self.next_id("shops")  # so the range is never empty
+        return ["undo", "--declarations", "--to", str(since), "--until", str(self.revision()), f"--tables={table}",
+                "--only-bulk" if words[0] == "drop" else "--keep-writes"]
+
+    def undo_declarations(self, undo: list[str]) -> None:
+        """Adds only what stands for a node's host, and for the answer to the question."""
+        since, until = (int(undo[undo.index(option) + 1]) for option in ("--to", "--until"))
+        node, _ = wait_until("a history", lambda: self.find_history(since, until))
+        self.under_fire(*undo, f"--data-dir={node.data_dir}", "--yes")
 
     def replace_disks(self, nodes: list[Node]) -> None:
         kill_together(nodes)

@@ -12,7 +12,7 @@ Rows = dict[tuple[str, Any], Row]  # by table and id
 
 # Clerks work only in the first shop, and the administrator deletes only the others. So their order does not matter.
 HIGH_STREET, KIOSK, WHOLESALE = 1, 2, 3
-KEYS = {"shops": "id", "customers": "id", "products": "sku", "orders": "id", "lines": "rowid"}
+KEYS = {"shops": "id", "customers": "id", "products": "sku", "orders": "id", "lines": "rowid", "articles": "id"}
 TIMESTAMPS = ("created_at", "updated_at")
 TEXTS = ["Zoë", "O'Neil", 'a "b" \\', "two\nlines", " ", "", "007", "null", "船🛶"]
 SCHEMA = """
@@ -23,6 +23,7 @@ CREATE TABLE customers (
     email TEXT COLLATE NOCASE UNIQUE,
     fax TEXT,
     vip BOOLEAN NOT NULL DEFAULT 0,
+    visits INTEGER NOT NULL DEFAULT 0,
     invited_by INTEGER REFERENCES customers ON DELETE SET NULL,
     last_order INTEGER REFERENCES orders ON DELETE SET NULL,
     created_at DATETIME NOT NULL DEFAULT CURRENT_TIMESTAMP);
@@ -44,11 +45,27 @@ CREATE TABLE lines (
     product TEXT NOT NULL REFERENCES products,
     quantity INTEGER NOT NULL DEFAULT 1,
     PRIMARY KEY (order_id, product));
+CREATE TABLE articles (
+    id INTEGER PRIMARY KEY AUTOINCREMENT,
+    code TEXT NOT NULL COLLATE NOCASE UNIQUE,
+    supplier TEXT NOT NULL,
+    number INTEGER NOT NULL,
+    cents INTEGER,
+    unit TEXT NOT NULL DEFAULT 'piece',
+    wanted INTEGER NOT NULL DEFAULT 0,
+    UNIQUE (supplier, number));
+CREATE INDEX orders_by_status ON orders (status);
 CREATE INDEX lines_by_product ON lines (product);
 CREATE INDEX customers_by_last_order ON customers (last_order);
 CREATE VIEW open_orders AS SELECT id FROM orders WHERE status = 'open';
 """
 CONVERSIONS = {"vip": bool, "details": json.loads, "picture": lambda blob: base64.b64encode(blob).decode()}
+
+
+def article(number: int) -> Row:
+    """Returns the two keys of an article in the suppliers' catalogue."""
+    supplier = ("Ahoy", "Bøje")[number % 2]
+    return {"code": f"{supplier}-{number // 2}x", "supplier": supplier, "number": number // 2}
 
 
 class Books:
@@ -84,6 +101,8 @@ class Books:
                 self.update("customers", customer, {"last_order": order})
                 for sku in dice.sample(products, 3):
                     self.insert("lines", {"order_id": order, "product": sku, "quantity": dice.randint(1, 9)})
+        for number in range(wholesale_orders):
+            self.insert("articles", article(number) | {"cents": number, "unit": dice.choice(["piece", "box"])})
         everybody = self.column("SELECT id FROM customers")
         for customer in self.column(f"SELECT id FROM customers WHERE shop_id = {HIGH_STREET}")[::2]:
             self.update("customers", customer, {"invited_by": dice.choice(everybody)})
@@ -108,6 +127,17 @@ class Books:
     def update(self, table: str, key: Any, changes: Row) -> bool:
         statement = f"UPDATE {table} SET {', '.join(f'{name} = ?' for name in changes)} WHERE {KEYS[table]} = ?"
         return self.sql.execute(statement, [*changes.values(), key]).rowcount == 1
+
+    def upsert(self, table: str, key: Row, create: Row, assignment: str) -> Row:
+        row = key | create
+        return dict(self.sql.execute(f"""
+            INSERT INTO {table} ({", ".join(row)}) VALUES ({", ".join("?" * len(row))})
+            ON CONFLICT ({", ".join(key)}) DO UPDATE SET {assignment} RETURNING {KEYS[table]} AS id, *""",
+                                     [*row.values()]).fetchall()[0])
+
+    def merge(self, price: Row, new_id: int) -> None:
+        """Stores a row of a price list."""
+        self.upsert("articles", {"code": price["code"]}, price | {"id": new_id}, "cents = excluded.cents")
 
     def delete(self, table: str, key: Any) -> bool:
         return self.sql.execute(f"DELETE FROM {table} WHERE {KEYS[table]} = ?", [key]).rowcount == 1

@@ -11,26 +11,30 @@ import random
 import sqlite3
 import subprocess
 import sys
+import threading
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from books import HIGH_STREET, KEYS, TEXTS, Books, Row
+from books import HIGH_STREET, KEYS, TEXTS, Books, Row, article
 from cluster import Cluster
 from process import die_with_parent
 
 HERE = Path(__file__).resolve().parent
 CLERKS = [["node", "clerk.mjs"], [sys.executable, "-B", "clerk.py"]] * 2
-NEW = "$new"  # stands for the id of the task's first insert
+NEW = "$new"  # stands for the id of the task's first insert or upsert
 REFUSALS = {"reference_missing", "still_referenced", "not_unique", "document_not_found"}
 REFUSALS_IN_MIGRATIONS = {"field_being_filled", "invalid_field", "schema_violated"}
+
+UNCOMPARED = {"vip", "unit", "fax", "created_at"}  # in an upsert's result, since declarations come and go
 
 
 class Step(NamedTuple):
     call: str
     table: str
     id: Any = None
-    values: Row = {}  # a new row, a patch or a filter
-    options: Row = {}
+    values: Row = {}  # a new row, a patch, a filter, or the key of an upsert
+    options: Row = {}  # of a list; an upsert has "create", and the field "counter" that it increments
     sql: str = ""  # the same query for SQLite
 
 
@@ -80,12 +84,22 @@ def without_orders(by: str) -> Step:
         WHERE shop_id = {HIGH_STREET} AND NOT EXISTS (SELECT * FROM orders WHERE {by} = c.id) ORDER BY id""")
 
 
+def upsert(table: str, key: Row, counter: str, **create: Any) -> Step:
+    """The counter in the result tells the order of several calls with the same key."""
+    return Step("upsert", table, values=key, options={"create": create | {counter: 1}, "counter": counter})
+
+
 class Business:
     def __init__(self, books: Books, dice: random.Random) -> None:
         self.books, self.dice = books, dice
         self.clerks: list[subprocess.Popen[str]] = []
         self.customer_field = "cust"  # of orders, in the deployed version of the application
         self.is_migrating = False
+        self.is_suspended: Callable[[Task], bool] = lambda task: False
+        self.in_round = threading.Lock()
+        self.month = 0
+        self.articles_n = len(books.column("SELECT id FROM articles"))  # later numbers are new
+        self.price_list: dict[str, Row] = {}  # by code, while it is being merged
         self.counts: collections.Counter[str] = collections.Counter()
 
     def open(self, cluster: Cluster) -> None:
@@ -100,6 +114,34 @@ class Business:
         while self.clerks:
             with self.clerks.pop() as clerk:
                 clerk.kill()
+
+    def suspend(self, is_suspended: Callable[[Task], bool]) -> None:
+        """Returns when no clerk has such a task any more."""
+        with self.in_round:
+            self.is_suspended = is_suspended
+
+    def draw_upserts(self, order: int, product: str) -> list[Task]:
+        """Each call has a spelling of its own where the index ignores case."""
+        dice, by = self.dice, self.customer_field
+        # An address comes only in one month, so it never stands in the way of a restore.
+        email = f"regular{self.month}.{self.counts['rounds'] // 3}@example.org"
+        visits = [
+            upsert("customers", {"email": spelling}, "visits", shop_id=HIGH_STREET)
+            for spelling in (email, email.upper(), email.title())
+        ]
+        keys = article(dice.choice([dice.randrange(self.articles_n), self.articles_n + dice.randrange(15)]))
+        code, pair = {"code": keys["code"]}, {"supplier": keys["supplier"], "number": keys["number"]}
+        wishes = [upsert("articles", code, "wanted", **pair), upsert("articles", pair, "wanted", **code)]
+        line = upsert("lines", {"order_id": order, "product": product}, "quantity")
+        order_of_visitor = Step("insert", "orders", values={by: NEW, "number": -20_000 - self.counts["rounds"]})
+        if self.price_list:
+            return [[wish] for wish in wishes] + [[wishes[0], line], [visits[0], wishes[1]]]
+        return dice.choice([
+            [[visit] for visit in visits] + [[visit, order_of_visitor] for visit in visits],
+            [[wish] for wish in wishes] + [[wishes[0], visits[0]], [visits[1], wishes[1]]],
+            [[wish] for wish in wishes] + [[wish, line] for wish in wishes],
+            [[line], [line, visits[0]], [Step("delete", "orders", order)]],
+        ])
 
     def draw_tasks(self) -> list[Task]:
         """The tasks of a round are about the same few rows, so that they conflict."""
@@ -138,15 +180,19 @@ class Business:
         ]
         if dice.random() < 0.25:  # or the shop would soon be empty
             tasks += [[Step("delete", "customers", customer)], [*move, Step("delete", "customers", customer)]] * 2
+        upserts = self.draw_upserts(order, product)
+        tasks = dice.choice([upserts if self.price_list else tasks, tasks + upserts * 2, upserts])
+        tasks = [task for task in tasks if not self.is_suspended(task)] or [first_sale, move]
         return dice.choices(tasks, k=len(CLERKS))
 
     def serve_round(self) -> None:
-        tasks = self.draw_tasks()
-        for clerk, task in zip(self.clerks, tasks):
-            print(json.dumps([step._asdict() for step in task]), file=clerk.stdin, flush=True)
-        done = []
-        for clerk, task in zip(self.clerks, tasks):
-            outcome = json.loads(clerk.stdout.readline())
+        with self.in_round:
+            tasks = self.draw_tasks()
+            for clerk, task in zip(self.clerks, tasks):
+                print(json.dumps([step._asdict() for step in task]), file=clerk.stdin, flush=True)
+            outcomes = [json.loads(clerk.stdout.readline()) for clerk in self.clerks]
+        done, upserted = [], collections.Counter()
+        for clerk, task, outcome in zip(self.clerks, tasks, outcomes):
             self.counts[outcome.get("code", "done")] += 1
             if self.is_migrating and outcome.get("code") in REFUSALS_IN_MIGRATIONS:
                 continue
@@ -155,10 +201,17 @@ class Business:
                 if step.call == "insert":
                     assert (step.table, result) not in self.books.used_ids, f"{step.table}/{result} came twice"
                     self.books.used_ids.add((step.table, result))
+                elif step.call == "upsert":
+                    language = "JavaScript" if clerk.args[0] == "node" else "Python"
+                    self.counts[f"upserts in {language} {'transactions' if task[1:] else 'alone'}"] += 1
+                    upserted[step.table, result["id"]] += 1
             done.append((task, outcome))
         assert self.replay_in_some_order(done), "SQLite has other outcomes in every order:\n" + "\n".join(
             f"{[step[:4] for step in task]}\n    gave {outcome}" for task, outcome in done
         )
+        self.books.used_ids |= {*upserted}
+        self.counts["upserts that shared their key"] += sum(n for n in upserted.values() if n > 1)
+        self.counts["upserts during a merge"] += bool(self.price_list) * sum(key[0] == "articles" for key in upserted)
         self.counts["rounds"] += 1
 
     def replay_in_some_order(self, done: list[tuple[Task, Outcome]]) -> bool:
@@ -173,6 +226,21 @@ class Business:
                 return True
         return not done
 
+    def replay_upsert(self, step: Step, result: Row | None) -> Row | None:
+        """Returns SQLite's row, or None if Coracle has returned another."""
+        books, counter, new_id = self.books, step.options["counter"], result and result["id"]
+        # Each list has new prices, so the result tells whether the merge has reached its row.
+        price = self.price_list.get(result["code"]) if result and step.table == "articles" else None
+        is_stored = books.column(f"SELECT 1 FROM {step.table} WHERE {KEYS[step.table]} = {new_id or 0}")
+        if price and price["cents"] == result["cents"]:
+            books.merge(price, new_id)
+        create = step.options["create"] | {KEYS[step.table]: new_id}
+        row = books.upsert(step.table, step.values, create, f"{counter} = {counter} + 1")
+        if result is None:
+            return row
+        is_reused = not is_stored and (step.table, new_id) in books.used_ids
+        return None if is_reused or any(result[name] != row[name] for name in row.keys() - UNCOMPARED) else row
+
     def replay(self, task: Task, outcome: Outcome) -> bool:
         """Runs a task in SQLite, with the ids that Coracle has given. Tells whether it has the same outcome."""
         books, first_id = self.books, None
@@ -185,6 +253,10 @@ class Business:
                 elif step.call == "insert":
                     new_id = books.insert(step.table, {KEYS[step.table]: result} | row)
                     first_id = first_id or new_id
+                elif step.call == "upsert":
+                    if (stored := self.replay_upsert(step, result)) is None:
+                        return False
+                    first_id = first_id or stored["id"]
                 elif step.call == "delete":
                     if not books.delete(step.table, step.id) and len(task) > 1:
                         raise sqlite3.IntegrityError("a transaction cannot delete a missing row")

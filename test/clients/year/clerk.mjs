@@ -1,9 +1,11 @@
 // Carries out the task on each input line with the JavaScript client, and prints its outcome. See business.py.
 
 import { createInterface } from 'node:readline';
-import { Coracle, CoracleError } from '../../../sdk/js/coracle.js';
+import { Coracle, CoracleError, increment } from '../../../sdk/js/coracle.js';
 
 const db = new Coracle(process.argv.slice(2), { retrySeconds: 120 });
+
+const upsertOptions = ({ create, counter }) => ({ create, update: { [counter]: increment(1) } });
 
 async function inTransaction(tx, steps) {
   const results = [];
@@ -14,7 +16,10 @@ async function inTransaction(tx, steps) {
     if (call === 'list') result = await tx.list(table, values, options);
     else if (call === 'patch') tx.patch(table, id, row);
     else if (call === 'delete') tx.delete(table, id);
-    else {
+    else if (call === 'upsert') {
+      result = await tx.upsert(table, row, upsertOptions(options));
+      firstId ??= result.id;
+    } else {
       result = (await tx.insert(table, row)).id;
       firstId ??= result;
     }
@@ -26,6 +31,7 @@ async function inTransaction(tx, steps) {
 async function alone({ call, table, id, values, options }) {
   if (call === 'list') return db.collection(table).list(values, options).toArray();
   if (call === 'insert') return (await db.collection(table).add(values)).id;
+  if (call === 'upsert') return db.collection(table).upsert(values, upsertOptions(options));
   await db.collection(table).delete(id);
   return null;
 }

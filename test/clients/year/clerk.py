@@ -4,9 +4,13 @@ import json
 import sys
 from typing import Any
 
-from coracle import Coracle, CoracleError
+from coracle import Coracle, CoracleError, increment
 
 db = Coracle(sys.argv[1:], retry_seconds=120)
+
+
+def upsert_options(step: dict[str, Any]) -> dict[str, Any]:
+    return {"create": step["options"]["create"], "update": {step["options"]["counter"]: increment(1)}}
 
 
 def in_transaction(tx: Any, steps: list[dict[str, Any]]) -> list[Any]:
@@ -18,6 +22,9 @@ def in_transaction(tx: Any, steps: list[dict[str, Any]]) -> list[Any]:
             result = tx.list(step["table"], step["values"], **step["options"])
         elif step["call"] == "patch":
             tx.patch(step["table"], step["id"], row)
+        elif step["call"] == "upsert":
+            result = tx.upsert(step["table"], row, **upsert_options(step))
+            first_id = first_id or result["id"]
         elif step["call"] == "delete":
             tx.delete(step["table"], step["id"])
         else:
@@ -32,6 +39,8 @@ def alone(step: dict[str, Any]) -> Any:
         return list(db[step["table"]].list(step["values"], **step["options"]))
     if step["call"] == "insert":
         return db[step["table"]].add(step["values"])["id"]
+    if step["call"] == "upsert":
+        return db[step["table"]].upsert(step["values"], **upsert_options(step))
     db[step["table"]].delete(step["id"])
     return None
 

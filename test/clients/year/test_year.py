@@ -1,27 +1,34 @@
-"""Goal: the features work together, also while leaders die. Method: a company moves from SQLite to three nodes, and
-keeps its books in both for a year. SQLite's foreign keys and ALTER TABLE say what the rows must be after each month.
+"""Goal: the features work together, also while leaders die and disks fail. Method: a company moves from SQLite to three
+nodes, and keeps its books in both for a year. SQLite's foreign keys, upserts and ALTER TABLE say what the rows must be
+after each month. Surprises come in random months. In the end, an export must equal the books (comparison.py).
 
     CORACLE_YEARS=20           years, each with its own seed (1 if not set; make torture NAME=year)
     CORACLE_YEAR_ROUNDS=20     the least rounds of business in a month (2 if not set)
+    CORACLE_YEAR_SURPRISES=3   how often each kind of surprise comes (1 if not set)
     CORACLE_YEAR_ORDERS=3000   orders of the wholesale (150 if not set). From 2,500 on, it must be deleted in parts"""
 
+import collections
 import contextlib
+import csv
+import functools
 import json
 import os
 import random
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import pytest
 from administrator import Administrator
 from background import Background
-from books import KEYS, KIOSK, TIMESTAMPS, WHOLESALE, Books
+from books import KEYS, KIOSK, TIMESTAMPS, WHOLESALE, Books, article
 from business import Business
 from client import wait_until
 from cluster import Maker
+from comparison import compare
 from lines import NDJSON, results_of
+from mistakes import MISTAKES
 from node import Node
 from torture import count_logged
 
@@ -29,7 +36,17 @@ FIRST_SEED = int(os.environ.get("CORACLE_TORTURE_SEED", "1"))
 YEARS = int(os.environ.get("CORACLE_YEARS", "1"))
 ROUNDS = int(os.environ.get("CORACLE_YEAR_ROUNDS", "2"))
 ORDERS = int(os.environ.get("CORACLE_YEAR_ORDERS", "150"))
+SURPRISES = int(os.environ.get("CORACLE_YEAR_SURPRISES", "1"))
 REFERENCES = 7
+UPSERTS = [
+    *(f"upserts in {language} {way}" for language in ("JavaScript", "Python") for way in ("alone", "transactions")),
+    "upserts that shared their key",
+]
+EVENTS = [
+    *UPSERTS, *MISTAKES, "printed undos", "merges", "faults during merge", "upserts during a merge",
+    "damaged running nodes", "damaged stopped nodes", "flipped bytes", "deleted files", "repairs by the scrub",
+    "refused starts", "exported rows",
+]
 
 
 def live_through(year: "Year") -> None:
@@ -60,6 +77,7 @@ def live_through(year: "Year") -> None:
 
     with year.month("June: the kiosk is deleted again, and nobody notices"):
         mistake = year.delete_shop(KIOSK)
+        year.awaits_undo = True
 
     with year.month("July: a referring field gets a better name"):
         with year.migration("orders", "RENAME COLUMN cust TO customer_id") as orders:
@@ -76,6 +94,7 @@ def live_through(year: "Year") -> None:
 
     with year.month("September: June's mistake is undone, across both migrations"):
         year.undo(mistake)
+        year.awaits_undo = False
 
     with year.month("October: the wholesale closes, its data is erased, and a disk is replaced"):
         year.delete_shop(WHOLESALE, "--atomic=false")
@@ -96,13 +115,21 @@ def live_through(year: "Year") -> None:
         admin.under_fire("restore", year.folder / "december", again_with=["--existing=replace"])
         admin.calmly("declarations", "diff", year.folder / "coracle.json")
 
+    while not all(business.counts[kind] for kind in UPSERTS):
+        business.serve_round()
     for node in year.cluster.nodes:
         year.audit(node)
+    admin.under_fire("export", "--file", year.folder / "export.db", again_with=["--overwrite"])
+    admin.counts["exported rows"] = compare(books, year.folder / "export.db")
 
 
 def read(node: Node, path: str, headers: dict[str, str]) -> bytes:
     """A node that has just started may not be ready yet."""
     return wait_until(f"{node} serves {path}", lambda: (a := node.get(path, headers=headers)).status == 200 and a).body
+
+
+def documents_of(node: Node, table: str) -> list[dict[str, Any]]:
+    return results_of(read(node, f"/v1/collections/{table}", {"Accept": NDJSON}))
 
 
 class Mistake(NamedTuple):
@@ -120,8 +147,14 @@ class Year:
         self.copies: list[Books] = []
         self.business = Business(self.books, random.Random(self.dice.random()))
         writes = self.dice.choice(["forward", "redirect"])
-        self.cluster = self.maker(3, [f"--follower-writes={writes}", "--compact-bytes=65536"])
+        self.cluster = self.maker(3, [f"--follower-writes={writes}", "--compact-bytes=65536", "--scrub-interval=1s"])
         self.admin = Administrator(self.cluster, self.dice, len(self.books.rows()))
+        self.awaits_undo = False
+        kinds = [self.merge_prices, self.damage_running_node, self.damage_stopped_node]
+        kinds += [functools.partial(self.make_and_undo, kind) for kind in MISTAKES]
+        self.surprises: list[tuple[int, Callable[[], None]]] = [
+            (self.dice.randint(1, 12), kind) for kind in self.dice.sample(kinds * SURPRISES, len(kinds) * SURPRISES)
+        ]  # with their months
 
     def copy_books(self) -> Books:
         """The copy keeps today's rows, but takes part in later migrations."""
@@ -135,7 +168,13 @@ class Year:
     @contextlib.contextmanager
     def month(self, title: str) -> Iterator[None]:
         print(f"\n{time.strftime('%T', time.gmtime())} {title}")
+        self.business.month += 1
         yield
+        for month, surprise in self.surprises:
+            if month == self.business.month:
+                if not self.awaits_undo:
+                    self.admin.disks.victim = self.dice.choice(self.cluster.nodes)
+                surprise()
         assert self.admin.next_id("orders") > max(key for table, key in self.books.used_ids if table == "orders")
         for _ in range(ROUNDS):
             self.business.serve_round()
@@ -157,7 +196,7 @@ class Year:
     @contextlib.contextmanager
     def migration(self, table: str, alteration: str) -> Iterator[dict[str, Any]]:
         """The block edits the table's declarations. They are then applied while the old application keeps running."""
-        declarations, file = json.loads(self.admin.calmly("declarations", "dump").stdout), self.folder / "coracle.json"
+        declarations, file = json.loads(self.admin.declarations()), self.folder / "coracle.json"
         yield declarations["collections"][table]
         file.write_text(json.dumps(declarations))
         self.business.is_migrating = True
@@ -168,10 +207,76 @@ class Year:
         for books in (self.books, *self.copies):
             books.sql.execute(f"ALTER TABLE {table} {alteration}")
 
+    def counts(self) -> collections.Counter[str]:
+        return self.business.counts + self.admin.counts
+
+    def until_counted(self, *events: str) -> Iterator[None]:
+        """Repeats a loop until each event has come. A fault can be too late, and damage can miss the needed files."""
+        before = self.counts()
+        while not all(self.counts()[event] > before[event] for event in events):
+            yield
+
+    def merge_prices(self) -> None:
+        """The list has old and new articles, and the clerks upsert both kinds meanwhile."""
+        business, file = self.business, self.folder / "prices.csv"
+        for _ in self.until_counted("faults during merge", "upserts during a merge"):
+            self.admin.counts["merges"] += 1
+            articles_n = business.articles_n + ORDERS // 10
+            numbers = [0, *self.dice.sample(range(1, articles_n), articles_n * 9 // 10)]  # progress() watches the first
+            prices = [article(number) | {"cents": 10**6 * self.admin.counts["merges"] + number} for number in numbers]
+            with open(file, "w", newline="", encoding="utf-8") as text:
+                writer = csv.DictWriter(text, [*prices[0]])
+                writer.writeheader()
+                writer.writerows(prices)
+            business.price_list = {price["code"]: price for price in prices}
+            key = self.dice.choice(["code", "number,supplier"])
+            with self.serving():
+                self.admin.under_fire("import", file, "--collection=articles", "--by", key, "--existing=merge", "--yes")
+            business.price_list, business.articles_n = {}, articles_n
+
+            leader, known = self.cluster.wait_leader(), self.books.column("SELECT code FROM articles")
+            ids = {document["code"]: document["id"] for document in documents_of(leader, "articles")}
+            new_ids = {("articles", ids[code]) for code in ids.keys() - known}
+            assert not new_ids & self.books.used_ids, "the merge has given an id again"
+            self.books.used_ids |= new_ids
+            for price in prices:
+                self.books.merge(price, ids[price["code"]])
+            self.audit(leader)
+
+    def make_and_undo(self, kind: str) -> None:
+        business, declarations = self.business, json.loads(self.admin.declarations())
+        for _ in self.until_counted("printed undos"):
+            with self.serving() as clerks:
+                undo = MISTAKES[kind](self.admin, business)
+                clerks.wait_for(2, lambda: business.counts["rounds"])
+                self.admin.undo_declarations(undo)
+            business.suspend(lambda task: False)
+            assert json.loads(self.admin.declarations()) == declarations
+            self.audit(self.dice.choice(self.cluster.nodes))
+            self.admin.counts[kind] += 1
+
+    def damage_running_node(self) -> None:
+        disks = self.admin.disks
+        for _ in self.until_counted("repairs by the scrub", "flipped bytes", "deleted files"):
+            with self.serving():
+                disks.harm()
+                disks.wait_repaired()
+            self.audit(disks.victim)
+
+    def damage_stopped_node(self) -> None:
+        disks = self.admin.disks
+        for _ in self.until_counted("refused starts"):
+            with self.serving():
+                self.dice.choice([disks.victim.stop, disks.victim.kill])()
+                disks.harm()
+                disks.victim.start()
+                disks.wait_repaired()
+            self.audit(disks.victim)
+
     def audit(self, node: Node) -> None:
         expected, found = self.books.documents(), {}
         for table in KEYS:
-            for document in results_of(read(node, f"/v1/collections/{table}", {"Accept": NDJSON})):
+            for document in documents_of(node, table):
                 found[table, document["id"]] = {name: document[name] for name in document.keys() - TIMESTAMPS}
         wrong = [key for key in expected | found if found.get(key) != expected.get(key)]
         assert not wrong, f"{len(wrong)} rows differ at {node}:\n" + "\n".join(
@@ -192,5 +297,7 @@ def test_a_year(tmp_path: Path, seed: int, capsys: pytest.CaptureFixture[str]) -
         year.business.close()
         year.maker.close(gently=has_passed)
     year.admin.counts["starts from a snapshot"] = count_logged(year.cluster, "snapshot up to")
+    counts = year.counts()
     with capsys.disabled():
-        print(f"\nseed {seed}: {dict(year.business.counts)}, {dict(year.admin.counts)}")
+        print(f"\nseed {seed}: {dict(sorted(counts.items()))}")
+    assert [event for event in EVENTS if not counts[event]] == []

@@ -1,0 +1,62 @@
+"""Mistaken declarations. Each function makes one with a command, and returns the words of its undo.
+
+The books never hear of these mistakes. So until the undo has ended, the clerks get no task whose outcome the missing
+table or reference would change. All other tasks go on, also in the table of the mistake."""
+
+import json
+from collections.abc import Callable
+from typing import Any
+
+from administrator import Administrator
+from business import Business, Task
+
+
+def deletes(task: Task) -> bool:
+    return any(step.call == "delete" for step in task)
+
+
+def change_schema(admin: Administrator, _: Business) -> list[str]:
+    """The clerks never name these fields. Their new rows get the same defaults from the undo as from SQLite."""
+    table, field = admin.dice.choice([("customers", "vip"), ("products", "picture"), ("articles", "unit")])
+    schema: dict[str, Any] = json.loads(admin.declarations())["collections"][table]["schema"]
+    change = admin.dice.choice(["add", "remove", "rename"])
+    if change == "add":
+        schema["properties"]["discount"] = {"type": "integer", "default": 5}
+    else:
+        rules = schema["properties"].pop(field)
+        schema["required"] = [name for name in schema["required"] if name != field]
+        if change == "remove":
+            schema["x-removed"] = [*schema.get("x-removed", []), field]
+        else:
+            schema["properties"]["misnamed"] = rules | {"x-renamed-from": field}
+    file = admin.cluster.folder / "mistake.json"
+    file.write_text(json.dumps(schema))
+    print(f"({change} {field})")
+    return admin.by_mistake(table, "schema", table, "--set", file, "--fill")
+
+
+def drop_index(admin: Administrator, _: Business) -> list[str]:
+    """Upserts must keep their key unique without the index too."""
+    table, index = admin.dice.choice([("orders", "status"), ("articles", "supplier,number")])
+    return admin.by_mistake(table, "index", "remove", table, index)
+
+
+def drop_reference(admin: Administrator, business: Business) -> list[str]:
+    business.suspend(deletes)
+    table, field = admin.dice.choice([
+        ("lines", "product"), ("orders", business.customer_field), ("customers", "last_order"),
+        ("customers", "invited_by"), ("products", "shop_id"),
+    ])
+    return admin.by_mistake(table, "reference", table, field, "--remove")
+
+
+def drop_table(admin: Administrator, business: Business) -> list[str]:
+    table = admin.dice.choice(["lines", "articles"])
+    business.suspend(lambda task: f'"{table}"' in json.dumps(task) or (table == "lines" and deletes(task)))
+    return admin.by_mistake(table, "drop", table, "--declarations", "--yes")
+
+
+MISTAKES: dict[str, Callable[[Administrator, Business], list[str]]] = {
+    "undone schemas": change_schema, "undone indexes": drop_index, "undone references": drop_reference,
+    "undone tables": drop_table,
+}
