@@ -45,7 +45,7 @@ struct seen_values {
   bool has_other_string;         /* that lacks the field's string_type */
   bool has_non_integer;          /* a number that is no integer of 64 bits */
   bool has_non_double;           /* a number that a double would change */
-  bool has_rounded;              /* a number that is both, so SQLite has no type for it */
+  bool has_rounded;              /* such a number that is no integer of 64 bits either */
   bool has_non_jsonb;            /* a value that PostgreSQL cannot parse */
   char *id_with_nul;             /* of the first document whose string has U+0000, or NULL; owned */
 };
