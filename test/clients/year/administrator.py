@@ -10,7 +10,7 @@ import signal
 import subprocess
 import time
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 from client import DEADLINE_S, wait_until
 from cluster import Cluster
@@ -27,6 +27,11 @@ CHANGES_MAX = {
     "export": 0, "schema": 1, "drop": 3, "index": 0, "reference": 0,
 }
 BAD_DISK_SHARE = 0.1  # of the faults, which come just after some damage
+
+
+class Undo(NamedTuple):
+    words: list[str]
+    is_printed: bool
 
 
 class Administrator:
@@ -138,7 +143,7 @@ class Administrator:
                 if "after the count" not in self.under_fire(*undo, accepted=(0, INCOMPLETE)):
                     break
 
-    def by_mistake(self, table: str, *words: Any) -> list[str]:
+    def by_mistake(self, table: str, *words: Any) -> Undo:
         """Runs a command that changes the table's declarations, perhaps only in part, and returns its undo. A fault
         may keep the command from printing one. The undo is then written as in the manual."""
         since, words = self.revision(), (*words, "--output=text")
@@ -150,19 +155,18 @@ class Administrator:
             status, output = self.attempt(*words)
             assert status in (0, *INTERRUPTED), output
         if printed := re.search(r"^ +coracle (undo .*)", output, re.MULTILINE):
-            self.counts["printed undos"] += 1
-            return shlex.split(printed[1])
+            return Undo(shlex.split(printed[1]), is_printed=True)
         assert not is_calm, output
-        self.counts["written undos"] += 1
         self.next_id("shops")  # so the range is never empty
-        return ["undo", "--declarations", "--to", str(since), "--until", str(self.revision()), f"--tables={table}",
-                "--only-bulk" if words[0] == "drop" else "--keep-writes"]
+        revisions = ["--to", str(since), "--until", str(self.revision())]
+        scope = "--only-bulk" if words[0] == "drop" else "--keep-writes"
+        return Undo(["undo", "--declarations", *revisions, f"--tables={table}", scope], is_printed=False)
 
-    def undo_declarations(self, undo: list[str]) -> None:
+    def undo_declarations(self, undo: Undo) -> None:
         """Adds only what stands for a node's host, and for the answer to the question."""
-        since, until = (int(undo[undo.index(option) + 1]) for option in ("--to", "--until"))
+        since, until = (int(undo.words[undo.words.index(option) + 1]) for option in ("--to", "--until"))
         node, _ = wait_until("a history", lambda: self.find_history(since, until))
-        self.under_fire(*undo, f"--data-dir={node.data_dir}", "--yes")
+        self.under_fire(*undo.words, f"--data-dir={node.data_dir}", "--yes")
 
     def replace_disks(self, nodes: list[Node]) -> None:
         kill_together(nodes)

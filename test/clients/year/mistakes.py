@@ -1,4 +1,4 @@
-"""Mistaken declarations. Each function makes one with a command, and returns the words of its undo.
+"""Mistaken declarations. Each function makes one with a command, and returns its undo.
 
 The books never hear of these mistakes. So until the undo has ended, the clerks get no task whose outcome the missing
 table or reference would change. All other tasks go on, also in the table of the mistake."""
@@ -7,7 +7,7 @@ import json
 from collections.abc import Callable
 from typing import Any
 
-from administrator import Administrator
+from administrator import Administrator, Undo
 from business import Business, Task
 
 
@@ -15,7 +15,7 @@ def deletes(task: Task) -> bool:
     return any(step.call == "delete" for step in task)
 
 
-def change_schema(admin: Administrator, _: Business) -> list[str]:
+def change_schema(admin: Administrator, _: Business) -> Undo:
     """The clerks never name these fields. Their new rows get the same defaults from the undo as from SQLite."""
     table, field = admin.dice.choice([("customers", "vip"), ("products", "picture"), ("articles", "unit")])
     schema: dict[str, Any] = json.loads(admin.declarations())["collections"][table]["schema"]
@@ -35,13 +35,13 @@ def change_schema(admin: Administrator, _: Business) -> list[str]:
     return admin.by_mistake(table, "schema", table, "--set", file, "--fill")
 
 
-def drop_index(admin: Administrator, _: Business) -> list[str]:
+def drop_index(admin: Administrator, _: Business) -> Undo:
     """Upserts must keep their key unique without the index too."""
     table, index = admin.dice.choice([("orders", "status"), ("articles", "supplier,number")])
     return admin.by_mistake(table, "index", "remove", table, index)
 
 
-def drop_reference(admin: Administrator, business: Business) -> list[str]:
+def drop_reference(admin: Administrator, business: Business) -> Undo:
     business.suspend(deletes)
     table, field = admin.dice.choice([
         ("lines", "product"), ("orders", business.customer_field), ("customers", "last_order"),
@@ -50,13 +50,13 @@ def drop_reference(admin: Administrator, business: Business) -> list[str]:
     return admin.by_mistake(table, "reference", table, field, "--remove")
 
 
-def drop_table(admin: Administrator, business: Business) -> list[str]:
+def drop_table(admin: Administrator, business: Business) -> Undo:
     table = admin.dice.choice(["lines", "articles"])
     business.suspend(lambda task: f'"{table}"' in json.dumps(task) or (table == "lines" and deletes(task)))
     return admin.by_mistake(table, "drop", table, "--declarations", "--yes")
 
 
-MISTAKES: dict[str, Callable[[Administrator, Business], list[str]]] = {
+MISTAKES: dict[str, Callable[[Administrator, Business], Undo]] = {
     "undone schemas": change_schema, "undone indexes": drop_index, "undone references": drop_reference,
     "undone tables": drop_table,
 }

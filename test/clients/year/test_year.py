@@ -43,7 +43,7 @@ UPSERTS = [
     "upserts that shared their key",
 ]
 EVENTS = [
-    *UPSERTS, *MISTAKES, "printed undos", "merges", "faults during merge", "upserts during a merge",
+    *UPSERTS, *MISTAKES, "merges", "faults during merge", "upserts during a merge",
     "damaged running nodes", "damaged stopped nodes", "flipped bytes", "deleted files", "repairs by the scrub",
     "refused starts", "exported rows",
 ]
@@ -211,9 +211,10 @@ class Year:
         return self.business.counts + self.admin.counts
 
     def until_counted(self, *events: str) -> Iterator[None]:
-        """Repeats a loop until each event has come. A fault can be too late, and damage can miss the needed files."""
-        before = self.counts()
-        while not all(self.counts()[event] > before[event] for event in events):
+        """Runs a loop once, and again until the year has had each event. A fault can come too late, and damage can
+        miss the files that a start needs."""
+        yield
+        while not all(self.counts()[event] for event in events):
             yield
 
     def merge_prices(self) -> None:
@@ -245,7 +246,7 @@ class Year:
 
     def make_and_undo(self, kind: str) -> None:
         business, declarations = self.business, json.loads(self.admin.declarations())
-        for _ in self.until_counted("printed undos"):
+        for _ in self.until_counted(kind):
             with self.serving() as clerks:
                 undo = MISTAKES[kind](self.admin, business)
                 clerks.wait_for(2, lambda: business.counts["rounds"])
@@ -253,7 +254,7 @@ class Year:
             business.suspend(lambda task: False)
             assert json.loads(self.admin.declarations()) == declarations
             self.audit(self.dice.choice(self.cluster.nodes))
-            self.admin.counts[kind] += 1
+            self.admin.counts[kind if undo.is_printed else "undos that no command printed"] += 1
 
     def damage_running_node(self) -> None:
         disks = self.admin.disks
