@@ -10,13 +10,13 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from client import wait_until
+from client import DEADLINE_S, wait_until
 from cluster import Cluster
 from commands.test_bulk_commands import DENIED, Proxy
 from commands.test_table_commands import CONFLICT, FAILED, USAGE
 from fake_node import FakeNode
 from node import Node
-from process import run
+from process import begin, run
 from recovery.test_history_command import changes, history
 from related import Database, command, documents_of
 from shop import declarations_of, declare_table, new_token
@@ -174,6 +174,53 @@ def test_a_write_during_the_undo_gets_no_default_for_its_value(node: Node, fake_
 
 
 @pytest.mark.long
+@pytest.mark.long
+@pytest.mark.parametrize("event, status", [("returns", 0), ("stays down", CONFLICT), ("dies", 5)])
+def test_a_write_during_the_undo_while_the_node_of_its_directory_is_down(
+    make_cluster: Callable[..., Cluster], fake_node: Callable[..., FakeNode], event: str, status: int
+) -> None:
+    """Goal: only the directory of a node that stays down counts as a copy, and a repetition mends what is left.
+    Method: a proxy holds the undo's first write, while a client writes and the follower returns or dies."""
+    leader, (follower, _) = make_cluster(3).start().wait_formed()
+    people, fake = People(leader, PERSON | {"phone": TEXT | {"default": "none"}}), fake_node("p")
+    until = people.declare({"name": TEXT}, removed="phone")
+    wait_until("the follower has all", lambda: history(follower, "--until", until, status=None).returncode == 0)
+    is_held, is_released = threading.Event(), threading.Event()
+
+    class Holder(Proxy):
+        def get(self, request: tuple[str, str], default: Any) -> tuple[int, str, dict[str, str]]:
+            if request[1].startswith("/v1/transactions"):
+                is_held.set()
+                is_released.wait(DEADLINE_S)
+            return super().get(request, default)
+
+    Holder(fake, leader, lambda _: False)
+    if event != "dies":
+        follower.kill()
+        people.db.put("others/later", {})
+        people.before[0]["others/later"] = {"id": "later"}
+    words = ["undo", "--to", people.to, "--until", until, "--declarations", "--keep-writes", "--yes",
+             "--data-dir", follower.data_dir]
+    with begin(leader.folder, *words, "--node", fake.address, *(["--timeout=3s"] if event == "dies" else [])) as undo:
+        assert is_held.wait(DEADLINE_S)
+        if event == "returns":
+            follower.start().wait_ready()
+        else:
+            follower.kill()
+        for path in ("people/p0", "people/p1"):
+            assert people.db.send("PATCH", path, {"name": "A"}).status == 200
+            people.before[0][path] |= {"name": "A"}
+        is_released.set()
+        output = undo.communicate(timeout=DEADLINE_S)
+    assert undo.returncode == status, output
+    if event == "dies":
+        assert "phone" not in people.db.get("people/p0")
+    if event != "returns":
+        follower.start().wait_ready()
+        command(leader, *words)
+    assert people.state() == people.before
+
+
 def test_the_undo_names_what_later_documents_keep(node: Node) -> None:
     people = People(node, PERSON | {"plan": {"default": "free"}})
     until = people.declare(PERSON | {"plan": {"default": "gold"}})

@@ -288,8 +288,9 @@ static enum outcome open_current_node(struct undo *undo, struct local_node *node
   struct disk_fault fault;
   while (local_node_open(node, &undo->options->local, undo->cluster, &fault) == 0) {
     const uint64_t newest = past_newest(node->past);
-    /* A directory counts as a copy if the user has named it, and no node runs in it. */
-    const bool is_copy = !node->owner.in_use && undo->options->local.data_dir != NULL;
+    /* A directory counts as a copy if the user has named it, and no node has run in it during the undo. */
+    undo->has_seen_node |= node->owner.in_use;
+    const bool is_copy = !undo->has_seen_node && undo->options->local.data_dir != NULL;
     if (newest >= undo->cluster_revision || (is_copy && newest >= copy_revision)) return OUTCOME_DONE;
     /* Only opening it again shows newer revisions. The user sees this message if --timeout passes first. */
     client_fail(
@@ -576,6 +577,17 @@ static enum outcome begin_declarations(struct undo *undo) {
   return make_plan(undo);
 }
 
+/* A copy would give the same count again. But a node that was only restarting looked like a copy. */
+static bool can_count_again(struct undo *undo) {
+  struct local_node node;
+  struct disk_fault fault;
+  if (is_from_copy(undo) && local_node_open(&node, &undo->options->local, undo->cluster, &fault) == 0) {
+    undo->has_seen_node |= node.owner.in_use;
+    local_node_close(&node);
+  }
+  return undo->has_seen_node || !is_from_copy(undo);
+}
+
 /* Counts the documents again, and writes those that are left. */
 static enum outcome write_again(struct undo *undo) {
   const struct undo_report last = undo->report;
@@ -599,9 +611,11 @@ static enum outcome write_documents(struct undo *undo, struct bytes *out) {
   enum outcome outcome = undo_write_plan(&undo->client, &undo->target, &undo->plan, &undo->report);
   /* The old table would fill its default into a document that another client's write has kept from getting
    * its value back. */
-  const int recounts_max = undo->options->declarations && !is_from_copy(undo) ? RECOUNTS_MAX : 0;
-  for (int i = 0; i < recounts_max && outcome == OUTCOME_DONE && undo->report.counts[UNDO_CHANGED] > 0; i++)
+  const int recounts_max = undo->options->declarations ? RECOUNTS_MAX : 0;
+  for (int i = 0; i < recounts_max && outcome == OUTCOME_DONE; i++) {
+    if (undo->report.counts[UNDO_CHANGED] == 0 || !can_count_again(undo)) break;
     outcome = write_again(undo);
+  }
   undo_append_report(undo, out);
   return outcome;
 }

@@ -28,12 +28,13 @@ struct undo {
   uint64_t cluster_revision; /* it includes all writes that were acknowledged before the command began */
   uint64_t protocol_version;
   struct undo_target target;
-  uint64_t to, until, from;              /* revisions; `from` is the newest that was counted */
-  struct past_documents then, now;       /* unless keeps_other_writes() */
-  struct undo_range range;               /* otherwise */
-  struct past_request request;           /* with --change */
-  bool keeps_writes;                     /* it takes back only declarations, and their fillings */
-  struct past_series series;             /* with --change alone: the declarations that seem to belong to it */
+  bool has_seen_node;              /* a node has run in the data directory, which is therefore no copy */
+  uint64_t to, until, from;        /* revisions; `from` is the newest that was counted */
+  struct past_documents then, now; /* unless keeps_other_writes() */
+  struct undo_range range;         /* otherwise */
+  struct past_request request;     /* with --change */
+  bool keeps_writes;               /* it takes back only declarations, and their fillings */
+  struct past_series series;       /* with --change alone: the declarations that seem to belong to it */
   struct undo_declarations declarations; /* without --declarations, they are only listed */
   size_t in_parts_n;                     /* writes of transactions that are too large for one request */
   bool touches_timestamps; /* the plan puts documents into a table that has an `updated` field */
