@@ -166,7 +166,12 @@ class Administrator:
         """Adds only what stands for a node's host, and for the answer to the question."""
         since, until = (int(undo.words[undo.words.index(option) + 1]) for option in ("--to", "--until"))
         node, _ = wait_until("a history", lambda: self.find_history(since, until))
-        self.under_fire(*undo.words, f"--data-dir={node.data_dir}", "--yes")
+        words = [*undo.words, f"--data-dir={node.data_dir}", "--yes"]
+        status, output = self.attempt(*words)
+        # The directory of a dead node lacks the clerks' newest writes, and the undo then asks for a repetition.
+        if status in INTERRUPTED or (status == INCOMPLETE and "take a new copy" in output):
+            self.counts["repeated undo"] += 1
+            print(f"$ again\n{self.calmly(*words).stdout}")
 
     def replace_disks(self, nodes: list[Node]) -> None:
         kill_together(nodes)

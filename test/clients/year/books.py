@@ -130,10 +130,10 @@ class Books:
 
     def upsert(self, table: str, key: Row, create: Row, assignment: str) -> Row:
         row = key | create
-        return dict(self.sql.execute(f"""
+        statement = f"""
             INSERT INTO {table} ({", ".join(row)}) VALUES ({", ".join("?" * len(row))})
-            ON CONFLICT ({", ".join(key)}) DO UPDATE SET {assignment} RETURNING {KEYS[table]} AS id, *""",
-                                     [*row.values()]).fetchall()[0])
+            ON CONFLICT ({", ".join(key)}) DO UPDATE SET {assignment} RETURNING {KEYS[table]} AS id, *"""
+        return dict(self.sql.execute(statement, [*row.values()]).fetchall()[0])
 
     def merge(self, price: Row, new_id: int) -> None:
         """Stores a row of a price list."""

@@ -16,7 +16,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from books import HIGH_STREET, KEYS, TEXTS, Books, Row, article
+from books import HIGH_STREET, KEYS, TEXTS, TIMESTAMPS, Books, Row, article
 from cluster import Cluster
 from process import die_with_parent
 
@@ -26,7 +26,6 @@ NEW = "$new"  # stands for the id of the task's first insert or upsert
 REFUSALS = {"reference_missing", "still_referenced", "not_unique", "document_not_found"}
 REFUSALS_IN_MIGRATIONS = {"field_being_filled", "invalid_field", "schema_violated"}
 
-UNCOMPARED = {"vip", "unit", "fax", "created_at"}  # in an upsert's result, since declarations come and go
 
 
 class Step(NamedTuple):
@@ -87,6 +86,15 @@ def without_orders(by: str) -> Step:
 def upsert(table: str, key: Row, counter: str, **create: Any) -> Step:
     """The counter in the result tells the order of several calls with the same key."""
     return Step("upsert", table, values=key, options={"create": create | {counter: 1}, "counter": counter})
+
+
+def agrees_where_named(found: Any, expected: Any) -> bool:
+    """Compares only the fields that both have."""
+    if isinstance(found, dict) and isinstance(expected, dict):
+        return all(agrees_where_named(found[name], expected[name]) for name in found.keys() & expected.keys())
+    if isinstance(found, list) and isinstance(expected, list):
+        return len(found) == len(expected) and all(map(agrees_where_named, found, expected))
+    return bool(found == expected)
 
 
 class Business:
@@ -226,11 +234,15 @@ class Business:
                 return True
         return not done
 
+    def agrees(self, found: Any, expected: Any) -> bool:
+        """Until a migration has finished, a read shows each document with the names that it has."""
+        return agrees_where_named(found, expected) if self.is_migrating else bool(found == expected)
+
     def replay_upsert(self, step: Step, result: Row | None) -> Row | None:
         """Returns SQLite's row, or None if Coracle has returned another."""
         books, counter, new_id = self.books, step.options["counter"], result and result["id"]
         # Each list has new prices, so the result tells whether the merge has reached its row.
-        price = self.price_list.get(result["code"]) if result and step.table == "articles" else None
+        price = self.price_list.get(result.get("code")) if result else None
         is_stored = books.column(f"SELECT 1 FROM {step.table} WHERE {KEYS[step.table]} = {new_id or 0}")
         if price and price["cents"] == result["cents"]:
             books.merge(price, new_id)
@@ -239,7 +251,8 @@ class Business:
         if result is None:
             return row
         is_reused = not is_stored and (step.table, new_id) in books.used_ids
-        return None if is_reused or any(result[name] != row[name] for name in row.keys() - UNCOMPARED) else row
+        found, expected = ({name: each[name] for name in each.keys() - TIMESTAMPS} for each in (result, row))
+        return row if self.agrees(found, expected) and not is_reused else None
 
     def replay(self, task: Task, outcome: Outcome) -> bool:
         """Runs a task in SQLite, with the ids that Coracle has given. Tells whether it has the same outcome."""
@@ -248,7 +261,8 @@ class Business:
             for step, result in zip(task, outcome.get("results", [None] * len(task))):
                 row = {name: first_id if value == NEW else value for name, value in step.values.items()}
                 if step.call == "list":
-                    if result not in (None, [json.loads(found) for found in books.column(step.sql)]):
+                    expected = [json.loads(found) for found in books.column(step.sql)]
+                    if result is not None and not self.agrees(result, expected):
                         return False
                 elif step.call == "insert":
                     new_id = books.insert(step.table, {KEYS[step.table]: result} | row)

@@ -15,19 +15,25 @@ def deletes(task: Task) -> bool:
     return any(step.call == "delete" for step in task)
 
 
-def change_schema(admin: Administrator, _: Business) -> Undo:
-    """The clerks never name these fields. Their new rows get the same defaults from the undo as from SQLite."""
-    table, field = admin.dice.choice([("customers", "vip"), ("products", "picture"), ("articles", "unit")])
-    schema: dict[str, Any] = json.loads(admin.declarations())["collections"][table]["schema"]
+def change_schema(admin: Administrator, business: Business) -> Undo:
+    """The table may refuse a clerk who names the field. Removed values return one by one, so a removal takes only
+    fields that no clerk reads."""
+    unread = [("customers", "vip"), ("products", "picture"), ("articles", "unit"), ("orders", "note")]
+    in_use = [("customers", "email"), ("customers", "last_order"), ("orders", "status"), ("lines", "product"),
+              ("articles", "code"), ("articles", "wanted")]
     change = admin.dice.choice(["add", "remove", "rename"])
+    table, field = admin.dice.choice(unread if change == "remove" else unread + in_use)
+    schema: dict[str, Any] = json.loads(admin.declarations())["collections"][table]["schema"]
+    business.is_migrating = True
     if change == "add":
         schema["properties"]["discount"] = {"type": "integer", "default": 5}
     else:
         rules = schema["properties"].pop(field)
-        schema["required"] = [name for name in schema["required"] if name != field]
         if change == "remove":
+            schema["required"] = [name for name in schema["required"] if name != field]
             schema["x-removed"] = [*schema.get("x-removed", []), field]
         else:
+            schema["required"] = ["misnamed" if name == field else name for name in schema["required"]]
             schema["properties"]["misnamed"] = rules | {"x-renamed-from": field}
     file = admin.cluster.folder / "mistake.json"
     file.write_text(json.dumps(schema))

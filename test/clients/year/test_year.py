@@ -252,6 +252,7 @@ class Year:
                 clerks.wait_for(2, lambda: business.counts["rounds"])
                 self.admin.undo_declarations(undo)
             business.suspend(lambda task: False)
+            business.is_migrating = False
             assert json.loads(self.admin.declarations()) == declarations
             self.audit(self.dice.choice(self.cluster.nodes))
             self.admin.counts[kind if undo.is_printed else "undos that no command printed"] += 1
