@@ -152,6 +152,23 @@ def test_a_script_deletes_later_values_only_if_it_says_so(node: Node) -> None:
     assert people.state() == written
 
 
+def test_a_repeated_undo_takes_no_default_for_a_later_value(node: Node) -> None:
+    """Method: a restore declares the schema that an undo leaves if it is interrupted before its filling."""
+    people = People(node)
+    stamp = TIME | {"x-timestamp": "created"}
+    until = people.declare(PERSON | {"rank": {"default": 5}, "joined": stamp, "any": True})
+    people.db.put("people/later", {"name": "L", "phone": None})
+    people.db.put("people/own", {"name": "O", "phone": None, "rank": 6})
+    interim = {"properties": PERSON, "x-removed": ["rank", "joined", "any"],
+               "x-undo": {"first": people.to + 1, "last": until}}
+    line = {"collection": "people", "strict": True, "table": "unfinished", "extended": True,
+            "schema": json.dumps(interim)}
+    backup = "".join(json.dumps(each) + "\n" for each in ({"coracle_backup": 10}, line, {"end": True, "documents": 0}))
+    command(node, "restore", "-", "--existing=replace", "--edited", "--yes", input=backup, status=None)
+    assert "unfinished" in node.get("/v1/schemas").json()[0]
+    assert "would delete 1 value " in people.take_back(until, status=CONFLICT)
+
+
 def test_a_write_during_the_undo_gets_no_default_for_its_value(node: Node, fake_node: Callable[..., FakeNode]) -> None:
     people, fake = People(node, PERSON | {"phone": TEXT | {"default": "none"}}), fake_node("p")
     until = people.declare({"name": TEXT}, removed="phone")

@@ -16,8 +16,7 @@ struct written_document {
 struct value_count {
   const struct undo *undo;
   const struct undo_reversal *reversal;
-  struct slice properties; /* of today's schema */
-  void *tree;              /* of the documents, for tsearch() */
+  void *tree; /* of the documents, for tsearch() */
   ARRAY_OF(struct written_document *) documents;
   struct past_visitor visitor;
 };
@@ -36,9 +35,8 @@ static struct slice own_value(const struct value_count *count, const struct stor
   struct bytes quoted = {0};
   name_quote(name, &quoted);
   const struct slice value = find_rule(json_trim(body), slice_of_bytes(&quoted));
-  struct slice rules = find_rule(count->properties, slice_of_bytes(&quoted));
   bytes_close(&quoted);
-  if (rules.n == 0) rules = slice_of("{}");
+  const struct slice rules = undo_reversal_rules_of(count->reversal, name);
   const struct slice timestamp = field_of(rules, "x-timestamp");
   const bool is_stamped = slice_is(timestamp, "\"created\"") || slice_is(timestamp, "\"updated\"");
   return value.n == 0 || is_stamped || fields_are_equal(value, field_of(rules, "default")) ? none : value;
@@ -97,7 +95,6 @@ static int count_in_collection(struct undo *undo, struct undo_reversal *reversal
   struct value_count count = {
       .undo = undo,
       .reversal = reversal,
-      .properties = properties_of(declarations_find_schema(&undo->declarations.now, reversal->collection)),
       .visitor = {
           .change = follow_change, .argument = &count, .wants_versions = true, .selection = &selection}};
   past_select(past, &selection);

@@ -87,6 +87,13 @@ static void follow_old_name(struct undo_reversal *r, const struct schema *previo
   }
 }
 
+static struct bytes *find_added_rules(const struct undo_reversal *r, struct slice name) {
+  size_t i = 0;
+  while (i < r->added.n && !slice_equal(r->added.at[i], name)) i++;
+  assert(i < r->added_rules.n);
+  return &r->added_rules.at[i];
+}
+
 static void note_added_fields(struct undo_reversal *r, const struct reversed_schema *next,
                               struct slice json) {
   struct slice quoted, value;
@@ -99,6 +106,10 @@ static void note_added_fields(struct undo_reversal *r, const struct reversed_sch
     if (!refuses_field(r->old, name) || find_new_name(&next->renamed, name) != NULL) continue;
     add_name(r, &r->added, name);
     add_name(r, &r->stored_added, name);
+    if (r->added_rules.n < r->added.n) *ARRAY_PUSH(r->added_rules) = (struct bytes){0};
+    struct bytes *rules = find_added_rules(r, name);
+    rules->n = 0;
+    bytes_append_slice(rules, value);
   }
   bytes_close(&text);
 }
@@ -133,9 +144,11 @@ void undo_reversal_free(struct undo_reversal *r) {
     ARRAY_CLOSE(r->schemas.at[i].renamed);
   }
   for (size_t i = 0; i < r->texts.n; i++) free(r->texts.at[i]);
+  for (size_t i = 0; i < r->added_rules.n; i++) bytes_close(&r->added_rules.at[i]);
   schema_release(r->old);
   ARRAY_CLOSE(r->schemas);
   ARRAY_CLOSE(r->added);
+  ARRAY_CLOSE(r->added_rules);
   ARRAY_CLOSE(r->stored_added);
   ARRAY_CLOSE(r->later_values);
   ARRAY_CLOSE(r->lost);
@@ -146,6 +159,10 @@ void undo_reversal_free(struct undo_reversal *r) {
 const struct reversed_schema *undo_reversal_at(const struct undo_reversal *r, uint64_t revision) {
   const size_t end = FIRST_WHERE(i, 0, r->schemas.n, r->schemas.at[i].revision > revision);
   return end > 0 ? &r->schemas.at[end - 1] : NULL;
+}
+
+struct slice undo_reversal_rules_of(const struct undo_reversal *r, struct slice name) {
+  return slice_of_bytes(find_added_rules(r, name));
 }
 
 bool undo_reversal_has_reused_name(const struct undo_reversal *r) {

@@ -36,6 +36,7 @@ struct undo_reversal {
   struct schema *old;                       /* a reference to it, compiled; NULL unless it is strict */
   ARRAY_OF(struct reversed_schema) schemas; /* all after `since`, in order; at least one */
   field_names added;                        /* later schemas have them, and the old one refuses them */
+  ARRAY_OF(struct bytes) added_rules;       /* for each of those: from the last schema that lists it */
   field_names stored_added;                 /* those of them that no filling has removed since */
   ARRAY_OF(uint64_t) later_values; /* for each of those: the number that clients have written, once counted */
   field_names lost;                /* the mistake's fillings have deleted their values */
@@ -56,6 +57,8 @@ void undo_reversal_free(struct undo_reversal *);
 
 /* Returns the schema that was in force at that revision, or NULL if that is the old one. */
 const struct reversed_schema *undo_reversal_at(const struct undo_reversal *, uint64_t revision);
+/* Returns the rules of a field in `added`. Today's schema may have lost them, as in an interrupted undo. */
+struct slice undo_reversal_rules_of(const struct undo_reversal *, struct slice name);
 /* Returns true if a renamed field's old name belongs to another field today. */
 bool undo_reversal_has_reused_name(const struct undo_reversal *);
 /* Appends the record's body as the old schema would have it. It is a valid JSON object. */
