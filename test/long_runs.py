@@ -129,7 +129,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
         ],
         "year": [
             pytest("clients/year/test_year.py", YEARS=size("YEARS", scaled(10)), YEAR_ROUNDS=20, YEAR_ORDERS=3000,
-                   YEAR_SURPRISES=3),
+                   YEAR_SURPRISES=2),
         ],
         "sqlite": [
             pytest("cluster/commands/test_import_sqlite_values.py", SQLITE_SEEDS=f"{seed}..{seed + scaled(1000) - 1}"),

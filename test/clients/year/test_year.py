@@ -4,7 +4,7 @@ after each month. Surprises come in random months. In the end, an export must eq
 
     CORACLE_YEARS=20           years, each with its own seed (1 if not set; make torture NAME=year)
     CORACLE_YEAR_ROUNDS=20     the least rounds of business in a month (2 if not set)
-    CORACLE_YEAR_SURPRISES=3   how often each kind of surprise comes (1 if not set)
+    CORACLE_YEAR_SURPRISES=2   how often each kind of surprise comes (1 if not set)
     CORACLE_YEAR_ORDERS=3000   orders of the wholesale (150 if not set). From 2,500 on, it must be deleted in parts"""
 
 import collections
