@@ -27,7 +27,6 @@ REFUSALS = {"reference_missing", "still_referenced", "not_unique", "document_not
 REFUSALS_IN_MIGRATIONS = {"field_being_filled", "invalid_field", "schema_violated"}
 
 
-
 class Step(NamedTuple):
     call: str
     table: str
