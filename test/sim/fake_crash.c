@@ -274,10 +274,23 @@ char **fake_files_names(const struct fake_files *f, size_t *n) {
 
 /* ---- Damage ---- */
 
+/* A power cut would otherwise give the name one of its earlier files back. */
+static void forget_changes_of(struct fake_node *directory, const char *name) {
+  struct fake_entries *changes = &directory->changes;
+  size_t kept = 0;
+  for (size_t i = 0; i < changes->n; i++) {
+    if (strcmp(changes->at[i].name, name) == 0) continue;
+    directory->operations[kept] = directory->operations[i];
+    changes->at[kept++] = changes->at[i];
+  }
+  changes->n = kept;
+}
+
 void fake_files_take(struct fake_files *f, const char *name) {
   int directory;
   const char *last;
   if (fake_find(f, name, &directory, &last) == NO_NODE) return;
+  forget_changes_of(f->nodes[directory], last);
   fake_entry_set(&f->nodes[directory]->entries, last, NO_NODE);
   fake_entry_set(&f->nodes[directory]->durable, last, NO_NODE);
   fake_sweep(f);

@@ -304,3 +304,18 @@ TEST(test_repeats) {
   bytes_close(&contents[0]);
   bytes_close(&contents[1]);
 }
+
+TEST(test_a_file_that_is_put_replaces_an_unsynced_one_for_good) {
+  for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    struct fake_files *f = fake_files_new(seed);
+    const struct files *t = fake_files_table(f);
+    t->close(t->context, make(t, "a", "unsynced"));
+    t->close(t->context, make(t, "b", "unsynced"));
+    fake_files_put(f, "a", "put", 3);
+    fake_files_take(f, "b");
+    fake_files_cut_power(f, FAKE_RANDOM);
+    assert_true(holds(f, "a", "put"));
+    assert_true(holds(f, "b", "-"));
+    fake_files_free(f);
+  }
+}
