@@ -3,11 +3,7 @@
  *
  * A write that changes a few elements of an array changes only their entries. All entries of the array are
  * replaced if the write changes another field of a compound index, if a batch of writes changes more than 32
- * of them, or if a batch changes the array and writes its document twice.
- *
- * A delete removes its document from every index at once. One later pass would be cheaper for a bulk delete,
- * but counts, offsets and groups come from positions in an index, and would include the deleted documents
- * until that pass ends. */
+ * of them, or if a batch changes the array and writes its document twice. */
 #include "index/field_entries.h"
 
 #include "base/codec.h"

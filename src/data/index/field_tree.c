@@ -8,7 +8,6 @@
 #include <assert.h>
 
 enum {
-  LEAF_ENTRIES_MAX = 128,
   LEAF_KEY_BYTES_MAX =
       8 * FIELD_KEY_BYTES_MAX, /* a leaf with more key bytes is split, to keep its offsets small */
   LEAF_STEP_BYTES = 128,       /* leaves grow and shrink in steps of this size */
@@ -39,8 +38,7 @@ static void drop_separator(struct field_tree *tree, struct separator *s) {
   if (--s->references == 0) slab_free(SLAB_DOCUMENTS, s, separator_bytes(s));
 }
 
-/* Releases this tree's reference to a node, but not the node's references to its children. */
-static void drop_node(struct field_tree *tree, struct field_node *node) {
+void field_node_drop(struct field_tree *tree, struct field_node *node) {
   tree->bytes -= node_bytes(node);
   if (--node->references == 0) slab_free(SLAB_DOCUMENTS, node, node_bytes(node));
 }
@@ -53,16 +51,14 @@ static struct inner *new_inner(struct field_tree *tree, size_t height) {
   return inner;
 }
 
-static struct field_leaf *new_leaf(struct field_tree *tree, size_t bytes) {
+struct field_leaf *field_leaf_new(struct field_tree *tree, size_t bytes) {
   bytes = (bytes + LEAF_STEP_BYTES - 1) / LEAF_STEP_BYTES * LEAF_STEP_BYTES;
   struct field_leaf *leaf = allocate_for_tree(tree, bytes);
   *leaf = (struct field_leaf){.node.references = 1, .bytes = (uint32_t)bytes};
   return leaf;
 }
 
-/* Makes an inner node safe to change: if another tree shares it, *reference is pointed to a private copy. The
- * caller must already have done this for all its ancestors. */
-static struct inner *make_inner_writable(struct field_tree *tree, struct field_node **reference) {
+struct inner *field_inner_own(struct field_tree *tree, struct field_node **reference) {
   struct inner *inner = as_inner(*reference);
   if (inner->node.references == 1) return inner;
   struct inner *copy = new_inner(tree, inner->node.height);
@@ -72,7 +68,7 @@ static struct inner *make_inner_writable(struct field_tree *tree, struct field_n
     copy->branches[i].node->references++;
     if (i > 0) copy->branches[i].separator->references++;
   }
-  drop_node(tree, &inner->node);
+  field_node_drop(tree, &inner->node);
   *reference = &copy->node;
   return copy;
 }
@@ -84,13 +80,13 @@ static struct field_leaf *make_leaf_writable(struct field_tree *tree, struct fie
   const size_t needed = used_bytes(leaf) + room;
   if (leaf->node.references == 1 && needed <= leaf->bytes && leaf->bytes < needed + 2 * LEAF_STEP_BYTES)
     return leaf;
-  struct field_leaf *copy = new_leaf(tree, needed);
+  struct field_leaf *copy = field_leaf_new(tree, needed);
   copy->node.n = leaf->node.n;
   copy->groups_n = leaf->groups_n;
   copy->prefix_bytes = leaf->prefix_bytes;
   memcpy(copy->groups, leaf->groups, bytes_before_free_space(leaf) - sizeof *leaf);
   memcpy(numbers_of(copy), numbers_of(leaf), leaf->node.n * sizeof(uint32_t));
-  drop_node(tree, &leaf->node);
+  field_node_drop(tree, &leaf->node);
   *reference = &copy->node;
   return copy;
 }
@@ -112,7 +108,7 @@ static bool release_subtree_step(struct field_tree *tree, struct field_node *nod
     drop_separator(tree, last->separator);
   }
   *records -= *records < RECORDS_PER_NODE ? *records : RECORDS_PER_NODE;
-  drop_node(tree, node);
+  field_node_drop(tree, node);
   return true;
 }
 
@@ -170,8 +166,8 @@ static struct field_node *new_leaf_from_spans(struct field_tree *tree, const str
     }
   }
 
-  struct field_leaf *leaf = new_leaf(tree, sizeof *leaf + groups_n * sizeof *groups + prefix_n + suffixes +
-                                               entries * sizeof(uint32_t));
+  struct field_leaf *leaf = field_leaf_new(tree, sizeof *leaf + groups_n * sizeof *groups + prefix_n +
+                                                     suffixes + entries * sizeof(uint32_t));
   leaf->node.n = (uint16_t)entries;
   leaf->groups_n = (uint16_t)groups_n;
   leaf->prefix_bytes = (uint16_t)prefix_n;
@@ -232,7 +228,7 @@ static void leaf_insert(struct field_tree *tree, struct field_node **reference, 
     const size_t prefix_n =
         common_prefix_bytes((struct slice){prefix_of(leaf), leaf->prefix_bytes}, probe->key);
     *reference = new_leaf_from_spans(tree, &(struct span){leaf, 0, leaf->node.n}, 1, prefix_n);
-    drop_node(tree, &leaf->node);
+    field_node_drop(tree, &leaf->node);
     leaf = as_leaf(*reference);
   }
   const struct slice suffix = {probe->key.at + leaf->prefix_bytes, probe->key.n - leaf->prefix_bytes};
@@ -303,14 +299,14 @@ static struct branch split_leaf(struct field_tree *tree, struct branch *left, co
   const struct branch right =
       new_branch_to_leaf(tree, new_leaf_from_spans(tree, &(struct span){leaf, keep, n}, 1, SIZE_MAX));
   left->node = new_leaf_from_spans(tree, &(struct span){leaf, 0, keep}, 1, SIZE_MAX);
-  drop_node(tree, &leaf->node);
+  field_node_drop(tree, &leaf->node);
   return right;
 }
 
 static struct branch split_inner(struct field_tree *tree, struct branch *left) {
   RARE("an inner node is split");
   const uint16_t kept = (uint16_t)(FULL_BRANCHES / 2);
-  struct inner *inner = make_inner_writable(tree, &left->node), *other = new_inner(tree, inner->node.height);
+  struct inner *inner = field_inner_own(tree, &left->node), *other = new_inner(tree, inner->node.height);
   other->node.n = (uint16_t)(inner->node.n - kept);
   inner->node.n = kept;
   memcpy(other->branches, inner->branches + kept, other->node.n * sizeof(struct branch));
@@ -330,11 +326,11 @@ static struct inner *add_level(struct field_tree *tree) {
 
 /* Full nodes are split on the way down, so a parent always has room for another branch. */
 static void insert_entry(struct field_tree *tree, const struct probe *probe, uint32_t number) {
-  if (tree->root == NULL) tree->root = &new_leaf(tree, sizeof(struct field_leaf))->node;
+  if (tree->root == NULL) tree->root = &field_leaf_new(tree, sizeof(struct field_leaf))->node;
   if (is_full(tree->root)) add_level(tree);
   struct field_node **reference = &tree->root;
   while ((*reference)->height > 0) {
-    struct inner *inner = make_inner_writable(tree, reference);
+    struct inner *inner = field_inner_own(tree, reference);
     const size_t i = take_branch(inner, probe);
     struct branch *branch = &inner->branches[i];
     if (is_full(branch->node)) {
@@ -361,8 +357,8 @@ static struct field_node *new_leaf_from_groups(struct field_tree *tree, const st
   const size_t entries = groups[n - 1].entries_end;
   size_t suffixes = 0;
   for (size_t g = 0; g < n; g++) suffixes += groups[g].key.n - prefix_n;
-  struct field_leaf *leaf = new_leaf(tree, sizeof *leaf + n * sizeof(struct group) + prefix_n + suffixes +
-                                               entries * sizeof *numbers);
+  struct field_leaf *leaf = field_leaf_new(tree, sizeof *leaf + n * sizeof(struct group) + prefix_n +
+                                                     suffixes + entries * sizeof *numbers);
   leaf->node.n = (uint16_t)entries;
   leaf->groups_n = (uint16_t)n;
   leaf->prefix_bytes = (uint16_t)prefix_n;
@@ -416,8 +412,7 @@ static void remove_branch(struct inner *inner, size_t i) {
   memmove(inner->branches + i, inner->branches + i + 1, (inner->node.n - i) * sizeof(struct branch));
 }
 
-/* Merges branch i + 1 into branch i, if both exist and the result is at most three quarters full. */
-static void merge_branches_if_small(struct field_tree *tree, struct inner *inner, size_t i) {
+void field_branches_merge(struct field_tree *tree, struct inner *inner, size_t i) {
   if (i + 1 >= inner->node.n) return;
   struct branch *left = &inner->branches[i], *right = left + 1;
   if (inner->node.height == 1) {
@@ -426,20 +421,50 @@ static void merge_branches_if_small(struct field_tree *tree, struct inner *inner
     if (key_bytes(a) + key_bytes(b) > LEAF_KEY_BYTES_MAX * 3 / 4) return;
     const struct span both[] = {{a, 0, a->node.n}, {b, 0, b->node.n}};
     left->node = new_leaf_from_spans(tree, both, 2, SIZE_MAX);
-    drop_node(tree, &a->node);
+    field_node_drop(tree, &a->node);
     drop_separator(tree, right->separator);
   } else {
     if (left->node->n + right->node->n > FULL_BRANCHES * 3 / 4) return;
     RARE("inner nodes are merged");
-    struct inner *a = make_inner_writable(tree, &left->node), *b = make_inner_writable(tree, &right->node);
+    struct inner *a = field_inner_own(tree, &left->node), *b = field_inner_own(tree, &right->node);
     b->branches[0].head = right->head;
     b->branches[0].separator = right->separator;
     memcpy(a->branches + a->node.n, b->branches, b->node.n * sizeof(struct branch));
     a->node.n = (uint16_t)(a->node.n + b->node.n);
   }
   left->entries += right->entries;
-  drop_node(tree, right->node);
+  field_node_drop(tree, right->node);
   remove_branch(inner, i + 1);
+}
+
+void field_branch_drop(struct field_tree *tree, struct inner *inner, size_t i) {
+  struct branch *branch = &inner->branches[i];
+  field_node_drop(tree, branch->node);
+  drop_separator(tree, branch->separator);
+  remove_branch(inner, i);
+  if (i == 0 && inner->node.n > 0) {
+    drop_separator(tree, branch->separator);
+    branch->separator = NULL;
+  }
+}
+
+void field_branch_tidy(struct field_tree *tree, struct inner *inner, size_t i) {
+  if (inner->branches[i].entries == 0) field_branch_drop(tree, inner, i);
+  field_branches_merge(tree, inner, i);
+  if (i > 0) field_branches_merge(tree, inner, i - 1);
+}
+
+void field_root_tidy(struct field_tree *tree) {
+  if (tree->entries == 0) {
+    field_node_drop(tree, tree->root);
+    tree->root = NULL;
+    return;
+  }
+  while (tree->root->height > 0 && tree->root->n == 1) {
+    struct inner *root = field_inner_own(tree, &tree->root);
+    tree->root = root->branches[0].node;
+    field_node_drop(tree, &root->node);
+  }
 }
 
 /* If this leaves the subtree empty, the caller must drop it. */
@@ -449,38 +474,20 @@ static void subtree_remove(struct field_tree *tree, struct field_node **referenc
     leaf_remove(tree, reference, probe, number);
     return;
   }
-  struct inner *inner = make_inner_writable(tree, reference);
+  struct inner *inner = field_inner_own(tree, reference);
   const size_t i = take_branch(inner, probe);
   struct branch *branch = &inner->branches[i];
   const size_t n_before = branch->node->n;
   subtree_remove(tree, &branch->node, probe, number);
   branch->entries--;
   if (branch->node->n == n_before) return; /* only a node that has shrunk needs a look at its neighbours */
-  if (branch->entries == 0) {
-    drop_node(tree, branch->node);
-    drop_separator(tree, branch->separator);
-    remove_branch(inner, i);
-    if (i == 0 && inner->node.n > 0) {
-      drop_separator(tree, branch->separator);
-      branch->separator = NULL;
-    }
-  }
-  merge_branches_if_small(tree, inner, i);
-  if (i > 0) merge_branches_if_small(tree, inner, i - 1);
+  field_branch_tidy(tree, inner, i);
 }
 
 static void remove_entry(struct field_tree *tree, const struct probe *probe, uint32_t number) {
   subtree_remove(tree, &tree->root, probe, number);
-  if (--tree->entries == 0) {
-    drop_node(tree, tree->root);
-    tree->root = NULL;
-    return;
-  }
-  while (tree->root->height > 0 && tree->root->n == 1) {
-    struct inner *root = make_inner_writable(tree, &tree->root);
-    tree->root = root->branches[0].node;
-    drop_node(tree, &root->node);
-  }
+  tree->entries--;
+  field_root_tidy(tree);
 }
 
 /* ---- Batches ----
@@ -629,7 +636,7 @@ uint64_t field_tree_move_path(struct field_tree *tree, uint64_t rank, struct sla
 
   struct field_node **reference = &tree->root;
   while ((*reference)->height > 0) {
-    *reference = slab_move(mover, make_inner_writable(tree, reference), sizeof(struct inner));
+    *reference = slab_move(mover, field_inner_own(tree, reference), sizeof(struct inner));
     struct branch *branch = branch_at_rank(as_inner(*reference), &rank);
     struct separator *old = branch->separator;
     if (separator_should_move(old, mover)) {

@@ -1,5 +1,5 @@
-/* The nodes of a field index's tree, and the search within one node. field_tree.c changes the tree, and
- * field_cursor.c reads it by rank. The functions are inline because both call them in their inner loops.
+/* The nodes of a field index's tree, and the search within one node. field_tree.c and field_sweep.c change
+ * the tree, and field_cursor.c reads it by rank. Most functions are inline, because inner loops call them.
  *
  * A leaf is one allocation that grows and shrinks with its contents. It stores each distinct key once, and
  * the keys' common prefix once, so an entry typically takes 6 to 12 bytes. A search reads documents only to
@@ -14,6 +14,7 @@
 
 enum {
   BRANCHES_MAX = 63, /* chosen so that an inner node just fills a slab allocation */
+  LEAF_ENTRIES_MAX = 128,
   CACHE_LINE_BYTES = 64,
   GUESSED_HEIGHTS = 8, /* higher nodes share the guesses of lower ones */
 };
@@ -279,5 +280,23 @@ static inline size_t count_entries_up_to_probe(struct field_leaf *leaf, struct l
   }
   return low;
 }
+
+/* ---- Changing nodes (field_tree.c) ---- */
+
+/* Returns an empty leaf of at least so many bytes. */
+struct field_leaf *field_leaf_new(struct field_tree *, size_t bytes);
+/* Releases this tree's reference to a node, but not the node's references to its children. */
+void field_node_drop(struct field_tree *, struct field_node *);
+/* Makes an inner node safe to change: if another tree shares it, *reference is pointed to a private copy. The
+ * caller must already have done this for all its ancestors. */
+struct inner *field_inner_own(struct field_tree *, struct field_node **reference);
+/* Merges branch i + 1 into branch i, if both exist and the result is at most three quarters full. */
+void field_branches_merge(struct field_tree *, struct inner *, size_t i);
+/* Removes branch i, which is empty. */
+void field_branch_drop(struct field_tree *, struct inner *, size_t i);
+/* Follows a removal from branch i: drops the branch if it is empty, and merges small neighbours. */
+void field_branch_tidy(struct field_tree *, struct inner *, size_t i);
+/* Follows a removal from the tree: drops an empty root, and levels that have one branch. */
+void field_root_tidy(struct field_tree *);
 
 #endif

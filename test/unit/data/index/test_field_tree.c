@@ -1,10 +1,12 @@
 /* Goal: the tree of an index on fields agrees with a plain table while it grows to three levels and shrinks
- * to nothing. Shared copies stay as they were, and the tree counts its memory right. */
+ * to nothing, entry by entry or in sweeps. Shared copies stay as they were, and the tree counts its memory
+ * right. */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/memory.h"
 #include "base/random.h"
+#include "index/field_sweep.h"
 #include "store/field_index.h"
 #include "store/internal.h"
 #include "store_commands.h"
@@ -105,6 +107,20 @@ static void check_and_share(struct fixture *f) {
   f->shared.tree = field_tree_share(&f->now.tree, f->shared.numbers);
 }
 
+/* Removes the documents from `first` on, all or at random. */
+static void sweep(struct fixture *f, struct random *random, size_t first, uint64_t removals_of_16) {
+  struct swept_numbers numbers;
+  swept_numbers_init(&numbers, 0, IDS - 1);
+  for (size_t id = first; id < f->ids_n; id++) {
+    if (random_below(random, 16) >= removals_of_16) continue;
+    swept_numbers_add(&numbers, f->now.documents[id]->number);
+    for (size_t k = 0; k < KEYS; k++) f->now.slots[k * IDS + id] = false;
+  }
+  for (uint64_t end = f->now.tree.entries; end > 0;) field_sweep_step(&f->now.tree, &numbers, &end);
+  swept_numbers_close(&numbers);
+  check_and_share(f);
+}
+
 static void grow_and_shrink(struct fixture *f) {
   static const uint64_t removals_of_16[] = {0, 2, 8, 15, 16, 16, 1};
   struct random random = {7};
@@ -115,6 +131,14 @@ static void grow_and_shrink(struct fixture *f) {
     }
     check_and_share(f);
   }
+  for (uint64_t removals = 1; removals <= 16; removals += 5) {
+    for (size_t slot = 0; slot < SLOTS; slot++)
+      if (slot % IDS < f->ids_n) change(f, slot, random_below(&random, 16) == 0);
+    check_and_share(f);
+    sweep(f, &random, f->ids_n / 8, removals);
+    sweep(f, &random, 0, removals);
+  }
+  assert_null(f->now.tree.root);
   /* In order and against it, so that whole leaves and inner nodes come and go at both ends. */
   for (int pass = 0; pass < 4; pass++)
     for (size_t i = 0; i < SLOTS; i++) {
