@@ -24,8 +24,8 @@ set(medium_groups base_slab connections_accounts disk_disk disk_frame disk_log_c
   node_activity node_capacity node_claims node_cluster node_forward node_import node_indexes node_peers node_random
   node_reads node_ready node_silence node_size node_standby node_work query_advice query_columns query_groups
   query_planner query_random_advice query_random_filters raft_random reads_overlay replica_defragment schema_field_types
-  search_giving_way store_drop store_field_index store_index_build store_keys store_partial store_record_tree
-  tls_connection writes_checks writes_model)
+  search_giving_way store_drop store_field_index store_index_build store_index_sweep store_keys store_partial
+  store_record_tree tls_connection writes_checks writes_model)
 
 # These take ten processor seconds or more, so only the release check runs them.
 set(long_groups query_random_groups query_random_lists query_random_searches)

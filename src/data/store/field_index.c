@@ -132,12 +132,7 @@ static size_t find_index_position(const struct declared_indexes *m, struct slice
   return FIRST_WHERE(i, 0, m->n, compare_declaration(m->all[i].declaration, collection, member) >= 0);
 }
 
-/* The positions of the indexes of one collection. */
-struct index_range {
-  size_t first, n;
-};
-
-static struct index_range indexes_of(const struct declared_indexes *m, struct slice collection) {
+struct index_range declared_indexes_of(const struct declared_indexes *m, struct slice collection) {
   const size_t first = find_index_position(m, collection, (struct slice){0});
   const size_t n = FIRST_WHERE(i, 0, smaller_of(m->n - first, STORE_INDEXES_OF_ONE_MAX),
                                !is_index_on_collection(m, first + i, collection));
@@ -171,7 +166,7 @@ static struct numbering numbering_in(const struct declared_indexes *m, struct in
 }
 
 static struct numbering numbering_of(const struct declared_indexes *m, struct slice collection) {
-  return numbering_in(m, indexes_of(m, collection));
+  return numbering_in(m, declared_indexes_of(m, collection));
 }
 
 const struct number_table *declared_indexes_numbers(const struct declared_indexes *m,
@@ -223,12 +218,12 @@ bool store_collection_index_at(const struct store *store, struct slice collectio
 }
 
 size_t store_count_collection_indexes(const struct store *store, struct slice collection) {
-  return indexes_of(&store->indexes, collection).n;
+  return declared_indexes_of(&store->indexes, collection).n;
 }
 
 size_t store_count_touched_indexes(const struct store *store, const struct store_record *old,
                                    struct slice body) {
-  const struct index_range range = indexes_of(&store->indexes, store_record_collection(old));
+  const struct index_range range = declared_indexes_of(&store->indexes, store_record_collection(old));
   struct json_paths paths;
   size_t word_indexes = 0;
   paths.n = 0;
@@ -410,8 +405,9 @@ void declared_indexes_release(struct store *store, size_t operations) {
 
 /* Returns the set of trees that a write of this document must update. For words, any but 0 means the index.
  */
-static unsigned trees_with_id(const struct declared_index *index, struct slice id) {
+static unsigned trees_with_id(const struct declared_index *index, struct slice id, bool deletes) {
   const struct index_build *build = index->contents.build;
+  if (deletes && index->is_swept) return 0;
   return build != NULL && index_build_has_passed(build, id) ? declared_trees(index) : complete_trees(index);
 }
 
@@ -424,7 +420,8 @@ static size_t count_indexes_with_long_arrays(const struct declared_indexes *m, s
 
 bool declared_indexes_have_many_arrays(const struct declared_indexes *m, struct slice collection) {
   enum { FEW_ARRAYS = 2 };
-  return m->n > FEW_ARRAYS && count_indexes_with_long_arrays(m, indexes_of(m, collection)) > FEW_ARRAYS;
+  return m->n > FEW_ARRAYS &&
+         count_indexes_with_long_arrays(m, declared_indexes_of(m, collection)) > FEW_ARRAYS;
 }
 
 static struct document_scan *find_scan(const struct declared_indexes *m, const struct store_record *record) {
@@ -457,7 +454,7 @@ bool declared_indexes_scan_ahead(struct store *store, struct slice collection, s
                                  struct slice body, size_t work_max) {
   enum { SHORT_BYTES_MAX = 1024 }; /* one turn has time for a whole batch of these */
   struct declared_indexes *m = &store->indexes;
-  const struct index_range range = indexes_of(m, collection);
+  const struct index_range range = declared_indexes_of(m, collection);
   struct store_record *record = range.n > 0 ? store_get(store, collection, id) : NULL;
   if (record == NULL) return true;
   const bool has_long_arrays = count_indexes_with_long_arrays(m, range) > 0;
@@ -469,7 +466,8 @@ bool declared_indexes_scan_ahead(struct store *store, struct slice collection, s
   paths.n = 0;
   for (size_t i = 0; i < range.n; i++) {
     const struct declared_index *index = &m->all[range.first + i];
-    fields[i] = declaration_add_fields(index->declaration, trees_with_id(index, id) & TREES_ELEMENTS, &paths);
+    const unsigned trees = trees_with_id(index, id, body.n == 0) & TREES_ELEMENTS;
+    fields[i] = declaration_add_fields(index->declaration, trees, &paths);
   }
   if (paths.n == 0) return true;
   if (scan == NULL) {
@@ -529,7 +527,8 @@ static void update_indexes(struct store *store, struct declared_index *indexes, 
   paths.n = 0;
   batch.n = 0;
   for (size_t i = 0; i < n; i++) {
-    fields[i] = declaration_add_fields(indexes[i].declaration, trees_with_id(&indexes[i], id), &paths);
+    const unsigned trees = trees_with_id(&indexes[i], id, record == NULL);
+    fields[i] = declaration_add_fields(indexes[i].declaration, trees, &paths);
     if (scan != NULL && scan->operation == m->applied_operation && scan->element_changes[i].n > 0)
       fields[i].element_changes = &scan->element_changes[i];
   }
@@ -570,12 +569,12 @@ void declared_indexes_apply_write(struct declared_indexes *m, const struct store
   if (m->n == 0) return;
   const struct store_record *any = old != NULL ? old : record;
   const struct slice collection = store_record_collection(any), id = store_record_id(any);
-  const struct index_range range = indexes_of(m, collection);
+  const struct index_range range = declared_indexes_of(m, collection);
   const struct numbering numbering = numbering_in(m, range);
   /* An index covers the document if it has complete trees, or if its build has passed the id. */
   bool is_covered = false;
   for (size_t i = 0; i < range.n && !is_covered; i++)
-    is_covered = trees_with_id(&m->all[range.first + i], id) != 0;
+    is_covered = trees_with_id(&m->all[range.first + i], id, record == NULL) != 0;
   if (!is_covered && numbering.table == NULL) return;
   declared_indexes_unshare(m);
 
@@ -601,7 +600,7 @@ void declared_indexes_move(struct declared_indexes *m, const struct store_record
   struct number_table *table = numbering_of(m, collection).table;
   if (table != NULL && number_table_has(table, old)) number_table_replace(table, old, copy);
   struct declared_index *index = declared_indexes_find(m, collection, slice_of("*"));
-  if (index != NULL && trees_with_id(index, store_record_id(old)) != 0)
+  if (index != NULL && trees_with_id(index, store_record_id(old), false) != 0)
     update_indexes(CONTAINER_OF(m, struct store, indexes), index, 1, old, copy);
 }
 

@@ -1,4 +1,4 @@
-/* Builds the contents of declared indexes. Only field_index.c and index_upkeep.c use this. */
+/* Builds the contents of declared indexes. Only the files of the store use this. */
 #ifndef CORACLE_STORE_INDEX_BUILD_H
 #define CORACLE_STORE_INDEX_BUILD_H
 
@@ -63,6 +63,12 @@ size_t declared_index_update_trees(struct declared_index *, unsigned trees, cons
                                    const struct store_record *record);
 
 /* ---- field_index.c ---- */
+
+/* The positions of the indexes of one collection. */
+struct index_range {
+  size_t first, n;
+};
+struct index_range declared_indexes_of(const struct declared_indexes *, struct slice collection);
 
 /* Returns a declaration with one reference. */
 struct declaration *declaration_new(struct slice collection, struct slice member);

@@ -17,6 +17,7 @@
  *   unique.c        unique indexes: their tables and checks
  *   unique_values.c the values of a document in a unique index
  *   staged.c        updates all indexes ahead of a large transaction
+ *   index_sweep.c   removes its deleted documents from an index in one pass
  *   search.c        searches: their declarations and builds
  *   memory.c        the order in which indexes and searches give way
  *   search_queue.c  the changes that a search has yet to index
@@ -219,6 +220,7 @@ struct declared_index {
   struct index_contents contents;
   uint64_t documents; /* in the contents */
   bool is_ready, lacks_memory;
+  bool is_swept; /* a sweep removes the documents that the staged transaction deletes (index_sweep.c) */
   uint64_t entry_bytes;          /* of memory for each document, estimated; 0: not yet */
   uint64_t charged_bytes;        /* the most memory that its build has had, and has taken off the account */
   uint64_t promised_bytes;       /* the memory that its build was expected to take */
@@ -398,6 +400,17 @@ bool staged_give_up_copy(struct store *);
 bool staged_free_old_indexes(struct store *, size_t operations);
 /* A part of store_free_step(), which comes before the indexes are freed. */
 MUST_CHECK bool staged_free_step(struct store *, size_t records);
+
+/* ---- Sweeps (index_sweep.c) ---- */
+
+/* Begins to remove the documents that a staged transaction deletes from the indexes of one collection.
+ * Returns NULL if searching for each entry is faster. */
+struct index_sweep *index_sweep_begin(struct store *, const struct unique_change *, size_t n);
+bool index_sweep_is_done(const struct index_sweep *);
+/* Passes a few thousand entries, and adds the cost to the store's count of index work. */
+void index_sweep_step(struct store *, struct index_sweep *);
+/* Frees the sweep, when the transaction ends. NULL is fine. */
+void index_sweep_end(struct store *, struct index_sweep *);
 
 /* ---- Searches (search.c) ---- */
 

@@ -14,6 +14,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
+/* One turn has time to update an index so often. */
+TUNABLE(UNSTAGED_UPDATES_MAX, 512, 0, 64);
+
 struct staged_transaction {
   uint64_t revision;
   struct declared_indexes indexes_before;
@@ -21,20 +24,20 @@ struct staged_transaction {
   uint64_t copied_bytes;    /* that the updates have allocated so far */
   uint64_t overdrawn_bytes; /* of leaves that only views keep, since the account has run out */
   struct unique_update unique;
+  struct index_sweep *sweep;      /* owned; NULL if each deleted document is searched for */
   size_t indexed_n;               /* changes that the other indexes have got */
   struct unique_change changes[]; /* unique.n of them; their new records are owned */
 };
 
 bool staged_is_needed(const struct store *store, const struct command *command) {
-  enum { UPDATES_MAX = 512 }; /* one turn has time to update an index so often */
   struct slice left = command->encoded_operations;
   size_t updates = 0;
   if (command->type != COMMAND_TRANSACTION) return false;
   if (command_is_large_transaction(command)) return true;
-  if (command->operations_n * STORE_INDEXES_OF_ONE_MAX <= UPDATES_MAX) return false;
+  if (command->operations_n * STORE_INDEXES_OF_ONE_MAX <= UNSTAGED_UPDATES_MAX) return false;
   for (struct command write; command_next(&left, &write);)
     updates += store_count_collection_indexes(store, write.collection);
-  return updates > UPDATES_MAX;
+  return updates > UNSTAGED_UPDATES_MAX;
 }
 
 void staged_begin(struct store *store, uint64_t revision, const struct unique_change *changes, size_t n) {
@@ -45,6 +48,7 @@ void staged_begin(struct store *store, uint64_t revision, const struct unique_ch
   s->indexes_before = declared_indexes_share(&store->indexes, true);
   s->has_copy = true;
   s->unique = (struct unique_update){.changes = s->changes, .n = n};
+  s->sweep = index_sweep_begin(store, changes, n);
   store->staged = s;
   store->indexes.work += n;
 }
@@ -94,9 +98,14 @@ static void draw_for_views(struct store *store, uint64_t bytes) {
 }
 
 /* Returns false if the step must end. */
-static bool update_next_change(struct store *store, size_t work_max) {
+static bool continue_updates(struct store *store, size_t work_max) {
   struct staged_transaction *s = store->staged;
   struct declared_indexes *indexes = &store->indexes;
+  /* The sweep comes first, since a delete frees its document's number for the next new one. */
+  if (s->sweep != NULL && !index_sweep_is_done(s->sweep)) {
+    index_sweep_step(store, s->sweep);
+    return true;
+  }
   const struct store_record *old = s->changes[s->indexed_n].old;
   struct store_record *record = s->changes[s->indexed_n].record;
   const struct slice body = record != NULL ? store_record_body(record) : (struct slice){0};
@@ -105,6 +114,7 @@ static bool update_next_change(struct store *store, size_t work_max) {
     return false;
   declared_indexes_apply_write(indexes, old, record);
   declared_indexes_end_scans(indexes);
+  if (s->sweep != NULL) indexes->work++; /* the write may have updated no tree, and so counted nothing */
   s->indexed_n++;
   return true;
 }
@@ -120,7 +130,7 @@ bool staged_step(struct store *store, uint64_t revision, size_t work_max) {
     if (indexes->work > work_max) return false;
     const uint64_t before = allocated_bytes(store);
     const uint64_t charged = store->memory.charged_bytes, spare = store->memory.spare_bytes;
-    const bool continues = update_next_change(store, work_max);
+    const bool continues = continue_updates(store, work_max);
     const uint64_t bytes = saturating_sub(allocated_bytes(store), before);
     const uint64_t growth =
         saturating_sub(store->memory.charged_bytes + spare, charged + store->memory.spare_bytes);
@@ -141,6 +151,7 @@ bool store_hides_indexes(const struct store *store) {
 static void end_staging(struct store *store) {
   assert(store->old_indexes.n == 0);
   unique_update_end(store);
+  index_sweep_end(store, store->staged->sweep);
   store->old_indexes = store->staged->indexes_before;
   free(store->staged);
   store->staged = NULL;
