@@ -153,6 +153,12 @@ static void send_import(struct table_clients *c, unsigned first, unsigned n) {
 static void send_change_by_filter(struct table_clients *c, unsigned n) {
   const bool deletes = happens(c->sim, 25);
   struct bytes rest = {0}, body = {0};
+  if (deletes && n % 2 == 0) { /* only a delete of all matches may take a large entry */
+    bytes_printf(&rest, "?size:eq=%u&limit=all", n % 3);
+    send_to_both(c, "DELETE", bytes_text(&rest), "", "");
+    bytes_close(&rest);
+    return;
+  }
   bytes_printf(&rest, "?filter=body&fields=id&limit=%u%s", n, ONE_OF(c->sim, "", "", "&sort=-price"));
   bytes_append_string(&body, "{\"filter\":");
   table_draw_filter(&c->table, &body);

@@ -4,8 +4,9 @@
  * is conditional on the revision that was matched. If a document has changed meanwhile, its filters are
  * evaluated again, so no edit is lost and no deleted document comes back. Followers see only ordinary
  * commands. Where a unique index may reject a write, a batch is proposed as a transaction, so that no
- * document behind the rejected one is changed. A delete of parents adds its actions
- * (bulk_delete.h). When the schema changes, the scan pauses, and the filter is bound again.
+ * document behind the rejected one is changed. A delete of parents adds its actions (bulk_delete.h), and
+ * another delete may take thousands of matches at once (large_delete.h). When the schema changes, the scan
+ * pauses, and the filter is bound again.
  *
  * A claim skips documents that have a pending write, so concurrent workers get different documents. If only
  * such documents match, it waits a few times, and then competes for them as a larger change does. A claim
@@ -40,6 +41,7 @@
 #include "writes/bulk_delete.h"
 #include "writes/change_request.h"
 #include "writes/claims.h"
+#include "writes/large_delete.h"
 #include "writes/write_endpoints.h"
 #include "writes/writer.h"
 
@@ -150,6 +152,7 @@ struct change {
   struct bulk_writer writer; /* has the *candidates*: documents that have matched, and are not written yet */
   size_t cut_n; /* after a failed transaction, the next one has at most so many writes; otherwise 0 */
   struct bulk_delete deletion;
+  struct large_delete large_delete;
   struct evaluator evaluator;
   struct refusal refusal; /* the failure of a claim's patch, while it is being recorded */
 
@@ -441,6 +444,12 @@ static enum api_action propose(struct exchange *x, struct change *c) {
   return status == WRITER_REFUSED ? fail(x, c, NULL, &error) : await_outcome(x, c);
 }
 
+/* Returns true if the collected matches come next, still match, and need no actions of references. */
+static bool may_take_large_entry(const struct exchange *x, const struct change *c) {
+  if (!is_delete(c) || c->limit != UINT64_MAX || c->is_scanning || c->writer.n > 0) return false;
+  return !c->was_bound_again && !c->deletion.is_dry_run && !deletes_parents(x, c);
+}
+
 static void count_document(struct change *c, struct write *write, struct store_record *document) {
   c->progress->changed_n++;
   if (c->documents != NULL) c->documents[c->documents_n++] = store_record_ref(document);
@@ -546,6 +555,20 @@ static enum api_action handle_cascade_outcome(struct exchange *x, struct change 
   return matches_n > 0 ? handle_outcomes(x, c, stored->revision, stored->operations, matches_n) : API_WORKING;
 }
 
+/* If a match has changed, the entry has deleted nothing, and batches take its matches. */
+static enum api_action handle_large_delete(struct exchange *x, struct change *c,
+                                           const struct replica_result *reply) {
+  const struct store_result *stored = &reply->store;
+  const size_t n = large_delete_finish(&c->large_delete, reply);
+  if (reply->verdict != REPLICA_APPLIED) return handle_unconfirmed_batch(x, c, reply);
+  c->give_up_ms = x->view->now_ms + WAIT_DEFAULT_MS;
+  if (n == 0) return API_WORKING;
+  audit_bulk_entry(x, slice_of_bytes(&c->collection), "by filter", stored->revision, stored->operations, n);
+  note_effect(x, c, stored->revision);
+  c->progress->changed_n += n;
+  return API_WORKING;
+}
+
 static enum api_action result(struct exchange *x, struct job *job, struct replica_result *reply) {
   struct change *c = CONTAINER_OF(job, struct change, job);
   const struct store_result *stored = &reply->store;
@@ -556,6 +579,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   /* A claim has dropped its candidates before the wait, so it starts again. */
   if (c->awaited != AWAITED_OUTCOME) return is_claim(c) ? begin_claim_attempt(x, c) : API_WORKING;
 
+  if (c->large_delete.proposed_n > 0) return handle_large_delete(x, c, reply);
   if (!writer_gather_result(&c->writer, job, reply)) return API_WAITING;
   if (bulk_delete_is_under_way(&c->deletion)) {
     if (stored->operations_n > 0) return handle_cascade_outcome(x, c, stored);
@@ -674,6 +698,7 @@ static enum api_action find_candidate(struct exchange *x, struct change *c, size
   if (!c->is_scanning && c->matches.n > 0) {
     struct store_record *match = *(struct store_record **)queue_at(&c->matches, 0);
     queue_pop(&c->matches);
+    large_delete_forget_checks(&c->large_delete);
     add_candidate(x, c, match, budget);
     store_record_unref(match);
     return API_WORKING;
@@ -801,7 +826,15 @@ static enum api_action change_documents(struct exchange *x, struct change *c, si
   struct bulk_writer *w = &c->writer;
   struct error error;
   if (bulk_delete_is_under_way(&c->deletion)) return delete_with_actions(x, c, budget);
+  large_delete_release(&c->large_delete, &c->matches, budget);
+  if (*budget == 0) return API_WORKING;
   if (must_bind_again(x, c)) return bind_again(x, c);
+  if (may_take_large_entry(x, c)) {
+    const enum large_delete_status status =
+        large_delete_step(&c->large_delete, x, &c->matches, &c->evaluator, budget);
+    if (status == LARGE_DELETE_MORE) return API_WORKING;
+    if (status == LARGE_DELETE_PROPOSED) return await_outcome(x, c);
+  }
   if (bulk_delete_has_enough(&c->deletion, w->ready_n)) return propose(x, c);
   if (c->cut_n > 0 && w->ready_n == c->cut_n) return propose(x, c);
   /* A large patch may take several slices, and other claims must not wait for it. */

@@ -1,0 +1,138 @@
+#include "writes/large_delete.h"
+
+#include <stdlib.h>
+
+#include "api/proposals.h"
+#include "base/memory.h"
+#include "base/simulated.h"
+#include "query/plan.h"
+#include "references/parents.h"
+#include "store/index_sweep.h"
+#include "store/loans.h"
+
+enum {
+  MATCHES_MAX = PLAN_PASS_MAX / 2, /* of an entry; one scan fills two */
+  MATCH_UNITS = 32,                /* cost of a match's command, or of releasing it */
+};
+_Static_assert((int)MATCHES_MAX <= (int)COMMAND_CASCADE_MAX, "a transaction can hold them");
+TUNABLE(LARGE_DELETE_MATCHES_MIN, 1024, 1, 3);
+
+static struct store_record *match_at(const struct queue *matches, size_t i) {
+  return *(struct store_record **)queue_at(matches, i);
+}
+
+/* A copy of the indexes must fit, and so must the arrays with which a node applies the entry. */
+static bool has_ample_room(const struct exchange *x, struct slice collection) {
+  enum { SPARE_BYTES = 16 * 1024 * 1024 };
+  const struct store *store = replica_store(x->replica);
+  if (x->view->memory_short != NULL || x->view->disk_full != NULL || store_limits_copies(store)) return false;
+  for (size_t i = 0; i < x->view->members_n; i++) { /* a minority's shortage does not show in memory_short */
+    const enum storage_condition storage = x->view->members[i].storage;
+    if (storage == STORAGE_MEMORY_SHORT || storage == STORAGE_MEMORY_FULL || storage == STORAGE_MEMORY_OUT)
+      return false;
+  }
+  if (x->view->unique_limited_by != NULL) {
+    struct store_index index;
+    uint64_t bytes = SPARE_BYTES;
+    for (size_t i = 0; store_collection_index_at(store, collection, i, &index); i++)
+      bytes += index.memory_bytes;
+    if (bytes > x->view->unique_free_bytes) return false;
+  }
+  return store_has_room_for_view(store, collection, SPARE_BYTES);
+}
+
+/* Fills in up to n commands, and returns their number. It stops before a match that must wait for another
+ * delete, and before the entry gets so large that nodes must reserve memory for its copies. */
+static size_t make_commands(struct exchange *x, const struct queue *matches, struct command *commands,
+                            size_t n) {
+  enum { AHEAD = 8, COMMAND_BYTES_MAX = 32, OPERATIONS_BYTES_MAX = LARGE_ENTRY_BYTES - 1024 };
+  const bool has_references = integrity_stamp(x, store_record_collection(match_at(matches, 0))) != 0;
+  size_t bytes = 0, budget = SIZE_MAX;
+  struct error error;
+  for (size_t i = 0; i < n; i++) {
+    const struct store_record *match = match_at(matches, i);
+    if (i + AHEAD < n) __builtin_prefetch(match_at(matches, i + AHEAD));
+    commands[i] = (struct command){.type = COMMAND_DELETE,
+                                   .condition = COMMAND_IF_REVISION,
+                                   .revision = match->revision,
+                                   .collection = store_record_collection(match),
+                                   .id = store_record_id(match)};
+    x->call->units += MATCH_UNITS;
+    bytes += COMMAND_BYTES_MAX + commands[i].collection.n + commands[i].id.n;
+    if (bytes > OPERATIONS_BYTES_MAX) return i;
+    if (has_references && parents_check_write(x, &commands[i], NULL, &budget, &error) != INTEGRITY_HOLDS)
+      return i;
+  }
+  return n;
+}
+
+static bool is_worthwhile(const struct exchange *x, struct slice collection, size_t n) {
+  return n >= LARGE_DELETE_MATCHES_MIN && store_would_sweep(replica_store(x->replica), collection, n);
+}
+
+static bool propose(struct large_delete *d, struct exchange *x, const struct queue *matches, size_t n) {
+  struct command *commands = memory_alloc(n * sizeof *commands);
+  n = make_commands(x, matches, commands, n);
+  const struct command entry = {.type = COMMAND_TRANSACTION, .operations = commands, .operations_n = n};
+  struct error error;
+  const bool is_proposed = is_worthwhile(x, commands[0].collection, n) && write_is_accepted(x, &error) &&
+                           job_try_propose(x, x->call->job, &entry, 0, &error);
+  free(commands);
+  RARE_IF(is_proposed, "a delete by filter proposes a large entry");
+  d->proposed_n = is_proposed ? n : 0;
+  return is_proposed;
+}
+
+/* A scan does not tell whether a document matches only by accident. The change must stop at such a one. */
+static enum evaluation check_matches(struct large_delete *d, const struct queue *matches, size_t n,
+                                     struct evaluator *evaluator, size_t *budget) {
+  if (!evaluator->query->has_ambiguous_condition) return EVALUATION_HOLDS;
+  for (; d->checked_n < n; d->checked_n++) {
+    if (*budget == 0) return EVALUATION_MORE;
+    if (!d->is_evaluating) evaluator_begin(evaluator, store_record_body(match_at(matches, d->checked_n)));
+    const enum evaluation evaluation = evaluator_step(evaluator, budget);
+    budget_spend(budget, MATCH_UNITS);
+    d->is_evaluating = evaluation == EVALUATION_MORE;
+    if (evaluation != EVALUATION_HOLDS) return evaluation;
+    if (evaluator->ambiguity != NULL) return EVALUATION_FAILS;
+  }
+  return EVALUATION_HOLDS;
+}
+
+enum large_delete_status large_delete_step(struct large_delete *d, struct exchange *x,
+                                           const struct queue *matches, struct evaluator *evaluator,
+                                           size_t *budget) {
+  if (d->is_given_up || matches->n == 0) return LARGE_DELETE_DECLINED;
+  /* A delete must not raise the cluster's protocol version, nor fail for it. */
+  if (replica_protocol_version(x->replica) < PROTOCOL_REFERENCES) return LARGE_DELETE_DECLINED;
+  const struct slice collection = store_record_collection(match_at(matches, 0));
+  const size_t n = smaller_of(matches->n, MATCHES_MAX);
+  if (!is_worthwhile(x, collection, n) || !has_ample_room(x, collection)) return LARGE_DELETE_DECLINED;
+
+  const enum evaluation evaluation = check_matches(d, matches, n, evaluator, budget);
+  if (evaluation == EVALUATION_MORE) return LARGE_DELETE_MORE;
+  large_delete_forget_checks(d);
+  d->is_given_up = evaluation == EVALUATION_FAILS || !propose(d, x, matches, n);
+  return d->is_given_up ? LARGE_DELETE_DECLINED : LARGE_DELETE_PROPOSED;
+}
+
+void large_delete_forget_checks(struct large_delete *d) {
+  d->checked_n = 0;
+  d->is_evaluating = false;
+}
+
+size_t large_delete_finish(struct large_delete *d, const struct replica_result *reply) {
+  const bool is_done = reply->verdict == REPLICA_APPLIED && reply->store.outcome == STORE_DONE;
+  d->deleted_n = is_done ? d->proposed_n : 0;
+  d->proposed_n = 0;
+  d->is_given_up = !is_done;
+  return d->deleted_n;
+}
+
+void large_delete_release(struct large_delete *d, struct queue *matches, size_t *budget) {
+  for (; d->deleted_n > 0 && *budget > 0; d->deleted_n--) {
+    store_record_unref(match_at(matches, 0));
+    queue_pop(matches);
+    budget_spend(budget, MATCH_UNITS);
+  }
+}

@@ -1,0 +1,123 @@
+/* Goal: a delete by filter takes large entries only where they help and fit, and has the same result in
+ * either way. Method: the number of revisions tells which way it took. */
+#include <stdio.h>
+
+#include "api_client.h"
+#include "base/protocol.h"
+#include "store/account.h"
+
+#define OLD ITEMS "?n:lt=1500"
+
+enum { DOCUMENTS = 2000, OLD_DOCUMENTS = 1500 };
+
+static struct store *store_of(const struct client *c) {
+  return (struct store *)(uintptr_t)replica_store(c->replica);
+}
+
+static struct command put_of(const char *id, const char *body) {
+  return (struct command){
+      .type = COMMAND_PUT, .collection = slice_of("items"), .id = slice_of(id), .body = slice_of(body)};
+}
+
+static void open_with_items(struct client *c, bool has_index, uint64_t protocol) {
+  client_open(c, LEADER, API_REDIRECT);
+  fake_replica_downgrade(c->replica);
+  replica_raise_protocol_version(c->replica, protocol);
+  for (int i = 0; i < DOCUMENTS; i++) {
+    char id[16], body[64];
+    snprintf(id, sizeof id, "d%d", i);
+    snprintf(body, sizeof body, "{\"id\":\"%s\",\"n\":%d}", id, i);
+    const struct command put = put_of(id, body);
+    fake_replica_write(c->replica, &put);
+  }
+  if (has_index) ask(c, "PUT", ITEMS "/indexes/n", NULL, NULL);
+  while (!store_index_work_is_done(store_of(c))) store_build_indexes_step(store_of(c), 512);
+}
+
+/* Deletes the old documents, closes the client, and returns the number of entries. */
+static uint64_t delete_old(struct client *c, int changed) {
+  char text[32];
+  const uint64_t before = replica_applied(c->replica);
+  ask(c, "DELETE", OLD "&limit=all", NULL, NULL);
+  snprintf(text, sizeof text, "{\"changed\":%d}", changed);
+  assert_string_equal(c->body, text);
+  ask(c, "GET", OLD, NULL, NULL);
+  assert_header(c, "X-Total-Count", "0");
+  assert_int_equal(store_count(store_of(c), slice_of("items")), DOCUMENTS - changed);
+  const uint64_t entries = replica_applied(c->replica) - before;
+  client_close(c);
+  return entries;
+}
+
+TEST(one_entry_takes_all_matches) {
+  struct client c;
+  open_with_items(&c, true, PROTOCOL_VERSION);
+  c.budget = 1;
+  assert_int_equal(delete_old(&c, OLD_DOCUMENTS), 1);
+}
+
+TEST(batches_take_them_without_an_index_or_in_an_older_cluster) {
+  struct client c;
+  open_with_items(&c, false, PROTOCOL_VERSION);
+  assert_true(delete_old(&c, OLD_DOCUMENTS) > 1);
+  open_with_items(&c, true, PROTOCOL_REFERENCES - 1);
+  assert_true(delete_old(&c, OLD_DOCUMENTS) > 1);
+}
+
+TEST(batches_take_them_if_any_node_may_lack_memory) {
+  enum { LITTLE_BYTES = 1024 * 1024 };
+  struct client c;
+  open_with_items(&c, true, PROTOCOL_VERSION);
+  c.view.memory_short = "Memory is short.";
+  assert_true(delete_old(&c, OLD_DOCUMENTS) > 1);
+
+  open_with_items(&c, true, PROTOCOL_VERSION);
+  store_set_account(store_of(&c), memory_account_of(LITTLE_BYTES, LITTLE_BYTES, LITTLE_BYTES));
+  assert_true(delete_old(&c, OLD_DOCUMENTS) > 1);
+
+  open_with_items(&c, true, PROTOCOL_VERSION);
+  c.members[2].storage = STORAGE_MEMORY_SHORT;
+  assert_true(delete_old(&c, OLD_DOCUMENTS) > 1);
+
+  open_with_items(&c, true, PROTOCOL_VERSION);
+  c.view.unique_limited_by = "b";
+  c.view.unique_free_bytes = c.view.copies_free_bytes = LITTLE_BYTES;
+  assert_true(delete_old(&c, OLD_DOCUMENTS) > 1);
+}
+
+TEST(a_match_that_changes_meanwhile_is_evaluated_again) {
+  const struct command renewal = put_of("d7", "{\"id\":\"d7\",\"n\":9000}");
+  const struct command edit = put_of("d7", "{\"id\":\"d7\",\"n\":8}");
+  struct client c;
+  open_with_items(&c, true, PROTOCOL_VERSION);
+  fake_replica_overtake(c.replica, &renewal, 1);
+  delete_old(&c, OLD_DOCUMENTS - 1);
+  open_with_items(&c, true, PROTOCOL_VERSION);
+  fake_replica_overtake(c.replica, &edit, 1);
+  delete_old(&c, OLD_DOCUMENTS);
+}
+
+TEST(it_stops_at_a_document_that_matches_by_accident) {
+  const struct command text = put_of("d999", "{\"id\":\"d999\",\"n\":\"10000.5\"}");
+  struct client c;
+  open_with_items(&c, true, PROTOCOL_VERSION);
+  fake_replica_write(c.replica, &text);
+  ask(&c, "DELETE", OLD "&limit=all", NULL, NULL);
+  assert_non_null(strstr(c.body, "change_incomplete"));
+  assert_non_null(strstr(c.body, "\"id\":\"d999\",\"changed\":1499"));
+  assert_non_null(store_get(store_of(&c), text.collection, text.id));
+  client_close(&c);
+}
+
+TEST(a_dry_run_and_an_entry_of_unknown_outcome_count_nothing_as_deleted) {
+  struct client c;
+  open_with_items(&c, true, PROTOCOL_VERSION);
+  ask(&c, "DELETE", OLD "&limit=all&dry_run=true", NULL, NULL);
+  assert_int_equal(c.status, 200);
+  c.verdict = REPLICA_UNKNOWN;
+  ask(&c, "DELETE", OLD "&limit=all", NULL, NULL);
+  assert_int_equal(c.status, 504);
+  assert_non_null(strstr(c.body, "\"changed\":0"));
+  c.verdict = REPLICA_APPLIED;
+  assert_int_equal(delete_old(&c, OLD_DOCUMENTS), 1);
+}
