@@ -57,38 +57,41 @@ const char *json_paths_add(struct json_paths *paths, struct slice text) {
   /* A pointer has a slash before each step. Other paths have dots between their steps. */
   const char separator = is_pointer ? '/' : '.';
   size_t n = is_pointer ? 0 : 1;
-  for (size_t i = 0; i < text.n; i++)
-    if (text.at[i] == separator) n++;
+  bool has_adjacent_separators = false;
+  for (size_t i = 0; i < text.n; i++) {
+    if (text.at[i] != separator) continue;
+    n++;
+    if (i > 0 && text.at[i - 1] == separator) has_adjacent_separators = true;
+  }
   if (is_pointer && !pointer_is_valid(text)) return "has a ~ that is not followed by 0 or 1";
-  if (!is_pointer && (text.n == 0 || text.at[0] == '.' || text.at[text.n - 1] == '.' ||
-                      memmem(text.at, text.n, "..", 2) != NULL))
+  if (!is_pointer &&
+      (text.n == 0 || text.at[0] == '.' || text.at[text.n - 1] == '.' || has_adjacent_separators))
     return "has an empty field name";
   if (n > JSON_DEPTH_MAX) return "is nested deeper than a document can be";
   if (paths->n == JSON_PATHS_MAX) return "exceeds the number of field paths allowed in a request";
 
   struct json_path *path = &paths->paths[paths->n++];
-  struct bytes name = {0};
+  struct bytes token = {0};
   path->n = n;
   /* One allocation holds the steps and then their names, which together are no longer than the text. */
   path->steps = memory_alloc(n * sizeof *path->steps + text.n);
   char *to = (char *)&path->steps[n];
   for (size_t i = 0; i < n; i++) {
     struct json_step *step = &path->steps[i];
+    struct slice name = text;
     if (is_pointer) {
-      pointer_next_token(&text, &name);
-    } else {
-      const char *dot = memchr(text.at, '.', text.n);
-      const size_t name_n = dot != NULL ? (size_t)(dot - text.at) : text.n;
-      name.n = 0;
-      bytes_append(&name, text.at, name_n);
-      if (dot != NULL) text = (struct slice){dot + 1, text.n - name_n - 1};
+      pointer_next_token(&text, &token);
+      name = slice_of_bytes(&token);
+    } else if (i + 1 < n) {
+      name.n = (size_t)((const char *)memchr(text.at, '.', text.n) - text.at);
+      text = (struct slice){text.at + name.n + 1, text.n - name.n - 1};
     }
-    if (name.n > 0) memcpy(to, name.data, name.n);
+    if (name.n > 0) memcpy(to, name.at, name.n);
     step->name = (struct slice){to, name.n};
     if (!pointer_token_index(step->name, &step->index)) step->index = SIZE_MAX;
     to += name.n;
   }
-  bytes_close(&name);
+  bytes_close(&token);
   return NULL;
 }
 
