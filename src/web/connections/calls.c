@@ -116,8 +116,10 @@ enum { TOKENLESS_SPAN_MS = 60000 };
 
 /* Appends what a client has sent. It may be any bytes, and goes to a terminal. */
 static void append_plain(struct bytes *out, struct slice text, size_t n_max) {
-  for (size_t i = 0; i < text.n && i < n_max; i++)
-    bytes_append(out, text.at[i] >= ' ' && text.at[i] <= '~' ? &text.at[i] : "?", 1);
+  const size_t n = (size_t)smaller_of(text.n, n_max);
+  uint8_t *to = bytes_reserve(out, n);
+  for (size_t i = 0; i < n; i++) to[i] = (uint8_t)(text.at[i] >= ' ' && text.at[i] <= '~' ? text.at[i] : '?');
+  out->n += n;
   if (text.n > n_max) bytes_append_string(out, "...");
 }
 
@@ -128,14 +130,17 @@ uint64_t tokenless_due_ms(const struct connections *c) {
 
 static void log_tokenless(struct connections *c) {
   const struct bytes *last = &c->tokenless.last;
+  const struct address *address = &c->tokenless.address;
   if (c->outbox->now_ms < tokenless_due_ms(c)) return;
+  char host[ADDRESS_TEXT_MAX] = "an unknown address";
+  if (address->family != ADDRESS_NONE) *strrchr(address_format(address, host), ':') = '\0'; /* no port */
   if (c->tokenless.n == 1)
-    outbox_log(c->outbox, NODE_LOG_INFO, "received a request without a token from %.*s", (int)last->n,
+    outbox_log(c->outbox, NODE_LOG_INFO, "received a request without a token from %s%.*s", host, (int)last->n,
                (const char *)last->data);
   else
     outbox_log(c->outbox, NODE_LOG_INFO,
-               "%" PRIu64 " requests in the last minute had no token; the latest came from %.*s",
-               c->tokenless.n, (int)last->n, (const char *)last->data);
+               "%" PRIu64 " requests in the last minute had no token; the latest came from %s%.*s",
+               c->tokenless.n, host, (int)last->n, (const char *)last->data);
   c->tokenless.n = 0;
   c->tokenless.told_ms = c->outbox->now_ms;
 }
@@ -143,14 +148,11 @@ static void log_tokenless(struct connections *c) {
 void tokenless_note(struct connections *c, const struct client *client) {
   enum { PATH_BYTES = 160, HEADER_BYTES = 80 };
   const struct http_request *request = client->request;
-  const struct address *address = &client->stream->client;
   const struct slice behind = http_request_header(request, HTTP_X_FORWARDED_FOR),
                      program = http_request_header(request, HTTP_USER_AGENT);
-  char text[ADDRESS_TEXT_MAX] = "an unknown address";
   struct bytes *last = &c->tokenless.last;
-  if (address->family != ADDRESS_NONE) *strrchr(address_format(address, text), ':') = '\0'; /* no port */
+  c->tokenless.address = client->stream->client;
   last->n = 0;
-  bytes_append_string(last, text);
   if (behind.n > 0) bytes_append_string(last, ", a proxy, for ");
   append_plain(last, behind, HEADER_BYTES);
   bytes_append_string(last, ": ");

@@ -334,9 +334,10 @@ struct connections {
 
   /* Requests without a token, where there are tokens: the log names the last one, once a minute. */
   struct {
-    uint64_t n;        /* that the log has not told of */
-    uint64_t told_ms;  /* when it last did; 0: never */
-    struct bytes last; /* "192.0.2.7: GET /v1/collections/items (curl/8)"; owned */
+    uint64_t n;             /* that the log has not told of */
+    uint64_t told_ms;       /* when it last did; 0: never */
+    struct address address; /* of the last one's client */
+    struct bytes last; /* what follows that address, such as ": GET /v1/collections/items (curl/8)"; owned */
   } tokenless;
 };
 
