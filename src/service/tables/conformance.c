@@ -135,12 +135,12 @@ static struct known_schema *newest_schema(struct known_schemas *s, const struct 
   return newest.revision != 0 ? use_schema(s, x, collection, newest, false) : NULL;
 }
 
-/* Likewise for the schema in this node's store. */
+/* Likewise for the schema in this node's store, which is `stored`, or NULL. */
 static struct known_schema *applied_schema(struct known_schemas *s, const struct exchange *x,
-                                           struct slice collection) {
-  struct store_record *stored = store_schema(replica_store(x->replica), collection);
+                                           struct slice collection, struct store_record *stored) {
   if (stored == NULL) return NULL;
-  const bool is_outgoing = replica_newest_schema(x->replica, collection).is_pending;
+  const bool is_outgoing =
+      replica_pending_schemas(x->replica) > 0 && replica_newest_schema(x->replica, collection).is_pending;
   return use_schema(s, x, collection, document_version_of_record(stored), is_outgoing);
 }
 
@@ -207,7 +207,7 @@ enum schema_result strict_schema_load(struct strict_schema *strict, const struct
   if (stored == NULL) return SCHEMA_VALID;
   struct known_schemas *s = schemas_of(x);
   if (strict->held.schema == NULL) {
-    strict->held.schema = retain_schema(applied_schema(s, x, collection));
+    strict->held.schema = retain_schema(applied_schema(s, x, collection, stored));
     strict->revision = stored->revision;
   }
   const enum schema_result result = compile(s, strict->held.schema, budget, error);
@@ -218,7 +218,7 @@ enum schema_result strict_schema_load(struct strict_schema *strict, const struct
 static struct known_schema *newest_strict_schema(const struct exchange *x, struct slice collection) {
   /* The overlay of a read must not show the defaults of a schema that may never be committed. */
   if (x->route->responder == BY_READER)
-    return find_strict(x, collection) != NULL ? applied_schema(schemas_of(x), x, collection) : NULL;
+    return applied_schema(schemas_of(x), x, collection, find_strict(x, collection));
   const struct document_version newest = replica_newest_schema(x->replica, collection);
   if (newest.revision == 0 || !stored_schema_is_strict(newest.body)) return NULL;
   return use_schema(schemas_of(x), x, collection, newest, false);
@@ -634,7 +634,8 @@ bool conformance_type_id(struct conformance *c, const struct exchange *x, struct
                          struct slice id, struct bytes *document, size_t *budget) {
   if (!document_id_spells_integer(id)) return true;
   struct known_schemas *s = schemas_of(x);
-  const struct demands d = {.declared = applied_schema(s, x, collection)};
+  struct store_record *stored = store_schema(replica_store(x->replica), collection);
+  const struct demands d = {.declared = applied_schema(s, x, collection, stored)};
   struct draft draft = {.text = slice_of_bytes(document), .inserted_id = id, .timestamps = TIMESTAMPS_KEEP};
   struct error ignored;
   if (c->held.schema == NULL) {
