@@ -186,10 +186,14 @@ static void add_search_tasks(struct plan *plan, const struct store *store, const
 void plan_open(struct plan *plan, const struct store_view *view, const struct store *store,
                struct slice collection, const struct query *query, const struct scan_goal *goal,
                size_t *budget) {
+  enum { SOURCES_USUAL = 4 }; /* the collection, two indexes, and the place for their intersection */
   *plan = (struct plan){.query = query, .view = view, .collection = collection, .goal = *goal};
   assert(goal->first > 0 && (goal->counts || !goal->only_counts));
-  plan->documents = (double)store_view_count(view, collection);
-  if (add_lookup_task(plan, store, query->filter, budget)) return;
+  ARRAY_GROW(plan->sources, plan->sources_capacity, SOURCES_USUAL);
+  if (add_lookup_task(plan, store, query->filter, budget)) {
+    if (query->has_match) plan->documents = (double)store_view_count(view, collection);
+    return;
+  }
   plan->may_use_words = true;
   plan->has_text_ids = store_view_has_text_ids(view, collection);
   plan->indexes_n = store_view_field_indexes(view, collection, plan->indexes);
@@ -197,7 +201,10 @@ void plan_open(struct plan *plan, const struct store_view *view, const struct st
     plan->smallest_n = query->alternatives_n + 1;
     plan->smallest = memory_zalloc(plan->smallest_n * sizeof *plan->smallest);
   }
-  source_open_collection(append_source(plan), view, collection, query, query->filter, budget);
+  struct source *first = append_source(plan);
+  source_open_collection(first, view, collection, query, query->filter, budget);
+  plan->documents =
+      (double)(first->type == SOURCE_COLLECTION ? first->candidates : store_view_count(view, collection));
   add_search_tasks(plan, store, query->filter, budget);
 }
 

@@ -82,7 +82,7 @@ struct plan {
   struct slice collection;       /* not owned */
   const struct place *after;     /* NULL, or where the page begins; the scan sets and owns it */
   struct scan_goal goal;
-  double documents;   /* of the collection */
+  double documents;   /* of the collection; 0 if a lookup is the only source and there is no ranked search */
   bool may_use_words; /* the word index is still to be considered */
   bool has_text_ids;  /* see store_view_has_text_ids() */
   struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
