@@ -811,6 +811,14 @@ static enum evaluation evaluate_word(struct evaluator *e, size_t *budget) {
   }
 }
 
+void evaluator_open(struct evaluator *e, const struct query *query) {
+  memset(e, 0, offsetof(struct evaluator, finder));
+  e->query = query;
+  /* Only these are read before the first walk: by the sieve, and after evaluator_begin_with_fields(). */
+  e->finder.walked_bytes = 0;
+  e->finder.depth = 0;
+}
+
 __attribute__((hot)) void evaluator_begin(struct evaluator *e, struct slice document) {
   e->document = document;
   e->word = 0;

@@ -12,7 +12,7 @@ static const int64_t EXPONENT_MAX = 1000000000000000;
 struct scope {
   struct json_paths *paths;
   bool is_element;
-  struct query_field fields[JSON_PATHS_MAX]; /* conditions on the same field share its path */
+  struct query_field *fields; /* has space for JSON_PATHS_MAX; conditions on the same field share its path */
   size_t fields_n;
 };
 
@@ -227,7 +227,8 @@ static bool add_operand(struct filter_reader *r, struct condition *c, struct sli
 }
 
 static bool add_element_filter(struct filter_reader *r, struct condition *any, struct slice json) {
-  struct scope *outer = r->scope, inner = {.paths = any->paths, .is_element = true};
+  struct query_field fields[JSON_PATHS_MAX];
+  struct scope *outer = r->scope, inner = {.paths = any->paths, .is_element = true, .fields = fields};
   r->query->filter_bytes += sizeof(struct evaluator);
   r->scope = &inner;
   const bool is_right = add_nested_filter(r, any->filters, json, false);
@@ -414,7 +415,8 @@ bool query_add_json(struct query *q, struct slice filter, struct bytes *fault) {
 bool query_add_json_with_has(struct query *q, struct slice filter, struct has_reader *has,
                              struct bytes *fault) {
   enum { BYTES_PER_UNIT = 16 };
-  struct scope scope = {.paths = &q->paths};
+  struct query_field fields[JSON_PATHS_MAX];
+  struct scope scope = {.paths = &q->paths, .fields = fields};
   size_t values_n = 0;
   struct filter_reader r = {.query = q,
                             .scope = &scope,

@@ -282,7 +282,7 @@ void search_close(struct search *);
 
 enum evaluation { EVALUATION_MORE, EVALUATION_HOLDS, EVALUATION_FAILS };
 
-/* All zero except for `query` and `checks_ambiguities` before the first use.
+/* Before the first use, call evaluator_open(), or make all zero except for `query` and `checks_ambiguities`.
  *
  * Four kinds of conditions are ambiguous: every string contains "", a number that is also compared as text
  * finds "19.90" less than 5, a date such as 3/1/2026 sorts after all ISO times, and a path without its *
@@ -292,7 +292,6 @@ enum evaluation { EVALUATION_MORE, EVALUATION_HOLDS, EVALUATION_FAILS };
 struct evaluator {
   const struct query *query;         /* not owned */
   struct slice document;             /* not owned */
-  struct json_finder finder;         /* of the members */
   const struct filter *filter;       /* the current filter, or NULL if the query has none */
   const struct condition *condition; /* the current condition of that filter, or NULL after its last */
   bool is_within; /* the evaluator is in the middle of a string (search) or of an array (elements) */
@@ -318,8 +317,12 @@ struct evaluator {
   uint64_t missing_stars;   /* the steps of its path that lack a *, or 0 for the other kinds */
   bool is_ambiguous_date;   /* the ambiguity is about a date in another spelling */
   struct evaluator *strict; /* during the strict evaluation, the evaluator of the whole document; else NULL */
+
+  struct json_finder finder; /* of the members; it comes last, since evaluator_open() does not clear it */
 };
 
+/* Saves the clearing of the finder, which is nine tenths of the struct. */
+void evaluator_open(struct evaluator *, const struct query *);
 void evaluator_begin(struct evaluator *, struct slice document);
 /* Begins with a document that is known to match, so that evaluator_step() only finds its fields.
  * evaluator_chose() does not work for it. */

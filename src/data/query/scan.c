@@ -201,10 +201,11 @@ void scan_open_view(struct scan *scan, struct store_view *view, const struct sto
                     struct slice collection, const struct selection *selection,
                     const struct scan_goal *goal) {
   const struct query *query = &selection->query;
-  *scan = (struct scan){.report = {selection, view, .goal = *goal, .place = selection->after_place,
-                                   .indexes = scan->plan.indexes},
-                        .evaluator = {.query = query},
-                        .best = {.query = query}};
+  memset(scan, 0, offsetof(struct scan, plan));
+  scan->report = (struct scan_report){selection, view, .goal = *goal, .place = selection->after_place,
+                                      .indexes = scan->plan.indexes};
+  scan->best.query = query;
+  evaluator_open(&scan->evaluator, query);
   if (goal->after.n > 0) scan->report.place.id = goal->after;
   if (goal->after.n > 0 && query->keys_n > 0)
     memcpy(scan->report.place.values, goal->after_values, sizeof scan->report.place.values);
@@ -557,6 +558,10 @@ __attribute__((hot)) enum scan_result scan_next(struct scan *scan, size_t *budge
     }
   }
   return SCAN_MORE;
+}
+
+bool scan_has_taken_all(const struct scan *scan) {
+  return scan->stage == SCAN_SEARCHING && !scan->has_batch && scan->method->is_at_end(scan);
 }
 
 enum scan_result scan_next_for_groups(struct scan *scan, struct groups *groups, size_t *budget) {

@@ -65,7 +65,6 @@ struct scan_report {
 
 struct scan {
   struct scan_report report;
-  struct plan plan;
   bool has_place; /* report.place is set */
 
   /* The current pass over a source. */
@@ -93,11 +92,14 @@ struct scan {
   struct search_reader search;
   struct record_map seen; /* the documents of the current alternative from ranges that may repeat them */
 
-  struct evaluator evaluator;
   bool is_evaluating; /* the budget ran out while `record` was being checked */
 
   struct best best; /* the matches that sort first; they are then sorted in place */
   size_t sorted_at; /* position of the next one to return */
+
+  /* Opening clears only the fields above. These are large, and have their own functions for that. */
+  struct plan plan;
+  struct evaluator evaluator;
 };
 
 /* Starts a scan. The struct must not move afterwards, and the texts of the goal must stay valid. A scan with
@@ -126,6 +128,9 @@ enum scan_result {
   SCAN_END,
 };
 enum scan_result scan_next(struct scan *, size_t *budget);
+/* Returns true if the search for the page has read its source to the end. It may still be checking the last
+ * candidates. */
+bool scan_has_taken_all(const struct scan *);
 /* Returns the value at one of the query's paths in the latest match. The scan must be unordered, and have a
  * condition that no index decides. */
 static inline struct slice scan_match_value(const struct scan *scan, size_t path) {

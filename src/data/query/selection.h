@@ -46,12 +46,18 @@ void selection_write_short_cursor(const struct selection *, const struct place *
 void selection_close(struct selection *);
 
 /* The state for writing one document in steps, since finding fields in a large document takes time. It must
- * be all zero before the first use. */
+ * be all zero before the first use, or be opened. */
 struct selected_row {
   float score; /* the caller sets it for with_score */
   bool has_begun;
   struct json_finder finder; /* finds the selected fields */
 };
+
+/* Leaves the large finder unset, since each document begins it anew. */
+static inline void selected_row_open(struct selected_row *row) {
+  row->score = 0;
+  row->has_begun = false;
+}
 
 /* Appends the document, or its selected fields. Returns false if the budget ran out; then call it again,
  * with any `out`. `expires_in_s` is for with_expiry; 0 means that the document does not expire. */

@@ -161,8 +161,8 @@ enum narrowing part_narrow(struct part *outer, struct scan *scan, double spent, 
 }
 
 enum narrowing relations_narrow(struct relations *all, struct scan *scan, size_t *budget) {
-  /* A scan that has found all its matches has nothing to gain. */
-  if (scan->stage > SCAN_SEARCHING) return NARROWING_NONE;
+  /* A scan that has taken its last candidate has nothing to gain. */
+  if (scan->stage > SCAN_SEARCHING || scan_has_taken_all(scan)) return NARROWING_NONE;
   const uint64_t spent = all->run->cost + scan_work_in_documents(&scan->report) * COST_DOCUMENT;
   return part_narrow(all->parts[0], scan, (double)spent, budget);
 }

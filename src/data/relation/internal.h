@@ -62,7 +62,6 @@ struct part_run {
   bool is_planned;
   struct child_index children;
   struct probe probe;
-  struct evaluator evaluator;
   struct id_map answers;                       /* the results of earlier probes */
   ARRAY_OF(const struct store_record *) found; /* the documents of a join's results */
   uint64_t probing_cost;                       /* of all probes so far, with that of their inner parts */
@@ -94,6 +93,8 @@ struct part_run {
   uint64_t lookups, examined;
   const char *scan_method; /* of the sweep, as in struct part_report */
   struct slice scanned_index;
+
+  struct evaluator evaluator; /* a run clears only the fields above, and opens this */
 };
 
 struct relation_run {

@@ -55,8 +55,16 @@ __attribute__((format(printf, 3, 4))) static bool refuse(const struct part *part
   return false;
 }
 
-static struct part *append_part(struct relations *all, struct selection *selection) {
-  struct part *part = memory_zalloc(sizeof *part);
+/* Any part but the root shares one allocation with its selection. Freeing the part frees both. */
+struct inner_part {
+  struct part part;
+  struct selection selection;
+};
+
+/* Takes over a part whose memory is unset. */
+static struct part *append_part(struct relations *all, struct part *part, struct selection *selection) {
+  memset(part, 0, offsetof(struct part, parent_paths));
+  part->parent_paths.n = 0;
   part->all = all;
   part->selection = selection;
   all->parts[all->n++] = part;
@@ -71,7 +79,9 @@ static struct part *add_part(struct part *outer, struct bytes *fault) {
                  RELATION_PARTS_MAX, RELATION_LEVELS_MAX);
     return NULL;
   }
-  struct part *part = append_part(outer->all, memory_zalloc(sizeof(struct selection)));
+  struct inner_part *inner = memory_alloc(sizeof *inner);
+  inner->selection = (struct selection){0};
+  struct part *part = append_part(outer->all, &inner->part, &inner->selection);
   part->outer = outer;
   part->level = outer->level + 1;
   return part;
@@ -134,15 +144,13 @@ static bool read_by(struct part *part, struct slice value, struct bytes *fault) 
   parsed.n = 0;
   const char *wrong = json_paths_add(&parsed, by);
   if (wrong != NULL) return refuse(part, fault, "has a path in by that %s.", wrong);
-  struct json_path path = parsed.paths[0];
+  struct json_path path = part->by_path = parsed.paths[0];
   const bool is_id = path.n == 1 && slice_is(path.steps[0].name, "id");
   const bool hides_field = slice_is(name, "id") || slice_equal(name, path.steps[0].name);
   if (part->kind == PART_ONE && !part->is_has) {
     struct json_paths *paths = &part->outer->parent_paths;
     part->parent = (struct query_field){paths->n, json_path_split(&path)};
     paths->paths[paths->n++] = path;
-  } else {
-    json_paths_close(&parsed);
   }
   if (hides_field && !part->is_has)
     return refuse(part, fault,
@@ -300,9 +308,10 @@ bool relations_check_paths(const struct relations *all, struct bytes *fault) {
 /* ---- The whole read ---- */
 
 struct relations *relations_new(struct slice collection, struct selection *selection, const uint8_t *seed) {
-  struct relations *all = memory_zalloc(sizeof *all);
-  all->seed = seed;
-  bytes_append_slice(&append_part(all, selection)->collection, collection);
+  struct relations *all = memory_alloc(sizeof *all);
+  *all = (struct relations){.seed = seed};
+  struct part *root = append_part(all, memory_alloc(sizeof *root), selection);
+  bytes_append_slice(&root->collection, collection);
   return all;
 }
 
@@ -319,11 +328,8 @@ void relations_free(struct relations *all) {
   relations_end(all);
   for (size_t i = 0; i < all->n; i++) {
     struct part *part = all->parts[i];
-    if (i > 0) {
-      selection_close(part->selection);
-      free(part->selection);
-    }
-    json_paths_close(&part->parent_paths);
+    if (i > 0) selection_close(part->selection);
+    free(part->by_path.steps);
     bytes_close(&part->name);
     bytes_close(&part->quoted_name);
     bytes_close(&part->collection);

@@ -28,6 +28,7 @@ struct part {
   bool is_has;
   struct bytes name, quoted_name; /* of a join, and the same as a JSON string; owned */
   struct bytes collection, by;    /* owned */
+  struct json_path by_path;       /* all steps of `by`; owned */
   struct selection *selection;    /* its filter, order and fields; owned, except by the root */
   uint64_t limit;                 /* of the documents for each outer document */
 
@@ -35,10 +36,13 @@ struct part {
   struct id_test refers; /* for children: a condition on `by` in its own filter, unless `by` is the id */
 
   struct part *joins, *next_join; /* its first join, and the next one of its outer part; or NULL */
-  struct json_paths parent_paths; /* the `by` of its joins with `one`, up to the first * */
-  struct query_field parent;      /* for such a join: its `by` among those of the outer part */
+  struct query_field parent;      /* for a join with `one`: its `by` among the outer part's parent_paths */
 
   struct part_run *run; /* NULL outside a run */
+
+  /* The `by` of its joins with `one`, up to the first *; those joins own the steps. It comes last, since a
+   * new part does not clear it. */
+  struct json_paths parent_paths;
 };
 
 struct relations {

@@ -20,11 +20,21 @@ struct frame {
 struct row_writer {
   struct frame frames[1 + RELATION_LEVELS_MAX];
   size_t depth;
-  uint64_t documents_n; /* in the results of all rows */
-  struct selected_row row;
+  uint64_t documents_n;      /* in the results of all rows */
   struct bytes copy;         /* for FRAME_STRIPS; owned */
   struct json_cursor fields; /* in `copy` */
+  struct selected_row row;
 };
+
+/* The frames and most of the row stay unset until they are used. */
+static struct row_writer *row_writer_new(void) {
+  struct row_writer *w = memory_alloc(sizeof *w);
+  w->depth = 0;
+  w->documents_n = 0;
+  w->copy = (struct bytes){0};
+  selected_row_open(&w->row);
+  return w;
+}
 
 size_t row_writer_bytes(const struct row_writer *w) {
   return w != NULL ? sizeof *w + w->copy.capacity : 0;
@@ -150,7 +160,7 @@ static void continue_result(struct row_writer *w, struct frame *f, struct bytes 
 
 enum row_result relations_write_row(struct relations *all, const struct joined_row *row, struct bytes *out,
                                     size_t *budget) {
-  if (all->run->writer == NULL) all->run->writer = memory_zalloc(sizeof *all->run->writer);
+  if (all->run->writer == NULL) all->run->writer = row_writer_new();
   struct row_writer *w = all->run->writer;
   w->row.score = row->score;
   if (w->depth == 0) push_frame(w, all->parts[0], row->record, row->versions, out);

@@ -41,17 +41,18 @@ static enum evaluation refers_evaluate(struct id_test *test, struct slice value,
 void relations_begin(struct relations *all, const struct run_options *options) {
   if (all == NULL) return;
   relations_end(all);
-  all->run = memory_zalloc(sizeof *all->run + all->n * sizeof *all->run->parts);
-  all->run->options = *options;
+  all->run = memory_alloc(sizeof *all->run + all->n * sizeof *all->run->parts);
+  *all->run = (struct relation_run){.options = *options};
   for (size_t i = 0; i < all->n; i++) {
     struct part *part = all->parts[i];
     struct part_run *run = &all->run->parts[i];
+    memset(run, 0, offsetof(struct part_run, evaluator));
+    evaluator_open(&run->evaluator, &part->selection->query);
     part->run = run;
     part->has.evaluate = has_evaluate;
     part->has.is_quick = false;
     part->refers.evaluate = refers_evaluate;
     part->refers.is_quick = true;
-    run->evaluator.query = &part->selection->query;
     run->probe.best.query = &part->selection->query;
     run->probe.best.max = (size_t)smaller_of(part->limit, RELATION_DOCUMENTS_MAX + 1);
     run->answers.seed = all->seed;

@@ -21,7 +21,10 @@
 #include "store/search.h"
 #include "tables/ordered_writes.h"
 
-enum { READS_MAX = 1000 };
+enum {
+  READS_MAX = 1000,
+  SHORT_TEXT_BYTES = 1024, /* growing to this size would copy the results several times */
+};
 
 /* ---- The body ---- */
 
@@ -61,7 +64,7 @@ struct batch {
   enum { BATCH_CHECKS, BATCH_OPENS, BATCH_PARSES, BATCH_EVALUATES, BATCH_ENDS, BATCH_SENDS } stage;
   struct slice body;            /* without a byte order mark; the kept_body owns it */
   size_t mark_bytes;            /* the length of that mark */
-  struct json_checker *checker; /* owned */
+  struct json_checker *checker; /* owned; NULL once the body has passed */
   struct json_cursor unparsed;  /* the reads that are not parsed yet */
   struct bytes head;            /* the response's status line and headers, written when the view was taken */
   struct reading reading;
@@ -93,7 +96,11 @@ static bool check_syntax(struct exchange *x, struct batch *b, size_t *budget) {
   struct json_error syntax;
   struct error error;
   const enum json_checking checking = json_checker_step(b->checker, budget, &syntax);
-  if (checking == JSON_CHECK_RIGHT) b->stage = BATCH_OPENS;
+  if (checking == JSON_CHECK_RIGHT) {
+    json_checker_free(b->checker);
+    b->checker = NULL;
+    b->stage = BATCH_OPENS;
+  }
   if (checking != JSON_CHECK_WRONG) return true;
   body_describe_syntax_error(&syntax, &error);
   error.offset += b->mark_bytes;
@@ -168,6 +175,7 @@ static bool take_view(struct exchange *x, struct batch *b, size_t *budget) {
   for (size_t i = 0; i < b->reads_n; i++)
     if (named_read_has_match(&b->reads[i]))
       store_view_pin_search(r->view, replica_store(x->replica), b->reads[i].collection);
+  bytes_reserve(&r->text, SHORT_TEXT_BYTES);
   bytes_append_string(&r->text, "{");
   field_u64(&r->text, "revision", replica_applied(x->replica));
   append_tables(x, b, &r->text);

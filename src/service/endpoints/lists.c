@@ -175,7 +175,7 @@ struct page_job {
   struct job job;
   struct bytes head; /* the response's status line and first headers, written when the scan began */
   struct reading reading;
-  struct page page;
+  struct page page; /* it comes last, since only opening sets it */
 };
 
 /* Appends the position of a page's last document. It gets the short form if the URL would be too long
@@ -251,7 +251,8 @@ static enum api_action begin_selection_page(struct exchange *x, const struct lis
   static const struct job_type type = {.step = page_job_step, .release = release};
   struct error error;
   if (!expansions_check_access(listing->expansions, x, &error)) return respond_error(&x->response, &error);
-  struct page_job *p = memory_zalloc(sizeof *p);
+  struct page_job *p = memory_alloc(sizeof *p);
+  memset(p, 0, offsetof(struct page_job, page));
   reading_open(&p->reading, x);
   bytes_reserve(&p->reading.text, SHORT_PAGE_BYTES);
   if (listing->prefers_count && !listing->selection.is_uncounted)
@@ -274,7 +275,7 @@ struct groups_job {
   struct bytes head; /* the response's status line and first headers, written when the scan began */
   enum media media;
   struct reading reading;
-  struct group_page page;
+  struct group_page page; /* it comes last, since only opening sets it */
 };
 
 /* Appends a group's row, or the names of the columns if `group` is NULL. */
@@ -370,7 +371,8 @@ static void groups_job_release(struct job *job) {
 
 static enum api_action begin_groups(struct exchange *x, const struct list_parameters *listing) {
   static const struct job_type type = {.step = groups_job_step, .release = groups_job_release};
-  struct groups_job *j = memory_zalloc(sizeof *j);
+  struct groups_job *j = memory_alloc(sizeof *j);
+  memset(j, 0, offsetof(struct groups_job, page));
   j->media = x->media;
   reading_open(&j->reading, x);
   group_page_open(&j->page, &j->reading, x, x->collection, listing);

@@ -232,6 +232,10 @@ static struct relations *ensure_relations(struct exchange *x) {
   return listing->relations;
 }
 
+static bool is_json(struct exchange *x, struct slice value, struct json_error *syntax) {
+  return ensure_list_parameters(x)->has_valid_json || json_check(value, x->api->secret, syntax);
+}
+
 /* Reads ?join=. It too filters on a field in a json-server request. */
 static bool read_join(struct exchange *x, struct slice name, struct slice value) {
   struct bytes message = {0};
@@ -243,7 +247,7 @@ static bool read_join(struct exchange *x, struct slice name, struct slice value)
     return reject_parameter(
         x, "The parameters join and expand cannot be combined. Replace expand by a join with one.");
   if (!require_only_once(x, name)) return false;
-  if (value.n > FILTER_BYTES_MAX || !json_check(value, x->api->secret, &syntax))
+  if (value.n > FILTER_BYTES_MAX || !is_json(x, value, &syntax))
     return reject_parameter(x, "The parameter join must be JSON of at most 1 MiB, as in "
                                "join={\"owner\":{\"one\":\"users\",\"by\":\"ownerId\"}}. To filter by a "
                                "field of that name, write join:eq=VALUE.");
@@ -266,7 +270,7 @@ static bool read_filter_option(struct exchange *x, struct slice name, struct sli
     return true;
   }
   /* query_add_json() refuses a longer text without reading it. */
-  if (value.n <= FILTER_BYTES_MAX && !json_check(value, x->api->secret, &syntax)) {
+  if (value.n <= FILTER_BYTES_MAX && !is_json(x, value, &syntax)) {
     struct error error;
     body_describe_syntax_error(&syntax, &error);
     return reject_request(

@@ -29,6 +29,7 @@ struct list_parameters {
   bool has_json_server_page; /* the request uses json-server's paging: _start, _end, _page or _limit */
   bool explains;             /* respond with the query plan instead of the documents */
   bool prefers_count;        /* the header Prefer says that the client needs no document */
+  bool has_valid_json;       /* the filter and the joins are parts of a body that json_check() has accepted */
   bool has_checked_references; /* see mismatches.h */
   bool is_shared; /* an advisor needs the selection too, so only the second release frees the struct */
 };

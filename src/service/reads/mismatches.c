@@ -79,12 +79,8 @@ static void check_reference(const struct comparison *c, const struct reference *
 static void check_part(const struct comparison *c, const struct part *part) {
   const struct slice own = part_collection(part), outer = part_collection(part->outer);
   const bool gives_parents = part->kind == PART_ONE;
-  struct json_paths by;
-  by.n = 0; /* the struct is large, so it is not cleared */
-  if (json_paths_add(&by, slice_of_bytes(&part->by)) == NULL)
-    check_reference(c, find_reference(c, gives_parents ? outer : own, &by.paths[0]),
-                    gives_parents ? own : outer);
-  json_paths_close(&by);
+  check_reference(c, find_reference(c, gives_parents ? outer : own, &part->by_path),
+                  gives_parents ? own : outer);
 }
 
 static void check_list(const struct list_parameters *listing, const struct exchange *x,

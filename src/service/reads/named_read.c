@@ -53,7 +53,7 @@ enum { FIELDS_N = sizeof fields / sizeof *fields };
 
 /* A read's fields as query parameters. */
 struct parameters {
-  struct http_field all[PARAMETERS_MAX];
+  struct http_field *all; /* has space for PARAMETERS_MAX; not owned */
   size_t n;
   struct bytes text; /* the decoded values; it is reserved in advance, since `all` points into it */
   size_t text_bytes_max;
@@ -211,6 +211,7 @@ static bool parse_as_get(struct named_read *read, const struct exchange *x, stru
                          .media = MEDIA_JSON,
                          .rejection = error};
   read->listing = ensure_list_parameters(&get);
+  read->listing->has_valid_json = true;
   const bool is_valid = parameters_check(&get) && list_parse_parameters(&get) &&
                         (read->listing->selection.grouping != NULL || check_page_limit(x, limit, error));
   if (limit > 0) read->listing->selection.limit = limit;
@@ -301,8 +302,9 @@ bool named_read_parse(struct named_read *read, const struct exchange *x, struct 
       !access_check(x, NEED_READ, read->collection, error))
     return false;
 
+  struct http_field all[PARAMETERS_MAX];
   /* No value grows when it is decoded, and a list has no more commas than in JSON. */
-  struct parameters p = {.text_bytes_max = smaller_of(object.n, 2 * READ_FIELDS_BYTES_MAX)};
+  struct parameters p = {.all = all, .text_bytes_max = smaller_of(object.n, 2 * READ_FIELDS_BYTES_MAX)};
   bool is_valid = true;
   for (size_t i = 0; i < FIELDS_N && is_valid; i++) {
     /* Typed clients send null for a field that is not set. A null filter may be a bug, and would select all.

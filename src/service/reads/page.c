@@ -85,6 +85,8 @@ static struct place place_of_row(const struct page *p, size_t row) {
 
 static void open_scan(struct page *p, struct reading *r, const struct exchange *x, struct slice collection,
                       const struct list_parameters *listing, struct scan_goal goal) {
+  memset(p, 0, offsetof(struct page, scan));
+  selected_row_open(&p->row);
   p->listing = listing;
   p->overlay = r->overlay;
   allocate_rows(p);
@@ -288,7 +290,7 @@ size_t page_growth_bytes(const struct page *p) {
 }
 
 void page_close(struct page *p) {
-  if (p->listing != NULL) close_scan(&p->scan);
+  close_scan(&p->scan);
   expander_close(&p->expander);
   free(p->rows);
   free(p->values);
@@ -299,6 +301,7 @@ void page_close(struct page *p) {
 void group_page_open(struct group_page *p, struct reading *r, const struct exchange *x,
                      struct slice collection, const struct list_parameters *listing) {
   const struct selection *s = &listing->selection;
+  memset(p, 0, offsetof(struct group_page, scan));
   p->listing = listing;
   related_begin(listing, x, r->view, r);
   scan_open_view(

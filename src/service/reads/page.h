@@ -4,7 +4,7 @@
  *     page_open(&page, &reading, x, collection, listing);
  *     while (!page_find(&page, &reading, &budget) || !page_write(&page, &reading, x, &budget)) ...
  *
- * A step returns false if the budget ran out, or if the reading has failed. The structs must be all zero
+ * A step returns false if the budget ran out, or if the reading has failed. The structs need no clearing
  * before they are opened, and must not move afterwards. */
 #ifndef CORACLE_READS_PAGE_H
 #define CORACLE_READS_PAGE_H
@@ -27,15 +27,13 @@ struct page_row {
 };
 
 struct page {
-  const struct list_parameters *listing; /* not owned; NULL if the page was refused */
-  struct scan scan;
-  bool has_rows;         /* the scan has ended */
-  struct page_row *rows; /* up to `limit`; owned */
-  struct slice *values;  /* the sort values of all rows, one row after the other; owned */
-  struct place last;     /* of the last row that was written */
+  const struct list_parameters *listing; /* not owned */
+  bool has_rows;                         /* the scan has ended */
+  struct page_row *rows;                 /* up to `limit`; owned */
+  struct slice *values;                  /* the sort values of all rows, one row after the other; owned */
+  struct place last;                     /* of the last row that was written */
   size_t rows_n, written_n;
-  size_t text_from; /* the offset in the reading's text at which the page begins */
-  struct selected_row row;
+  size_t text_from;  /* the offset in the reading's text at which the page begins */
   bool is_expanding; /* the current row has its document, but not all its expansions */
   struct expander expander;
   struct related_row joined;
@@ -43,6 +41,10 @@ struct page {
 
   const struct overlay *overlay; /* the reading's when the page was opened, or NULL */
   size_t own_n, hidden_n; /* number of its rows that are merged, and of its hidden matches that are skipped */
+
+  /* Opening clears only the fields above. These are large, and have their own functions for that. */
+  struct scan scan;
+  struct selected_row row;
 };
 
 void page_open(struct page *, struct reading *, const struct exchange *, struct slice collection,
@@ -70,14 +72,16 @@ void page_close(struct page *);
 struct group_page {
   const struct list_parameters *listing; /* not owned */
   bool is_narrowed;                      /* no $has changes the plan any more */
+  struct group_walk *walk;               /* owned */
+  bool is_computed;                      /* the groups are complete and sorted */
+  uint64_t first, end;                   /* the page has the groups from number `first` until before `end` */
+  uint64_t taken;                        /* number of groups that were skipped or returned */
+  size_t overlaid_n;                     /* number of an overlay's matches that are added or subtracted */
+  bool is_within;                        /* the budget ran out in the middle of the next one */
+
+  /* As in struct page, opening clears only the fields above. */
   struct scan scan;
-  struct group_walk *walk; /* owned */
-  bool is_computed;        /* the groups are complete and sorted */
   struct groups groups;
-  uint64_t first, end; /* the page has the groups from number `first` until before `end` */
-  uint64_t taken;      /* number of groups that were skipped or returned */
-  size_t overlaid_n;   /* number of an overlay's matches that are added or subtracted */
-  bool is_within;      /* the budget ran out in the middle of the next one */
 };
 
 void group_page_open(struct group_page *, struct reading *, const struct exchange *, struct slice collection,

@@ -107,9 +107,12 @@ void reading_end_etag(struct reading *r) {
   crypto_hash_sha256_final(&r->digest, digest);
   r->has_digest = false;
   field_name(&r->text, "etag");
-  if (r->overlay != NULL)
+  if (r->overlay != NULL) {
     bytes_append_string(&r->text, "null");
-  else
-    bytes_printf(&r->text, "\"\\\"%s\\\"\"",
-                 sodium_bin2hex(r->etag, sizeof r->etag, digest, READING_ETAG_DIGITS / 2));
+    return;
+  }
+  sodium_bin2hex(r->etag, sizeof r->etag, digest, READING_ETAG_DIGITS / 2);
+  bytes_append_string(&r->text, "\"\\\"");
+  bytes_append(&r->text, r->etag, READING_ETAG_DIGITS);
+  bytes_append_string(&r->text, "\\\"\"");
 }

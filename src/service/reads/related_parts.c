@@ -36,8 +36,7 @@ static bool join_fits(const struct path_check *p, const struct part *join) {
     return path_refuse(p, (struct json_path){&name, 1},
                        field_type_of_step(p->schema, document, &name, false)->kinds,
                        "A join would replace that field; give the join another name.");
-  return join->kind != PART_ONE ||
-         holds_ids(p, path_joined(&join->outer->parent_paths.paths[join->parent.path], join->parent.rest));
+  return join->kind != PART_ONE || holds_ids(p, join->by_path);
 }
 
 bool related_condition_fits(const struct path_check *p, const struct condition *condition) {
@@ -59,11 +58,11 @@ static bool is_table(const struct store *store, const struct part *part) {
 static bool require_known_collection(const struct store *store, const struct part *part,
                                      struct error *error) {
   const struct slice name = part_collection(part);
-  if (store_schema(store, name) != NULL || store_after(store, name, (struct slice){0}) != NULL ||
-      store_count_collection_indexes(store, name) > 0 || store_search_declaration(store, name) != NULL ||
-      store_get(store, slice_of(REFERENCES_COLLECTION), name) != NULL)
-    return true;
-  return (!is_table(store, part->all->parts[0]) && !is_table(store, part->outer)) ||
+  if (store_schema(store, name) != NULL) return true;
+  if (!is_table(store, part->all->parts[0]) && !is_table(store, part->outer)) return true;
+  return store_after(store, name, (struct slice){0}) != NULL ||
+         store_count_collection_indexes(store, name) > 0 || store_search_declaration(store, name) != NULL ||
+         store_get(store, slice_of(REFERENCES_COLLECTION), name) != NULL ||
          error_set(error, PROBLEM_INVALID_PARAMETER,
                    "The collection \"%.*s\" has neither documents nor declarations. Correct its name, or "
                    "declare its table first.",

@@ -13,10 +13,10 @@
 
 struct document_result {
   const struct store_record *record; /* NULL if there is no such document; the view owns it */
-  struct selected_row row;
   bool is_expanding;
   struct expander expander;
   struct related_row joined;
+  struct selected_row row; /* it comes last, since a new result does not clear it */
 };
 
 /* Evaluates the rows of a guarded page again, to find one that matches only by accident. */
@@ -38,6 +38,7 @@ struct read_result {
   size_t documents_to;             /* the offset at which a list's documents end */
   size_t digested_to;              /* the offset up to which a content etag covers the text */
   struct json_compactor compactor; /* for a content etag */
+  /* A new result clears only the fields above, and opens one of these. */
   union {
     struct document_result document;
     struct page page;
@@ -265,8 +266,9 @@ static bool write_content_etag(struct read_result *result, struct reading *r, si
 struct read_result *read_result_new(const struct named_read *read, struct reading *r,
                                     const struct exchange *x, size_t *budget) {
   enum { CLEARED_PER_UNIT = 16 };
-  struct read_result *result = memory_zalloc(sizeof *result);
+  struct read_result *result = memory_alloc(sizeof *result);
   struct scan *scan = NULL;
+  memset(result, 0, offsetof(struct read_result, document));
   result->read = read;
   result->keeps_run = r->is_for_checks;
   const struct store_record *schema = read->covers_schema ? reading_schema(r, x, read->collection) : NULL;
@@ -274,6 +276,8 @@ struct read_result *read_result_new(const struct named_read *read, struct readin
   activity_name_collection(x->call, read->collection);
   if (read->id.at != NULL) {
     result->kind = RESULT_DOCUMENT;
+    memset(&result->document, 0, offsetof(struct document_result, row));
+    selected_row_open(&result->document.row);
     result->document.record = overlay_get(r, x, read->collection, read->id, true, budget);
   } else if (read->listing->selection.grouping == NULL) {
     result->kind = RESULT_PAGE;

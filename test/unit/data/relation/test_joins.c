@@ -361,6 +361,16 @@ TEST(parts_read_few_documents) {
   client_close(&c);
 }
 
+/* The probe reads enough cards that collecting would pay, if another list were to follow. */
+TEST(a_scan_collects_nothing_after_its_last_candidate) {
+  struct client c;
+  open_large_board(&c);
+  declare_index(&c, "cards", "list");
+  send_read(&c, "'path':'lists','explain':true,'filter':{'id':1,'$has':{" CARDS ",'filter':{'id':235}}}");
+  assert_answer(&c, 200, "'lookups':1,'examined':36,'collected':false");
+  client_close(&c);
+}
+
 TEST(a_collection_with_the_most_indexes_gets_no_advice) {
   struct client c;
   open_board(&c);
