@@ -11,7 +11,8 @@ enum {
 
   /* The work of one turn, in units of about one byte of JSON that is looked at. From NODE_TURN_UNITS on,
    * everything that can wait does. The rest stays below NODE_TURN_UNITS_MAX, whatever clients ask for, with
-   * documents of up to a mebibyte. */
+   * documents of up to a mebibyte. The exception is the entry of a cascade or of a large delete: its
+   * documents, at most COMMAND_CASCADE_MAX, leave the store in one turn. */
   NODE_TURN_UNITS = 128 * 1024,
   NODE_TURN_UNITS_MAX = 6 * NODE_TURN_UNITS,
   NODE_TURN_ACCEPTS_MAX = 16, /* new connections of a turn; the others wait in the kernel */
