@@ -6,8 +6,12 @@ function(coracle_sanitize target)
     return()
   endif()
   # -g1: a report names functions and lines, and a sixth of the compiler's time is saved.
-  # The code of the unit tests runs too briefly to repay optimizing. Those of net/ and tls/ race real deadlines.
   set(level -O1)
+  # With the checks of addresses, -Og compiles in half the time. Fuzzers run long enough to repay -O1.
+  if(CORACLE_SANITIZE MATCHES address AND NOT CORACLE_FUZZ)
+    set(level -Og)
+  endif()
+  # The code of the unit tests runs too briefly to repay optimizing. Those of net/ and tls/ race real deadlines.
   if(target MATCHES "^unit_" AND NOT target MATCHES "^unit_(net|tls)")
     set(level -O0)
   endif()
