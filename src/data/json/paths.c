@@ -226,6 +226,14 @@ static void begin_item(struct json_finder *f) {
   f->place = level->is_object ? FINDER_COLON : FINDER_VALUE;
 }
 
+/* Copies an item up to `end`. That includes a member's name and colon. */
+static void copy_item(struct json_finder *f, const char *item, const char *end) {
+  struct finder_level *level = &f->levels[f->depth - 1];
+  if (level->has_items) bytes_append(f->copy, ",", 1);
+  level->has_items = true;
+  bytes_append(f->copy, item, (size_t)(end - item));
+}
+
 /* Enters the value if a path leads into it; else the value is skipped. */
 static void begin_value(struct json_finder *f) {
   f->value = f->at;
@@ -234,12 +242,7 @@ static void begin_value(struct json_finder *f) {
     f->deeper = 0;
   }
   const bool enters = f->deeper != 0 && (*f->at == '{' || *f->at == '[');
-  if (f->copy != NULL && (f->ends != 0 || enters)) {
-    struct finder_level *level = &f->levels[f->depth - 1];
-    if (level->has_items) bytes_append(f->copy, ",", 1);
-    level->has_items = true;
-    bytes_append(f->copy, f->item, (size_t)(f->value - f->item)); /* a member's name and colon */
-  }
+  if (f->copy != NULL && (f->ends != 0 || enters)) copy_item(f, f->item, f->value);
   if (enters) {
     enter(f);
     return;
@@ -280,7 +283,8 @@ static void pass_simple_fields(struct json_finder *f, const char *stop) {
     if ((lengths >> (size_t)(quote - name - 1) % 64 & 1) == 0) continue;
     choose_paths(f, level, (struct slice){name, (size_t)(quote + 1 - name)}, false);
     /* The value is a scalar, so the paths into it lead nowhere. */
-    f->missing &= ~f->deeper;
+    stop_looking_for(f, f->deeper);
+    if (f->copy != NULL && f->ends != 0) copy_item(f, name, at);
     found(f, f->ends, value);
   }
 }
@@ -319,7 +323,7 @@ static void walk(struct json_finder *f, const char *stop) {
       if (are_wanted_fields_sparse(f)) {
         f->skip = (struct json_skip){.levels = 1};
         f->place = FINDER_OTHER_FIELDS;
-      } else if (f->copy == NULL) {
+      } else {
         pass_simple_fields(f, stop);
         if (f->missing == 0) return;
       }

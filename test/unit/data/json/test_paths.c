@@ -36,6 +36,7 @@ TEST(a_copy_has_what_was_asked_for) {
        "{\"address\":{\"zip\":[2]},\"tags\" : [\"a\",{\"n\" : 1.50}]}"},
       {{"none", "id.x", "e.x"}, "{\"e\":{}}"},
       {{"none"}, "{}"},
+      {{"id", "id.x", "tags.*.n.x", "tags.*.m"}, "{\"id\": 7,\"tags\" : [{\"m\":2}]}"},
   };
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
     for (size_t slice = 1; slice < 100000; slice *= 50) {
