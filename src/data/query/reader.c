@@ -12,7 +12,7 @@ enum { PREFETCHED_MAX = 8 }; /* how many documents ahead of the current one are 
 
 static bool entry_has_key_prefix(struct range_reader *r, uint64_t rank, const struct field_key *prefix) {
   struct field_key key;
-  field_cursor_key(&r->cursor, rank, &key);
+  field_cursor_run(&r->cursor, rank, &key);
   return key.n >= prefix->n && memcmp(key.bytes, prefix->bytes, prefix->n) == 0;
 }
 
@@ -67,15 +67,20 @@ static uint64_t advance_to_value(struct range_reader *r, uint64_t distance) {
   }
   uint64_t at = descends ? level->end - 1 - distance : level->at + distance, end = at + 1;
   struct field_key key;
-  field_cursor_key(&r->cursor, at, &key);
+  const struct field_run run = field_cursor_run(&r->cursor, at, &key);
+  const size_t whole_bytes = key.n;
+  key.is_exact = field_key_is_exact(field_key_slice(&key));
   field_key_keep_parts(&key, r->range->fixed + r->depth);
-  /* Many values occur only once. Checking the neighbouring entry first avoids a tree search for those. */
-  if (at > level->at && entry_has_key_prefix(r, at - 1, &key)) {
+  /* Many values occur only once. The leaf shows that for a whole key, unless it is at the leaf's edge. For
+   * others, checking the neighbouring entry first avoids a tree search. */
+  const bool is_alone = key.n == whole_bytes && run.end - run.at == 1 && at > r->cursor.first &&
+                        end < r->cursor.first + r->cursor.n;
+  if (!is_alone && at > level->at && entry_has_key_prefix(r, at - 1, &key)) {
     at = clamp(field_tree_prefix_begin(r->cursor.tree, field_key_slice(&key)), level->at, at);
     r->searches++;
     r->group_searches++;
   }
-  if (end < level->end && entry_has_key_prefix(r, end, &key)) {
+  if (!is_alone && end < level->end && entry_has_key_prefix(r, end, &key)) {
     end = clamp(field_tree_prefix_end(r->cursor.tree, field_key_slice(&key)), end, level->end);
     r->searches++;
     r->group_searches++;
