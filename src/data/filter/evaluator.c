@@ -837,6 +837,19 @@ void evaluator_begin_match(struct evaluator *e, struct slice document) {
   json_finder_begin(&e->finder, &e->query->paths, document);
 }
 
+void evaluator_begin_at(struct evaluator *e, struct slice document, const struct condition *first) {
+  uint64_t paths = 0;
+  assert(first->within == e->query->filter && e->query->words_n == 0 && !e->checks_ambiguities);
+  for (const struct condition *c = first; c != NULL; c = c->next) {
+    assert(c->op != OPERATOR_OR);
+    paths |= UINT64_C(1) << c->path;
+  }
+  evaluator_begin_with_fields(e, document);
+  e->condition = first;
+  json_finder_begin(&e->finder, &e->query->paths, document);
+  json_finder_restrict(&e->finder, paths);
+}
+
 void evaluator_begin_with_fields(struct evaluator *e, struct slice document) {
   evaluator_begin(e, document);
   e->is_sifted = true;

@@ -327,6 +327,9 @@ void evaluator_begin(struct evaluator *, struct slice document);
 /* Begins with a document that is known to match, so that evaluator_step() only finds its fields.
  * evaluator_chose() does not work for it. */
 void evaluator_begin_match(struct evaluator *, struct slice document);
+/* Begins with a document that is known to meet all conditions of the query before `first`. The rest have no
+ * choice among them. The finder finds only their fields, and no sort values. */
+void evaluator_begin_at(struct evaluator *, struct slice document, const struct condition *first);
 /* Begins with a document whose fields the finder has already. evaluator_chose() does not work for it either.
  */
 void evaluator_begin_with_fields(struct evaluator *, struct slice document);

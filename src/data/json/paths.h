@@ -73,6 +73,10 @@ struct json_finder {
 };
 
 void json_finder_begin(struct json_finder *, const struct json_paths *, struct slice object);
+/* Makes a walk that has just begun look only for the paths with these bits. The others lead nowhere. */
+static inline void json_finder_restrict(struct json_finder *f, uint64_t paths) {
+  f->missing &= paths;
+}
 /* True: the walk is over, and `found` has the values. Any budget but 0 makes progress; the units are those of
  * json_checker_step(). */
 bool json_finder_step(struct json_finder *, size_t *budget);

@@ -42,7 +42,8 @@ struct scan_goal {
   const struct slice *after_values; /* for a sorted list, that document's QUERY_KEYS_MAX sort values */
   bool only_counts;                 /* no match is needed; only with `counts` */
   unsigned disabled;                /* a set of enum plan_switch, for a check's second try and for tests */
-  bool is_unordered; /* the matches may come in any order; only without sort keys and a cursor */
+  bool is_unordered;  /* the matches may come in any order; only without sort keys and a cursor */
+  bool defers_values; /* a match may come without its sort values; see scan_find_values() */
 };
 
 /* One piece of the work of finding sources. */

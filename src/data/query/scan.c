@@ -1,6 +1,7 @@
 #include "query/scan.h"
 
 #include "base/simulated.h"
+#include "query/key_filter.h"
 
 #include <assert.h>
 
@@ -167,6 +168,56 @@ static const struct access_method by_ranges = {open_ranges, next_in_ranges, are_
                                   by_search = {open_search, next_search_candidate, is_search_at_end},
                                   by_walked_search = {open_ranges, next_walked_match, are_ranges_at_end};
 
+/* ---- The order of an index ----
+ *
+ * Finding the sort values of each match and sorting by them is most of the work for a page. It is needless
+ * while one range gives the documents in the list's order. */
+
+enum { UNSORTED_BYTES_MAX = 16 * 1024 }; /* of a document, since scan_find_values() cannot pause */
+
+/* A cursor needs the values, because the range may have entries before it. */
+static bool can_keep_index_order(const struct scan *scan) {
+  const struct source *source = scan->report.source;
+  const struct query *query = scan->plan.query;
+  if (!scan->report.goal.defers_values || query->keys_n == 0 || query->has_match) return false;
+  if (scan->is_counting || scan->has_place || source->ranges_n != 1) return false;
+  const struct range *range = source->ranges;
+  return range->tree != NULL && range->decides_order && range->alternative == NULL && !range->may_repeat;
+}
+
+/* Returns the first condition that the range leaves open, if that and all after it are tests of ids. */
+static const struct condition *find_first_test(const struct query *query, const struct range *range) {
+  const struct condition *first = query_conditions(query);
+  if (!query->has_id_test || query->words_n > 0) return NULL;
+  while (first != NULL && (range->met & query_condition_bit(query, first)) != 0) first = first->next;
+  for (const struct condition *c = first; c != NULL; c = c->next)
+    if (c->op != OPERATOR_ID_TEST) return NULL;
+  return first;
+}
+
+void scan_find_values(struct scan *scan, const struct store_record *record, struct place *place,
+                      size_t *budget) {
+  size_t left = SIZE_MAX;
+  assert(!scan->is_evaluating && record->body_bytes <= UNSORTED_BYTES_MAX);
+  json_finder_begin(&scan->evaluator.finder, &scan->plan.query->paths, store_record_body(record));
+  json_finder_step(&scan->evaluator.finder, &left);
+  evaluator_place(&scan->evaluator, place);
+  budget_spend(budget, SIZE_MAX - left);
+}
+
+/* From here on the scan sorts its matches, and continues after the latest one. */
+static void leave_index_order(struct scan *scan, size_t *budget) {
+  if (!scan->keeps_index_order) return;
+  scan->keeps_index_order = false;
+  scan->streams = false;
+  scan->first_test = NULL;
+  scan->best.max = (size_t)(scan->report.goal.first - scan->report.given);
+  if (scan->latest == NULL) return;
+  scan_find_values(scan, scan->latest, &scan->report.place, budget);
+  scan->report.lacks_values = false;
+  scan->has_place = true;
+}
+
 /* ---- Passes ---- */
 
 static void begin_pass(struct scan *scan, enum scan_stage stage, const struct source *source, bool counts) {
@@ -179,7 +230,11 @@ static void begin_pass(struct scan *scan, enum scan_stage stage, const struct so
   /* One pass makes the whole count. A pass that only counts does not read the sure ranges. */
   assert(!counts || !scan->has_total);
   if (counts) scan->report.total = stage == SCAN_COUNTING ? source->sure : 0;
-  scan->streams = scan->report.goal.is_unordered || source_needs_no_sorting(source, query);
+  assert(!scan->report.lacks_values);
+  scan->keeps_index_order = can_keep_index_order(scan);
+  scan->first_test = scan->keeps_index_order ? find_first_test(query, source->ranges) : NULL;
+  scan->streams =
+      scan->keeps_index_order || scan->report.goal.is_unordered || source_needs_no_sorting(source, query);
   scan->is_reading = false;
   scan->has_batch = false;
   scan->method = query->has_match ? &by_walked_search : &by_ranges;
@@ -348,7 +403,9 @@ static void end_pass(struct scan *scan) {
 static enum scan_result return_match(struct scan *scan, const struct ranked *match) {
   scan->report.record = match->document;
   scan->report.place = match->place;
-  scan->has_place = !scan->report.goal.is_unordered;
+  scan->report.lacks_values = scan->keeps_index_order;
+  scan->has_place = !scan->report.goal.is_unordered && !scan->keeps_index_order;
+  scan->latest = match->document;
   scan->report.given++;
   return SCAN_MATCH;
 }
@@ -372,7 +429,7 @@ static enum scan_result handle_match(struct scan *scan, size_t *budget) {
   if (scan->is_counting) scan->report.total++;
   if (scan->stage == SCAN_COUNTING || scan->report.given == scan->report.goal.first) return SCAN_MORE;
   struct ranked match = {.place.id = store_record_id(scan->report.record), .document = scan->report.record};
-  evaluator_place(&scan->evaluator, &match.place);
+  if (!scan->keeps_index_order) evaluator_place(&scan->evaluator, &match.place);
   match.place.score = scan->search.score;
   /* An earlier page or pass has covered the matches up to report.place. */
   if (scan->has_place && order_compare(query, &match.place, &scan->report.place) <= 0) return SCAN_MORE;
@@ -459,6 +516,7 @@ enum candidate_state {
 static inline enum candidate_state take_candidate(struct scan *scan, size_t *budget) {
   /* A walk that has wasted too much changes over to the plan's intersection, or to its fallback. */
   if (scan->stage == SCAN_SEARCHING && scan->intersects_after == 0) {
+    leave_index_order(scan, budget);
     scan->stage = SCAN_INTERSECTING;
     return CANDIDATE_NONE;
   }
@@ -466,6 +524,7 @@ static inline enum candidate_state take_candidate(struct scan *scan, size_t *bud
     scan->walk_budget = UINT64_MAX;
     RARE("a walk changes over to its fallback");
     scan->report.abandoned = scan->report.source;
+    leave_index_order(scan, budget);
     begin_pass(scan, SCAN_SEARCHING, scan->report.choice.fallback, false);
   }
 
@@ -482,14 +541,21 @@ static inline enum candidate_state take_candidate(struct scan *scan, size_t *bud
     if (!is_new) return CANDIDATE_NONE;
   }
 
+  if (scan->keeps_index_order &&
+      (!scan->reader.is_in_order || scan->report.record->body_bytes > UNSORTED_BYTES_MAX))
+    leave_index_order(scan, budget);
+
   /* A sure match needs the evaluator only to find its sort values. */
   const bool is_sure =
       scan->is_reading ? is_known_to_match(&scan->reader, scan->report.record) : scan->search.is_sure;
   if (is_sure && scan->stage == SCAN_COUNTING) return CANDIDATE_MATCHES;
   scan->report.examined++;
-  if (is_sure && scan->report.selection->query.keys_n == 0) return CANDIDATE_MATCHES;
+  if (is_sure && (scan->keeps_index_order || scan->report.selection->query.keys_n == 0))
+    return CANDIDATE_MATCHES;
   if (is_sure)
     evaluator_begin_match(&scan->evaluator, store_record_body(scan->report.record));
+  else if (scan->first_test != NULL)
+    evaluator_begin_at(&scan->evaluator, store_record_body(scan->report.record), scan->first_test);
   else
     evaluator_begin(&scan->evaluator, store_record_body(scan->report.record));
   return CANDIDATE_EVALUATING;
@@ -550,6 +616,7 @@ __attribute__((hot)) enum scan_result scan_next(struct scan *scan, size_t *budge
         scan->stage = SCAN_FINISHED;
       break;
     case SCAN_FINISHED:
+      if (scan->report.given == scan->report.goal.first) leave_index_order(scan, budget);
       best_close(best);
       scan->report.kept_capacity = 0;
       scan->report.group_searches = scan->reader.group_searches;

@@ -39,6 +39,7 @@ struct scan_report {
 
   const struct store_record *record; /* the latest match, or the document being checked; `view` owns it */
   struct place place;                /* sort position of the latest match, or at first of the cursor */
+  bool lacks_values;                 /* `place` has only the id; false if the scan ends at goal.first */
   uint64_t total;                    /* number of all matches; valid at the end if goal.counts is set */
   uint64_t given;                    /* number of matches returned so far, or skipped for goal.offset */
   size_t kept_n, kept_capacity;      /* of the matches that this pass has kept for sorting */
@@ -92,6 +93,11 @@ struct scan {
   struct search_reader search;
   struct record_map seen; /* the documents of the current alternative from ranges that may repeat them */
 
+  /* A pass that streams a sorted list in the order of its index. */
+  bool keeps_index_order;
+  const struct store_record *latest;  /* its latest match, or NULL */
+  const struct condition *first_test; /* its range leaves only tests of ids, from this one on; or NULL */
+
   bool is_evaluating; /* the budget ran out while `record` was being checked */
 
   struct best best; /* the matches that sort first; they are then sorted in place */
@@ -128,6 +134,8 @@ enum scan_result {
   SCAN_END,
 };
 enum scan_result scan_next(struct scan *, size_t *budget);
+/* Finds the sort values of a match that has come without them. Call it only between two documents. */
+void scan_find_values(struct scan *, const struct store_record *, struct place *, size_t *budget);
 /* Returns true if the search for the page has read its source to the end. It may still be checking the last
  * candidates. */
 bool scan_has_taken_all(const struct scan *);

@@ -42,7 +42,7 @@ static void add_row(struct page *p, uint64_t number, const struct store_record *
   const size_t keys_n = s->query.keys_n;
   if (number <= s->offset || p->rows_n == s->limit) return;
   for (size_t i = 0; i < keys_n; i++) p->values[p->rows_n * keys_n + i] = place->values[i];
-  p->rows[p->rows_n++] = (struct page_row){record, place->score};
+  p->rows[p->rows_n++] = (struct page_row){record, place->score, p->scan.report.lacks_values};
   if (p->rows_n % ROWS_AT_ONCE == 0) allocate_rows(p);
 }
 
@@ -76,10 +76,11 @@ static bool merge_own_rows(struct page *p, size_t *budget) {
   return !is_hidden;
 }
 
-static struct place place_of_row(const struct page *p, size_t row) {
+static struct place place_of_row(struct page *p, size_t row, size_t *budget) {
   const size_t keys_n = p->scan.report.selection->query.keys_n;
   struct place place = {.id = store_record_id(p->rows[row].document), .score = p->rows[row].score};
   for (size_t i = 0; i < keys_n; i++) place.values[i] = p->values[row * keys_n + i];
+  if (p->rows[row].lacks_values) scan_find_values(&p->scan, p->rows[row].document, &place, budget);
   return place;
 }
 
@@ -103,8 +104,10 @@ void page_open(struct page *p, struct reading *r, const struct exchange *x, stru
   const bool is_past_end = s->offset > 0 && s->offset >= store_view_count(r->view, collection);
   const uint64_t kept = is_past_end ? 1 : s->offset + s->limit;
   /* Ask for one match more than the page needs, to learn whether there is a next page. */
-  struct scan_goal goal = {
-      .first = kept + 1, .offset = is_past_end ? 0 : s->offset, .counts = !s->is_uncounted};
+  struct scan_goal goal = {.first = kept + 1,
+                           .offset = is_past_end ? 0 : s->offset,
+                           .counts = !s->is_uncounted,
+                           .defers_values = r->overlay == NULL};
   if (r->overlay != NULL) { /* own rows may lie anywhere before the page, so the scan skips nothing */
     goal.first = s->offset + s->limit + r->overlay->hidden.n + 1;
     goal.offset = 0;
@@ -245,7 +248,7 @@ bool page_write(struct page *p, struct reading *r, const struct exchange *x, siz
     }
     x->call->usage.returned++;
   }
-  if (p->written_n > 0) p->last = place_of_row(p, p->written_n - 1);
+  if (page_next_after(p) != NULL) p->last = place_of_row(p, p->written_n - 1, budget);
   bytes_append_string(&r->text, p->written_n == 0 ? "[]" : "]");
   related_count_work(p->listing, x);
   return true;

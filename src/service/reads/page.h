@@ -24,6 +24,7 @@ enum {
 struct page_row {
   const struct store_record *document;
   float score;
+  bool lacks_values; /* see scan_find_values() */
 };
 
 struct page {
@@ -31,7 +32,7 @@ struct page {
   bool has_rows;                         /* the scan has ended */
   struct page_row *rows;                 /* up to `limit`; owned */
   struct slice *values;                  /* the sort values of all rows, one row after the other; owned */
-  struct place last;                     /* of the last row that was written */
+  struct place last;                     /* of the last row that was written, if a page follows */
   size_t rows_n, written_n;
   size_t text_from;  /* the offset in the reading's text at which the page begins */
   bool is_expanding; /* the current row has its document, but not all its expansions */

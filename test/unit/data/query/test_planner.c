@@ -155,6 +155,36 @@ TEST(a_walk_that_finds_too_little_changes_over) {
   close_orders(p);
 }
 
+/* Pages end before, among and after values that are too long for a key, and a document that is too long to
+ * read twice. The last list's walk changes over after its first matches. */
+TEST(a_page_continues_where_the_order_of_its_index_ends) {
+  static const char *const queries[] = {"sort=-total", "total:gte=2000&sort=total", "sort=created"};
+  struct pair *p = open_orders(ORDERS_N);
+  struct bytes lines = {0};
+  char target[128];
+  for (int i = 0; i < 4; i++) {
+    bytes_printf(&lines, "{\"id\":\"long%d\",\"total\":\"m%0300d\"}\n", i, i * 3 % 4);
+    bytes_printf(&lines, "{\"id\":\"z%d\",\"total\":\"z%d\",\"created\":%d}\n", i, i / 2, i);
+    bytes_printf(&lines, "{\"id\":\"wide%d\",\"text\":\"%0*d\",\"total\":%d,\"created\":%d}\n", i,
+                 i == 2 ? 20000 : 1, 0, 2000 + i, i);
+  }
+  import(p, &lines);
+  declare(p, "total");
+  declare(p, "created");
+  for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
+    for (int limit = 1; limit < 14; limit++) {
+      snprintf(target, sizeof target, ORDERS "?%s&limit=%d&count=false", queries[i], limit);
+      ask_both(p, target, NULL);
+    }
+  }
+  for (int i = 0; i < 3; i++) bytes_printf(&lines, "{\"id\":\"a%d\",\"created\":%d}\n", i, 300000 - i);
+  import(p, &lines);
+  ask_both(p, ORDERS "?id:lt=o00700&sort=-created&limit=20&count=false", NULL);
+  ask(&p->indexed, "GET", ORDERS "?id:lt=o00700&sort=-created&limit=20&count=false&explain=true", NULL, NULL);
+  assert_non_null(strstr(p->indexed.body, "\"abandoned\":{\"method\":\"walk\""));
+  close_orders(p);
+}
+
 /* Checks a list, and that its plan has this text. */
 static void assert_plan(struct pair *p, const char *query, unsigned long most, const char *text) {
   char target[512];

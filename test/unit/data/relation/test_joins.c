@@ -396,6 +396,29 @@ TEST(a_scan_that_starts_again_repeats_no_match) {
   client_close(&c);
 }
 
+TEST(a_page_in_the_order_of_an_index_tests_what_the_index_leaves_open) {
+  static const char *const cases[][2] = {
+      {"'list':1,'$has':{'one':'lists','by':'list'}", "[{'id':399},{'id':398}]"},
+      {"'n':{'lt':1000},'$has':{" LIST ",'filter':{'n':3}}", "[{'id':799},{'id':798}]"},
+      {"'list':1,'id':{'ne':399},'$has':{'one':'cards','by':'n'}", "[{'id':398},{'id':397}]"},
+      {"'list':0,'$has':{" CARDS "}", "[{'id':9},{'id':8}]"},
+      {"'list':0,'$not':{'$has':{" CARDS ",'filter':{'n':{'gte':0}}}},'n':{'lt':11}", "[{'id':10}]"},
+      {"'list':0,'$or':[{'n':50},{'$has':{" CARDS "}}]", "[{'id':50},{'id':9}]"},
+  };
+  struct client c;
+  open_large_board(&c);
+  declare_index(&c, "cards", "list,n");
+  declare_index(&c, "cards", "n");
+  for (c.budget = 1; c.budget < 1000000; c.budget *= 30) {
+    for (size_t i = 0; i < COUNT(cases); i++) {
+      send_read(&c, quoted("'path':'cards','sort':'-n','limit':2,'count':false,'fields':'id','filter':{%s}",
+                           cases[i][0]));
+      assert_answer(&c, 200, cases[i][1]);
+    }
+  }
+  client_close(&c);
+}
+
 static void write_elsewhere(struct client *c) {
   store(c, "others", "{'id':1}");
 }
