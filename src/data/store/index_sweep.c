@@ -41,8 +41,28 @@ static bool has_index_to_sweep(const struct declared_indexes *m, struct index_ra
   return false;
 }
 
-bool store_would_sweep(const struct store *store, struct slice collection, size_t deleted_n) {
-  return has_index_to_sweep(&store->indexes, declared_indexes_of(&store->indexes, collection), deleted_n);
+/* Returns true if the index has many words or elements of a document, which no sweep removes. The table of a
+ * unique index always loses its values one by one. */
+static bool has_costly_deletes(const struct store *store, const struct declared_index *index,
+                               size_t deleted_n) {
+  enum { FEW_ELEMENTS = 4 }; /* of an average document */
+  const struct declaration *declaration = index->declaration;
+  const struct field_entries *entries = &index->contents.entries;
+  const struct slice collection = declaration_collection(declaration);
+  if (declaration->fields_n == 0 || entries->long_n + entries->deferred_n > 0) return true;
+  if (entries->trees[TREE_ELEMENTS].entries <= FEW_ELEMENTS * store_count(store, collection)) return false;
+  const struct store_unique unique = store_find_unique(store, collection, declaration_member(declaration));
+  return unique.enforced != UNIQUE_NONE || unique.checking != UNIQUE_NONE ||
+         !is_worth_sweeping(index, deleted_n);
+}
+
+bool store_sweeps_quickly(const struct store *store, struct slice collection, size_t deleted_n) {
+  const struct declared_indexes *m = &store->indexes;
+  const struct index_range range = declared_indexes_of(m, collection);
+  const bool exceeds_batch = deleted_n > COMMAND_BATCH_MAX; /* otherwise a batch would take as long */
+  for (size_t i = range.first; i < range.first + range.n; i++)
+    if (exceeds_batch && has_costly_deletes(store, &m->all[i], deleted_n)) return false;
+  return has_index_to_sweep(m, range, deleted_n);
 }
 
 static bool is_delete(const struct unique_change *change) {

@@ -5,7 +5,8 @@
 
 #include "store/store.h"
 
-/* Returns true if one transaction that deletes so many documents would sweep an index of the collection. */
-bool store_would_sweep(const struct store *, struct slice collection, size_t deleted_n);
+/* Returns true if one transaction that deletes so many documents would sweep an index of the collection, and
+ * would have little else to do for each document. All later entries wait for that work. */
+bool store_sweeps_quickly(const struct store *, struct slice collection, size_t deleted_n);
 
 #endif

@@ -67,7 +67,7 @@ static size_t make_commands(struct exchange *x, const struct queue *matches, str
 }
 
 static bool is_worthwhile(const struct exchange *x, struct slice collection, size_t n) {
-  return n >= LARGE_DELETE_MATCHES_MIN && store_would_sweep(replica_store(x->replica), collection, n);
+  return n >= LARGE_DELETE_MATCHES_MIN && store_sweeps_quickly(replica_store(x->replica), collection, n);
 }
 
 static bool propose(struct large_delete *d, struct exchange *x, const struct queue *matches, size_t n) {

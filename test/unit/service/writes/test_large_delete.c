@@ -64,6 +64,39 @@ TEST(batches_take_them_without_an_index_or_in_an_older_cluster) {
   assert_true(delete_old(&c, OLD_DOCUMENTS) > 1);
 }
 
+/* Gives the first documents an array `tags` of distinct numbers, and declares a further index. */
+static void open_with_tags(struct client *c, int documents, int elements, const char *index) {
+  open_with_items(c, true, PROTOCOL_VERSION);
+  for (int i = 0; i < documents; i++) {
+    char id[16];
+    struct bytes body = {0};
+    snprintf(id, sizeof id, "d%d", i);
+    bytes_printf(&body, "{\"id\":\"%s\",\"n\":%d,\"tags\":", id, i);
+    for (int k = 0; k < elements; k++) bytes_printf(&body, "%c%d", k == 0 ? '[' : ',', i * elements + k);
+    bytes_append_string(&body, "]}");
+    const struct command put = put_of(id, bytes_text(&body));
+    fake_replica_write(c->replica, &put);
+    bytes_close(&body);
+  }
+  ask(c, "PUT", index, NULL, NULL);
+  assert_int_equal(c->status, 201);
+  while (!store_index_work_is_done(store_of(c))) store_build_indexes_step(store_of(c), 512);
+}
+
+TEST(batches_take_them_if_words_or_elements_go_one_by_one) {
+  struct client c;
+  open_with_tags(&c, 0, 0, ITEMS "/indexes/*");
+  assert_true(delete_old(&c, OLD_DOCUMENTS) > 1);
+  open_with_tags(&c, 10, 100, ITEMS "/indexes/tags");
+  assert_true(delete_old(&c, OLD_DOCUMENTS) > 1);
+}
+
+TEST(one_entry_takes_them_if_elements_are_swept) {
+  struct client c;
+  open_with_tags(&c, DOCUMENTS, 8, ITEMS "/indexes/tags");
+  assert_int_equal(delete_old(&c, OLD_DOCUMENTS), 1);
+}
+
 TEST(batches_take_them_if_any_node_may_lack_memory) {
   enum { LITTLE_BYTES = 1024 * 1024 };
   struct client c;
