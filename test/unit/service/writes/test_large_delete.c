@@ -5,6 +5,7 @@
 #include "api_client.h"
 #include "base/protocol.h"
 #include "store/account.h"
+#include "store/unique.h"
 
 #define OLD ITEMS "?n:lt=1500"
 
@@ -78,7 +79,14 @@ static void open_with_tags(struct client *c, int documents, int elements, const 
     fake_replica_write(c->replica, &put);
     bytes_close(&body);
   }
-  ask(c, "PUT", index, NULL, NULL);
+  ask_begin(c, "PUT", index, NULL, slice_of(""));
+  while (ask_on(c)) { /* a unique index waits for the leader to check it */
+    struct command step;
+    if (fake_replica_read(c->replica) == NULL || !store_next_unique_step(store_of(c), &step)) continue;
+    step.work = DOCUMENTS;
+    fake_replica_write(c->replica, &step);
+  }
+  ask_end(c);
   assert_int_equal(c->status, 201);
   while (!store_index_work_is_done(store_of(c))) store_build_indexes_step(store_of(c), 512);
 }
@@ -86,6 +94,8 @@ static void open_with_tags(struct client *c, int documents, int elements, const 
 TEST(batches_take_them_if_words_or_elements_go_one_by_one) {
   struct client c;
   open_with_tags(&c, 0, 0, ITEMS "/indexes/*");
+  assert_true(delete_old(&c, OLD_DOCUMENTS) > 1);
+  open_with_tags(&c, DOCUMENTS, 8, ITEMS "/indexes/tags?unique=true");
   assert_true(delete_old(&c, OLD_DOCUMENTS) > 1);
   open_with_tags(&c, 10, 100, ITEMS "/indexes/tags");
   assert_true(delete_old(&c, OLD_DOCUMENTS) > 1);
