@@ -19,6 +19,8 @@ from node import Node
 from process import BINARY, clean_environment, run
 from terminal import Terminal
 
+pytestmark = pytest.mark.long
+
 MISSING, DENIED = 3, 6
 MANY = 2500  # documents, which need three transactions
 QUESTION = "Continue? [y/N] "
@@ -466,7 +468,6 @@ def test_the_leader_dies_before_its_response(make_cluster: MakeCluster, fake_nod
     assert stored(survivor) == before
 
 
-@pytest.mark.long
 def test_the_undo_includes_a_write_with_an_unknown_outcome(node: Node, fake_node: MakeFake) -> None:
     before = fill(node, MANY)
     proxy = Proxy(fake_node("p"), node, lambda number: number > 1)

@@ -19,6 +19,8 @@ from process import begin
 from related import command, documents_of, refer, send, store
 from terminal import Terminal
 
+pytestmark = pytest.mark.long
+
 CONFLICT = 4
 DESCENDANTS = int(os.environ.get("CORACLE_DESCENDANTS", 10_500))
 SEEDS = int(os.environ.get("CORACLE_CASCADE_SEEDS", 1))
@@ -255,7 +257,6 @@ def test_a_cycle_that_exceeds_a_request_names_its_remedy(node: Node, n: int, tex
     assert undo(node, "--change", revision)["result"]["written"] == n
 
 
-@pytest.mark.long
 @pytest.mark.elections
 @pytest.mark.limit_s(300)
 def test_a_large_delete_survives_its_leader_and_is_undone(make_cluster: Callable[..., Cluster], measured: Any) -> None:

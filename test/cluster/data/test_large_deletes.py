@@ -17,6 +17,8 @@ from node import Node
 from process import run
 from related import Database, Document
 
+pytestmark = pytest.mark.long
+
 DELETED = int(os.environ.get("CORACLE_DELETED", "100000"))
 INDEXES = ["i.n", "i.kind", "i.kind,i.n", "i.size,i.kind", "i.tags", "i.owner"]
 
@@ -78,7 +80,6 @@ def count_largest_entry(node: Node, position: str) -> int:
         position = page["position"]
 
 
-@pytest.mark.long
 def test_reads_agree_during_and_after_large_deletes(make_cluster: Maker, tmp_path: Path) -> None:
     """Goal: indexes change no answer on any node, while other clients write, build and drop; nor after a replay. An
     undo brings all documents back."""
@@ -133,7 +134,6 @@ def longest_turn_s(node: Node) -> float:
     return float(re.search(rb"^coracle_loop_turn_longest_seconds\S* (\S+)", node.get("/metrics").body, re.M)[1])
 
 
-@pytest.mark.long
 @pytest.mark.elections
 def test_a_large_delete_causes_no_election(trio: Cluster, measured: Callable[[str], None]) -> None:
     leader = trio.wait_leader()

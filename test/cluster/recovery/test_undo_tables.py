@@ -18,6 +18,8 @@ from recovery.test_history_command import changes, history
 from recovery.test_undo import ITEMS, fill, ok, seconds_left, undo, words
 from recovery.test_undo_change import add_token
 
+pytestmark = pytest.mark.long
+
 TIME = {"type": ["string", "null"], "format": "date-time"}
 STAMPS = {"born": TIME | {"x-timestamp": "created"}, "seen": TIME | {"x-timestamp": "updated"}}
 PAID = {"type": "boolean", "default": False}
