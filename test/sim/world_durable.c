@@ -291,7 +291,12 @@ static const struct world_disk *disk_of(const struct world *w, uint64_t id) {
   return NULL;
 }
 
-/* A disk that has heard of a newer term may have been truncated since. */
+static bool is_on_disk(const struct world_disk *disk, const struct coracle_raft_entry *entry) {
+  return disk->snapshot.index >= entry->index || world_disk_term_at(disk, entry->index) == entry->term;
+}
+
+/* A disk that has heard of a newer term may have been truncated since. An acknowledgement may also arrive
+ * after an older copy has taken the place of the disk that had the entry. */
 void durable_match(struct world *w, int leader, uint64_t id, uint64_t match) {
   const struct coracle_raft *raft = replica_raft(node_replica(w->processes[leader].node));
   const struct coracle_raft_entry *entry = world_entry(w, leader, match);
@@ -299,7 +304,7 @@ void durable_match(struct world *w, int leader, uint64_t id, uint64_t match) {
   struct coracle_raft_status status;
   coracle_raft_status(raft, process_ms(w, leader), &status);
   if (!w->options.durable || disk == NULL || entry == NULL || disk->term > status.term) return;
-  if (world_disk_term_at(disk, match) != entry->term && disk->snapshot.index < match)
+  if (!is_on_disk(disk, entry) && !is_on_disk(copy_counted(w, disk), entry))
     world_fail(w, "%c believes entry %" PRIu64 " to be on the disk of %016" PRIx64 ", where it is not",
                'a' + leader, match, id);
 }
@@ -307,8 +312,7 @@ void durable_match(struct world *w, int leader, uint64_t id, uint64_t match) {
 static bool has(const struct world *w, uint64_t id, const struct coracle_raft_entry *entry) {
   const struct world_disk *disk = disk_of(w, id);
   if (disk == NULL) return true; /* it was there when it was acknowledged */
-  disk = copy_counted(w, disk);
-  return disk->snapshot.index >= entry->index || world_disk_term_at(disk, entry->index) == entry->term;
+  return is_on_disk(copy_counted(w, disk), entry);
 }
 
 static bool is_on_a_quorum(const struct world *w, const struct asked_configuration *configuration,
