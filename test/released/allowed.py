@@ -367,6 +367,14 @@ ALLOWED = [
         "0.6.0 0.7.0 0.8.0", "A restore names the revision before its first write, for its undo.",
         "returned/headers/coracle-revision-before$", r"^POST /v1/collections(\?| )", is_addition,
     ),
+    Allowed(
+        "0.6.0 0.7.0 0.8.0", "A restore names the revisions of its declarations, for its undo.",
+        "returned/headers/coracle-declarations$", r"^POST /v1/collections(\?| )", is_addition,
+    ),
+    Allowed(
+        "0.6.0 0.7.0 0.8.0", "A browser may read those revisions.",
+        "returned/headers/access-control-expose-headers/coracle-declarations$", applies=is_addition,
+    ),
 ]
 
 
