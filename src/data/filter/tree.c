@@ -12,7 +12,9 @@ enum { ALLOCATION_BYTES = 32 }; /* the allocator's overhead, at most */
 /* Unlike calloc(), glibc's malloc() takes small blocks from its cache of those that were freed last. */
 static void *allocate(struct query *q, size_t bytes) {
   q->filter_bytes += bytes + ALLOCATION_BYTES;
-  return memset(memory_alloc(bytes), 0, bytes);
+  void *block = memory_alloc(bytes);
+  memset(block, 0, bytes);
+  return block;
 }
 
 struct filter *query_filter(struct query *q) {

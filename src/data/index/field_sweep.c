@@ -24,7 +24,7 @@ void swept_numbers_init(struct swept_numbers *set, uint32_t first, uint32_t last
 void swept_numbers_add(struct swept_numbers *set, uint32_t number) {
   const uint32_t offset = number - set->first;
   assert(offset < set->span);
-  set->bits[offset / WORD_BITS] |= UINT64_C(1) << offset % WORD_BITS;
+  set->bits[offset / WORD_BITS] |= UINT64_C(1) << (offset % WORD_BITS);
 }
 
 void swept_numbers_close(struct swept_numbers *set) {
@@ -35,7 +35,8 @@ void swept_numbers_close(struct swept_numbers *set) {
 /* A number outside the span reads the extra bit, since a jump could not be predicted. */
 static bool is_swept(struct swept_numbers set, uint32_t number) {
   const uint32_t offset = number - set.first < set.span ? number - set.first : set.span;
-  return set.bits[offset / WORD_BITS] >> offset % WORD_BITS & 1;
+  const uint64_t word = set.bits[offset / WORD_BITS];
+  return ((word >> (offset % WORD_BITS)) & 1) != 0;
 }
 
 /* ---- Leaves ---- */

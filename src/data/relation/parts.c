@@ -144,7 +144,8 @@ static bool read_by(struct part *part, struct slice value, struct bytes *fault) 
   parsed.n = 0;
   const char *wrong = json_paths_add(&parsed, by);
   if (wrong != NULL) return refuse(part, fault, "has a path in by that %s.", wrong);
-  struct json_path path = part->by_path = parsed.paths[0];
+  part->by_path = parsed.paths[0];
+  struct json_path path = part->by_path;
   const bool is_id = path.n == 1 && slice_is(path.steps[0].name, "id");
   const bool hides_field = slice_is(name, "id") || slice_equal(name, path.steps[0].name);
   if (part->kind == PART_ONE && !part->is_has) {

@@ -15,6 +15,7 @@ enum {
   MATCH_UNITS = 32,                /* cost of a match's command, or of releasing it */
 };
 _Static_assert((int)MATCHES_MAX <= (int)COMMAND_CASCADE_MAX, "a transaction can hold them");
+/* Fewer matches fill at most four ordinary batches. */
 TUNABLE(LARGE_DELETE_MATCHES_MIN, 1024, 1, 3);
 
 static struct store_record *match_at(const struct queue *matches, size_t i) {
@@ -45,7 +46,12 @@ static bool has_ample_room(const struct exchange *x, struct slice collection) {
  * delete, and before the entry gets so large that nodes must reserve memory for its copies. */
 static size_t make_commands(struct exchange *x, const struct queue *matches, struct command *commands,
                             size_t n) {
-  enum { AHEAD = 8, COMMAND_BYTES_MAX = 32, OPERATIONS_BYTES_MAX = LARGE_ENTRY_BYTES - 1024 };
+  enum {
+    AHEAD = 8,              /* matches are prefetched so far ahead */
+    COMMAND_BYTES_MAX = 32, /* of an encoded delete, without its collection and id */
+    HEAD_BYTES_MAX = 1024,  /* are left for the rest of the entry */
+    OPERATIONS_BYTES_MAX = LARGE_ENTRY_BYTES - HEAD_BYTES_MAX,
+  };
   const bool has_references = integrity_stamp(x, store_record_collection(match_at(matches, 0))) != 0;
   size_t bytes = 0, budget = SIZE_MAX;
   struct error error;
