@@ -212,7 +212,7 @@ ALLOWED = [
     ),
     Allowed(
         "0.6.0 0.7.0", "The number of documents that a search examines also varies between runs of one release.",
-        "returned/headers/server-timing$", "[?&]search=", differs_only_in_examined,
+        "returned/headers/server-timing$", "[?&]q=", differs_only_in_examined,
     ),
     Allowed(
         "0.7.0", "A dry run now counts what would go with one document, and still changes nothing.",
