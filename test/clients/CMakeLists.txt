@@ -2,6 +2,8 @@
 # package. They need more than `make test` installs, so they run only with `ctest -C clients -L clients`.
 
 set(pytest ${CORACLE_PYTHON} -m pytest -q -p no:cacheprovider)
+# ctest lists no command for a program that it cannot find. The test of the tiers reads the commands, also without Node.js.
+set(node env node)
 set(environment CORACLE_BIN=$<TARGET_FILE:coracle> CORACLE_PYTHON=${CORACLE_PYTHON} PYTHONDONTWRITEBYTECODE=1)
 
 # A suite is long, unless it is marked otherwise or is one of these main ones, which continuous integration runs.
@@ -122,7 +124,7 @@ set_tests_properties(clients_released_with_oldest PROPERTIES FIXTURES_REQUIRED "
 set(last_folder ${PROJECT_BINARY_DIR}/old-${commit_${last_release}})
 coracle_suite(released_completeness MEDIUM OLD ${last_release}
   COMMAND ${CORACLE_PYTHON} ../released/completeness.py ${last_folder}/source ${last_folder}/build/coracle)
-set(check_types node ../released/typescript/check.mjs ${PROJECT_SOURCE_DIR})
+set(check_types ${node} ../released/typescript/check.mjs ${PROJECT_SOURCE_DIR})
 coracle_suite(released_typescript MEDIUM COMMAND ${check_types} ${commit_${last_release}})
 coracle_suite(released_typescript_with_oldest COMMAND ${check_types} ${commits})
 
@@ -145,7 +147,7 @@ set_tests_properties(clients_clear_statuses PROPERTIES FIXTURES_SETUP observed)
 file(GLOB files CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */*.test.js)
 foreach(file ${files})
   cmake_path(GET file STEM name)
-  coracle_suite(${name} OBSERVED COMMAND node --test ${file})
+  coracle_suite(${name} OBSERVED COMMAND ${node} --test ${file})
 endforeach()
 
 # Every status in openapi.json must be seen in some test. These provoke those that need followers, dead nodes or full disks.
@@ -153,7 +155,7 @@ file(GLOB files CONFIGURE_DEPENDS ../cluster/api/test_api_*.py)
 coracle_suite(provoke_statuses OBSERVED
   COMMAND ${pytest} ${files} "../cluster/storage/test_disk_full.py::test_all_are_full[SIGKILL]")
 set(all_observers ${observers})
-coracle_suite(statuses OBSERVED COMMAND node --test api/statuses.js)
+coracle_suite(statuses OBSERVED COMMAND ${node} --test api/statuses.js)
 set_tests_properties(clients_statuses PROPERTIES DEPENDS "${all_observers}")
 
 coracle_suite(other_processors COMMAND ../fuzz/other_processors.sh)
