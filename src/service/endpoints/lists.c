@@ -106,8 +106,21 @@ static enum api_action begin_serial_list(struct exchange *x) {
   return begin_selection(x, listing);
 }
 
+/* An NDJSON export keeps the order of text, in which programs continue it with `after`. So a program that
+ * archives a part and then deletes with the same limit would delete other documents. */
+static void warn_of_limited_export(struct exchange *x) {
+  if (!parameter_is_given(x, "limit")) return;
+  response_add_warning(x->call,
+                       slice_of("This NDJSON export takes its serial ids in the order of text: 10 comes "
+                                "before 2. A delete or patch with the same limit takes other documents. "
+                                "Choose a range of ids with a filter instead of a limit."));
+}
+
 enum api_action collection_get(struct exchange *x) {
-  if (x->media != MEDIA_NDJSON && serial_order_applies(x, x->collection)) return begin_serial_list(x);
+  if (serial_order_applies(x, x->collection)) {
+    if (x->media != MEDIA_NDJSON) return begin_serial_list(x);
+    warn_of_limited_export(x);
+  }
   const struct list_parameters *listing = list_parameters_of(x);
   if (listing != NULL) return begin_selection(x, listing);
   const uint64_t limit = list_max_documents(x);

@@ -3,9 +3,11 @@
 import json
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
+import process
 import pytest
 from client import Answer, wait_until
 from cluster import Cluster, Maker
@@ -182,6 +184,18 @@ def test_pages_are_in_numeric_order_and_exports_are_not(table: Table) -> None:
 
     export = table.send("GET", headers={"Accept": NDJSON}).body.splitlines()
     assert [json.loads(line)["id"] for line in export] == table.ids("?sort=name") == sorted(numeric, key=str)
+
+
+def test_a_limited_export_warns_that_a_delete_takes_other_documents(table: Table, tmp_path: Path) -> None:
+    table.add_all([{"name": "oar"}] * 12)
+    warning = "A delete or patch with the same limit takes other documents"
+    for query in ("?limit=3", "?name:eq=oar&limit=3"):
+        export = table.send("GET", query, headers={"Accept": NDJSON})
+        assert [json.loads(line)["id"] for line in export.body.splitlines()] == [1, 10, 11]
+        assert warning in export.header("coracle-warning")
+    assert warning in process.run(tmp_path, "export", table.name, "--limit=3", "--node", table.node.address).stderr
+    for query, media in ("?id:lt=4", NDJSON), ("?limit=3", "text/csv"):
+        assert table.send("GET", query, headers={"Accept": media}).header("coracle-warning") is None
 
 
 def test_a_refusal_names_the_remedy(table: Table) -> None:
