@@ -79,7 +79,11 @@ def relay(node: Any, marker: bytes, action: Callable[[], None], loses: bool = Fa
     def accept() -> None:
         with contextlib.suppress(OSError):
             while True:
-                ends = listener.accept()[0], socket.create_connection(("127.0.0.1", node.port))
+                client = listener.accept()[0]
+                if not node.is_running:
+                    client.close()
+                    continue
+                ends = client, socket.create_connection(("127.0.0.1", node.port))
                 held: list[Callable[[], None]] = []
                 for arguments in ((*ends, held, True), (*ends[::-1], held, False)):
                     threading.Thread(target=copy, args=arguments, daemon=True).start()
@@ -210,6 +214,18 @@ def test_a_lost_response(table: Keyed, marker: bytes) -> None:
     with relay(products(table).node, marker, lambda: None, loses=True) as address:
         done = table.upsert("no,price\n2,11\n3,31\n", "no", address=address, status=0)
     assert done.stdout.startswith("1 created, 1 merged") and table.rows("no", "price") == [(2, 11), (1, 20), (3, 31)]
+
+
+@pytest.mark.elections
+@pytest.mark.long
+@pytest.mark.parametrize("marker", [b"GET /v1/cluster", b"wait_ms=", b"GET /v1/schemas", b"/schema/current"])
+def test_the_node_dies_before_the_first_row(make_cluster: Maker, tmp_path: Path, marker: bytes) -> None:
+    leader, followers = make_cluster(3).start().wait_formed()
+    table = products(Keyed(leader, tmp_path))
+    with relay(leader, marker, leader.kill) as address:
+        table.upsert("no,price\n2,11\n3,31\n", "no", address=f"{address},{followers[0].address}", status=0)
+    table.node = followers[0]
+    assert table.rows("no", "price") == [(2, 11), (1, 20), (3, 31)]
 
 
 @pytest.mark.long

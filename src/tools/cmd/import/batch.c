@@ -109,9 +109,9 @@ static void switch_to_next_node(struct import_target *target) {
   while (!find_leader(target, false) && target->client->node_at != first && !import_is_interrupted());
 }
 
-bool import_find_cluster(struct import_target *target) {
+static bool find_cluster_through_one_node(struct import_target *target) {
   struct bytes path = {0};
-  if (!find_leader(target, true)) return false;
+  if (!find_leader(target, target->cluster_id[0] == '\0')) return false;
   /* A read waits for a leader during an election, and a cluster without a majority says so. */
   bytes_printf(&path, "/v1/collections/%s?limit=1&count=false&wait_ms=%d", target->collection,
                clock_stretch_ms(ELECTION_MS));
@@ -120,6 +120,16 @@ bool import_find_cluster(struct import_target *target) {
   target->is_serial = target->client->reply.has_serial_ids;
   if (is_led && target->fields_since == 0) target->fields_since = target->client->reply.revision;
   return is_led;
+}
+
+bool import_find_cluster(struct import_target *target) {
+  struct client *client = target->client;
+  for (size_t tries = 1; !find_cluster_through_one_node(target); tries++) {
+    /* The node may have died since it was chosen. */
+    if (client->reply.status != 0 || tries >= client->nodes_n) return false;
+    client_next_node(client);
+  }
+  return true;
 }
 
 bool import_request(struct import_target *target, struct http_client_call call) {
