@@ -227,6 +227,12 @@ const struct cluster_member *cluster_view_member(const struct cluster_view *view
   return NULL;
 }
 
+bool cluster_view_has_full_disk(const struct cluster_view *view) {
+  for (size_t i = 0; i < view->members_n; i++)
+    if (strcmp(view->members[i].storage, "full") == 0) return true;
+  return false;
+}
+
 const struct cluster_finding *cluster_view_finding(const struct cluster_view *view, const char *code) {
   for (size_t i = 0; i < view->findings_n; i++)
     if (strcmp(view->findings[i].code, code) == 0) return &view->findings[i];

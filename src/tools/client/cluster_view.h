@@ -109,6 +109,8 @@ void cluster_view_close(struct cluster_view *);
 /* The member of that id, or NULL. */
 const struct cluster_member *cluster_view_member(const struct cluster_view *, const char *id);
 
+bool cluster_view_has_full_disk(const struct cluster_view *);
+
 /* The first finding with that code, or NULL. */
 const struct cluster_finding *cluster_view_finding(const struct cluster_view *, const char *code);
 

@@ -6,6 +6,7 @@ import os
 import re
 
 import mounts
+import process
 import pytest
 from client import document_path, wait_until
 from documents import put_until_accepted, wait_same
@@ -315,6 +316,27 @@ def test_the_507_names_a_way_out(make_cluster, tmp_path, size, remedy):
         cluster.start().wait_formed()
         assert len(acknowledged) > 30
         check_kept(cluster.nodes, acknowledged)
+
+
+@needs_mounts
+@pytest.mark.long
+def test_commands_that_remove_declarations_say_what_a_full_disk_costs(make_cluster, tmp_path):
+    with cluster_on_disks(make_cluster, tmp_path, [0], own_disk, 1) as (cluster, disks):
+        node = cluster.wait_leader()
+        for path, body in ("notes/schema/current", "{}"), ("notes/indexes/n", None), ("notes/a", "{}"):
+            assert node.request("PUT", f"/v1/collections/{path}", body).status == 201
+        fill(node)
+        wait_until("it is full", lambda: full_ones(node))
+
+        def run(*words, status):
+            return process.run(tmp_path, *words, "--node", node.address, "--output=text", status=status)
+
+        assert "an undo may be impossible" in run("schema", "notes", "--remove", status=0).stderr
+        drop = ("drop", "notes", "--declarations", "--yes")
+        assert "The rest can go once the disk has room" in run(*drop, status=1).stdout
+        disks[node].grow(2 * MEGABYTES)
+        wait_takes_writes(cluster.nodes)
+        assert "Removed 0 documents and 1 declaration." in run(*drop, status=0).stdout
 
 
 @needs_mounts

@@ -30,6 +30,7 @@ struct removal {
   uint64_t deleted_n, removed_n; /* documents and declarations so far */
   uint64_t before, after;        /* the revisions around the changes; 0: unknown */
   char change[RETRY_KEY_BYTES];  /* the id that all drops share */
+  bool needs_disk_space;         /* a full disk has refused a step, as it does for indexes and searches */
 };
 
 static void append_amounts(uint64_t documents_n, uint64_t declarations_n, struct bytes *out) {
@@ -205,6 +206,7 @@ static enum outcome remove_all(struct removal *r) {
   if (outcome == OUTCOME_DONE) outcome = drop_documents(r);
   if (outcome == OUTCOME_DONE) outcome = remove_declarations(r, false);
   if (outcome == OUTCOME_DONE) r->client->error[0] = '\0'; /* of a request that was repeated */
+  r->needs_disk_space = outcome != OUTCOME_DONE && reply_has_error_code(&r->client->reply, "disk_full");
   /* A request without an answer may still take effect, so no revision is known to be the last. */
   if (outcome != OUTCOME_UNAVAILABLE) r->after = undo_offer_read_revision(r->client);
   return outcome;
@@ -246,8 +248,12 @@ static void print_result(const struct removal *r, enum outcome outcome) {
   } else {
     bytes_append_string(&text, "Removed ");
     append_amounts(r->deleted_n, r->removed_n, &text);
-    bytes_append_string(&text,
-                        is_stopped ? ", and then stopped. Repeat the command to remove the rest.\n" : ".\n");
+    if (r->needs_disk_space)
+      bytes_append_string(
+          &text, ", and then stopped. The rest can go once the disk has room. Then repeat the command.\n");
+    else
+      bytes_append_string(&text, is_stopped ? ", and then stopped. Repeat the command to remove the rest.\n"
+                                            : ".\n");
     if (undo.n > 0) bytes_printf(&text, "To undo this, run on a node's host:\n  %s\n", bytes_text(&undo));
   }
   client_print(&text);

@@ -3,6 +3,7 @@
 #include "base/protocol.h"
 #include "client/survey.h"
 #include "cmd/documents/output.h"
+#include "cmd/undo/offer.h"
 #include "terminal/clock.h"
 
 #include <inttypes.h>
@@ -90,12 +91,6 @@ static struct forecasts ask_all_nodes(const struct client *client, const char *p
   return all;
 }
 
-static bool has_full_disk(const struct cluster_view *view) {
-  for (size_t i = 0; i < view->members_n; i++)
-    if (strcmp(view->members[i].storage, "full") == 0) return true;
-  return false;
-}
-
 static void rule_out_undo(struct undo_outlook *outlook, const char *reason) {
   outlook->is_impossible = true;
   bytes_printf(&outlook->warning, "warning: this change cannot be undone, because %s\n", reason);
@@ -122,10 +117,8 @@ void undo_outlook_find(struct client *client, const struct bulk_plan *plan, cons
   else if (view->protocol.n < PROTOCOL_ORIGINS && !plan->is_drop)
     rule_out_undo(outlook, "the history cannot tell it from other writes until you upgrade the nodes and run "
                            "'coracle upgrade --finish'");
-  else if (has_full_disk(view))
-    bytes_append_string(
-        &outlook->warning,
-        "warning: an undo may be impossible, because a node with a full disk deletes its history\n");
+  else if (cluster_view_has_full_disk(view))
+    bytes_append_string(&outlook->warning, UNDO_FULL_DISK_WARNING);
   else if (all.lacks_room && all.with_room.n > 0)
     bytes_printf(
         &outlook->warning,

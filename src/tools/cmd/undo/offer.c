@@ -52,6 +52,7 @@ void undo_offer_print(struct client *client, uint64_t before, struct slice table
     append_connection_options(client, &view, &text);
     fflush(stdout); /* the result comes first */
     fprintf(stderr, "To undo this, run on a node's host:\n  coracle undo%s\n", bytes_text(&text));
+    if (cluster_view_has_full_disk(&view)) fputs(UNDO_FULL_DISK_WARNING, stderr);
     bytes_close(&text);
   }
   cluster_view_close(&view);

@@ -11,6 +11,9 @@
 
 #include "cmd/declarations/declarations.h"
 
+#define UNDO_FULL_DISK_WARNING                                                                               \
+  "warning: an undo may be impossible, because a node with a full disk deletes its history\n"
+
 /* Which writes of these revisions the undo takes back. */
 enum undo_scope {
   UNDO_ONLY_DECLARATIONS, /* none but the fillings */
