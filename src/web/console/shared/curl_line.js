@@ -8,7 +8,7 @@ const COPIED_MS = 1500;
 export class CurlLine {
   /** @param {string} label what screen readers call the line */
   constructor(label = 'The same request with curl') {
-    this.code = make('code', { tabindex: 0, 'aria-label': label });
+    this.code = make('code', { role: 'group', tabindex: 0, 'aria-label': label });
     this.button = button('Copy', () => this.copy());
     this.element = make('div', { class: 'curl' }, this.code, this.button);
   }
