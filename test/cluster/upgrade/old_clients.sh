@@ -62,10 +62,10 @@ status=0
 # One case of 0.5.0 expects a corrected fault: a claim was refused at an accidental match, though another document matched.
 case $commit in
 bbb03b63*) still_right='not test_a_change_stops_and_shows_both_paths' ;;
-# One of 0.7.0 expects no conflict when the schema changes after a transaction has read its own writes.
-9ceb40b8*) still_right='not test_a_new_schema_changes_omitted_writes' ;;
 # One of 0.8.0 expects no hash of dependencies for a read with `expand`, which now has one.
 235bd976*) still_right='not test_what_the_hashes_leave_out' ;;
+# 0.7.0 has that case too. Another expects no conflict when the schema changes after a transaction has read its own writes.
+9ceb40b8*) still_right='not test_what_the_hashes_leave_out and not test_a_new_schema_changes_omitted_writes' ;;
 *) still_right= ;;
 esac
 run_cases old-clients "$CORACLE_BIN" "$still_right" &
