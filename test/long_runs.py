@@ -1,8 +1,8 @@
 """Runs one of the long fault tests of `make torture`. Most are ordinary tests with larger numbers.
 
-The scale multiplies rounds, seeds and documents, but not the number of clients. Each test's variables are
-printed before it runs. One that is already set in the environment keeps its value. The main sizes also have short
-names, such as KILLS, which make passes on from its command line."""
+The scale multiplies rounds, seeds and documents, but not the number of clients. Below 1, it leaves out the sweeps
+through all cases. Each test's variables are printed before it runs. One that is already set in the environment keeps
+its value. The main sizes also have short names, such as KILLS, which make passes on from its command line."""
 
 import argparse
 import math
@@ -46,11 +46,16 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
         first = (seed + 2) * 1_000_000 + 1  # the simulator draws from all its workloads only from 3,000,000 on
         return ["--seeds", f"{first}..{first + scaled(full) - 1}"]
 
+    def sweep(step: Step) -> list[Step]:
+        """A sweep tries every case, so it cannot be scaled down. The long tier has a sample of its cases."""
+        return [step] if scale >= 1 else []
+
     minutes = os.environ.get("MINUTES")
     sale = f"{size('ITEMS', 2000 * rounds(50))} {size('CLIENTS', 256)} {kills(50)}"
     calls = f"{size('CALLS', 10_000 * scaled(10))} {size('KILLS', scaled(10))}"
     transactions = size("TRANSACTIONS", scaled(5000))
     undone_documents = size("DOCUMENTS", 2000 * scaled(500))
+    undo_room = pytest("cluster/recovery/test_undo_room.py", UNDO_DISK_MIB=size("DISK_MIB", 256))
     races = scaled(100_000, least=1000)
     faults = "cluster/clients/clients_under_faults.py"
     strict = [sys.executable, "-B", str(HERE / "bench/strict_queries.py"), str(build / "coracle"), "--seed", str(seed)]
@@ -60,7 +65,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
     return {
         "processes": [
             pytest("cluster/storage/test_torture.py", TORTURE_ROUNDS=size("ROUNDS", scaled(300, least=8))),
-            pytest("cluster/storage/test_disk_calls.py", CALLS="all"),
+            *sweep(pytest("cluster/storage/test_disk_calls.py", CALLS="all")),
         ],
         "scrub": [
             pytest(
@@ -113,7 +118,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
         "joins": [pytest("cluster/data/test_random_joins.py", JOINS=f"{size('QUERIES', scaled(10_000))} postgres")],
         "filling": [
             pytest("cluster/api/test_filling.py", "-s", FILLING_DOCUMENTS=1000 * scaled(1000)),
-            pytest("cluster/storage/test_filling_room.py", FILLING_SWEEP="all"),
+            *sweep(pytest("cluster/storage/test_filling_room.py", FILLING_SWEEP="all")),
             pytest("cluster/data/test_rename_failover.py", "-s", RENAME_DOCUMENTS=1000 * scaled(1000)),
         ],
         "undo": [
@@ -121,7 +126,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
             pytest("cluster/commands/test_cascade_commands.py", "-k", "survives", DESCENDANTS=scaled(100_000, 10_500)),
             pytest("cluster/commands/test_cascade_commands.py", "-k", "random", CASCADE_SEEDS=scaled(200)),
             pytest("cluster/data/test_large_cascades.py", "-k", "undo", DESCENDANTS=100 * scaled(1000, 100)),
-            pytest("cluster/recovery/test_undo_room.py", UNDO_DISK_MIB=size("DISK_MIB", 256)),
+            *([undo_room] if os.environ.get("DISK_MIB") else sweep(undo_room)),
             pytest("cluster/recovery/test_undo_model.py", UNDO_SEEDS=f"1..{scaled(500)}"),
             pytest("cluster/recovery/test_undo_change_model.py", CHANGE_SEEDS=f"1..{scaled(300)}"),
             pytest("cluster/recovery/test_undo_series_model.py", SERIES_SEEDS=f"1..{scaled(500)}"),
