@@ -25,7 +25,8 @@ MUTANTS = """duplicate_vote_counted replay_moves_an_address clients_take_all_des
 
 
 def make(build: Path, *words: str) -> list[str]:
-    return ["make", "--no-print-directory", f"BUILD={build}", *words]
+    """Make would pass on the ARGS of `make release-check`, which name steps. An ARGS among the words still wins."""
+    return ["make", "--no-print-directory", f"BUILD={build}", "ARGS=", *words]
 
 
 def files(*patterns: str) -> list[str]:
