@@ -88,6 +88,8 @@ def main(folder: str, hours: str) -> int:
     build = Path(folder).resolve()
     if not re.fullmatch(r"\d*\.?\d+", hours) or not 0 < float(hours) < math.inf:
         sys.exit("HOURS must be a number above 0, such as 2 or 0.5")
+    # A script's background job ignores SIGINT. The jobs would inherit that, and stop() could not end them cleanly.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
         return 0 if soak(jobs_of(build), build / "soak", FIXED_SEEDS, 3600 * float(hours)) else 1
     except KeyboardInterrupt:
