@@ -38,9 +38,15 @@ def test_three_nodes_then_two_then_one(make_cluster, tmp_path):
     cluster = make_cluster(3).start()
     leader, followers = cluster.wait_formed()
     leader.put("x", "{}")
+
+    def status_without_notes(node):
+        """A busy machine can delay the confirmation that a follower is ready, which gives a note."""
+        *result, notes = status(tmp_path, node)
+        return result if notes == [] else None
+
     for node in cluster.nodes:
-        code, verdict, rows, notes = status(tmp_path, node)
-        assert (code, notes) == (0, [])
+        code, verdict, rows = wait_until("there is no note", lambda: status_without_notes(node))
+        assert code == 0
         assert verdict == f"healthy: writes are taken, {leader.name} leads; size 3, 3 voters; 1 may fail"
         assert rows[leader.name]["ROLE"] == "leader"
         assert {(row["HERE"], row["CONTACT"], row["DISK"], row["DOCUMENTS"]) for row in rows.values()} == {
