@@ -211,7 +211,7 @@ ALLOWED = [
         "returned/headers/access-control-expose-headers/coracle-extended$", applies=is_addition,
     ),
     Allowed(
-        "0.6.0 0.7.0", "The number of documents that a search examines also varies between runs of one release.",
+        "0.6.0 0.7.0 0.8.0", "The number of documents that a search examines also varies between runs of one release.",
         "returned/headers/server-timing$", "[?&]q=", differs_only_in_examined,
     ),
     Allowed(
