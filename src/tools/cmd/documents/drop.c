@@ -251,9 +251,10 @@ static void print_result(const struct removal *r, enum outcome outcome) {
     if (r->needs_disk_space)
       bytes_append_string(
           &text, ", and then stopped. The rest can go once the disk has room. Then repeat the command.\n");
+    else if (is_stopped)
+      bytes_append_string(&text, ", and then stopped. Repeat the command to remove the rest.\n");
     else
-      bytes_append_string(&text, is_stopped ? ", and then stopped. Repeat the command to remove the rest.\n"
-                                            : ".\n");
+      bytes_append_string(&text, ".\n");
     if (undo.n > 0) bytes_printf(&text, "To undo this, run on a node's host:\n  %s\n", bytes_text(&undo));
   }
   client_print(&text);
