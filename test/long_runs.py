@@ -1,8 +1,9 @@
 """Runs one of the long fault tests of `make torture`. Most are ordinary tests with larger numbers.
 
 The scale multiplies rounds, seeds and documents, but not the number of clients. Below 1, it leaves out the sweeps
-through all cases. Each test's variables are printed before it runs. One that is already set in the environment keeps
-its value. The main sizes also have short names, such as KILLS, which make passes on from its command line."""
+through all cases, and `limits` sends fewer requests at once. Each test's variables are printed before it runs. One
+that is already set in the environment keeps its value. The main sizes also have short names, such as KILLS, which
+make passes on from its command line."""
 
 import argparse
 import math
@@ -89,7 +90,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
         ],
         "strict": [Step([*strict, "--queries", size("QUERIES", scaled(5000))], {})],
         "search": [pytest("cluster/data/test_search_model.py", SEARCH_SEEDS=scaled(30))],
-        "limits": [pytest("cluster/api/test_routes_at_limits.py", "-s", AT_ONCE=32)],
+        "limits": [pytest("cluster/api/test_routes_at_limits.py", "-s", AT_ONCE=32 if scale >= 1 else scaled(32, 3))],
         "fill": [pytest("cluster/storage/test_fill.py", "--maxfail=0", FILL_SEEDS=f"1..{scaled(30)}")],
         "locks": [
             pytest("cluster/transactions/test_locks.py", TORTURE_ROUNDS=kills(20), LOCK_CLIENTS=size("CLIENTS", 50)),

@@ -50,7 +50,8 @@ foreach(commit 229a7cd16eea11ed7bfa739fa89012bf5a7d0bd5 69435ae02df2983bc9675d74
   string(SUBSTRING ${commit} 0 7 release)
   set(commit_${release} ${commit})
   coracle_suite(build_${release} COMMAND ${upgrade}/old_binary.sh ${PROJECT_BINARY_DIR} ${commit})
-  set_tests_properties(clients_build_${release} PROPERTIES FIXTURES_SETUP ${release} RESOURCE_LOCK old_binary)
+  # The longest suites wait for these builds, so they begin first.
+  set_tests_properties(clients_build_${release} PROPERTIES FIXTURES_SETUP ${release} RESOURCE_LOCK old_binary COST 300)
 endforeach()
 
 set(nodes ${upgrade}/old_nodes.py)
@@ -90,19 +91,22 @@ coracle_suite(old_235bd97 OLD 235bd97
 coracle_suite(old_lost_entries OLD 235bd97 COMMAND ${pytest} ${upgrade}/old_lost_entries.py)
 coracle_suite(old_reads OLD 235bd97 COMMAND ${pytest} ${upgrade}/old_reads.py)
 foreach(release 5e71778 507965b fbb55ec bbb03b6 3e7bfdd 9ceb40b 235bd97)
-  set(tier)
-  if(release MATCHES "5e71778|507965b|fbb55ec|bbb03b6") # before 0.6.0
-    set(tier SOAK)
+  set(tier SOAK)
+  if(release STREQUAL last_release)
+    set(tier)
   endif()
   coracle_suite(old_clients_${release} ${tier} OLD ${release} COMMAND ${upgrade}/old_clients.sh ${commit_${release}})
   # Each suite runs two sets of cases side by side. Several suites overload two cores, and the cases then miss deadlines.
   set_tests_properties(clients_old_clients_${release} PROPERTIES RESOURCE_LOCK old_clients)
 endforeach()
-# Only the main files of the last release's cases, since all of them take ten minutes of processor time.
-coracle_suite(old_clients_main MEDIUM OLD ${last_release}
-  COMMAND env "CORACLE_OLD_CASES=test_values.py or test_schemas.py or test_models.py"
-    ${upgrade}/old_clients.sh ${commit_${last_release}})
-set_tests_properties(clients_old_clients_main PROPERTIES RESOURCE_LOCK old_clients COST 100)
+# The main files of a release's cases run one tier earlier, since all of them take ten minutes of processor time.
+set(main_cases env "CORACLE_OLD_CASES=test_values.py or test_schemas.py or test_models.py" ${upgrade}/old_clients.sh)
+coracle_suite(old_clients_main MEDIUM OLD ${last_release} COMMAND ${main_cases} ${commit_${last_release}})
+foreach(release 3e7bfdd 9ceb40b)
+  coracle_suite(old_clients_main_${release} OLD ${release} COMMAND ${main_cases} ${commit_${release}})
+endforeach()
+set_tests_properties(clients_old_clients_main clients_old_clients_main_3e7bfdd clients_old_clients_main_9ceb40b
+  PROPERTIES RESOURCE_LOCK old_clients COST 100)
 foreach(release bookworm trixie)
   coracle_suite(package_${release} OLD 229a7cd COMMAND ../debian/debian_package.sh ${PROJECT_BINARY_DIR} ${release})
   set_tests_properties(clients_package_${release} PROPERTIES RESOURCE_LOCK debian)

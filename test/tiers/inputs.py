@@ -55,9 +55,6 @@ class Tree:
             if file.parts[0] == "test":
                 self.tests_by_name[file.name].append(file)
 
-    def has_uncommitted_changes(self) -> bool:
-        return bool(subprocess.check_output(["git", "-C", str(self.root), "status", "--porcelain"]))
-
     def files_named_by(self, words: Iterable[str], folder: Path) -> set[Path]:
         """Returns the files of test/ that a command names, which runs in `folder`."""
         paths = ((folder / word.partition("::")[0]).resolve() for word in words if len(word) < 256)

@@ -8,7 +8,6 @@ import subprocess
 import sys
 from pathlib import Path
 
-from inputs import Tree
 from steps import Command, Runner, Suite, list_tests
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -47,14 +46,11 @@ def torture(build: Path, name: str, seed: int, scale: float) -> Command:
     return Command(title, make(build, "torture", f"NAME={name}", f"SEED={seed}", f"SCALE={scale}"), own_files)
 
 
-def newcomer(build: Path) -> Command:
-    """It runs the quick and medium tests again, and those of Python's models."""
-    tests = [test for test in list_tests(build / "release", "all") if "long" not in test.list_of("LABELS")]
-    tree = Tree(ROOT)
-    own_files = sorted({str(file) for test in tests for file in test.own_files(tree)})
-    script = "test/debian/newcomer.sh"
-    words = [script, str(build / "release"), "trixie", "all"]
-    return Command("newcomer", words, [script, *own_files, *files(MODEL_TESTS)], uses_last_commit=True)
+def build_old_releases(release: Path) -> list[str]:
+    """The suites of the clients would build them too, but only once the processors are busy."""
+    commits = [test.command[-1] for test in list_tests(release, "clients") if test.name.startswith("clients_build_")]
+    script = 'for commit; do test/cluster/upgrade/old_binary.sh "$0" "$commit" || exit; done'
+    return ["sh", "-c", script, str(release), *commits]
 
 
 def steps_of(build: Path) -> list[Command | Suite]:
@@ -62,30 +58,32 @@ def steps_of(build: Path) -> list[Command | Suite]:
     # The tests find only the programs that the set-up installs.
     only_installed = ["python3", str(ROOT / "test/programs.py"), "all"]
     architecture = subprocess.run(["dpkg", "--print-architecture"], stdout=subprocess.PIPE, text=True).stdout.strip()
-    static = ["env", f"CORACLE_TESTED={build}/static-{architecture}/coracle", *only_installed]
+    static = build / f"static-{architecture}"
     runs = [(name, TORTURE_SEED, TORTURE_SCALE) for name in long_runs.all_runs(release, 1, 1)] + fixed_runs()
+    # The first steps leave a processor idle, which the builds of the last ones use. Those must not run in
+    # build/release, where the tortures call Ninja.
     return [
-        # It comes before the clients, since their test of the package takes the one that it has built.
-        newcomer(build),
+        Command("bench", make(build, "bench", "NAME=previous"), ["test/bench/previous.py"]),
+        *(torture(build, *run) for run in runs),
+        Command("surroundings", make(build, "test-surroundings", f"SEED={TORTURE_SEED}"),
+                ["test/cluster/clients/surroundings.py", "test/clients/surroundings/package.json"]),
+        Command("mutants", make(build, "mutants", f"ARGS={' '.join(MUTANTS.split())}"), ["test/mutants/run.py"]),
         Command("pydantic", make(build, "test-pydantic"),
                 files(MODEL_TESTS, "cluster/data/test_strict_models.py", "released/compare.py")),
         # Continuous integration runs these only as an ordinary user.
         Suite("quick", release, ("quick",), launcher=only_installed, jobs=3 * jobs),
         Suite("long", release, ("long",), launcher=only_installed, jobs=3 * jobs),
-        Suite("clients", release, ("long",), "clients", "clients", jobs=2 * jobs),
-        Suite("asan", build / "asan", ("medium", "long"), "unit", build=make(build, "build-asan"), jobs=jobs),
+        Command("dist", make(build, "test-archives"), files("dist/run.sh", "dist/test_*.py"),
+                build=make(build, "dist", "CHECK=no")),
+        # The tests look for their checker beside the program.
+        Suite("static", release, ("quick",), "cluster", jobs=3 * jobs,
+              build=["ln", "-sf", "../release/coracle-linearize", f"{static}/"],
+              launcher=["env", f"CORACLE_TESTED={static}/coracle", *only_installed]),
+        Suite("asan", build / "asan", ("medium",), "unit", build=make(build, "build-asan"), jobs=jobs),
         # ThreadSanitizer ends at once where the kernel spreads addresses wider than it knows.
         Suite("tsan", build / "tsan", ("quick", "medium", "long"), "threads", build=make(build, "build-tsan"),
               launcher=["setarch", "-R", *only_installed], jobs=3 * jobs),
-        Command("lint", make(build, "lint")),
-        Command("mutants", make(build, "mutants", f"ARGS={' '.join(MUTANTS.split())}"), ["test/mutants/run.py"]),
-        Command("surroundings", make(build, "test-surroundings", f"SEED={TORTURE_SEED}"),
-                ["test/cluster/clients/surroundings.py", "test/clients/surroundings/package.json"]),
-        *(torture(build, *run) for run in runs),
-        Command("dist", make(build, "dist", "CHECK=no", "test-archives"), files("dist/run.sh", "dist/test_*.py")),
-        Suite("static", release, ("quick", "medium"), "cluster", build=make(build, "link-checker"), launcher=static,
-              jobs=3 * jobs),
-        Command("bench", make(build, "bench", "NAME=previous"), ["test/bench/previous.py"]),
+        Suite("clients", release, ("long",), "clients", "clients", build=build_old_releases(release), jobs=2 * jobs),
     ]
 
 

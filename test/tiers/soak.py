@@ -29,6 +29,10 @@ class Job(NamedTuple):
 def jobs_of(build: Path) -> list[Job]:
     tortures = long_runs.all_runs(build / "release", 1, 1)
     return [
+        # These repeat checks of the earlier tiers, on another system or in more depth.
+        Job("newcomer", ["test/debian/newcomer.sh", str(build / "release"), "trixie", "all"]),
+        Job("asan", make(build, "test-asan")),
+        Job("lint", make(build, "lint")),
         *(Job(f"torture {name}", make(build, "torture", f"NAME={name}"), name) for name in tortures),
         Job("mutants", make(build, "mutants")),
         Job("old clients", make(build, "test-clients", "ARGS=-L soak")),

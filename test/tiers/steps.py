@@ -1,15 +1,20 @@
 """Runs a list of steps, goes on after a failure, and skips what has passed for the same files.
 
 A step is one command, or a *suite* of ctest's tests. The record has a fingerprint for each command and each test that
-has passed, and is saved at once. So an interrupted run continues where it stopped."""
+has passed, and is saved at once. So an interrupted run continues where it stopped.
+
+Many tests wait more than they compute. So the builds that later steps need run beside them, one after the other, at the
+lowest priority."""
 
 import hashlib
 import json
 import os
 import re
+import signal
 import subprocess
 import time
 from collections.abc import Callable, Iterable
+from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -23,7 +28,7 @@ class Command(NamedTuple):
     name: str
     words: list[str]
     own_files: list[str] | None = None  # relative to the project; None: every file can affect it
-    uses_last_commit: bool = False  # so its pass says nothing about files that have changed since
+    build: list[str] = []  # builds what the command needs
 
 
 class Suite(NamedTuple):
@@ -105,9 +110,21 @@ class Runner:
         own_files = set().union(*(test.own_files(self.tree) for test in all_tests))
         own_files |= {Path(name) for step in steps if isinstance(step, Command) for name in step.own_files or ()}
         self.inputs = Inputs(self.tree, own_files)
+        self.is_interrupted = False
 
-    def log_of(self, step: Command | Suite) -> Path:
-        return self.folder / (re.sub(r"\W", "-", step.name) + ".log")
+    def log_of(self, step: Command | Suite, ending: str = ".log") -> Path:
+        return self.folder / (re.sub(r"\W", "-", step.name) + ending)
+
+    def build(self, step: Command | Suite) -> bool:
+        """Ctrl+C ends a build before the main thread can cancel the next ones, so they must not begin."""
+        if self.is_interrupted:
+            return False
+        self.folder.mkdir(parents=True, exist_ok=True)
+        with self.log_of(step, ".build.log").open("w") as log:
+            options: dict[str, Any] = dict(stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT)
+            status = subprocess.run(["nice", "-n", "19", *step.build], cwd=self.root, **options).returncode
+        self.is_interrupted = status == -signal.SIGINT
+        return status == 0
 
     def run_command(self, step: Command) -> tuple[bool, str]:
         if step.own_files is None:
@@ -119,8 +136,6 @@ class Runner:
             return True, "passed before"
         self.log_of(step).unlink(missing_ok=True)
         has_passed = run_logged(step.words, self.root, self.log_of(step))
-        if has_passed and step.uses_last_commit and self.tree.has_uncommitted_changes():
-            return True, "it has tested the last commit, without the changes since"
         if has_passed:
             self.record.set(step.name, fingerprint)
         return has_passed, ""
@@ -136,8 +151,6 @@ class Runner:
 
     def run_suite(self, step: Suite) -> tuple[bool, str]:
         self.log_of(step).unlink(missing_ok=True)
-        if step.build and not run_logged(step.build, self.root, self.log_of(step)):
-            return False, "its build has failed"
         tests = list_tests(step.folder, step.configuration)
         fingerprints = self.fingerprints_of(tests)
         passed = {name for name in fingerprints if self.record.values.get(f"{step.name}/{name}") == fingerprints[name]}
@@ -166,22 +179,32 @@ class Runner:
         has_passed = run_logged(words, self.root, self.log_of(step), take_line)
         return has_passed, f"{len(due)} tests, and {len(names) - len(due)} passed before"
 
+    def run_step(self, step: Command | Suite, build: Future[bool] | None) -> tuple[bool, str]:
+        if build and not build.done():
+            print(f"Waiting for its build, whose output is in {self.log_of(step, '.build.log')}", flush=True)
+        if build and not build.result():
+            return False, f"its build has failed; see {self.log_of(step, '.build.log')}"
+        has_passed, note = self.run_command(step) if isinstance(step, Command) else self.run_suite(step)
+        return has_passed, "; ".join(filter(None, [note, "" if has_passed else f"see {self.log_of(step)}"]))
+
     def run(self, names: list[str]) -> bool:
         """Runs the steps whose names begin with one of these, or all. Ends with each step's outcome and time."""
-        lines, has_failed = [], False
+        steps = [step for step in self.steps if not names or step.name.startswith(tuple(names))]
+        lines, has_failed, started = [], False, time.monotonic()
+        builder = ThreadPoolExecutor(1)
+        builds = {step.name: builder.submit(self.build, step) for step in steps if step.build}
         try:
-            for step in self.steps:
-                if names and not step.name.startswith(tuple(names)):
-                    continue
+            for step in steps:
                 print(f"== {step.name}", flush=True)
                 begun = time.monotonic()
-                has_passed, note = self.run_command(step) if isinstance(step, Command) else self.run_suite(step)
-                notes = "; ".join(filter(None, [note, "" if has_passed else f"see {self.log_of(step)}"]))
+                has_passed, note = self.run_step(step, builds.get(step.name))
                 outcome = "ok" if has_passed else "FAILED"
-                lines.append(f"{outcome:6} {time.monotonic() - begun:5.0f} s  {step.name}{notes and ': '}{notes}")
+                lines.append(f"{outcome:6} {time.monotonic() - begun:5.0f} s  {step.name}{note and ': '}{note}")
                 has_failed |= not has_passed
         except KeyboardInterrupt:
             lines.append(f"Interrupted in {step.name}. The same command continues there.")
             has_failed = True
-        print("== Steps", *lines, sep="\n")
+        finally:
+            builder.shutdown(cancel_futures=True)
+        print(f"== Steps, {time.monotonic() - started:.0f} s", *lines, sep="\n")
         return not has_failed

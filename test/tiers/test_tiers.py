@@ -107,7 +107,12 @@ import sys
 from pathlib import Path
 from steps import Command, Runner, Suite, list_tests
 root = Path.cwd()
-steps = [Suite("suite", root / "build", ("long",)), Command("last", [sys.executable, "test/last.py"], ["test/last.py"])]
+builds = {name: ["sh", f"{name}.sh"] if Path(f"{name}.sh").exists() else [] for name in ("first", "second")}
+steps = [
+    Suite("suite", root / "build", ("long",)),
+    Command("last", [sys.executable, "test/last.py"], ["test/last.py"], builds["first"]),
+    *([Command("after", ["true"], build=builds["second"])] if builds["second"] else []),
+]
 sys.exit(not Runner(root, root / "build/check", steps, list_tests(root / "build", "all")).run([]))
 """
 
@@ -186,6 +191,36 @@ def test_it_continues_after_an_interruption(tmp_path):
     before = project.ran() - {"c"}
     (tmp_path / "c.waits").unlink()
     assert {"clear", "a", "b"} <= before and project.check() == ALL - before
+
+
+def test_a_step_waits_for_its_build_which_runs_beside_earlier_steps(tmp_path):
+    project = Project(tmp_path.resolve())
+    project.write("first.sh", "touch begun; until grep -qx sum ran; do sleep 0.01; done; echo built >>ran")
+    (tmp_path / "test/a.py").write_text("import os, time\nwhile not os.path.exists('begun'):\n    time.sleep(0.01)")
+    project.check()
+    assert (tmp_path / "ran").read_text().split()[-2:] == ["built", "last"]
+
+
+def test_a_step_does_not_run_if_its_build_fails(tmp_path):
+    project = Project(tmp_path.resolve())
+    project.write("first.sh", "echo no compiler; exit 1")
+    assert project.check(status=1) == ALL - {"last"}
+    log = re.search(r"^FAILED +\d+ s  last: its build has failed; see (.*)", project.output, re.MULTILINE)[1]
+    assert Path(log).read_text() == "no compiler\n"
+
+
+def test_no_build_begins_after_an_interruption(tmp_path):
+    project = Project(tmp_path.resolve())
+    os.mkfifo(tmp_path / "begun")
+    project.write("first.sh", "exec sleep 600 >begun")
+    project.write("second.sh", "echo built >>ran")
+    project.write("c.waits", "")
+    process = project.start()
+    with (tmp_path / "begun").open():
+        next(line for line in process.stdout if re.match(r" *Start +\d+: c$", line))
+        os.killpg(process.pid, signal.SIGINT)
+        assert "Interrupted in suite" in process.communicate()[0]
+    assert "built" not in project.ran()
 
 
 # ---- The soak ----

@@ -18,6 +18,10 @@ if [ $# = 3 ]; then flags=-O2; fi
 program=$folder/build/coracle
 cd "$(dirname "$0")/../../.."
 
+# The release check builds these programs in the background, while a test may ask for one.
+exec 9>"$folder.lock"
+flock 9
+
 if [ ! -x "$program" ]; then
   if ! git cat-file -e "$commit^{tree}"; then
     echo "There is no commit $commit here, whose nodes are tried together with today's: this takes a clone" >&2
