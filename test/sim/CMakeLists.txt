@@ -145,6 +145,9 @@ coracle_test(NAME sim_late_report_of_copy LABEL sim LONG
 # In this seed, a follower forwards a write before it knows that its leader was upgraded.
 coracle_test(NAME sim_forward_to_upgraded_leader LABEL sim LONG
   COMMAND coracle-sim --workload stock --seeds 1798886567005..1798886567005)
+# In this seed, the wipe of a removed node is still due when the restarts around a lock begin.
+coracle_test(NAME sim_wipe_due_at_restarts LABEL sim LONG
+  COMMAND coracle-sim --workload mixed --seeds 1799031541358..1799031541358)
 # In this seed, an acknowledgement arrives after its disk has lost the entry.
 coracle_test(NAME sim_acknowledgement_of_lost_entry LABEL sim LONG
   COMMAND coracle-sim --workload stock --seeds 1799500200936..1799500200936)

@@ -103,6 +103,10 @@ void restarts_check(struct sim *s, void (*converge)(struct sim *)) {
   char target[64];
   const bool is_tamed = s->plan.expiring_percent > 0 || s->plan.lockers > 0; /* clocks: see draw_expiry() */
   if (!is_tamed || !s->plan.durable || s->plan.nodes < 3 || s->away != 0 || !can_lose_one(s)) return;
+  /* The wipe of a removed node may still be due. Beside a restart it can take the majority away, and that
+   * outage adds its length to the lock's time. So the wipe waits until this check has ended. */
+  const bool is_wipe_due = s->rejoin_ms != 0;
+  s->rejoin_ms = 0;
   snprintf(target, sizeof target, LOCKS "/late?expires_in=%d", LASTS_S);
   run(s, SETTLED_MS);
   take_some_away(s);
@@ -130,4 +134,5 @@ void restarts_check(struct sim *s, void (*converge)(struct sim *)) {
     run(s, 10);
   }
   s->counts[COUNT_OUTLASTED] += restarts;
+  if (is_wipe_due) s->rejoin_ms = world_now_ms(w) + 1;
 }
