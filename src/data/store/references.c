@@ -281,7 +281,7 @@ static bool read_reference(struct reference_set *set, struct slice collection, s
   }
   json_decode(quoted_field, &field);
   r.field = (struct slice){bytes_text(&field), field.n};
-  r.to = slice_of_bytes(&to);
+  r.to = (struct slice){bytes_text(&to), to.n};
   is_valid = is_valid && collection_name_is_valid(r.to) && reference_field_fault(r.field) == NULL;
   if (is_valid && r.on_delete == ON_DELETE_NULL) is_valid = !reference_fields_equal(r.field, slice_of("id"));
   if (is_valid) reference_set_put(set, &r);
