@@ -125,7 +125,7 @@ static void explain_missing_index(const struct import *import, struct slice othe
   size_t i = 0;
   for (; i < n; i++, field.n = 0) {
     if (!append_field_of(import, names[i], &field) || !can_be_indexed(slice_of_bytes(&field))) break;
-    if (is_unknown_to_schema(import, slice_of_bytes(&field))) break;
+    if (is_unknown_to_schema(import, (struct slice){bytes_text(&field), field.n})) break;
     if (i > 0) bytes_append_string(&index, ",");
     /* In JSON, a name may be a path already. */
     if (import->source.form == IMPORT_CSV ||

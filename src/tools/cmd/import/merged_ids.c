@@ -41,8 +41,9 @@ static bool remove_copies_of_listed(const struct import_target *target, struct i
       json_decode(value, &id);
     else
       bytes_append_slice(&id, value);
+    const struct slice listed = {bytes_text(&id), id.n};
     for (size_t i = 0; i < n; i++)
-      if (slice_equal(import_slice(batch, batch->items[positions[i]].id), slice_of_bytes(&id)))
+      if (slice_equal(import_slice(batch, batch->items[positions[i]].id), listed))
         remove_copy(batch, positions[i], field);
     rest = json_trim((struct slice){rest.at + line.n, rest.n - line.n});
   }

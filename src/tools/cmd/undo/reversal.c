@@ -77,6 +77,7 @@ static void follow_old_name(struct undo_reversal *r, const struct schema *previo
   const bool has_moved_away = find_old_name(&next->renamed, old.name) != NULL;
   if (known == NULL && (has_moved_away || refuses_field(r->old, old.name))) return;
   const struct slice first_name = known != NULL ? known->old_name : old.name;
+  assert(known == NULL || next->renamed.n > 0);
   if (known != NULL) *known = next->renamed.at[--next->renamed.n];
 
   if (old.is_renamed && lists_field(r->old, first_name) && !lists_field(previous, old.new_name)) {
@@ -190,6 +191,7 @@ void undo_reversal_append_document(const struct undo_reversal *r, const struct s
     const bool is_reused = find_old_name(&schema->renamed, name) != NULL && lists_field(schema->schema, name);
     const bool goes = renamed == NULL && (is_reused || field_names_have(&r->added, name));
     const char *end = value.at + value.n;
+    assert(end != NULL); /* so `kept_end` is NULL only until a field stays */
     if (goes) {
       bytes_append(out, copied, (size_t)((kept_end != NULL ? kept_end : quoted.at) - copied));
       while (kept_end == NULL && *end != '"' && *end != '}') end++;
