@@ -83,7 +83,10 @@ enum {
   PROTOCOL_REFERENCES = 15,      /* commands and snapshots hold references, and their large cascades */
   PROTOCOL_JOINS = 15,           /* a read or a check takes join and $has */
 
-  PROTOCOL_VERSION = 15, /* the protocol version of this build */
+  PROTOCOL_SERIAL_EXPORTS = 16, /* an NDJSON read of a serial table has the order of numbers */
+  PROTOCOL_OLD_NAMES = 16,      /* snapshots hold when tables have renamed or removed their fields */
+
+  PROTOCOL_VERSION = 16, /* the protocol version of this build */
   /* A new cluster starts at this version if one of its first voters is older than PROTOCOL_ORIGINS. */
   PROTOCOL_OF_NEW_CLUSTERS = 10,
 };

@@ -11,7 +11,10 @@ from process import BINARY, run
 
 SOURCE = Path(__file__).resolve().parents[3]
 # The protocol version of each release. A line that is here never changes: a new protocol version needs a new number.
-PROTOCOLS = {"0.2.0": 10, "0.3.0": 11, "0.4.0": 12, "0.5.0": 12, "0.6.0": 13, "0.7.0": 14, "0.8.0": 15, "0.9.0": 15}
+PROTOCOLS = {
+    "0.2.0": 10, "0.3.0": 11, "0.4.0": 12, "0.5.0": 12, "0.6.0": 13, "0.7.0": 14, "0.8.0": 15, "0.9.0": 15,
+    "0.10.0": 16,
+}
 
 
 def version():
