@@ -9,6 +9,7 @@ SOURCE is the project's folder, BUILD a folder in which everything is built. The
   include each other's private headers.
 - A module of service/ uses only those that come before it in SERVICE_MODULES.
 - The files of a module in ORDERED_MODULES do not call each other in a circle.
+- The folders of cmd/, and the files beside them, do not call or include each other in a circle.
 - A third-party library is used only by the modules that LIBRARIES names for it.
 - Only the modules in SYSTEM_MODULES use files, or the C library's calendar, which reads the host's zone.
 - Every source file is built, with asserts. No file names a path on one person's machine.
@@ -30,6 +31,7 @@ from pathlib import Path
 
 Uses = dict[str, set[str]]  # for each module, the other modules that it may use
 Calls = list[tuple[Path, str, Path]]  # the calling file, the symbol, and the file that defines the symbol
+Links = dict[tuple[str, str], str]  # for a part and a part that it uses, one such use in words
 Violations = Iterator[str]
 
 RAFT_H = "coracle/raft.h"  # the only header of raft/ that other modules may include
@@ -39,6 +41,7 @@ PRIVATE_HEADERS = {"internal.h", "core.h"}  # shared by the files of one module,
 LAYERS = ["base", "data", "cluster", "web", "service", "server", "tools"]  # from the bottom up
 SERVICE_MODULES = ["tables", "reads", "references", "writes", "declarations", "transfer", "endpoints"]  # likewise
 ORDERED_MODULES = {"api"}  # the files of these modules call each other in one direction only
+COMMANDS = Path("src/tools/cmd")
 
 # The modules that may include a library's header.
 LIBRARIES = {
@@ -48,7 +51,8 @@ LIBRARIES = {
     "ssl.h": {"tls"},
 }
 
-SYSTEM_MODULES = {"net", "disk", "tls", "cmd", "client", "terminal", "offline"}  # all others are pure
+# All other modules are pure.
+SYSTEM_MODULES = {"net", "disk", "tls", "cmd", "declare", "loader", "requests", "client", "terminal", "offline"}
 ALLOCATOR = Path("src/base/slab.c")  # it asks /proc for free huge pages, which waits for no disk
 FILE_FUNCTIONS = """fopen freopen fdopen tmpfile popen open openat creat mkstemp opendir scandir glob dlopen
     stat lstat fstat fstatat statx statvfs access faccessat readlink realpath mkdir rename unlink remove truncate
@@ -202,21 +206,54 @@ def check_file_access(used: set[tuple[Path, str]]) -> Violations:
             yield f"{file}:1: {module_of(file)}/ is pure, but {match[1]}() uses a file"
 
 
+def find_circle(links: Links) -> str | None:
+    """Returns the descriptions of the links in one circle, if there is any."""
+    order: graphlib.TopologicalSorter[str] = graphlib.TopologicalSorter()
+    for user, used in links:
+        if user != used:
+            order.add(used, user)
+    try:
+        order.prepare()
+    except graphlib.CycleError as error:
+        circle = error.args[1]
+        return ", ".join(sorted(links[link] for link in zip(circle, circle[1:])))
+    return None
+
+
 def check_file_order(calls: Calls) -> Violations:
     """Reports one circle for each module in ORDERED_MODULES that has any."""
     for module in sorted(ORDERED_MODULES):
-        order: graphlib.TopologicalSorter[Path] = graphlib.TopologicalSorter()
-        names = {}
-        for caller, name, owner in calls:
-            if module_of(caller) == module == module_of(owner):
-                order.add(owner, caller)
-                names[caller, owner] = name
-        try:
-            order.prepare()
-        except graphlib.CycleError as error:
-            circle = error.args[1]
-            steps = sorted(f"{a.name} calls {names[a, b]}() of {b.name}" for a, b in zip(circle, circle[1:]))
-            yield f"{module}/ has a circle: {', '.join(steps)}"
+        links = {
+            (str(caller), str(owner)): f"{caller.name} calls {name}() of {owner.name}"
+            for caller, name, owner in calls
+            if module_of(caller) == module == module_of(owner)
+        }
+        circle = find_circle(links)
+        if circle:
+            yield f"{module}/ has a circle: {circle}"
+
+
+def part_of_commands(file: Path) -> str:
+    """Returns the folder of a file that is relative to cmd/. A file beside the folders is one part with its header."""
+    return f"{file.parts[0]}/" if len(file.parts) > 1 else file.stem
+
+
+def check_command_order(source: Path, calls: Calls) -> Violations:
+    """Reports one circle among the parts of cmd/. Includes count too, since a type or a macro leaves no call."""
+    links: Links = {}
+    for path in files_of(source / COMMANDS):
+        file = path.relative_to(source / COMMANDS)
+        for header in re.findall(r'^\s*#\s*include\s*"cmd/([^"]+)"', path.read_text(), re.MULTILINE):
+            links[part_of_commands(file), part_of_commands(Path(header))] = f"{file} includes {header}"
+
+    for caller, name, owner in calls:
+        if caller.is_relative_to(COMMANDS) and owner.is_relative_to(COMMANDS):
+            user, used = caller.relative_to(COMMANDS), owner.relative_to(COMMANDS)
+            links[part_of_commands(user), part_of_commands(used)] = f"{user} calls {name}() of {used}"
+
+    circle = find_circle(links)
+    if circle:
+        yield f"cmd/ has a circle: {circle}"
 
 
 def check_calls(calls: Calls, uses: Uses) -> Violations:
@@ -285,6 +322,7 @@ def check(source: Path, build: Path) -> Violations:
     calls = sorted((file, name, owners[name]) for file, name in used if name in owners)
     yield from check_calls(calls, uses)
     yield from check_file_order(calls)
+    yield from check_command_order(source, calls)
     yield from check_all_is_built(source, build)
     yield from check_lengths(source)
     yield from check_scan_reports(source)

@@ -184,6 +184,9 @@ coracle_unit(MODULE tls USES tls LIBRARIES certificates)
 
 # tools/
 coracle_unit(MODULE cmd USES cmd LIBRARIES offline_scene PkgConfig::jansson)
+coracle_unit(MODULE declare USES declare)
+coracle_unit(MODULE loader USES loader)
+coracle_unit(MODULE requests USES requests)
 coracle_unit(MODULE client USES client LIBRARIES certificates)
 coracle_unit(MODULE terminal USES terminal)
 coracle_unit(MODULE offline USES offline LIBRARIES offline_scene)

@@ -1,9 +1,9 @@
 #include "cmd/documents/batches.h"
 
 #include "cmd/documents/cascade_count.h"
-#include "cmd/documents/index.h"
-#include "cmd/documents/output.h"
 #include "http/response.h"
+#include "requests/indexes.h"
+#include "requests/output.h"
 
 #include <assert.h>
 #include <inttypes.h>

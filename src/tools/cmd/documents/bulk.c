@@ -4,10 +4,10 @@
 #include "base/protocol.h"
 #include "cmd/documents/batches.h"
 #include "cmd/documents/cascade_count.h"
-#include "cmd/documents/hints.h"
-#include "cmd/documents/output.h"
 #include "cmd/documents/patch_checks.h"
 #include "cmd/documents/undo_outlook.h"
+#include "requests/hints.h"
+#include "requests/output.h"
 #include "store/command.h"
 #include "terminal/signals.h"
 

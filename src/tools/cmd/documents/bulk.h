@@ -4,7 +4,7 @@
 #ifndef CORACLE_CMD_DOCUMENTS_BULK_H
 #define CORACLE_CMD_DOCUMENTS_BULK_H
 
-#include "cmd/documents/command.h"
+#include "requests/command.h"
 
 #define CONFIRMATION_OPTIONS                                                                                 \
   SWITCH_OPTION("dry-run", dry_run, "Only count the documents, and change nothing."),                        \

@@ -1,8 +1,8 @@
 #include "cmd/documents/cascade_count.h"
 
-#include "cmd/documents/index.h"
-#include "cmd/documents/references.h"
 #include "http/response.h"
+#include "requests/indexes.h"
+#include "requests/references.h"
 #include "terminal/terminal.h"
 
 #include <inttypes.h>

@@ -2,7 +2,7 @@
 #ifndef CORACLE_CMD_DOCUMENTS_CASCADE_COUNT_H
 #define CORACLE_CMD_DOCUMENTS_CASCADE_COUNT_H
 
-#include "cmd/documents/command.h"
+#include "requests/command.h"
 
 /* All zero if nothing goes with it. */
 struct cascade_count {

@@ -1,6 +1,6 @@
 #include "cmd/documents/collection_list.h"
 
-#include "cmd/documents/output.h"
+#include "requests/output.h"
 #include "terminal/clock.h"
 
 #include <stdio.h>

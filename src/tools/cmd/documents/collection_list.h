@@ -3,7 +3,7 @@
 #ifndef CORACLE_CMD_DOCUMENTS_COLLECTION_LIST_H
 #define CORACLE_CMD_DOCUMENTS_COLLECTION_LIST_H
 
-#include "cmd/documents/command.h"
+#include "requests/command.h"
 
 /* If the schemas cannot be read, it prints only the collections that have documents. */
 enum outcome print_collection_list(struct client *, const struct document_options *);

@@ -5,13 +5,13 @@
  * finds and removes only what an interrupted one has left. The counters of serial ids stay. */
 #include "base/protocol.h"
 #include "cmd/commands.h"
-#include "cmd/declarations/declarations.h"
 #include "cmd/documents/bulk.h"
-#include "cmd/documents/output.h"
-#include "cmd/documents/references.h"
 #include "cmd/documents/undo_outlook.h"
-#include "cmd/undo/offer.h"
+#include "declare/declarations.h"
 #include "filter/query.h"
+#include "requests/output.h"
+#include "requests/references.h"
+#include "requests/undo_offer.h"
 #include "terminal/signals.h"
 
 #include <stdio.h>

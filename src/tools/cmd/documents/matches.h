@@ -5,8 +5,8 @@
 #ifndef CORACLE_CMD_DOCUMENTS_MATCHES_H
 #define CORACLE_CMD_DOCUMENTS_MATCHES_H
 
-#include "cmd/documents/command.h"
 #include "filter/query.h"
+#include "requests/command.h"
 
 struct match {
   char *id;          /* in JSON, since it may be a string or a number; owned */

@@ -1,7 +1,7 @@
 #include "cmd/documents/patch_checks.h"
 
-#include "cmd/documents/output.h"
-#include "cmd/schema/schema.h"
+#include "requests/output.h"
+#include "requests/schemas.h"
 #include "schema/completion.h"
 #include "tables/patch.h"
 #include "terminal/terminal.h"

@@ -6,7 +6,7 @@
 #define CORACLE_CMD_DOCUMENTS_PATCH_CHECKS_H
 
 #include "client/cluster_view.h"
-#include "cmd/documents/command.h"
+#include "requests/command.h"
 
 /* Checks that it is a merge patch or a JSON patch. Sends no request. */
 bool check_patch_form(struct client *, const char *patch);

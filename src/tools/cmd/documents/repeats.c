@@ -1,8 +1,8 @@
 #include "cmd/documents/repeats.h"
 
 #include "base/memory.h"
-#include "cmd/documents/command.h"
 #include "filter/query.h"
+#include "requests/command.h"
 
 #include <search.h>
 #include <stdlib.h>

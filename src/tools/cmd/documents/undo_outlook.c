@@ -2,8 +2,8 @@
 
 #include "base/protocol.h"
 #include "client/survey.h"
-#include "cmd/documents/output.h"
-#include "cmd/undo/offer.h"
+#include "requests/output.h"
+#include "requests/undo_offer.h"
 #include "terminal/clock.h"
 
 #include <inttypes.h>

@@ -6,7 +6,7 @@
 #define CORACLE_CMD_DOCUMENTS_UNDO_OUTLOOK_H
 
 #include "client/cluster_view.h"
-#include "cmd/documents/command.h"
+#include "requests/command.h"
 
 struct bulk_plan {
   const char *collection;

@@ -1,9 +1,15 @@
-/* The options and the state of one run of `coracle import`, which the files that steer it share. */
+/* The options and the state of one run of `coracle import`, which the files that steer it share. The module
+ * `loader` reads and stores the documents.
+ *
+ *     import.c       the command
+ *     key_choice.c   finds the index that --by names, or proposes one
+ *     dump_advice.c  says how to load a dump of SQL statements
+ *     report.c       prints the result */
 #ifndef CORACLE_CMD_IMPORT_COMMAND_H
 #define CORACLE_CMD_IMPORT_COMMAND_H
 
-#include "cmd/import/import.h"
-#include "cmd/import/merged_ids.h"
+#include "loader/loader.h"
+#include "loader/merged_ids.h"
 #include "terminal/options.h"
 
 enum { IMPORT_REASONS_SHOWN = 10 };

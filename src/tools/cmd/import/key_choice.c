@@ -3,7 +3,7 @@
 #include "cmd/import/command.h"
 
 #include "base/shell_word.h"
-#include "cmd/documents/index.h"
+#include "requests/indexes.h"
 #include "terminal/question.h"
 
 #include <ctype.h>

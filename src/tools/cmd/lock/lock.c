@@ -3,8 +3,8 @@
 #include "client/retry.h"
 #include "cmd/commands.h"
 #include "cmd/lock/guard.h"
-#include "cmd/timeout_option.h"
 #include "http/response.h"
+#include "requests/timeout_option.h"
 #include "terminal/clock.h"
 #include "terminal/signals.h"
 

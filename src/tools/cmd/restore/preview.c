@@ -1,11 +1,11 @@
 #include "cmd/restore/preview.h"
 
-#include "cmd/documents/output.h"
-#include "cmd/undo/offer.h"
 #include "declarations/schemas.h"
 #include "declarations/search.h"
 #include "filter/query.h"
 #include "offline/past.h"
+#include "requests/output.h"
+#include "requests/undo_offer.h"
 #include "schema/extensions.h"
 #include "tables/names.h"
 #include "terminal/clock.h"

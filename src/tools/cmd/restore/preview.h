@@ -3,8 +3,8 @@
 #ifndef CORACLE_CMD_RESTORE_PREVIEW_H
 #define CORACLE_CMD_RESTORE_PREVIEW_H
 
-#include "cmd/declarations/declarations.h"
 #include "cmd/restore/restore.h"
+#include "declare/declarations.h"
 #include "transfer/backup.h"
 
 struct chosen_table {

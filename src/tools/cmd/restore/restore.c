@@ -6,8 +6,8 @@
 #include "cmd/commands.h"
 #include "cmd/documents/bulk.h"
 #include "cmd/restore/preview.h"
-#include "cmd/undo/offer.h"
-#include "cmd/undo/revisions.h"
+#include "requests/undo_offer.h"
+#include "requests/undo_revisions.h"
 #include "terminal/clock.h"
 #include "terminal/signals.h"
 

@@ -4,7 +4,6 @@
 #define CORACLE_CMD_SQLITE_CATALOG_H
 
 #include "base/hash_table.h"
-#include "cmd/declarations/declarations.h"
 #include "cmd/sqlite/conversion.h"
 #include "cmd/sqlite/database.h"
 #include "cmd/sqlite/doubts.h"
@@ -12,6 +11,7 @@
 #include "cmd/sqlite/sqlite.h"
 #include "cmd/sqlite/time_numbers.h"
 #include "cmd/sqlite/zones.h"
+#include "declare/declarations.h"
 
 struct time_extremes {
   int64_t earliest_ms, latest_ms;

@@ -1,9 +1,9 @@
 /* Opens a SQLite file without changing it or its folder. The offsets are those of SQLite's file format. */
 #include "cmd/sqlite/database.h"
 
-#include "cmd/import/import.h"
 #include "cmd/sqlite/sqlite.h"
 #include "http/response.h"
+#include "loader/loader.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -3,9 +3,9 @@
 
 #include "base/protocol.h"
 #include "base/shell_word.h"
-#include "cmd/documents/references.h"
-#include "cmd/import/import.h"
 #include "cmd/sqlite/rows.h"
+#include "loader/loader.h"
+#include "requests/references.h"
 
 #include <sodium.h>
 

@@ -3,10 +3,10 @@
 
 #include "base/protocol.h"
 #include "base/shell_word.h"
-#include "cmd/import/import.h"
 #include "cmd/sqlite/destination.h"
 #include "cmd/sqlite/rows.h"
-#include "cmd/undo/offer.h"
+#include "loader/loader.h"
+#include "requests/undo_offer.h"
 #include "terminal/question.h"
 
 #include <inttypes.h>

@@ -1,8 +1,8 @@
 /* Writes to the cluster: the tables, their counters and unique indexes, then the rows, the other indexes, and
  * the references. With the references last, neither cycles nor the order of rows matter. */
-#include "cmd/import/import.h"
 #include "cmd/sqlite/destination.h"
 #include "cmd/sqlite/rows.h"
+#include "loader/loader.h"
 #include "terminal/clock.h"
 
 #include <inttypes.h>

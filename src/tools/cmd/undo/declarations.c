@@ -2,7 +2,7 @@
 #include "cmd/undo/declarations.h"
 
 #include "cmd/undo/interim.h"
-#include "cmd/undo/revisions.h"
+#include "requests/undo_revisions.h"
 #include "schema/extensions.h"
 #include "terminal/terminal.h"
 

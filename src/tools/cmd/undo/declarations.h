@@ -14,8 +14,8 @@
 #ifndef CORACLE_CMD_UNDO_DECLARATIONS_H
 #define CORACLE_CMD_UNDO_DECLARATIONS_H
 
-#include "cmd/declarations/declarations.h"
 #include "cmd/undo/plan.h"
+#include "declare/declarations.h"
 
 /* The caller sets the first four fields. It must not be moved. */
 struct undo_declarations {

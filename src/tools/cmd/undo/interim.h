@@ -8,8 +8,8 @@
 #ifndef CORACLE_CMD_UNDO_INTERIM_H
 #define CORACLE_CMD_UNDO_INTERIM_H
 
-#include "cmd/declarations/declarations.h"
 #include "cmd/undo/reversal.h"
+#include "declare/declarations.h"
 
 /* An interim schema is `base` with these changes. Nothing is owned. */
 struct interim_schema {

@@ -1,7 +1,7 @@
 /* Changes the cluster's declarations for an undo, before and after its documents. */
-#include "cmd/schema/schema.h"
 #include "cmd/undo/declarations.h"
 #include "cmd/undo/interim.h"
+#include "requests/schemas.h"
 #include "schema/extensions.h"
 #include "schema/field_summary.h"
 #include "terminal/terminal.h"

@@ -1,6 +1,6 @@
 #include "cmd/undo/reversal.h"
 
-#include "cmd/declarations/declarations.h"
+#include "declare/declarations.h"
 #include "schema/extensions.h"
 #include "schema/field_types.h"
 #include "tables/conformance.h"

@@ -1,0 +1,446 @@
+#include "loader/loader.h"
+
+#include "base/array.h"
+#include "http/response.h"
+#include "requests/indexes.h"
+#include "schema/completion.h"
+#include "terminal/clock.h"
+#include "terminal/signals.h"
+
+#include <ctype.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+  BATCH_DOCUMENTS = 10000,
+  BATCH_BYTES = 4 << 20,
+  PATIENCE_MS = 20000, /* while no document gets on */
+  PAUSE_MS = 200,
+  CONFLICTS_MAX = 3,        /* after which an item with a key is refused at its next one */
+  ELECTION_MS = 1500,       /* that a leader may be missing for at the beginning */
+  LOOK_UP_BYTES_MAX = 4500, /* of the ids in a request; its first line may have 8 KiB */
+};
+
+/* ---- The user ends the import ---- */
+
+static volatile sig_atomic_t ended_by; /* the signal's number */
+
+static void end(int number) {
+  ended_by = number; /* the next signal ends the process */
+}
+
+void import_catch_signals(void) {
+  signals_catch_interrupt_once(end);
+}
+
+bool import_is_interrupted(void) {
+  return ended_by != 0;
+}
+
+void import_end_by_signal(void) {
+  if (ended_by != 0) signals_die(ended_by);
+}
+
+/* ---- The batch ---- */
+
+bool import_batch_is_full(const struct import_batch *batch) {
+  return batch->n >= BATCH_DOCUMENTS || batch->text.n >= BATCH_BYTES;
+}
+
+struct import_item *import_batch_add(struct import_batch *batch) {
+  struct import_item *item = ARRAY_APPEND(batch->items, batch->n, batch->capacity);
+  *item = (struct import_item){0};
+  return item;
+}
+
+struct import_span import_batch_keep(struct import_batch *batch, struct slice text) {
+  const struct import_span span = {batch->text.n, text.n};
+  bytes_append_slice(&batch->text, text);
+  return span;
+}
+
+void import_batch_close(struct import_batch *batch) {
+  bytes_close(&batch->text);
+  free(batch->items);
+  *batch = (struct import_batch){0};
+}
+
+static size_t count_waiting(const struct import_batch *batch) {
+  size_t n = 0;
+  for (size_t i = 0; i < batch->n; i++) n += batch->items[i].outcome == IMPORT_WAITS;
+  return n;
+}
+
+void import_set_outcome(struct import_target *target, struct import_item *item, enum import_outcome outcome) {
+  item->outcome = outcome;
+  progress_show(&target->progress, ++target->done, target->total);
+}
+
+void import_refuse_item(struct import_target *target, struct import_item *item, struct slice why) {
+  item->why = import_batch_keep(target->batch, why);
+  import_set_outcome(target, item, IMPORT_REFUSED);
+}
+
+/* ---- The cluster ---- */
+
+/* Finds the leader through the address in use. The first look learns the cluster's id and its members.
+ * Another cluster may answer at a member's address: behind a tunnel, 127.0.0.1 is another host. */
+static bool find_leader(struct import_target *target, bool is_first) {
+  struct client *client = target->client;
+  struct cluster_view view;
+  memcpy(client->current, client->node, sizeof client->current);
+  client->unreachable[0] = '\0';
+  bool is_found = client_find_leader(client, &view);
+  if (is_found && is_first) {
+    snprintf(target->cluster_id, sizeof target->cluster_id, "%s", view.cluster_id);
+    client_use_members(client, &view);
+  } else if (is_found && strcmp(view.cluster_id, target->cluster_id) != 0) {
+    is_found = client_fail(client, "%s belongs to another cluster", client->node);
+  }
+  cluster_view_close(&view);
+  return is_found;
+}
+
+/* Goes on to the next node that answers. */
+static void switch_to_next_node(struct import_target *target) {
+  const size_t first = target->client->node_at;
+  do client_next_node(target->client);
+  while (!find_leader(target, false) && target->client->node_at != first && !import_is_interrupted());
+}
+
+static bool find_cluster_through_one_node(struct import_target *target) {
+  struct bytes path = {0};
+  if (!find_leader(target, target->cluster_id[0] == '\0')) return false;
+  /* A read waits for a leader during an election, and a cluster without a majority says so. */
+  bytes_printf(&path, "/v1/collections/%s?limit=1&count=false&wait_ms=%d", target->collection,
+               clock_stretch_ms(ELECTION_MS));
+  const bool is_led = client_request(target->client, "GET", bytes_text(&path), NULL);
+  bytes_close(&path);
+  target->is_serial = target->client->reply.has_serial_ids;
+  if (is_led && target->fields_since == 0) target->fields_since = target->client->reply.revision;
+  return is_led;
+}
+
+bool import_find_cluster(struct import_target *target) {
+  struct client *client = target->client;
+  for (size_t tries = 1; !find_cluster_through_one_node(target); tries++) {
+    /* The node may have died since it was chosen. */
+    if (client->reply.status != 0 || tries >= client->nodes_n) return false;
+    client_next_node(client);
+  }
+  return true;
+}
+
+bool import_request(struct import_target *target, struct http_client_call call) {
+  struct client *client = target->client;
+  const uint64_t until_ms = clock_now_ms() + PATIENCE_MS;
+  while (!client_send(client, call)) {
+    const bool is_refused =
+        client->reply.status / 100 == 4 && !reply_has_error_code(&client->reply, "idempotency_key_in_flight");
+    if (is_refused || clock_now_ms() > until_ms) return false;
+    clock_pause_ms(PAUSE_MS);
+    switch_to_next_node(target);
+  }
+  return true;
+}
+
+/* ---- Answers in lines ---- */
+
+/* Splits a piece of a streamed response into lines, and calls `take` for each that is a JSON object. An
+ * unfinished line waits in target->line for the next piece. */
+static void take_lines(struct import_target *target, struct slice piece,
+                       void (*take)(struct import_target *, struct slice object)) {
+  struct json_error error;
+  while (piece.n > 0) {
+    const char *end = memchr(piece.at, '\n', piece.n);
+    const size_t n = end != NULL ? (size_t)(end - piece.at) : piece.n;
+    bytes_append(&target->line, piece.at, n);
+    if (end == NULL) return;
+    piece = (struct slice){end + 1, piece.n - n - 1};
+    const struct slice line = slice_of_bytes(&target->line);
+    if (json_check(line, target->seed, &error) && json_type(line) == JSON_OBJECT) take(target, line);
+    target->line.n = 0;
+  }
+}
+
+static void read_text(struct slice object, const char *name, struct bytes *out) {
+  struct slice value;
+  if (!json_member(object, name, &value)) return;
+  if (json_type(value) == JSON_STRING)
+    json_decode(value, out);
+  else
+    bytes_append_slice(out, value);
+}
+
+/* ---- Documents that are there ---- */
+
+/* Tells whether it matters what the cluster has with this id. */
+static bool needs_comparison(const struct import_target *target, const struct import_item *item) {
+  return item->outcome == IMPORT_WAITS && (item->exists || target->existing == IMPORT_REPLACE);
+}
+
+/* Settles an item whose id exists, unless it has to replace a different document. */
+static void take_comparison(struct import_target *target, struct import_item *item, bool is_equal) {
+  if (is_equal && item->may_be_stored) {
+    /* An earlier attempt may have stored it, and its answer was lost. */
+    import_set_outcome(target, item, item->differs_from_stored ? IMPORT_REPLACED : IMPORT_CREATED);
+  } else if (is_equal) {
+    import_set_outcome(target, item, IMPORT_UNCHANGED);
+  } else if (target->existing == IMPORT_REPLACE) {
+    /* The item keeps waiting, and is sent next. */
+    item->differs_from_stored = true;
+  } else {
+    import_refuse_item(
+        target, item,
+        slice_of("a different document with this id already exists. Pass --existing=replace or "
+                 "--existing=merge to change the existing document"));
+  }
+}
+
+/* Compares a stored document, byte for byte, with the item of the current look-up that has its id. */
+static void compare_stored_document(struct import_target *target, struct slice stored) {
+  const struct import_batch *batch = target->batch;
+  struct bytes id = {0};
+  read_text(stored, "id", &id);
+  for (size_t i = target->asked_first; i < target->asked_end; i++) {
+    struct import_item *item = &batch->items[i];
+    if (!needs_comparison(target, item) || !slice_equal(import_slice(batch, item->id), slice_of_bytes(&id)))
+      continue;
+    /* A replacement stores its own spelling. Otherwise the node's comparison applies, in which 2 equals 2.0.
+     */
+    const struct completed_document sent = {
+        .text = {.data = batch->text.data + item->text.at, .n = item->text.n}};
+    take_comparison(target, item,
+                    target->existing == IMPORT_REPLACE ? slice_equal(import_slice(batch, item->text), stored)
+                                                       : completed_document_equals(&sent, stored));
+    break;
+  }
+  bytes_close(&id);
+}
+
+static bool take_documents(void *context, struct slice piece) {
+  take_lines(context, piece, compare_stored_document);
+  return true;
+}
+
+/* Appends the id, percent-encoded, as an item of the filter id:in=. */
+static void append_id(struct bytes *path, struct slice id) {
+  struct bytes text = {0};
+  size_t digits = 0;
+  while (digits < id.n && (isdigit((unsigned char)id.at[digits]) || id.at[digits] == '-')) digits++;
+  /* Without quotes, 7 finds both the number and the string. Any other id is quoted, since it may have a
+   * comma. */
+  if (digits == id.n)
+    bytes_append_slice(&text, id);
+  else
+    name_quote(id, &text);
+  percent_encode(path, slice_of_bytes(&text));
+  bytes_close(&text);
+}
+
+/* Fetches the stored documents of the items that need a comparison. The stream compares each as it arrives,
+ * which may give its item an outcome. Returns false if a request fails. */
+static bool compare_with_stored(struct import_target *target) {
+  const struct http_client_stream stream = {
+      .context = target, .accept = "application/x-ndjson", .write = take_documents};
+  struct import_batch *batch = target->batch;
+  struct bytes path = {0};
+  bool is_answered = true;
+  /* A URL's length is limited, so each request covers only the items from asked_first to before asked_end. */
+  for (target->asked_end = 0; is_answered && target->asked_end < batch->n;) {
+    size_t ids_n = 0;
+    path.n = target->line.n = 0;
+    bytes_printf(&path, "/v1/collections/%s?id:in=", target->collection);
+    for (target->asked_first = target->asked_end; target->asked_end < batch->n && path.n < LOOK_UP_BYTES_MAX;
+         target->asked_end++) {
+      const struct import_item *item = &batch->items[target->asked_end];
+      if (!needs_comparison(target, item)) continue;
+      if (ids_n++ > 0) bytes_append_string(&path, ",");
+      append_id(&path, import_slice(batch, item->id));
+    }
+    if (ids_n == 0) continue;
+    is_answered = client_request_streamed(target->client, "GET", bytes_text(&path), &stream);
+  }
+  /* If an item was said to exist but still waits, its document has been deleted since. Without the flag it is
+   * sent again. */
+  for (size_t i = 0; is_answered && i < batch->n; i++) batch->items[i].exists = false;
+  bytes_close(&path);
+  return is_answered;
+}
+
+/* ---- Documents on their way ---- */
+
+static bool rewind_body(void *context) {
+  struct import_target *target = context;
+  target->body_at = target->line.n = 0;
+  return true;
+}
+
+static ssize_t read_body(void *context, void *to, size_t n) {
+  struct import_target *target = context;
+  const size_t taken = smaller_of(n, target->body.n - target->body_at);
+  if (taken > 0) memcpy(to, target->body.data + target->body_at, taken);
+  target->body_at += taken;
+  return (ssize_t)taken;
+}
+
+void import_take_failure(struct import_target *target, struct import_item *item, uint64_t status,
+                         struct slice result) {
+  struct slice equal;
+  struct bytes code = {0}, detail = {0};
+  read_text(result, "code", &code);
+  read_text(result, "detail", &detail);
+  const bool has_taken_id = slice_is(slice_of_bytes(&code), "document_exists");
+  const bool is_conflict = has_taken_id || slice_is(slice_of_bytes(&code), "not_unique");
+  if (target->key != NULL && is_conflict && item->conflicts_n < CONFLICTS_MAX) {
+    /* The other document may have the item's key too, which the next look-up shows. */
+    item->conflicts_n++;
+    target->has_lost_race = true;
+  } else if (target->key != NULL && has_taken_id) {
+    struct bytes why = {0};
+    bytes_printf(&why, "a document with another key has this id. %s", bytes_text(&target->id_advice));
+    import_refuse_item(target, item, slice_of_bytes(&why));
+    bytes_close(&why);
+  } else if (has_taken_id) {
+    /* That is no error if both documents are equal. If the schema has completed the line, the node has
+     * compared them. Otherwise the item is marked, and the stored document is fetched later. */
+    if (json_member(result, "equal", &equal))
+      take_comparison(target, item, json_type(equal) == JSON_TRUE);
+    else
+      item->exists = true;
+  } else if (status >= 500 || slice_is(slice_of_bytes(&code), "write_conflict")) {
+    /* The failure may pass, so the item is sent again. This only records the reason. */
+    client_fail(target->client, "%s", bytes_text(&detail));
+  } else {
+    if (slice_is(slice_of_bytes(&code), "document_too_large")) {
+      /* Only the first sentence is kept, since the second is advice for curl. */
+      const char *sentence_end = memmem(detail.data, detail.n, ". ", 2);
+      if (sentence_end != NULL) detail.n = (size_t)(sentence_end - (const char *)detail.data);
+    }
+    const struct slice reference = field_of(result, "reference");
+    item->lacks_parent = slice_is(slice_of_bytes(&code), "reference_missing") &&
+                         slice_equal(field_of(reference, "to"), field_of(reference, "collection"));
+    import_refuse_item(target, item, slice_of_bytes(&detail));
+  }
+  bytes_close(&code);
+  bytes_close(&detail);
+}
+
+/* Applies one result of the node, such as {"line":3,"status":201}, to its item. A malformed or repeated
+ * result is ignored. */
+static void take_result(struct import_target *target, struct slice result) {
+  struct slice value;
+  uint64_t line, status;
+  if (!json_member(result, "line", &value) || !slice_to_u64(value, &line)) return;
+  if (!json_member(result, "status", &value) || !slice_to_u64(value, &status)) return;
+  /* The node counts the lines of the request from 1, and `sent` maps them to the batch's items. */
+  if (line == 0 || line > target->sent_n) return;
+  struct import_item *item = &target->batch->items[target->sent[line - 1]];
+  if (item->outcome != IMPORT_WAITS) return;
+  item->is_answered = status != 504; /* after a 504, the document may or may not be stored */
+  if (status < 300)
+    import_set_outcome(target, item, status == 201 ? IMPORT_CREATED : IMPORT_REPLACED);
+  else
+    import_take_failure(target, item, status, result);
+}
+
+static bool take_results(void *context, struct slice piece) {
+  take_lines(context, piece, take_result);
+  return true;
+}
+
+void import_append_preferences(struct import_target *target, const char *others, struct bytes *out) {
+  /* All batches share one change id, so that one undo takes the whole import back. */
+  if (target->change_id[0] == '\0') retry_make_key(target->change_id);
+  bytes_printf(out, "Prefer: %schange=%s, " FIELDS_SINCE_FORMAT "\r\n", others, target->change_id,
+               target->fields_since);
+}
+
+bool import_send_documents(struct import_target *target) {
+  static const char *const words[] = {
+      [IMPORT_FAIL] = "fail", [IMPORT_REPLACE] = "replace", [IMPORT_MERGE] = "merge"};
+  const struct http_client_stream stream = {.context = target,
+                                            .type = "application/x-ndjson",
+                                            .rewind = rewind_body,
+                                            .read = read_body,
+                                            .write = take_results};
+  struct import_batch *batch = target->batch;
+  struct bytes path = {0}, headers = {0};
+  target->sent_n = target->body.n = 0;
+  for (size_t i = 0; i < batch->n; i++) {
+    struct import_item *item = &batch->items[i];
+    /* An item whose id is known to exist waits for a comparison instead. */
+    if (item->outcome != IMPORT_WAITS || item->exists) continue;
+    item->is_answered = false;
+    *ARRAY_APPEND(target->sent, target->sent_n, target->sent_capacity) = i;
+    bytes_append_slice(&target->body, import_slice(batch, item->text));
+    bytes_append_string(&target->body, "\n");
+  }
+  /* Only a later attempt ends an abandoned one, so it is sent even if all documents were found stored. */
+  if (target->sent_n == 0 && !target->has_abandoned_attempt) return true;
+  /* With a key, only new documents are sent here. */
+  bytes_printf(&path, "/v1/collections/%s?existing=%s", target->collection,
+               words[target->key != NULL ? IMPORT_FAIL : target->existing]);
+  import_append_preferences(target, "", &headers);
+  const struct http_client_call call = {.method = "POST",
+                                        .url = bytes_text(&path),
+                                        .headers = bytes_text(&headers),
+                                        .timeout_ms = IMPORT_STEP_TIMEOUT_MS,
+                                        .stream = &stream};
+  const bool is_answered = client_send(target->client, call);
+  target->has_abandoned_attempt = !is_answered;
+  /* A line without a result may be stored. If it is found later, it counts as written, not as unchanged. */
+  for (size_t i = 0; i < target->sent_n; i++) {
+    struct import_item *item = &batch->items[target->sent[i]];
+    item->may_be_stored = item->may_be_stored || !item->is_answered;
+  }
+  bytes_close(&path);
+  bytes_close(&headers);
+  return is_answered;
+}
+
+/* Makes one attempt for the items that wait. Returns false if a request has failed. */
+static bool try_batch(struct import_target *target) {
+  if (target->key != NULL) return import_try_by_key(target);
+  /* A replacement compares first, so that equal documents are not written again. */
+  if (target->existing == IMPORT_REPLACE) return compare_with_stored(target) && import_send_documents(target);
+  /* A creation compares afterwards, and only where an id exists, to tell "unchanged" from "refused". */
+  if (target->existing == IMPORT_FAIL) return import_send_documents(target) && compare_with_stored(target);
+  return import_send_documents(target);
+}
+
+/* Tries one node after the other, and returns true once each item is stored, unchanged or refused. */
+bool import_store(struct import_target *target, struct import_batch *batch) {
+  struct client *client = target->client;
+  uint64_t last_progress_ms = clock_now_ms();
+  target->batch = batch;
+  for (bool is_first_try = true;; is_first_try = false) {
+    const uint64_t done_before = target->done;
+    const bool is_answered = try_batch(target);
+    /* An unanswered request could still arrive and undo later writes, so one more attempt must end it. */
+    if (count_waiting(batch) == 0 && !target->has_abandoned_attempt) return true;
+
+    /* A 4xx for the whole request would come again, unless it only asks for a newer attempt. */
+    const bool is_refused = !is_answered && client->reply.status / 100 == 4 &&
+                            !reply_has_error_code(&client->reply, "stale_attempt");
+    /* The time limit counts from the last attempt that gave any item its outcome. */
+    if (target->done > done_before) last_progress_ms = clock_now_ms();
+    if (is_refused || target->cannot_continue || import_is_interrupted() ||
+        clock_now_ms() > last_progress_ms + PATIENCE_MS)
+      return false;
+
+    progress_end(&target->progress);
+    if (is_first_try) fprintf(stderr, "coracle import: %s\nTrying again.\n", client->error);
+    clock_pause_ms(PAUSE_MS);
+    switch_to_next_node(target);
+  }
+}
+
+void import_target_close(struct import_target *target) {
+  bytes_close(&target->body);
+  bytes_close(&target->line);
+  bytes_close(&target->operations);
+  bytes_close(&target->id_advice);
+  free(target->sent);
+}

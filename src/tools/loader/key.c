@@ -1,0 +1,142 @@
+#include "loader/key.h"
+
+#include "requests/indexes.h"
+#include "schema/field_summary.h"
+#include "schema/times.h"
+#include "terminal/terminal.h"
+
+#include <inttypes.h>
+
+enum { SHOWN_COLUMNS_MAX = 40 };
+
+/* ---- The index ---- */
+
+enum uniqueness import_index_uniqueness(struct slice index) {
+  const struct slice unique = field_of(index, "unique");
+  if (slice_is(unique, "\"caseless\"")) return UNIQUE_CASELESS;
+  return json_type(unique) == JSON_TRUE ? UNIQUE_EXACT : UNIQUE_NONE;
+}
+
+/* Returns false for a path that leads to every element of an array. */
+static bool describe_field(struct import_key_field *field, const struct json_path *path,
+                           const struct schema *schema) {
+  struct bytes pointer = {0};
+  bool has_star = false;
+  for (size_t i = 0; i < path->n; i++) {
+    pointer_append_token(&pointer, path->steps[i].name);
+    if (slice_is(path->steps[i].name, "*")) has_star = true;
+  }
+  name_quote(slice_of_bytes(&pointer), &field->pointer);
+  name_quote(slice_of_bytes(&field->name), &field->quoted);
+  bytes_close(&pointer);
+
+  if (schema != NULL && schema_has_field_types(schema)) {
+    const struct field_type *type = schema_document_type(schema);
+    for (size_t i = 0; i < path->n; i++) type = field_type_of_field(schema, type, path->steps[i].name);
+    field->is_time = (type->kinds & KIND_TIME) != 0 && (type->kinds & KIND_TEXT) == 0;
+  }
+  return !has_star;
+}
+
+bool import_key_open(struct import_key *key, struct slice index, const struct schema *schema,
+                     const uint8_t seed[STORE_HASH_KEY_BYTES]) {
+  *key = (struct import_key){.uniqueness = import_index_uniqueness(index)};
+  memcpy(key->seed, seed, sizeof key->seed);
+  text_of(index, "member", &key->index);
+  const struct slice names = field_of(index, "fields");
+  if (key->uniqueness == UNIQUE_NONE || json_type(names) != JSON_ARRAY) return false;
+  struct slice name;
+  for (struct json_cursor rest = json_open(names); json_next_element(&rest, &name);) {
+    const size_t i = key->paths.n;
+    if (i == INDEX_FIELDS_MAX || json_type(name) != JSON_STRING) return false;
+    json_decode(name, &key->fields[i].name);
+    if (json_paths_add(&key->paths, slice_of_bytes(&key->fields[i].name)) != NULL) return false;
+    if (!describe_field(&key->fields[i], &key->paths.paths[i], schema)) return false;
+  }
+  return key->paths.n > 0;
+}
+
+void import_key_close(struct import_key *key) {
+  bytes_close(&key->index);
+  json_paths_close(&key->paths);
+  for (size_t i = 0; i < INDEX_FIELDS_MAX; i++) {
+    bytes_close(&key->fields[i].name);
+    bytes_close(&key->fields[i].quoted);
+    bytes_close(&key->fields[i].pointer);
+  }
+  for (size_t i = 0; i < IMPORT_KEY_TABLES; i++) hash_table_close(&key->seen[i]);
+  *key = (struct import_key){0};
+}
+
+/* ---- The keys of documents ---- */
+
+void import_key_find_values(const struct import_key *key, struct slice document, struct slice values[]) {
+  struct json_finder finder;
+  json_finder_begin(&finder, &key->paths, document);
+  while (!json_finder_step(&finder, &(size_t){SIZE_MAX})) continue;
+  for (size_t i = 0; i < key->paths.n; i++)
+    values[i] = finder.found[i].at != NULL ? finder.found[i] : slice_of("null");
+}
+
+struct digest import_key_digest(const struct import_key *key, const struct slice values[]) {
+  struct slice stored[INDEX_FIELDS_MAX];
+  char times[INDEX_FIELDS_MAX][TIME_BYTES + 2];
+  struct bytes text = {0};
+  for (size_t i = 0; i < key->paths.n; i++) {
+    stored[i] = values[i];
+    if (!key->fields[i].is_time || json_type(values[i]) != JSON_STRING) continue;
+    text.n = 0;
+    json_decode(values[i], &text);
+    if (time_convert(slice_of_bytes(&text), times[i] + 1) == 0) continue;
+    times[i][0] = times[i][TIME_BYTES + 1] = '"';
+    stored[i] = (struct slice){times[i], sizeof times[i]};
+  }
+  bytes_close(&text);
+  return unique_values_digest(stored, key->paths.n, key->uniqueness, key->seed);
+}
+
+/* ---- The keys of the file ---- */
+
+struct __attribute__((packed)) seen_key {
+  uint64_t hash;
+  uint32_t line;
+};
+
+/* Returns the earlier line with this key, or 0. A table grows by half, so a key takes 16 to 24 bytes. */
+static uint64_t remember(struct import_key *key, struct digest digest, uint64_t line) {
+  enum { CAPACITY_MIN = 16 };
+  const struct hash_layout layout = HASH_LAYOUT(struct seen_key);
+  struct hash_table *table = &key->seen[digest.high % IMPORT_KEY_TABLES];
+  const struct seen_key *earlier = hash_table_find(table, digest.low, layout);
+  if (earlier != NULL) return earlier->line;
+  if (hash_table_is_full(table))
+    hash_table_resize(table, CAPACITY_MIN + table->capacity + table->capacity / 2, layout);
+  struct seen_key *added = hash_table_put(table, digest.low, layout);
+  added->line = (uint32_t)smaller_of(line, UINT32_MAX);
+  return 0;
+}
+
+bool import_key_take(struct import_key *key, struct slice document, uint64_t line, struct digest *digest,
+                     struct bytes *why) {
+  struct slice values[INDEX_FIELDS_MAX];
+  import_key_find_values(key, document, values);
+  for (size_t i = 0; i < key->paths.n; i++) {
+    const enum json_type type = json_type(values[i]);
+    const bool is_empty = type == JSON_NULL || slice_is(values[i], "\"\"");
+    if (!is_empty && type != JSON_ARRAY && type != JSON_OBJECT) continue;
+    bytes_printf(why, "the key %s is %s, so --by cannot find a document", bytes_text(&key->fields[i].quoted),
+                 is_empty ? "empty" : "an array or object");
+    return false;
+  }
+  *digest = import_key_digest(key, values);
+  const uint64_t earlier_line = remember(key, *digest, line);
+  if (earlier_line == 0) return true;
+  bytes_append_string(why, "the key ");
+  for (size_t i = 0; i < key->paths.n; i++) {
+    if (i > 0) bytes_append_string(why, ", ");
+    terminal_show(values[i], SHOWN_COLUMNS_MAX, why);
+  }
+  bytes_printf(why, " is already used in line %" PRIu64 "%s", earlier_line,
+               key->uniqueness == UNIQUE_CASELESS ? "; the index ignores case" : "");
+  return false;
+}

@@ -1,0 +1,50 @@
+/* The key of --by: the fields of a unique index, by which each row finds its document.
+ *
+ *     key.c         reads a row's key, and refuses one that is empty or repeated
+ *     upsert.c      stores a batch by its keys */
+#ifndef CORACLE_LOADER_KEY_H
+#define CORACLE_LOADER_KEY_H
+
+#include "base/hash_table.h"
+#include "schema/schema.h"
+#include "store/field_index.h"
+#include "store/unique_digest.h"
+#include "json/paths.h"
+
+enum { IMPORT_KEY_TABLES = 64 };
+
+struct import_key_field {
+  struct bytes name;    /* owned; as the index declares it */
+  struct bytes quoted;  /* owned; the same as a JSON string */
+  struct bytes pointer; /* owned; a JSON pointer to it, as a JSON string */
+  bool is_time;         /* the node stores it in UTC, however the file spells it */
+};
+
+/* All zero: the import has no key. */
+struct import_key {
+  struct bytes index; /* owned; its name */
+  enum uniqueness uniqueness;
+  struct json_paths paths;
+  struct import_key_field fields[INDEX_FIELDS_MAX]; /* one for each path */
+  uint8_t seed[STORE_HASH_KEY_BYTES];
+  /* The keys so far. They are spread over many tables, so that growing never needs twice their memory. */
+  struct hash_table seen[IMPORT_KEY_TABLES];
+};
+
+/* Returns the kind of an index, which is a JSON object as a node shows it. */
+enum uniqueness import_index_uniqueness(struct slice index);
+/* Takes the key from such an index. Returns false unless it is unique, and has one value for each document.
+ * The schema may be NULL. To be closed either way. */
+bool import_key_open(struct import_key *, struct slice index, const struct schema *,
+                     const uint8_t seed[STORE_HASH_KEY_BYTES]);
+void import_key_close(struct import_key *);
+
+/* Sets a value for each field. One that the document lacks is null. */
+void import_key_find_values(const struct import_key *, struct slice document, struct slice values[]);
+struct digest import_key_digest(const struct import_key *, const struct slice values[]);
+/* Sets the digest of a row's key, and remembers it. Returns false, with the reason in `why`, if the key is
+ * empty, or is that of an earlier row. */
+bool import_key_take(struct import_key *, struct slice document, uint64_t line, struct digest *,
+                     struct bytes *why);
+
+#endif

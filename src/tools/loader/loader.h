@@ -1,0 +1,352 @@
+/* The loader stores the documents of a file in a collection, for `coracle import`.
+ *
+ *     source.c     reads the documents of a CSV, JSON or NDJSON file
+ *     extended_json.c  unwraps the values of a file from MongoDB
+ *     copy_text.c  recognises JSON whose backslashes a database has doubled
+ *     ids.c        finds or makes their ids
+ *     merged_ids.c  keeps a merge from copying ids into stored documents
+ *     numbers.c    reserves the ids for a serial table
+ *     target_schema.c  fetches the collection's schema, by which the file is read
+ *     batch.c      stores them, a batch at a time, also when a node dies meanwhile
+ *     key.h        the files that find documents by the key of --by, in place of their ids
+ *     postponed.c  repeats the documents that refer to later ones
+ *     refused.c    writes the documents that were not taken to a file
+ *     questions.c  shows the documents at a terminal, and asks what the file leaves open
+ *
+ * The loader checks each document itself, and sends only objects with an id or a key. So a document whose
+ * answer was lost can be sent again: the id or key shows whether it is there. */
+#ifndef CORACLE_LOADER_LOADER_H
+#define CORACLE_LOADER_LOADER_H
+
+#include "base/hash_table.h"
+#include "base/ulid.h"
+#include "client/retry.h"
+#include "csv/json_rows.h"
+#include "loader/key.h"
+#include "json/text.h"
+
+/* ---- The file: source.c ---- */
+
+enum import_form {
+  IMPORT_CSV,    /* CSV */
+  IMPORT_VALUES, /* JSON: an array of documents, one document, or several that go over several lines */
+  IMPORT_LINES,  /* NDJSON */
+};
+
+/* How the file is read. */
+struct import_reading {
+  struct csv_options csv; /* its id is that of all files */
+  const char *documents;  /* JSON: the path of the field that has them; NULL: they are at the top */
+  const char *keys;       /* the field that gets each document's key, or NULL */
+  bool has_collection;    /* the user has named one */
+  bool allows_empty;      /* a pipe may be empty */
+  bool is_extended_json;  /* MongoDB's wrappers become plain values */
+  struct queue answers;   /* of owned char *; texts of `csv` that the user has chosen */
+};
+
+struct import_source {
+  const char *name; /* "-": standard input */
+  int fd;
+  int error;       /* of the last read; 0: none */
+  bool is_file;    /* it can be read again */
+  bool is_regular; /* it is no pipe or terminal, though it may be the standard input */
+  bool is_spooled; /* `fd` is a temporary copy of a pipe */
+  enum import_form form;
+  uint8_t seed[JSON_SEED_BYTES];
+
+  struct csv csv;             /* CSV */
+  bool has_byte_order_mark;   /* a byte order mark */
+  struct json_rows json_rows; /* JSON, if `converts_json` */
+  bool converts_json;
+
+  struct bytes text;                    /* all of the file; of LINES what was read last; owned */
+  size_t at;                            /* of the next value or line */
+  size_t counted;                       /* VALUES: bytes whose line ends were counted */
+  uint64_t line;                        /* of the next line, or of the last value; from 1 on */
+  bool keeps_begin;                     /* LINES: the beginning of the file stays in `text` */
+  bool has_dropped;                     /* LINES: the beginning of the file is no longer in `text` */
+  bool has_ended;                       /* LINES: nothing follows `text` */
+  const struct import_reading *reading; /* not owned */
+  struct json_cursor elements;          /* VALUES: the rest of an array, or of an object of documents */
+  bool has_keys;                        /* VALUES: it is such an object */
+  struct slice lost_key;                /* VALUES: the first key that is not stored as asked */
+  bool is_empty;                        /* an export of no documents, in any form */
+  struct bytes document, row;           /* the last one, if it is not so in the file, and its row; owned */
+  struct bytes unwrapped;               /* the last one without its wrappers; owned */
+};
+
+struct import_document {
+  uint64_t line;       /* of the file, from 1 on */
+  struct slice source; /* as in the file; the row of a CSV file has a separator in front of each cell */
+  struct slice object; /* the same in JSON, checked; .n is 0: it is no object */
+};
+
+/* Opens the file. False: `why` has the rest of a sentence about the file. To be closed either way. */
+bool import_open(struct import_source *, const char *name, const struct import_reading *, struct bytes *why);
+/* Returns when the open file has its first byte, or has ended. It reads nothing. */
+void import_wait_for_input(const struct import_source *);
+/* Detects whether the open file is CSV, NDJSON or other JSON. It reads and checks the last to its end, so
+ * that mistakes are found before anything is stored. False: `why` is as for import_open(). */
+bool import_detect_form(struct import_source *, struct bytes *why);
+/* Checks an open CSV file with the options that source->reading has now. That must succeed before the first
+ * document is read. False: `why` has the questions. */
+bool import_check_csv(struct import_source *, struct bytes *why);
+/* Converts the documents of an open JSON file from now on, if the options or the schema ask for it. False:
+ * `why` says what is wrong with the options. */
+bool import_convert_json(struct import_source *, struct bytes *why);
+/* Lets a pipe be read twice. Its beginning must still be in memory. False: `why` has the reason. */
+bool import_spool(struct import_source *, struct bytes *why);
+void import_close(struct import_source *);
+/* Finds the next document, which lives until the next call. If it is no object, `why` gets the reason. False:
+ * there is none, or the file could not be read: source->error. */
+bool import_next(struct import_source *, struct import_document *, struct bytes *why);
+/* Appends a line for each array or object within the value that could have the documents, with the option
+ * that names it. */
+void import_offer_documents(const struct import_reading *, struct slice value, struct bytes *out);
+/* Goes to the first document. Standard input and pipes can only do that while source->keeps_begin is set. */
+void import_rewind(struct import_source *);
+
+/* ---- MongoDB's wrappers: extended_json.c ---- */
+
+/* Appends the object with plain values. False: a wrapper has none, such as NaN; `why` has the reason. */
+bool import_unwrap(struct slice object, struct bytes *out, struct bytes *why);
+/* Returns a bit for each kind of wrapper in the object. An id is always unwrapped, so it does not count. */
+unsigned import_find_wrappers(struct slice object, struct slice id_field);
+void import_describe_wrappers(unsigned kinds, struct bytes *out);
+
+/* ---- Doubled backslashes: copy_text.c ---- */
+
+#define IMPORT_COPY_ADVICE                                                                                   \
+  "PostgreSQL's COPY, psql's \\copy and mysql add backslashes to JSON. If one of them wrote this file, "     \
+  "export it again with psql -XAtc 'SELECT to_jsonb(t) FROM my_table t', or with mysql --raw"
+
+/* A summary of the backslashes in the documents that have been read. */
+struct import_backslashes {
+  uint64_t doubled_line; /* of the first that looks like COPY's text; 0 if none does, or if `are_ordinary` */
+  bool are_ordinary;     /* COPY cannot have written one of the valid documents */
+};
+
+/* Returns true if the text has COPY's escapes, and is valid JSON once they are decoded. */
+bool import_is_copy_text(const struct import_source *, struct slice text);
+void import_note_backslashes(struct import_backslashes *, const struct import_source *,
+                             const struct import_document *);
+
+/* ---- Ids: ids.c ---- */
+
+struct import_ids {
+  struct bytes member; /* owned; its name in quotes */
+  struct bytes kept;   /* owned; the quoted field that gets the id too (csv/id_copy.h); may be empty */
+  bool generates_ids;  /* for documents that have none */
+  struct ulids ulids;  /* each new id is the one before plus one, so a repeated import finds them */
+  char next[ULID_CHARACTERS + 1]; /* the id that is made next */
+  bool may_repeat;                /* several documents of the file may have the same id */
+  bool are_optional;              /* documents are found by a key, and the node makes the missing ids */
+
+  bool are_serial;         /* the collection is a serial table, so new ids are reserved numbers */
+  uint64_t next_number;    /* 0 until they are reserved */
+  uint64_t missing_n;      /* documents that have yet to get one */
+  uint64_t greatest_given; /* of the file's own ids */
+
+  struct hash_table seen; /* the ids so far, by their hashes */
+};
+
+/* `member` is NULL for "id", `first` is a ULID, a serial id, or NULL for new ones. */
+void import_ids_open(struct import_ids *, const char *member, const char *first);
+void import_ids_close(struct import_ids *);
+/* Appends the document to `text` with its id as the member "id", in one line, and the decoded id to `id`.
+ * False: it has no id, or that of an earlier document; `why` has the reason. */
+bool import_identify(struct import_ids *, const struct import_document *, struct bytes *id,
+                     struct bytes *text, struct bytes *why);
+/* Sets missing_n and greatest_given. Leaves the file rewound, for which a pipe needs import_spool(). */
+void import_count_ids(struct import_ids *, struct import_source *);
+/* Tells whether a document behind that line has had the same id. */
+bool import_id_comes_again(const struct import_ids *, struct slice id, uint64_t line);
+/* Finds the member of that name, which is in quotes; `name` is as the object has it. */
+bool import_member(struct slice object, struct slice quoted, struct slice *name, struct slice *value);
+/* Tells whether all documents of the file have an id in that member, each its own. */
+bool import_field_is_unique(struct import_source *, struct slice quoted);
+
+/* ---- Storing: batch.c ---- */
+
+enum { IMPORT_STEP_TIMEOUT_MS = 30000 }; /* a node may wait for the next leader before it answers */
+
+enum import_existing { IMPORT_FAIL, IMPORT_REPLACE, IMPORT_MERGE };
+
+enum import_outcome {
+  IMPORT_WAITS, /* for an answer */
+  IMPORT_CREATED,
+  IMPORT_REPLACED,
+  IMPORT_UNCHANGED, /* the same document was there */
+  IMPORT_REFUSED,
+  IMPORT_OUTCOMES,
+};
+
+struct import_span {
+  size_t at, n; /* of batch->text */
+};
+
+struct import_item {
+  uint64_t line;                            /* of the file */
+  struct import_span source, id, text, why; /* as in the file; decoded; as it is sent; why it was refused */
+  enum import_outcome outcome;
+  bool lacks_usable_id;     /* its id or key is missing, invalid, or used earlier in the file */
+  bool lacks_parent;        /* it was refused, since it refers to a missing document of its own collection */
+  bool is_answered;         /* the last request with it has told what became of it */
+  bool may_be_stored;       /* an earlier request with it has not */
+  bool exists;              /* FAIL: a document with its id is there; or one with its key */
+  bool differs_from_stored; /* REPLACE: likewise, and it was another one */
+
+  /* Only with a key. */
+  struct digest key;
+  struct import_span operation; /* of target->operations, if it `exists` */
+  unsigned conflicts_n;         /* times that another document had its id, or one of its unique values */
+};
+
+/* All zero: empty. */
+struct import_batch {
+  struct bytes text;         /* owned */
+  struct import_item *items; /* owned */
+  size_t n, capacity;
+};
+
+static inline struct slice import_slice(const struct import_batch *batch, struct import_span span) {
+  return (struct slice){(const char *)batch->text.data + span.at, span.n};
+}
+
+bool import_batch_is_full(const struct import_batch *);
+struct import_item *import_batch_add(struct import_batch *);
+/* Copies the text into the batch. */
+struct import_span import_batch_keep(struct import_batch *, struct slice text);
+void import_batch_close(struct import_batch *);
+
+/* The collection, and the way to it. The caller sets the first five. */
+struct import_target {
+  struct client *client; /* not owned */
+  const char *collection;
+  enum import_existing existing;
+  uint8_t seed[JSON_SEED_BYTES];
+  uint64_t total; /* documents of the file; 0: unknown */
+
+  uint64_t done; /* documents that have an outcome */
+  struct progress progress;
+  bool is_serial; /* the collection is a table with serial ids */
+  char cluster_id[40];
+  char change_id[RETRY_KEY_BYTES]; /* it makes all batches one change for `coracle undo` */
+  uint64_t fields_since;           /* the revision when the input began; see FIELDS_SINCE_FORMAT */
+  bool has_abandoned_attempt;      /* the last attempt has no response, and may still arrive */
+
+  /* The batch under way. */
+  struct import_batch *batch;          /* not owned */
+  size_t asked_first, asked_end;       /* items that are looked up */
+  size_t *sent, sent_n, sent_capacity; /* owned; the item of each line of the body */
+  struct bytes body;                   /* owned */
+  size_t body_at;                      /* bytes of it that have left */
+  struct bytes line;                   /* owned; the line of the answer that is coming */
+
+  struct import_key *key;  /* not owned; NULL: documents are found by their ids */
+  bool is_dry_run;         /* documents are only looked up */
+  bool has_lost_race;      /* another writer has come between a row's look-up and its write */
+  bool cannot_continue;    /* the last failure would come again at any node */
+  struct bytes operations; /* owned; for the rows that have found their documents */
+  struct bytes id_advice;  /* owned; for a row whose id contradicts its key */
+};
+
+/* Looks for the cluster and its leader. False: client->error has the reason. */
+bool import_find_cluster(struct import_target *);
+/* Stores the documents of the batch that wait. While no node answers, or there is no leader, it asks one
+ * after the other. False: some still wait, since no node has taken them, or the user has ended the import;
+ * client->error has the reason. */
+bool import_store(struct import_target *, struct import_batch *);
+/* Sends a write with an idempotency key in the same way. The response is in client->reply. */
+bool import_request(struct import_target *, struct http_client_call);
+void import_target_close(struct import_target *);
+
+/* For upsert.c. */
+void import_set_outcome(struct import_target *, struct import_item *, enum import_outcome);
+void import_refuse_item(struct import_target *, struct import_item *, struct slice why);
+/* Handles the node's problem for one document. The item is refused, or keeps waiting for a comparison or a
+ * retry. */
+void import_take_failure(struct import_target *, struct import_item *, uint64_t status, struct slice problem);
+/* Appends the header Prefer of a write. `others` is empty, or ends with a comma and a space. */
+void import_append_preferences(struct import_target *, const char *others, struct bytes *out);
+/* Posts the waiting items that do not exist as one NDJSON import, and applies each line's result as it
+ * arrives. Returns false if the request as a whole fails. */
+bool import_send_documents(struct import_target *);
+
+/* From now on Ctrl+C ends the import behind the batch that is under way, and a second one at once. */
+void import_catch_signals(void);
+bool import_is_interrupted(void);
+/* Ends the process by the signal that has ended the import, if any, so that a shell's loop ends, too. */
+void import_end_by_signal(void);
+
+/* ---- Storing by a key: upsert.c ---- */
+
+/* Makes one attempt for the items of target->batch that wait. Returns false if a request has failed. */
+bool import_try_by_key(struct import_target *);
+
+/* ---- Serial ids: numbers.c ---- */
+
+/* Reserves ids->missing_n numbers, and sets ids->next_number unless --first-id has. False: client->error has
+ * the reason. */
+bool import_reserve_numbers(struct import_target *, struct import_ids *);
+
+/* ---- Documents that refer to later ones: postponed.c ---- */
+
+/* All zero: none. */
+struct import_postponed {
+  struct import_batch *batches; /* owned */
+  size_t n, capacity;
+};
+
+/* Keeps a copy of an item that lacks its parent. */
+void import_postpone(struct import_postponed *, const struct import_batch *, const struct import_item *);
+/* Sends them again while that stores any. The others stay refused. Fails as import_store() does. */
+bool import_store_postponed(struct import_postponed *, struct import_target *, const struct import_ids *);
+void import_postponed_close(struct import_postponed *);
+
+/* ---- The collection's schema: target_schema.c ---- */
+
+/* Sets *schema to the compiled schema, which the caller releases, or to NULL if there is none. False:
+ * client->error has the reason. */
+bool import_fetch_schema(struct import_target *, struct schema **schema);
+
+/* ---- Documents that were not taken: refused.c ---- */
+
+/* A new file beside the import's, with these documents. A CSV file has the reasons in its first column, which
+ * is no part of the documents when it is imported (CSV_REFUSED). JSON has them in a second file. All zero:
+ * none yet. */
+struct import_refused {
+  struct import_file {
+    char *name; /* owned; NULL: there is no such file */
+    int fd;
+    struct bytes text; /* owned; not written yet */
+  } documents, reasons;
+  uint64_t n; /* documents */
+  int error;  /* why they cannot be written; 0: they can */
+};
+
+/* Appends the import's name without its ending, and without ".refused". */
+void import_stem(const char *name, struct bytes *out);
+/* Adds a document that was not taken. */
+void import_refuse(struct import_refused *, const struct import_source *, const char *collection,
+                   uint64_t line, struct slice document, struct slice why);
+/* Writes all. False: refused->error. */
+bool import_refused_finish(struct import_refused *);
+/* Removes the files unless it `keeps` them. */
+void import_refused_close(struct import_refused *, bool keeps);
+
+/* ---- At a terminal: questions.c ---- */
+
+/* Shows all questions about a CSV file, and takes the answers. False: the user has given none. */
+bool import_ask_reading(const struct csv *, struct import_reading *);
+/* Appends the names of the file's fields, each as a JSON string followed by a NUL. Leaves the file rewound.
+ */
+void import_list_field_names(struct import_source *, struct bytes *names);
+bool import_is_listed(struct slice names, struct slice field);
+/* Asks for the member that has the ids. Returns its name, which is the caller's to free; NULL: new ids are to
+ * be made. *is_answered is false at the end of the input. */
+char *import_ask_id(struct import_source *, struct slice names, bool *is_answered);
+/* Shows the first documents as a grid. */
+void import_preview(struct import_source *);
+
+#endif

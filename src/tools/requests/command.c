@@ -1,0 +1,353 @@
+#include "requests/command.h"
+
+#include "base/memory.h"
+#include "base/shell_word.h"
+#include "filter/query.h"
+#include "http/response.h"
+#include "requests/hints.h"
+#include "requests/output.h"
+#include "store/command.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* A name may have spaces, so only the documents show whether 'id, name' or 'id name' is a mistake. It is one
+ * if none has that field, although the collection has documents or, for 'id name', the first word is a field.
+ */
+static enum outcome check_fields(struct client *client, const struct document_options *options) {
+  if (options->fields == NULL || options->arguments.n == 0 || strchr(options->arguments.at[0], ',') != NULL)
+    return OUTCOME_DONE;
+  for (struct slice list = slice_of(options->fields), field; query_next_item(&list, &field);) {
+    const char *space = memchr(field.at, ' ', field.n);
+    if (space == NULL || field.at[0] == '"' || field.at[0] == '/') continue;
+    struct slice evidence = {field.at, (size_t)(space - field.at)};
+    if (space == field.at || space[-1] == '.' || field.at[field.n - 1] == ' ') evidence = slice_of("id");
+    bool exists, is_mistake = false;
+    enum outcome outcome = look_for_field(client, options, field, &exists);
+    if (outcome == OUTCOME_DONE && !exists) outcome = look_for_field(client, options, evidence, &is_mistake);
+    if (outcome != OUTCOME_DONE) return outcome;
+    if (!is_mistake) continue;
+    client_fail(client,
+                "no document has the field \"%.*s\". Write --fields with commas and without spaces, as in "
+                "id,name. If the space is a part of the name, put the name in double quotes",
+                (int)field.n, field.at);
+    return OUTCOME_INVALID;
+  }
+  return OUTCOME_DONE;
+}
+
+/* Rewords a 400 whose advice would mislead at a command line. An older node takes a parameter that it does
+ * not know for a mistyped filter. */
+static enum outcome explain_rejection(struct client *client, const struct document_options *options) {
+  if (strstr(client->error, "filter is not a parameter of") != NULL) {
+    client_fail_node_too_old(client, "a filter as JSON; write FIELD:OPERATOR=VALUE, such as name:eq=Ada");
+    return OUTCOME_FAILED;
+  }
+  if (options->join != NULL && strstr(client->error, "join is not a") != NULL) {
+    client_fail_node_too_old(client, "--join; use --expand");
+    return OUTCOME_FAILED;
+  }
+  if (options->match == NULL) return OUTCOME_INVALID;
+  if (strstr(client->error, "match is not a") != NULL ||
+      strstr(client->error, "unknown field \"match\"") != NULL) {
+    client_fail_node_too_old(client, "--match; use --search");
+    return OUTCOME_FAILED;
+  }
+  if (strstr(client->error, "needs a declared search") != NULL)
+    client_fail(
+        client,
+        "--match needs a declared search, and %s has none; --search works without one. To declare one, "
+        "run this with your own fields, their weights and their language: "
+        "coracle index add %s title:3,body --ranked --language english",
+        options->arguments.at[0], options->arguments.at[0]);
+  return OUTCOME_INVALID;
+}
+
+int run_command(struct option_command command, int argc, char **argv,
+                enum outcome (*run)(struct client *, const struct document_options *)) {
+  struct document_options options = {.client.output = isatty(STDOUT_FILENO) ? CLIENT_TEXT : CLIENT_JSON};
+  struct client client;
+  command.argument_offset = FIELD(arguments);
+  command.action_offset = FIELD(action);
+  const int status = options_read(&command, argc, argv, &options);
+  if (status != OPTIONS_GO_ON) return status;
+  output_open();
+  client_open(&client, command.name, &options.client);
+  enum outcome outcome = check_fields(&client, &options);
+  if (outcome == OUTCOME_DONE) outcome = run(&client, &options);
+  if (outcome == OUTCOME_INVALID) outcome = explain_rejection(&client, &options);
+  if (outcome == OUTCOME_FAILED && reply_has_error_code(&client.reply, "field_being_filled")) {
+    reword_error(&client, "that q searches", "that --search reads");
+    reword_error(&client, "declare the schema again with existing=fill",
+                 "run 'coracle schema --fill COLLECTION'");
+  }
+  if (!client_flush_stdout(&client)) outcome = OUTCOME_FAILED;
+  if (outcome != OUTCOME_DONE) client_print_error(&client);
+  if (outcome == OUTCOME_MISSING && options.backup == NULL && !hint_about_collection(&client, &options))
+    hint_about_id(&client, &options);
+  client_close(&client);
+  return (int)outcome;
+}
+
+bool is_text_at_terminal(const struct document_options *options) {
+  return options->client.output == CLIENT_TEXT && isatty(STDOUT_FILENO);
+}
+
+static void append_option(const char *name, const char *value, struct bytes *out) {
+  if (value == NULL) return;
+  bytes_printf(out, " --%s", name);
+  shell_argument_append(out, slice_of(value));
+}
+
+void append_connection_options(const struct client *client, const struct cluster_view *view,
+                               struct bytes *out) {
+  struct bytes nodes = {0};
+  client_append_node_option(client, view, &nodes);
+  append_option("node", bytes_text(&nodes), out);
+  bytes_close(&nodes);
+  append_option("ca", client->options->ca, out);
+  append_option("secret-file", client->options->secret_file, out);
+}
+
+bool reject_argument(const char *argument, const char *text, struct bytes *why) {
+  options_show(argument, why);
+  bytes_printf(why, " %s", text);
+  return false;
+}
+
+/* A proxy may resolve "." and ".." in a path, and a request for a document would then reach its collection.
+ */
+bool is_dots(const char *segment) {
+  return strcmp(segment, ".") == 0 || strcmp(segment, "..") == 0;
+}
+
+bool check_collection(const char *name, struct bytes *why) {
+  const char *at = name;
+  while (isalnum((unsigned char)*at) || (*at != '\0' && strchr("-_.", *at) != NULL)) at++;
+  return (*at == '\0' && !is_dots(name)) ||
+         reject_argument(name, "is not a collection's name, which has letters, digits, '-', '_' and '.'",
+                         why);
+}
+
+bool check_collection_list(const char *names, struct bytes *why) {
+  for (const char *at = names;; at++) {
+    const size_t n = strcspn(at, ",");
+    char *name = memory_strndup(at, n);
+    const bool is_valid = check_collection(name, why) &&
+                          (collection_name_is_valid(slice_of(name)) ||
+                           reject_argument(name, "is empty or too long for a collection's name", why));
+    free(name);
+    at += n;
+    if (!is_valid || *at == '\0') return is_valid;
+  }
+}
+
+bool is_json_filter(const char *argument) {
+  return output_is_json(json_trim(slice_of(argument)), JSON_OBJECT);
+}
+
+const char *filter_at(const struct document_options *options, size_t index) {
+  const size_t unnamed_n = options->arguments.n > 0 ? options->arguments.n - 1 : 0;
+  if (index < unnamed_n) return options->arguments.at[index + 1];
+  return index - unnamed_n < options->where.n ? options->where.at[index - unnamed_n] : NULL;
+}
+
+const char *words_parameter(const struct document_options *options) {
+  static const char *const values[] = {[WORDS_ANY] = "any", [WORDS_TYPING] = "typing"};
+  return values[options->match_words];
+}
+
+bool check_filters(const void *values, struct bytes *why) {
+  const char *filter;
+  size_t json_n = 0;
+  for (size_t i = 0; (filter = filter_at(values, i)) != NULL; i++) {
+    const char *equals = strchr(filter, '=');
+    if (is_json_filter(filter)) {
+      if (++json_n > 1)
+        return reject_argument(filter, "is a second filter as JSON: join the two with \"$and\"", why);
+    } else if (equals == NULL || memchr(filter, ':', (size_t)(equals - filter)) == NULL) {
+      /* Without an operator, the argument would be another parameter of the request. */
+      return reject_argument(
+          filter,
+          filter[0] == '{'
+              ? "is not valid JSON: write a filter such as '{\"name\":\"Ada\"}', with all its quotes"
+              : "is not a filter: write FIELD:OPERATOR=VALUE, such as name:eq=Ada",
+          why);
+    } else if (query_value_has_filter(slice_of(equals + 1))) {
+      return reject_argument(filter,
+                             "joins filters with &: give each as an argument of its own. If the & is a part "
+                             "of the value, put the value in double quotes",
+                             why);
+    }
+  }
+  return true;
+}
+
+bool check_selection(const void *values, struct bytes *why) {
+  const struct document_options *options = values;
+  const struct option_arguments *arguments = &options->arguments;
+  if (options->match == NULL && (options->with_score || options->match_words != WORDS_ALL))
+    return reject_argument(options->with_score ? "--with-score" : "--words", "needs --match", why);
+  if (arguments->n == 0)
+    return reject_argument("COLLECTION", "is missing; 'coracle list' shows the collections", why);
+  return check_collection(arguments->at[0], why) && check_filters(values, why);
+}
+
+void add_parameter(struct bytes *path, struct slice name, const char *value) {
+  if (value == NULL) return;
+  bytes_append_string(path, strchr(bytes_text(path), '?') == NULL ? "?" : "&");
+  percent_encode(path, name);
+  bytes_append_string(path, "=");
+  percent_encode(path, slice_of(value));
+}
+
+void add_selection(struct bytes *path, const struct document_options *options) {
+  const char *filter;
+  for (size_t i = 0; (filter = filter_at(options, i)) != NULL; i++) {
+    const size_t name_n = strcspn(filter, "=");
+    if (is_json_filter(filter))
+      add_parameter(path, slice_of("filter"), filter);
+    else
+      add_parameter(path, (struct slice){filter, name_n}, filter + name_n + 1);
+  }
+  add_parameter(path, slice_of("q"), options->search);
+  add_parameter(path, slice_of("match"), options->match);
+  add_parameter(path, slice_of("words"), words_parameter(options));
+  add_parameter(path, slice_of("fields"), options->fields);
+}
+
+void add_fields_since(struct bytes *headers, uint64_t revision) {
+  if (revision != 0) bytes_printf(headers, "Prefer: " FIELDS_SINCE_FORMAT "\r\n", revision);
+}
+
+long scan_attempt_ms(const struct document_options *options) {
+  return RETRY_ATTEMPT_MS +
+         (long)options->timeout_ms / 10; /* a longer --timeout gives a slow scan more time */
+}
+
+enum outcome request_scan(struct client *client, const struct document_options *options, const char *path) {
+  struct bytes headers = {0};
+  add_fields_since(&headers, options->fields_since);
+  const struct http_client_call call = {
+      .method = "GET", .url = path, .headers = bytes_text(&headers), .timeout_ms = scan_attempt_ms(options)};
+  const enum outcome outcome = retry_request(client, call, options->timeout_ms);
+  bytes_close(&headers);
+  return outcome;
+}
+
+enum outcome request_cluster_view(struct client *client, uint64_t timeout_ms, struct cluster_view *view) {
+  const struct http_client_call call = {
+      .method = "GET", .url = "/v1/cluster", .timeout_ms = RETRY_ATTEMPT_MS};
+  const enum outcome outcome = retry_request(client, call, timeout_ms);
+  if (outcome != OUTCOME_DONE) return outcome;
+  if (cluster_view_parse(view, slice_of_bytes(&client->reply.body)) != 0) return fail_on_response(client);
+  return OUTCOME_DONE;
+}
+
+/* Appends the body of a POST /v1/reads that only counts. */
+static void append_count_request(const struct document_options *options, struct bytes *body) {
+  struct bytes where = {0};
+  bytes_printf(body, "{\"reads\":[{\"path\":\"%s\",\"limit\":0", options->arguments.at[0]);
+  const char *filter;
+  for (size_t i = 0; (filter = filter_at(options, i)) != NULL; i++) {
+    if (is_json_filter(filter)) {
+      bytes_printf(body, ",\"filter\":%s", filter);
+    } else {
+      if (where.n > 0) bytes_append_string(&where, ",");
+      name_quote(slice_of(filter), &where);
+    }
+  }
+  if (where.n > 0) bytes_printf(body, ",\"where\":[%s]", bytes_text(&where));
+  const char *const texts[][2] = {
+      {"q", options->search}, {"match", options->match}, {"words", words_parameter(options)}};
+  for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+    if (texts[i][1] == NULL) continue;
+    bytes_printf(body, ",\"%s\":", texts[i][0]);
+    name_quote(slice_of(texts[i][1]), body);
+  }
+  bytes_append_string(body, "}]}");
+  bytes_close(&where);
+}
+
+enum outcome request_count(struct client *client, const struct document_options *options, uint64_t *count) {
+  struct bytes body = {0};
+  append_count_request(options, &body);
+  const struct http_client_call call = {.method = "POST",
+                                        .url = "/v1/reads",
+                                        .json = bytes_text(&body),
+                                        .timeout_ms = scan_attempt_ms(options)};
+  const enum outcome outcome = retry_request(client, call, options->timeout_ms);
+  bytes_close(&body);
+  if (outcome != OUTCOME_DONE) return outcome;
+  const struct slice response = json_trim(slice_of_bytes(&client->reply.body));
+  struct slice results, result;
+  if (!output_is_json(response, JSON_OBJECT) || !json_member(response, "results", &results) ||
+      json_type(results) != JSON_ARRAY)
+    return fail_on_response(client);
+  struct json_cursor cursor = json_open(results);
+  if (!json_next_element(&cursor, &result) || !find_number(result, "count", count))
+    return fail_on_response(client);
+  return OUTCOME_DONE;
+}
+
+enum outcome look_for_field(struct client *client, const struct document_options *options, struct slice field,
+                            bool *exists) {
+  struct bytes path = {0};
+  bytes_append_string(&path, "/v1/collections/");
+  percent_encode(&path, slice_of(options->arguments.at[0]));
+  bytes_append_string(&path, "?limit=1&count=false&fields=id&");
+  percent_encode(&path, field);
+  bytes_append_string(&path, ":exists=true");
+  const enum outcome outcome = request_scan(client, options, bytes_text(&path));
+  bytes_close(&path);
+  const struct slice page = json_trim(slice_of_bytes(&client->reply.body));
+  *exists = !slice_is(page, "[]");
+  if (outcome == OUTCOME_DONE && !output_is_json(page, JSON_ARRAY)) return fail_on_response(client);
+  return outcome;
+}
+
+bool next_page_path(struct http_client_reply *reply, struct bytes *path) {
+  const char *query = strchr(bytes_text(&reply->link), '?');
+  if (query == NULL || strstr(query, "rel=\"next\"") == NULL) return false;
+  path->n = strcspn(bytes_text(path), "?");
+  bytes_append(path, query, strcspn(query, ">"));
+  return true;
+}
+
+bool is_conflict(const struct http_client_reply *reply) {
+  static const char *const codes[] = {"document_exists",      "schema_violated",
+                                      "patch_test_failed",    "increment_out_of_range",
+                                      "patch_not_applicable", "reference_missing",
+                                      "still_referenced",     "parent_cannot_expire",
+                                      "reference_conflict",   "documents_violate_reference",
+                                      "schema_replaced"};
+  for (size_t i = 0; reply->status / 100 == 4 && i < sizeof codes / sizeof *codes; i++)
+    if (reply_has_error_code(reply, codes[i])) return true;
+  return false;
+}
+
+uint64_t revision_of_change(const struct http_client_reply *reply) {
+  return reply->revision_before != 0 ? reply->revision_before + 1 : 0;
+}
+
+bool find_field(struct slice object, const char *name, struct slice *value) {
+  return json_type(object) == JSON_OBJECT && json_member(object, name, value);
+}
+
+bool find_number(struct slice object, const char *name, uint64_t *number) {
+  struct slice value;
+  return find_field(object, name, &value) && slice_to_u64(value, number);
+}
+
+enum outcome fail_on_response(struct client *client) {
+  client_fail(client, "the server at %s does not respond like a Coracle node; check --node", client->current);
+  return OUTCOME_FAILED;
+}
+
+void reword_error(struct client *client, const char *words, const char *replacement) {
+  const char *found = strstr(client->error, words);
+  if (found != NULL)
+    client_fail(client, "%.*s%s%s", (int)(found - client->error), client->error, replacement,
+                found + strlen(words));
+}

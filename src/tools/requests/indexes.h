@@ -1,0 +1,50 @@
+/* The requests that list and declare indexes and ranked searches. They take no idempotency key, but each is
+ * safe to repeat. An `index` is the JSON object that a node shows for an index or a ranked search. */
+#ifndef CORACLE_REQUESTS_INDEXES_H
+#define CORACLE_REQUESTS_INDEXES_H
+
+#include "requests/command.h"
+#include "json/text.h"
+
+/* ---- Reading the node's JSON ---- */
+
+/* Returns the last response's body, or null if that is not JSON of this type. */
+struct slice response_of(const struct client *, enum json_type);
+/* Returns the field's value, or null if it is missing. */
+struct slice field_of(struct slice object, const char *name);
+uint64_t number_of(struct slice object, const char *name);
+/* Returns the content of a string field. It lives in `buffer`. */
+struct slice text_of(struct slice object, const char *name, struct bytes *buffer);
+bool is_search(struct slice index);
+void append_index_state(struct slice index, struct bytes *out);
+
+/* ---- Requests ---- */
+
+enum outcome get_path(struct client *, const struct document_options *, const char *path);
+void append_index_path(struct slice collection, struct slice name, struct bytes *out);
+void append_search_path(struct slice collection, struct bytes *out);
+
+struct index_list {
+  struct client *client;
+  const struct document_options *options;
+  void (*visit)(struct index_list *, struct slice index); /* must make no request */
+  void *context;
+};
+
+/* Visits each element of the array at `path`, such as /v1/indexes. */
+enum outcome list_array_at(struct index_list *, const char *path);
+/* Visits the collection's search, if it has one. */
+enum outcome list_search_of(struct index_list *, struct slice collection);
+/* A node of 0.4.0 cannot list its searches, so this asks for that of each collection. It misses empty
+ * collections. */
+enum outcome list_searches_one_by_one(struct index_list *);
+
+/* Declares the index as the options `unique`, `caseless` and `caseless_order` say. It waits for the check of
+ * a unique index, and prints duplicates. */
+enum outcome index_declare(struct client *, const struct document_options *, const char *path);
+/* Prints the warning of the response that has declared the index. Returns false if there is none. */
+bool print_index_warning(const struct client *);
+/* A node takes any other name with a comma for one field, and that index would serve nothing. */
+bool is_list_of_fields(const char *name);
+
+#endif
