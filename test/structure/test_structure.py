@@ -17,7 +17,7 @@ CC = os.environ.get("CC", "cc")
 FOLDERS = {
     folder.split("/")[-1]: folder
     for folder in """base data/store cluster/raft cluster/replica web/http web/api service/tables service/writes
-        server/node server/net tools/cmd""".split()
+        server/node server/net tools/cmd tools/declare tools/loader tools/requests""".split()
 }
 
 
@@ -133,6 +133,37 @@ class Structure(unittest.TestCase):
         self.expect()
         write_call("web/api", "c", "a")
         self.expect("api/ has a circle: a.c calls b() of b.c, b.c calls c() of c.c, c.c calls a() of a.c")
+
+    def test_folders_of_cmd_that_call_each_other_in_a_circle(self):
+        def write_call(folder, caller, called):
+            self.write(f"src/tools/cmd/{folder}{caller}.c", f"int {called}(void); int {caller}(void) {{ return {called}(); }}\n")
+
+        write_call("undo/", "a", "b")
+        write_call("import/", "b", "c")
+        write_call("", "c", "missing")
+        write_call("undo/", "x", "y")  # the files of one folder may call each other
+        write_call("undo/", "y", "x")
+        self.expect()
+        write_call("", "c", "x")  # no function is recursive, but undo/ now depends on itself
+        self.expect("cmd/ has a circle: c.c calls x() of undo/x.c, import/b.c calls c() of c.c, undo/a.c calls b() of import/b.c")
+
+    def test_folders_of_cmd_that_include_each_other_in_a_circle(self):
+        self.write("src/tools/cmd/undo/a.h", '#include "cmd/import/b.h"\n')
+        self.write("src/tools/cmd/import/b.h", "")
+        self.expect()
+        self.write("src/tools/cmd/import/c.h", '#include "cmd/undo/a.h"\n')
+        self.expect("cmd/ has a circle: import/c.h includes undo/a.h, undo/a.h includes import/b.h")
+
+    def test_a_library_of_the_commands_that_includes_a_command(self):
+        libraries = ("declare", "loader", "requests")
+        self.link(cmd="net declare loader requests", **dict.fromkeys(libraries, ""))
+        for module in libraries:
+            self.write(f"src/tools/{module}/a.h", '#include "cmd/commands.h"\n')
+        self.expect(*(f'src/tools/{module}/a.h:1: {module}/ includes "cmd/commands.h", but does not link Coracle::cmd'
+                      for module in libraries))
+        self.link(loader="cmd")  # linking it is no way out
+        with self.assertRaises(graphlib.CycleError):
+            self.violations()
 
     def test_a_module_of_a_higher_layer(self):
         self.link(store="base raft")
