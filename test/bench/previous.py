@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares the processor time and memory of this program with those of a released one.
 
-    python3 test/bench/previous.py BUILD/coracle [--beside COMMIT|PROGRAM] [--only PATTERN]
+    python3 test/bench/previous.py BUILD/coracle [--beside VERSION|COMMIT|PROGRAM] [--only PATTERN]
 
 Each program has three nodes. Both get the same requests at the same time, on one core. The exit status is 1 if a row
 is worse by more than a tenth and by more than its spread, or if a response is wrong.
@@ -54,9 +54,9 @@ from typing import NamedTuple
 from measure import ClusterMaker, Failure, parser_of, run_benchmark
 
 from previous_rows import ROWS, Data, Nodes, Row
+from releases import LAST_RELEASE
 from report import number, table
 
-LAST_RELEASE = "235bd976"  # 0.8.0
 OLD_BINARY = Path(__file__).resolve().parents[1] / "cluster" / "upgrade" / "old_binary.sh"
 PASSES_MAX = 3  # a suspicious row is measured so often, each time with fresh nodes
 BULK_ROUNDS_MAX = 3  # of a row that handles all documents in each round
@@ -125,7 +125,7 @@ def old_program(options: argparse.Namespace) -> str:
     command = ["sh", str(OLD_BINARY), os.path.dirname(options.binary), options.beside, "optimised"]
     built = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False)
     if built.returncode != 0:
-        raise Failure(f"{options.beside} is neither a program nor a commit that can be built")
+        raise Failure(f"{options.beside} is not a program, nor a release or commit that can be built")
     return built.stdout.strip()
 
 
@@ -218,7 +218,8 @@ def measure(maker: ClusterMaker, options: argparse.Namespace) -> None:
 def read_options() -> argparse.Namespace:
     parser = parser_of(__doc__)
     add = parser.add_argument
-    add("--beside", default=LAST_RELEASE, metavar="COMMIT|PROGRAM", help=f"the old program ({LAST_RELEASE})")
+    add("--beside", default=LAST_RELEASE.version, metavar="VERSION|COMMIT|PROGRAM",
+        help=f"the old program ({LAST_RELEASE.version})")
     add("--only", type=re.compile, default="", metavar="PATTERN", help="the rows that this regular expression matches")
     add("--documents", type=int, default=50_000, help="of the large collections (50000)")
     add("--rounds", type=int, default=7, help="of a row on one set of nodes (7)")

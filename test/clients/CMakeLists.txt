@@ -40,83 +40,97 @@ endfunction()
 # ---- Older releases, which are built from the repository's history ----
 
 set(upgrade ../cluster/upgrade)
-set(last_release 235bd97)
-list(APPEND main_suites build_${last_release} old_${last_release})
-foreach(commit 229a7cd16eea11ed7bfa739fa89012bf5a7d0bd5 69435ae02df2983bc9675d74591e11168df30c8a
-    e6aa1d3800cfe67668da38a831c79bd56bcda1b5 5e7177867a0fa613fda4c4633909c9f52ca4cedd
-    507965b31faf81428d21f9bb298a391c29ab7c55 fbb55ecb0a5851a8408a01134e5578232893d89c
-    bbb03b63718f0c196da976ac9de6c83c7e1bce0f 3e7bfdd43b3b6520a7975afd90a913dcc1255def
-    9ceb40b88ff026ba1ead7a409e59bbbeb7c39a9d 235bd9767198a6bd77c054755bf40771224f3939)
-  string(SUBSTRING ${commit} 0 7 release)
-  set(commit_${release} ${commit})
-  coracle_suite(build_${release} COMMAND ${upgrade}/old_binary.sh ${PROJECT_BINARY_DIR} ${commit})
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ../releases.txt)
+file(STRINGS ../releases.txt lines REGEX "^[0-9]")
+foreach(line ${lines})
+  string(REGEX MATCH "^[^ ]+" release "${line}")
+  string(REGEX MATCH "[^ ]+$" commit_${release} "${line}")
+  list(APPEND releases ${release})
+endforeach()
+list(GET releases -1 last_release)
+
+# releases_since(VARIABLE VERSION) lists that release and all later ones.
+function(releases_since variable version)
+  list(FIND releases ${version} first)
+  list(SUBLIST releases ${first} -1 found)
+  set(${variable} ${found} PARENT_SCOPE)
+endfunction()
+
+# Continuous integration builds only the last release, so no other medium suite may need an older one.
+list(APPEND main_suites build_${last_release})
+foreach(release ${releases})
+  coracle_suite(build_${release} COMMAND ${upgrade}/old_binary.sh ${PROJECT_BINARY_DIR} ${release})
   # The longest suites wait for these builds, so they begin first.
   set_tests_properties(clients_build_${release} PROPERTIES FIXTURES_SETUP ${release} RESOURCE_LOCK old_binary COST 300)
 endforeach()
 
 set(nodes ${upgrade}/old_nodes.py)
-coracle_suite(old_229a7cd OLD 229a7cd COMMAND ${pytest} ${nodes})
-coracle_suite(old_69435ae OLD 69435ae COMMAND ${pytest} ${nodes} -k upgraded)
-coracle_suite(old_e6aa1d3 OLD e6aa1d3
+coracle_suite(old_0.1.0-build1 OLD 0.1.0-build1 COMMAND ${pytest} ${nodes})
+coracle_suite(old_0.1.0-build2 OLD 0.1.0-build2 COMMAND ${pytest} ${nodes} -k upgraded)
+coracle_suite(old_0.1.0-build3 OLD 0.1.0-build3
   COMMAND ${pytest} ${nodes}::test_upgraded_and_back ${nodes}::test_changes_by_filter_while_some_are_upgraded)
 foreach(name closed_nodes commands forget history sale unique)
-  coracle_suite(old_${name} OLD e6aa1d3 COMMAND ${pytest} ${upgrade}/old_${name}.py)
+  coracle_suite(old_${name} OLD 0.1.0-build3 COMMAND ${pytest} ${upgrade}/old_${name}.py)
 endforeach()
-coracle_suite(old_5e71778 OLD 5e71778
+coracle_suite(old_0.2.0 OLD 0.2.0
   COMMAND ${pytest} ${upgrade}/old_protocol_10.py ${upgrade}/old_claims.py ${upgrade}/old_schemas.py
     "${nodes}::test_upgraded_and_back[forward]")
-coracle_suite(old_507965b OLD 507965b
+coracle_suite(old_0.3.0 OLD 0.3.0
   COMMAND ${pytest} ${upgrade}/old_protocol_11.py ${upgrade}/old_large_transactions.py)
 set(way_back ${upgrade}/old_way_back.py "${nodes}::test_upgraded_and_back[forward]")
-coracle_suite(old_fbb55ec OLD fbb55ec
+coracle_suite(old_0.4.0 OLD 0.4.0
   COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_12.py ${upgrade}/old_content_etags.py)
-coracle_suite(old_matches OLD fbb55ec COMMAND ${pytest} ${upgrade}/old_matches.py)
-coracle_suite(old_full_nodes OLD fbb55ec COMMAND ${pytest} ${upgrade}/old_full_nodes.py)
-coracle_suite(old_commits OLD fbb55ec COMMAND ${pytest} sdk/old_commits.py)
-coracle_suite(old_undo_timestamps OLD 9ceb40b COMMAND ${pytest} ${upgrade}/old_undo_timestamps.py)
-coracle_suite(old_table_commands OLD 3e7bfdd COMMAND ${pytest} ${upgrade}/old_table_commands.py)
-coracle_suite(old_bulk_commands OLD 3e7bfdd COMMAND ${pytest} ${upgrade}/old_bulk_commands.py)
-coracle_suite(old_bbb03b6 OLD bbb03b6 COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_12.py -k "not 0_4_0")
-coracle_suite(old_3e7bfdd OLD 3e7bfdd COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_13.py)
-coracle_suite(old_ordered_writes OLD 3e7bfdd COMMAND ${pytest} sdk/old_ordered_writes.py)
-coracle_suite(old_sdk_relations OLD 9ceb40b COMMAND ${pytest} sdk/old_relations.py)
-coracle_suite(old_9ceb40b OLD 9ceb40b COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_14.py
+coracle_suite(old_matches OLD 0.4.0 COMMAND ${pytest} ${upgrade}/old_matches.py)
+coracle_suite(old_full_nodes OLD 0.4.0 COMMAND ${pytest} ${upgrade}/old_full_nodes.py)
+coracle_suite(old_commits OLD 0.4.0 COMMAND ${pytest} sdk/old_commits.py)
+coracle_suite(old_undo_timestamps OLD 0.7.0 COMMAND ${pytest} ${upgrade}/old_undo_timestamps.py)
+coracle_suite(old_table_commands OLD 0.6.0 COMMAND ${pytest} ${upgrade}/old_table_commands.py)
+coracle_suite(old_bulk_commands OLD 0.6.0 COMMAND ${pytest} ${upgrade}/old_bulk_commands.py)
+coracle_suite(old_0.5.0 OLD 0.5.0 COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_12.py -k "not 0_4_0")
+coracle_suite(old_0.6.0 OLD 0.6.0 COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_13.py)
+coracle_suite(old_ordered_writes OLD 0.6.0 COMMAND ${pytest} sdk/old_ordered_writes.py)
+coracle_suite(old_sdk_relations OLD 0.7.0 COMMAND ${pytest} sdk/old_relations.py)
+coracle_suite(old_0.7.0 OLD 0.7.0 COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_14.py
   ${upgrade}/old_references.py)
 # The other cases of old_way_back.py need an older protocol version.
-coracle_suite(old_235bd97 OLD 235bd97
-  COMMAND ${pytest} ${upgrade}/old_protocol_15.py "${nodes}::test_upgraded_and_back[forward]"
-    ${upgrade}/old_way_back.py::test_a_cluster_with_every_feature_goes_back
-    ${upgrade}/old_way_back.py::test_a_repaired_directory_goes_back
-    ${upgrade}/old_way_back.py::test_an_empty_and_a_recovered_cluster_go_back)
-coracle_suite(old_lost_entries OLD 235bd97 COMMAND ${pytest} ${upgrade}/old_lost_entries.py)
-coracle_suite(old_reads OLD 235bd97 COMMAND ${pytest} ${upgrade}/old_reads.py)
-foreach(release 5e71778 507965b fbb55ec bbb03b6 3e7bfdd 9ceb40b 235bd97)
+set(recent_way_back "${nodes}::test_upgraded_and_back[forward]"
+  ${upgrade}/old_way_back.py::test_a_cluster_with_every_feature_goes_back
+  ${upgrade}/old_way_back.py::test_a_repaired_directory_goes_back
+  ${upgrade}/old_way_back.py::test_an_empty_and_a_recovered_cluster_go_back)
+coracle_suite(old_0.8.0 OLD 0.8.0 COMMAND ${pytest} ${recent_way_back} ${upgrade}/old_protocol_15.py)
+coracle_suite(old_last MEDIUM OLD ${last_release} COMMAND ${pytest} ${recent_way_back})
+coracle_suite(old_lost_entries OLD 0.8.0 COMMAND ${pytest} ${upgrade}/old_lost_entries.py)
+coracle_suite(old_reads OLD 0.8.0 COMMAND ${pytest} ${upgrade}/old_reads.py)
+releases_since(releases_with_clients 0.2.0)
+foreach(release ${releases_with_clients})
   set(tier SOAK)
   if(release STREQUAL last_release)
     set(tier)
   endif()
-  coracle_suite(old_clients_${release} ${tier} OLD ${release} COMMAND ${upgrade}/old_clients.sh ${commit_${release}})
+  coracle_suite(old_clients_${release} ${tier} OLD ${release} COMMAND ${upgrade}/old_clients.sh ${release})
   # Each suite runs two sets of cases side by side. Several suites overload two cores, and the cases then miss deadlines.
-  set_tests_properties(clients_old_clients_${release} PROPERTIES RESOURCE_LOCK old_clients)
+  # It runs all files of sdk/ in a row, so it begins early, and needs a longer limit.
+  set_tests_properties(clients_old_clients_${release} PROPERTIES RESOURCE_LOCK old_clients COST 200 TIMEOUT 2400)
 endforeach()
-# The main files of a release's cases run one tier earlier, since all of them take ten minutes of processor time.
+# The main files of the last three releases' cases run one tier earlier, since all files take ten minutes of processor time.
 set(main_cases env "CORACLE_OLD_CASES=test_values.py or test_schemas.py or test_models.py" ${upgrade}/old_clients.sh)
-coracle_suite(old_clients_main MEDIUM OLD ${last_release} COMMAND ${main_cases} ${commit_${last_release}})
-foreach(release 3e7bfdd 9ceb40b)
-  coracle_suite(old_clients_main_${release} OLD ${release} COMMAND ${main_cases} ${commit_${release}})
+coracle_suite(old_clients_main MEDIUM OLD ${last_release} COMMAND ${main_cases} ${last_release})
+set_tests_properties(clients_old_clients_main PROPERTIES RESOURCE_LOCK old_clients COST 100)
+list(GET releases -3 -2 two_before_last)
+foreach(release ${two_before_last})
+  coracle_suite(old_clients_main_${release} OLD ${release} COMMAND ${main_cases} ${release})
+  set_tests_properties(clients_old_clients_main_${release} PROPERTIES RESOURCE_LOCK old_clients COST 100)
 endforeach()
-set_tests_properties(clients_old_clients_main clients_old_clients_main_3e7bfdd clients_old_clients_main_9ceb40b
-  PROPERTIES RESOURCE_LOCK old_clients COST 100)
 foreach(release bookworm trixie)
-  coracle_suite(package_${release} OLD 229a7cd COMMAND ../debian/debian_package.sh ${PROJECT_BINARY_DIR} ${release})
+  coracle_suite(package_${release} OLD 0.1.0-build1 COMMAND ../debian/debian_package.sh ${PROJECT_BINARY_DIR} ${release})
   set_tests_properties(clients_package_${release} PROPERTIES RESOURCE_LOCK debian)
 endforeach()
 
-# Generated programs, on this tree and on the releases of releases.txt. Only the entries with_oldest take all releases.
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ../released/releases.txt)
-file(STRINGS ../released/releases.txt commits REGEX "^[0-9a-f]")
-list(TRANSFORM commits REPLACE " .*" "")
-list(TRANSFORM commits REPLACE "^(.......).*" "\\1" OUTPUT_VARIABLE releases)
+# Generated programs, on this tree and on the last release. The entries with_oldest take all releases that compare.py knows.
+releases_since(compared_releases 0.6.0)
+foreach(release ${compared_releases})
+  list(APPEND compared_commits ${commit_${release}})
+endforeach()
 set(compare ${CORACLE_PYTHON} ../released/compare.py --build ${PROJECT_BINARY_DIR})
 set(kinds requests commands files python javascript models adopted zod relations python_relations javascript_relations)
 foreach(kind ${kinds} catalogues)
@@ -124,13 +138,13 @@ foreach(kind ${kinds} catalogues)
   set_tests_properties(clients_released_${kind} PROPERTIES FIXTURES_REQUIRED ${last_release})
 endforeach()
 coracle_suite(released_with_oldest COMMAND ${compare} ${kinds})
-set_tests_properties(clients_released_with_oldest PROPERTIES FIXTURES_REQUIRED "${releases}" COST 200 TIMEOUT 2400)
+set_tests_properties(clients_released_with_oldest PROPERTIES FIXTURES_REQUIRED "${compared_releases}" COST 200 TIMEOUT 2400)
 set(last_folder ${PROJECT_BINARY_DIR}/old-${commit_${last_release}})
 coracle_suite(released_completeness MEDIUM OLD ${last_release}
   COMMAND ${CORACLE_PYTHON} ../released/completeness.py ${last_folder}/source ${last_folder}/build/coracle)
 set(check_types ${node} ../released/typescript/check.mjs ${PROJECT_SOURCE_DIR})
 coracle_suite(released_typescript MEDIUM COMMAND ${check_types} ${commit_${last_release}})
-coracle_suite(released_typescript_with_oldest COMMAND ${check_types} ${commits})
+coracle_suite(released_typescript_with_oldest COMMAND ${check_types} ${compared_commits})
 
 # ---- Today's nodes ----
 
@@ -166,7 +180,4 @@ coracle_suite(other_processors COMMAND ../fuzz/other_processors.sh)
 
 # The longest suites begin first, so that none of them runs alone at the end.
 set_tests_properties(clients_package_bookworm clients_package_trixie clients_py_metrics clients_py_sdk_jobs
-  clients_py_sdk_cases clients_old_clients_5e71778 clients_console_manage clients_console_rows PROPERTIES COST 100)
-# These run all files of sdk/ in a row, so they need a longer limit too.
-set_tests_properties(clients_old_clients_507965b clients_old_clients_fbb55ec clients_old_clients_bbb03b6
-  clients_old_clients_3e7bfdd clients_old_clients_9ceb40b clients_old_clients_235bd97 PROPERTIES COST 200 TIMEOUT 2400)
+  clients_py_sdk_cases clients_console_manage clients_console_rows PROPERTIES COST 100)

@@ -22,9 +22,11 @@ from catalogues import CATALOGUES, catalogue  # noqa: E402
 from generators import KINDS, generate  # noqa: E402
 from outcomes import Outcome  # noqa: E402
 from programs import ACCESS, Program, Step  # noqa: E402
+from releases import releases_since  # noqa: E402
 from sides import Side  # noqa: E402
 from traffic import DATA_PATHS, START_PAGE  # noqa: E402
 
+OLDEST_RELEASE = "0.6.0"  # The programs need its features.
 STORIES_BETWEEN_RESETS = 12  # More would leave few documents and declarations.
 DIFFERENCES_SHOWN = 4  # of one step
 MISTAKES_OF_GENERATORS = {"SyntaxError", "NameError", "ReferenceError", "ModuleNotFoundError"}
@@ -118,9 +120,9 @@ def names_of(kind: str, seed: int = 1, scale: float = 1) -> list[str]:
 def built_releases(build: Path, last_n: int) -> list[tuple[Path, Path]]:
     """Returns the source and the program of the last releases, or of all for 0. It builds each once."""
     trees = []
-    for commit in re.findall(r"^\w{40}", Path(__file__).with_name("releases.txt").read_text(), re.M)[-last_n:]:
+    for release in releases_since(OLDEST_RELEASE)[-last_n:]:
         script = ROOT / "test/cluster/upgrade/old_binary.sh"
-        binary = Path(subprocess.check_output([script, build, commit], text=True).strip())
+        binary = Path(subprocess.check_output([script, build, release.version], text=True).strip())
         trees.append((binary.parents[1] / "source", binary))
     return trees
 

@@ -48,9 +48,9 @@ def torture(build: Path, name: str, seed: int, scale: float) -> Command:
 
 def build_old_releases(release: Path) -> list[str]:
     """The suites of the clients would build them too, but only once the processors are busy."""
-    commits = [test.command[-1] for test in list_tests(release, "clients") if test.name.startswith("clients_build_")]
-    script = 'for commit; do test/cluster/upgrade/old_binary.sh "$0" "$commit" || exit; done'
-    return ["sh", "-c", script, str(release), *commits]
+    versions = [test.command[-1] for test in list_tests(release, "clients") if test.name.startswith("clients_build_")]
+    script = 'for version; do test/cluster/upgrade/old_binary.sh "$0" "$version" || exit; done'
+    return ["sh", "-c", script, str(release), *versions]
 
 
 def steps_of(build: Path) -> list[Command | Suite]:

@@ -17,6 +17,7 @@ import pydantic
 import pytest
 from client import request
 from conftest import ROOT
+from releases import release_of, releases_since
 
 sys.path.append(str(ROOT / "sdk/python"))
 
@@ -27,13 +28,6 @@ CHOSEN = os.environ.get("CORACLE_MODELS", "60")
 SEEDS = [int(seed) for seed in CHOSEN.split(",") if seed] if "," in CHOSEN else range(int(CHOSEN))
 if "CORACLE_MODELS" not in os.environ:
     SEEDS = [89, 973, 1715, *SEEDS]  # These have unions that are hard to read with pydantic 2.13.
-RELEASES = {
-    "0_4_0": "fbb55ecb0a5851a8408a01134e5578232893d89c",
-    "0_5_0": "bbb03b63718f0c196da976ac9de6c83c7e1bce0f",
-    "0_6_0": "3e7bfdd43b3b6520a7975afd90a913dcc1255def",
-    "0_7_0": "9ceb40b88ff026ba1ead7a409e59bbbeb7c39a9d",
-    "0_8_0": "235bd9767198a6bd77c054755bf40771224f3939",
-}
 
 
 def comparable(value):
@@ -195,12 +189,13 @@ def test_a_merging_import_is_read_back(db):
     assert each_program(check)["merged"] >= len(SEEDS) // 4
 
 
-def client_of(release, tmp_path):
-    archive = subprocess.run(["git", "archive", f"{RELEASES[release]}:sdk/python"], cwd=ROOT, capture_output=True)
+def client_of(version, tmp_path):
+    commit = release_of(version).commit
+    archive = subprocess.run(["git", "archive", f"{commit}:sdk/python"], cwd=ROOT, capture_output=True)
     if archive.returncode != 0:
         pytest.skip("the repository's history is missing")
     subprocess.run(["tar", "-x"], input=archive.stdout, cwd=tmp_path, check=True)
-    spec = importlib.util.spec_from_file_location(f"coracle_{release}", tmp_path / "coracle/__init__.py")
+    spec = importlib.util.spec_from_file_location(f"coracle_{commit}", tmp_path / "coracle/__init__.py")
     module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
     return module
@@ -208,7 +203,7 @@ def client_of(release, tmp_path):
 
 @pytest.fixture
 def released(node, tmp_path):
-    with client_of("0_4_0", tmp_path).Coracle(node.url) as db:
+    with client_of("0.4.0", tmp_path).Coracle(node.url) as db:
         yield db
 
 
@@ -244,10 +239,10 @@ def test_the_forms_of_0_4_0_stay(db, released):
     assert each_program(check)["same"] >= len(SEEDS) // 5
 
 
-@pytest.mark.parametrize("release", ["0_5_0", "0_6_0", "0_7_0", "0_8_0"])
+@pytest.mark.parametrize("release", [release.version for release in releases_since("0.5.0")])
 def test_the_bytes_of_a_release_stay(node, db, tmp_path, release):
     """Each kind of write stores the same text with both clients, until the older one refuses an instance."""
-    if release == "0_6_0" and pydantic.VERSION.startswith("1.8."):
+    if release == "0.6.0" and pydantic.VERSION.startswith("1.8."):
         pytest.skip("the client of 0.6.0 fails with pydantic 1.8")
 
     def texts(client, generated, name):
@@ -267,7 +262,7 @@ def test_the_bytes_of_a_release_stay(node, db, tmp_path, release):
         with suppress(TypeError, ValueError):
             wanted.extend(texts(old, generated, name))
             result = "same"
-        if (release, name) == ("0_5_0", "m1798") and IS_NEW:
+        if (release, name) == ("0.5.0", "m1798") and IS_NEW:
             # 0.5.0 reads the result of its merge as another member of the union.
             assert comparable(old.collection(name, model=generated.Model).get("a")) != comparable(generated.second)
             wanted.pop()

@@ -1,16 +1,19 @@
 #!/bin/sh
 # Prints where the program of an older version is, which it builds, once, from this repository's history:
 #
-#     old_binary.sh BUILD [COMMIT [optimised]]
+#     old_binary.sh BUILD [RELEASE [optimised]]
 #
-# COMMIT is the first release if it is not given; 69435ae is the second, e6aa1d38 the third, 5e717786 is 0.2.0,
-# 507965b3 is 0.3.0, fbb55ecb is 0.4.0, bbb03b63 is 0.5.0, 3e7bfdd4 is 0.6.0, 9ceb40b8 is 0.7.0, and 235bd976 is 0.8.0.
+# RELEASE is a version of test/releases.txt, or `last`, which is the default. Any other commit can be built too.
 # With `optimised` the program is compiled as a release is, for benchmarks.
 #
 # Everything is made in a folder of its own in BUILD. What is printed while it is built goes to stderr.
 set -eu
 
-commit=${2:-229a7cd16eea11ed7bfa739fa89012bf5a7d0bd5}
+release=${2:-last}
+case $release in
+last | [0-9]*.*) commit=$("$(dirname "$0")/commit_of.sh" "$release") ;;
+*) commit=$release ;;
+esac
 mkdir -p "$1"
 folder=$(cd "$1" && pwd)/old-$commit${3:+-optimised}
 flags=-Og # a third of the time of -O2 -g

@@ -2,12 +2,13 @@
 # Runs the cases that a release had for its clients (test/clients/sdk) twice, side by side: with that release's clients
 # against today's nodes, and with today's clients against that release's nodes.
 #
-#     CORACLE_BIN=BUILD/coracle CORACLE_OLD_BIN=$(old_binary.sh BUILD COMMIT) old_clients.sh COMMIT
+#     CORACLE_BIN=BUILD/coracle CORACLE_OLD_BIN=$(old_binary.sh BUILD VERSION) old_clients.sh VERSION
 #
 # CORACLE_OLD_CASES chooses some of the release's cases, as pytest's -k does.
 set -eu
 
-commit=$1
+version=$1
+commit=$("$(dirname "$0")/commit_of.sh" "$version")
 source=$(cd "$(dirname "$0")/../../.." && pwd)
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
@@ -60,12 +61,12 @@ run_cases() (
 
 status=0
 # One case of 0.5.0 expects a corrected fault: a claim was refused at an accidental match, though another document matched.
-case $commit in
-bbb03b63*) still_right='not test_a_change_stops_and_shows_both_paths' ;;
+case $version in
+0.5.0) still_right='not test_a_change_stops_and_shows_both_paths' ;;
 # One of 0.8.0 expects no hash of dependencies for a read with `expand`, which now has one.
-235bd976*) still_right='not test_what_the_hashes_leave_out' ;;
+0.8.0) still_right='not test_what_the_hashes_leave_out' ;;
 # 0.7.0 has that case too. Another expects no conflict when the schema changes after a transaction has read its own writes.
-9ceb40b8*) still_right='not test_what_the_hashes_leave_out and not test_a_new_schema_changes_omitted_writes' ;;
+0.7.0) still_right='not test_what_the_hashes_leave_out and not test_a_new_schema_changes_omitted_writes' ;;
 *) still_right= ;;
 esac
 run_cases old-clients "$CORACLE_BIN" "$still_right" &
@@ -73,21 +74,23 @@ old_clients=$!
 # One case compares the whole header Prefer of an import's batches, and today's later batches have one more preference.
 run_cases new-clients "$CORACLE_OLD_BIN" 'not test_the_batches_of_an_import_share_a_change_id' || status=1
 wait "$old_clients" || status=1
-echo "The clients of $commit, with today's nodes:"
+echo "The clients of $version, with today's nodes:"
 cat "$folder/old-clients.log"
-echo "Today's clients, with the nodes of $commit:"
+echo "Today's clients, with the nodes of $version:"
 cat "$folder/new-clients.log"
-echo "Today's cases for older releases, with the nodes and the workers of $commit:"
-case $commit in # most of these cases are about what a release lacks
-5e717786*) chosen=released ;;
-507965b3*) chosen=released_and_new ;;
-3e7bfdd4* | 9ceb40b8* | 235bd976*) chosen=released_and_new_workers ;;
-*) chosen='released_and_new_workers or released_nodes_take_no_overlay' ;;
+echo "Today's cases for older releases, with the nodes and the workers of $version:"
+case $version in # most of these cases are about what a release lacks
+0.2.0) chosen=released ;;
+0.3.0) chosen=released_and_new ;;
+0.4.0 | 0.5.0) chosen='released_and_new_workers or released_nodes_take_no_overlay' ;;
+*) chosen=released_and_new_workers ;;
 esac
 CORACLE_OLD_TREE=$folder/old-clients CORACLE_BIN=$CORACLE_OLD_BIN "${CORACLE_PYTHON:-python3}" -B -m pytest -q \
   -p no:cacheprovider "$source/test/clients/sdk" -k "$chosen" || status=1
-case $commit in bbb03b63* | 3e7bfdd4* | 9ceb40b8* | 235bd976*)
-  echo "Strict schemas, with the clients of $commit:"
+case $version in
+0.[234].0) ;;
+*)
+  echo "Strict schemas, with the clients of $version:"
   export CORACLE_OLD_TREE="$folder/old-clients"
   node --test "$source/test/clients/api/strict.test.js" || status=1
   "${CORACLE_PYTHON:-python3}" -B -m pytest -q -p no:cacheprovider \

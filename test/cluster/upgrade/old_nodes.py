@@ -1,7 +1,7 @@
 """Nodes of an older version and of this one in one cluster, as while it is upgraded, and when the upgrade is
 undone. Not a test_*.py, since it takes the older program: `make test-clients` builds that, and runs this. By hand:
 
-    export CORACLE_BIN=BUILD/coracle CORACLE_OLD_BIN=$(test/cluster/upgrade/old_binary.sh BUILD)
+    export CORACLE_BIN=BUILD/coracle CORACLE_OLD_BIN=$(test/cluster/upgrade/old_binary.sh BUILD 0.1.0-build1)
     python3 -B -m pytest test/cluster/upgrade/old_nodes.py"""
 
 import itertools

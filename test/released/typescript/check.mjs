@@ -14,7 +14,6 @@
 //  - An overload, but only of a method that has several: with a second one, the parameters of a stub lose their types.
 //    Keep the last overload last, since ReturnType and Parameters use it. The new one must take the same type arguments
 //    as the others, and their stubs must fit it. `collection` in coracle.d.ts shows how; a new method is simpler.
-// After a release, add its commit to ../releases.txt.
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';

@@ -1,0 +1,33 @@
+"""The releases of test/releases.txt, the oldest first."""
+
+from pathlib import Path
+from typing import NamedTuple
+
+LIST = Path(__file__).resolve().parents[1] / "releases.txt"
+
+
+class Release(NamedTuple):
+    version: str
+    protocol: int
+    commit: str
+
+
+def read_releases() -> list[Release]:
+    rows = [line.split() for line in LIST.read_text().splitlines() if line and not line.startswith("#")]
+    return [Release(version, int(protocol), commit) for version, protocol, commit in rows]
+
+
+RELEASES = read_releases()
+LAST_RELEASE = RELEASES[-1]
+
+
+def release_of(version: str) -> Release:
+    for release in RELEASES:
+        if release.version == version:
+            return release
+    raise LookupError(f"{LIST} has no release {version}")
+
+
+def releases_since(version: str) -> list[Release]:
+    """Returns that release and all later ones."""
+    return RELEASES[RELEASES.index(release_of(version)):]
