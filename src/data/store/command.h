@@ -158,7 +158,7 @@ enum {
   X(MORE_INDEXES, 19, LAYOUT_PREFIX, PROTOCOL_MORE_INDEXES, "more-indexes")                                  \
   X(DECLARE_CASELESS_ORDER, 20, LAYOUT_INDEX, PROTOCOL_CASELESS_ORDER, "declare-caseless-order")             \
   X(DECLARE_SEARCH, 21, LAYOUT_SETTING, PROTOCOL_SEARCH, "declare-search")                                   \
-  X(REMOVE_SEARCH, 22, LAYOUT_SETTING, PROTOCOL_SEARCH, "remove-search")                                   \
+  X(REMOVE_SEARCH, 22, LAYOUT_SETTING, PROTOCOL_SEARCH, "remove-search")                                     \
   X(LARGE_TRANSACTION, 23, LAYOUT_OPERATIONS, PROTOCOL_LARGE_TRANSACTIONS, "large-transaction")              \
   X(MARK, 24, LAYOUT_MARK, PROTOCOL_TERM_MARKS, "mark")                                                      \
   X(RAISE_COUNTER, 25, LAYOUT_COUNTER, PROTOCOL_SERIAL_IDS, "raise-counter")                                 \
@@ -323,6 +323,7 @@ bool collection_name_is_valid(struct slice);
  * name of its collection. */
 #define COUNTERS_COLLECTION "~counters"
 #define REFERENCES_COLLECTION "~references"
+#define RENAMES_COLLECTION "~renames"
 #define SCHEMAS_COLLECTION "~schemas"
 #define SEARCHES_COLLECTION "~searches"
 #define TOKENS_COLLECTION "~tokens"

@@ -21,21 +21,10 @@ uint64_t store_counter(const struct store *store, struct slice collection) {
 
 static void write_if_greater(struct store *store, struct slice collection, struct slice digits,
                              uint64_t revision, bool creates) {
-  const struct slice counters = slice_of(COUNTERS_COLLECTION);
-  const uint64_t hash = table_hash(&store->table, counters, collection);
-  struct store_record *old = store_find(store, hash, counters, collection);
+  const struct store_record *old = store_get(store, slice_of(COUNTERS_COLLECTION), collection);
   if (old == NULL && !creates) return;
   if (old != NULL && serial_number(digits) <= serial_number(store_record_body(old))) return;
-
-  struct store_record *counter = record_new(counters.n, collection.n, digits.n, false);
-  counter->revision = revision;
-  memcpy(counter->data, counters.at, counters.n);
-  memcpy(counter->data + counters.n, collection.at, collection.n);
-  memcpy(counter->data + counters.n + collection.n, digits.at, digits.n);
-  if (old == NULL)
-    store_insert(store, hash, counter);
-  else
-    store_replace(store, hash, old, counter);
+  store_put_hidden(store, slice_of(COUNTERS_COLLECTION), collection, digits, revision);
 }
 
 void counters_raise(struct store *store, struct slice collection, uint64_t value, uint64_t revision) {

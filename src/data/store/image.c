@@ -62,6 +62,7 @@ static bool has_extended_table(const struct store_view *view) {
 }
 
 static uint32_t version_for(const struct store_view *view) {
+  if (store_view_count(view, slice_of(RENAMES_COLLECTION)) > 0) return IMAGE_VERSION_RENAMES;
   if (store_view_count(view, slice_of(COUNTERS_COLLECTION)) > 0 ||
       store_view_count(view, slice_of(REFERENCES_COLLECTION)) > 0 || has_extended_table(view))
     return IMAGE_VERSION_RELATIONS;
@@ -264,7 +265,7 @@ static int read_header(struct image_decoder *d) {
   d->keys = get_u32(&r);
   d->rest_bytes = get_u32(&r);
   /* Each version has the features of those before it. An unknown version has none. */
-  d->has_unique = version >= IMAGE_VERSION_UNIQUE && version <= IMAGE_VERSION_RELATIONS;
+  d->has_unique = version >= IMAGE_VERSION_UNIQUE && version <= IMAGE_VERSION_RENAMES;
   d->has_protocol = version == IMAGE_VERSION_PROTOCOL || d->has_unique;
   d->has_tokens = version == IMAGE_VERSION_TOKENS || d->has_protocol;
   d->has_clock = version == IMAGE_VERSION_EXPIRY || d->has_tokens;
@@ -336,8 +337,9 @@ static int end_record(struct image_decoder *d) {
       (d->has_protocol && slice_is(collection, SCHEMAS_COLLECTION)) ||
       (d->version >= IMAGE_VERSION_MORE_INDEXES && slice_is(collection, SEARCHES_COLLECTION)) ||
       (d->version >= IMAGE_VERSION_RELATIONS &&
-       (slice_is(collection, COUNTERS_COLLECTION) || slice_is(collection, REFERENCES_COLLECTION)));
-  /* The id of a declaration or of a counter is the name of its collection. */
+       (slice_is(collection, COUNTERS_COLLECTION) || slice_is(collection, REFERENCES_COLLECTION))) ||
+      (d->version >= IMAGE_VERSION_RENAMES && slice_is(collection, RENAMES_COLLECTION));
+  /* The id of a declaration, a counter or a list of renames is the name of its collection. */
   if ((!is_token && !collection_name_is_valid(is_setting ? id : collection)) || !document_id_is_valid(id))
     return CORACLE_EMALFORMED;
   if (d->record->expires && store_record_expires_ms(d->record) == 0) return CORACLE_EMALFORMED;

@@ -7,7 +7,8 @@
  *
  *   offset  bytes
  *   0       4      "CRCI"
- *   4       4      version of the format: 10 with a counter, a reference or an extended table; else
+ *   4       4      version of the format: 11 with a list of renames; else
+ *                  10 with a counter, a reference or an extended table; else
  *                  9 with marks; else 8 from protocol version 12 on; else 7 with
  *                  unique indexes; else 6 with a raised protocol version; else 5 with tokens; else 4 with a
  *                  clock; else 3 with indexes; else 2
@@ -62,7 +63,8 @@
  *
  * Schemas, search declarations and tokens are documents (store/command.h). An image with a schema has a
  * protocol version of at least PROTOCOL_SCHEMAS. Search declarations, and the higher limits on indexes, need
- * version 8. Counters and references are documents too, and need version 10.
+ * version 8. Counters and references are documents too, and need version 10. Lists of renames
+ * (store/renames.h) need version 11.
  * A node refuses a version, of the format or of the protocol, that it does not know.
  *
  * There is no checksum at the end. The state hash is the sum of the hashes of exactly these parts, so it
@@ -83,6 +85,7 @@ enum {
   IMAGE_VERSION_MORE_INDEXES = 8,
   IMAGE_VERSION_MARKS = 9,
   IMAGE_VERSION_RELATIONS = 10,
+  IMAGE_VERSION_RENAMES = 11,
   IMAGE_HEADER_BYTES = 64,
   IMAGE_KEY_BYTES = 60,
   IMAGE_RECORD_BYTES = 15,                /* of a document, beside its collection, id and body */

@@ -5,6 +5,7 @@
  *   keys.c          idempotency keys, and the outcomes of their commands
  *   deletions.c     recent deletions, for clients that follow changes
  *   old_names.c     recently removed and renamed fields, for requests that ran meanwhile
+ *   renames.c       the part of them that images hold
  *   marks.c         the marks of terms, which tell two histories apart
  *   counters.c      the counters of serial ids
  *   store.c         the documents: records, changes, reading, dropping
@@ -643,6 +644,9 @@ void store_insert(struct store *, uint64_t hash, struct store_record *);
 /* Puts a record in the place of one with the same (collection, id); takes over the reference. */
 void store_replace(struct store *, uint64_t hash, struct store_record *old, struct store_record *record);
 void store_remove(struct store *, uint64_t hash, struct store_record *);
+/* Creates or replaces a document that the store keeps by itself in a hidden collection. */
+void store_put_hidden(struct store *, struct slice collection, struct slice id, struct slice body,
+                      uint64_t revision);
 /* False: the collection has no documents. */
 bool store_drop(struct store *, struct slice collection);
 /* The number of records before the hidden collections. */

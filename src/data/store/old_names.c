@@ -2,6 +2,7 @@
 
 #include "schema/extensions.h"
 #include "store/internal.h"
+#include "store/renames.h"
 
 struct remembered_name {
   uint64_t hash;     /* of the collection and the name; it stands for the name, which may be long */
@@ -46,18 +47,30 @@ static void remember(struct store *store, struct slice collection, struct slice 
   bytes_close(&name);
 }
 
+/* The keywords stay in later versions of the schema, but only their first version removes a field. */
+static void list_newly_old_names(const struct store *store, struct slice collection, struct slice text,
+                                 struct quoted_names *names) {
+  list_old_names(text, names);
+  const struct store_record *previous = store_schema(store, collection);
+  if (names->n == 0 || previous == NULL) return;
+
+  struct quoted_names before;
+  size_t kept_n = 0;
+  list_old_names(store_record_body(previous), &before);
+  for (size_t i = 0; i < names->n; i++)
+    if (!has_name(&before, names->at[i])) names->at[kept_n++] = names->at[i];
+  names->n = kept_n;
+}
+
 void old_names_note_schema(struct store *store, struct slice collection, struct slice text,
                            uint64_t revision) {
-  struct quoted_names now, before;
-  list_old_names(text, &now);
-  if (now.n == 0) return;
-  /* The keywords stay in later versions of the schema, but only their first version removes a field. */
-  const struct store_record *previous = store_schema(store, collection);
-  list_old_names(previous != NULL ? store_record_body(previous) : (struct slice){0}, &before);
-  for (size_t i = 0; i < now.n; i++) {
-    if (has_name(&before, now.at[i])) continue;
+  struct quoted_names names;
+  list_newly_old_names(store, collection, text, &names);
+  renames_note_schema(store, collection, text.n == 0, &names, revision);
+
+  for (size_t i = 0; i < names.n; i++) {
     if (store->old_names.table.n == STORE_OLD_NAMES_MAX) old_names_forget(&store->old_names, revision);
-    remember(store, collection, now.at[i], revision);
+    remember(store, collection, names.at[i], revision);
   }
 }
 
@@ -71,17 +84,28 @@ bool store_may_have_old_names_after(const struct store *store, uint64_t revision
   return store->old_names.latest > revision;
 }
 
-bool store_knows_old_names_after(const struct store *store, struct slice collection, uint64_t revision) {
-  if (store->old_names.since <= revision) return true;
+bool store_has_gap_in_old_names(const struct store *store, struct slice collection, uint64_t revision) {
+  if (store->old_names.since <= revision) return false;
   const struct store_record *schema = store_schema(store, collection);
-  return schema == NULL || schema->revision <= revision;
+  return schema != NULL && schema->revision > revision;
+}
+
+uint64_t store_old_names_of_collection_since(const struct store *store, struct slice collection) {
+  return smaller_of(store->old_names.since, renames_since(store, collection));
+}
+
+bool store_knows_old_names_after(const struct store *store, struct slice collection, uint64_t revision) {
+  return !store_has_gap_in_old_names(store, collection, revision) ||
+         renames_since(store, collection) <= revision;
 }
 
 bool store_has_old_name_after(const struct store *store, struct slice collection, struct slice name,
                               uint64_t revision) {
   const struct remembered_name *entry =
       hash_table_find(&store->old_names.table, hash_of(store, collection, name), LAYOUT);
-  return entry != NULL && entry->revision > revision;
+  if (entry != NULL && entry->revision > revision) return true;
+  return store_has_gap_in_old_names(store, collection, revision) &&
+         renames_have_name_after(store, collection, name, revision);
 }
 
 bool store_next_collection_with_old_name(const struct store *store, uint64_t revision, size_t *position,

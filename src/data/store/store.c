@@ -311,6 +311,23 @@ void store_remove(struct store *store, uint64_t hash, struct store_record *old) 
   record_tree_remove(&store->index, old);
 }
 
+void store_put_hidden(struct store *store, struct slice collection, struct slice id, struct slice body,
+                      uint64_t revision) {
+  assert(collection_is_hidden(collection)); /* so no unique index has to accept it */
+  struct store_record *record = record_new(collection.n, id.n, body.n, false);
+  record->revision = revision;
+  memcpy(record->data, collection.at, collection.n);
+  memcpy(record->data + collection.n, id.at, id.n);
+  memcpy(record->data + collection.n + id.n, body.at, body.n);
+
+  const uint64_t hash = table_hash(&store->table, collection, id);
+  struct store_record *old = store_find(store, hash, collection, id);
+  if (old == NULL)
+    store_insert(store, hash, record);
+  else
+    store_replace(store, hash, old, record);
+}
+
 uint64_t store_collection_bytes(const struct store *store, struct slice collection) {
   const struct store_record *entry = record_tree_find(&store->collections, collection, (struct slice){0});
   return entry != NULL ? totals_of(entry).bytes : 0;

@@ -117,7 +117,8 @@ bool feed_keeps_its_names(const struct exchange *x, struct slice followed, uint6
       return false;
   /* That memory may have a gap. */
   for (struct strict_collections c = collections_of(followed); next_collection(&c, x);)
-    if (!store_knows_old_names_after(store, c.name, since))
-      return query_keeps_its_names(x, c.name, query, since, error);
+    if (store_has_gap_in_old_names(store, c.name, since) &&
+        !query_keeps_its_names(x, c.name, query, since, error))
+      return false;
   return true;
 }

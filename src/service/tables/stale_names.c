@@ -21,6 +21,12 @@ uint64_t known_names_index(const struct exchange *x, uint64_t since) {
   return since > known_since ? since : known_since;
 }
 
+void names_skip_unknown_time(struct exchange *x) {
+  if (x->call->fields_since == 0) return;
+  const uint64_t known_since = store_old_names_of_collection_since(replica_store(x->replica), x->collection);
+  if (x->call->fields_since < known_since) x->call->fields_since = known_since;
+}
+
 static const struct store *store_of(const struct name_check *c) {
   return replica_store(c->x->replica);
 }

@@ -17,6 +17,9 @@ uint64_t names_index_of(const struct exchange *, uint64_t arrival_index);
 /* Leaves out the time before the node's snapshot, for which it cannot vouch. This is for the requests of
  * feeds and live lists, which may go on for months, and must outlive a restart. */
 uint64_t known_names_index(const struct exchange *, uint64_t since);
+/* Makes the request's fields-since leave out the time for which the node cannot vouch in x->collection. This
+ * is for claims: a worker must take its next job after a restart. */
+void names_skip_unknown_time(struct exchange *);
 
 /* Checks the filter, the order, the searched fields and the selected ones. */
 bool query_keeps_its_names(const struct exchange *, struct slice collection, const struct query *,

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from changing_table import BREAKING, CHANGES, change_schema, create, declare, rows
+from changing_table import BREAKING, CHANGES, HARMLESS, change_schema, create, declare, rows, table
 from client import DEADLINE_S, wait_until
 from cluster import Cluster
 from commands.test_bulk_commands import Proxy, ask, stored
@@ -209,12 +209,16 @@ def test_a_swap_while_an_import_first_reads_its_pipe(node: Node, is_late: bool, 
     assert not is_late or names_the_field(errors), errors
 
 
-def test_a_node_that_has_forgotten_serves_only_whole_reads(make_cluster: Callable[..., Cluster]) -> None:
-    """After a start from a snapshot, a node cannot tell what an earlier change of the schema has done."""
+@pytest.mark.parametrize("change", ["filling", "replacement", "new_field", "swap", "too_many"])
+def test_a_snapshot_tells_what_was_renamed(make_cluster: Callable[..., Cluster], change: str) -> None:
+    """A snapshot has only a table's last 64 old names. If the node cannot tell, it serves whole reads and claims."""
     node = make_cluster(1, ["--expect", "1", "--compact-bytes", "4096"]).start().wait_leader()
     create(node, "items", rows(2))
     began = Database(node).having("Prefer", f"fields-since={node.view()['commit']}")
-    change_schema(node, "items", "filling")
+    if change == "too_many":
+        declare(node, "items", table() | {"x-removed": [f"gone{n}" for n in range(65)]})
+    else:
+        change_schema(node, "items", change)
     changed = node.view()["commit"]
 
     def has_later_snapshot() -> bool:
@@ -223,8 +227,10 @@ def test_a_node_that_has_forgotten_serves_only_whole_reads(make_cluster: Callabl
 
     wait_until("a snapshot", has_later_snapshot)
     restart(node)
-    assert began.count("items", "keep:eq=true") == 1
-    feed = node.request("GET", "/v1/changes?collection=items&keep:eq=true&since=0", None, began.headers)
-    assert [change["id"] for change in feed.json()["changes"] if "document" in change] == ["d00001"]
-    assert began.send("GET", "items?keep:eq=true&after=d00000").code == "schema_replaced"
-    assert began.delete("items?keep:eq=true&limit=all").code == "schema_replaced"
+    if change not in BREAKING:
+        assert began.count("items", "keep:eq=true") == 1
+        feed = node.request("GET", "/v1/changes?collection=items&keep:eq=true&since=0", None, began.headers)
+        assert [change["id"] for change in feed.json()["changes"] if "document" in change] == ["d00001"]
+    assert began.delete("items?keep:eq=true&text:eq=none&limit=1").status == (409 if change in BREAKING else 200)
+    for answer in began.send("GET", "items?keep:eq=true&after=d00000"), began.delete("items?keep:eq=true&limit=all"):
+        assert answer.status == 200 if change in HARMLESS else answer.code == "schema_replaced", answer
