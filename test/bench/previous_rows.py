@@ -155,6 +155,18 @@ def load_relations(nodes: Nodes) -> None:
     nodes.wait_indexes()
 
 
+def write_visits(path: Path, visits: int) -> None:
+    rows = ({"id": n, "n": n * 7 % 1000, "page": f"/products/{n * 31 % 9973}"} for n in range(1, visits + 1))
+    path.write_text("".join(json.dumps(row, separators=(",", ":")) + "\n" for row in rows))
+
+
+def load_serial_table(nodes: Nodes) -> None:
+    fields = {"id": {"type": "integer", "x-serial": True}, "n": {"type": "integer"}, "page": {"type": "string"}}
+    ask(nodes.leader, "PUT", f"{VISITS}/schema/current?table=true", {"properties": fields})
+    nodes.load("visits", write_visits, nodes.documents)
+    nodes.wait_indexes()
+
+
 def load_posts(nodes: Nodes) -> None:
     nodes.load("posts", write_posts, nodes.documents // 100)
     nodes.declare(POSTS, "likedBy")
@@ -297,6 +309,15 @@ def export(nodes: Nodes, _: range) -> object:
     return answer.body
 
 
+def export_visits(query: str, share: float = 1) -> Callable[[Nodes, range], None]:
+    """The responses are not compared, since older releases have the order of text."""
+    def work(nodes: Nodes, _: range) -> None:
+        answer = nodes.leader.get(f"{VISITS}?{query}", headers={"Accept": NDJSON})
+        if answer.status != 200 or answer.body.count(b"\n") < 0.9 * share * nodes.documents:
+            raise Failure(f"the export is incomplete: {answer}")
+    return work
+
+
 def import_and_drop(nodes: Nodes, _: range) -> None:
     nodes.load("copies", orders.write_orders, nodes.documents)
     ask(nodes.leader, "DELETE", "/v1/collections/copies")
@@ -345,6 +366,7 @@ LIKED, SEARCHED = Data(load_posts), Data(load_texts, since=(0, 4))
 SCANNED, WIDE = orders_with(), Data(lambda nodes: nodes.load("readings", write_readings, nodes.documents))
 TABLE = Data(load_table, since=(0, 7))
 RELATED, WITH_USER = Data(load_relations, since=(0, 8)), quote('{"buyer":{"one":"users","by":"user"}}')
+SERIAL = Data(load_serial_table, since=(0, 8))
 
 ROWS = [
     Row("memory of documents", PLAIN),
@@ -373,6 +395,7 @@ ROWS = [
     Row("write with a reference", RELATED, send(put), 300),
     Row("insert with a serial id", RELATED, send(lambda n, _: Request("POST", VISITS, {"n": n})), 500),
     Row("page with a join", RELATED, page(lambda n: f"after=o{n % 100:07}&join={WITH_USER}", '"buyer"'), 300),
+    Row("export of a serial table", SERIAL, export_visits("")),
     Row("memory with indexes", INDEXED),
     Row("page of a compound index", INDEXED, page(lambda n: f"user:eq=u{n % USERS}&sort=-created"), 500),
     Row("page of two indexes", INDEXED, page(lambda n: f"status:eq={orders.STATUSES[n % 7]}&sort=-created"), 300),

@@ -18,6 +18,7 @@
 #include "reads/shapes.h"
 #include "relation/run.h"
 #include "transfer/bulk.h"
+#include "transfer/serial_walk.h"
 
 static enum api_action begin_selection_page(struct exchange *, const struct list_parameters *);
 static enum api_action begin_groups(struct exchange *, const struct list_parameters *);
@@ -102,23 +103,35 @@ static enum api_action begin_serial_list(struct exchange *x) {
   if (list_parameters_of(x) == NULL && !select_plain_page(x)) return API_RESPONDED;
   struct list_parameters *listing = ensure_list_parameters(x);
   struct error error;
-  if (!serial_order_set(&listing->selection, &error)) return respond_error(&x->response, &error);
+  if (!serial_order_set(x, x->collection, &listing->selection, &error))
+    return respond_error(&x->response, &error);
   return begin_selection(x, listing);
 }
 
-/* An NDJSON export keeps the order of text, in which programs continue it with `after`. So a program that
- * archives a part and then deletes with the same limit would delete other documents. */
+/* A whole table needs no scan, and so neither the index on id nor memory for sorting. */
+static enum api_action begin_serial_export(struct exchange *x) {
+  const bool is_whole =
+      list_parameters_of(x) == NULL && !parameter_is_given(x, "limit") && parameter_text(x, "after").n == 0;
+  if (is_whole && serial_walk_is_possible(replica_store(x->replica), x->collection))
+    return serial_table_export(x);
+  return begin_serial_list(x);
+}
+
+/* Until an upgrade is finished, an NDJSON export keeps the order of text. So a program that archives a part
+ * and then deletes with the same limit would delete other documents. */
 static void warn_of_limited_export(struct exchange *x) {
   if (!parameter_is_given(x, "limit")) return;
   response_add_warning(x->call,
                        slice_of("This NDJSON export takes its serial ids in the order of text: 10 comes "
                                 "before 2. A delete or patch with the same limit takes other documents. "
-                                "Choose a range of ids with a filter instead of a limit."));
+                                "Choose a range of ids with a filter instead of a limit, or run 'coracle "
+                                "upgrade --finish'."));
 }
 
 enum api_action collection_get(struct exchange *x) {
   if (serial_order_applies(x, x->collection)) {
     if (x->media != MEDIA_NDJSON) return begin_serial_list(x);
+    if (serial_order_covers_ndjson(x)) return begin_serial_export(x);
     warn_of_limited_export(x);
   }
   const struct list_parameters *listing = list_parameters_of(x);

@@ -330,7 +330,7 @@ bool named_read_parse(struct named_read *read, const struct exchange *x, struct 
     is_valid = parse_as_get(read, x, &p, budget, error);
     if (is_valid) is_valid = expansions_check_access(read->listing->expansions, x, error);
     if (is_valid && read->id.at == NULL && serial_order_applies(x, read->collection))
-      is_valid = serial_order_set(&read->listing->selection, error);
+      is_valid = serial_order_set(x, read->collection, &read->listing->selection, error);
     if (is_valid && read->listing->relations != NULL) is_valid = check_related_read(read, x, error);
     if (is_valid && read->has_content_etag) is_valid = check_content_read(read, error);
   }

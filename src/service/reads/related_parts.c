@@ -74,7 +74,8 @@ static enum schema_result bind_part(struct part *part, struct binding **binding,
   const struct slice collection = part_collection(part);
   const bool has_order = !part->is_has && (part->kind == PART_MANY || part->kind == PART_FIRST);
   if (!require_known_collection(replica_store(x->replica), part, error)) return SCHEMA_INVALID;
-  if (has_order && serial_order_applies(x, collection) && !serial_order_set(part->selection, error))
+  if (has_order && serial_order_applies(x, collection) &&
+      !serial_order_set(x, collection, part->selection, error))
     return SCHEMA_INVALID;
   /* All other referring fields are in a filter, and are checked with it. */
   if (part->kind == PART_ONE && !part->is_has &&

@@ -1,14 +1,29 @@
-/* Without a sort order, the pages of a serial table are sorted by id. So are its CSV exports, and changes by
- * filter that have a limit. The store's own order is that of text, in which 10 comes before 2. */
+/* Without a sort order, the pages of a serial table are sorted by id. So are its exports, and changes by
+ * filter that have a limit. The store's own order is that of text, in which 10 comes before 2.
+ *
+ * A serial table may have kept documents whose ids are strings. They follow the numbers. */
 #ifndef CORACLE_READS_SERIAL_ORDER_H
 #define CORACLE_READS_SERIAL_ORDER_H
 
+#include "query/scan.h"
 #include "reads/list_parameters.h"
 
 /* Returns true if this node's store has the collection as a serial table. */
 bool serial_order_applies(const struct exchange *, struct slice collection);
+/* Returns true if NDJSON exports have that order too. Older nodes export in the order of text, and an export
+ * may continue at another node. So all nodes change together, when the cluster's protocol version rises. */
+bool serial_order_covers_ndjson(const struct exchange *);
+/* Returns true if the document has its id as a JSON number. */
+bool serial_order_id_is_number(const struct store_record *, size_t *budget);
+
 /* Gives a parsed page sort=id, unless it has an order already, or is grouped. Call it before the page is
  * bound. The cursor may also be a plain id, as in other collections. */
-bool serial_order_set(struct selection *, struct error *);
+bool serial_order_set(const struct exchange *, struct slice collection, struct selection *, struct error *);
+
+/* An export in serial order sorts a limited number of documents at a time, so it can have any size. The first
+ * function gives goal.first for its scan, and the second replaces scan_next(). Both also take other
+ * selections. */
+uint64_t serial_order_first_goal(const struct selection *);
+enum scan_result serial_order_scan_next(struct scan *, size_t *budget);
 
 #endif

@@ -8,6 +8,8 @@
 
 /* Exports up to `limit` documents of x->collection as NDJSON, starting after the id in ?after=. */
 enum api_action collection_export(struct exchange *, uint64_t limit);
+/* Exports all of x->collection as NDJSON, in the order of transfer/serial_walk.h, which must be possible. */
+enum api_action serial_table_export(struct exchange *);
 /* Exports the selected documents as NDJSON or as CSV. The selection must outlive the request. */
 enum api_action export_selection_as_ndjson(struct exchange *, const struct selection *);
 enum api_action csv_export(struct exchange *, const struct selection *);

@@ -15,6 +15,7 @@
 #include "query/scan.h"
 #include "reads/related.h"
 #include "reads/search_wait.h"
+#include "reads/serial_order.h"
 #include "reads/shapes.h"
 #include "transfer/bulk.h"
 
@@ -284,16 +285,6 @@ static void sort_step(struct csv_export *e, size_t *budget) {
     e->stage = s->query.fields.n > 0 ? CSV_WRITES : CSV_COLLECTS;
 }
 
-/* A scan in serial order sorts PLAN_PASS_MAX documents at a time, so such an export can have any size. */
-static enum scan_result next_match(struct scan *scan, size_t *budget) {
-  const enum scan_result matching = scan_next(scan, budget);
-  const struct scan_report *report = &scan->report;
-  if (matching != SCAN_END || !report->selection->has_serial_order || report->given < report->goal.first)
-    return matching;
-  scan_want_more(scan, PLAN_PASS_MAX);
-  return SCAN_MORE;
-}
-
 /* Looks for the next document of this pass, or ends the pass. */
 static void next_document(struct csv_export *e, size_t *budget) {
   const struct selection *s = e->selection;
@@ -302,7 +293,7 @@ static void next_document(struct csv_export *e, size_t *budget) {
   const bool wants_more = e->passed < s->offset || e->passed - s->offset < s->limit;
   enum scan_result matching = SCAN_END;
   if (wants_more && e->sorted == NULL)
-    matching = next_match(scan, budget);
+    matching = serial_order_scan_next(scan, budget);
   else if (wants_more && e->passed < e->sorted_n)
     matching = SCAN_MATCH;
   if (matching == SCAN_END) {
@@ -420,10 +411,8 @@ enum api_action csv_export(struct exchange *x, const struct selection *s) {
     e->stage = CSV_COLLECTS;
   for (size_t i = 0; i < s->query.fields.n; i++) add_field(e, &s->query.fields.paths[i]);
 
-  const uint64_t wanted = s->limit < UINT64_MAX - s->offset ? s->offset + s->limit : UINT64_MAX;
-  struct scan_goal goal = {.first = wanted};
-  if (is_sorted) goal.first = smaller_of(wanted, SELECTION_SORTED_MAX + 1);
-  if (s->has_serial_order) goal.first = smaller_of(wanted, PLAN_PASS_MAX);
+  struct scan_goal goal = {.first = serial_order_first_goal(s)};
+  if (is_sorted) goal.first = smaller_of(goal.first, SELECTION_SORTED_MAX + 1);
   for (size_t i = 0; i < 2; i++) scan_open(&e->scans[i], replica_store(x->replica), x->collection, s, &goal);
   related_begin(list_parameters_of(x), x, e->scans[0].report.view, NULL);
   job_borrow_view(x, e->scans[0].report.view); /* the other one keeps the same memory */

@@ -19,10 +19,12 @@
 #include "query/scan.h"
 #include "reads/related.h"
 #include "reads/search_wait.h"
+#include "reads/serial_order.h"
 #include "reads/shapes.h"
 #include "store/unique.h"
 #include "transfer/backup.h"
 #include "transfer/bulk.h"
+#include "transfer/serial_walk.h"
 
 enum {
   NEXT_DOCUMENT_UNITS = 256,                  /* cost of finding the next document */
@@ -35,11 +37,13 @@ struct export {
   struct job job;
   struct store_view *view;           /* owned */
   struct grant *grant;               /* owned: a reference */
-  const struct store_record *record; /* the document that is being sent; the view's; NULL: that was all */
+  const struct store_record *record; /* the document that is being sent; the view's; or NULL */
   struct store_record *const *run;   /* the next ones; the view's */
   size_t run_n;                      /* number of them */
   size_t offset;                     /* bytes of the document that were written */
   uint64_t left;                     /* documents that may still come, with this one */
+  struct serial_walk walk;           /* of a serial table, in the place of `run` */
+  bool has_serial_order;
 
   /* Of a backup. */
   bool is_backup;
@@ -144,7 +148,8 @@ static void append_some(struct export *e, size_t room, struct bytes *out) {
   else
     bytes_append_string(out, "\n");
   e->left--;
-  const struct store_record *next = e->left > 0 ? take_next(e) : NULL;
+  /* A walk may need a long search for the next document, so that is a step of its own. */
+  const struct store_record *next = e->left > 0 && !e->has_serial_order ? take_next(e) : NULL;
   if (next != NULL && !e->is_backup && !slice_equal(store_record_collection(next), collection)) next = NULL;
   begin_document(e, next);
 }
@@ -266,7 +271,7 @@ static void record_backup(const struct exchange *x, uint64_t wall_ms) {
 
 static bool is_exhausted(const struct export *e) {
   return e->schema == NULL && e->search == NULL && !has_tokens_left(e) && e->counter == NULL &&
-         e->references == NULL && e->record == NULL;
+         e->references == NULL && e->record == NULL && e->walk.left == 0;
 }
 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
@@ -279,6 +284,11 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   }
   const uint64_t left_before = e->left;
   while (!is_exhausted(e) && *budget > 0 && out->n + text.n < API_STREAM_BYTES) {
+    if (e->record == NULL && e->has_serial_order) {
+      begin_document(e, serial_walk_next(&e->walk, budget));
+      if (e->record == NULL) break;
+    }
+
     const size_t before = text.n;
     /* Tokens come before documents, so that a restore can close the cluster before it stores any. */
     if (e->schema != NULL)
@@ -345,6 +355,14 @@ enum api_action collection_export(struct exchange *x, uint64_t limit) {
   if (e == NULL) return API_RESPONDED;
   e->left = limit;
   begin_document(e, store_view_after(e->view, x->collection, parameter_text(x, "after")));
+  return job_begin(x, &e->job, &export_type);
+}
+
+enum api_action serial_table_export(struct exchange *x) {
+  struct export *e = begin(x, false);
+  if (e == NULL) return API_RESPONDED;
+  e->has_serial_order = true;
+  serial_walk_open(&e->walk, e->view, x->collection);
   return job_begin(x, &e->job, &export_type);
 }
 
@@ -481,7 +499,7 @@ struct selected_export {
 /* Finds the next document, and writes it into the line. False: the budget is used up. */
 static bool fill_line(struct selected_export *e, uint64_t clock_ms, size_t *budget) {
   while (!e->row.has_begun) {
-    const enum scan_result matching = e->left > 0 ? scan_next(&e->scan, budget) : SCAN_END;
+    const enum scan_result matching = e->left > 0 ? serial_order_scan_next(&e->scan, budget) : SCAN_END;
     e->is_over = matching == SCAN_END;
     if (matching != SCAN_MATCH) return e->is_over;
     if (e->skipped == 0) break;
@@ -557,8 +575,7 @@ enum api_action export_selection_as_ndjson(struct exchange *x, const struct sele
   }
   struct selected_export *e = memory_zalloc(sizeof *e);
   write_head(x, s, &e->head);
-  const uint64_t room = UINT64_MAX - s->offset;
-  const struct scan_goal goal = {.first = s->limit < room ? s->offset + s->limit : UINT64_MAX};
+  const struct scan_goal goal = {.first = serial_order_first_goal(s)};
   e->skipped = s->offset;
   e->left = s->limit;
   scan_open(&e->scan, replica_store(x->replica), x->collection, s, &goal);

@@ -767,7 +767,7 @@ static bool keeps_its_names(const struct exchange *x, struct change *c, struct e
 static bool choose_order(struct exchange *x, const struct change *c, struct error *error) {
   if (c->limit == UINT64_MAX || c->was_bound_again) return true;
   return !serial_order_applies(x, slice_of_bytes(&c->collection)) ||
-         serial_order_set(&ensure_list_parameters(x)->selection, error);
+         serial_order_set(x, slice_of_bytes(&c->collection), &ensure_list_parameters(x)->selection, error);
 }
 
 /* A claim has made no read, so a new leader may not have applied a strict schema that is in force. */
@@ -974,6 +974,7 @@ enum api_action filtered_write(struct exchange *x) {
   if (!is_delete(c)) c->lasts_ms = parameter_ttl_ms(x);
   c->limit = limit;
   c->is_claim = claims;
+  if (claims) names_skip_unknown_time(x);
   c->names_index = names_index_of(x, replica_last_proposal(x->replica));
   c->deletion.allows_parts = is_delete(c) && parameter_equals(x, "atomic", "false");
   c->deletion.is_dry_run = is_delete(c) && parameter_equals(x, "dry_run", "true");

@@ -5,13 +5,14 @@
 #include "client/survey.h"
 #include "cmd/commands.h"
 #include "coracle/version.h"
+#include "requests/command.h"
+#include "requests/output.h"
 
 #include <inttypes.h>
-#include <jansson.h>
 #include <stdio.h>
 #include <string.h>
 
-enum { RETRY_TOTAL_MS = 30000 };
+enum { RETRY_TOTAL_MS = 30000, SHOWN_TABLES_MAX = 20 };
 
 struct upgrade_options {
   struct client_options client;
@@ -63,6 +64,42 @@ static bool list_older_members(const struct survey *survey, const struct cluster
   return can_finish;
 }
 
+/* Returns how many serial tables the cluster has, and appends the first names. A failed request, as with a
+ * token that may not read, gives none: the upgrade must not depend on it. */
+static size_t list_serial_tables(struct client *client, struct bytes *names) {
+  if (!client_request(client, "GET", "/v1/schemas", NULL)) {
+    client->error[0] = '\0';
+    return 0;
+  }
+  const struct slice schemas = json_trim(slice_of_bytes(&client->reply.body));
+  if (!output_is_json(schemas, JSON_ARRAY)) return 0;
+
+  size_t n = 0;
+  struct slice schema, value;
+  for (struct json_cursor rest = json_open(schemas); json_next_element(&rest, &schema);) {
+    if (!find_field(schema, "serial", &value) || !find_field(schema, "collection", &value)) continue;
+    n++;
+    if (n > SHOWN_TABLES_MAX) continue;
+    if (n > 1) bytes_append_string(names, ", ");
+    output_append_value(value, names);
+  }
+  if (n > SHOWN_TABLES_MAX) bytes_printf(names, ", and %zu more", n - SHOWN_TABLES_MAX);
+  return n;
+}
+
+/* An export that continues with `after` in another order would skip some rows, and repeat others. */
+static void warn_of_paged_exports(struct client *client, uint64_t version, FILE *out) {
+  struct bytes names = {0};
+  if (version < PROTOCOL_SERIAL_EXPORTS && list_serial_tables(client, &names) > 0)
+    fprintf(
+        out,
+        "These tables have serial ids: %s.\n"
+        "With --finish, their NDJSON exports change from the order of text (1, 10, 2) to that of numbers.\n"
+        "End all exports that continue with 'after' before --finish, or begin them again afterwards.\n",
+        bytes_text(&names));
+  bytes_close(&names);
+}
+
 /* Each node is asked for its own version, since an older leader does not report a higher one. */
 static void print_progress(struct client *client, const struct cluster_view *view, uint64_t version) {
   const uint64_t newest = newest_version(view);
@@ -82,6 +119,7 @@ static void print_progress(struct client *client, const struct cluster_view *vie
   if (version < newest && can_finish)
     puts("All nodes have that version. When you will not go back to a release with a lower one, run "
          "'coracle upgrade --finish'.");
+  warn_of_paged_exports(client, version, stdout);
   bytes_close(&older);
   survey_close(&survey);
 }
@@ -90,6 +128,7 @@ static void print_progress(struct client *client, const struct cluster_view *vie
 static bool finish(struct client *client, const struct upgrade_options *options, uint64_t *version) {
   const struct http_client_call call = {
       .method = "POST", .url = "/v1/cluster/upgrade", .timeout_ms = RETRY_ATTEMPT_MS};
+  warn_of_paged_exports(client, *version, stderr);
   if (!options->yes &&
       !client_confirm(
           client, "The cluster's protocol version will rise, and no node can run a release with a lower one "
@@ -97,10 +136,10 @@ static bool finish(struct client *client, const struct upgrade_options *options,
     return false;
   if (retry_request(client, call, RETRY_TOTAL_MS) != OUTCOME_DONE)
     return client->reply.status == 404 && client_fail_node_too_old(client, "'coracle upgrade --finish'");
-  json_t *body = json_loadb((const char *)client->reply.body.data, client->reply.body.n, 0, NULL);
-  *version = (uint64_t)json_integer_value(json_object_get(body, "protocol_version"));
-  json_decref(body);
-  return *version > 0 ||
+  const struct slice body = json_trim(slice_of_bytes(&client->reply.body));
+  struct slice value;
+  const bool has_version = output_is_json(body, JSON_OBJECT) && find_field(body, "protocol_version", &value);
+  return (has_version && slice_to_u64(value, version)) ||
          client_fail(client, "the server at %s does not respond like a Coracle node; check --node",
                      client->current);
 }
@@ -152,7 +191,9 @@ int upgrade_command(int argc, char **argv) {
           "Shows which nodes still run an older release; it installs nothing. An upgraded cluster keeps "
           "its log readable for the older release, so that you can go back. --finish is needed only if the "
           "new release has a higher protocol version. From protocol version 12 on, the log also names the "
-          "token and the request of each write, for 'coracle history' and 'coracle undo'.",
+          "token and the request of each write, for 'coracle history' and 'coracle undo'. From version 16 "
+          "on, "
+          "tables with serial ids export NDJSON in the order of numbers.",
       OPTION_TABLE(table),
   };
   return client_run_subcommand(&command, argc, argv, &(struct upgrade_options){0}, upgrade);

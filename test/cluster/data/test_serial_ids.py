@@ -170,7 +170,7 @@ def test_an_import_numbers_above_a_line_that_waits_for_its_parent(plain: Table) 
     assert plain.ids() == [1, 2, 3, 4, 9, 10]
 
 
-def test_pages_are_in_numeric_order_and_exports_are_not(table: Table) -> None:
+def test_pages_and_exports_are_in_numeric_order(table: Table) -> None:
     table.add_all([{"name": "oar"}] * 12)
     numeric = list(range(1, 13))
     for query in ("", "?name:eq=oar", "?fields=id", "?_start=0&_end=20"):
@@ -183,19 +183,8 @@ def test_pages_are_in_numeric_order_and_exports_are_not(table: Table) -> None:
     assert [document["id"] for document in results[0]["documents"]] == [1, 2, 3]
 
     export = table.send("GET", headers={"Accept": NDJSON}).body.splitlines()
-    assert [json.loads(line)["id"] for line in export] == table.ids("?sort=name") == sorted(numeric, key=str)
-
-
-def test_a_limited_export_warns_that_a_delete_takes_other_documents(table: Table, tmp_path: Path) -> None:
-    table.add_all([{"name": "oar"}] * 12)
-    warning = "A delete or patch with the same limit takes other documents"
-    for query in ("?limit=3", "?name:eq=oar&limit=3"):
-        export = table.send("GET", query, headers={"Accept": NDJSON})
-        assert [json.loads(line)["id"] for line in export.body.splitlines()] == [1, 10, 11]
-        assert warning in export.header("coracle-warning")
-    assert warning in process.run(tmp_path, "export", table.name, "--limit=3", "--node", table.node.address).stderr
-    for query, media in ("?id:lt=4", NDJSON), ("?limit=3", "text/csv"):
-        assert table.send("GET", query, headers={"Accept": media}).header("coracle-warning") is None
+    assert [json.loads(line)["id"] for line in export] == numeric
+    assert table.ids("?sort=name") == sorted(numeric, key=str)
 
 
 def test_a_refusal_names_the_remedy(table: Table) -> None:
