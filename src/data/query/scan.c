@@ -175,12 +175,11 @@ static const struct access_method by_ranges = {open_ranges, next_in_ranges, are_
 
 enum { UNSORTED_BYTES_MAX = 16 * 1024 }; /* of a document, since scan_find_values() cannot pause */
 
-/* A cursor needs the values, because the range may have entries before it. */
 static bool can_keep_index_order(const struct scan *scan) {
   const struct source *source = scan->report.source;
   const struct query *query = scan->plan.query;
   if (!scan->report.goal.defers_values || query->keys_n == 0 || query->has_match) return false;
-  if (scan->is_counting || scan->has_place || source->ranges_n != 1) return false;
+  if (scan->is_counting || source->ranges_n != 1) return false;
   const struct range *range = source->ranges;
   return range->tree != NULL && range->decides_order && range->alternative == NULL && !range->may_repeat;
 }
@@ -203,6 +202,16 @@ void scan_find_values(struct scan *scan, const struct store_record *record, stru
   json_finder_step(&scan->evaluator.finder, &left);
   evaluator_place(&scan->evaluator, place);
   budget_spend(budget, SIZE_MAX - left);
+}
+
+/* The current match is the first behind the cursor. If the reader is in order, all later ones are behind it
+ * too, and need no values. */
+static void try_to_enter_index_order(struct scan *scan) {
+  assert(!scan->streams && scan->best.n == 0);
+  if (!scan->is_reading || !scan->reader.is_in_order || !can_keep_index_order(scan)) return;
+  if (scan->report.record->body_bytes > UNSORTED_BYTES_MAX) return;
+  scan->keeps_index_order = true;
+  scan->streams = true;
 }
 
 /* From here on the scan sorts its matches, and continues after the latest one. */
@@ -231,7 +240,8 @@ static void begin_pass(struct scan *scan, enum scan_stage stage, const struct so
   assert(!counts || !scan->has_total);
   if (counts) scan->report.total = stage == SCAN_COUNTING ? source->sure : 0;
   assert(!scan->report.lacks_values);
-  scan->keeps_index_order = can_keep_index_order(scan);
+  /* A cursor needs the values, because the range may have entries before it. */
+  scan->keeps_index_order = !scan->has_place && can_keep_index_order(scan);
   scan->first_test = scan->keeps_index_order ? find_first_test(query, source->ranges) : NULL;
   scan->streams =
       scan->keeps_index_order || scan->report.goal.is_unordered || source_needs_no_sorting(source, query);
@@ -433,6 +443,7 @@ static enum scan_result handle_match(struct scan *scan, size_t *budget) {
   match.place.score = scan->search.score;
   /* An earlier page or pass has covered the matches up to report.place. */
   if (scan->has_place && order_compare(query, &match.place, &scan->report.place) <= 0) return SCAN_MORE;
+  if (scan->report.goal.is_long && !scan->streams && best->n == 0) try_to_enter_index_order(scan);
   if (scan->streams) {
     if (!scan->is_counting && (scan->report.given + 1 == scan->report.goal.first ||
                                found_all_matches(scan, scan->report.given + 1)))

@@ -87,8 +87,10 @@ static uint64_t count_wanted(const struct selection *s) {
   return s->limit < UINT64_MAX - s->offset ? s->offset + s->limit : UINT64_MAX;
 }
 
-uint64_t serial_order_first_goal(const struct selection *s) {
-  return s->has_serial_order ? smaller_of(count_wanted(s), PLAN_PASS_MAX) : count_wanted(s);
+struct scan_goal serial_order_goal(const struct selection *s) {
+  if (!s->has_serial_order) return (struct scan_goal){.first = count_wanted(s)};
+  return (struct scan_goal){
+      .first = smaller_of(count_wanted(s), PLAN_PASS_MAX), .defers_values = true, .is_long = true};
 }
 
 enum scan_result serial_order_scan_next(struct scan *scan, size_t *budget) {

@@ -21,9 +21,9 @@ bool serial_order_id_is_number(const struct store_record *, size_t *budget);
 bool serial_order_set(const struct exchange *, struct slice collection, struct selection *, struct error *);
 
 /* An export in serial order sorts a limited number of documents at a time, so it can have any size. The first
- * function gives goal.first for its scan, and the second replaces scan_next(). Both also take other
+ * function gives the goal of its scan, and the second replaces scan_next(). Both also take other
  * selections. */
-uint64_t serial_order_first_goal(const struct selection *);
+struct scan_goal serial_order_goal(const struct selection *);
 enum scan_result serial_order_scan_next(struct scan *, size_t *budget);
 
 #endif

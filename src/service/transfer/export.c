@@ -575,7 +575,7 @@ enum api_action export_selection_as_ndjson(struct exchange *x, const struct sele
   }
   struct selected_export *e = memory_zalloc(sizeof *e);
   write_head(x, s, &e->head);
-  const struct scan_goal goal = {.first = serial_order_first_goal(s)};
+  const struct scan_goal goal = serial_order_goal(s);
   e->skipped = s->offset;
   e->left = s->limit;
   scan_open(&e->scan, replica_store(x->replica), x->collection, s, &goal);

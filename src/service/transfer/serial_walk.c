@@ -1,5 +1,6 @@
 #include "transfer/serial_walk.h"
 
+#include "base/array.h"
 #include "reads/serial_order.h"
 #include "store/command.h"
 
@@ -7,8 +8,7 @@
 
 enum {
   STEP_UNITS = 24,    /* cost of a look at the next id */
-  SEARCH_UNITS = 256, /* cost of a search in the tree of documents */
-  FETCHED_AHEAD = 8,  /* a document is fetched into the cache so many steps early */
+  SEARCH_UNITS = 256, /* cost of a search for an id */
 };
 
 bool serial_walk_is_possible(const struct store *store, struct slice collection) {
@@ -16,9 +16,12 @@ bool serial_walk_is_possible(const struct store *store, struct slice collection)
   return first == NULL || store_record_id(first).at[0] != '-';
 }
 
-/* Continues the pass after this text, which need not be an id. */
+/* Continues the pass after this text, which need not be an id. The run is empty at the collection's end. */
 static void seek(struct serial_walk *walk, struct slice after, size_t *budget) {
   walk->run_n = store_view_records_after(walk->view, walk->collection, after, &walk->run);
+  while (walk->run_n > 0 &&
+         !slice_equal(store_record_collection(walk->run[walk->run_n - 1]), walk->collection))
+    walk->run_n--;
   budget_spend(budget, SEARCH_UNITS);
 }
 
@@ -38,27 +41,28 @@ void serial_walk_open(struct serial_walk *walk, const struct store_view *view, s
   begin_pass(walk, 1, &budget);
 }
 
-/* Returns the next document in the order of text, or NULL at the end of the collection. */
-static const struct store_record *peek(const struct serial_walk *walk) {
-  if (walk->run_n == 0) return NULL;
-  return slice_equal(store_record_collection(*walk->run), walk->collection) ? *walk->run : NULL;
-}
-
 static void advance(struct serial_walk *walk, size_t *budget) {
   const struct store_record *record = *walk->run;
   walk->run++;
   walk->run_n--;
-  if (walk->run_n > FETCHED_AHEAD) __builtin_prefetch(walk->run[FETCHED_AHEAD]);
   if (walk->run_n == 0) seek(walk, store_record_id(record), budget);
   budget_spend(budget, STEP_UNITS);
 }
 
-/* Jumps over the further ids that begin with `prefix`. */
+static bool has_prefix(const struct store_record *record, struct slice prefix) {
+  return record->id_bytes >= prefix.n && memcmp(store_record_id(record).at, prefix.at, prefix.n) == 0;
+}
+
+/* Jumps over the ids that begin with `prefix`, as the next one does. */
 static void skip_prefix(struct serial_walk *walk, struct slice prefix, size_t *budget) {
-  /* Among sparse numbers there are seldom any, and a look costs less than a search. */
-  const struct store_record *next = peek(walk);
-  if (next == NULL || next->id_bytes < prefix.n) return;
-  if (memcmp(store_record_id(next).at, prefix.at, prefix.n) != 0) return;
+  /* Most jumps end within the run, which is much cheaper to search than the tree. */
+  const size_t skipped = FIRST_WHERE(i, 1, walk->run_n, !has_prefix(walk->run[i], prefix));
+  budget_spend(budget, SEARCH_UNITS);
+  if (skipped < walk->run_n) {
+    walk->run += skipped;
+    walk->run_n -= skipped;
+    return;
+  }
 
   char behind[DOCUMENT_ID_BYTES_MAX];
   assert(prefix.n < sizeof behind);
@@ -70,26 +74,24 @@ static void skip_prefix(struct serial_walk *walk, struct slice prefix, size_t *b
 const struct store_record *serial_walk_next(struct serial_walk *walk, size_t *budget) {
   assert(walk->left > 0);
   while (*budget > 0) {
-    const struct store_record *record = peek(walk);
-    if (record == NULL) {
+    if (walk->run_n == 0) {
       assert(walk->digits > 0); /* the pass for the other ids takes all documents that are left */
       begin_pass(walk, walk->has_longer_ids ? walk->digits + 1 : 0, budget);
-      continue;
     }
-    advance(walk, budget);
-
+    const struct store_record *record = *walk->run;
     const struct slice id = store_record_id(record);
-    bool is_taken = false;
-    if (walk->digits == 0) {
-      is_taken = !serial_order_id_is_number(record, budget);
-    } else if (id.n == walk->digits) {
-      is_taken = serial_order_id_is_number(record, budget);
-    } else if (id.n > walk->digits) {
+
+    /* Longer ids wait for a later pass. That pass is needed only if they begin like a number. */
+    if (walk->digits > 0 && id.n > walk->digits) {
       const struct slice prefix = {id.at, walk->digits};
       if (document_id_spells_integer(prefix)) walk->has_longer_ids = true;
       skip_prefix(walk, prefix, budget);
+      continue;
     }
 
+    advance(walk, budget);
+    const bool is_taken = walk->digits > 0 ? id.n == walk->digits && serial_order_id_is_number(record, budget)
+                                           : !serial_order_id_is_number(record, budget);
     if (is_taken) {
       walk->left--;
       return record;
