@@ -6,6 +6,7 @@ import json
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing
+from datetime import datetime, timedelta
 from pathlib import Path
 
 import pytest
@@ -78,6 +79,75 @@ def test_numbers_become_times_unless_those_would_be_wrong(move: Move) -> None:
         assert [row[name] for row in stored] == (times or values), name
         assert words in doubt_about(plan, name) and bool(words) == bool(doubt_about(plan, name)), name
     assert evidence(plan)["clocks.never"] == ["seconds", "2026-03-01 12:00", "9999-12-31 23:59", str(NEVER_S)]
+
+
+DAY_MS = 86_400_000
+JANUARY_20 = 19 * DAY_MS  # as seconds, this is in 2022
+BIRTHDAYS = [(101 * n - 7305) * DAY_MS for n in range(200)]  # from 1950 to 2005
+RECENT = [(NOON_S - 86400 * n) * 1000 for n in range(200)]
+
+
+def iso(ms: int) -> str:
+    return (datetime(1970, 1, 1) + timedelta(milliseconds=ms)).isoformat(timespec="milliseconds") + "Z"
+
+
+def fill(move: Move, table: str, values: list[int]) -> None:
+    move.sql(f"""CREATE TABLE {table} (id INTEGER PRIMARY KEY, born DATETIME NOT NULL);
+        INSERT INTO {table} (born) VALUES {", ".join(f"({value})" for value in values)}""")
+
+
+# A table's values, the milliseconds of their unit unless they stay numbers, and words of the plan's doubt.
+AROUND_1970 = {
+    "among": (BIRTHDAYS + [JANUARY_20], 1, ""),
+    "same_day": (BIRTHDAYS + [JANUARY_20] * 2 + [-1] * 50, 1, ""),
+    "eldest": (BIRTHDAYS[74:] + [JANUARY_20], 1, ""),
+    "dense": ([DAY_MS * n for n in range(-2000, 2000, 5)], 1, "another date"),
+    "in_microseconds": ([1000 * ms for ms in BIRTHDAYS + [JANUARY_20]], 0.001, ""),
+    "like_a_julian_day": ([ms // 1000 for ms in BIRTHDAYS] + [2461101], 1000, ""),
+    "few": ([BIRTHDAYS[60], JANUARY_20, BIRTHDAYS[150]], 1, "is open"),
+    "two": ([JANUARY_20, BIRTHDAYS[130]], 1, "is open"),
+    "one_after_1973": ([BIRTHDAYS[70], JANUARY_20, BIRTHDAYS[90]], 1, "columns open"),
+    "or_never": ([JANUARY_20, BIRTHDAYS[90]], 1000, "columns open"),
+    "one_in_seconds": (RECENT + [NOON_S], None, "mix units"),
+    "beside_year_1": (RECENT + [NOON_S, -62135596800000, -1], None, "mix units"),
+    "half_in_seconds": (BIRTHDAYS[::2] + [ms // 1000 for ms in BIRTHDAYS[1::2]], None, "mix units"),
+    "some_in_seconds": (BIRTHDAYS + [ms // 1000 for ms in RECENT[:10]], None, "mix units"),
+}
+
+
+def test_a_time_in_january_1970_is_no_second_unit(move: Move) -> None:
+    for table, (values, _, _) in AROUND_1970.items():
+        fill(move, table, values)
+    for table, (values, unit_ms, words) in AROUND_1970.items():
+        doubt = doubt_about(move.paste(f"--tables={table}"), "born")
+        expected = values if unit_ms is None else [iso(round(value * unit_ms)) for value in values]
+        assert [row["born"] for row in move.rows(table)] == expected, table
+        assert words in doubt and bool(words) == bool(doubt), table
+
+
+@pytest.mark.parametrize("case, option", [("among", "--numbers"), ("few", "--numbers"), ("among", "--times"),
+                                          ("one_in_seconds", "--times"), ("or_never", "--numbers")])
+def test_a_repeated_import_follows_the_stored_table(move: Move, case: str, option: str) -> None:
+    """With --times the first import stores what 0.8.0 did, and with --numbers what 0.9.0 did."""
+    table = f"{case}_as_{option[2:]}"
+    fill(move, table, AROUND_1970[case][0])
+    move.run(f"{option}={table}.born")
+    stored = move.rows(table)
+    assert move.send("DELETE", f"{table}/{len(stored)}").status == 204
+    plan = move.run()
+    assert f"as in the earlier import: {table} (born)" in plan and "1 created" in plan and "--times" not in plan
+    assert move.rows(table) == stored
+
+
+@pytest.mark.parametrize("case, unit_ms", [("or_never", 1), ("one_after_1973", 1000)])
+def test_a_repeated_import_follows_the_stored_unit(move: Move, case: str, unit_ms: int) -> None:
+    table, values = f"{case}_in_other_unit", AROUND_1970[case][0]
+    fill(move, table, values)
+    move.run()
+    for number, value in enumerate(values, 1):
+        row = json.dumps({"id": number, "born": iso(value * unit_ms)}, separators=(",", ":"))
+        assert move.node.request("PUT", f"/v1/collections/{table}/{number}", row).status == 200
+    assert f"0 created, {len(values)} unchanged" in move.run()
 
 
 def test_times_forces_a_conversion(move: Move) -> None:

@@ -61,6 +61,8 @@ struct sql_column {
   enum { DEFAULT_IN_NO_ZONE, DEFAULT_IN_UTC, DEFAULT_IN_LOCAL_TIME } default_zone; /* if it writes text */
   sqlite3_value *default_value;                                                    /* owned; of a constant */
   struct value_summary seen;
+  /* What an earlier import has made of numbers that can be read in two ways. */
+  enum { STORED_UNKNOWN, STORED_AS_NUMBERS, STORED_AS_TIMES } stored;
   struct conversion conversion;
   char *field;         /* owned; its name in the documents */
   struct bytes prefix; /* owned; the JSON before its value, as in ,"name": */
@@ -107,11 +109,13 @@ struct catalog {
 
 /* ---- The steps ---- */
 
-void catalog_read(struct catalog *);                           /* catalog.c */
-void evaluate_defaults(struct catalog *, struct sql_table *);  /* column_defaults.c */
-void summarize_values(struct catalog *, struct sql_table *);   /* column_values.c */
-void choose_row_ids(struct catalog *, struct sql_table *);     /* rows.c */
-void name_fields(struct catalog *, struct sql_table *);        /* catalog.c */
+void catalog_read(struct catalog *);                          /* catalog.c */
+void evaluate_defaults(struct catalog *, struct sql_table *); /* column_defaults.c */
+void summarize_values(struct catalog *, struct sql_table *);  /* column_values.c */
+void choose_row_ids(struct catalog *, struct sql_table *);    /* rows.c */
+void name_fields(struct catalog *, struct sql_table *);       /* catalog.c */
+/* This step asks the cluster, but only about columns that need it. A failed request decides nothing. */
+void find_stored_times(struct client *, struct sql_table *);   /* stored_times.c */
 void choose_conversions(struct catalog *, struct sql_table *); /* column_types.c */
 void add_table_schema(struct catalog *, struct sql_table *);   /* table_schema.c */
 /* This step needs the earlier ones of all tables. */

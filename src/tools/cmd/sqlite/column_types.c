@@ -66,6 +66,17 @@ static bool looks_like_times(const struct sql_column *column) {
   return has_time_name(column) && column_affinity(column) == SQL_INTEGER;
 }
 
+/* Returns true if the numbers must stay, since some may have a coarser unit than the others. */
+static bool may_mix_units(const struct sql_column *column) {
+  const enum second_unit second = number_summary_second_unit(&column->seen.numbers);
+  if (second == SECOND_UNIT_NONE) return false;
+  /* Releases have judged such columns differently, and a repeated import must give the stored rows. */
+  if (column->stored != STORED_UNKNOWN) return column->stored == STORED_AS_NUMBERS;
+  /* An open unit is no reason against a column that is declared as times. Others need --times anyway. */
+  if (second == SECOND_UNIT_OPEN) return !looks_like_times(column);
+  return second == SECOND_UNIT_LIKELY;
+}
+
 /* Returns true, and the reason, if the column's numbers would become wrong times. */
 static bool find_objection(const struct catalog *catalog, const struct sql_column *column,
                            enum doubt_topic *reason) {
@@ -81,7 +92,7 @@ static bool find_objection(const struct catalog *catalog, const struct sql_colum
     *reason = DOUBT_SPREADSHEET_DAYS;
   else if (number_summary_has_notation(numbers, NOTATION_DIGITS))
     *reason = DOUBT_DIGITS;
-  else if (number_summary_has_mixed_units(numbers))
+  else if (may_mix_units(column))
     *reason = DOUBT_MIXED_UNITS;
   else if (unit == UNIT_JULIAN_DAYS && numbers->has_zero)
     *reason = DOUBT_JULIAN_ZERO;
@@ -124,9 +135,15 @@ static void doubt_times(struct catalog *catalog, const struct sql_table *table,
   const bool is_declared =
       has_time_type(column) || has_date_type(column) || column->default_kind == DEFAULT_NOW;
   const bool has_only_text = (column->seen.types & (SQL_TEXT | SQL_NUMBERS)) == SQL_TEXT;
+  enum time_unit finer;
   if (column->request == REQUEST_TIMES) return;
-  if (number_summary_has_never(numbers))
+
+  if (number_summary_has_two_readings(numbers, &finer))
+    advise_request(catalog, DOUBT_NEVER_OR_1970, table, column, REQUEST_NUMBERS);
+  else if (number_summary_has_never(numbers))
     advise_request(catalog, DOUBT_NEVER, table, column, REQUEST_NUMBERS);
+  else if (number_summary_second_unit(numbers) >= SECOND_UNIT_OPEN)
+    advise_request(catalog, DOUBT_JANUARY_1970, table, column, REQUEST_NUMBERS);
   else if (numbers->all.least.number != 0 && !numbers->is_recent[column->conversion.unit])
     advise_request(catalog, DOUBT_UNUSUAL_TIMES, table, column, REQUEST_NUMBERS);
   else if (!is_declared)
@@ -199,13 +216,21 @@ static void convert_uuids(struct catalog *catalog, const struct sql_table *table
 static void convert_times(struct catalog *catalog, const struct sql_table *table, struct sql_column *column) {
   enum doubt_topic reason;
   const bool has_objection = all_fit_times(column) && find_objection(catalog, column, &reason);
+  if (column->stored != STORED_UNKNOWN && looks_like_times(column))
+    note(catalog, table, column, NOTE_STORED_READING);
+
   if (looks_like_times(column) && !has_objection) {
     column->conversion.kind = CONVERT_TIME;
     note_times(catalog, table, column);
     doubt_times(catalog, table, column);
     return;
   }
+
   note_unconverted(catalog, table, column);
+  /* The stored table has decided, so --times would only be refused. */
+  if (column->stored == STORED_AS_NUMBERS && looks_like_times(column) &&
+      number_summary_second_unit(&column->seen.numbers) != SECOND_UNIT_LIKELY)
+    return;
   if (has_objection && (looks_like_times(column) || has_date_type(column) ||
                         (has_time_name(column) && reason == DOUBT_MIXED_UNITS))) {
     advise_request(catalog, reason, table, column, REQUEST_TIMES);

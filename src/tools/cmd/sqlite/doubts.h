@@ -30,6 +30,11 @@
                          "other values. To keep them as they are")                                           \
   X(DOUBT_NEVER, "The latest time of these columns seems to mean \"never\", so it has not decided their "    \
                  "unit. To keep the numbers")                                                                \
+  X(DOUBT_NEVER_OR_1970,                                                                                     \
+    "A few values leave the unit of these columns open. The latest may mean \"never\", "                     \
+    "or all may be times around 1970 in a finer unit. To keep the numbers")                                  \
+  X(DOUBT_JANUARY_1970, "The unit of these columns is open. Some values become times in January 1970, but "  \
+                        "may be recent times in a coarser unit. To keep the numbers")                        \
   X(DOUBT_UNUSUAL_TIMES, "No number of these columns becomes a time in 2001 to 2038, so they may count "     \
                          "from another date. To keep the numbers")                                           \
   X(DOUBT_FULL_TEXT, "The rows of full-text tables stay behind, and may be the only copy of their text. To " \

@@ -47,7 +47,8 @@
   X(LEFT_ROWS, "rows")                                                                                       \
   /* Already in the cluster */                                                                               \
   X(NOTE_COMPLETE, "all rows")                                                                               \
-  X(NOTE_INCOMPLETE, "some rows (the others are added, even if they were deleted there)")
+  X(NOTE_INCOMPLETE, "some rows (the others are added, even if they were deleted there)")                    \
+  X(NOTE_STORED_READING, "numbers with an open unit, read as in the earlier import")
 
 enum note_topic {
 #define X(topic, title) topic,

@@ -33,7 +33,7 @@ static bool check_zone(struct database_import *import, const char *unknown) {
              unknown);
 }
 
-static bool analyze(struct catalog *catalog) {
+static bool analyze(struct client *client, struct catalog *catalog) {
   struct database *db = catalog->db;
   catalog_read(catalog);
   if (!database_is_ok(db)) return false;
@@ -42,6 +42,7 @@ static bool analyze(struct catalog *catalog) {
     summarize_values(catalog, table);
     choose_row_ids(catalog, table);
     name_fields(catalog, table);
+    find_stored_times(client, table);
     choose_conversions(catalog, table);
     add_table_schema(catalog, table);
     if (database_is_ok(db)) continue;
@@ -57,7 +58,7 @@ static bool open_and_analyze(struct database_import *import) {
   if (!check_zone(import, zones_open(&import->zones, import->options->timezone))) return false;
   if (!database_open(&import->db, import->options->file)) return false;
   define_comparisons(&import->db);
-  return analyze(&import->catalog);
+  return analyze(import->client, &import->catalog);
 }
 
 /* Returns the first column with times that have no zone, nor get one from an option; or NULL. */
@@ -108,7 +109,7 @@ static bool require_zone(struct database_import *import) {
   /* The analysis has assumed UTC. In another zone, other times may be equal, ambiguous or out of range. */
   if (strcmp(import->zones.common.name, "UTC") == 0) return true;
   catalog_clear(&import->catalog);
-  return analyze(&import->catalog);
+  return analyze(import->client, &import->catalog);
 }
 
 /* ---- Showing the plan ---- */

@@ -10,6 +10,7 @@
  *     column_defaults.c  evaluates the defaults
  *     column_values.c    looks at every value
  *     time_numbers.c     finds the unit of times that are numbers
+ *     stored_times.c     finds how an earlier import has read those whose unit is open
  *     column_types.c     chooses each column's conversion
  *     conversion.c       turns a value into JSON
  *     rows.c             chooses the ids, and turns rows into documents
@@ -23,8 +24,9 @@
  *     transfer.c         writes to the cluster
  *     sqlite.c           the command
  *
- * The same database and options always give the same documents. So an import keeps no record of its
- * progress: a repeated one compares the cluster with the database, and adds the rest. */
+ * The same database and options give the same documents, and an open unit follows the stored table. So an
+ * import keeps no record of its progress: a repeated one compares the cluster with the database, and adds the
+ * rest. */
 #ifndef CORACLE_CMD_SQLITE_SQLITE_H
 #define CORACLE_CMD_SQLITE_SQLITE_H
 

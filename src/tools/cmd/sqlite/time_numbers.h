@@ -1,5 +1,8 @@
 /* Finds the unit of a column's numbers if they are times, and the signs that they are no Unix times at all.
- * Applications write 0 for "not yet" in every unit, so zeros prove nothing here. */
+ * Applications write 0 for "not yet" in every unit, so zeros prove nothing here.
+ *
+ * A time in January 1970 has the same number as a recent time in a coarser unit: 1641600000 is 1970-01-20 in
+ * milliseconds, and 2022-01-08 in seconds. Only the column's other numbers can tell which is meant. */
 #ifndef CORACLE_CMD_SQLITE_TIME_NUMBERS_H
 #define CORACLE_CMD_SQLITE_TIME_NUMBERS_H
 
@@ -19,13 +22,29 @@ enum time_notation {
   NOTATION_DIGITS = 1 << 2,           /* YYYYMMDD, perhaps with hhmmss */
 };
 
+/* How a column's numbers lie around the start of 1970, if they are read in one unit. */
+struct spread_around_1970 {
+  uint64_t near_n;    /* within a month of it, where the numbers of coarser units gather */
+  uint64_t decade_n;  /* further away, but within ten years */
+  double earliest_ms; /* of all that are further away; 0 without any */
+  double latest_ms;
+  double distance_ms; /* of the nearest of those */
+
+  /* Of the near numbers that are recent times in a coarser unit: the earliest such time; 0 without any. */
+  double coarser_ms;
+};
+
 /* All zero: there are no numbers. */
 struct number_summary {
   struct number_range all;
   struct number_range by_unit[UNIT_NANOSECONDS + 1]; /* the unit that each number's magnitude suggests */
   bool is_recent[TIME_UNITS_N];                      /* in that unit, a number falls in 2001 to 2038 */
   unsigned suggested, ruled_out;                     /* sets of enum time_notation */
+  struct spread_around_1970 spread[UNIT_NANOSECONDS + 1];
   bool has_zero, has_real;
+
+  /* An earlier import has settled whether the greatest number means "never". */
+  enum { NEVER_NOT_STORED, NEVER_STORED, NEVER_STORED_AS_FINER_TIME } stored_never;
 };
 
 void number_summary_add(struct number_summary *, const struct sql_value *);
@@ -33,8 +52,19 @@ void number_summary_add(struct number_summary *, const struct sql_value *);
 enum time_unit number_summary_unit(const struct number_summary *);
 /* Returns true if the greatest number means "never", and would suggest a finer unit than the others. */
 bool number_summary_has_never(const struct number_summary *);
-/* Returns true if a number is a recent time in a coarser unit than the column's. */
-bool number_summary_has_mixed_units(const struct number_summary *);
+/* Returns true if the greatest number may mean "never", but the others are so few that all may be times
+ * around 1970 instead. *finer is then the unit of that second reading. */
+bool number_summary_has_two_readings(const struct number_summary *, enum time_unit *finer);
+
+/* Says whether some numbers are recent times in a coarser unit than the column's. */
+enum second_unit {
+  SECOND_UNIT_NONE,     /* no number could be such a time */
+  SECOND_UNIT_UNLIKELY, /* some could, but as times in January 1970 they lie among many others */
+  SECOND_UNIT_OPEN,     /* January 1970 fits better, but too few numbers show that */
+  SECOND_UNIT_LIKELY,
+};
+enum second_unit number_summary_second_unit(const struct number_summary *);
+
 /* Returns true if all numbers fit the notation, and at least one is typical of it. */
 bool number_summary_has_notation(const struct number_summary *, enum time_notation);
 
