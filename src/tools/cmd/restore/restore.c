@@ -6,6 +6,7 @@
 #include "cmd/commands.h"
 #include "cmd/documents/bulk.h"
 #include "cmd/restore/preview.h"
+#include "cmd/restore/reused_ids.h"
 #include "requests/undo_offer.h"
 #include "requests/undo_revisions.h"
 #include "terminal/clock.h"
@@ -112,6 +113,7 @@ struct backup_source {
   struct progress progress;
   struct restore_preview preview;
   bool is_previewed; /* the preview has taken the lines before the upload */
+  struct reused_ids reused_ids;
 };
 
 static struct backup_text previewed_text(struct backup_source *source) {
@@ -135,6 +137,7 @@ static ssize_t read_backup_source(void *context, void *to, size_t n) {
   while (got < 0 && errno == EINTR);
   if (got < 0) source->error = errno;
   if (got > 0) backup_text_feed(&source->text, (struct slice){to, (size_t)got});
+  if (got > 0) reused_ids_take_piece(&source->reused_ids, (struct slice){to, (size_t)got});
   progress_show(&source->progress, source->text.counted, source->text.documents);
   return got;
 }
@@ -557,6 +560,7 @@ static bool restore_into(struct client *client, const struct restore_options *op
     if (!source->preview.is_known && !client_find_leader(client, NULL)) return false;
     list_declarations(options, &source->preview, true);
   }
+  reused_ids_before_upload(&source->reused_ids, client, source->is_previewed ? source->fd : -1);
   if (!confirm(client, options, &source->preview)) return false;
 
   struct upload upload = {.declare = options->declare};
@@ -568,6 +572,7 @@ static bool restore_into(struct client *client, const struct restore_options *op
   const bool is_sent = send_interruptibly(client, view, source, options, &upload);
   /* The first line of a pipe is known only once it has been sent. */
   if (is_sent && !source->is_file) way_back_warn(client, way_back, protocol_version_of(&source->text));
+  if (is_sent) reused_ids_after_upload(&source->reused_ids, client);
   const bool is_done = is_sent && finish(client, options, source);
   const bool has_rejections = is_sent && number_of(response_of(client, JSON_OBJECT), "rejected") > 0;
   if (!is_done) client_print_error(client);
@@ -587,7 +592,7 @@ static bool restore_into(struct client *client, const struct restore_options *op
 
 static bool restore(struct client *client, const void *values) {
   const struct restore_options *options = values;
-  struct backup_source source = {0};
+  struct backup_source source = {.reused_ids.options = options};
   struct cluster_view view = {0};
   if (!open_backup_source(client, options->file, &source)) return false;
   if (options->check) return check_only(client, &source, options);
@@ -596,6 +601,7 @@ static bool restore(struct client *client, const void *values) {
                        restore_into(client, options, &source, &view);
   cluster_view_close(&view);
   restore_preview_close(&source.preview);
+  reused_ids_close(&source.reused_ids);
   return is_done;
 }
 

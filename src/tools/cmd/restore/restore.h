@@ -1,7 +1,7 @@
 /* `coracle restore` puts the documents of a backup into a cluster, or only checks the backup.
  *
  * restore.c reads the file and sends it. preview.c compares its declarations with the cluster's beforehand,
- * and report.c prints the node's response. */
+ * reused_ids.c warns of documents that would get another parent, and report.c prints the node's response. */
 #ifndef CORACLE_CMD_RESTORE_RESTORE_H
 #define CORACLE_CMD_RESTORE_RESTORE_H
 
