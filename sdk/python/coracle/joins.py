@@ -12,7 +12,7 @@ from .filters import _encode_relation, _filtered_collections
 from .loading import _load_document
 from .models import _is_model
 from .names import _filter_paths, _listed_paths, _sort_paths, _unstored_names
-from .projections import _projection, _without_unread
+from .projections import _Projection, _projection, _without_unread
 from .relationships import _load_with_relationships, _relationship_parts, _without_links
 from .sqlmodels import _is_sql_table
 from .values import _TimeFormat
@@ -37,6 +37,8 @@ class _Joining:
             self.model, self._has_relationships = into or own_model, True
             join = _relationship_parts(own_model, join, {own_model: _collection_name(collection)})
         self.parts = {} if join is None else _encode_join(own_model, join, time_format)
+        self._is_sql_table = _is_sql_table(self.model)
+        self._projections: dict[str | None, _Projection] = {}  # by the fields of the outermost document
         if self.model is None:
             _refuse_unmasking(collection, join)
 
@@ -46,11 +48,13 @@ class _Joining:
             document = _without_links(document, self.parts)
         if self.model is None:
             return document
-        if _is_sql_table(self.model):
+        if self._is_sql_table:
             instance = _load_with_relationships(self.model, document, self.parts, fields)
         else:
             instance = _load_document(self.model, document)
-        return _without_unread(instance, _projection(fields, self.parts), document)
+        if fields not in self._projections:
+            self._projections[fields] = _projection(fields, self.parts)
+        return _without_unread(instance, self._projections[fields], document, True)
 
 
 def _encode_join(model: Any, join: object, time_format: _TimeFormat) -> Document:
