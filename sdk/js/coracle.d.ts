@@ -159,10 +159,13 @@ export type Stored<T> = T & { id: 'id' extends keyof T ? NonNullable<T['id' & ke
 /** A document as it is written. It may lack its id. */
 export type Draft<T> = { [K in keyof T as K extends 'id' ? never : K]: T[K] } & { id?: Stored<T>['id'] };
 
-/** `V` with `As` in place of each `Date`. */
-type Dates<V, As> = V extends Date ? As
+/** `V` with `As` in place of each `Date`. TypeScript maps the fields of an object when they are used, but the elements
+ *  of an array at once. So `Arrays` counts the arrays that lie directly in each other, and ends a type such as
+ *  `type Json = string | Json[]`. */
+type Dates<V, As, Arrays extends 0[] = []> = V extends Date ? As
   : V extends Numeric | string | Function ? V
-  : V extends object ? { [K in keyof V]: Dates<V[K], As> }
+  : Arrays['length'] extends 10 ? V
+  : V extends object ? { [K in keyof V]: Dates<V[K], As, V extends readonly unknown[] ? [...Arrays, 0] : []> }
   : V;
 /** `Then` if `T` has a `Date`. Nothing can be passed as it if `T` is a type parameter, so generic code gets plain `T`. */
 type IfDated<T, Then> = [T] extends [Dates<T, never>] ? never : Then;
@@ -222,7 +225,7 @@ export interface Collection<T, Read = T> {
   /** Stores many documents, and returns their ids. This is no transaction: if some are refused, it stores the others,
    *  and throws `import_incomplete`. The error's `problem` has `failures`, and `ids` with `null` for those not stored.
    *  A failure has `index`, `id`, `code` and `detail`. `Unavailable` has both fields too, with `null` for a document
-   *  that is not known to be stored. */
+   *  that is not known to be stored. `existing` goes by the id; to find documents by other fields, use `upsert`. */
   addAll(documents: Iterable<Draft<T>>, options?: AddAllOptions): Promise<Stored<Read>['id'][]>;
   put(id: Id, document: Draft<T>, options?: PutOptions & Timestamps & Abortable): Promise<Stored<Read>>;
   /** Returns the patched document. It is `undefined` if the response was lost and that version is gone already. */
@@ -236,8 +239,12 @@ export interface Collection<T, Read = T> {
   ): Promise<Stored<Read>>;
   /** Patches the document that has the key with `update`, or adds one with the key and `create`. Returns the stored
    *  document. The key's values match as in a unique index, and two matches throw `ambiguous_key`. Neither option may
-   *  give a field of the key another value. */
-  upsert<const K extends Key<T>>(key: OnlyKey<K, Key<T>>, ...options: Upsert<Draft<T>, K, Abortable>): Promise<Stored<Read>>;
+   *  give a field of the key another value. A new document does not get `update`, so `update` without `create` warns
+   *  once. Pass `create: {}` if the key is all that it needs. */
+  upsert<const K extends KeyLike<K, Key<T>>>(
+    key: OnlyKey<K, Key<T>>,
+    ...options: Upsert<Draft<T>, K, Abortable>
+  ): Promise<Stored<Read>>;
   /** Returns whether the document existed. */
   delete(id: Id, options?: Pick<Conditions, 'ifRevision'> & Abortable): Promise<boolean>;
 
@@ -529,6 +536,10 @@ export type KeyValue<V> = unknown extends V ? Scalar | Date
 /** The fields by which `upsert` finds a document. A nested one is named by its path. */
 export type Key<T> = string extends keyof T ? Record<string, KeyValue<unknown>>
   : { [F in keyof Stored<T>]?: KeyValue<Stored<T>[F]> } & { [P in Path<T>]?: KeyValue<unknown> };
+/** The constraint of a key `K`. `Valid` has index signatures, which no interface fits, so a copy of its fields is
+ *  compared too. `any` then admits it. While `K` is unknown, as in a stub, TypeScript ignores that branch. */
+export type KeyLike<K, Valid> =
+  Valid | (unknown extends K ? never : [{ [F in keyof K]: K[F] }] extends [Valid] ? any : never);
 /** The key `K`, unless it is empty, has a field that `Valid` lacks, or has a value that may be `undefined`. */
 export type OnlyKey<K, Valid> = K & Given<NotEmpty<K> & Record<Exclude<keyof K, keyof Valid>, never> & Defined<K>>;
 type NotEmpty<K> = [keyof K] extends [never] ? 'a key needs at least one field' : unknown;
@@ -538,10 +549,13 @@ type Below<P, F> = P extends `${F & string}.${infer Rest}` ? Rest : never;
 type Keyed<N, P> = {
   [F in keyof N]-?: F extends P ? F
     : [Below<P, F>] extends [never] ? never
-    : {} extends BesideKey<NonNullable<N[F]>, Below<P, F>> ? F
+    : {} extends InnerBesideKey<NonNullable<N[F]>, Below<P, F>> ? F
     : never;
 }[keyof N];
 type FieldsBesideKey<N, P> = { [F in keyof N]: [Below<P, F>] extends [never] ? N[F] : BesideKey<N[F], Below<P, F>> };
+/** `BesideKey` for the value of a field. To compare two collections, TypeScript tries all branches for an unknown `P`,
+ *  and would follow a recursive type without end. It does not look behind `infer`. */
+type InnerBesideKey<V, P> = [P] extends [infer Paths] ? BesideKey<V, Paths> : never;
 /** `N`, in which the fields that the key gives are optional. */
 type BesideKey<N, P> = N extends Scalar | Date | readonly unknown[] | null | undefined ? N
   : WithOptional<FieldsBesideKey<N, P>, string extends keyof N ? P : Keyed<N, P>>;
@@ -1055,12 +1069,12 @@ export interface Transaction {
   ): Promise<Stored<Read>>;
   /** Like a collection's `upsert`, but the result is that of `insert` or `get`. It waits for earlier upserts and
    *  inserts. Patching a document twice needs `combineWrites`. If it fails, the whole transaction fails. */
-  upsert<D, N, const K extends ModelKey<D>>(
+  upsert<D, N, const K extends KeyLike<K, ModelKey<D>>>(
     to: ModelTarget<D, N>,
     key: OnlyKey<K, ModelKey<Given<D>>>,
     ...options: Upsert<Given<N>, Given<K>>
   ): Promise<D>;
-  upsert<T = Untyped, Read = T, const K extends Key<T> = Key<T>>(
+  upsert<T = Untyped, Read = T, const K extends KeyLike<K, Key<T>> = Key<T>>(
     to: Target<T, Read>,
     key: OnlyKey<K, Key<Given<T>>>,
     ...options: Upsert<Draft<Given<T>>, Given<K>>

@@ -6,9 +6,9 @@
 
 import type {
   Abortable, Changes, ChangesOptions, ClaimOptions, Collection, CursorPage, DeleteAllOptions, Draft,
-  Expand, FirstOptions, GroupOptions, Id, IndexOptions, KeyValue, List, ListOptions, LiveOptions, Numeric, OnlyKey,
-  Operators, Page, PaginateOptions, PatchAllOptions, QueryPlan, RankedSearch, ReferenceOptions, Row, SearchOptions,
-  Stored, Task, Timestamps, Upsert,
+  Expand, FirstOptions, GroupOptions, Id, IndexOptions, KeyLike, KeyValue, List, ListOptions, LiveOptions, Numeric,
+  OnlyKey, Operators, Page, PaginateOptions, PatchAllOptions, QueryPlan, RankedSearch, ReferenceOptions, Row,
+  SearchOptions, Stored, Task, Timestamps, Upsert,
 } from './coracle.js';
 import type { AnyCollection, CheckedFilter, IfJoined, Joined, Joining, Joins, Relation } from './joins.js';
 
@@ -224,7 +224,10 @@ export interface ModelCollection<D, N> extends HasModel<D, N>, Pick<Collection<N
     id: Id,
     options?: Expands<D, E> & Joining<D, J> & Abortable,
   ): Promise<IfJoined<J, Joined<D, J>, Found<D, never, E>> | undefined>;
-  upsert<const K extends ModelKey<D>>(key: OnlyKey<K, ModelKey<D>>, ...options: Upsert<N, K, Abortable>): Promise<D>;
+  upsert<const K extends KeyLike<K, ModelKey<D>>>(
+    key: OnlyKey<K, ModelKey<D>>,
+    ...options: Upsert<N, K, Abortable>
+  ): Promise<D>;
   first<
     F extends ModelField<D> = never, E extends Expand = never,
     const J extends Joins = Joins, const H = Relation,

@@ -1,7 +1,10 @@
 // The types of upsert(), and of calls whose collection has the type `any`. tsc checks this file, and nothing runs it.
 
 import { z } from 'zod';
-import { type Collection, type Coracle, type Transaction, type View, createdAt, increment, serial } from '../../../sdk/js/coracle.js';
+import {
+  type Collection, type Coracle, type Draft, type Key, type OnlyKey, type Transaction, type Upsert, type View, createdAt,
+  increment, serial,
+} from '../../../sdk/js/coracle.js';
 
 interface User {
   email: string;
@@ -103,6 +106,41 @@ const notes = db.collection('notes', { model: z.looseObject({ title: z.string(),
 await notes.upsert({ title: 'a' }, { create: { text: 'b', colour: 'red' } });
 // @ts-expect-error: a model that allows other fields still needs its own
 await notes.upsert({ title: 'a' }, { create: { colour: 'red' } });
+
+// ---- A key whose type is an interface
+
+interface ByEmail { readonly email: string; 'address.city': string }
+interface ByRow { row: number; at: Date }
+interface Misspelt { email: string; nmae: string }
+interface WrongValue { visits: string }
+interface NoValue { n: null }
+declare const byEmail: ByEmail, byRow: ByRow, misspelt: Misspelt, wrongValue: WrongValue, noValue: NoValue;
+await users.upsert(byEmail, { create: { name: 'Ada' } });
+await tx.upsert(users, byEmail, { create: { name: 'Ada' } });
+await tx.upsert<User>('users', { ...byEmail }, { create: ada });
+await db.collection('any').upsert(byEmail);
+await tx.upsert('any', byEmail);
+await seats.upsert(byRow, { create: { place, price: 5 } });
+await tx.upsert(seats, byRow, { create: { place, price: 5 } });
+
+// @ts-expect-error: create lacks the name
+await users.upsert(byEmail, { create: {} });
+// @ts-expect-error: a misspelt key
+await users.upsert(misspelt, { create: ada });
+// @ts-expect-error: "7" is not 7
+await tx.upsert(users, wrongValue, { create: ada });
+// @ts-expect-error: null is no key
+await db.collection('any').upsert(noValue);
+// @ts-expect-error: the key of another collection
+await seats.upsert(byEmail, { create: seat });
+
+// A stub can read its key, and a wrapper can name the key's type.
+export const stub: Pick<Collection<User>, 'upsert'> = {
+  upsert: async (key, ..._options) => ({ ...ada, id: `${key.email}` }),
+};
+type Rest<T, K> = Upsert<Draft<T>, K, { signal?: AbortSignal }>;
+export const wrap = <T, const K extends Key<T>>(to: Collection<T>, key: OnlyKey<K, Key<T>>, ...rest: Rest<T, K>) =>
+  to.upsert<K>(key, ...rest);
 
 // ---- A collection of the type `any` is like a name: its documents have their ids.
 
