@@ -162,6 +162,7 @@ const LATER_OPTIONS = [
 
 const LISTS = /^(list|page|paginate|first|count|groups|live|changes)\(/;
 const WRITES = /^(tx\.)?(add|addAll|insert|put|patch|update|delete|push)\(/;
+const ADDS = /^(tx\.)?(add|addAll|insert)\(/;
 /** Options that a call lacks, and whose absence changes its result. Each row has the names, the calls and the remedy.
  *  An object may serve several calls, so these get only a warning. @type {[RegExp, RegExp, string][]} */
 const IGNORED_OPTIONS = [
@@ -176,6 +177,7 @@ const IGNORED_OPTIONS = [
   [/^distinct$/, LISTS, 'Use groups() with by.'],
   [/^(transaction|tx)$/, WRITES, 'In db.transaction(), use the calls of tx, such as tx.put().'],
   [/^timestamps$/, /^add\(/, 'Use put() or addAll() to store a document with its timestamps.'],
+  [/^(by|onConflict)$/, ADDS, 'Only an id finds a stored document here. To find one by other fields, use upsert().'],
   [/^(cascade|onDelete)$/, /^(tx\.)?delete\(/, 'Declare that with reference().'],
   [/^dryRun$/, WRITES, 'It writes. Only schema() has a dry run.'],
 ];

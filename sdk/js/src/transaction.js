@@ -4,7 +4,7 @@ import { collectionOfPath, idOfPath } from './combine.js';
 import { sendCommit } from './commit.js';
 import { fieldsForPaths, hasDottedName, rejectPaths, rejectPathsInDocument } from './dotted.js';
 import { copyAsJson, documentOf, encodePatch, nameOf, segment, writeParameters } from './encode.js';
-import { Conflict, CoracleError, Unavailable, hasCode, isMismatch } from './errors.js';
+import { Conflict, CoracleError, Unavailable, hasCode, isMismatch, warnOnce } from './errors.js';
 import { TX_CHANGES, matchesOf } from './filtered.js';
 import { getByIds, idValue } from './ids.js';
 import { jobLost, newJob } from './job.js';
@@ -49,6 +49,9 @@ const OPERATIONS = {
 };
 const INSERT = optionsOf('tx.insert()', WRITE);
 export const UPSERT = optionsOf('upsert()', { create: ANY, update: ANY }, 'Put the fields into create or update.');
+const UPDATE_WITHOUT_CREATE =
+  'upsert() has update but no create, so a new document does not get the values of update. ' +
+  'Put them into create too, or pass create: {} if the key is all that it needs.';
 const ONLY_FIELDS = { onlyFields: orNull(FIELD_NAMES) };
 const TX_READS = {
   get: optionsOf('tx.get()', { expand: NO_JOINS.expand, join: JOINS, ...ONLY_FIELDS }),
@@ -386,6 +389,8 @@ export class Transaction {
     const document = key.newDocument(create ?? {});
     const patch = update === undefined || update === null ? undefined : copyAsJson(encodePatch(update));
     if (patch) key.checkPatch(patch);
+    // This warns even if the document exists, so that a program learns of the mistake before a new key meets it.
+    if (patch && (create === undefined || create === null)) warnOnce(UPDATE_WITHOUT_CREATE);
     const findAndWrite = async () => {
       const stored = await this.#findByKey(name, key);
       if (!stored) {

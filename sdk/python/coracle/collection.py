@@ -311,7 +311,8 @@ class _Collection(_Named[T]):
     async def upsert(self, key: Key, *, create: T | Mapping[str, Any] | None = None, update: Patch | None = None) -> T:
         """Patches the document that has the key with `update`, or adds one with the key and `create`. Returns the
         stored document. The key's values match as in a unique index, and two matches raise ambiguous_key. Neither
-        option may give a field of the key another value.
+        option may give a field of the key another value. A new document does not get `update`, so `update` without
+        `create` warns once. Pass `create={}` if the key is all that it needs.
 
         With a model, `create` is an instance, or a dict that gets the model's defaults. Name fields as they are stored,
         so by their aliases. If the model cannot read the result, nothing is written."""

@@ -38,6 +38,28 @@ test('an option that is ignored gets a warning if it would change the result', a
   ]);
 });
 
+test('an add by a key stores another document, and its warning names upsert', async (t) => {
+  const db = new Coracle(cluster.leader.url);
+  const prices = db.collection('prices');
+  const row = { sku: 'A1' };
+  await expectWarnings(t, [
+    [() => prices.addAll([row], { by: undefined, existing: 'merge' })],
+    [() => prices.addAll([row], { by: 'sku', existing: 'merge' }), /addAll\(\) ignores the option "by".*upsert\(\)/],
+    [() => prices.add(row, { onConflict: 'sku' }), /add\(\).*"onConflict".*upsert\(\)/],
+    [() => db.transaction((tx) => tx.add(prices, row, { by: ['sku'] })), /tx\.add\(\).*upsert\(\)/],
+    [() => db.transaction((tx) => tx.insert(prices, row, { by: 'sku' })), /tx\.insert\(\).*upsert\(\)/],
+  ]);
+  assert.equal(await prices.count(row), 10);
+});
+
+test('a program that turns warnings into errors gets them before anything is written', async (t) => {
+  const settings = new Coracle(cluster.leader.url).collection('settings');
+  t.mock.method(console, 'warn', (text) => assert.fail(text));
+  await assert.rejects(settings.upsert({ user: 'ada' }, { update: { theme: 'dark' } }), /has update but no create/);
+  await assert.rejects(settings.add({ user: 'ada' }, { by: 'user' }), /ignores the option "by"/);
+  assert.equal(await settings.count(), 0);
+});
+
 test('a change that is not what it seems gets a warning', async (t) => {
   const counters = new Coracle(cluster.leader.url).collection('counters');
   const patch = (changes) => counters.patch('a', changes, { create: true });

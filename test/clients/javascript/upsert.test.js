@@ -29,11 +29,11 @@ async function declare(name) {
 test('the model gives defaults and Dates, but no default replaces the key', async () => {
   const [seats, db] = await declare('seats');
   const [key, update] = [{ at, 'place.hall': 'small' }, { sold: increment(1) }];
-  const created = await seats.upsert(key, { update });
+  const created = await seats.upsert(key, { create: {}, update });
   assert.deepEqual([created.id, created.at, created.place], [1, at, { hall: 'small', floor: 0 }]);
   assert.deepEqual([await seats.get(1), await seats.upsert(key)], [created, created]);
-  assert.deepEqual(await seats.upsert(key, { update }), await seats.get(1));
-  const patched = await db.transaction((tx) => tx.upsert(seats, key, { update }));
+  assert.deepEqual(await seats.upsert(key, { create: {}, update }), await seats.get(1));
+  const patched = await db.transaction((tx) => tx.upsert(seats, key, { create: {}, update }));
   assert.deepEqual([patched.at, patched.code, patched.sold], [at, created.code, 2]);
 });
 
@@ -47,10 +47,10 @@ test('an upsert that is not awaited counts, and one that fails ends its transact
   });
   const failing = async (tx) => {
     tx.add(sites, {});
-    await tx.upsert(sites, { n: 1 }, { update: { address: increment(1) } }).catch(() => {});
+    await tx.upsert(sites, { n: 1 }, { create: {}, update: { address: increment(1) } }).catch(() => {});
   };
   await assert.rejects(db.transaction(failing), { code: 'patch_not_applicable' });
-  await assert.rejects(sites.upsert({ n: 1 }, { update: { 'address.zip': increment(1) } }), /not a path/);
+  await assert.rejects(sites.upsert({ n: 1 }, { create: {}, update: { 'address.zip': increment(1) } }), /not a path/);
   await assert.rejects(sites.upsert({ n: 2 }, { signal: AbortSignal.abort() }), { name: 'AbortError' });
   assert.deepEqual(await sites.list({}, { fields: 'address' }).toArray(), [{ address: { city: 'Oslo' } }]);
 });

@@ -49,5 +49,5 @@ def test_upsert(connect: Any, cluster: Any, name: str) -> None:
     call("schema", {"properties": {"email": {"type": "string"}, "n": SERIAL["n"]}}, table=True)
     call("index", "email", unique="caseless")
     ada = call("upsert", {"email": "ada@example.org"})
-    patched = call("upsert", {"email": "ADA@example.org"}, update={"n": increment(1)})
+    patched = call("upsert", {"email": "ADA@example.org"}, create={}, update={"n": increment(1)})
     assert [patched] == stored(cluster, name) == [{**ada, "n": 1}]

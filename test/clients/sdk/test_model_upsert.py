@@ -60,7 +60,7 @@ def test_pydantic_in_a_table(cluster, client, run, name, plain):
     with pytest.raises(ValueError, match="name"):
         run(users.upsert({"email": "cy@example.org"}))
     with pytest.raises(ValueError, match="visits"):
-        run(users.upsert(ADA, update={"visits": "many"}))
+        run(users.upsert(ADA, create={}, update={"visits": "many"}))
     assert list(plain.list()) == before
 
 
@@ -88,6 +88,18 @@ def test_a_dataclass(db, name, plain):
     assert second == visits.get("b") == Visit(NOON, "home", ["new"], "b")
 
 
+@pytest.mark.filterwarnings("error")
+def test_the_warning_is_no_error_of_the_module_warnings(plain, caplog):
+    assert plain.upsert({"id": "a"}, update={"n": 1}) == {"id": "a"}
+    assert "has update but no create" in caplog.text
+
+
+def test_add_all_refuses_a_key(plain):
+    with pytest.raises(TypeError, match="'by'"):
+        plain.add_all([ADA], by="email", existing="merge")
+    assert plain.count() == 0
+
+
 def test_the_alias_of_the_id(db, name):
     class Note(BaseModel):
         key: str = Field(alias="_id")
@@ -95,7 +107,7 @@ def test_the_alias_of_the_id(db, name):
 
     notes = db.collection(name, model=Note)
     assert notes.upsert({"_id": "a"}).key == "a"
-    assert notes.upsert({"_id": "a"}, update={"text": "b"}) == notes.get("a") == Note(_id="a", text="b")
+    assert notes.upsert({"_id": "a"}, create={}, update={"text": "b"}) == notes.get("a") == Note(_id="a", text="b")
 
 
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
@@ -131,5 +143,5 @@ def test_sqlmodel(db, name):
     accounts.schema(Subscriber, table=True)
     assert accounts.upsert(ADA, create=Subscriber(secret="a")).id == 1
     assert accounts.upsert({"email": "bob@example.org"}, create={"secret": "b"}).secret == "b"
-    ada = accounts.upsert(ADA, update={"visits": increment()})
+    ada = accounts.upsert(ADA, create={}, update={"visits": increment()})
     assert (ada.id, ada.visits, ada.secret) == (1, 1, "a")

@@ -76,6 +76,8 @@ def test_a_program_may_turn_warnings_into_errors(of: Any, plain: Any, tmp_path: 
         warnings.simplefilter("error")
         with pytest.raises(UserWarning, match="which Upload lacks"):
             of(Upload).patch("a", {"colour": "red"}, create=True)
+        with pytest.raises(UserWarning, match="has update but no create"):
+            plain.upsert({"file": "a"}, update={"downloads": 1})
         with pytest.raises(UserWarning, match="CORACLE_CA cannot be used"):
             Coracle("https://127.0.0.1:1")
     assert plain.count() == 0

@@ -33,11 +33,35 @@ def test_it_creates_then_patches_or_keeps(connect, cluster, name):
     assert call("upsert", ADA, create={"n": 5}, update=COUNT) == {**created, "n": 6}
     revision = call("read", created["id"])[1]
     assert call("upsert", ADA, create={"n": 0}) == {**created, "n": 6}
-    error = fail("upsert", ADA, update={"n": {"$increment": [1, {"max": 6}]}})
+    error = fail("upsert", ADA, create={}, update={"n": {"$increment": [1, {"max": 6}]}})
     assert kind(error) == ("Conflict", "increment_out_of_range")
     assert call("read", created["id"])[1] == revision
-    assert call("upsert", ADA, update=[{"op": "remove", "path": "/n"}]) == {"id": created["id"], **ADA}
+    assert call("upsert", ADA, create={}, update=[{"op": "remove", "path": "/n"}]) == {"id": created["id"], **ADA}
     assert stored(cluster, name) == [{"id": created["id"], **ADA}]
+
+
+@pytest.mark.parametrize("is_in_transaction", [False, True])
+@pytest.mark.parametrize("options", [{}, {"create": None}], ids=["missing", "null"])
+def test_update_without_create_warns_once(connect, name, is_in_transaction, options):
+    client = connect()
+
+    def upsert(user, **given):
+        if not is_in_transaction:
+            return without_id(client.collection(name, "upsert", {"user": user}, **given))
+        document = begin(client).tx("upsert", name, {"user": user}, **given)
+        assert end(client) == DONE
+        return without_id(document)
+
+    dark = {"theme": "dark"}
+    assert upsert("ada") == upsert("ada", update=None) == {"user": "ada"}
+    assert upsert("bob", create={}, update=dark) == {"user": "bob"}
+    assert client.warnings() == []
+
+    assert upsert("ada", update=dark, **options) == {"user": "ada", **dark}
+    (warning,) = client.warnings()
+    assert "has update but no create" in warning and "{}" in warning
+    assert upsert("cy", update=dark, **options) == {"user": "cy"}
+    assert client.warnings() == [warning]
 
 
 def test_values_match_as_in_a_unique_index(connect, cluster, name):
@@ -46,7 +70,7 @@ def test_values_match_as_in_a_unique_index(connect, cluster, name):
     keys = [{"v": value, "team": 1} for value in values] + [{"v": 7, "team": 2}]
     keys += [{"at": {"$time": "2026-03-01T12:00:00+01:00"}}, {"a.b": 1, "a.c": 2}, {"/a.b": 1}, {"$not": 1}]
     ids = [call("upsert", key)["id"] for key in keys]
-    assert [call("upsert", key, update=COUNT)["id"] for key in keys] == ids
+    assert [call("upsert", key, create={}, update=COUNT)["id"] for key in keys] == ids
     assert len(stored(cluster, name)) == len(keys)
     assert call("upsert", {"v": {"$exact": "7.0"}, "team": 1})["id"] == ids[0]
     assert call("upsert", {"at": {"$time": "2026-03-01T11:00:00+00:00"}})["id"] == ids[-4]
@@ -56,9 +80,9 @@ def test_values_match_as_in_a_unique_index(connect, cluster, name):
 def test_a_key_with_the_id(connect, cluster, name):
     call, fail = methods_of(connect(), name)
     assert call("upsert", {"id": 7}, create={"id": "7", "team": 1}) == {"id": "7", "team": 1}
-    assert call("upsert", {"id": 7, "team": 1}, update=COUNT) == {"id": "7", "team": 1, "n": 1}
+    assert call("upsert", {"id": 7, "team": 1}, create={}, update=COUNT) == {"id": "7", "team": 1, "n": 1}
     assert call("upsert", {"id": 8}) == call("upsert", {"id": "8"}) == {"id": 8}
-    assert kind(fail("upsert", {"id": 7, "team": 2}, update=COUNT)) == ("Conflict", "document_exists")
+    assert kind(fail("upsert", {"id": 7, "team": 2}, create={}, update=COUNT)) == ("Conflict", "document_exists")
     assert stored(cluster, name) == [{"id": "7", "team": 1, "n": 1}, {"id": 8}]
 
 
@@ -74,7 +98,7 @@ def test_only_a_caseless_index_within_the_key_ignores_case(connect, cluster, nam
     call, fail = methods_of(connect(), name)
     ada = call("upsert", {"team": 1, "nick": "ada", "site": "a"})
     call("index", "team,nick", unique="caseless")
-    assert call("upsert", {"/nick": "ADA", "team": 1}, update=COUNT) == {**ada, "n": 1}
+    assert call("upsert", {"/nick": "ADA", "team": 1}, create={}, update=COUNT) == {**ada, "n": 1}
     assert call("upsert", {"team": 1, "nick": "Ada", "site": "a"})["id"] == ada["id"]
     assert kind(fail("upsert", {"team": 1, "nick": "Ada", "site": "A"})) == ("Conflict", "not_unique")
     assert call("upsert", {"nick": "ADA"})["id"] != ada["id"]
@@ -85,7 +109,7 @@ def test_only_a_caseless_index_within_the_key_ignores_case(connect, cluster, nam
 def test_two_matches_are_an_error(connect, cluster, name):
     call, fail = methods_of(connect(), name)
     call("add_all", twins := [{"id": "a", **ADA}, {"id": "b", **ADA}])
-    error = fail("upsert", ADA, update=COUNT)
+    error = fail("upsert", ADA, create={}, update=COUNT)
     assert kind(error) == ("Conflict", "ambiguous_key") and "unique index on email" in error["message"]
     assert stored(cluster, name) == twins
 
@@ -101,7 +125,7 @@ def test_mistakes_write_nothing(connect, cluster, name):
         assert "contradicts the key" in fail("upsert", key, create=create)["message"]
     moved = [{"op": "move", "from": "/n", "path": "/m"}]
     for update in ({"n": 8}, {"n": None}, COUNT, {"a": None}, {"a": {"$setTo": {"c": 1}}}, {"n": {"x": 1}}, moved):
-        assert "would change the key" in fail("upsert", key, update=update)["message"]
+        assert "would change the key" in fail("upsert", key, create={}, update=update)["message"]
     assert stored(cluster, name) == []
 
     whole = {"n": 7, "a": {"b": "x", "c": 1}}
@@ -114,15 +138,15 @@ def test_a_table_numbers_and_completes_the_document(connect, cluster, name):
     call("schema", USERS, table=True)
     call("index", "email,seen", unique="caseless")
     key = {**ADA, "seen": "2026-03-01T12:00:00+01:00"}
-    created = call("upsert", key, update=COUNT)
+    created = call("upsert", key, create={}, update=COUNT)
     assert [created] == stored(cluster, name)
     assert (created["id"], created["n"], created["seen"]) == (1, 0, "2026-03-01T11:00:00.000Z")
-    patched = call("upsert", {**key, "email": "ADA@example.org"}, update=COUNT)
+    patched = call("upsert", {**key, "email": "ADA@example.org"}, create={}, update=COUNT)
     assert (patched["id"], patched["n"]) == (1, 1)
 
     for options in ({"create": {"n": "x"}}, {"create": {"nn": 1}}):
         assert fail("upsert", {"email": "bob@example.org"}, **options)["code"] == "schema_violated"
-    assert fail("upsert", key, update={"n": "x"})["violation"]["path"] == "/n"
+    assert fail("upsert", key, create={}, update={"n": "x"})["violation"]["path"] == "/n"
     assert fail("upsert", {"emial": "x"})["code"] == "invalid_field"
     assert 'key\'s "updated"' in fail("upsert", {"updated": "2020-01-01T00:00:00Z"})["message"]
     assert [patched] == stored(cluster, name)
@@ -140,7 +164,7 @@ def test_in_a_transaction(connect, cluster, name, is_table):
 
     begin(client).tx_together([upsert] * 2)
     assert end(client)["code"] == "duplicate_operation"
-    begin(client).tx("upsert", name, ADA, update=COUNT)
+    begin(client).tx("upsert", name, ADA, create={}, update=COUNT)
     assert client.tx("upsert", name, ADA)["n"] == 4
     assert end(client) == DONE
     assert [(each["id"], each["n"]) for each in stored(cluster, name)] == [(results[0]["id"], 4)]
@@ -163,10 +187,10 @@ def test_a_rival_that_comes_first_is_found(connect, cluster, name, other):
     client, rival = connect(), connect(other=True)
     if other != ADA["email"]:
         client.collection(name, "index", "email", unique="caseless")
-    begin(client).tx("upsert", name, ADA, update=COUNT)
+    begin(client).tx("upsert", name, ADA, create={}, update=COUNT)
     first = rival.collection(name, "upsert", {"email": other})
     assert end(client) == AGAIN
-    client.tx("upsert", name, ADA, update=COUNT)
+    client.tx("upsert", name, ADA, create={}, update=COUNT)
     assert end(client) == DONE
     assert stored(cluster, name) == [{**first, "n": 1}]
 
@@ -176,10 +200,10 @@ def test_a_lost_response_gives_the_own_result(connect, cluster, name, proxy):
     call("schema", USERS, table=True)
     for n in range(2):
         proxy.once("POST /v1/transactions", "lose")
-        assert [call("upsert", ADA, update=COUNT)] == stored(cluster, name)
+        assert [call("upsert", ADA, create={}, update=COUNT)] == stored(cluster, name)
         assert stored(cluster, name)[0]["n"] == n
     proxy.once("POST /v1/transactions", lambda: cluster.leader.request("PATCH", f"/v1/collections/{name}/1", '{"n":9}'))
-    assert call("upsert", ADA, update=COUNT)["n"] == 2
+    assert call("upsert", ADA, create={}, update=COUNT)["n"] == 2
     assert [each["n"] for each in stored(cluster, name)] == [9]
 
 
@@ -196,7 +220,7 @@ def test_hidden_indexes_double_nothing(connect, cluster, name, proxy):
 def test_a_limited_token(connect, closed, name):
     call, _ = methods_of(connect([closed.follower], token=closed.limited), f"mail-{name}")
     call("index", "email", unique="caseless")
-    assert call("upsert", ADA)["id"] == call("upsert", {"email": "ADA@example.org"}, update=COUNT)["id"]
+    assert call("upsert", ADA)["id"] == call("upsert", {"email": "ADA@example.org"}, create={}, update=COUNT)["id"]
 
 
 @pytest.mark.parametrize("is_table", [False, True])
