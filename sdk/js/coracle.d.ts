@@ -165,8 +165,13 @@ export type Draft<T> = { [K in keyof T as K extends 'id' ? never : K]: T[K] } & 
 type Dates<V, As, Arrays extends 0[] = []> = V extends Date ? As
   : V extends Numeric | string | Function ? V
   : Arrays['length'] extends 10 ? V
-  : V extends object ? { [K in keyof V]: Dates<V[K], As, V extends readonly unknown[] ? [...Arrays, 0] : []> }
+  : V extends object ? { [K in keyof V]: Dates<V[K], As, ArraysAround<V, Arrays>> }
   : V;
+/** The count for the parts of `V`: one more if it is an array, and otherwise none. A type parameter counts as no array,
+ *  since TypeScript ignores the branch `any` for it. So `Dates` stays equal to a wrapper's copy that has no count. */
+type ArraysAround<V, Arrays extends 0[]> =
+  [Arrays, { array: V extends readonly unknown[] ? any : never }] extends [unknown, { array: never }] ? []
+    : [...Arrays, 0];
 /** `Then` if `T` has a `Date`. Nothing can be passed as it if `T` is a type parameter, so generic code gets plain `T`. */
 type IfDated<T, Then> = [T] extends [Dates<T, never>] ? never : Then;
 /** The collection of documents that have fields of the type `Date`. */
@@ -545,14 +550,17 @@ export type OnlyKey<K, Valid> = K & Given<NotEmpty<K> & Record<Exclude<keyof K, 
 type NotEmpty<K> = [keyof K] extends [never] ? 'a key needs at least one field' : unknown;
 type Defined<K> = { [F in keyof K]: Exclude<K[F], undefined> };
 type Below<P, F> = P extends `${F & string}.${infer Rest}` ? Rest : never;
+// The next two are exported for programs that export `upsert` itself. tsc would otherwise spell them out without end.
 /** The fields of the document `N` that the paths `P` of a key give, or complete. */
-type Keyed<N, P> = {
+export type Keyed<N, P> = {
   [F in keyof N]-?: F extends P ? F
     : [Below<P, F>] extends [never] ? never
     : {} extends InnerBesideKey<NonNullable<N[F]>, Below<P, F>> ? F
     : never;
 }[keyof N];
-type FieldsBesideKey<N, P> = { [F in keyof N]: [Below<P, F>] extends [never] ? N[F] : BesideKey<N[F], Below<P, F>> };
+export type FieldsBesideKey<N, P> = {
+  [F in keyof N]: [Below<P, F>] extends [never] ? N[F] : BesideKey<N[F], Below<P, F>>;
+};
 /** `BesideKey` for the value of a field. To compare two collections, TypeScript tries all branches for an unknown `P`,
  *  and would follow a recursive type without end. It does not look behind `infer`. */
 type InnerBesideKey<V, P> = [P] extends [infer Paths] ? BesideKey<V, Paths> : never;
