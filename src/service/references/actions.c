@@ -84,12 +84,16 @@ static struct command operation_of(const struct cascade *c, const struct action 
   return operation;
 }
 
-/* Rule 13. The write keeps its condition, in the form that a delete can have. */
+/* Rule 13: makes the request's own put do the action too. It keeps its place in the entry. */
 static void merge(struct command *write, const struct command *action) {
+  assert(write->type == COMMAND_PUT);
   write->type = action->type;
-  write->body = action->body;
+  write->body = action->body; /* for a null, actions_add() has made it from the put's own body */
   write->stamp = action->stamp;
   if (action->type == COMMAND_PUT) return;
+
+  /* The put has become a delete, which has no time to live. Two conditions exist only for puts, so the delete
+   * gets the ones that test the same. */
   write->lasts_ms = 0;
   if (write->condition == COMMAND_IF_BASE) write->condition = COMMAND_IF_REVISION;
   if (write->condition == COMMAND_CREATE) write->condition = COMMAND_IF_ABSENT;

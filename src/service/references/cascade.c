@@ -164,24 +164,36 @@ static enum integrity_verdict visit(struct cascade *c, const struct exchange *x,
   const struct reference *reference = c->reference;
   const uint32_t parent = deleted_parent_of(c, reference, store_record_body(record), budget);
   if (parent == NO_TARGET) return INTEGRITY_HOLDS;
+
+  /* A drop counts every id of its collection as deleted, even one that no document has. */
   if (is_drop(c) &&
       store_view_get(c->view, replica_store(x->replica), reference->to, slice_of_bytes(&c->id)) == NULL) {
     c->has_seen_orphan = true; /* rule 19 */
     return INTEGRITY_HOLDS;
   }
+
+  /* A dry run leaves in the store the children that its earlier entries would have deleted. */
   const uint64_t hash = document_hash(c->api, reference->collection, store_record_id(record));
   if (c->ignored != NULL && hash_table_find(c->ignored, hash, HASH_LAYOUT(struct ignored_document)) != NULL)
     return INTEGRITY_HOLDS;
+
+  /* The child needs no action if the request deletes it (rule 13), or a cascade has reached it before. */
   uint32_t child = find_hashed(c, hash, reference->collection, store_record_id(record));
   if (child != NO_TARGET && c->targets.at[child].fate == TARGET_DELETED) return INTEGRITY_HOLDS;
-  /* Rule 13: the transaction may move the child away. */
-  if (child < c->writes_n && deleted_parent_of(c, reference, c->writes[child].body, budget) != parent)
-    return INTEGRITY_HOLDS;
+
+  /* Rule 13: if the request puts the child, the new version must name the same parent. */
+  if (child < c->writes_n) {
+    assert(c->writes[child].type == COMMAND_PUT); /* cascade_open() has marked all others as deleted */
+    const uint32_t new_parent = deleted_parent_of(c, reference, c->writes[child].body, budget);
+    if (new_parent != parent) return INTEGRITY_HOLDS;
+  }
 
   const uint32_t cause = c->targets.at[parent].cause;
   c->failed = cause;
   if (passes[c->pass] == ON_DELETE_REFUSE) return refuse_for_child(c, x, store_record_id(record), error);
   if (!grant_allows(x->call->grant, NEED_WRITE, reference->collection)) return refuse_for_token(error);
+
+  /* The child is a target already if the request puts it, or another reference sets a null in it. */
   if (child == NO_TARGET) {
     if (c->targets.n >= c->targets_max) return cascade_refuse_too_large(c->targets_max, "documents", error);
     child = add_target(c, hash, record);

@@ -176,22 +176,31 @@ static enum integrity_verdict begin_attempt(struct integrity *k, const struct ex
 
 /* ---- The parents of the puts ---- */
 
+/* Rule 13: returns true if an action will replace this value of a put by null, so that it needs no parent.
+ * That is so only if the stored version names the deleted parent too. A new value must fail by rule 6, even
+ * if another field of the document gets a null. */
+static bool becomes_null(struct cascade *c, const struct target *target, const struct reference *reference,
+                         struct slice value) {
+  if (target->fate != TARGET_NULLED) return false;
+  if (cascade_find_deleted_parent(c, reference, value) == NO_TARGET) return false;
+  return reference_has_value(reference, store_record_body(target->record), value);
+}
+
 /* Reading the documents may take several slices, but all parents are looked up in the last. */
 static bool collect_links(struct integrity *k, size_t *budget) {
   struct cascade *c = &k->cascade;
   for (; k->linked_n < c->writes_n; k->linked_n++) {
     const struct command *write = &c->writes[k->linked_n];
     const struct target *target = &c->targets.at[k->linked_n];
+    /* Only a stored document needs parents, and a cascade may have turned the put into a delete (rule 13). */
     if (target->fate == TARGET_DELETED || !write_may_store_document(write)) continue;
     if (*budget == 0) return false;
+
     const struct reference_list references = references_from(c->references, write->collection);
     for (size_t i = 0; i < references.n; i++) {
       const struct reference *reference = references.at[i];
       const struct slice value = reference_read(reference, write->body, budget);
-      const bool becomes_null = target->fate == TARGET_NULLED &&
-                                cascade_find_deleted_parent(c, reference, value) != NO_TARGET &&
-                                reference_has_value(reference, store_record_body(target->record), value);
-      if (value.at != NULL && !becomes_null)
+      if (value.at != NULL && !becomes_null(c, target, reference, value))
         *ARRAY_PUSH(k->links) = (struct parent_link){k->linked_n, reference, value};
     }
   }
@@ -233,15 +242,20 @@ static size_t entry_bytes_max(const struct integrity *k) {
   return k->wants_small_entry ? LARGE_ENTRY_BYTES : CORACLE_RAFT_ENTRY_BYTES_MAX;
 }
 
+/* Every child needs an action. The request's own write needs one only if it is a put that a cascade or a null
+ * has reached (rule 13). */
+static bool needs_action(const struct cascade *c, uint32_t target) {
+  if (target >= c->writes_n) return true;
+  return c->writes[target].type == COMMAND_PUT && c->targets.at[target].fate != TARGET_WRITTEN;
+}
+
 /* Rule 16, for one entry. */
 static enum integrity_verdict add_all_actions(struct integrity *k, const struct exchange *x, size_t *budget,
                                               struct error *error) {
   struct cascade *c = &k->cascade;
   for (; k->targets_at < c->targets.n; k->targets_at++) {
     const uint32_t target = k->targets_at;
-    if (target < c->writes_n &&
-        (c->writes[target].type != COMMAND_PUT || c->targets.at[target].fate == TARGET_WRITTEN))
-      continue;
+    if (!needs_action(c, target)) continue;
     if (*budget == 0) return INTEGRITY_MORE;
     const enum integrity_verdict verdict = actions_add(&k->actions, c, x, target, budget, error);
     if (verdict != INTEGRITY_HOLDS) return verdict;

@@ -25,8 +25,13 @@
  * 11. `refuse` refuses the delete if a child is left after all cascades.
  * 12. `null` sets the field to null in each child that is left. A table with timestamps also sets `updated`,
  *     unless the request keeps them. No other field changes, and nothing is validated.
- * 13. Only the final state of a transaction counts. A child that it deletes or moves away is none. An action
- *     on a child that it writes is merged into that write.
+ * 13. A transaction may delete a parent, and also write one of its stored children. The child's final state
+ *     decides what happens:
+ *     - If the transaction deletes the child, or its put no longer names that parent, rules 10 to 12 skip it.
+ *     - If its put still names that parent, they apply. An entry has only one operation for each document, so
+ *       the action changes the put: `cascade` turns it into a delete, and `null` sets the field in its body.
+ *       The changed operation keeps the put's precondition.
+ *     A put that newly names the deleted parent gets no action. Rule 6 refuses it.
  * 14. The token must be allowed to write each collection that an action changes. A refusal names a child only
  *     if the token may read it.
  * 15. The children are found in a view. A later entry that may change them makes the delete start again, and
