@@ -1,5 +1,5 @@
 /* The parts of a claim, a change by filter with limit=1, that larger changes do not have: its permit, and
- * its replay. filtered_writes.c runs the claim itself. */
+ * its replay. change_claim.c runs the claim itself. */
 #ifndef CORACLE_WRITES_CLAIMS_H
 #define CORACLE_WRITES_CLAIMS_H
 

@@ -1,0 +1,185 @@
+/* The job of a change by filter, which filtered_writes.c describes. These files share it, and each calls only
+ * those below it:
+ *
+ *   filtered_writes.c  the endpoint, and the job's loop
+ *   change_claim.c     a claim's attempts, and its replay
+ *   change_batch.c     waits and failures; proposes a batch, and counts its outcomes
+ *   change_response.c  what the change has done so far, and the response
+ *   change_scan.c      scans views for matches, and makes candidates of them */
+#ifndef CORACLE_WRITES_CHANGE_H
+#define CORACLE_WRITES_CHANGE_H
+
+#include "api/job.h"
+#include "api/refusal.h"
+#include "query/scan.h"
+#include "reads/list_parameters.h"
+#include "writes/bulk_delete.h"
+#include "writes/claims.h"
+#include "writes/large_delete.h"
+#include "writes/writer.h"
+
+enum { CLAIM_WAITS_MAX = 4 }; /* after so many waits for pending writes, a claim no longer skips documents */
+
+/* What the change has done so far. It is an attachment, because an interrupted change gets its response after
+ * the job has been released. */
+struct change_progress {
+  struct attachment attachment;
+  uint64_t changed_n;       /* the number of documents that have been written */
+  uint64_t revision_before; /* the revision that undoes the change; it is 0 until the first write */
+  bool has_effect;          /* with atomic=false, this may come before the first match is written */
+};
+
+enum phase { PHASE_BINDING, PHASE_CHANGING, PHASE_REPLAYING, PHASE_RESPONDING };
+enum awaited { AWAITED_READ, AWAITED_ENTRY, AWAITED_OUTCOME };
+
+struct change_job {
+  struct job job;
+  const struct selection *selection; /* the call owns the selection */
+  struct change_progress *progress;  /* the call owns the progress */
+  struct bytes collection;           /* owned */
+  struct bytes patch;                /* the request's body; empty for a DELETE; owned */
+  uint64_t lasts_ms;                 /* the time to live that the request asks for */
+  uint64_t limit;                    /* UINT64_MAX for limit=all */
+  bool is_claim;
+
+  enum phase phase;
+  enum awaited awaited;
+  bool is_current;     /* a linearizable read has completed */
+  uint64_t give_up_ms; /* a change that has begun waits for a busy leader until this time */
+
+  uint64_t names_index;  /* up to this log index, no field of the request was renamed or removed */
+  uint64_t schema_index; /* the applied index at the last look at the schema */
+  bool was_bound_again;  /* earlier matches may no longer match, even if they are unchanged */
+
+  struct claim_permit permit;
+  unsigned attempts, waits;   /* races that the claim has lost, and its waits for pending writes */
+  bool has_skipped;           /* this attempt has skipped a match that has a pending write */
+  bool has_skipped_ambiguity; /* this attempt has skipped a document that matches by accident */
+  bool stops_at_ambiguity;    /* such a document ends the change with an error */
+  struct store_result replay; /* the outcome of the original request with this idempotency key */
+
+  struct scan scan;
+  bool is_scanning;               /* `scan` is open */
+  bool is_exhausted;              /* the scan has no more matches */
+  size_t view_bytes;              /* size of the matches in the scan's view */
+  struct queue matches;           /* of references to records; see change_scan.c */
+  struct bytes after;             /* the id after which the next scan or a replay's search continues; owned */
+  struct bytes sorted_after;      /* for a sorted scan, that place as order_write() gives it; owned */
+  struct place after_place;       /* the same, parsed */
+  struct store_view *paused_view; /* on which the next scan continues; owned, or NULL */
+
+  struct bulk_writer writer; /* has the *candidates*: documents that have matched, and are not written yet */
+  size_t cut_n; /* after a failed transaction, the next one has at most so many writes; otherwise 0 */
+  struct bulk_delete deletion;
+  struct large_delete large_delete;
+  struct evaluator evaluator;
+  struct refusal refusal; /* the failure of a claim's patch, while it is being recorded */
+
+  struct store_record **documents; /* references to the changed documents; owned; NULL if not wanted */
+  size_t documents_n;
+  size_t written_n;         /* those that are in the response already; SIZE_MAX if it lists none */
+  size_t documents_bytes;   /* what they count for, once the response has begun */
+  struct selected_row *row; /* owned; NULL until the response, since hundreds of claims may wait */
+  struct bytes body;        /* the unsent part of the response; owned */
+};
+
+static inline bool change_skips_pending_writes(const struct change_job *c) {
+  return c->is_claim && c->waits < CLAIM_WAITS_MAX;
+}
+
+static inline bool change_is_delete(const struct change_job *c) {
+  return c->patch.n == 0;
+}
+
+/* Returns true if a write can move a document in the order of the scan. That is never so for ids. */
+static inline bool change_sorts_by_fields(const struct change_job *c) {
+  return c->selection->query.keys_n > 0 && !c->selection->has_serial_order;
+}
+
+static inline bool outcome_is_lost_race(enum store_outcome outcome) {
+  return outcome == STORE_BASE_MOVED || outcome == STORE_PRECONDITION_FAILED;
+}
+
+static inline bool change_deletes_parents(const struct exchange *x, const struct change_job *c) {
+  return change_is_delete(c) && collection_is_referenced(x, slice_of_bytes(&c->collection));
+}
+
+/* ---- change_claim.c ---- */
+
+/* Reads the idempotency key, if there is one. Returns false if it has responded. */
+bool claim_read_idempotency_key(struct exchange *);
+/* Starts the claim from the first match, or replays it if its idempotency key is in the store. */
+enum api_action claim_begin_attempt(struct exchange *, struct change_job *);
+/* Takes a step of PHASE_REPLAYING, which searches for the document that the original request has claimed. */
+enum api_action claim_replay(struct exchange *, struct change_job *, size_t *budget);
+enum api_action claim_handle_outcome(struct exchange *, struct change_job *, const struct store_result *);
+/* Continues a claim whose attempt has found nothing to write. */
+enum api_action claim_handle_no_match(struct exchange *, struct change_job *);
+
+/* ---- change_batch.c ---- */
+
+/* Waits for a linearizable read, or for the next log entry. A claim drops its candidates first. */
+enum api_action change_await(struct exchange *, struct change_job *, enum awaited);
+/* Waits for the outcome of an entry that has just been proposed. */
+enum api_action change_await_outcome(struct exchange *, struct change_job *);
+/* Ends the change with an error, which concerns `document` unless that is NULL. A change that has begun may
+ * wait for a busy leader instead. */
+enum api_action change_fail(struct exchange *, struct change_job *, const struct store_record *document,
+                            const struct error *);
+
+/* Proposes the candidates that are ready, or hands them to bulk_delete.h. */
+enum api_action change_propose(struct exchange *, struct change_job *);
+/* Counts a write of the batch as done. The response may list `document`. */
+void change_count_document(struct change_job *, struct write *, struct store_record *document);
+
+/* Each of these takes one kind of result. In the first, operation i belongs to write i of the batch. */
+enum api_action change_handle_outcomes(struct exchange *, struct change_job *, uint64_t revision,
+                                       const struct store_operation *, size_t operations_n);
+enum api_action change_handle_failed_transaction(struct exchange *, struct change_job *,
+                                                 const struct store_result *);
+enum api_action change_handle_unconfirmed_batch(struct exchange *, struct change_job *,
+                                                const struct replica_result *);
+enum api_action change_handle_cascade_outcome(struct exchange *, struct change_job *,
+                                              const struct store_result *);
+enum api_action change_handle_large_delete(struct exchange *, struct change_job *,
+                                           const struct replica_result *);
+
+/* ---- change_response.c ---- */
+
+struct change_progress *change_progress_new(struct api_call *); /* the call owns it */
+/* Notes that the entry of this revision has changed something. Only the first call counts. */
+void change_note_effect(struct exchange *, struct change_job *, uint64_t revision);
+
+/* Responds with 504, and the number of documents that are known to have changed. */
+enum api_action change_respond_interrupted(struct exchange *, struct change_job *);
+/* Responds with the error, which concerns `document` unless that is NULL. */
+enum api_action change_respond_error(struct exchange *, const struct change_job *,
+                                     const struct store_record *document, const struct error *);
+/* Ends the change with success. The second function takes the steps of PHASE_RESPONDING. */
+enum api_action change_begin_response(struct exchange *, struct change_job *);
+enum api_action change_write_response(struct exchange *, struct change_job *, size_t *budget);
+
+/* ---- change_scan.c ---- */
+
+/* Takes one step towards the next match, which becomes a candidate at once or waits in `matches`. It opens a
+ * scan if none is open. */
+enum api_action change_scan_step(struct exchange *, struct change_job *, size_t *budget);
+/* Makes a candidate of the first of `matches`. */
+void change_take_collected_match(struct exchange *, struct change_job *, size_t *budget);
+/* Gives the next candidate the current version of the document that has matched, or drops it. */
+void change_update_candidate(struct exchange *, struct change_job *, uint64_t matched_revision,
+                             size_t *budget);
+/* Drops all candidates and matches, closes the scan, and releases a claim's permit. */
+void change_discard_candidates(struct replica *, struct change_job *);
+
+/* Closes the scan, and frees its view. */
+void change_close_scan(struct replica *, struct change_job *);
+/* Likewise, but a scan in the order of ids will continue on a new view. Any other starts again. */
+void change_suspend_scan(struct replica *, struct change_job *);
+/* Closes the scan, so that the filter can be bound again. The next scan continues it, in any order. */
+void change_pause_scan(struct replica *, struct change_job *);
+/* Returns true if the view must not outlive a batch, because the change would run short of the memory that
+ * its own view keeps. */
+bool change_lacks_room_for_view(const struct exchange *, const struct change_job *);
+
+#endif
