@@ -1,3 +1,10 @@
+/* Writes an interim schema (interim.h) as JSON text. It is a copy of a base schema, with these changes:
+ *
+ * - A renamed field is listed under its old name, with "x-renamed-from" and its present name. The table's
+ *   filling then moves the values back.
+ * - A removed field moves from "properties" to "x-removed". The filling then deletes its values.
+ * - An unchecked field loses its rules. It need not be present, and neither need an optional one.
+ * - A lenient schema is for documents that the base would refuse. It drops nearly all rules. */
 #include "cmd/undo/interim.h"
 
 #include "schema/extensions.h"
@@ -27,6 +34,7 @@ static bool is_keyword(struct slice quoted, const char *quoted_keyword) {
 
 /* Appends a comma, unless an object or array has just begun. */
 static void separate(struct bytes *out) {
+  assert(out->n > 0); /* it has at least the opening bracket */
   const uint8_t last = out->data[out->n - 1];
   if (last != '{' && last != '[') bytes_append_string(out, ",");
 }
@@ -41,6 +49,18 @@ static void append_member(struct slice quoted, struct slice value, struct bytes 
   bytes_printf(out, "%.*s:%.*s", (int)quoted.n, quoted.at, (int)value.n, value.at);
 }
 
+/* Returns the text of a JSON string, or an empty one for any other value. It lives in the buffer. */
+static struct slice decode_name(struct slice quoted, struct bytes *buffer) {
+  buffer->n = 0;
+  if (json_type(quoted) == JSON_STRING) json_decode(quoted, buffer);
+  return slice_of_bytes(buffer);
+}
+
+/* A schema may also be true or false, which has no keywords. */
+static struct json_cursor open_keywords(struct slice schema) {
+  return json_open(json_type(schema) == JSON_OBJECT ? schema : slice_of("{}"));
+}
+
 /* Returns the field that has or has had this name, or NULL. */
 static const struct renamed_field *find_renamed(const struct interim_schema *s, struct slice name) {
   for (const struct renamed_field *field = s->renamed.at; field < s->renamed.at + s->renamed.n; field++)
@@ -48,52 +68,72 @@ static const struct renamed_field *find_renamed(const struct interim_schema *s, 
   return NULL;
 }
 
+/* ---- "properties" ---- */
+
 static void append_renamed_property(const struct renamed_field *field, struct slice rules,
                                     struct bytes *out) {
-  struct slice keyword, value;
   append_name(field->old_name, out);
   bytes_append_string(out, ":{\"" RENAMED_KEYWORD "\":");
   name_quote(field->new_name, out);
-  for (struct json_cursor rest = json_open(json_type(rules) == JSON_OBJECT ? rules : slice_of("{}"));
-       json_next_member(&rest, &keyword, &value);)
+
+  /* The field keeps its rules, except the rename that is being taken back. */
+  struct slice keyword, value;
+  for (struct json_cursor rest = open_keywords(rules); json_next_member(&rest, &keyword, &value);)
     if (!is_keyword(keyword, "\"" RENAMED_KEYWORD "\"")) append_member(keyword, value, out);
   bytes_append_string(out, "}");
 }
 
-/* Returns the rules that a lenient schema keeps for a field. */
-static struct slice lenient_rules(const struct interim_schema *s, struct slice name, struct slice rules) {
+/* Returns the rules that a field of the base keeps. */
+static struct slice kept_rules(const struct interim_schema *s, struct slice name, struct slice rules) {
   assert(s->base != NULL); /* the field is one of its own */
+  const struct slice any_value = slice_of("{}");
+  if (field_names_have(&s->unchecked, name)) return any_value;
+  if (!s->is_lenient) return rules;
+
+  /* Other clients go on writing during the undo. So even a lenient schema gives their new documents serial
+   * ids and timestamps. Outside a table, "x-timestamp" is only a note. */
   if (slice_is(name, "id") && s->base->is_serial)
     return slice_of("{\"type\":\"integer\",\"" SERIAL_KEYWORD "\":true}");
   const bool is_timestamp = s->base->is_table && json_type(field_of(rules, "x-timestamp")) == JSON_STRING;
-  return is_timestamp ? rules : slice_of("{}");
+  return is_timestamp ? rules : any_value;
 }
 
 static void append_properties(const struct interim_schema *s, struct bytes *out) {
   struct slice quoted, rules;
   struct bytes text = {0};
-  bool *is_listed = memory_zalloc(s->renamed.n + 1);
+  bool *is_listed = memory_zalloc(s->renamed.n + 1); /* for each renamed field; never of size 0 */
   bytes_append_string(out, ",\"properties\":{");
-  for (struct json_cursor rest = json_open(properties_of(s->base)); json_next_member(&rest, &quoted, &rules);
-       text.n = 0) {
-    json_decode(quoted, &text);
-    const struct slice name = slice_of_bytes(&text);
+
+  for (struct json_cursor rest = json_open(properties_of(s->base));
+       json_next_member(&rest, &quoted, &rules);) {
+    const struct slice name = decode_name(quoted, &text);
     const struct renamed_field *renamed = find_renamed(s, name);
-    if (s->is_lenient) rules = lenient_rules(s, name, rules);
-    if (field_names_have(&s->unchecked, name)) rules = slice_of("{}");
-    if (renamed != NULL && slice_equal(renamed->new_name, name)) {
-      is_listed[renamed - s->renamed.at] = true;
-      append_renamed_property(renamed, rules, out);
-    } else if (renamed == NULL && !field_names_have(&s->removed, name)) {
-      append_member(quoted, rules, out);
+
+    /* An ordinary field stays, unless it goes to "x-removed". A table cannot have it in both places. */
+    if (renamed == NULL) {
+      if (!field_names_have(&s->removed, name)) append_member(quoted, kept_rules(s, name, rules), out);
+      continue;
     }
+
+    /* The base lists a renamed field's old name. That field gets the name back, so this would be a second
+     * entry for it. */
+    if (!slice_equal(renamed->new_name, name)) continue;
+
+    /* The renamed field itself takes its rules along to its old name. */
+    append_renamed_property(renamed, kept_rules(s, name, rules), out);
+    is_listed[renamed - s->renamed.at] = true;
   }
+
+  /* The values of a renamed field must move back even if the base does not list it, or there is no base. */
   for (size_t i = 0; i < s->renamed.n; i++)
     if (!is_listed[i]) append_renamed_property(&s->renamed.at[i], slice_of("{}"), out);
+
   bytes_append_string(out, "}");
   free(is_listed);
   bytes_close(&text);
 }
+
+/* ---- "required" and "x-removed" ---- */
 
 /* Returns the elements of the base's array of names. A lenient schema has none. */
 static struct json_cursor open_names(const struct interim_schema *s, const char *keyword) {
@@ -101,18 +141,25 @@ static struct json_cursor open_names(const struct interim_schema *s, const char 
   return json_open(json_type(names) == JSON_ARRAY && !s->is_lenient ? names : slice_of("[]"));
 }
 
+static bool may_be_missing(const struct interim_schema *s, struct slice name) {
+  return field_names_have(&s->removed, name) || field_names_have(&s->unchecked, name) ||
+         field_names_have(&s->optional, name);
+}
+
 static void append_required(const struct interim_schema *s, struct bytes *out) {
   struct slice quoted;
   struct bytes text = {0};
   bytes_append_string(out, ",\"required\":[");
-  for (struct json_cursor rest = open_names(s, "required"); json_next_element(&rest, &quoted); text.n = 0) {
-    if (json_type(quoted) == JSON_STRING) json_decode(quoted, &text);
-    const struct slice name = slice_of_bytes(&text);
+
+  for (struct json_cursor rest = open_names(s, "required"); json_next_element(&rest, &quoted);) {
+    const struct slice name = decode_name(quoted, &text);
+    if (may_be_missing(s, name)) continue;
+
+    /* A renamed field stays required, under the name that it gets back. */
     const struct renamed_field *renamed = find_renamed(s, name);
-    if (!field_names_have(&s->removed, name) && !field_names_have(&s->unchecked, name) &&
-        !field_names_have(&s->optional, name))
-      append_name(renamed != NULL ? renamed->old_name : name, out);
+    append_name(renamed != NULL ? renamed->old_name : name, out);
   }
+
   bytes_append_string(out, "]");
   bytes_close(&text);
 }
@@ -121,35 +168,51 @@ static void append_removed(const struct interim_schema *s, struct bytes *out) {
   struct slice quoted;
   struct bytes names = {0}, text = {0};
   bytes_append_string(&names, "[");
-  for (struct json_cursor rest = open_names(s, REMOVED_KEYWORD); json_next_element(&rest, &quoted);
-       text.n = 0) {
-    if (json_type(quoted) == JSON_STRING) json_decode(quoted, &text);
-    const struct slice name = slice_of_bytes(&text);
-    if (!field_names_have(&s->removed, name) && find_renamed(s, name) == NULL) append_name(name, &names);
+
+  /* The base's removed fields stay removed, because older backups still have them. */
+  for (struct json_cursor rest = open_names(s, REMOVED_KEYWORD); json_next_element(&rest, &quoted);) {
+    const struct slice name = decode_name(quoted, &text);
+    if (field_names_have(&s->removed, name)) continue; /* it follows below, and must not come twice */
+    if (find_renamed(s, name) != NULL) continue;       /* no name can be both renamed and removed */
+    append_name(name, &names);
   }
   for (size_t i = 0; i < s->removed.n; i++) append_name(s->removed.at[i], &names);
-  if (names.n > 1) bytes_printf(out, ",\"" REMOVED_KEYWORD "\":%s]", bytes_text(&names));
+
+  /* The keyword is for extended tables, so a schema that removes nothing does without it. */
+  const bool has_names = names.n > strlen("[");
+  if (has_names) bytes_printf(out, ",\"" REMOVED_KEYWORD "\":%s]", bytes_text(&names));
   bytes_close(&names);
   bytes_close(&text);
 }
 
-static bool is_rewritten(const struct interim_schema *s, struct slice keyword) {
-  /* A timestamp's rules may refer to a definition. */
-  if (s->is_lenient) return !is_keyword(keyword, "\"$defs\"") && !is_keyword(keyword, "\"definitions\"");
-  return is_keyword(keyword, "\"properties\"") || is_keyword(keyword, "\"required\"") ||
-         is_keyword(keyword, "\"" REMOVED_KEYWORD "\"") || is_keyword(keyword, "\"" INTERIM_KEYWORD "\"");
+/* ---- The whole schema ---- */
+
+/* Returns true if a top-level keyword of the base goes into the interim schema as it is. */
+static bool is_copied(const struct interim_schema *s, struct slice keyword) {
+  /* A lenient schema needs only the definitions, to which a timestamp's rules may refer. */
+  if (s->is_lenient) return is_keyword(keyword, "\"$defs\"") || is_keyword(keyword, "\"definitions\"");
+
+  /* These four are written anew. The base has the last one if it is an interim schema itself. */
+  return !is_keyword(keyword, "\"properties\"") && !is_keyword(keyword, "\"required\"") &&
+         !is_keyword(keyword, "\"" REMOVED_KEYWORD "\"") && !is_keyword(keyword, "\"" INTERIM_KEYWORD "\"");
 }
 
 void interim_schema_append(const struct interim_schema *s, struct bytes *out) {
-  struct slice base = s->base != NULL ? slice_of_bytes(&s->base->json) : slice_of("{}"), keyword, value;
-  if (json_type(base) != JSON_OBJECT) base = slice_of("{}");
   const struct undo_reversal *reversal = s->reversal;
+  assert(reversal->schemas.n > 0); /* a reversal begins with the mistake's first schema */
   bytes_printf(out, "{\"" INTERIM_KEYWORD "\":{\"first\":%" PRIu64 ",\"last\":%" PRIu64 "}",
                reversal->schemas.at[0].revision, reversal->last_revision);
-  for (struct json_cursor rest = json_open(base); json_next_member(&rest, &keyword, &value);)
-    if (!is_rewritten(s, keyword)) append_member(keyword, value, out);
+
+  const struct slice base = s->base != NULL ? slice_of_bytes(&s->base->json) : slice_of("{}");
+  struct slice keyword, value;
+  for (struct json_cursor rest = open_keywords(base); json_next_member(&rest, &keyword, &value);)
+    if (is_copied(s, keyword)) append_member(keyword, value, out);
+
   append_properties(s, out);
   append_required(s, out);
   append_removed(s, out);
-  bytes_append_string(out, s->is_lenient ? ",\"additionalProperties\":true}" : "}");
+
+  /* A strict schema refuses the fields that it does not list, unless it says otherwise. */
+  if (s->is_lenient) bytes_append_string(out, ",\"additionalProperties\":true");
+  bytes_append_string(out, "}");
 }

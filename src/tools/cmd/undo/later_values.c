@@ -1,10 +1,15 @@
 /* Counts the values that clients have written into the fields which an undo removes. The undo deletes those
- * with their field, so the user must know of them. A value that a table has filled in is no loss. */
+ * with their field, so the user must know of them. A value that a table has filled in is no loss.
+ *
+ * A document does not tell who wrote a value, but the history does. So this replays the collection from the
+ * mistake on, and follows each document from the first write in which a client sets a new field. The values
+ * in the newest versions of those documents are the count. */
 #include "cmd/undo/undo.h"
 
 #include "cmd/undo/fields.h"
 #include "cmd/undo/interim.h"
 
+#include <assert.h>
 #include <search.h>
 
 /* A document in which a client has changed a new field. */
@@ -25,23 +30,37 @@ static int compare_documents(const void *a, const void *b) {
   return slice_compare(((const struct written_document *)a)->id, ((const struct written_document *)b)->id);
 }
 
-/* Returns the field's value, or an empty slice if the table would have given it the same. */
-static struct slice own_value(const struct value_count *count, const struct store_record *record,
-                              struct slice name) {
-  const struct slice body = undo_version_of(record).body, none = {0};
-  if (body.at == NULL || !undo_is_json(&count->undo->rules, body) ||
-      json_type(json_trim(body)) != JSON_OBJECT)
-    return none;
+/* Returns the value of a top-level field, or an empty slice. The record may be NULL. */
+static struct slice find_value(const struct undo *undo, const struct store_record *record,
+                               struct slice name) {
+  /* The body comes from the history's files, so it is checked before it is parsed. */
+  const struct slice body = undo_version_of(record).body;
+  if (body.at == NULL || !undo_is_json(&undo->rules, body)) return (struct slice){0};
+  if (json_type(json_trim(body)) != JSON_OBJECT) return (struct slice){0};
+
   struct bytes quoted = {0};
   name_quote(name, &quoted);
   const struct slice value = find_rule(json_trim(body), slice_of_bytes(&quoted));
   bytes_close(&quoted);
-  const struct slice rules = undo_reversal_rules_of(count->reversal, name);
-  const struct slice timestamp = field_of(rules, "x-timestamp");
-  const bool is_stamped = slice_is(timestamp, "\"created\"") || slice_is(timestamp, "\"updated\"");
-  return value.n == 0 || is_stamped || fields_are_equal(value, field_of(rules, "default")) ? none : value;
+  return value;
 }
 
+/* Returns a new field's value. It is empty if there is none, or the table would have given the same. */
+static struct slice own_value(const struct value_count *count, const struct store_record *record,
+                              struct slice name) {
+  const struct slice value = find_value(count->undo, record, name), none = {0};
+  if (value.n == 0) return none;
+
+  /* The table sets these timestamps by itself. */
+  const struct slice rules = undo_reversal_rules_of(count->reversal, name);
+  const struct slice timestamp = field_of(rules, "x-timestamp");
+  if (slice_is(timestamp, "\"created\"") || slice_is(timestamp, "\"updated\"")) return none;
+
+  /* A missing "default" reads as null, which is also what a table fills in then. */
+  return fields_are_equal(value, field_of(rules, "default")) ? none : value;
+}
+
+/* A write that leaves a value as it was does not count, since that may be a value of the mistake. */
 static bool sets_new_field(const struct value_count *count, const struct past_change *change) {
   const field_names *added = &count->reversal->added;
   for (size_t i = 0; i < added->n; i++) {
@@ -51,32 +70,67 @@ static bool sets_new_field(const struct value_count *count, const struct past_ch
   return false;
 }
 
-/* Returns true if the write is no part of the mistake. The mistake may be an undo that has brought the field
- * back. */
+/* Returns true for a client's write that the undo keeps. The user expects to lose all other values. */
 static bool is_later_write(const struct undo *undo, const struct past_change *change) {
-  const struct command_origin *request = &undo->request.origin;
+  /* A filling is the table's own write. */
   if (change->origin.kind == ORIGIN_FILL) return false;
+
+  /* The mistake may be an undo that has brought the field back. The values that it restored belong to the
+   * mistake then, even if the options below would keep its writes. */
   if (past_is_undo(change->origin.kind) && change->revision <= undo->declarations.until) return false;
-  return undo->keeps_writes || change->revision <= undo->to || change->revision > undo->until ||
-         (undo->rules.only_bulk && !change->is_bulk) ||
-         !past_selects_origin(request->change != 0 ? request : NULL, NULL, &change->origin);
+
+  /* With --keep-writes, only declarations and their fillings are taken back. */
+  if (undo->keeps_writes) return true;
+
+  /* The mistake's writes are in this range. Its declarations may begin earlier, and so may the replay. */
+  const bool is_in_range = change->revision > undo->to && change->revision <= undo->until;
+  if (!is_in_range) return true;
+
+  /* With --only-bulk, the single writes within the range stay. */
+  if (undo->rules.only_bulk && !change->is_bulk) return true;
+
+  /* With --change, the writes of all other requests stay. Without a change id, the whole range goes. */
+  const struct command_origin *request = &undo->request.origin;
+  return !past_selects_origin(request->change != 0 ? request : NULL, NULL, &change->origin);
+}
+
+static struct written_document *find_document(const struct value_count *count, struct slice id) {
+  struct written_document *const *found =
+      tfind(&(struct written_document){.id = id}, &count->tree, compare_documents);
+  return found != NULL ? *found : NULL;
+}
+
+static struct written_document *add_document(struct value_count *count, struct slice id) {
+  /* The replay only lends the id, so the document gets a copy. */
+  const size_t bytes = sizeof(struct written_document) + id.n;
+  struct written_document *document = memory_alloc(bytes);
+  char *text = (char *)(document + 1);
+  memcpy(text, id.at, id.n);
+  *document = (struct written_document){.id = {text, id.n}};
+  count->visitor.held_bytes += bytes;
+
+  /* The tree owns the document. The array is for the final count. */
+  struct written_document *const *added = tsearch(document, &count->tree, compare_documents);
+  if (added == NULL) memory_exhausted();
+  assert(*added == document); /* the id was not in the tree */
+  *ARRAY_PUSH(count->documents) = document;
+  return document;
 }
 
 static void follow_change(void *argument, const struct past_change *change) {
   struct value_count *count = argument;
+
+  /* The later kinds are about no single document. A drop reports the deletion of each document first. */
   if (change->kind > PAST_EXPIRED) return;
-  struct written_document *const *found =
-      tfind(&(struct written_document){.id = change->id}, &count->tree, compare_documents);
-  struct written_document *document = found != NULL ? *found : NULL;
+
+  struct written_document *document = find_document(count, change->id);
   if (document == NULL) {
-    if (change->record == NULL || !is_later_write(count->undo, change) || !sets_new_field(count, change))
-      return;
-    document = *ARRAY_PUSH(count->documents) = memory_alloc(sizeof *document + change->id.n);
-    *document =
-        (struct written_document){.id = {memcpy(document + 1, change->id.at, change->id.n), change->id.n}};
-    if (tsearch(document, &count->tree, compare_documents) == NULL) memory_exhausted();
-    count->visitor.held_bytes += sizeof *document + change->id.n;
+    if (change->record == NULL) return; /* a deletion sets no value */
+    if (!is_later_write(count->undo, change) || !sets_new_field(count, change)) return;
+    document = add_document(count, change->id);
   }
+
+  /* From then on every write counts, whoever made it: a value that is gone again is no loss. */
   store_record_unref(document->newest);
   document->newest = change->record != NULL ? store_record_ref(change->record) : NULL;
 }
@@ -89,6 +143,7 @@ static void free_document(void *argument) {
 
 static int count_in_collection(struct undo *undo, struct undo_reversal *reversal, struct past *past,
                                struct disk_fault *fault) {
+  /* Only the documents that were written since the mistake need their versions in the replay. */
   const struct past_subject subject = {.collection = slice_of(reversal->collection)};
   struct past_selection selection = {
       .subject = &subject, .since = reversal->since, .until = past_newest(past)};
@@ -100,13 +155,19 @@ static int count_in_collection(struct undo *undo, struct undo_reversal *reversal
   past_select(past, &selection);
   const int error =
       past_visit_changes(past, &subject, selection.since, selection.until, &count.visitor, fault);
+
+  /* A new field that a filling has removed since has no values left, so only the stored ones count. */
   for (size_t i = 0; i < reversal->stored_added.n; i++) {
     uint64_t values_n = 0;
-    for (size_t k = 0; k < count.documents.n; k++)
-      values_n += own_value(&count, count.documents.at[k]->newest, reversal->stored_added.at[i]).n > 0;
+    for (size_t k = 0; k < count.documents.n; k++) {
+      const struct slice value =
+          own_value(&count, count.documents.at[k]->newest, reversal->stored_added.at[i]);
+      if (value.n > 0) values_n++;
+    }
     *ARRAY_PUSH(reversal->later_values) = values_n;
     undo->declarations.later_values_n += values_n;
   }
+
   tdestroy(count.tree, free_document);
   ARRAY_CLOSE(count.documents);
   hash_table_close(&selection.names);
@@ -118,8 +179,10 @@ int undo_count_later_values(struct undo *undo, struct past *past, struct disk_fa
   int error = 0;
   for (size_t i = 0; i < d->reversals.n && error == 0; i++) {
     struct undo_reversal *reversal = d->reversals.at[i];
-    if (reversal->stored_added.n > 0 && undo_declarations_change_schema(d, reversal->collection))
-      error = count_in_collection(undo, reversal, past, fault);
+    /* The new fields stay if the undo leaves the collection's schema as it is. */
+    const bool removes_fields =
+        reversal->stored_added.n > 0 && undo_declarations_change_schema(d, reversal->collection);
+    if (removes_fields) error = count_in_collection(undo, reversal, past, fault);
   }
   return error;
 }
