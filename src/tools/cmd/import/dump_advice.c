@@ -15,6 +15,11 @@ static void append_file(struct slice name, struct bytes *out) {
   shell_word_append(out, name);
 }
 
+/* A dump from a pipe has no file yet, but the user is told to save it under that name. */
+static bool is_name_taken(const char *name, const char *dump) {
+  return access(name, F_OK) == 0 || strcmp(name, dump) == 0;
+}
+
 /* Appends the name of a new file beside the dump, for a shell. The commands must not change an existing one.
  */
 static void name_new_file(const char *dump, const char *extension, struct bytes *word) {
@@ -22,8 +27,7 @@ static void name_new_file(const char *dump, const char *extension, struct bytes 
   import_stem(dump, &name);
   const size_t stem_n = name.n;
   bytes_append_string(&name, extension);
-  for (unsigned number = 2; access(bytes_text(&name), F_OK) == 0 || strcmp(bytes_text(&name), dump) == 0;
-       number++) {
+  for (unsigned number = 2; is_name_taken(bytes_text(&name), dump); number++) {
     name.n = stem_n;
     bytes_printf(&name, "-%u%s", number, extension);
   }
@@ -60,43 +64,52 @@ struct postgresql_dump {
   bool drops_tables;     /* which must exist then */
 };
 
-/* Takes the words off the front of the text, if it begins with them. */
-static bool skip(struct slice *text, const char *words) {
+static bool begins_with(struct slice text, const char *words) {
   const size_t n = strlen(words);
-  if (text->n < n || memcmp(text->at, words, n) != 0) return false;
-  *text = (struct slice){text->at + n, text->n - n};
-  return true;
+  return text.n >= n && memcmp(text.at, words, n) == 0;
 }
 
-/* Takes all up to the end of the words off the text, if it has them. */
-static bool skip_past(struct slice *text, const char *words) {
-  const char *at = memmem(text->at, text->n, words, strlen(words));
-  if (at == NULL) return false;
-  *text = (struct slice){at, text->n - (size_t)(at - text->at)};
-  return skip(text, words);
+static bool contains(struct slice text, const char *words) {
+  return memmem(text.at, text.n, words, strlen(words)) != NULL;
+}
+
+/* Returns the text behind the first occurrence of the words. It is empty if they do not occur. */
+static struct slice behind(struct slice text, const char *words) {
+  const char *at = memmem(text.at, text.n, words, strlen(words));
+  const size_t skipped_n = at != NULL ? (size_t)(at - text.at) + strlen(words) : text.n;
+  return (struct slice){text.at + skipped_n, text.n - skipped_n};
 }
 
 /* Appends the name at the front of the text, without SQL's quotes. */
 static void append_identifier(struct slice text, struct bytes *out) {
-  const bool is_quoted = skip(&text, "\"");
-  while (text.n > 0 && out->n < NAME_BYTES_MAX) {
-    if (is_quoted ? skip(&text, "\"") && (text.n == 0 || *text.at != '"') : strchr(" ;,", *text.at) != NULL)
-      return;
-    bytes_append(out, text.at++, 1);
-    text.n--;
+  const bool is_quoted = begins_with(text, "\"");
+  for (size_t i = is_quoted ? 1 : 0; i < text.n && out->n < NAME_BYTES_MAX; i++) {
+    /* A plain name ends before the next word, list item or statement. */
+    if (!is_quoted && strchr(" ;,", text.at[i]) != NULL) return;
+
+    /* A quoted name ends at its closing quote. Two quotes stand for one that belongs to the name. */
+    if (is_quoted && text.at[i] == '"') {
+      const bool is_doubled = i + 1 < text.n && text.at[i + 1] == '"';
+      if (!is_doubled) return;
+      i++;
+    }
+    bytes_append(out, &text.at[i], 1);
   }
 }
 
+/* A dump does not create the roles that it names, and its load stops at a missing one. So this adds a command
+ * that creates the role at the front of the text. The command may fail, since the role may exist. */
 static void note_role(struct postgresql_dump *dump, struct slice text) {
   struct bytes name = {0}, command = {0};
   append_identifier(text, &name);
-  struct slice role = slice_of_bytes(&name);
+  const struct slice role = slice_of_bytes(&name);
   bytes_append_string(&command, "\n  createuser --no-login -- ");
   shell_word_append(&command, role);
   bytes_append_string(&command, " 2>/dev/null");
-  const bool is_built_in = role.n == 0 || slice_is(role, "PUBLIC") || skip(&role, "pg_");
-  if (!is_built_in && dump->roles_n < ROLES_MAX &&
-      strstr(bytes_text(&dump->role_commands), bytes_text(&command)) == NULL) {
+
+  const bool is_built_in = slice_is(role, "PUBLIC") || begins_with(role, "pg_");
+  const bool is_noted = strstr(bytes_text(&dump->role_commands), bytes_text(&command)) != NULL;
+  if (role.n > 0 && !is_built_in && !is_noted && dump->roles_n < ROLES_MAX) {
     bytes_append_slice(&dump->role_commands, slice_of_bytes(&command));
     dump->roles_n++;
   }
@@ -104,37 +117,64 @@ static void note_role(struct postgresql_dump *dump, struct slice text) {
   bytes_close(&command);
 }
 
-static void note_statement(struct postgresql_dump *dump, struct slice line) {
-  if (skip(&line, "ALTER DEFAULT PRIVILEGES FOR ROLE ")) {
-    note_role(dump, line);
-    if (skip_past(&line, " TO ") || skip_past(&line, " FROM ")) note_role(dump, line);
-  } else if (skip(&line, "ALTER ")) {
-    if (skip_past(&line, " OWNER TO ")) note_role(dump, line);
-  } else if (skip(&line, "GRANT ") || skip(&line, "REVOKE ") || skip(&line, "CREATE POLICY ")) {
-    if (skip_past(&line, " TO ") || skip_past(&line, " FROM ")) note_role(dump, line);
-  } else if (skip(&line, "CREATE DATABASE ")) {
-    if (dump->database.n > 0) dump->changes_server = true;
-    if (dump->database.n == 0) append_identifier(line, &dump->database);
-  } else if (skip(&line, "DROP DATABASE ") || skip(&line, "-- PostgreSQL database cluster dump")) {
-    dump->changes_server = true;
-  } else if (skip(&line, "DROP TABLE ") && !skip(&line, "IF EXISTS ")) {
-    dump->drops_tables = true;
+/* Notes the role that a right is granted to, or revoked from. */
+static void note_grantee(struct postgresql_dump *dump, struct slice text) {
+  note_role(dump, behind(text, contains(text, " TO ") ? " TO " : " FROM "));
+}
+
+/* Notes the roles that a statement needs. */
+static void note_roles(struct postgresql_dump *dump, struct slice line) {
+  if (begins_with(line, "ALTER DEFAULT PRIVILEGES FOR ROLE ")) {
+    /* This names two: the owner of future objects, and the role that gets or loses rights on them. */
+    const struct slice rest = behind(line, " FOR ROLE ");
+    note_role(dump, rest);
+    note_grantee(dump, rest);
+  } else if (begins_with(line, "ALTER ")) {
+    /* Any other ALTER names a role only if it sets an owner. */
+    note_role(dump, behind(behind(line, "ALTER "), " OWNER TO "));
+  } else if (begins_with(line, "GRANT ") || begins_with(line, "REVOKE ")) {
+    note_grantee(dump, behind(line, " "));
+  } else if (begins_with(line, "CREATE POLICY ")) {
+    note_grantee(dump, behind(line, "CREATE POLICY "));
   }
 }
 
-/* pg_dump begins each statement on a new line. The lines behind COPY are rows. */
+/* Notes what the line tells about the options with which the dump was made. */
+static void note_options(struct postgresql_dump *dump, struct slice line) {
+  /* pg_dump --create: the dump makes its own database. A second one means a dump of a whole server. */
+  if (begins_with(line, "CREATE DATABASE ")) {
+    if (dump->database.n == 0)
+      append_identifier(behind(line, "CREATE DATABASE "), &dump->database);
+    else
+      dump->changes_server = true;
+  }
+
+  /* pg_dump --create --clean, and pg_dumpall: the load could destroy or change what a server has already. */
+  if (begins_with(line, "DROP DATABASE ") || begins_with(line, "-- PostgreSQL database cluster dump"))
+    dump->changes_server = true;
+
+  /* pg_dump --clean: without --if-exists, these statements fail in a new database. */
+  if (begins_with(line, "DROP TABLE ") && !begins_with(line, "DROP TABLE IF EXISTS "))
+    dump->drops_tables = true;
+}
+
+/* pg_dump begins each statement on a new line. */
 static void read_statements(struct slice text, struct postgresql_dump *dump) {
   bool is_in_rows = false;
   while (text.n > 0) {
-    struct slice line = text;
-    if (!skip_past(&text, "\n")) text.n = 0;
-    line.n -= text.n;
-    if (is_in_rows)
-      is_in_rows = !skip(&line, "\\.");
-    else if (skip(&line, "COPY "))
-      is_in_rows = skip_past(&line, " FROM stdin;");
-    else
-      note_statement(dump, line);
+    const struct slice rest = behind(text, "\n");
+    const struct slice line = {text.at, text.n - rest.n};
+    text = rest;
+
+    /* Rows follow COPY, up to a line with a backslash and a dot. Their text may look like statements. */
+    if (is_in_rows) {
+      is_in_rows = !begins_with(line, "\\.");
+    } else if (begins_with(line, "COPY ")) {
+      is_in_rows = contains(behind(line, "COPY "), " FROM stdin;");
+    } else {
+      note_roles(dump, line);
+      note_options(dump, line);
+    }
   }
 }
 
@@ -143,13 +183,18 @@ static void append_load(const struct postgresql_dump *dump, bool is_archive, con
                         struct bytes *out) {
   bytes_append_string(out, "Load it into a new PostgreSQL database, as a superuser, and move that:");
   bytes_append_slice(out, slice_of_bytes(&dump->role_commands));
+
+  /* Such a dump switches to its own database. psql only needs an existing one to connect to. */
   if (dump->database.n > 0) {
     bytes_printf(out, "\n  psql -Xq -v ON_ERROR_STOP=1 postgres <%s &&", file);
     return;
   }
+
   bytes_append_string(out, "\n  createdb dump &&");
   /* The first run creates the tables, which the second can then drop without an error. */
   if (dump->drops_tables) bytes_printf(out, " psql -Xq dump <%s 2>/dev/null &&", file);
+
+  /* An archive can be loaded without its owners and rights, so it needs no roles. */
   if (is_archive)
     bytes_printf(out, " pg_restore --no-owner --no-privileges --exit-on-error -d dump %s &&", file);
   else
@@ -160,27 +205,33 @@ static void advise_postgresql(const struct import *import, const char *name, boo
                               struct bytes *out) {
   struct postgresql_dump dump = {0};
   struct bytes file = {0}, backup = {0};
-  if (!is_archive) read_statements(slice_of_bytes(&import->source.text), &dump);
+  if (!is_archive) read_statements(slice_of_bytes(&import->source.text), &dump); /* an archive is binary */
   append_file(slice_of(name), &file);
   name_new_file(name, ".backup", &backup);
+
+  /* No command is printed for a load that could harm the user's server. */
   if (dump.changes_server)
     bytes_append_string(out, "It replaces or creates whole databases, so load it with psql only on a spare "
                              "PostgreSQL server. Then move one DATABASE:");
   else
     append_load(&dump, is_archive, bytes_text(&file), out);
 
+  /* The script turns a database into a backup of Coracle. */
   bytes_append_string(out, "\n  psql -Xf /usr/share/coracle/from-postgres.sql");
   append_timezone(import, " -v timezone=", out);
-  if (dump.changes_server || dump.database.n == 0) {
-    bytes_append_string(out, dump.changes_server ? " DATABASE" : " dump");
+  if (dump.changes_server) {
+    bytes_append_string(out, " DATABASE"); /* the user chooses one */
+  } else if (dump.database.n == 0) {
+    bytes_append_string(out, " dump"); /* append_load() has created it */
   } else {
-    bytes_append_string(out, " --dbname=");
+    bytes_append_string(out, " --dbname="); /* the dump's own name might look like an option */
     shell_word_append(out, slice_of_bytes(&dump.database));
   }
   bytes_printf(out, " >%s && coracle restore %s", bytes_text(&backup), bytes_text(&backup));
   import_append_connection(&import->options, out);
   bytes_append_string(out, "\nIf the script asks for a time zone, repeat only the last line. "
                            "After 'make install', the script is in /usr/local/share/coracle.");
+
   bytes_close(&dump.role_commands);
   bytes_close(&dump.database);
   bytes_close(&file);
@@ -193,9 +244,12 @@ static void advise_postgresql(const struct import *import, const char *name, boo
  * of the file's beginning show them. */
 static bool is_dump_in_utf16(struct slice text) {
   enum { BYTES_TRIED = 64 * 1024 };
+  static const char byte_order_mark[] = "\xFF\xFE";
+  if (!begins_with(text, byte_order_mark)) return false;
+
+  const struct slice wide = behind(text, byte_order_mark);
   struct bytes narrow = {0};
-  if (!skip(&text, "\xFF\xFE")) return false;
-  for (size_t i = 0; i < smaller_of(text.n, BYTES_TRIED); i += 2) bytes_append(&narrow, text.at + i, 1);
+  for (size_t i = 0; i < smaller_of(wide.n, BYTES_TRIED); i += 2) bytes_append(&narrow, wide.at + i, 1);
   const bool is_dump = sql_dump_recognise(slice_of_bytes(&narrow)) != SQL_DUMP_NONE;
   bytes_close(&narrow);
   return is_dump;
@@ -214,23 +268,38 @@ static void advise_conversion(const struct import *import, const char *dump, str
 
 bool import_advise_on_sql_dump(const struct import *import, struct bytes *out) {
   const struct import_source *source = &import->source;
+
+  /* A dump passes only for CSV. A user who names the header's line knows that the file is CSV. */
   if (source->form != IMPORT_CSV || import->options.csv.header > 0) return false;
+
   const struct slice text = slice_of_bytes(&source->text);
   const enum sql_dump kind = sql_dump_recognise(text);
   const bool is_utf16 = is_dump_in_utf16(text), is_archive = kind == SQL_DUMP_POSTGRESQL_ARCHIVE;
   if (kind == SQL_DUMP_NONE && !is_utf16) return false;
-  const char *dump = source->is_file ? source->name : "dump.sql";
   bytes_append_string(out, "this is a dump of SQL statements, not CSV. ");
-  if (!is_utf16 && !is_archive && sql_dump_is_cut_off(text)) {
+
+  /* Two kinds of dumps get no commands. The tests for them read statements, which they cannot find in UTF-16
+   * or in a binary archive. The first kind would load without an error, and lose rows in silence. */
+  const bool is_plain_text = !is_utf16 && !is_archive;
+  if (is_plain_text && sql_dump_is_cut_off(text)) {
     bytes_append_string(out, "Its end is missing, so it may lack rows. Make the dump again.");
     return true;
   }
-  if (!is_utf16 && !is_archive && kind != SQL_DUMP_MYSQL && sql_dump_lacks_tables(text)) {
+
+  /* The second kind has only rows, and the printed commands would load it into an empty database. For MySQL,
+   * none are printed anyway. */
+  if (is_plain_text && kind != SQL_DUMP_MYSQL && sql_dump_lacks_tables(text)) {
     bytes_append_string(out, "It creates no tables, so no new database can load it. Make a dump that has the "
                              "schema too.");
     return true;
   }
+
+  /* The commands need a file, which a dump from a pipe does not have. */
+  const char *dump = source->is_file ? source->name : "dump.sql";
   if (!source->is_file) bytes_printf(out, "Save it as %s. ", dump);
+
+  /* A dump in UTF-16 gets the advice for its database when the converted file is imported. MySQL's tables
+   * are exported one by one, which the manual describes. */
   if (is_utf16)
     advise_conversion(import, dump, out);
   else if (kind == SQL_DUMP_SQLITE)
