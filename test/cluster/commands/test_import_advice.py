@@ -228,6 +228,20 @@ def test_other_dumps(table: Keyed, text: str, advice: str) -> None:
     assert table.documents() == []
 
 
+@pytest.mark.parametrize(("statement", "roles"), [
+    ('CREATE POLICY p ON t FOR SELECT TO clerk, "a, (b)", guest USING (f(1, 2))', ["clerk", "'a, (b)'", "guest"]),
+    ('CREATE POLICY "Access TO rows" ON t TO clerk, guest', ["clerk", "guest"]),
+    ("CREATE POLICY p ON t USING ((a IS DISTINCT FROM b))", []),
+    ("CREATE POLICY p ON t WITH CHECK ((a = 'go TO bed'::text))", []),
+    ('REVOKE ALL ON TABLE "A TO B" FROM guest', ["guest"]),
+    ('ALTER TABLE "NEW OWNER TO BE" OWNER TO clerk', ["clerk"]),
+])
+def test_the_advice_creates_the_roles_that_a_dump_needs(table: Keyed, statement: str, roles: list[str]) -> None:
+    statements = f"CREATE TABLE t ();\n{statement};\n"
+    advice = table.load(POSTGRESQL + statements + "-- PostgreSQL database dump complete\n")
+    assert "createdb" in advice and re.findall(r"createuser --no-login -- (.*) 2>", advice) == roles
+
+
 @pytest.mark.parametrize("header", ["Set number;id", "Begin;id", "-- note;id", "Create table;id"])
 def test_csv_that_begins_like_a_dump(table: Keyed, header: str) -> None:
     assert "1 created" in table.load(f"{header}\nINSERT (x);a\n")

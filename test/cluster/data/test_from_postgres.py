@@ -473,15 +473,16 @@ def test_failure_midway(database: Database, target: Target) -> None:
 def advise_on_dump(target: Target, *options: str) -> str:
     """Dumps a database, and removes it and its roles. Returns what `coracle import` says to the file."""
     server, file = target.database, target.folder / "my shop.sql"
-    server.sql("""CREATE ROLE "it's me"; CREATE ROLE guest""")
+    server.sql("""CREATE ROLE "it's me"; CREATE ROLE guest; CREATE ROLE night""")
     server.sql('CREATE DATABASE "my shop"')
     with server.start("-d", "my shop", "-c", """CREATE TABLE boats (id serial PRIMARY KEY, at timestamp);
             INSERT INTO boats (at) VALUES ('2026-03-01 12:00');
+            CREATE POLICY watch ON boats TO guest, night USING (id IS DISTINCT FROM 7);
             ALTER TABLE boats OWNER TO "it's me"; GRANT SELECT ON boats TO guest, PUBLIC""") as psql:
         assert psql.wait(DEADLINE_S) == 0
     subprocess.run([find_postgres() / "pg_dump", *options, "-f", file, "my shop"], env=server.environment, check=True)
     server.sql('DROP DATABASE "my shop"')
-    server.sql("""DROP ROLE "it's me", guest""")
+    server.sql("""DROP ROLE "it's me", guest, night""")
     words = ["import", file, "--timezone=Europe/Berlin", "--node", target.node.address]
     return run(target.folder, *words, status=1).stderr
 
@@ -494,7 +495,8 @@ def test_the_commands_for_a_dump(target: Target, option: str) -> None:
     own = {"PATH": f"{target.folder}:{find_postgres()}", "HOME": str(target.folder)}
     done = subprocess.run(script, shell=True, env=target.database.environment | own, capture_output=True, text=True,
                           timeout=DEADLINE_S, check=False)
-    for statement in ("DATABASE IF EXISTS dump", 'DATABASE IF EXISTS "my shop"', """ROLE IF EXISTS "it's me", guest"""):
+    roles = """ROLE IF EXISTS "it's me", guest, night"""
+    for statement in ("DATABASE IF EXISTS dump", 'DATABASE IF EXISTS "my shop"', roles):
         target.database.sql(f"DROP {statement}")
     assert done.returncode == 0, done
     assert json.loads(target.send("GET", "boats").body) == [{"id": 1, "at": "2026-03-01T11:00:00.000Z"}]

@@ -80,6 +80,16 @@ static struct slice behind(struct slice text, const char *words) {
   return (struct slice){text.at + skipped_n, text.n - skipped_n};
 }
 
+/* Likewise, but passes over quoted names, which may have any words. */
+static struct slice behind_unquoted(struct slice text, const char *words) {
+  bool is_quoted = false;
+  for (; text.n > 0; text.at++, text.n--) {
+    if (!is_quoted && begins_with(text, words)) return behind(text, words);
+    if (*text.at == '"') is_quoted = !is_quoted;
+  }
+  return text;
+}
+
 /* Appends the name at the front of the text, without SQL's quotes. */
 static void append_identifier(struct slice text, struct bytes *out) {
   const bool is_quoted = begins_with(text, "\"");
@@ -117,9 +127,19 @@ static void note_role(struct postgresql_dump *dump, struct slice text) {
   bytes_close(&command);
 }
 
-/* Notes the role that a right is granted to, or revoked from. */
+/* Notes the role that a right is granted to, or revoked from. pg_dump writes one statement for each. */
 static void note_grantee(struct postgresql_dump *dump, struct slice text) {
-  note_role(dump, behind(text, contains(text, " TO ") ? " TO " : " FROM "));
+  const struct slice granted = behind_unquoted(text, " TO ");
+  note_role(dump, granted.n > 0 ? granted : behind_unquoted(text, " FROM "));
+}
+
+/* A policy lists all its roles, or none if it is for everybody. Its conditions follow in parentheses, and may
+ * have any text, so the list ends before them. */
+static void note_roles_of_policy(struct postgresql_dump *dump, struct slice line) {
+  const struct slice conditions = behind_unquoted(line, "(");
+  for (struct slice rest = behind_unquoted(line, " TO "); rest.n > conditions.n;
+       rest = behind_unquoted(rest, ", "))
+    note_role(dump, rest);
 }
 
 /* Notes the roles that a statement needs. */
@@ -131,11 +151,11 @@ static void note_roles(struct postgresql_dump *dump, struct slice line) {
     note_grantee(dump, rest);
   } else if (begins_with(line, "ALTER ")) {
     /* Any other ALTER names a role only if it sets an owner. */
-    note_role(dump, behind(behind(line, "ALTER "), " OWNER TO "));
+    note_role(dump, behind_unquoted(line, " OWNER TO "));
   } else if (begins_with(line, "GRANT ") || begins_with(line, "REVOKE ")) {
-    note_grantee(dump, behind(line, " "));
+    note_grantee(dump, line);
   } else if (begins_with(line, "CREATE POLICY ")) {
-    note_grantee(dump, behind(line, "CREATE POLICY "));
+    note_roles_of_policy(dump, line);
   }
 }
 
@@ -178,6 +198,20 @@ static void read_statements(struct slice text, struct postgresql_dump *dump) {
   }
 }
 
+/* An archive is loaded without its owners and rights, so only its policies need roles. It is binary, but its
+ * table of contents has each statement as text, behind a length whose last byte is zero. */
+static void read_policies_of_archive(struct slice archive, struct postgresql_dump *dump) {
+  static const char mark[] = "\0CREATE POLICY ";
+  for (;;) {
+    const char *found = memmem(archive.at, archive.n, mark, sizeof mark - 1);
+    if (found == NULL) return;
+
+    const struct slice statement = {found + 1, archive.n - (size_t)(found + 1 - archive.at)};
+    archive = behind(statement, "\n");
+    note_roles_of_policy(dump, (struct slice){statement.at, statement.n - archive.n});
+  }
+}
+
 /* Appends the commands that load the file into the database "dump", or into the one that it creates. */
 static void append_load(const struct postgresql_dump *dump, bool is_archive, const char *file,
                         struct bytes *out) {
@@ -194,7 +228,7 @@ static void append_load(const struct postgresql_dump *dump, bool is_archive, con
   /* The first run creates the tables, which the second can then drop without an error. */
   if (dump->drops_tables) bytes_printf(out, " psql -Xq dump <%s 2>/dev/null &&", file);
 
-  /* An archive can be loaded without its owners and rights, so it needs no roles. */
+  /* psql cannot read an archive. */
   if (is_archive)
     bytes_printf(out, " pg_restore --no-owner --no-privileges --exit-on-error -d dump %s &&", file);
   else
@@ -205,7 +239,11 @@ static void advise_postgresql(const struct import *import, const char *name, boo
                               struct bytes *out) {
   struct postgresql_dump dump = {0};
   struct bytes file = {0}, backup = {0};
-  if (!is_archive) read_statements(slice_of_bytes(&import->source.text), &dump); /* an archive is binary */
+  const struct slice text = slice_of_bytes(&import->source.text);
+  if (is_archive)
+    read_policies_of_archive(text, &dump);
+  else
+    read_statements(text, &dump);
   append_file(slice_of(name), &file);
   name_new_file(name, ".backup", &backup);
 
