@@ -1,8 +1,10 @@
 # The targets for working on Coracle: longer tests, benchmarks, and the builds for a release. The Makefile includes
 # this file, and `make help-all` lists its targets.
 
-# NAME is read from the command line only, since some systems have an environment variable of that name.
+# These are read from the command line only, since some systems have an environment variable such as NAME.
 NAME =
+PART =
+SINCE =
 
 TORTURES = processes once serial sale scrub bookings unique schemas strict search limits fill locks desk holders calls late replay tables references joins filling undo year sqlite moments released checks power sim
 PYTHON_BENCHES = abuse change contention groups history_cost import_by index_build joins lists overload postgres previous reads references restart rolling scrub sdk search serial_ids small_host sql_export sqlite standby streams tls undo year
@@ -19,12 +21,14 @@ FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
 .PHONY: help-all setup-all setup-ci everything test-medium test-all test-release test-rest test-asan build-tsan test-tsan \
   test-clients lint asan tsan jitter coverage coverage-sim mutants model fuzz torture bench pictures format test-paused \
   list-exempt test-surroundings test-pydantic test-random-models test-old-toolchain test-containers screenshots dist \
-  test-dist test-archives link-checker build-asan release-check soak $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
+  test-dist test-archives link-checker build-asan release-check soak soak-status setup-fuzz test-static test-benchmarks \
+  lint-workflow $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
 
 help-all: help
 	@echo
 	@echo 'make release-check       runs the checks of a release that .ci/run leaves out, and skips what has passed; ARGS choose steps'
-	@echo 'make soak                searches for new faults with fresh seeds, for HOURS=2'
+	@echo 'make soak                searches for new faults with fresh seeds, for HOURS=2; NAME=JOB runs one job'
+	@echo 'make soak-status         lists the jobs of the soak, and on which commit each has passed'
 	@echo 'make dist                builds archives, packages and images for any Linux in $(BUILD)/dist; CHECK=no skips their tests'
 	@echo 'make test-medium         runs the other tests with processes, the heavy unit tests, and those of library and packaging'
 	@echo 'make test-all            runs both, the long tests and the models, and some tests under sanitizers'
@@ -36,7 +40,9 @@ help-all: help
 	@echo "make test-random-models  tries MODELS=2000 generated models with Debian's pydantic and with 2.13"
 	@echo 'make test-old-toolchain  runs `make demo` and `make test` with the versions of Ubuntu 22.04; needs micromamba'
 	@echo "make test-containers     builds the image, and types the manual's Compose steps into Podman; needs root and micromamba"
-	@echo 'make test-dist           runs the tests of `make dist` again'
+	@echo 'make test-dist           runs the tests of `make dist` again; test-static runs only those of cluster/, with ARGS for ctest'
+	@echo 'make test-benchmarks     runs each benchmark at a tiny size; ARGS choose benchmarks'
+	@echo "make lint-workflow       checks GitHub's workflow with actionlint; needs micromamba"
 	@echo 'make lint                runs clang-tidy, shellcheck, flake8 and mypy, except on the files in test/lint/older_files.txt'
 	@echo 'make asan                runs all tests with the address and undefined-behaviour sanitizers'
 	@echo 'make tsan                runs the tests with processes and threads under ThreadSanitizer'
@@ -45,7 +51,7 @@ help-all: help
 	@echo 'make coverage-sim        measures how many lines of the indexes, queries and memory rules the simulator reaches'
 	@echo 'make mutants             puts every known bug back in, and checks that a test finds it; ARGS="--sample 6" tries six'
 	@echo 'make model               checks every state of the Spin models of founding, joining and membership'
-	@echo 'make fuzz                runs each fuzz target for MINUTES=10; needs clang'
+	@echo 'make fuzz                runs each fuzz target for MINUTES=10 of processor time, or one, such as NAME=log'
 	@echo 'make torture             runs the long fault tests, or one of them, such as NAME=sim; SCALE=0.1 runs a tenth'
 	@echo 'make bench               compares Coracle with Redis and etcd, or runs another benchmark, such as NAME=lists'
 	@echo "make screenshots         takes screenshots of the console's views, into $(BUILD)/screenshots/"
@@ -110,8 +116,10 @@ link-checker: $(BUILD)/release/CTestTestfile.cmake | setup-all
 	cmake --build $(BUILD)/release --target coracle-linearize
 	ln -sf ../release/coracle-linearize $(STATIC)/
 
-test-dist: link-checker
-	CORACLE_TESTED=$(STATIC)/coracle $(CTEST) --test-dir $(BUILD)/release -L cluster
+test-static: link-checker
+	CORACLE_TESTED=$(STATIC)/coracle $(CTEST) --test-dir $(BUILD)/release -L cluster $(ARGS)
+
+test-dist: test-static
 	@$(MAKE) --no-print-directory test-archives
 
 test-archives:
@@ -193,8 +201,21 @@ release-check: everything $(NODE_MODULES) | setup-ci
 	JOBS=$(JOBS) $(TEST_PYTHON) -B test/tiers/release_check.py $(BUILD) $(ARGS)
 
 HOURS = 2
+RECORD = $(BUILD)/soak/record.txt
+SOAK = $(TEST_PYTHON) -B test/tiers/soak.py $(BUILD) $(NAME) --record '$(RECORD)' --since '$(SINCE)'
+# Make forwards SIGTERM only to its own child, so the soak takes the place of the shell.
 soak: everything | setup-ci
-	JOBS=$(JOBS) $(TEST_PYTHON) -B test/tiers/soak.py $(BUILD) $(HOURS)
+	exec env JOBS=$(JOBS) $(SOAK) --hours $(HOURS)
+
+soak-status: $(BUILD)/release/CTestTestfile.cmake
+	@$(SOAK) --status
+
+ACTIONLINT = $(abspath $(BUILD))/actionlint
+$(ACTIONLINT)/bin/actionlint:
+	micromamba create --yes --quiet --override-channels -c conda-forge -p $(ACTIONLINT) actionlint
+
+lint-workflow: $(ACTIONLINT)/bin/actionlint
+	$< .github/workflows/*.yml
 
 lint: everything
 	@sh cmake/setup.sh lint
@@ -240,15 +261,22 @@ model: setup-all
 	@sh test/model/run.sh
 
 # Findings stay in $(BUILD)/fuzz/found. The next run continues with the corpus in $(BUILD)/fuzz/corpus.
+# JOBS processes share a target's minutes and its corpus.
+FUZZ_TARGETS = $(patsubst test/fuzz/fuzz_%.c,%,$(sort $(wildcard test/fuzz/fuzz_*.c)))
+FUZZED = $(addprefix fuzz_,$(call chosen,$(FUZZ_TARGETS),$(FUZZ_TARGETS)))
 fuzz: MINUTES := 10
 fuzz: $(BUILD)/fuzz/CTestTestfile.cmake
-	cmake --build $(BUILD)/fuzz --target fuzz_targets
-	@for target in $(BUILD)/fuzz/test/fuzz/fuzz_*; do \
-	  test -f $$target -a -x $$target || continue; name=$$(basename $$target); \
-	  mkdir -p $(BUILD)/fuzz/corpus/$$name $(BUILD)/fuzz/found; echo "$$name, $(MINUTES) minutes"; \
-	  $$target -max_total_time=$$(($(MINUTES) * 60)) -timeout=10 -max_len=4096 -print_final_stats=1 -verbosity=0 \
-	    -artifact_prefix=$(BUILD)/fuzz/found/$$name- $(BUILD)/fuzz/corpus/$$name || exit 1; \
+	cmake --build $(BUILD)/fuzz --target $(FUZZED)
+	@for name in $(FUZZED); do \
+	  mkdir -p $(BUILD)/fuzz/corpus/$$name $(BUILD)/fuzz/found; echo "$$name, $(MINUTES) minutes of processor time"; \
+	  seq $(JOBS) | xargs -P $(JOBS) -I {} $(BUILD)/fuzz/test/fuzz/$$name \
+	    -max_total_time=$$((($(MINUTES) * 60 + $(JOBS) - 1) / $(JOBS))) -timeout=10 -max_len=4096 -print_final_stats=1 \
+	    -verbosity=0 -artifact_prefix=$(BUILD)/fuzz/found/$$name- $(BUILD)/fuzz/corpus/$$name || exit 1; \
 	done
+
+$(BUILD)/fuzz/CTestTestfile.cmake: | setup-fuzz
+setup-fuzz: setup
+	@sh cmake/setup.sh fuzz
 
 # The long fault tests. Each run has a new SEED, which a failure prints.
 SEED ?= $(shell date +%s)
@@ -262,12 +290,15 @@ torture:
 SCALE = 1
 torture-desk torture-holders torture-calls torture-late torture-released: $(NODE_MODULES)
 $(TORTURES:%=torture-%): torture-%: everything
-	JOBS=$(JOBS) $(TEST_PYTHON) -B test/long_runs.py $(BUILD)/release $* --scale $(SCALE) --seed $(SEED)
+	JOBS=$(JOBS) $(TEST_PYTHON) -B test/long_runs.py $(BUILD)/release $* --scale $(SCALE) --seed $(SEED) --part '$(PART)'
 
 # Debian's Python comes first, since the set-up installs the modules for it.
 BENCH_PYTHON = PYTHONPATH=test/harness $(or $(wildcard /usr/bin/python3),python3) -B
 bench:
 	@$(MAKE) --no-print-directory -j1 $(addprefix bench-,$(call chosen,$(BENCHES),compare))
+
+test-benchmarks:
+	$(BENCH_PYTHON) test/bench/tiny.py $(BUILD) $(ARGS)
 
 bench-busy: PARTS = --only writes,patches,changes --without ceiling --seconds 0.5
 bench-checks: PARTS = --only checks --without redis,etcd

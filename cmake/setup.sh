@@ -10,6 +10,7 @@
 #     setup.sh images     what the checks of `make dist` read container images with
 #     setup.sh debian     what makes minimal systems, to try that package on
 #     setup.sh lint       the linters
+#     setup.sh fuzz       for `make fuzz`
 #     setup.sh clients    for `make test-clients`; content with any Node.js that is new enough
 #     setup.sh servers    the proxies and frameworks of `make test-surroundings`
 #     setup.sh old        for the older version that `make test-clients` builds
@@ -120,6 +121,10 @@ shellcheck
 flake8
 mypy
 '
+fuzz='
+clang
+libclang-rt-dev
+'
 clients=$cross'
 '$cross_libc'
 qemu-user
@@ -175,6 +180,7 @@ dist) needs=$dist ;;
 images) needs=$images ;;
 debian) needs=$debian ;;
 lint) needs=$lint ;;
+fuzz) needs=$fuzz ;;
 clients)
   needs=$clients
   if ! command -v npm >/dev/null || ! node -e 'process.exit(parseInt(process.versions.node) < 18 ? 1 : 0)' 2>/dev/null; then
@@ -186,7 +192,7 @@ podman) needs=$debian$podman ;;
 old) needs=$old ;;
 toolchain) needs=$program${tests}gcc-11 ;;
 *)
-  echo "usage: setup.sh program | tests | all | package | static | dist | images | debian | lint | clients | servers | podman | old | toolchain" >&2
+  echo "usage: setup.sh program | tests | all | package | static | dist | images | debian | lint | fuzz | clients | servers | podman | old | toolchain" >&2
   exit 2
   ;;
 esac

@@ -130,6 +130,7 @@ endif()
 
 coracle_pytest(paused jitter jitter/test_paused.py)
 coracle_pytest(tiers structure tiers/test_tiers.py BUILD=${PROJECT_BINARY_DIR})
+coracle_pytest(tiers_soak structure tiers/test_soak.py BUILD=${PROJECT_BINARY_DIR})
 
 # A program that links this directly checks Raft's rules after each step of the consensus core.
 add_library(coracle_invariants OBJECT invariants.c)

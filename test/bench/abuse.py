@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """What other clients notice while somebody abuses the ports of a cluster.
 
-    python3 -B test/bench/abuse.py BUILD/coracle [--seconds 30] [--only NAME]
+    python3 -B test/bench/abuse.py BUILD/coracle [--seconds 30] [--connections 10000] [--only NAME]
 
 Three nodes on this machine, with certificates, in a cluster that needs tokens. One client reads, over a new connection
 each time, and one writes, over a connection that stays. Both have a token and ask the leader, which is also the node
@@ -34,7 +34,6 @@ from client import LOOPBACK, NETWORK_ERRORS
 
 PAUSE_S = 0.005  # of a client, between two requests
 QUIET_S = 3.0  # before each abuse
-CONNECTIONS = 10_000
 DATAGRAMS_A_SECOND = 100_000
 DATAGRAMS_AT_ONCE = 100
 DATAGRAM_BYTES_MAX = 1200
@@ -47,7 +46,7 @@ SHAKERS = 64  # at a time
 
 def slowhttptest(*mode, path="/v1/collections/items/kept"):
     def abuse(target, seconds):
-        command = ["slowhttptest", *mode, "-c", f"{CONNECTIONS}", "-r", "2000", "-l", f"{seconds}", "-v", "0"]
+        command = ["slowhttptest", *mode, "-c", f"{target.connections}", "-r", "2000", "-l", f"{seconds}", "-v", "0"]
         quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
         subprocess.run([*command, "-u", f"http://{LOOPBACK}:{target.port}{path}"], **quiet, check=False)
 
@@ -58,7 +57,7 @@ def connect_and_send_nothing(target, seconds):
     """So many connections all the time: one that the node closes is followed by another."""
     end, held = time.monotonic() + seconds, []
     while time.monotonic() < end:
-        while len(held) < CONNECTIONS and time.monotonic() < end:
+        while len(held) < target.connections and time.monotonic() < end:
             try:
                 held.append(socket.create_connection((LOOPBACK, target.port), 1))
                 held[-1].setblocking(False)
@@ -181,10 +180,10 @@ KINDS = {
 
 
 class Target:
-    """The ports of a node of this script."""
+    """The ports of a node of this script, and how many slow or silent connections it gets."""
 
-    def __init__(self, node):
-        self.port = node.port
+    def __init__(self, node, connections):
+        self.port, self.connections = node.port, connections
         self.udp_ports = sorted({*kernel.udp_ports_of(node.pid), node.election_port})
 
     def lost_datagrams(self):
@@ -256,14 +255,14 @@ class Heartbeats:
         return longest_ms
 
 
-def measure_kind(kind, seconds, leader, clients, heartbeats, look_at_term):
-    term = look_at_term()
+def measure_kind(kind, options, leader, clients, heartbeats, look_at_term):
+    seconds, term = options.seconds, look_at_term()
     for seen in (*clients.values(), *heartbeats):
         seen.take()
     time.sleep(QUIET_S)
     before = {what: client.take() for what, client in clients.items()}
     quiet_ms = max(each.take() for each in heartbeats)
-    target = Target(leader)
+    target = Target(leader, options.connections)
     lost = target.lost_datagrams()
     process = multiprocessing.Process(target=KINDS[kind], args=(target, seconds), daemon=True)
     process.start()
@@ -295,10 +294,10 @@ def measure(make_cluster, options):
 
     with Background([each.step for each in (*clients.values(), *heartbeats)], PAUSE_S):
         for kind in [options.only] if options.only else KINDS:
-            measure_kind(kind, options.seconds, leader, clients, heartbeats, look_at_term)
+            measure_kind(kind, options, leader, clients, heartbeats, look_at_term)
 
 
 if __name__ == "__main__":
-    parser = parser_of(__doc__, seconds=30)
+    parser = parser_of(__doc__, seconds=30, connections=10_000)
     parser.add_argument("--only", choices=KINDS, help="one kind of abuse")
     run_benchmark(measure, parser.parse_args(), elections=True)

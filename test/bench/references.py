@@ -35,7 +35,6 @@ CONNECTIONS = 64
 EXPECTED_POSTGRES_RATE = 15_000  # only sets the length of a run
 CASCADED = 1000
 CASCADES = range(PARENTS + 1, PARENTS + 11)  # the lists that a round deletes
-IMPORTED = 100_000
 INTEGER = {"type": "integer"}
 FIELDS = {"id": INTEGER | {"x-serial": True}, "list": INTEGER, "owner": INTEGER, "title": {"type": "string"}}
 TABLES = f"""
@@ -91,9 +90,9 @@ class CoracleSide:
         load = wrk(self.folder, self.node.port, request, 1, CONNECTIONS, seconds)
         return 1 / load.rate, (processor_s(self.node.pid) - used) / load.requests
 
-    def import_cards(self, collection: str, file: Path) -> Cost:
+    def import_cards(self, collection: str, file: Path, cards: int) -> Cost:
         self.db.delete(collection)
-        return cost_of(self.node.pid, lambda: import_documents(self.node, file, collection), IMPORTED)
+        return cost_of(self.node.pid, lambda: import_documents(self.node, file, collection), cards)
 
     def add_list(self, list_id: int, cards: int) -> None:
         self.db.put(f"lists/{list_id}", {})
@@ -187,7 +186,7 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
     ours, seconds = start_node(make_cluster, options.binary), options.seconds
     ours.declare()
     file = make_cluster.folder / "cards.ndjson"
-    file.write_text("".join(json.dumps(card(n, n % PARENTS + 1)) + "\n" for n in range(IMPORTED)))
+    file.write_text("".join(json.dumps(card(n, n % PARENTS + 1)) + "\n" for n in range(options.cards)))
     tables = {"Coracle": "cards", "no references": "loose"}
     print(f"| {'':50} |  a second | µs of CPU |\n|---|--:|--:|")
     with running_postgres() as server:
@@ -196,11 +195,11 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
             theirs.run(TABLES)
             inserts = {name: partial(ours.insert, table, seconds) for name, table in tables.items()}
             compare("inserts", inserts | {"PostgreSQL": partial(theirs.insert, seconds)}, options)
-            imports = {name: partial(ours.import_cards, table, file) for name, table in tables.items()}
+            imports = {name: partial(ours.import_cards, table, file, options.cards) for name, table in tables.items()}
             compare("imported cards", imports, options)
-            ours.import_cards("cards", file)
+            ours.import_cards("cards", file, options.cards)
             theirs.run("TRUNCATE cards")
-            theirs.add_cards(f"n % {PARENTS} + 1", IMPORTED)
+            theirs.add_cards(f"n % {PARENTS} + 1", options.cards)
             cascades = {"Coracle": ours.cascade, "PostgreSQL": theirs.cascade}
             cascades["PostgreSQL, with its VACUUM"] = partial(theirs.cascade, "VACUUM cards")
             compare("cascades of 1,000", cascades, options)
@@ -210,9 +209,9 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
         posts = {name: partial(side.insert, "plain", seconds) for name, side in sides.items()}
         compare("plain documents", posts, options)
     print()
-    for cards in (10_000, 100_000):
+    for cards in (options.cards // 10, options.cards):
         delete_in_parts(start_node(make_cluster, options.binary), cards)
 
 
 if __name__ == "__main__":
-    run_benchmark(measure, parser_of(__doc__, rounds=5, seconds=2, only="", older="").parse_args())
+    run_benchmark(measure, parser_of(__doc__, rounds=5, seconds=2, cards=100_000, only="", older="").parse_args())

@@ -33,17 +33,18 @@ def files(*patterns: str) -> list[str]:
     return sorted(str(file.relative_to(ROOT)) for pattern in patterns for file in (ROOT / "test").glob(pattern))
 
 
-def fixed_runs() -> list[tuple[str, int, float]]:
-    rows = [line.split() for line in FIXED_SEEDS.read_text().splitlines() if line and not line.startswith("#")]
-    return [(name, int(seed), float(scale)) for name, seed, scale in rows]
+def fixed_runs(file: Path) -> list[tuple[str, int, float, str]]:
+    rows = [line.split() for line in file.read_text().splitlines() if line and not line.startswith("#")]
+    return [(name, int(seed), float(scale), part[0] if part else "") for name, seed, scale, *part in rows]
 
 
-def torture(build: Path, name: str, seed: int, scale: float) -> Command:
+def torture(build: Path, name: str, seed: int, scale: float, part: str) -> Command:
     steps = long_runs.all_runs(build / "release", scale, seed)[name]
     paths = {Path(word) for step in steps for word in [*step.command, *step.files]}
     own_files = [str(path.relative_to(ROOT)) for path in paths if path.is_relative_to(ROOT / "test") and path.is_file()]
     title = f"torture {name}" if seed == TORTURE_SEED else f"torture {name} {seed}"
-    return Command(title, make(build, "torture", f"NAME={name}", f"SEED={seed}", f"SCALE={scale}"), own_files)
+    words = make(build, "torture", f"NAME={name}", f"SEED={seed}", f"SCALE={scale}", f"PART={part}")
+    return Command(title, words, own_files)
 
 
 def build_old_releases(release: Path) -> list[str]:
@@ -59,7 +60,8 @@ def steps_of(build: Path) -> list[Command | Suite]:
     only_installed = ["python3", str(ROOT / "test/programs.py"), "all"]
     architecture = subprocess.run(["dpkg", "--print-architecture"], stdout=subprocess.PIPE, text=True).stdout.strip()
     static = build / f"static-{architecture}"
-    runs = [(name, TORTURE_SEED, TORTURE_SCALE) for name in long_runs.all_runs(release, 1, 1)] + fixed_runs()
+    runs = [(name, TORTURE_SEED, TORTURE_SCALE, "") for name in long_runs.all_runs(release, 1, 1)]
+    runs += fixed_runs(FIXED_SEEDS)
     # The first steps leave a processor idle, which the builds of the last ones use. Those must not run in
     # build/release, where the tortures call Ninja.
     return [
@@ -68,6 +70,7 @@ def steps_of(build: Path) -> list[Command | Suite]:
         Command("surroundings", make(build, "test-surroundings", f"SEED={TORTURE_SEED}"),
                 ["test/cluster/clients/surroundings.py", "test/clients/surroundings/package.json"]),
         Command("mutants", make(build, "mutants", f"ARGS={' '.join(MUTANTS.split())}"), ["test/mutants/run.py"]),
+        Command("workflow", make(build, "lint-workflow"), [".github/workflows/readme.yml"]),
         Command("pydantic", make(build, "test-pydantic"),
                 files(MODEL_TESTS, "cluster/data/test_strict_models.py", "released/compare.py")),
         # Continuous integration runs these only as an ordinary user.

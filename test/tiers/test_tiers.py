@@ -1,5 +1,5 @@
-"""Goal: no test is lost between the tiers, the release check continues where it stopped and repeats only what a
-change can affect, and the soak takes turns. Method: the real tests' labels; then a small project with real ctest."""
+"""Goal: no test is lost between the tiers, and the release check continues where it stopped and repeats only what a
+change can affect. Method: the real tests' labels; then a small project with real ctest."""
 
 import os
 import re
@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 import release_check
-import soak
+import soak_jobs
 from inputs import Inputs, Tree
 from steps import TIERS, Command, Suite, list_tests
 
@@ -54,8 +54,9 @@ def test_no_test_needs_one_of_a_later_tier(tests):
 
 def test_each_torture_of_the_makefile_is_in_both_later_tiers():
     names = re.search(r"^TORTURES = (.*)", (ROOT / "cmake/development.mk").read_text(), re.MULTILINE)[1].split()
-    for steps in release_check.steps_of(BUILD.parent), soak.jobs_of(BUILD.parent):
-        assert {step.name.split()[1] for step in steps if step.name.startswith("torture")} == set(names)
+    steps = release_check.steps_of(BUILD.parent)
+    assert {step.name.split()[1] for step in steps if step.name.startswith("torture")} == set(names)
+    assert {job.torture for job in soak_jobs.jobs_of(BUILD.parent) if job.torture} == set(names)
 
 
 def test_each_file_with_cases_is_run(tests):
@@ -221,22 +222,3 @@ def test_no_build_begins_after_an_interruption(tmp_path):
         os.killpg(process.pid, signal.SIGINT)
         assert "Interrupted in suite" in process.communicate()[0]
     assert "built" not in project.ran()
-
-
-# ---- The soak ----
-
-
-def job(name, script, torture=None):
-    return soak.Job(name, ["sh", "-c", script, "sh"], torture)
-
-
-def test_the_soak_takes_turns_and_keeps_a_failing_seed(tmp_path, capsys):
-    seeds = tmp_path / "seeds.txt"
-    jobs = [job("first", "true"), job("endless", "exec sleep 600"), job("torture x", 'echo "$1"; false', "x")]
-    assert soak.soak(jobs[:1], tmp_path, seeds, 600)
-    assert soak.soak(jobs[:2], tmp_path, seeds, 0.5)
-    assert not soak.soak(jobs[::2], tmp_path, seeds, 600)
-    outcomes = re.findall(r"^(\w+) +\d+ s  (\w+)", capsys.readouterr().out, re.MULTILINE)
-    assert outcomes == [("ok", "first"), ("stopped", "endless"), ("FAILED", "torture"), ("ok", "first")]
-    name, seed, scale = seeds.read_text().split()
-    assert (name, scale) == ("x", "1") and (tmp_path / f"torture-x-{seed}.log").read_text() == f"SEED={seed}\n"
