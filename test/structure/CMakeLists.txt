@@ -19,6 +19,9 @@ coracle_test(NAME structure_pictures LABEL structure
 # The README names the functions of the election.
 coracle_test(NAME structure_readme LABEL structure
   COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_readme.py)
+# GitHub's workflow runs the README's first commands.
+coracle_test(NAME structure_workflow LABEL structure
+  COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_workflow.py)
 # The clients, the console and the documentation list the node's filter operators.
 coracle_test(NAME structure_operators LABEL structure
   COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_operators.py)
