@@ -15,14 +15,15 @@ const START_MS = 2000; // for the browser, until it has nothing more to do with 
 const REST_MS = 300; // for a new tab
 const LOAD_MS = 600;
 
+// A slow machine has painted nothing after LOAD_MS, so this waits for the paints.
 const OBSERVE = `new Promise((done) => {
   const seen = [];
   new PerformanceObserver((list) => seen.push(...list.getEntries()))
     .observe({ type: 'largest-contentful-paint', buffered: true });
-  setTimeout(() => done([
-    performance.getEntriesByName('first-contentful-paint')[0].startTime,
-    Math.max(...seen.map(({ startTime }) => startTime)),
-  ]), 50);
+  setInterval(() => {
+    const [first] = performance.getEntriesByName('first-contentful-paint');
+    if (first && seen.length > 0) done([first.startTime, Math.max(...seen.map(({ startTime }) => startTime))]);
+  }, 50);
 })`;
 
 const cluster = withCluster();
