@@ -381,8 +381,9 @@ struct json_checker {
   struct slice sought; /* the name of a member of the outermost object; at == NULL: none is sought */
   const char *found;   /* behind that name in the text; NULL: it has not come */
   struct names names;
-  struct open open[JSON_DEPTH_MAX]; /* outermost first */
-  size_t depth;
+  struct open open[JSON_SYNTAX_DEPTH_MAX]; /* outermost first */
+  size_t depth, depth_max;
+  bool checks_names; /* that they are unique, and not too many */
   struct json_error error;
 };
 
@@ -508,7 +509,7 @@ static inline enum step begin_value(struct json_checker *c) {
   switch (*c->at) {
   case '{':
   case '[':
-    if (c->depth == JSON_DEPTH_MAX)
+    if (c->depth == c->depth_max)
       return fail_at(c, c->at, JSON_TOO_DEEP, "objects and arrays are nested too deeply");
     c->open[c->depth++] = (struct open){.is_object = *c->at == '{', .first_name = c->names.n};
     c->at++;
@@ -530,7 +531,7 @@ static inline enum step begin_value(struct json_checker *c) {
 static enum step begin_name(struct json_checker *c) {
   const uint32_t members = c->names.n - c->open[c->depth - 1].first_name;
   if (!is_next(c, '"')) return fail(c, cause_of_no_name(c->at, c->end, members == 0));
-  if (members == JSON_MEMBERS_MAX)
+  if (members == JSON_MEMBERS_MAX && c->checks_names)
     return fail_at(c, c->at, JSON_TOO_MANY_MEMBERS, "the object has too many fields");
   return begin_string(c, true);
 }
@@ -563,7 +564,7 @@ static enum step search_names(struct json_checker *c) {
 static enum step close_container(struct json_checker *c) {
   const uint32_t first_name = c->open[--c->depth].first_name;
   c->at++;
-  if (c->names.n - first_name > 1) {
+  if (c->names.n - first_name > 1 && c->checks_names) {
     begin_search(&c->names, first_name);
     return search_names(c);
   }
@@ -629,6 +630,8 @@ static void open_checker(struct json_checker *c, struct slice text, const uint8_
   c->begin = c->at = text.n > 0 ? text.at : nothing;
   c->end = c->begin + text.n;
   c->depth = 0;
+  c->depth_max = JSON_DEPTH_MAX;
+  c->checks_names = true;
   c->sought = (struct slice){0};
   c->found = NULL;
   c->error = (struct json_error){JSON_FINE, 0, ""};
@@ -701,6 +704,20 @@ bool json_check(struct slice text, const uint8_t seed[JSON_SEED_BYTES], struct j
   size_t budget = SIZE_MAX;
   open_checker(&c, text, seed);
   const enum json_checking checking = json_checker_step(&c, &budget, error);
+  close_checker(&c);
+  return checking == JSON_CHECK_RIGHT;
+}
+
+bool json_check_syntax(struct slice text) {
+  static const uint8_t unused_seed[JSON_SEED_BYTES]; /* no name is hashed */
+  struct json_checker c;
+  struct json_error error;
+  size_t budget = SIZE_MAX;
+  open_checker(&c, text, unused_seed);
+  c.depth_max = JSON_SYNTAX_DEPTH_MAX;
+  c.checks_names = false;
+
+  const enum json_checking checking = json_checker_step(&c, &budget, &error);
   close_checker(&c);
   return checking == JSON_CHECK_RIGHT;
 }

@@ -52,7 +52,13 @@ bool json_check(struct slice text, const uint8_t seed[JSON_SEED_BYTES], struct j
 bool json_check_and_find(struct slice text, const uint8_t seed[JSON_SEED_BYTES], const char *name,
                          struct slice *value, struct json_error *error);
 
-/* The same check in slices, since a large text takes longer than a turn may:
+/* Checks a text that wraps documents, such as a response, and so may exceed a document's limits. An object
+ * may have any number of members, and their names are not compared. The functions of this header can read
+ * such a text; the rest of this module needs the limits. */
+enum { JSON_SYNTAX_DEPTH_MAX = 2 * JSON_DEPTH_MAX };
+bool json_check_syntax(struct slice text);
+
+/* The check of json_check() in slices, since a large text takes longer than a turn may:
  *
  *     struct json_checker *checker = json_checker_new(text, seed);
  *     while (json_checker_step(checker, &budget, &error) == JSON_CHECK_MORE) ...   // next turn

@@ -1,4 +1,4 @@
 coracle_module(client)
 target_link_libraries(coracle_client
-  PUBLIC Coracle::base Coracle::terminal PRIVATE Coracle::disk Coracle::http Coracle::tls PkgConfig::jansson
-    PkgConfig::libsodium)
+  PUBLIC Coracle::base Coracle::json Coracle::terminal
+  PRIVATE Coracle::disk Coracle::http Coracle::tls PkgConfig::jansson PkgConfig::libsodium)

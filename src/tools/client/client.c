@@ -1,6 +1,8 @@
 #include "client/client.h"
 
 #include "base/shell_word.h"
+#include "base/utf8.h"
+#include "client/reply.h"
 #include "client/warnings.h"
 #include "terminal/clock.h"
 #include "terminal/question.h"
@@ -9,7 +11,6 @@
 #include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
-#include <jansson.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -186,64 +187,14 @@ bool client_fail_node_too_old(struct client *client, const char *feature) {
                      feature);
 }
 
+bool client_fail_on_response(struct client *client) {
+  return client_fail(client, "the server at %s does not respond like a Coracle node; check --node",
+                     client->current);
+}
+
 void client_print_error(struct client *client) {
   if (client->error[0] != '\0') fprintf(stderr, "coracle %s: %s\n", client->command, client->error);
   client->error[0] = '\0';
-}
-
-bool reply_has_error_code(const struct http_client_reply *reply, const char *code) {
-  json_t *problem = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
-  const bool has_code = strcmp(string_field(problem, "code"), code) == 0;
-  json_decref(problem);
-  return has_code;
-}
-
-bool reply_has_cause(const struct http_client_reply *reply, const char *code) {
-  json_t *problem = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
-  const bool has_code = strcmp(string_field(problem, "code"), code) == 0 ||
-                        strcmp(string_field(json_object_get(problem, "problem"), "code"), code) == 0;
-  json_decref(problem);
-  return has_code;
-}
-
-bool reply_is_problem_of_node(const struct http_client_reply *reply) {
-  json_t *problem = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
-  const bool is_of_node =
-      strcmp(string_field(problem, "type"), "about:blank") == 0 && string_field(problem, "code")[0] != '\0';
-  json_decref(problem);
-  return is_of_node;
-}
-
-bool reply_leaves_doubt(const struct http_client_reply *reply) {
-  const int status = reply->status;
-  if (status == 0) return !reply->is_unsent;
-  if (status == 504) return true;
-  return (status / 100 == 3 || status == 408 || status >= 500) && !reply_is_problem_of_node(reply);
-}
-
-bool reply_is_unavailable(const struct http_client_reply *reply) {
-  enum { FIRST_CDN_STATUS = 520 }; /* Cloudflare's statuses for a lost server begin here */
-  const int status = reply->status;
-  return status == 0 || status == 408 || (status >= 502 && status <= 504) || status >= FIRST_CDN_STATUS;
-}
-
-char *reply_error_message(const char *node, const struct http_client_reply *reply,
-                          const struct credentials *credentials) {
-  json_t *problem = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
-  const char *detail = json_string_value(json_object_get(problem, "detail"));
-  const bool lacks_right =
-      reply_has_error_code(reply, "token_needed") || reply_has_error_code(reply, "not_allowed");
-  char status[HTTP_CLIENT_TEXT_MAX];
-  struct bytes text = {0};
-  if (detail == NULL) detail = json_string_value(json_object_get(problem, "title"));
-  snprintf(status, sizeof status, "%s responded with status %d %s", node, reply->status, reply->reason);
-  /* A user without a token needs advice on getting one, not the node's text about HTTP headers. */
-  const bool has_token = credentials->authorization[0] != '\0';
-  if (has_token || !lacks_right) printable_append(&text, detail != NULL ? detail : status);
-  if (has_token && lacks_right) bytes_append_string(&text, " ");
-  if (lacks_right) printable_append(&text, credentials->advice);
-  json_decref(problem);
-  return bytes_text(&text);
 }
 
 /* ---- Requests ---- */
@@ -385,12 +336,12 @@ static bool send_following_redirects(struct client *client, struct http_client_c
 /* Takes the stamp, and returns true, if the last response is the leader's refusal of an attempt. */
 static bool learn_stamp(struct client *client) {
   if (!reply_has_error_code(&client->reply, "stale_attempt")) return false;
-  json_t *problem = json_loadb((const char *)client->reply.body.data, client->reply.body.n, 0, NULL);
-  const char *stamp = string_field(problem, "stamp");
+  struct bytes buffer = {0};
+  const char *stamp = string_of(reply_json(&client->reply), "stamp", &buffer);
   const size_t n = strspn(stamp, "0123456789abcdef"); /* other characters could end the header */
   const bool is_valid = n > 0 && n < sizeof client->attempts.stamp && stamp[n] == '\0';
   if (is_valid) memcpy(client->attempts.stamp, stamp, n + 1);
-  json_decref(problem);
+  bytes_close(&buffer);
   return is_valid;
 }
 
@@ -484,8 +435,7 @@ bool client_request_cluster_view(struct client *client, const char *method, cons
   *view = (struct cluster_view){0};
   if (!client_request(client, method, path, json)) return false;
   return cluster_view_parse(view, slice_of_bytes(&client->reply.body)) == 0 ||
-         client_fail(client, "the server at %s does not respond like a Coracle node; check --node",
-                     client->current);
+         client_fail_on_response(client);
 }
 
 static bool find_leader(struct client *client, struct cluster_view *view) {
@@ -544,29 +494,6 @@ uint64_t reply_etag_revision(const struct http_client_reply *reply) {
   return slice_to_u64((struct slice){digits, strcspn(digits, "\"")}, &revision) ? revision : 0;
 }
 
-/* jansson refuses a number beyond a double's range, such as 9e999, which a document may have. Two digits of
- * each part of a number show its syntax just as well. */
-static void append_with_short_numbers(struct slice text, struct bytes *out) {
-  bool is_in_string = false, is_escaped = false;
-  for (size_t at = 0, digits_n = 0; at < text.n; at++) {
-    const char c = text.at[at];
-    if (c == '"' && !is_escaped) is_in_string = !is_in_string;
-    is_escaped = c == '\\' && !is_escaped;
-    digits_n = !is_in_string && c >= '0' && c <= '9' ? digits_n + 1 : 0;
-    if (digits_n <= 2) bytes_append(out, &c, 1);
-  }
-}
-
-bool client_is_json(struct slice text) {
-  struct bytes copy = {0};
-  append_with_short_numbers(text, &copy);
-  json_t *parsed = json_loadb(bytes_text(&copy), copy.n, JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL, NULL);
-  bytes_close(&copy);
-  const bool is_valid = parsed != NULL;
-  json_decref(parsed);
-  return is_valid;
-}
-
 /* ---- The terminal ---- */
 
 bool client_confirm(struct client *client, const char *warning) {
@@ -582,11 +509,45 @@ void client_print(const struct bytes *text) {
   fflush(stdout);
 }
 
+/* Appends a string of valid JSON, in which all characters beyond ASCII become escapes. */
+static void append_in_ascii(struct slice string, struct bytes *out) {
+  enum { PLANE_SIZE = 0x10000, HIGH_SURROGATE = 0xD800, LOW_SURROGATE = 0xDC00, SURROGATES_N = 0x400 };
+  for (size_t at = 0, n; at < string.n; at += n) {
+    bool is_valid;
+    n = utf8_take(string.at + at, string.n - at, &is_valid);
+    assert(is_valid);
+
+    const uint32_t character = utf8_code_point(string.at + at, n);
+    if (n == 1)
+      bytes_append(out, string.at + at, 1);
+    else if (character < PLANE_SIZE)
+      bytes_printf(out, "\\u%04" PRIX32, character);
+    else
+      bytes_printf(out, "\\u%04" PRIX32 "\\u%04" PRIX32,
+                   HIGH_SURROGATE + (character - PLANE_SIZE) / SURROGATES_N,
+                   LOW_SURROGATE + (character - PLANE_SIZE) % SURROGATES_N);
+  }
+}
+
+static void append_without_white_space(const char *at, const char *end, struct bytes *out) {
+  for (; at < end; at++)
+    if (strchr(" \t\r\n", *at) == NULL) bytes_append(out, at, 1);
+}
+
 void client_print_json(struct slice body) {
-  json_t *object = json_loadb(body.at, body.n, 0, NULL);
-  json_dumpf(object, stdout, JSON_COMPACT | JSON_ENSURE_ASCII);
-  json_decref(object);
-  fputs("\n", stdout);
+  struct bytes line = {0};
+  struct slice rest = json_or_null(body), string;
+  const char *copied = rest.at, *end = rest.at + rest.n;
+  bool is_name;
+  while (json_next_string(&rest, &string, &is_name)) {
+    append_without_white_space(copied, string.at, &line);
+    append_in_ascii(string, &line);
+    copied = string.at + string.n;
+  }
+  append_without_white_space(copied, end, &line);
+
+  puts(bytes_text(&line));
+  bytes_close(&line);
 }
 
 bool client_flush_stdout(struct client *client) {

@@ -14,6 +14,7 @@
 #include "client/cluster_view.h"
 #include "client/credentials.h"
 #include "client/default_node.h"
+#include "client/problem.h"
 #include "client/transport.h"
 #include "terminal/options.h"
 
@@ -149,25 +150,8 @@ const struct cluster_member *client_find_member(struct client *, const struct cl
 
 /* Returns the revision in the response's ETag, or 0. */
 uint64_t reply_etag_revision(const struct http_client_reply *);
-/* Tells whether a text is valid JSON, which may be nested more deeply than a document. */
-bool client_is_json(struct slice text);
 
 /* ---- Errors ---- */
-
-/* Tells whether the response is a problem (RFC 9457) with the given code, such as "not_found". */
-bool reply_has_error_code(const struct http_client_reply *, const char *code);
-/* Like reply_has_error_code(), but the code may also be that of a transaction's failed operation. */
-bool reply_has_cause(const struct http_client_reply *, const char *code);
-/* Tells a node's own error from a proxy's. */
-bool reply_is_problem_of_node(const struct http_client_reply *);
-/* Tells whether a failed write may have taken effect. A proxy may lose a node's response and send a 503 or a
- * redirect instead, so such a status means "not written" only in a node's own problem. */
-bool reply_leaves_doubt(const struct http_client_reply *);
-/* Tells whether the node was down, cut off or busy, so that another attempt may succeed. */
-bool reply_is_unavailable(const struct http_client_reply *);
-/* Returns the text to show for an error response from `node`: its `detail` field, with or replaced by advice
- * on credentials if access was denied. The caller frees the text. */
-char *reply_error_message(const char *node, const struct http_client_reply *, const struct credentials *);
 
 /* Formats a message into client->error, removing access tokens and control characters. Returns false. */
 __attribute__((format(printf, 2, 3))) bool client_fail(struct client *, const char *format, ...);
@@ -175,6 +159,8 @@ __attribute__((format(printf, 2, 3))) bool client_fail(struct client *, const ch
 bool client_fail_on_file(struct client *, const char *name, const char *text, int error);
 /* Like client_fail(), with a message that the node is too old to support `feature`. */
 bool client_fail_node_too_old(struct client *, const char *feature);
+/* Like client_fail(), for a response that no node would give. */
+bool client_fail_on_response(struct client *);
 /* Returns a sentence, without its period, for a user whose node does not respond. It names --node. */
 const char *client_advice_on_nodes(const struct client *);
 /* Prints client->error, if there is one, to standard error and clears it. */
@@ -186,7 +172,7 @@ void client_print_error(struct client *);
 bool client_confirm(struct client *, const char *warning);
 /* Prints to standard output and flushes, so that progress shows through a pipe while the command waits. */
 void client_print(const struct bytes *text);
-/* Prints a JSON response as one line of ASCII, which is safe on a terminal. */
+/* Prints valid JSON as one line of ASCII, which is safe on a terminal. Numbers stay as they are written. */
 void client_print_json(struct slice body);
 /* Flushes standard output. Fails if any earlier output could not be written. */
 bool client_flush_stdout(struct client *);

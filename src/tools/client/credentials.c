@@ -1,13 +1,13 @@
 #include "client/credentials.h"
 
 #include "client/cluster_view.h"
+#include "client/reply.h"
 #include "disk/files.h"
 #include "disk/secret.h"
 #include "terminal/options.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -232,11 +232,10 @@ static bool takes_token(struct credentials *credentials, struct http_client *htt
 
 /* A node names an https:// URL only if it speaks TLS itself, and was not asked through a proxy. */
 static bool demands_tls(const struct http_client_reply *reply) {
-  if (reply->status != 403) return false;
-  json_t *problem = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
-  const bool demands = strcmp(string_field(problem, "code"), "https_required") == 0 &&
-                       strstr(string_field(problem, "detail"), "https://") != NULL;
-  json_decref(problem);
+  if (reply->status != 403 || !reply_has_error_code(reply, "https_required")) return false;
+  struct bytes detail = {0};
+  const bool demands = strstr(string_of(reply_json(reply), "detail", &detail), "https://") != NULL;
+  bytes_close(&detail);
   return demands;
 }
 

@@ -209,9 +209,7 @@ static bool forget(struct client *client, const void *values) {
   json_t *accepted = json_loadb((const char *)client->reply.body.data, client->reply.body.n, 0, NULL);
   const json_int_t revision = json_integer_value(json_object_get(accepted, "revision"));
   json_decref(accepted);
-  if (revision <= 0)
-    return client_fail(client, "the server at %s does not respond like a Coracle node; check --node",
-                       client->current);
+  if (revision <= 0) return client_fail_on_response(client);
   return wait_and_report(client, (uint64_t)revision, timeout_ms);
 }
 

@@ -549,7 +549,7 @@ static void append_json_row(const struct listing *listing, const struct row *row
     field_name(out, "document");
     /* A bug in version 0.1.0 could store documents that are not valid JSON. */
     const struct slice body = slice_of_bytes(&row->body);
-    bytes_append_slice(out, client_is_json(body) ? body : slice_of("null"));
+    bytes_append_slice(out, json_check_syntax(body) ? body : slice_of("null"));
   }
   bytes_append_string(out, "}");
 }

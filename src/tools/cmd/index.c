@@ -153,7 +153,7 @@ static void append_declaration(const char *fields, struct slice language, struct
   for (struct slice list = slice_of(fields), field; query_next_item(&list, &field); separator = ",") {
     const uint64_t weight = take_weight(&field);
     bytes_append_string(out, separator);
-    if (output_is_json(field, JSON_STRING)) /* a name with a comma is in quotes */
+    if (is_json_of_type(field, JSON_STRING)) /* a name with a comma is in quotes */
       bytes_append_slice(out, field);
     else
       json_append_string(out, field);
@@ -215,7 +215,9 @@ static enum outcome remove_index(struct client *client, const struct document_op
     return OUTCOME_MISSING;
   }
   if (outcome != OUTCOME_DONE) return outcome;
-  const char *kind = kind_of(response_of(client, JSON_OBJECT));
+  const struct slice index = response_of(client, JSON_OBJECT);
+  if (json_type(index) != JSON_OBJECT) return fail_on_response(client);
+  const char *kind = kind_of(index);
   const uint64_t before = options->client.output == CLIENT_TEXT ? undo_offer_read_revision(client) : 0;
   const struct http_client_call call = {.method = "DELETE", .url = path, .timeout_ms = RETRY_ATTEMPT_MS};
   outcome = retry_request(client, call, options->timeout_ms);

@@ -19,11 +19,18 @@ enum {
 
 static const char TOKENS_PATH[] = "/v1/tokens", ANYONE[] = "anyone";
 
-static bool request_list(struct client *client) {
+/* Returns the response, which the caller releases, or NULL after an error. */
+static json_t *request_list(struct client *client) {
   enum { WAIT_MS = 3000 }; /* a node without a leader says why before this command gives up */
   char path[sizeof TOKENS_PATH + sizeof "?wait_ms=-2147483648"];
   snprintf(path, sizeof path, "%s?wait_ms=%d", TOKENS_PATH, clock_stretch_ms(WAIT_MS));
-  return client_request(client, "GET", path, NULL);
+  if (!client_request(client, "GET", path, NULL)) return NULL;
+
+  json_t *list = json_loadb((const char *)client->reply.body.data, client->reply.body.n, 0, NULL);
+  if (json_is_array(json_object_get(list, "tokens"))) return list;
+  json_decref(list);
+  client_fail_on_response(client);
+  return NULL;
 }
 
 /* ---- Options ---- */
@@ -466,9 +473,9 @@ static bool change(struct client *client, const struct token_options *options) {
   struct bytes line = {0};
   json_t *before = NULL, *after = NULL;
   bool is_done = false;
-  if (!read_from(client, options->from, token) || !client_find_leader(client, &view) || !request_list(client))
-    goto done;
-  before = json_loadb((const char *)client->reply.body.data, client->reply.body.n, 0, NULL);
+  if (!read_from(client, options->from, token) || !client_find_leader(client, &view)) goto done;
+  before = request_list(client);
+  if (before == NULL) goto done;
   const json_t *tokens = json_object_get(before, "tokens");
   const json_t *entry = find_entry(tokens, options->name);
   if (!keeps_limits(client, options, entry) || !is_wanted(client, options, &view, tokens)) goto done;
@@ -480,6 +487,12 @@ static bool change(struct client *client, const struct token_options *options) {
 
   const struct slice body = slice_of_bytes(&client->reply.body); /* of a removal there is none */
   after = json_loadb(body.n > 0 ? body.at : "{}", body.n > 0 ? body.n : 2, 0, NULL);
+  if (after == NULL) {
+    client_fail_on_response(client);
+    client_print_error(client);
+    tell_unseen(options);
+    goto done;
+  }
   printable_append(&line, string_field(after, "token"));
   if (line.n > 0) {
     bytes_append_string(&line, "\n");
@@ -508,18 +521,17 @@ done:
 static bool run(struct client *client, const void *values) {
   const struct token_options *options = values;
   if (options->action != LIST) return change(client, options);
-  if (!request_list(client)) return false;
-  const struct slice body = slice_of_bytes(&client->reply.body);
+  json_t *answer = request_list(client);
+  if (answer == NULL) return false;
   if (options->client.output == CLIENT_JSON) {
-    client_print_json(body);
+    client_print_json(slice_of_bytes(&client->reply.body));
   } else {
-    json_t *answer = json_loadb(body.at, body.n, 0, NULL);
     struct bytes text = {0};
     append_list(json_object_get(answer, "tokens"), &text);
     client_print(&text);
     bytes_close(&text);
-    json_decref(answer);
   }
+  json_decref(answer);
   return true;
 }
 

@@ -71,8 +71,8 @@ static size_t list_serial_tables(struct client *client, struct bytes *names) {
     client->error[0] = '\0';
     return 0;
   }
-  const struct slice schemas = json_trim(slice_of_bytes(&client->reply.body));
-  if (!output_is_json(schemas, JSON_ARRAY)) return 0;
+  const struct slice schemas = response_of(client, JSON_ARRAY);
+  if (json_type(schemas) != JSON_ARRAY) return 0;
 
   size_t n = 0;
   struct slice schema, value;
@@ -136,12 +136,8 @@ static bool finish(struct client *client, const struct upgrade_options *options,
     return false;
   if (retry_request(client, call, RETRY_TOTAL_MS) != OUTCOME_DONE)
     return client->reply.status == 404 && client_fail_node_too_old(client, "'coracle upgrade --finish'");
-  const struct slice body = json_trim(slice_of_bytes(&client->reply.body));
-  struct slice value;
-  const bool has_version = output_is_json(body, JSON_OBJECT) && find_field(body, "protocol_version", &value);
-  return (has_version && slice_to_u64(value, version)) ||
-         client_fail(client, "the server at %s does not respond like a Coracle node; check --node",
-                     client->current);
+  return find_number(reply_json(&client->reply), "protocol_version", version) ||
+         client_fail_on_response(client);
 }
 
 static bool show_or_finish(struct client *client, const struct upgrade_options *options,

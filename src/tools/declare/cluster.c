@@ -141,15 +141,12 @@ static enum outcome read_schemas(struct index_list *list) {
   while (outcome == OUTCOME_DONE && i < r->cluster->items.n) {
     struct declared *item = &r->cluster->items.at[i];
     outcome = request_schema(client, item->collection, list->options->timeout_ms, "GET", "", NULL);
-    const struct slice schema = json_trim(slice_of_bytes(&client->reply.body));
     if (outcome == OUTCOME_MISSING) { /* it was removed meanwhile */
       *item = r->cluster->items.at[--r->cluster->items.n];
       outcome = OUTCOME_DONE;
       continue;
     }
-    r->is_malformed |=
-        !output_is_json(schema, JSON_OBJECT) && !slice_is(schema, "true") && !slice_is(schema, "false");
-    bytes_append_slice(&item->json, schema);
+    bytes_append_slice(&item->json, reply_json(&client->reply));
     /* Another deployment may have declared this text since the list was read. */
     if (client->reply.is_unfinished_table) item->is_strict = item->is_table = item->is_unfinished = true;
     i++;

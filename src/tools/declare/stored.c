@@ -125,7 +125,7 @@ static void append_changed_fields(struct slice before, struct slice after, struc
 static void append_schema_change(struct slice before, struct slice after, struct bytes *out) {
   before = json_trim(stored_schema_json(before));
   after = json_trim(stored_schema_json(after));
-  if (!client_is_json(before) || !client_is_json(after)) return;
+  if (!is_json_of_type(before, JSON_OBJECT) || !is_json_of_type(after, JSON_OBJECT)) return;
   append_changed_fields(schema_properties(before), schema_properties(after), out);
   if (out->n == 0 && !schemas_are_equal(before, after)) bytes_append_string(out, "changed other rules");
 }

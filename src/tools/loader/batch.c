@@ -151,15 +151,14 @@ bool import_request(struct import_target *target, struct http_client_call call) 
  * unfinished line waits in target->line for the next piece. */
 static void take_lines(struct import_target *target, struct slice piece,
                        void (*take)(struct import_target *, struct slice object)) {
-  struct json_error error;
   while (piece.n > 0) {
     const char *end = memchr(piece.at, '\n', piece.n);
     const size_t n = end != NULL ? (size_t)(end - piece.at) : piece.n;
     bytes_append(&target->line, piece.at, n);
     if (end == NULL) return;
     piece = (struct slice){end + 1, piece.n - n - 1};
-    const struct slice line = slice_of_bytes(&target->line);
-    if (json_check(line, target->seed, &error) && json_type(line) == JSON_OBJECT) take(target, line);
+    const struct slice line = json_or_null(slice_of_bytes(&target->line));
+    if (json_type(line) == JSON_OBJECT) take(target, line);
     target->line.n = 0;
   }
 }

@@ -35,8 +35,7 @@ bool import_reserve_numbers(struct import_target *target, struct import_ids *ids
   bytes_close(&headers);
   if (!is_reserved || resumes) return is_reserved;
 
-  const struct slice body = json_trim(slice_of_bytes(&client->reply.body));
-  if (client_is_json(body)) ids->next_number = serial_number(field_of(body, "first"));
+  ids->next_number = serial_number(field_of(reply_json(&client->reply), "first"));
   return ids->next_number != 0 ||
          client_fail(client, "%s has reserved no ids. Check that --node names a Coracle node",
                      client->current);

@@ -1,6 +1,7 @@
 #include "loader/loader.h"
 
-#include "requests/indexes.h"
+#include "client/reply.h"
+#include "requests/schemas.h"
 #include "schema/completion.h"
 #include "store/stored_schema.h"
 
@@ -16,9 +17,8 @@ static bool fetch_json(struct import_target *target, const char *path, struct sl
   *json = (struct slice){0};
   for (int tries = 0; tries < TRIES_MAX; tries++) {
     const bool is_success = client_request(client, "GET", path, NULL);
-    const struct slice body = json_trim(slice_of_bytes(&client->reply.body));
-    /* The schemas true and false declare no field, but they are a node's answers too. */
-    if (is_success && (client_is_json(body) || slice_is(body, "true") || slice_is(body, "false"))) {
+    const struct slice body = reply_json(&client->reply);
+    if (is_success && (can_be_schema(body) || json_type(body) == JSON_ARRAY)) {
       *json = body;
       return true;
     }

@@ -270,8 +270,7 @@ static bool take_results(struct step *step, struct bytes *next) {
   const struct slice results = field_of(response_of(client, JSON_OBJECT), "results");
   struct slice result, stored;
   next->n = 0;
-  if (json_type(results) != JSON_ARRAY)
-    return client_fail(client, "the server at %s does not respond like a Coracle node", client->current);
+  if (json_type(results) != JSON_ARRAY) return client_fail_on_response(client);
   for (struct json_cursor reads = json_open(results); json_next_element(&reads, &result);) {
     const struct slice documents = field_of(result, "documents"), after = field_of(result, "next");
     if (json_type(documents) != JSON_ARRAY) continue;

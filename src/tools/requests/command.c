@@ -144,7 +144,7 @@ bool check_collection_list(const char *names, struct bytes *why) {
 }
 
 bool is_json_filter(const char *argument) {
-  return output_is_json(json_trim(slice_of(argument)), JSON_OBJECT);
+  return is_json_of_type(json_trim(slice_of(argument)), JSON_OBJECT);
 }
 
 const char *filter_at(const struct document_options *options, size_t index) {
@@ -280,10 +280,9 @@ enum outcome request_count(struct client *client, const struct document_options 
   const enum outcome outcome = retry_request(client, call, options->timeout_ms);
   bytes_close(&body);
   if (outcome != OUTCOME_DONE) return outcome;
-  const struct slice response = json_trim(slice_of_bytes(&client->reply.body));
+  const struct slice response = response_of(client, JSON_OBJECT);
   struct slice results, result;
-  if (!output_is_json(response, JSON_OBJECT) || !json_member(response, "results", &results) ||
-      json_type(results) != JSON_ARRAY)
+  if (!find_field(response, "results", &results) || json_type(results) != JSON_ARRAY)
     return fail_on_response(client);
   struct json_cursor cursor = json_open(results);
   if (!json_next_element(&cursor, &result) || !find_number(result, "count", count))
@@ -301,9 +300,9 @@ enum outcome look_for_field(struct client *client, const struct document_options
   bytes_append_string(&path, ":exists=true");
   const enum outcome outcome = request_scan(client, options, bytes_text(&path));
   bytes_close(&path);
-  const struct slice page = json_trim(slice_of_bytes(&client->reply.body));
+  const struct slice page = response_of(client, JSON_ARRAY);
   *exists = !slice_is(page, "[]");
-  if (outcome == OUTCOME_DONE && !output_is_json(page, JSON_ARRAY)) return fail_on_response(client);
+  if (outcome == OUTCOME_DONE && json_type(page) != JSON_ARRAY) return fail_on_response(client);
   return outcome;
 }
 
@@ -331,17 +330,8 @@ uint64_t revision_of_change(const struct http_client_reply *reply) {
   return reply->revision_before != 0 ? reply->revision_before + 1 : 0;
 }
 
-bool find_field(struct slice object, const char *name, struct slice *value) {
-  return json_type(object) == JSON_OBJECT && json_member(object, name, value);
-}
-
-bool find_number(struct slice object, const char *name, uint64_t *number) {
-  struct slice value;
-  return find_field(object, name, &value) && slice_to_u64(value, number);
-}
-
 enum outcome fail_on_response(struct client *client) {
-  client_fail(client, "the server at %s does not respond like a Coracle node; check --node", client->current);
+  client_fail_on_response(client);
   return OUTCOME_FAILED;
 }
 

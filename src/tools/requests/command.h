@@ -3,6 +3,7 @@
 #ifndef CORACLE_REQUESTS_COMMAND_H
 #define CORACLE_REQUESTS_COMMAND_H
 
+#include "client/reply.h"
 #include "client/retry.h"
 #include "requests/timeout_option.h"
 
@@ -132,9 +133,6 @@ bool next_page_path(struct http_client_reply *, struct bytes *path);
 bool is_conflict(const struct http_client_reply *);
 /* Returns the revision of a drop or a claim, or 0 if the response does not tell it. */
 uint64_t revision_of_change(const struct http_client_reply *);
-/* These two take any valid JSON. They return false unless it is an object with such a field. */
-bool find_field(struct slice object, const char *name, struct slice *value);
-bool find_number(struct slice object, const char *name, uint64_t *number);
 /* Reports a response that no node would give. */
 enum outcome fail_on_response(struct client *);
 /* Replaces these words in client->error, if it has them. A node's advice names parameters, not options. */

@@ -36,8 +36,8 @@ static void append_similar_collection(struct client *client, const char *given, 
   const struct http_client_call call = {
       .method = "GET", .url = "/v1/collections?limit=1000", .timeout_ms = clock_stretch_ms(HINT_MS)};
   if (!client_send(client, call)) return;
-  const struct slice page = json_trim(slice_of_bytes(&client->reply.body));
-  if (!output_is_json(page, JSON_ARRAY)) return;
+  const struct slice page = response_of(client, JSON_ARRAY);
+  if (json_type(page) != JSON_ARRAY) return;
   char names[NAMES_MAX][NAME_BYTES_MAX + 1];
   const char *words[NAMES_MAX] = {0};
   size_t n = 0;

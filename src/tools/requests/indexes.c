@@ -11,30 +11,6 @@
 
 enum { LAST_LOOK_MS = 2000 }; /* for a request that only improves a message */
 
-/* ---- Reading the node's JSON ---- */
-
-struct slice field_of(struct slice object, const char *name) {
-  struct slice value;
-  return json_type(object) == JSON_OBJECT && json_member(object, name, &value) ? value : slice_of("null");
-}
-
-uint64_t number_of(struct slice object, const char *name) {
-  uint64_t number;
-  return slice_to_u64(field_of(object, name), &number) ? number : 0;
-}
-
-struct slice text_of(struct slice object, const char *name, struct bytes *buffer) {
-  const struct slice value = field_of(object, name);
-  buffer->n = 0;
-  if (json_type(value) == JSON_STRING) json_decode(value, buffer);
-  return slice_of_bytes(buffer);
-}
-
-struct slice response_of(const struct client *client, enum json_type type) {
-  const struct slice body = json_trim(slice_of_bytes(&client->reply.body));
-  return output_is_json(body, type) ? body : slice_of("null");
-}
-
 /* An index has an array of fields, and a search has an object with their weights. */
 bool is_search(struct slice index) {
   return json_type(field_of(index, "fields")) == JSON_OBJECT;

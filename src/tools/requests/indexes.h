@@ -4,17 +4,7 @@
 #define CORACLE_REQUESTS_INDEXES_H
 
 #include "requests/command.h"
-#include "json/text.h"
 
-/* ---- Reading the node's JSON ---- */
-
-/* Returns the last response's body, or null if that is not JSON of this type. */
-struct slice response_of(const struct client *, enum json_type);
-/* Returns the field's value, or null if it is missing. */
-struct slice field_of(struct slice object, const char *name);
-uint64_t number_of(struct slice object, const char *name);
-/* Returns the content of a string field. It lives in `buffer`. */
-struct slice text_of(struct slice object, const char *name, struct bytes *buffer);
 bool is_search(struct slice index);
 void append_index_state(struct slice index, struct bytes *out);
 

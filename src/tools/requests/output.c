@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <locale.h>
 #include <poll.h>
-#include <sodium.h>
 #include <stdio.h>
 #include <sys/ioctl.h>
 #include <sys/time.h>
@@ -38,15 +37,6 @@ void output_watch_reader(void) {
   const struct timeval interval = {.tv_usec = READER_CHECK_US};
   sigaction(SIGALRM, &(struct sigaction){.sa_handler = check_reader, .sa_flags = SA_RESTART}, NULL);
   setitimer(ITIMER_REAL, &(struct itimerval){interval, interval}, NULL);
-}
-
-bool output_is_json(struct slice text, enum json_type type) {
-  static uint8_t seed[JSON_SEED_BYTES];
-  struct json_error error;
-  if (sodium_is_zero(seed, sizeof seed)) randombytes_buf(seed, sizeof seed);
-  if (json_check(text, seed, &error)) return json_type(text) == type;
-  /* A response wraps its documents, so it may be deeper than a document can be. */
-  return error.fault == JSON_TOO_DEEP && client_is_json(text) && json_type(text) == type;
 }
 
 /* Prints the text, and releases it. */

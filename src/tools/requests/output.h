@@ -1,5 +1,5 @@
 /* Prints documents to standard output, as JSON or as a table. Values are copied from the JSON text and never
- * converted, so numbers of any length stay as they are. Only valid JSON may be passed: see output_is_json().
+ * converted, so numbers of any length stay as they are. Only valid JSON may be passed: see client/reply.h.
  */
 #ifndef CORACLE_REQUESTS_OUTPUT_H
 #define CORACLE_REQUESTS_OUTPUT_H
@@ -10,9 +10,6 @@
 void output_open(void);
 /* Makes that happen even while the process waits, and prints nothing. */
 void output_watch_reader(void);
-
-/* Tells whether a node's response is valid JSON of that type. It must have no white space around it. */
-bool output_is_json(struct slice text, enum json_type);
 
 /* Prints a value and a newline. `as_one_line` replaces the line breaks in the value by spaces. */
 void output_json(struct slice value, bool as_one_line);

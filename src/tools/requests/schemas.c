@@ -20,6 +20,11 @@ enum {
 
 #define SCHEMA_PATH "/v1/collections/%s/schema/current%s"
 
+bool can_be_schema(struct slice value) {
+  const enum json_type type = json_type(value);
+  return type == JSON_OBJECT || type == JSON_TRUE || type == JSON_FALSE;
+}
+
 enum outcome request_schema(struct client *client, const char *collection, uint64_t timeout_ms,
                             const char *method, const char *query, const char *json) {
   struct retry retry = {.until_ms = clock_now_ms() + timeout_ms};
@@ -34,6 +39,8 @@ enum outcome request_schema(struct client *client, const char *collection, uint6
   while (!client_send(client, call) && retry_after_failure(client, &retry, &outcome)) outcome = OUTCOME_DONE;
   bytes_close(&path);
 
+  const bool has_schema = outcome == OUTCOME_DONE && strcmp(method, "GET") == 0;
+  if (has_schema && !can_be_schema(reply_json(&client->reply))) return fail_on_response(client);
   if (reply_has_error_code(&client->reply, "not_found")) client_fail_node_too_old(client, "schemas");
   if (!reply_has_error_code(&client->reply, "schema_not_found")) return outcome;
   client_fail(client, "%s has no schema; --propose makes one from its documents", collection);
@@ -254,8 +261,9 @@ enum outcome declare_schema(struct client *client, struct schema_request *reques
     return OUTCOME_CONFLICT;
   if (outcome != OUTCOME_DONE) explain_failure(client, request, extended != NULL);
 
-  /* Only the node's own count shows that a filling has ended. */
   const struct slice check = response_of(client, JSON_OBJECT);
+  if (outcome == OUTCOME_DONE && json_type(check) != JSON_OBJECT) return fail_on_response(client);
+  /* Only the node's own count shows that a filling has ended. */
   if (outcome == OUTCOME_DONE && request->fill && !request->dry_run &&
       json_type(field_of(check, "filled")) != JSON_NUMBER)
     return fail_on_response(client);

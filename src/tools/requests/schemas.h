@@ -8,6 +8,8 @@
  * "schema". */
 enum outcome read_input(struct client *, const char *path, const char *what, size_t bytes_max,
                         struct bytes *text);
+/* Tells whether valid JSON can be a schema: an object, true or false. */
+bool can_be_schema(struct slice value);
 /* Sends a request for the schema. `query` is empty, or begins with a question mark. The outcome is
  * OUTCOME_MISSING if the collection has no schema. */
 enum outcome request_schema(struct client *, const char *collection, uint64_t timeout_ms, const char *method,

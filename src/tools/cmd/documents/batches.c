@@ -58,12 +58,6 @@ static void count_writes(struct change_report *report, size_t n, uint64_t revisi
   if (report->revision == 0) report->revision = revision;
 }
 
-/* Returns the object of the last response, or an empty one. */
-static struct slice response_object(const struct client *client) {
-  const struct slice body = json_trim(slice_of_bytes(&client->reply.body));
-  return output_is_json(body, JSON_OBJECT) ? body : slice_of("{}");
-}
-
 /* ---- One document ---- */
 
 /* Sends a delete with atomic=false. Repeating it continues it, so it needs no key. *has_begun says that an
@@ -80,7 +74,7 @@ static enum outcome send_delete_in_parts(struct batches *batches, const char *pa
     count_writes(&batches->report, 0, revision_of_change(&client->reply));
     if (!reply_has_error_code(&client->reply, "change_incomplete")) return outcome;
     *has_begun = true;
-    const struct slice cause = field_of(response_object(client), "problem");
+    const struct slice cause = field_of(response_of(client, JSON_OBJECT), "problem");
     const uint64_t status = number_of(cause, "status");
     if ((status == 503 || status == 504) && repeats_n < REPEATS_MAX) continue;
     struct bytes why = {0};
@@ -107,7 +101,9 @@ static enum outcome delete_next_in_parts(struct batches *batches) {
     client_fail(client, "the document %s: %s", id, client->error);
     return is_conflict(&client->reply) ? OUTCOME_CONFLICT : outcome;
   }
-  if (has_begun || number_of(response_object(client), "changed") > 0)
+  uint64_t changed_n;
+  if (!find_number(response_of(client, JSON_OBJECT), "changed", &changed_n)) return fail_on_response(client);
+  if (has_begun || changed_n > 0)
     batches->report.changed_n++;
   else
     batches->report.skipped_n++;
@@ -141,7 +137,7 @@ static enum outcome claim_next(struct batches *batches) {
   } else if (outcome != OUTCOME_DONE) {
     client_fail(client, "the document %s: %s", id, client->error);
     return is_conflict(&client->reply) ? OUTCOME_CONFLICT : outcome;
-  } else if (!find_number(response_object(client), "changed", &changed_n)) {
+  } else if (!find_number(response_of(client, JSON_OBJECT), "changed", &changed_n)) {
     return fail_on_response(client);
   }
   if (changed_n > 0)
@@ -221,7 +217,7 @@ static enum outcome handle_failure(struct batches *batches, size_t n, enum outco
     return OUTCOME_DONE;
   }
 
-  const struct slice response = response_object(client);
+  const struct slice response = response_of(client, JSON_OBJECT);
   struct slice problem;
   uint64_t position, status;
   if (!find_number(response, "operation", &position) || position >= n ||

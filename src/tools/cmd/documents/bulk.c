@@ -119,8 +119,8 @@ static void print_preview(const struct bulk *bulk) {
   add_selection(&path, bulk->options);
   const enum outcome outcome = request_scan(bulk->client, bulk->options, bytes_text(&path));
   bytes_close(&path);
-  const struct slice page = json_trim(slice_of_bytes(&bulk->client->reply.body));
-  if (outcome != OUTCOME_DONE || !output_is_json(page, JSON_ARRAY)) return;
+  const struct slice page = response_of(bulk->client, JSON_ARRAY);
+  if (outcome != OUTCOME_DONE || json_type(page) != JSON_ARRAY) return;
   output_preview(page, PREVIEW_DOCUMENTS, &bulk->matches.query.paths);
   if (bulk->matched_n > PREVIEW_DOCUMENTS)
     printf("... and %s more\n", GROUPED(bulk->matched_n - PREVIEW_DOCUMENTS));

@@ -22,8 +22,8 @@ static enum outcome fetch_collections(struct client *client, const struct docume
   bytes_append_string(array, "[");
   do {
     outcome = request_scan(client, options, bytes_text(&path));
-    const struct slice page = json_trim(slice_of_bytes(&client->reply.body));
-    if (outcome == OUTCOME_DONE && !output_is_json(page, JSON_ARRAY)) outcome = fail_on_response(client);
+    const struct slice page = response_of(client, JSON_ARRAY);
+    if (outcome == OUTCOME_DONE && json_type(page) != JSON_ARRAY) outcome = fail_on_response(client);
     if (outcome != OUTCOME_DONE) break;
     struct slice row;
     for (struct json_cursor rows = json_open(page); json_next_element(&rows, &row); n++) {
@@ -41,8 +41,8 @@ static struct slice fetch_schemas(struct client *client) {
   const struct http_client_call call = {
       .method = "GET", .url = "/v1/schemas", .timeout_ms = clock_stretch_ms(SCHEMAS_MS)};
   if (!client_send(client, call)) return slice_of("[]");
-  const struct slice array = json_trim(slice_of_bytes(&client->reply.body));
-  return output_is_json(array, JSON_ARRAY) ? array : slice_of("[]");
+  const struct slice array = reply_json(&client->reply);
+  return json_type(array) == JSON_ARRAY ? array : slice_of("[]");
 }
 
 /* Sets *name to the next schema's collection, as a JSON string. Returns false after the last one. */

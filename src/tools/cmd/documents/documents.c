@@ -106,9 +106,9 @@ static enum outcome request_document(struct client *client, const struct documen
 static enum outcome get_document(struct client *client, const struct document_options *options) {
   const enum outcome outcome = request_document(client, options, "GET", NULL);
   if (outcome != OUTCOME_DONE) return outcome;
-  struct slice document = json_trim(slice_of_bytes(&client->reply.body));
+  struct slice document = response_of(client, JSON_OBJECT);
   struct bytes wrapped = {0};
-  if (!output_is_json(document, JSON_OBJECT)) return fail_on_response(client);
+  if (json_type(document) != JSON_OBJECT) return fail_on_response(client);
   if (options->with_revision) {
     bytes_printf(&wrapped, "{\"revision\":%" PRIu64 ",\"document\":%.*s}",
                  reply_etag_revision(&client->reply), (int)document.n, document.at);
@@ -356,9 +356,8 @@ int patch_command(int argc, char **argv) {
 static enum outcome count_and_delete(struct client *client, const struct document_options *options) {
   const enum outcome outcome = request_document(client, options, "GET", NULL);
   if (outcome != OUTCOME_DONE) return outcome;
-  struct slice document = json_trim(slice_of_bytes(&client->reply.body)), id;
-  if (!output_is_json(document, JSON_OBJECT) || !find_field(document, "id", &id))
-    return fail_on_response(client);
+  struct slice document = response_of(client, JSON_OBJECT), id;
+  if (!find_field(document, "id", &id)) return fail_on_response(client);
   return bulk_delete_one(client, options, id, reply_etag_revision(&client->reply));
 }
 
@@ -471,8 +470,8 @@ static enum outcome explain_list(struct client *client, const struct document_op
   const enum outcome outcome = request_scan(client, options, bytes_text(&path));
   bytes_close(&path);
   if (outcome != OUTCOME_DONE) return outcome;
-  const struct slice plan = json_trim(slice_of_bytes(&client->reply.body));
-  if (!output_is_json(plan, JSON_OBJECT)) return fail_on_response(client);
+  const struct slice plan = response_of(client, JSON_OBJECT);
+  if (json_type(plan) != JSON_OBJECT) return fail_on_response(client);
   if (options->client.output == CLIENT_JSON)
     output_json(plan, true);
   else
@@ -517,8 +516,8 @@ static enum outcome list_documents(struct client *client, const struct document_
   do {
     outcome = request_scan(client, &requested, bytes_text(&path));
     if (requested.fields_since == 0) requested.fields_since = client->reply.revision;
-    struct slice page = json_trim(slice_of_bytes(&client->reply.body));
-    if (outcome == OUTCOME_DONE && !output_is_json(page, JSON_ARRAY)) outcome = fail_on_response(client);
+    struct slice page = response_of(client, JSON_ARRAY);
+    if (outcome == OUTCOME_DONE && json_type(page) != JSON_ARRAY) outcome = fail_on_response(client);
     if (outcome != OUTCOME_DONE) break;
     if (may_repeat) page = repeats_remove(&repeats, page);
     if (options->client.output == CLIENT_TEXT &&
@@ -547,7 +546,7 @@ static enum outcome list_documents(struct client *client, const struct document_
 
 static bool check_list(const void *values, struct bytes *why) {
   const struct document_options *options = values;
-  if (options->join != NULL && !output_is_json(json_trim(slice_of(options->join)), JSON_OBJECT))
+  if (options->join != NULL && !is_json_of_type(json_trim(slice_of(options->join)), JSON_OBJECT))
     return reject_argument("--join", "needs a JSON object, such as " JOIN_EXAMPLE, why);
   if (options->arguments.n > 0) return check_selection(values, why);
   return !(asks_for_groups(options) || asks_for_wrappers(options) || options->sort != NULL ||
@@ -681,7 +680,7 @@ static bool take_events(void *context, struct slice piece) {
     const struct slice event = json_trim(slice_of_bytes(&watcher->line));
     struct slice position, problem;
     watcher->line.n = 0;
-    watcher->is_invalid = !output_is_json(event, JSON_OBJECT);
+    watcher->is_invalid = !is_json_of_type(event, JSON_OBJECT);
     if (watcher->is_invalid) return false;
     if (json_member(event, "problem", &problem)) {
       bytes_append_slice(&watcher->problem, problem);

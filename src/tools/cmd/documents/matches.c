@@ -85,8 +85,8 @@ static bool matches_by_accident(struct evaluator *evaluator, struct slice docume
 
 /* Adds the documents of the last response. */
 static enum outcome add_page(struct client *client, struct evaluator *evaluator, struct matches *matches) {
-  const struct slice page = json_trim(slice_of_bytes(&client->reply.body));
-  if (!output_is_json(page, JSON_ARRAY)) return fail_on_response(client);
+  const struct slice page = response_of(client, JSON_ARRAY);
+  if (json_type(page) != JSON_ARRAY) return fail_on_response(client);
   struct slice row, document, id;
   for (struct json_cursor rows = json_open(page); json_next_element(&rows, &row);) {
     uint64_t revision;

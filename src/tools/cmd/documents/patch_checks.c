@@ -148,8 +148,8 @@ static bool has_fields_of_patch(struct field_walk *walk, struct slice patch) {
 bool check_patch_fields(struct client *client, const struct document_options *options, const char *patch) {
   const char *collection = options->arguments.at[0];
   if (request_schema(client, collection, options->timeout_ms, "GET", "", NULL) != OUTCOME_DONE) return true;
-  const struct slice text = json_trim(slice_of_bytes(&client->reply.body));
-  if (!output_is_json(text, JSON_OBJECT)) return true;
+  const struct slice text = response_of(client, JSON_OBJECT);
+  if (json_type(text) != JSON_OBJECT) return true;
   struct schema *schema =
       client->reply.is_extended_table ? schema_new_extended_table(text) : schema_new_strict(text);
   struct field_walk walk = {.schema = schema};
@@ -179,9 +179,9 @@ bool check_patch_fields(struct client *client, const struct document_options *op
 /* Returns the collection's table, compiled, or NULL. A failed request only costs the warning. */
 static struct schema *fetch_table(struct client *client, const char *collection) {
   const enum outcome outcome = request_schema(client, collection, 0, "GET", "", NULL);
-  const struct slice text = json_trim(slice_of_bytes(&client->reply.body));
+  const struct slice text = response_of(client, JSON_OBJECT);
   client->error[0] = '\0';
-  if (outcome != OUTCOME_DONE || !client->reply.is_table || !output_is_json(text, JSON_OBJECT)) return NULL;
+  if (outcome != OUTCOME_DONE || !client->reply.is_table || json_type(text) != JSON_OBJECT) return NULL;
   struct schema *table =
       client->reply.is_extended_table ? schema_new_extended_table(text) : schema_new_table(text);
   if (schema_compile(table, &(size_t){SIZE_MAX}) == SCHEMA_VALID) return table;

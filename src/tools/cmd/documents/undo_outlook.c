@@ -25,9 +25,8 @@ struct forecasts {
 
 static struct forecast parse_forecast(struct slice body) {
   struct slice limit, schema, referenced;
-  body = json_trim(body);
-  if (!output_is_json(body, JSON_OBJECT) || !find_field(body, "limited_by", &limit) ||
-      !find_field(body, "schema", &schema))
+  body = json_or_null(body);
+  if (!find_field(body, "limited_by", &limit) || !find_field(body, "schema", &schema))
     return (struct forecast){0};
   const bool is_table = slice_is(schema, "\"table\"");
   return (struct forecast){.is_known = true,

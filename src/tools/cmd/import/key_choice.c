@@ -175,11 +175,14 @@ static bool has_stored_type(struct import *import, size_t i, bool wants_string, 
       .method = "POST", .url = "/v1/reads", .json = bytes_text(&body), .timeout_ms = IMPORT_STEP_TIMEOUT_MS};
   const bool is_answered = import_request(&import->target, call);
   bytes_close(&body);
-  const struct slice results = field_of(response_of(&import->client, JSON_OBJECT), "results");
-  struct json_cursor rest = json_open(json_type(results) == JSON_ARRAY ? results : slice_of("[]"));
+  *is_stored = false;
+  if (!is_answered) return import->client.reply.status == 400; /* a strict schema refuses the other type */
+
+  struct json_cursor results = elements_of(reply_json(&import->client.reply), "results");
   struct slice result;
-  *is_stored = is_answered && json_next_element(&rest, &result) && number_of(result, "count") > 0;
-  return is_answered || import->client.reply.status == 400; /* a strict schema refuses the other type */
+  if (!json_next_element(&results, &result)) return client_fail_on_response(&import->client);
+  *is_stored = number_of(result, "count") > 0;
+  return true;
 }
 
 /* Without a schema, a column's type is a guess. The number 7 does not find "7", so a wrong guess would add

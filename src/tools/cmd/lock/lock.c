@@ -1,5 +1,7 @@
 /* `coracle lock NAME -- COMMAND` runs a command while it holds a lock. The lock's document and its timing are
  * those of all clients: docs/internals/clients.md, "A lock". */
+#include "base/utf8.h"
+#include "client/reply.h"
 #include "client/retry.h"
 #include "cmd/commands.h"
 #include "cmd/lock/guard.h"
@@ -10,7 +12,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <jansson.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -85,13 +86,19 @@ static enum outcome take(struct lock *lock) {
   retry_make_key(lock->holder);
   gethostname(host, sizeof host - 1);
   snprintf(headers, sizeof headers, "If-None-Match: *\r\nIdempotency-Key: %s\r\n", lock->holder);
-  json_t *document =
-      json_pack("{s:s,s:o*,s:i}", "holder", lock->holder, "host", json_string(host), "pid", getpid());
-  char *json = json_dumps(document, JSON_COMPACT);
-  const enum outcome outcome = extend(
-      lock, (struct http_client_call){.method = "PUT", .json = json, .headers = headers}, lock->timeout_ms);
-  free(json);
-  json_decref(document);
+
+  struct bytes document = {0};
+  bytes_printf(&document, "{\"holder\":\"%s\",", lock->holder);
+  if (utf8_is_valid(host, strlen(host))) {
+    bytes_append_string(&document, "\"host\":");
+    name_quote(slice_of(host), &document);
+    bytes_append_string(&document, ",");
+  }
+  bytes_printf(&document, "\"pid\":%d}", (int)getpid());
+  const struct http_client_call call = {.method = "PUT", .json = bytes_text(&document), .headers = headers};
+  const enum outcome outcome = extend(lock, call, lock->timeout_ms);
+  bytes_close(&document);
+
   if (outcome != OUTCOME_DONE) return outcome;
   if (lock->revision == 0) {
     client_fail(&lock->client, "the response from %s has no ETag; check --node", lock->client.current);
@@ -153,10 +160,7 @@ static bool release(struct lock *lock, uint64_t total_ms) {
     if (outcome != OUTCOME_CONFLICT) return outcome == OUTCOME_DONE || outcome == OUTCOME_MISSING;
 
     /* A renewal whose response was lost has changed the ETag. */
-    json_t *problem = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
-    const bool is_ours =
-        strcmp(string_field(json_object_get(problem, "current"), "holder"), lock->holder) == 0;
-    json_decref(problem);
+    const bool is_ours = field_is(field_of(reply_json(reply), "current"), "holder", lock->holder);
     if (!is_ours || reply_etag_revision(reply) <= lock->revision) return !is_ours;
     lock->revision = reply_etag_revision(reply);
   }

@@ -71,7 +71,7 @@ static bool add_index(struct declarations *backup, const struct backup_line *lin
 
 static bool add_schema_or_search(struct declarations *backup, const struct backup_line *line,
                                  struct slice text) {
-  if (!client_is_json(text)) return false;
+  if (!is_json_of_type(text, JSON_OBJECT)) return false;
 
   const enum declared_kind kind = line->kind == BACKUP_SCHEMA ? DECLARED_SCHEMA : DECLARED_SEARCH;
   struct declared *item = declarations_add(backup, kind, line->collection, slice_of(""));
@@ -87,7 +87,7 @@ static bool add_schema_or_search(struct declarations *backup, const struct backu
 static bool add_declaration(struct declarations *backup, const struct backup_line *line) {
   /* References are an object in their line. An index's name, a schema and a search are in a string. */
   if (line->kind == BACKUP_REFERENCES) return add_references(backup, line);
-  if (!output_is_json(line->value, JSON_STRING)) return false;
+  if (!is_json_of_type(line->value, JSON_STRING)) return false;
 
   struct bytes decoded = {0};
   json_decode(line->value, &decoded);

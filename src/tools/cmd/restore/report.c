@@ -1,8 +1,9 @@
 /* Prints the response to a restore: the counts, the outcomes of declarations and tokens, and the warnings. */
+#include "client/reply.h"
 #include "cmd/restore/restore.h"
 #include "terminal/terminal.h"
 
-#include <jansson.h>
+#include <inttypes.h>
 #include <locale.h>
 #include <stdio.h>
 
@@ -10,79 +11,107 @@ enum { REJECTIONS_SHOWN_MAX = 20 };
 
 /* How to report the tokens, schemas or searches that have one outcome. A list ends with a NULL outcome. */
 struct outcome_text {
-  const char *outcome, *heading, *advice;
+  const char *outcome; /* as JSON */
+  const char *heading, *advice;
 };
 
 static const struct outcome_text TOKEN_TEXTS[] = {
-    {"added", "Tokens added",
+    {"\"added\"", "Tokens added",
      "If you removed one of these since the backup, it works again; run 'coracle token remove NAME'.\n"},
-    {"replaced", "Tokens replaced by those of the backup", ""},
-    {"renewed", "Tokens kept, because they are newer than the backup", ""},
-    {"expired", "Tokens skipped, because they have expired", ""},
+    {"\"replaced\"", "Tokens replaced by those of the backup", ""},
+    {"\"renewed\"", "Tokens kept, because they are newer than the backup", ""},
+    {"\"expired\"", "Tokens skipped, because they have expired", ""},
     {0},
 };
 
 static const struct outcome_text SCHEMA_TEXTS[] = {
-    {"added", "Schemas added", ""},
-    {"replaced", "Schemas replaced by those of the backup", ""},
-    {"kept", "Schemas kept, although the backup has others", "To replace them, use --existing replace.\n"},
+    {"\"added\"", "Schemas added", ""},
+    {"\"replaced\"", "Schemas replaced by those of the backup", ""},
+    {"\"kept\"", "Schemas kept, although the backup has others",
+     "To replace them, use --existing replace.\n"},
     {0},
 };
 
 static const struct outcome_text SEARCH_TEXTS[] = {
-    {"added", "Searches added", ""},
-    {"replaced", "Searches replaced by those of the backup", ""},
-    {"kept", "Searches kept, although the backup has others", "To replace them, use --existing replace.\n"},
+    {"\"added\"", "Searches added", ""},
+    {"\"replaced\"", "Searches replaced by those of the backup", ""},
+    {"\"kept\"", "Searches kept, although the backup has others",
+     "To replace them, use --existing replace.\n"},
     {0},
 };
 
 static const struct outcome_text REFERENCE_TEXTS[] = {
-    {"added", "References added", ""},
-    {"replaced", "References replaced by those of the backup", ""},
-    {"kept", "References kept, although the backup has others", "To replace them, use --existing replace.\n"},
+    {"\"added\"", "References added", ""},
+    {"\"replaced\"", "References replaced by those of the backup", ""},
+    {"\"kept\"", "References kept, although the backup has others",
+     "To replace them, use --existing replace.\n"},
     {0},
 };
 
-/* Appends one line per outcome (added, replaced, ...), with the names that have it. */
-static void append_outcomes(json_t *outcomes, const struct outcome_text *kinds, struct bytes *out) {
-  for (size_t i = 0; kinds[i].outcome != NULL; i++) {
+static bool has_name(struct json_cursor members, struct slice wanted) {
+  for (struct slice name, value; json_next_member(&members, &name, &value);)
+    if (json_strings_equal(name, wanted)) return true;
+  return false;
+}
+
+/* Appends the content of a JSON string. */
+static void append_printable(struct slice quoted, struct bytes *out) {
+  struct bytes text = {0};
+  json_decode(quoted, &text);
+  printable_append_slice(out, slice_of_bytes(&text));
+  bytes_close(&text);
+}
+
+/* Appends the content of a string field, which may have a user's text. */
+static void append_field(struct slice object, const char *name, struct bytes *out) {
+  struct bytes text = {0};
+  terminal_show(text_of(object, name, &text), SIZE_MAX, out);
+  bytes_close(&text);
+}
+
+/* Appends one line per outcome (added, replaced, ...), with the names that have it and are not `left_out`. */
+static void append_outcomes(struct json_cursor outcomes, const struct outcome_text *kinds,
+                            struct json_cursor left_out, struct bytes *out) {
+  for (const struct outcome_text *kind = kinds; kind->outcome != NULL; kind++) {
     const size_t begin = out->n;
-    const char *name;
-    json_t *value;
-    json_object_foreach(outcomes, name, value) {
-      if (!json_is_string(value) || strcmp(json_string_value(value), kinds[i].outcome) != 0) continue;
+    struct slice name, value;
+    for (struct json_cursor rest = outcomes; json_next_member(&rest, &name, &value);) {
+      if (!slice_is(value, kind->outcome) || has_name(left_out, name)) continue;
       if (out->n == begin)
-        bytes_printf(out, "%s: ", kinds[i].heading);
+        bytes_printf(out, "%s: ", kind->heading);
       else
         bytes_append_string(out, ", ");
-      printable_append(out, name);
+      append_printable(name, out);
     }
-    if (out->n > begin) bytes_printf(out, "\n%s", kinds[i].advice);
+    if (out->n > begin) bytes_printf(out, "\n%s", kind->advice);
   }
+}
+
+static void append_rejection(struct slice rejection, struct bytes *out) {
+  struct bytes id = {0};
+  append_field(rejection, "id", &id);
+  bytes_printf(out, "  line %" PRIu64 ", ", number_of(rejection, "line"));
+  append_field(rejection, "collection", out);
+  bytes_printf(out, "%s%s: ", id.n > 0 ? "/" : "", bytes_text(&id));
+  append_field(rejection, "detail", out);
+  bytes_append_string(out, "\n");
+  bytes_close(&id);
 }
 
 /* Lists the lines that the cluster has rejected on standard error, and sets client->error. */
 static void report_rejections(struct client *client, const struct restore_options *options,
-                              const json_t *answer) {
-  const uint64_t rejected = (uint64_t)json_integer_value(json_object_get(answer, "rejected"));
-  const json_t *rejections = json_object_get(answer, "rejections");
+                              struct slice answer) {
+  const uint64_t rejected = number_of(answer, "rejected");
   struct bytes text = {0};
   setlocale(LC_CTYPE, "C.UTF-8"); /* for terminal_show() */
-  for (size_t i = 0; i < json_array_size(rejections) && i < REJECTIONS_SHOWN_MAX; i++) {
-    const json_t *rejection = json_array_get(rejections, i);
-    const char *id = string_field(rejection, "id");
-    bytes_printf(&text, "  line %" JSON_INTEGER_FORMAT ", ",
-                 json_integer_value(json_object_get(rejection, "line")));
-    printable_append(&text, string_field(rejection, "collection"));
-    if (id[0] != '\0') bytes_append_string(&text, "/");
-    terminal_show(slice_of(id), SIZE_MAX, &text);
-    bytes_append_string(&text, ": ");
-    terminal_show(slice_of(string_field(rejection, "detail")), SIZE_MAX, &text);
-    bytes_append_string(&text, "\n");
-  }
+
+  size_t listed_n = 0;
+  struct json_cursor rejections = elements_of(answer, "rejections");
+  for (struct slice rejection; json_next_element(&rejections, &rejection); listed_n++)
+    if (listed_n < REJECTIONS_SHOWN_MAX) append_rejection(rejection, &text);
   if (rejected > REJECTIONS_SHOWN_MAX)
     bytes_printf(&text, "  and %s more; --output json lists %s\n", GROUPED(rejected - REJECTIONS_SHOWN_MAX),
-                 GROUPED(json_array_size(rejections)));
+                 GROUPED(listed_n));
   fprintf(stderr, "%s:\n%s", options->dry_run ? "Would not be restored" : "Not restored", bytes_text(&text));
   bytes_close(&text);
   if (options->dry_run) {
@@ -95,80 +124,76 @@ static void report_rejections(struct client *client, const struct restore_option
               GROUPED(rejected), options->existing == RESTORE_KEEP ? "keep" : "replace");
 }
 
-static uint64_t count_of(const json_t *counts, const char *outcome) {
-  return (uint64_t)json_integer_value(json_object_get(counts, outcome));
-}
-
-static void add_counts(struct table *table, const char *name, const json_t *counts) {
+static void add_counts(struct table *table, struct slice name, struct slice counts) {
   static const char *const outcomes[] = {"created", "replaced", "kept", "expired"};
-  table_text(table, slice_of(name), SIZE_MAX);
+  table_text(table, name, SIZE_MAX);
   for (size_t i = 0; i < sizeof outcomes / sizeof *outcomes; i++)
-    table_cell(table, "%s", GROUPED(count_of(counts, outcomes[i])));
+    table_cell(table, "%s", GROUPED(number_of(counts, outcomes[i])));
 }
 
-static void print_dry_run(const json_t *answer) {
+static void print_dry_run(struct slice answer) {
   static const char *const titles[] = {"COLLECTION", "ADDED", "REPLACED", "KEPT", "EXPIRED"};
   struct table table = {.columns = sizeof titles / sizeof *titles, .right = "01111"};
-  struct bytes text = {0};
-  json_t *collections = json_object_get(answer, "collections"), *counts;
-  const char *name;
+  struct bytes text = {0}, name = {0};
   for (size_t i = 0; i < table.columns; i++) table_cell(&table, "%s", titles[i]);
-  json_object_foreach(collections, name, counts) {
-    add_counts(&table, name, counts);
+
+  size_t collections_n = 0;
+  struct json_cursor collections = members_of(answer, "collections");
+  for (struct slice quoted, counts; json_next_member(&collections, &quoted, &counts); collections_n++) {
+    name.n = 0;
+    json_decode(quoted, &name);
+    add_counts(&table, slice_of_bytes(&name), counts);
   }
-  if (json_object_size(collections) != 1) add_counts(&table, "(all)", answer);
+  if (collections_n != 1) add_counts(&table, slice_of("(all)"), answer);
   table_end(&table, &text);
-  if (count_of(answer, "tokens") > 0)
+
+  if (number_of(answer, "tokens") > 0)
     bytes_append_string(&text,
                         "The backup's tokens would be restored too, unless you pass --without-tokens.\n");
   bytes_append_string(&text, "This is a dry run, so nothing was changed.\n");
-  printable_append(&text, string_field(answer, "dry_run_note"));
+  append_field(answer, "dry_run_note", &text);
   bytes_append_string(&text, "\n");
   client_print(&text);
   bytes_close(&text);
+  bytes_close(&name);
 }
 
-static void print_summary(const json_t *answer) {
+static void print_summary(struct slice answer) {
+  const uint64_t replaced = number_of(answer, "replaced"),
+                 documents = number_of(answer, "created") + replaced;
+  const uint64_t kept = number_of(answer, "kept"), expired = number_of(answer, "expired");
   struct bytes line = {0};
-  const json_int_t replaced = json_integer_value(json_object_get(answer, "replaced"));
-  const json_int_t documents = json_integer_value(json_object_get(answer, "created")) + replaced;
-  const json_int_t expired = json_integer_value(json_object_get(answer, "expired"));
-  bytes_printf(&line, "%s %s restored", GROUPED((uint64_t)documents),
-               documents == 1 ? "document is" : "documents are");
-  if (replaced > 0)
-    bytes_printf(&line, "; %s of them replaced existing documents", GROUPED((uint64_t)replaced));
+  bytes_printf(&line, "%s %s restored", GROUPED(documents), documents == 1 ? "document is" : "documents are");
+  if (replaced > 0) bytes_printf(&line, "; %s of them replaced existing documents", GROUPED(replaced));
   bytes_append_string(&line, ".");
-  const uint64_t kept = count_of(answer, "kept");
   if (kept > 0)
     bytes_printf(&line, " %s more %s already, and %s unchanged.", GROUPED(kept),
                  kept == 1 ? "exists" : "exist", kept == 1 ? "is" : "are");
   if (expired > 0)
-    bytes_printf(&line, " %s more have expired since the backup, and are left out.",
-                 GROUPED((uint64_t)expired));
-  json_t *outcomes = json_object_get(answer, "token_outcomes");
-  if (json_object_get(answer, "tokens") != NULL && outcomes == NULL) /* older leaders omit this field */
+    bytes_printf(&line, " %s more have expired since the backup, and are left out.", GROUPED(expired));
+
+  /* Older leaders count the tokens, but omit their outcomes. */
+  const bool has_tokens = json_type(field_of(answer, "tokens")) != JSON_NULL;
+  if (has_tokens && json_type(field_of(answer, "token_outcomes")) == JSON_NULL)
     bytes_append_string(&line, " Tokens and rights are restored too: 'coracle token list' shows them.");
   bytes_append_string(&line, "\n");
+
   /* --existing replace would not replace a migrated table, so that gets its own advice. */
-  json_t *schemas = json_copy(json_object_get(answer, "schema_outcomes")), *counts;
-  const char *collection;
-  json_object_foreach(json_object_get(answer, "migrated_tables"), collection, counts) {
-    json_object_del(schemas, collection);
-  }
-  append_outcomes(schemas, SCHEMA_TEXTS, &line);
-  json_decref(schemas);
-  append_outcomes(json_object_get(answer, "search_outcomes"), SEARCH_TEXTS, &line);
-  append_outcomes(json_object_get(answer, "reference_outcomes"), REFERENCE_TEXTS, &line);
-  append_outcomes(outcomes, TOKEN_TEXTS, &line);
+  const struct json_cursor migrated = members_of(answer, "migrated_tables"), none = json_open(slice_of("{}"));
+  append_outcomes(members_of(answer, "schema_outcomes"), SCHEMA_TEXTS, migrated, &line);
+  append_outcomes(members_of(answer, "search_outcomes"), SEARCH_TEXTS, none, &line);
+  append_outcomes(members_of(answer, "reference_outcomes"), REFERENCE_TEXTS, none, &line);
+  append_outcomes(members_of(answer, "token_outcomes"), TOKEN_TEXTS, none, &line);
   client_print(&line);
   bytes_close(&line);
 }
 
-static void warn_of_unfinished_tables(const json_t *tables) {
+static void warn_of_unfinished_tables(struct json_cursor tables) {
   struct bytes name = {0};
   fflush(stdout);
-  for (size_t i = 0; json_is_string(json_array_get(tables, i)); i++, name.n = 0) {
-    printable_append(&name, json_string_value(json_array_get(tables, i)));
+  for (struct slice quoted; json_next_element(&tables, &quoted) && json_type(quoted) == JSON_STRING;
+       name.n = 0) {
+    append_printable(quoted, &name);
     const char *text = bytes_text(&name);
     fprintf(stderr,
             "coracle restore: warning: the table %s is unfinished, so queries on its new fields are refused; "
@@ -178,16 +203,17 @@ static void warn_of_unfinished_tables(const json_t *tables) {
   bytes_close(&name);
 }
 
-static void warn_of_unverified_references(const json_t *references) {
+static void warn_of_unverified_references(struct json_cursor references) {
   struct bytes text = {0};
-  for (size_t i = 0; i < json_array_size(references); i++) {
-    const json_t *reference = json_array_get(references, i);
-    const json_t *orphans = json_object_get(reference, "documents");
+  for (struct slice reference; json_next_element(&references, &reference);) {
     bytes_append_string(&text, "coracle restore: warning: ");
-    terminal_show(slice_of(string_field(reference, "detail")), SIZE_MAX, &text);
-    for (size_t k = 0; k < json_array_size(orphans); k++) {
-      bytes_append_string(&text, k == 0 ? " The first orphans: " : ", ");
-      terminal_show(slice_of(string_field(json_array_get(orphans, k), "id")), SIZE_MAX, &text);
+    append_field(reference, "detail", &text);
+
+    const char *separator = " The first orphans: ";
+    struct json_cursor orphans = elements_of(reference, "documents");
+    for (struct slice orphan; json_next_element(&orphans, &orphan); separator = ", ") {
+      bytes_append_string(&text, separator);
+      append_field(orphan, "id", &text);
     }
     bytes_append_string(&text, "\n");
   }
@@ -197,40 +223,42 @@ static void warn_of_unverified_references(const json_t *references) {
   bytes_close(&text);
 }
 
-static void warn_of_migrated_tables(json_t *tables) {
+static void warn_of_migrated_tables(struct json_cursor tables) {
   struct bytes name = {0};
-  const char *collection;
-  json_t *counts;
   fflush(stdout);
-  json_object_foreach(tables, collection, counts) {
-    name.n = 0;
-    printable_append(&name, collection);
+  for (struct slice quoted, counts; json_next_member(&tables, &quoted, &counts); name.n = 0) {
+    append_printable(quoted, &name);
     const char *text = bytes_text(&name);
     fprintf(stderr,
             "coracle restore: warning: the table %s is kept, since it removes or renames fields of the "
             "backup (values dropped: %s, moved: %s). To go back to the old fields, first run 'coracle schema "
             "--remove %s%s', and restore again\n",
-            text, GROUPED((uint64_t)json_integer_value(json_object_get(counts, "removed_values"))),
-            GROUPED((uint64_t)json_integer_value(json_object_get(counts, "moved_values"))),
+            text, GROUPED(number_of(counts, "removed_values")), GROUPED(number_of(counts, "moved_values")),
             text[0] == '-' ? "-- " : "", text);
   }
   bytes_close(&name);
 }
 
 bool restore_report(struct client *client, const struct restore_options *options) {
-  const struct slice body = slice_of_bytes(&client->reply.body);
-  json_t *answer = json_loadb(body.at, body.n, 0, NULL);
-  const bool is_complete = json_object_get(answer, "rejections") == NULL;
+  const struct slice answer = response_of(client, JSON_OBJECT);
+  if (json_type(answer) != JSON_OBJECT) {
+    client_fail_on_response(client);
+    if (!options->dry_run) client_fail(client, "it is unknown what was restored: %s", client->error);
+    return false;
+  }
+
   if (options->client.output == CLIENT_JSON)
-    client_print_json(body);
+    client_print_json(answer);
   else if (options->dry_run)
     print_dry_run(answer);
   else
     print_summary(answer);
-  warn_of_migrated_tables(json_object_get(answer, "migrated_tables"));
-  warn_of_unfinished_tables(json_object_get(answer, "unfinished_tables"));
-  warn_of_unverified_references(json_object_get(answer, "unverified_references"));
+
+  warn_of_migrated_tables(members_of(answer, "migrated_tables"));
+  warn_of_unfinished_tables(elements_of(answer, "unfinished_tables"));
+  warn_of_unverified_references(elements_of(answer, "unverified_references"));
+
+  const bool is_complete = json_type(field_of(answer, "rejections")) == JSON_NULL;
   if (!is_complete) report_rejections(client, options, answer);
-  json_decref(answer);
   return is_complete;
 }

@@ -22,7 +22,7 @@ struct restore_options {
   const char *file;
 };
 
-/* Prints the node's response. Returns false if it has rejected lines. */
+/* Prints the node's response. Returns false if it has rejected lines, or cannot be read. */
 bool restore_report(struct client *, const struct restore_options *);
 
 #endif

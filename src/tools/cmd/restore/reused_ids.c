@@ -441,7 +441,7 @@ static void take_line(void *check, const struct backup_line *line) {
 
   if (line->kind == BACKUP_DOCUMENT) {
     take_document(c, line->value);
-  } else if (output_is_json(line->value, JSON_STRING)) { /* a document with line breaks is in a string */
+  } else if (is_json_of_type(line->value, JSON_STRING)) { /* a document with line breaks is in a string */
     struct bytes text = {0};
     json_decode(line->value, &text);
     take_document(c, slice_of_bytes(&text));

@@ -43,12 +43,8 @@ static enum outcome fetch_schema(struct client *client, const struct schema_opti
                                  struct bytes *out) {
   const enum outcome outcome =
       request_schema(client, options->arguments.at[0], options->timeout_ms, "GET", "", NULL);
-  const struct slice schema = json_trim(slice_of_bytes(&client->reply.body));
-  if (outcome != OUTCOME_DONE) return outcome;
-  if (!output_is_json(schema, JSON_OBJECT) && !slice_is(schema, "true") && !slice_is(schema, "false"))
-    return fail_on_response(client);
-  bytes_append_slice(out, schema);
-  return OUTCOME_DONE;
+  if (outcome == OUTCOME_DONE) bytes_append_slice(out, reply_json(&client->reply));
+  return outcome;
 }
 
 /* `row` is from the list of schemas. Standard output has only the schema, so that --set can read it. */
@@ -134,11 +130,6 @@ static enum outcome read_schema(struct client *client, const char *path, struct 
   return outcome;
 }
 
-static bool read_count(struct slice object, const char *name, uint64_t *count) {
-  struct slice value;
-  return json_member(object, name, &value) && slice_to_u64(value, count);
-}
-
 static void print_warnings(struct slice check) {
   struct slice warnings, warning;
   struct bytes text = {0}, shown = {0};
@@ -179,10 +170,9 @@ static void print_success(const struct schema_request *request, struct slice che
 /* Prints the node's check of the existing documents, from a success or from a refusal. */
 static enum outcome report_check(struct client *client, const struct schema_request *request,
                                  enum outcome outcome) {
-  const struct slice check = json_trim(slice_of_bytes(&client->reply.body));
+  const struct slice check = response_of(client, JSON_OBJECT);
   uint64_t checked, violations;
-  if (!output_is_json(check, JSON_OBJECT) || !read_count(check, "checked", &checked) ||
-      !read_count(check, "violations", &violations))
+  if (!find_number(check, "checked", &checked) || !find_number(check, "violations", &violations))
     return fail_on_response(client);
   print_warnings(check);
   if (client->options->output == CLIENT_JSON)
@@ -260,7 +250,7 @@ static bool take_documents(void *context, struct slice piece) {
     reader->is_invalid = reader->line.n > HTTP_CLIENT_BODY_BYTES_MAX;
     if (end == NULL) break;
     const struct slice document = json_trim(slice_of_bytes(&reader->line));
-    reader->is_invalid = !output_is_json(document, JSON_OBJECT);
+    reader->is_invalid = !is_json_of_type(document, JSON_OBJECT);
     if (!reader->is_invalid) proposal_add(reader->proposal, document);
     reader->documents_n++;
     reader->line.n = 0;

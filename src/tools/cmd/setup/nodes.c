@@ -403,10 +403,14 @@ static bool add_first_token(struct client *client) {
     return true;
   }
   json_t *added = json_loadb((const char *)client->reply.body.data, client->reply.body.n, 0, NULL);
-  fputs("Created the token admin, which may do everything. It is printed only once.\n", stderr);
-  puts(string_field(added, "token"));
+  const char *token = string_field(added, "token");
+  const bool has_token = token[0] != '\0';
+  if (has_token) {
+    fputs("Created the token admin, which may do everything. It is printed only once.\n", stderr);
+    puts(token);
+  }
   json_decref(added);
-  return client_flush_stdout(client);
+  return has_token ? client_flush_stdout(client) : client_fail_on_response(client);
 }
 
 bool nodes_create_cluster(const struct setup *setup) {

@@ -7,8 +7,6 @@
 #include <assert.h>
 #include <stdlib.h>
 
-_Static_assert((int)UNDO_SEED_BYTES == (int)JSON_SEED_BYTES, "the seed is for json_check()");
-
 bool undo_is_json(const struct undo_rules *rules, struct slice text) {
   struct json_error error;
   return json_check(text, rules->seed, &error);

@@ -9,9 +9,9 @@
 
 #include "base/array.h"
 #include "cmd/undo/tables.h"
+#include "json/text.h"
 
 struct evaluator;
-enum { UNDO_SEED_BYTES = 16 }; /* json/text.h cannot be included beside jansson */
 
 /* The user's choices. */
 struct undo_rules {
@@ -20,7 +20,7 @@ struct undo_rules {
   const char *token;             /* NULL selects the writes of all tokens */
   struct evaluator *where;       /* NULL selects all documents */
   struct bytes *ambiguity;       /* with `where`: it gets the reason if a document matches by accident */
-  uint8_t seed[UNDO_SEED_BYTES]; /* random, for json_check() */
+  uint8_t seed[JSON_SEED_BYTES]; /* random, for json_check() */
   struct undo_tables *tables;    /* NULL compares the versions as they are stored */
 };
 

@@ -38,7 +38,7 @@ static const struct renamed_field *find_old_name(const renamed_fields *renamed, 
 
 static struct schema *compile_if_strict(const struct store_record *record) {
   if (record == NULL || !stored_schema_is_strict(store_record_body(record))) return NULL;
-  if (!client_is_json(stored_schema_json(store_record_body(record)))) return NULL;
+  if (!is_json_of_type(json_trim(stored_schema_json(store_record_body(record))), JSON_OBJECT)) return NULL;
   struct schema *schema = schema_of_stored(store_record_body(record));
   if (schema_compile(schema, &(size_t){SIZE_MAX}) == SCHEMA_VALID) return schema;
   schema_release(schema);
@@ -98,7 +98,7 @@ static struct bytes *find_added_rules(const struct undo_reversal *r, struct slic
 static void note_added_fields(struct undo_reversal *r, const struct reversed_schema *next,
                               struct slice json) {
   struct slice quoted, value;
-  if (!client_is_json(json)) return;
+  if (!is_json_of_type(json, JSON_OBJECT)) return;
   struct bytes text = {0};
   for (struct json_cursor rest = json_open(schema_properties(json)); json_next_member(&rest, &quoted, &value);
        text.n = 0) {

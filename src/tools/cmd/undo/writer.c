@@ -6,6 +6,7 @@
 #include "api/response.h"
 #include "base/array.h"
 #include "base/memory.h"
+#include "client/reply.h"
 #include "http/response.h"
 #include "terminal/clock.h"
 #include "terminal/signals.h"
@@ -13,7 +14,6 @@
 
 #include <assert.h>
 #include <inttypes.h>
-#include <jansson.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -377,16 +377,6 @@ static enum outcome request_batch_waiting_for_space(struct worker *worker, const
 
 /* ---- Responses ---- */
 
-/* Parses a problem up to its field "current". That is a user's document, whose numbers jansson may reject. */
-static json_t *parse_problem(struct bytes *body) {
-  const char *text = bytes_text(body), *current = strstr(text, ",\"current\":");
-  if (current != NULL) {
-    body->n = (size_t)(current - text);
-    bytes_append_string(body, "}}");
-  }
-  return json_loads(bytes_text(body), JSON_DISABLE_EOF_CHECK, NULL);
-}
-
 static bool batch_has(const struct batch *batch, const struct undo_write *write) {
   for (size_t i = 0; i < batch->n; i++)
     if (batch->writes[i] == write) return true;
@@ -396,20 +386,45 @@ static bool batch_has(const struct batch *batch, const struct undo_write *write)
 /* Reads the problem of a put whose parent is missing, or of a delete whose document has a child. If the plan
  * writes that other document outside this batch, that may help. */
 static void read_broken_reference(const struct undo_plan *plan, const struct batch *batch,
-                                  const json_t *problem, struct rejection *rejection) {
+                                  struct slice problem, struct rejection *rejection) {
   const bool is_delete = undo_write_action(rejection->write) == UNDO_DELETE;
+  struct bytes collection_buffer = {0}, id_buffer = {0}, detail = {0};
   const char *collection =
-      string_field(json_object_get(problem, "reference"), is_delete ? "collection" : "to");
-  const char *id = string_field(problem, "other_id");
+      string_of(field_of(problem, "reference"), is_delete ? "collection" : "to", &collection_buffer);
+  const char *id = string_of(problem, "other_id", &id_buffer);
   struct undo_write *other = undo_plan_find(plan, (struct undo_name){slice_of(collection), slice_of(id)});
   rejection->blocker = batch_has(batch, other) ? NULL : other;
+
   if (id[0] == '\0')
-    snprintf(rejection->reason, sizeof rejection->reason, "%s", string_field(problem, "detail"));
+    snprintf(rejection->reason, sizeof rejection->reason, "%s", string_of(problem, "detail", &detail));
   else if (is_delete)
     snprintf(rejection->reason, sizeof rejection->reason, "%s/%s refers to it, and an undo never cascades",
              collection, id);
   else
     snprintf(rejection->reason, sizeof rejection->reason, "its parent %s/%s does not exist", collection, id);
+  bytes_close(&collection_buffer);
+  bytes_close(&id_buffer);
+  bytes_close(&detail);
+}
+
+/* Reads the problem of a put whose unique value another document holds. If the plan writes that document
+ * outside this batch, that may free the value. Returns false if the problem names no document. */
+static bool read_taken_value(const struct undo_plan *plan, const struct batch *batch, struct slice problem,
+                             struct rejection *rejection) {
+  struct bytes id_buffer = {0}, index = {0};
+  const char *id = string_of(problem, "other_id", &id_buffer);
+  struct undo_write *other =
+      undo_plan_find(plan, (struct undo_name){rejection->write->name.collection, slice_of(id)});
+  rejection->result = UNDO_NOT_UNIQUE;
+  rejection->blocker = batch_has(batch, other) ? NULL : other;
+  snprintf(rejection->reason, sizeof rejection->reason,
+           "the document %s has the same value in the unique index %s", id,
+           string_of(problem, "index", &index));
+
+  const bool names_document = id[0] != '\0';
+  bytes_close(&id_buffer);
+  bytes_close(&index);
+  return names_document;
 }
 
 enum batch_outcome { BATCH_WRITTEN, BATCH_REJECTED, BATCH_REPEAT, BATCH_FAILED };
@@ -421,15 +436,18 @@ static enum batch_outcome read_rejection(struct worker *worker, const struct bat
                                          struct rejection *rejection) {
   /* A transaction's error has the position of the failed operation, and that operation's own problem. Without
    * those, the request as a whole has failed, and its units may still succeed in smaller batches. */
-  json_t *root = parse_problem(&worker->client.reply.body);
-  const json_t *of_operation = json_object_get(root, "problem");
-  const size_t position = (size_t)json_integer_value(json_object_get(root, "operation"));
+  const struct slice root = reply_json(&worker->client.reply);
+  struct slice of_operation;
+  const bool names_operation = find_field(root, "problem", &of_operation);
+  const uint64_t position = number_of(root, "operation");
   *rejection = (struct rejection){.write = batch->writes[position < batch->n ? position : 0],
-                                  .is_of_batch = batch->units_n > 1 && of_operation == NULL,
+                                  .is_of_batch = batch->units_n > 1 && !names_operation,
                                   .result = UNDO_REJECTED};
 
-  const json_t *problem = of_operation != NULL ? of_operation : root;
-  const char *code = string_field(problem, "code");
+  const struct slice problem = names_operation ? of_operation : root;
+  struct bytes code_buffer = {0}, detail_buffer = {0};
+  const char *code = string_of(problem, "code", &code_buffer);
+  const char *detail = string_of(problem, "detail", &detail_buffer);
   const int status = worker->client.reply.status;
   const struct slice collection = rejection->write->name.collection;
   const bool violates_schema = strcmp(code, "schema_violated") == 0;
@@ -439,33 +457,25 @@ static enum batch_outcome read_rejection(struct worker *worker, const struct bat
     rejection->result = UNDO_CHANGED;
     snprintf(rejection->reason, sizeof rejection->reason, "%s", CHANGED_REASON);
   } else if (strcmp(code, "not_unique") == 0) {
-    /* Another document holds a unique value. If the plan writes it outside this batch, that may free the
-     * value. */
-    const char *other_id = string_field(problem, "other_id");
-    struct undo_write *other =
-        undo_plan_find(worker->writer->plan, (struct undo_name){collection, slice_of(other_id)});
-    rejection->result = UNDO_NOT_UNIQUE;
-    rejection->blocker = batch_has(batch, other) ? NULL : other;
-    snprintf(rejection->reason, sizeof rejection->reason,
-             "the document %s has the same value in the unique index %s", other_id,
-             string_field(problem, "index"));
-    if (other_id[0] == '\0') outcome = BATCH_REPEAT; /* the response to a retry lacks the names */
+    /* The response to a retry lacks the names, so a new request must get them. */
+    const bool has_names = read_taken_value(worker->writer->plan, batch, problem, rejection);
+    if (!has_names) outcome = BATCH_REPEAT;
   } else if (strcmp(code, "reference_missing") == 0 || strcmp(code, "still_referenced") == 0) {
     read_broken_reference(worker->writer->plan, batch, problem, rejection);
   } else if (status == 400 || status == 413 || strcmp(code, "too_many_values") == 0 ||
              strcmp(code, "parent_cannot_expire") == 0 || violates_schema) {
     /* Today's limits or schema do not allow the old version. For a schema, the user gets advice at the
      * end. */
-    const char *detail = string_field(problem, "detail");
     snprintf(rejection->reason, sizeof rejection->reason, "%s",
              detail[0] != '\0' ? detail : worker->client.error);
     if (violates_schema && !rejection->is_of_batch) note_rejecting_schema(worker->writer, collection);
   } else {
     /* Any other error, such as a missing permission, would meet the remaining writes too. */
     outcome = BATCH_FAILED;
-    if (of_operation != NULL) client_fail(&worker->client, "%s", string_field(problem, "detail"));
+    if (names_operation) client_fail(&worker->client, "%s", detail);
   }
-  json_decref(root);
+  bytes_close(&code_buffer);
+  bytes_close(&detail_buffer);
   return outcome;
 }
 
