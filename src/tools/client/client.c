@@ -114,13 +114,49 @@ void client_append_node_option(const struct client *client, const struct cluster
   if (view != NULL && strcmp(client->node, DEFAULT_NODE) == 0) default_node_append_others(view, out);
 }
 
+enum node_attempt client_try_each_node(struct client *client,
+                                       enum node_attempt (*attempt)(struct client *, void *context),
+                                       void *context) {
+  enum node_attempt result = attempt(client, context);
+  /* The first attempt may have replaced an absent default node by several others, so nodes_n is read anew. */
+  for (size_t tried_n = 1; result == NODE_UNAVAILABLE && tried_n < client->nodes_n; tried_n++) {
+    client_next_node(client);
+    result = attempt(client, context);
+  }
+  return result;
+}
+
+/* Any response ends the search, even an error. `call` is a struct http_client_call. */
+static enum node_attempt send_until_response(struct client *client, void *call) {
+  if (client_send(client, *(const struct http_client_call *)call)) return NODE_DONE;
+  return client->reply.status == 0 ? NODE_UNAVAILABLE : NODE_FAILED;
+}
+
+bool client_ask_briefly(struct client *client, const char *path, long timeout_ms) {
+  char error[sizeof client->error], node[sizeof client->node], current[sizeof client->current];
+  memcpy(error, client->error, sizeof error);
+  memcpy(node, client->node, sizeof node);
+  memcpy(current, client->current, sizeof current);
+
+  struct http_client_call call = {.method = "GET", .url = path, .timeout_ms = timeout_ms};
+  const enum node_attempt result = client_try_each_node(client, send_until_response, &call);
+
+  /* A proxy may have redirected this request. Later ones go where they went before, which may be the leader,
+   * unless that address has failed. */
+  const bool has_moved = strcmp(node, client->node) != 0;
+  memcpy(client->current, has_moved ? client->node : current, sizeof client->current);
+  memcpy(client->error, error, sizeof error);
+  return result == NODE_DONE;
+}
+
 void client_choose_node(struct client *client) {
-  const struct http_client_call call = {
+  struct http_client_call call = {
       .method = "GET", .url = CLUSTER_PATH, .timeout_ms = clock_stretch_ms(READ_TIMEOUT_MS)};
   replace_absent_default_node(client, call.timeout_ms);
-  for (size_t i = 0; client->nodes_n > 1 && i < client->nodes_n; i++) {
-    if (client_send(client, call) || client->reply.status != 0) break;
-    client_next_node(client);
+  /* If no address responds, the caller's own request goes to the first one again, and reports its error. */
+  if (client->nodes_n > 1) {
+    const enum node_attempt result = client_try_each_node(client, send_until_response, &call);
+    if (result == NODE_UNAVAILABLE) client_next_node(client);
   }
   client->error[0] = '\0';
 }

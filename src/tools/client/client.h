@@ -129,6 +129,18 @@ bool client_send(struct client *, struct http_client_call call);
 void client_use_members(struct client *, const struct cluster_view *);
 /* Directs later requests to the next address. */
 void client_next_node(struct client *);
+
+enum node_attempt { NODE_DONE, NODE_FAILED, NODE_UNAVAILABLE };
+
+/* Calls `attempt` at the address in use, and at each other one while the result is NODE_UNAVAILABLE. No
+ * address is tried twice. Returns the last result; the client stays at that address. */
+enum node_attempt client_try_each_node(struct client *,
+                                       enum node_attempt (*attempt)(struct client *, void *context),
+                                       void *context);
+/* Reads a path for a warning or a hint, at the first address that responds. Returns true for a 2xx status. It
+ * leaves client->error as it is, and no redirect affects later requests. */
+bool client_ask_briefly(struct client *, const char *path, long timeout_ms);
+
 /* Directs later requests to the first address of --node that responds. A single address is not tested.
  * Without --node, this searches for a node if the default one is absent, as each request does too. */
 void client_choose_node(struct client *);

@@ -283,23 +283,43 @@ static bool empty_sink(struct sink *sink) {
   return sink->error == 0;
 }
 
+/* A node is given up only if what it has sent can be discarded. */
+static enum node_attempt download(struct client *client, struct sink *sink) {
+  if (ask(client, sink)) return NODE_DONE;
+  if (!reply_is_unavailable(&client->reply)) return NODE_FAILED;
+  const bool is_empty = empty_sink(sink);
+  return is_empty ? NODE_UNAVAILABLE : NODE_FAILED;
+}
+
+struct node_search {
+  struct sink *sink;
+  char first_error[HTTP_CLIENT_TEXT_MAX];
+  bool lacks_leader;
+};
+
+static enum node_attempt download_from_node_or_leader(struct client *client, void *context) {
+  struct node_search *search = context;
+  const enum node_attempt result = download(client, search->sink);
+  if (result != NODE_UNAVAILABLE) return result;
+  if (search->first_error[0] == '\0') memcpy(search->first_error, client->error, sizeof search->first_error);
+  if (reply_has_error_code(&client->reply, "no_leader")) search->lacks_leader = true;
+
+  /* A node that responds, but cannot serve the backup, may know a leader that can. */
+  if (client->reply.status == 0) return NODE_UNAVAILABLE;
+  const bool has_view = client_find_leader(client, NULL);
+  if (!has_view || strcmp(client->current, client->node) == 0) return NODE_UNAVAILABLE;
+  return download(client, search->sink);
+}
+
 /* If no node answers, client->error has the reason of the first. */
 static bool ask_any_node(struct client *client, struct sink *sink) {
-  char first_error[sizeof client->error] = "";
-  const char *advice = "";
-  for (size_t i = 0; i < client->nodes_n; i++, client_next_node(client)) {
-    if (ask(client, sink)) return true;
-    if (!reply_is_unavailable(&client->reply) || !empty_sink(sink)) return false;
-    if (i == 0) memcpy(first_error, client->error, sizeof first_error);
-    if (!sink->is_stale && reply_has_error_code(&client->reply, "no_leader"))
-      advice = " (without a leader, --stale saves the documents that a node has)";
-    if (client->reply.status == 0 || !client_find_leader(client, NULL) ||
-        strcmp(client->current, client->node) == 0)
-      continue;
-    if (ask(client, sink)) return true;
-    if (!reply_is_unavailable(&client->reply) || !empty_sink(sink)) return false;
-  }
-  return client_fail(client, "%s%s", first_error, advice);
+  struct node_search search = {.sink = sink};
+  const enum node_attempt result = client_try_each_node(client, download_from_node_or_leader, &search);
+  if (result != NODE_UNAVAILABLE) return result == NODE_DONE;
+
+  const bool advises_stale = search.lacks_leader && !sink->is_stale;
+  return client_fail(client, "%s%s", search.first_error,
+                     advises_stale ? " (without a leader, --stale saves the documents that a node has)" : "");
 }
 
 static bool fetch(struct client *client, struct sink *sink) {
@@ -326,15 +346,27 @@ static bool post_confirmation(struct client *client, uint64_t begun_ms, bool is_
   return client_request(client, "POST", path, NULL) || client->reply.status == 404;
 }
 
+struct confirmation {
+  uint64_t begun_ms;
+  bool is_copied;
+};
+
+static enum node_attempt confirm_at_node(struct client *client, void *context) {
+  const struct confirmation *confirmation = context;
+  bool is_recorded = post_confirmation(client, confirmation->begun_ms, confirmation->is_copied);
+  /* A node before 0.6.0 does not know the parameter `copied`. */
+  if (!is_recorded && confirmation->is_copied && client->reply.status == 400)
+    is_recorded = post_confirmation(client, confirmation->begun_ms, false);
+
+  if (is_recorded) return NODE_DONE;
+  return reply_is_unavailable(&client->reply) ? NODE_UNAVAILABLE : NODE_FAILED;
+}
+
 /* Tells the cluster that a whole backup is stored. The backup is good even if that fails. */
 static void confirm(struct client *client, uint64_t begun_ms, bool is_copied) {
   /* The node that served the backup may have gone while --then was running. */
-  for (size_t i = 0; i < client->nodes_n; i++, client_next_node(client)) {
-    if (post_confirmation(client, begun_ms, is_copied)) return;
-    /* A node before 0.6.0 does not know the parameter `copied`. */
-    if (is_copied && client->reply.status == 400 && post_confirmation(client, begun_ms, false)) return;
-    if (!reply_is_unavailable(&client->reply)) break;
-  }
+  struct confirmation confirmation = {begun_ms, is_copied};
+  if (client_try_each_node(client, confirm_at_node, &confirmation) == NODE_DONE) return;
   fprintf(stderr, "coracle backup: the backup is saved, but the cluster has not recorded its time: %s\n",
           client->error);
 }

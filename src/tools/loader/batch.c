@@ -122,14 +122,14 @@ static bool find_cluster_through_one_node(struct import_target *target) {
   return is_led;
 }
 
+static enum node_attempt look_for_cluster(struct client *client, void *target) {
+  if (find_cluster_through_one_node(target)) return NODE_DONE;
+  /* The node may have died since it was chosen. */
+  return client->reply.status == 0 ? NODE_UNAVAILABLE : NODE_FAILED;
+}
+
 bool import_find_cluster(struct import_target *target) {
-  struct client *client = target->client;
-  for (size_t tries = 1; !find_cluster_through_one_node(target); tries++) {
-    /* The node may have died since it was chosen. */
-    if (client->reply.status != 0 || tries >= client->nodes_n) return false;
-    client_next_node(client);
-  }
-  return true;
+  return client_try_each_node(target->client, look_for_cluster, target) == NODE_DONE;
 }
 
 bool import_request(struct import_target *target, struct http_client_call call) {

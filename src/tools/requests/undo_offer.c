@@ -8,22 +8,8 @@
 
 enum { REQUEST_MS = 2000 };
 
-/* Asks each address of --node at most once. */
 static bool ask_briefly(struct client *client, const char *path) {
-  const struct http_client_call call = {
-      .method = "GET", .url = path, .timeout_ms = clock_stretch_ms(REQUEST_MS)};
-  char error[sizeof client->error], current[sizeof client->current];
-  memcpy(error, client->error, sizeof error);
-  memcpy(current, client->current, sizeof current);
-  bool is_answered = client_send(client, call);
-  /* A proxy may have redirected this request to another address. */
-  if (client->reply.status != 0) memcpy(client->current, current, sizeof current);
-  for (size_t i = 1; i < client->nodes_n && client->reply.status == 0; i++) {
-    client_next_node(client);
-    is_answered = client_send(client, call);
-  }
-  memcpy(client->error, error, sizeof error);
-  return is_answered;
+  return client_ask_briefly(client, path, clock_stretch_ms(REQUEST_MS));
 }
 
 uint64_t undo_offer_read_revision(struct client *client) {

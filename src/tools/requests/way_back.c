@@ -25,22 +25,12 @@ struct way_back way_back_of_view(const struct cluster_view *view) {
 }
 
 struct way_back way_back_request(struct client *client) {
-  const struct http_client_call call = {
-      .method = "GET", .url = "/v1/cluster", .timeout_ms = clock_stretch_ms(REQUEST_MS)};
-  struct cluster_view view = {0};
   struct way_back way = {0};
-  /* The first address of --node may be down. */
-  bool is_answered = client_send(client, call);
-  for (size_t i = 1; i < client->nodes_n && client->reply.status == 0; i++) {
-    client_next_node(client);
-    is_answered = client_send(client, call);
-  }
-  if (is_answered && cluster_view_parse(&view, slice_of_bytes(&client->reply.body)) == 0)
-    way = way_back_of_view(&view);
+  if (!client_ask_briefly(client, "/v1/cluster", clock_stretch_ms(REQUEST_MS))) return way;
+
+  struct cluster_view view;
+  if (cluster_view_parse(&view, slice_of_bytes(&client->reply.body)) == 0) way = way_back_of_view(&view);
   cluster_view_close(&view);
-  /* A proxy may have redirected this request to another address. */
-  memcpy(client->current, client->node, sizeof client->current);
-  client->error[0] = '\0';
   return way;
 }
 

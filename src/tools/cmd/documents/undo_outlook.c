@@ -56,17 +56,23 @@ static struct forecast ask_own_node(struct client *client, const char *path) {
   return parse_forecast(slice_of_bytes(&client->reply.body));
 }
 
+struct question {
+  struct bytes path;
+  struct forecast forecast;
+};
+
+static enum node_attempt ask_for_forecast(struct client *client, void *context) {
+  struct question *question = context;
+  question->forecast = ask_own_node(client, bytes_text(&question->path));
+  return reply_is_unavailable(&client->reply) ? NODE_UNAVAILABLE : NODE_DONE;
+}
+
 bool may_be_referenced(struct client *client, const char *collection) {
-  struct bytes path = {0};
-  append_path(&(struct bulk_plan){.collection = collection, .documents_n = 1}, &path);
-  struct forecast forecast = ask_own_node(client, bytes_text(&path));
-  /* The first address of --node may be down. */
-  for (size_t i = 1; i < client->nodes_n && reply_is_unavailable(&client->reply); i++) {
-    client_next_node(client);
-    forecast = ask_own_node(client, bytes_text(&path));
-  }
-  bytes_close(&path);
-  return forecast.is_referenced || reply_is_unavailable(&client->reply);
+  struct question question = {0};
+  append_path(&(struct bulk_plan){.collection = collection, .documents_n = 1}, &question.path);
+  const enum node_attempt result = client_try_each_node(client, ask_for_forecast, &question);
+  bytes_close(&question.path);
+  return question.forecast.is_referenced || result == NODE_UNAVAILABLE;
 }
 
 static struct forecasts ask_all_nodes(const struct client *client, const char *path) {
