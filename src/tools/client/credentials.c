@@ -1,6 +1,5 @@
 #include "client/credentials.h"
 
-#include "client/cluster_view.h"
 #include "client/reply.h"
 #include "disk/files.h"
 #include "disk/secret.h"

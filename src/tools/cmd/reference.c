@@ -1,8 +1,9 @@
 /* `coracle reference` lists, declares, verifies and removes references. */
+#include "client/reply.h"
 #include "cmd/commands.h"
 #include "declarations/declaration.h"
+#include "requests/command.h"
 #include "requests/hints.h"
-#include "requests/indexes.h"
 #include "requests/output.h"
 #include "requests/references.h"
 #include "requests/undo_offer.h"

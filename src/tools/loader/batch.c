@@ -1,8 +1,9 @@
 #include "loader/loader.h"
 
 #include "base/array.h"
+#include "client/reply.h"
 #include "http/response.h"
-#include "requests/indexes.h"
+#include "requests/command.h"
 #include "schema/completion.h"
 #include "terminal/clock.h"
 #include "terminal/signals.h"

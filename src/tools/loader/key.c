@@ -1,6 +1,6 @@
 #include "loader/key.h"
 
-#include "requests/indexes.h"
+#include "client/reply.h"
 #include "schema/field_summary.h"
 #include "schema/times.h"
 #include "terminal/terminal.h"

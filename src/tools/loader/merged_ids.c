@@ -4,9 +4,9 @@
  * smaller harm than a stored value that is overwritten. */
 #include "loader/merged_ids.h"
 
+#include "client/reply.h"
 #include "csv/id_copy.h"
 #include "http/response.h"
-#include "requests/indexes.h"
 #include "store/command.h"
 
 #include <assert.h>

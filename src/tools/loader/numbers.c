@@ -4,7 +4,7 @@
  * others, and --first-id gives each document the same id again. */
 #include "loader/loader.h"
 
-#include "requests/indexes.h"
+#include "client/reply.h"
 #include "store/counters.h"
 
 #include <inttypes.h>

@@ -1,9 +1,9 @@
 #include "loader/loader.h"
 
 #include "base/shell_word.h"
+#include "client/reply.h"
 #include "disk/files.h"
 #include "disk/zone_file.h"
-#include "requests/indexes.h"
 #include "store/command.h"
 
 #include <ctype.h>

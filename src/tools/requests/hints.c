@@ -1,6 +1,6 @@
 #include "requests/hints.h"
 
-#include "requests/output.h"
+#include "client/reply.h"
 #include "schema/field_types.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"

@@ -1,8 +1,8 @@
 #include "requests/indexes.h"
 
+#include "client/reply.h"
 #include "filter/query.h"
 #include "http/response.h"
-#include "requests/output.h"
 #include "store/field_index.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"

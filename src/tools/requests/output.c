@@ -1,6 +1,5 @@
 #include "requests/output.h"
 
-#include "client/client.h"
 #include "filter/query.h"
 #include "terminal/signals.h"
 #include "terminal/terminal.h"

@@ -1,7 +1,8 @@
 #include "requests/references.h"
 
+#include "client/reply.h"
 #include "http/response.h"
-#include "requests/indexes.h"
+#include "requests/command.h"
 #include "requests/output.h"
 #include "terminal/terminal.h"
 

@@ -1,7 +1,8 @@
 #include "requests/schemas.h"
 
+#include "client/reply.h"
 #include "csv/csv.h"
-#include "requests/indexes.h"
+#include "requests/command.h"
 #include "schema/change_advice.h"
 #include "schema/extensions.h"
 #include "terminal/clock.h"

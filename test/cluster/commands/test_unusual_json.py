@@ -184,7 +184,8 @@ def test_lock(coracle):
 def test_index(coracle):
     coracle.put("b", document("b"))
     for field in "big", "huge", "text":
-        assert "has the same value as" in coracle("index", "add", coracle.collection, field, "--unique", status=CONFLICT)
+        output = coracle("index", "add", coracle.collection, field, "--unique", status=CONFLICT)
+        assert "has the same value as" in output
     coracle.set_schema(SCHEMA)
     coracle("index", "add", coracle.collection, "big")
     assert "big" in coracle("index", "list", coracle.collection)

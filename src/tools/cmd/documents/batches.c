@@ -1,8 +1,9 @@
 #include "cmd/documents/batches.h"
 
+#include "client/reply.h"
 #include "cmd/documents/cascade_count.h"
 #include "http/response.h"
-#include "requests/indexes.h"
+#include "requests/command.h"
 #include "requests/output.h"
 
 #include <assert.h>

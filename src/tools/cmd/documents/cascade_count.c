@@ -1,7 +1,8 @@
 #include "cmd/documents/cascade_count.h"
 
+#include "client/reply.h"
 #include "http/response.h"
-#include "requests/indexes.h"
+#include "requests/command.h"
 #include "requests/references.h"
 #include "terminal/terminal.h"
 

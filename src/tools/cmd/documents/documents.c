@@ -1,4 +1,5 @@
 /* `coracle get`, `add`, `put`, `patch`, `delete`, `list`, `count` and `watch`. */
+#include "client/reply.h"
 #include "cmd/commands.h"
 #include "cmd/documents/bulk.h"
 #include "cmd/documents/cascade_count.h"
@@ -9,7 +10,6 @@
 #include "http/response.h"
 #include "requests/command.h"
 #include "requests/hints.h"
-#include "requests/indexes.h"
 #include "requests/output.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"

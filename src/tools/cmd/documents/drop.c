@@ -4,12 +4,12 @@
  * while their schemas and unique indexes still guard them, and then the other declarations. A second run
  * finds and removes only what an interrupted one has left. The counters of serial ids stay. */
 #include "base/protocol.h"
+#include "client/reply.h"
 #include "cmd/commands.h"
 #include "cmd/documents/bulk.h"
 #include "cmd/documents/undo_outlook.h"
 #include "declare/declarations.h"
 #include "filter/query.h"
-#include "requests/output.h"
 #include "requests/references.h"
 #include "requests/undo_offer.h"
 #include "terminal/signals.h"

@@ -2,10 +2,10 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "client/reply.h"
 #include "filter/overreach.h"
 #include "filter/stars.h"
 #include "requests/hints.h"
-#include "requests/output.h"
 
 #include <sodium.h>
 #include <stdlib.h>

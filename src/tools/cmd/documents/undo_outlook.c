@@ -1,8 +1,8 @@
 #include "cmd/documents/undo_outlook.h"
 
 #include "base/protocol.h"
+#include "client/reply.h"
 #include "client/survey.h"
-#include "requests/output.h"
 #include "requests/undo_offer.h"
 #include "terminal/clock.h"
 

@@ -3,7 +3,7 @@
 #include "cmd/import/command.h"
 
 #include "base/shell_word.h"
-#include "requests/indexes.h"
+#include "client/reply.h"
 #include "terminal/question.h"
 
 #include <ctype.h>

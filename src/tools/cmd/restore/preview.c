@@ -1,10 +1,10 @@
 #include "cmd/restore/preview.h"
 
+#include "client/reply.h"
 #include "declarations/schemas.h"
 #include "declarations/search.h"
 #include "filter/query.h"
 #include "offline/past.h"
-#include "requests/output.h"
 #include "requests/undo_offer.h"
 #include "schema/extensions.h"
 #include "tables/names.h"

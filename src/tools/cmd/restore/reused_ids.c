@@ -1,11 +1,11 @@
 #include "cmd/restore/reused_ids.h"
 
 #include "base/hash_table.h"
+#include "client/reply.h"
 #include "cmd/backup_text.h"
 #include "cmd/restore/identity.h"
 #include "cmd/restore/preview.h"
 #include "http/response.h"
-#include "requests/output.h"
 #include "requests/references.h"
 #include "requests/undo_offer.h"
 #include "schema/extensions.h"

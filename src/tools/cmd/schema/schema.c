@@ -1,9 +1,10 @@
 /* `coracle schema`: shows, sets, removes and proposes a collection's schema. The exit status is an enum
  * outcome. */
+#include "client/reply.h"
 #include "cmd/commands.h"
 #include "cmd/local_node.h"
 #include "cmd/schema/proposal.h"
-#include "requests/indexes.h"
+#include "requests/command.h"
 #include "requests/output.h"
 #include "requests/schemas.h"
 #include "requests/timeout_option.h"
