@@ -1,5 +1,7 @@
 """The releases of test/releases.txt, the oldest first."""
 
+import re
+import subprocess
 from pathlib import Path
 from typing import NamedTuple
 
@@ -31,3 +33,9 @@ def release_of(version: str) -> Release:
 def releases_since(version: str) -> list[Release]:
     """Returns that release and all later ones."""
     return RELEASES[RELEASES.index(release_of(version)):]
+
+
+def protocol_of(program: str) -> int:
+    """Returns the newest protocol version that a program knows."""
+    (number,) = re.findall(r"protocol (\d+)", subprocess.check_output([program, "version"], text=True))
+    return int(number)

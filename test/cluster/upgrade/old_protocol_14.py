@@ -1,5 +1,4 @@
-"""Tables beside the release of protocol version 14: 9ceb40b8, which is 0.7.0. It is run as old_nodes.py is, with that
-program."""
+"""Tables beside the release of protocol version 14: 0.7.0. It is run as old_nodes.py is, with that program."""
 
 import json
 import subprocess
@@ -11,7 +10,7 @@ import process
 from background import Background
 from client import DEADLINE_S
 from documents import wait_same
-from old_data.make import TABLE_SCHEMA, declare_table, write_until_snapshot
+from old_data.make import AS_NOTES, TABLE_SCHEMA, declare_table, write_until_snapshot
 from old_nodes import COMPACT, OLD_BINARY, compare_states, of_old_nodes, restart_as
 from old_protocol_10 import EITHER, PATIENT, start_mixed
 from old_protocol_11 import command, version
@@ -19,7 +18,6 @@ from process import BINARY
 from test_old_data import check_tables
 
 SDK = Path(__file__).parents[3] / "sdk"
-AS_NOTES = "&extended=false"  # the table has the newer keywords, with the meaning that the old release gives them
 EXTENDED = [
     {"properties": {"id": {"type": "integer", "x-serial": True}}},
     {"properties": {"at": {"type": "string", "format": "date-time", "x-timestamp": "default"}}},

@@ -11,10 +11,11 @@ from documents import documents, wait_same
 from lines import export_lines
 from node import Node
 from old_data.make import ARTICLES, BINS, MANAGER, ON_DELETE, SCHEMA, SHIP_SCHEMA, STRICT_SCHEMA, TABLE_SCHEMA, TOKEN
-from old_data.make import add_standby, matches, send
-from process import run
+from old_data.make import CREW, CREW_SCHEMA, POSITIONS, add_standby, matches, send
+from process import BINARY, run
 from recovery.test_undo import undo
 from related import Database
+from releases import protocol_of
 
 FOLDER = Path(__file__).parent / "old_data"
 
@@ -164,7 +165,7 @@ def undo_mistakes(node, parts):
 
 
 @pytest.mark.parametrize("name, protocol", [
-    ("search", 12), ("undos", 12), ("strict", 13), ("tables", 14), ("relations", 15),
+    ("search", 12), ("undos", 12), ("strict", 13), ("tables", 14), ("relations", 15), ("repaired", 15),
 ])
 def test_a_directory_with_searches_and_origins(make_cluster, name, protocol):
     """Goal: searches find what they found then, and mistakes are undone from the history and from the log."""
@@ -182,11 +183,12 @@ def test_a_directory_with_searches_and_origins(make_cluster, name, protocol):
     assert node.view()["protocol_version"] == protocol
 
 
-def test_a_directory_with_undos(make_cluster):
-    """Goal: the mistakes that 0.5.0 has undone count as undone, and its undo can be undone."""
+@pytest.mark.parametrize("name", ["undos", "repaired"])
+def test_a_directory_with_undos(make_cluster, name):
+    """Goal: the mistakes that the release has undone count as undone, and its undo can be undone."""
     cluster = make_cluster(1, ["--history", "3650d"])
     (node,) = cluster.nodes
-    imported, dropped = unpack("undos", node.data_dir)[0]["undone"]
+    imported, dropped = unpack(name, node.data_dir)[0]["undone"]
     cluster.start().wait_formed()
     assert [undo(node, "--change", each["mistake"]) for each in (dropped, imported)] == [{"unchanged": 2}] * 2
     assert undo(node, "--change", imported["undo"]) == {"restore": 2, "written": 2}
@@ -281,6 +283,46 @@ def test_a_directory_with_relations(make_cluster):
     check_relations(node)
 
 
+def check_crew(node: Node, table: str) -> None:
+    """Checks that a table of use_bulk_commands() has its first rows and its rules."""
+    db = Database(node)
+    assert db.get(table) == CREW and db.get(f"{table}/schema/current") == CREW_SCHEMA
+    assert db.send("POST", table, {"mail": CREW[0]["mail"]}).code == "not_unique"
+    assert db.send("POST", table, {"male": ""}).code == "schema_violated"
+
+
+def check_repaired(node: Node) -> None:
+    check_strict_schemas(node)
+    check_tables(node)
+    check_relations(node)
+    for part in ("first", "second"):
+        check_crew(node, f"crew-undone-{part}")
+        check_crew(node, f"crew-restored-{part}")
+
+
+@pytest.mark.parametrize("is_finished", [False, True], ids=["unfinished", "finished"])
+def test_a_repaired_directory_with_bulk_commands(make_cluster, is_finished):
+    """Goal: all kinds of declarations act, and the undos that 0.9.0 has printed still work, from the history and from
+    the log. Finishing the upgrade changes neither."""
+    cluster = make_cluster(1, ["--history", "3650d"])
+    (node,) = cluster.nodes
+    then, _ = unpack("repaired", node.data_dir)
+    cluster.start().wait_formed()
+    if is_finished:
+        run(node.folder, "upgrade", "--finish", "--node", node.address, status=0)
+    check_repaired(node)
+
+    for noted in then["bulk"]:
+        part = noted["part"]
+        assert undo(node, *noted["delete"]) == {"restore": POSITIONS, "written": POSITIONS}
+        assert Database(node).count(f"positions-{part}") == POSITIONS
+        undo(node, *noted["drop"])
+        check_crew(node, f"crew-dropped-{part}")
+        undo(node, *noted["merge"])
+        check_crew(node, f"crew-merged-{part}")
+    assert node.view()["protocol_version"] == (protocol_of(BINARY) if is_finished else 15)
+
+
 @pytest.mark.parametrize("name, check", [
     ("history", check_unique_index),
     ("standby", check_schemas),
@@ -289,7 +331,8 @@ def test_a_directory_with_relations(make_cluster):
     ("strict", check_strict_schemas),
     ("tables", check_tables),
     ("relations", check_relations),
-], ids=["history", "standby", "search", "undos", "strict", "tables", "relations"])
+    ("repaired", check_repaired),
+], ids=["history", "standby", "search", "undos", "strict", "tables", "relations", "repaired"])
 def test_a_backup(make_cluster, name, check):
     node, _ = make_cluster(1).start().wait_formed()
     run(node.folder, "restore", "--node", node.address, FOLDER / f"{name}.backup", status=0)

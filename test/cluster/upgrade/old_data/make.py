@@ -1,36 +1,37 @@
-"""Makes what test_old_data.py reads: data directories as the version of a commit leaves them, and what was in
-them.
+"""Makes what test_old_data.py reads: data directories as a release leaves them, and what was in them.
 
-    git archive COMMIT | tar -x -C OLD; make -C OLD build
-    CORACLE_BIN=OLD/build/release/coracle python3 -B test/cluster/upgrade/old_data/make.py NAME...
+    export CORACLE_BIN=$(test/cluster/upgrade/old_binary.sh BUILD VERSION)
+    python3 -B test/cluster/upgrade/old_data/make.py NAME...
 
 Writes to this folder, of a node that was alone:
 
-    log        of 229a7cd: the data is in the log only
-    snapshot   of 229a7cd: the log goes on behind a snapshot, whose image is of version 2
-    indexes    of 69435ae: likewise, with an index: the image is of version 3
-    expiring   of 69435ae: likewise, with documents that expire in ten years: the image is of version 4
+    log        of 0.1.0-build1: the data is in the log only
+    snapshot   of 0.1.0-build1: the log goes on behind a snapshot, whose image is of version 2
+    indexes    of 0.1.0-build2: likewise, with an index: the image is of version 3
+    expiring   of 0.1.0-build2: likewise, with documents that expire in ten years: the image is of version 4
     tokens     of the first version with tokens: likewise, with two names: the image is of version 5
-    history    of 5e717786: likewise, with a unique index, claims with keys, and a history that alone has the first
+    history    of 0.2.0: likewise, with a unique index, claims with keys, and a history that alone has the first
                writes. history.backup is a backup of it
-    search     of fbb55ecb: likewise, with all that use_every_feature() writes, once in the history and the snapshot,
+    search     of 0.4.0: likewise, with all that use_every_feature() writes, once in the history and the snapshot,
                and once in the log. search.backup is a backup of it
-    undos      of bbb03b63: like search, and its log ends with undos, whose change ids have a mark
-    strict     of 3e7bfdd4: like search, with one strict schema in the snapshot, and one in the log
-    tables     of 9ceb40b8: like search, with one filled table in the snapshot, and one in the log. Both have the mark
+    undos      of 0.5.0: like search, and its log ends with undos, whose change ids have a mark
+    strict     of 0.6.0: like search, with one strict schema in the snapshot, and one in the log
+    tables     of 0.7.0: like search, with one filled table in the snapshot, and one in the log. Both have the mark
                of a term
-    relations  of 235bd976: like search, with extended tables, serial ids and references, once in the snapshot and once
+    relations  of 0.8.0: like search, with extended tables, serial ids and references, once in the snapshot and once
                in the log. The image and the backup are of version 10
+    repaired   of 0.9.0: all of undos, strict, tables and relations, and what use_bulk_commands() writes, once in the
+               history and once in the log. The running node has rewritten its damaged snapshot and meta files
 
 and of three nodes with certificates, each in a folder of its name:
 
-    closed     of e6aa1d38: all of the above, and requests without a token may do nothing
+    closed     of 0.1.0-build3: all from log to tokens, and requests without a token may do nothing
 
 and of a voter and its standby:
 
-    standby    of 507965b3: one schema is in the snapshot, and one in the log. standby.backup is a backup of it
+    standby    of 0.3.0: one schema is in the snapshot, and one in the log. standby.backup is a backup of it
 
-A node of 69435ae that wrote snapshots under load left members_lost.tar.xz behind: see test_damaged_member_list.py.
+A node of 0.1.0-build2 that wrote snapshots under load left members_lost.tar.xz: see test_damaged_member_list.py.
 
 NAME.tar.xz is the directory; NAME.json has each document with its bytes and ETag, and each write with an idempotency
 key and how that version answers it when it is sent again. From search on, it also has the matches of
@@ -44,7 +45,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 HERE = Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parents[2] / "harness"))
+sys.path[:0] = [str(HERE.parents[2] / name) for name in ("harness", "cluster")]
 
 from certificates import Authority  # noqa: E402
 from client import JSON, LOOPBACK, Answer, document_path, wait_until  # noqa: E402
@@ -52,13 +53,14 @@ from cluster import Cluster  # noqa: E402
 from documents import documents, wait_same  # noqa: E402
 from node import Node  # noqa: E402
 from process import run  # noqa: E402
-from related import Database  # noqa: E402
+from related import Database, command  # noqa: E402
+from storage.test_scrub import SCRUBS, flip, newest, wait_repaired, zero  # noqa: E402
 
 SMALL_LOG = ["--compact-bytes", "16384"]
 OPTIONS: dict[str, list[str]] = {"log": [], "snapshot": SMALL_LOG, "indexes": SMALL_LOG, "expiring": SMALL_LOG}
 OPTIONS["tokens"] = OPTIONS["closed"] = OPTIONS["history"] = OPTIONS["standby"] = SMALL_LOG
-OPTIONS["search"] = OPTIONS["undos"] = OPTIONS["strict"] = OPTIONS["tables"] = OPTIONS["relations"] = SMALL_LOG
-WITH_EVERY_FEATURE = ("search", "undos", "strict", "tables", "relations")
+WITH_EVERY_FEATURE = ("search", "undos", "strict", "tables", "relations", "repaired")
+OPTIONS |= dict.fromkeys(WITH_EVERY_FEATURE, SMALL_LOG)
 TOKEN = "made-elsewhere-for-a-test-of-old-data"
 MANAGER = "made-elsewhere-to-manage-the-old-data"
 TEN_YEARS_S = 315_360_000
@@ -91,6 +93,7 @@ TABLE_SCHEMA = {
     "required": ["due", "created", "updated"],
     "x-removed": ["status"],
 }  # 0.7.0 ignores every keyword with x- except x-timestamp, so the others must never act in its tables
+AS_NOTES = "&extended=false"  # later releases then give those keywords the meaning that 0.7.0 gives them
 SERIAL = {"type": "integer", "x-serial": True}
 SHIP_SCHEMA = {
     "properties": {
@@ -103,6 +106,9 @@ SHIP_SCHEMA = {
 }
 ON_DELETE = {"escort": "null", "ship": "cascade", "tug": "refuse"}  # by the field of a voyage
 VOYAGE_SCHEMA = {"properties": {"id": SERIAL} | {field: {"type": ["integer", "null"]} for field in ON_DELETE}}
+CREW_SCHEMA = {"properties": {"id": SERIAL, "mail": {"type": "string"}, "rank": {"type": "string"}}}
+CREW = [{"id": 1, "mail": "ada@example.org", "rank": "mate"}, {"id": 2, "mail": "jo@example.org", "rank": "cook"}]
+POSITIONS = 2000  # more documents than an ordinary batch deletes
 IDS: list[str | int] = [17, -4, 12345678901234567890, "0017", "a b/c%2F?#&+", "ä€😀", "..a", "x" * 512, '"\\']
 SEARCH = '{"fields": {"title": 3, "body": 1, "comments.*.text": 1}, "language": "english"}'
 # Text as people paste it: markup, stray spaces, ligatures, combining accents, several scripts, and fields of any type.
@@ -320,6 +326,72 @@ def make_and_undo_mistakes(node: Node) -> list[dict[str, object]]:
     return undone
 
 
+def declare_features(node: Node, name: str, part: str) -> None:
+    """Declares the strict schemas, tables and relations of the directory with that name."""
+    if name in ("strict", "repaired"):
+        declare_strict_schema(node, part)
+    if name == "tables":
+        declare_table(node, part)
+    if name == "repaired":
+        declare_table(node, part, AS_NOTES)
+    if name in ("relations", "repaired"):
+        declare_relations(node, part)
+
+
+def undo_words_of(printed: str) -> list[str]:
+    """Takes the JSON of a command. Returns the arguments of the undo that it proposes, without the node's address."""
+    words = json.loads(printed)["undo"].split()
+    return words[2:words.index("--node")]
+
+
+def use_bulk_commands(node: Node, part: str) -> dict[str, object]:
+    """Fills four tables with CREW, and changes each with another command of 0.9.0. Two of them end as they began.
+    Returns the arguments of the undos that mend the other two, and a large delete."""
+    db = Database(node)
+    undone, restored, merged, dropped = (f"crew-{name}-{part}" for name in ("undone", "restored", "merged", "dropped"))
+    for table in (undone, restored, merged, dropped):
+        db.put(f"{table}/schema/current?table=true", CREW_SCHEMA)
+        db.put(f"{table}/indexes/mail?unique=true")
+        db.load(table, CREW)
+
+    printed = command(node, "drop", undone, "--declarations", "--yes").stdout
+    command(node, "undo", *undo_words_of(printed), "--data-dir", node.data_dir, "--yes")
+
+    backup = command(node, "backup", "-").stdout
+    assert db.delete(f"{restored}/2").status == 204
+    command(node, "restore", "-", "--existing=keep", f"--tables={restored}", input=backup)
+
+    rows = '{"mail": "jo@example.org", "rank": "captain"}\n{"mail": "new@example.org"}\n'
+    command(node, "import", "-", f"--collection={merged}", "--by=mail", "--existing=merge", input=rows)
+    merge = ["--change", str(node.view()["applied"])]
+
+    drop = undo_words_of(command(node, "drop", dropped, "--declarations", "--yes").stdout)
+
+    # Only an index makes it worthwhile to delete thousands of documents in one revision.
+    positions = f"positions-{part}"
+    db.put(f"{positions}/indexes/mile")
+    db.load(positions, [{"id": number, "mile": number} for number in range(POSITIONS)])
+    wait_until("the index is built", lambda: node.get("/readyz?indexes=true").status == 200)
+    revision = node.view()["applied"] + 1
+    assert db.delete(f"{positions}?mile:gte=0&limit=all").json()["changed"] == POSITIONS
+    assert node.view()["applied"] == revision
+    delete = ["--change", str(revision)]
+    return {"part": part, "merge": merge, "drop": drop, "delete": delete}
+
+
+def damage_and_repair(node: Node) -> None:
+    """Runs a stopped node until it has repaired its snapshot and meta files."""
+    options = node.options
+    node.options = [*options, *SCRUBS]
+    node.start().wait_ready()
+    for pattern, harm in (("snapshot/0*", flip), ("meta-1", zero), ("meta-2", zero)):
+        path = newest(node, pattern)
+        harm(path)
+        wait_repaired(node, path)
+    assert node.stop() == 0
+    node.options = options
+
+
 def matches(node: Node, part: str) -> dict[str, str]:
     """Returns the ids that each of QUERIES finds, in their order. An id is one digit."""
 
@@ -353,12 +425,8 @@ def make(name: str, folder: Path) -> None:
         assert node.put("ada", '{"mail": "ada@example.org"}', "users").status == 201
         keyed += claim(node, "first")
         move_log_to_history(node)
-    if name == "strict":
-        declare_strict_schema(node, "first")
-    if name == "tables":
-        declare_table(node, "first")
-    if name == "relations":
-        declare_relations(node, "first")
+    declare_features(node, name, "first")
+    bulk = [use_bulk_commands(node, "first")] if name == "repaired" else []
     if name in WITH_EVERY_FEATURE:
         parts = [use_every_feature(node, "first", keyed)]
         move_log_to_history(node)
@@ -374,6 +442,8 @@ def make(name: str, folder: Path) -> None:
         for each in cluster.nodes:
             each.stop()
             each.options = [o for o in each.options if o not in OPTIONS[name]]  # the log goes on from here
+        if name == "repaired":
+            damage_and_repair(node)  # only now, since a newer snapshot would replace the damaged one
         node = cluster.start().wait_leader()
         keyed += fill(node, "second")
     if name == "history":
@@ -383,13 +453,10 @@ def make(name: str, folder: Path) -> None:
         declare_schema(node, "oars")
     if name in WITH_EVERY_FEATURE:
         parts.append(use_every_feature(node, "second", keyed))
-    if name == "strict":
-        declare_strict_schema(node, "second")
-    if name == "tables":
-        declare_table(node, "second")
-    if name == "relations":
-        declare_relations(node, "second")
-    undone = make_and_undo_mistakes(node) if name == "undos" else []
+    declare_features(node, name, "second")
+    if name == "repaired":
+        bulk.append(use_bulk_commands(node, "second"))
+    undone = make_and_undo_mistakes(node) if name in ("undos", "repaired") else []
     if name in ("history", "standby", *WITH_EVERY_FEATURE):
         run(folder, "backup", "--node", node.address, "--overwrite", HERE / f"{name}.backup", status=0)
     wait_same(cluster.nodes)
@@ -403,7 +470,7 @@ def make(name: str, folder: Path) -> None:
     with tarfile.open(HERE / f"{name}.tar.xz", "w:xz", preset=9) as archive:
         for each in cluster.nodes:
             archive.add(each.data_dir, each.name if len(cluster.nodes) > 1 else ".", filter=without_owner)
-    noted = {"documents": found, "keyed": keyed, "parts": parts, "undone": undone}
+    noted = {"documents": found, "keyed": keyed, "parts": parts, "undone": undone, "bulk": bulk}
     lists = [f' "{title}": [\n{rows(of)}\n ]' for title, of in noted.items() if of]
     (HERE / f"{name}.json").write_text("{\n" + ",\n".join(lists) + "\n}\n", encoding="utf-8")
 
