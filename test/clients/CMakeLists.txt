@@ -57,7 +57,7 @@ function(releases_since variable version)
 endfunction()
 
 # Continuous integration builds only the last release, so no other medium suite may need an older one.
-list(APPEND main_suites build_${last_release})
+list(APPEND main_suites build_${last_release} old_${last_release} old_way_back_${last_release})
 foreach(release ${releases})
   coracle_suite(build_${release} COMMAND ${upgrade}/old_binary.sh ${PROJECT_BINARY_DIR} ${release})
   # The longest suites wait for these builds, so they begin first.
@@ -92,13 +92,15 @@ coracle_suite(old_ordered_writes OLD 0.6.0 COMMAND ${pytest} sdk/old_ordered_wri
 coracle_suite(old_sdk_relations OLD 0.7.0 COMMAND ${pytest} sdk/old_relations.py)
 coracle_suite(old_0.7.0 OLD 0.7.0 COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_14.py
   ${upgrade}/old_references.py)
-# The other cases of old_way_back.py need an older protocol version.
-set(recent_way_back "${nodes}::test_upgraded_and_back[forward]"
-  ${upgrade}/old_way_back.py::test_a_cluster_with_every_feature_goes_back
-  ${upgrade}/old_way_back.py::test_a_repaired_directory_goes_back
-  ${upgrade}/old_way_back.py::test_an_empty_and_a_recovered_cluster_go_back)
-coracle_suite(old_0.8.0 OLD 0.8.0 COMMAND ${pytest} ${recent_way_back} ${upgrade}/old_protocol_15.py)
-coracle_suite(old_last MEDIUM OLD ${last_release} COMMAND ${pytest} ${recent_way_back})
+coracle_suite(old_0.8.0 OLD 0.8.0 COMMAND ${pytest} ${upgrade}/old_protocol_15.py)
+coracle_suite(old_0.9.0 OLD 0.9.0 COMMAND ${pytest} ${upgrade}/old_protocol_15.py -k "not 0_8_0")
+set(main_ways_back "with_every_feature or a_repaired_directory or a_recovered_cluster or upgraded_and_back")
+releases_since(recent_releases 0.8.0)
+foreach(release ${recent_releases})
+  coracle_suite(old_way_back_${release} OLD ${release} COMMAND ${pytest} ${way_back} -k "${main_ways_back}")
+  # These cases need a release with an older protocol version than today's.
+  coracle_suite(old_finishing_${release} OLD ${release} COMMAND ${pytest} ${way_back} -k "not (${main_ways_back})")
+endforeach()
 coracle_suite(old_lost_entries OLD 0.8.0 COMMAND ${pytest} ${upgrade}/old_lost_entries.py)
 coracle_suite(old_reads OLD 0.8.0 COMMAND ${pytest} ${upgrade}/old_reads.py)
 releases_since(releases_with_clients 0.2.0)

@@ -1,5 +1,4 @@
-"""Clusters mixed with 507965b3, which is 0.3.0, or upgraded from it. It is run as old_nodes.py is, with that
-program."""
+"""Clusters mixed with 0.3.0, or upgraded from it. It is run as old_nodes.py is, with that program."""
 
 import json
 
@@ -9,6 +8,7 @@ from lines import import_lines
 from old_nodes import NDJSON, OLD_BINARY, compare_states, of_old_nodes, restart_as
 from old_protocol_10 import EITHER, PATIENT, start_mixed
 from process import BINARY, run
+from releases import protocol_of
 from terminal import Terminal
 from data.test_declarations import NEW_DECLARATIONS, SEARCH, backup_of, declare, lines_of, restore
 from members.test_standby import add_standby, shown, wait_copied
@@ -94,12 +94,13 @@ def test_it_can_go_back_until_the_upgrade_is_finished(make_cluster):
     assert "standby s is out of contact" in command(leader, "upgrade", "--finish", status=1).stderr
     standby.resume()
     leader = restart([standby], BINARY)
-    for answer, status, expected in ((b"n\n", 1, 11), (b"y\n", 0, 15)):
+    for answer, status, expected in ((b"n\n", 1, 11), (b"y\n", 0, protocol_of(BINARY))):
         terminal = Terminal(leader.folder, "upgrade", "--finish", "--node", standby.address)
         terminal.wait("cannot be taken back.\r\nContinue? [y/N] ")
         assert (terminal.end(answer)[0], version(leader)) == (status, expected)
 
-    assert json.loads(command(leader, "upgrade", "--output=json").stdout) == {"protocol_version": 15, "finished": True}
+    told = json.loads(command(leader, "upgrade", "--output=json").stdout)
+    assert told == {"protocol_version": protocol_of(BINARY), "finished": True}
     assert HINT not in command(leader, "status").stdout
     write_in_every_way(leader)
     undo(leader, "items", "--to", before[0])
@@ -132,7 +133,7 @@ def test_neither_an_empty_nor_a_recovered_cluster_counts_as_new(make_cluster):
     command(node, "upgrade", "--finish", status=0)
     write_in_every_way(node)
     recover_and_write()
-    assert version(node) == 15
+    assert version(node) == protocol_of(BINARY)
 
 
 def test_a_refused_ninth_index_stays_refused(make_cluster):

@@ -1,11 +1,11 @@
-"""Serial ids, references and extended tables beside the release of protocol version 15: 235bd976, which is 0.8.0. It is
-run as old_nodes.py is, with that program."""
+"""Serial ids, references and extended tables beside a release of protocol version 15: 0.8.0 or 0.9.0. It is run as
+old_nodes.py is, with such a program."""
 
 from pathlib import Path
 
 import process
 from background import Background
-from client import DEADLINE_S
+from client import DEADLINE_S, wait_until
 from documents import wait_same
 from lines import NDJSON
 from old_data.make import SERIAL, declare_relations, write_until_snapshot
@@ -14,6 +14,7 @@ from old_protocol_10 import EITHER, PATIENT, start_mixed
 from old_protocol_11 import command, version
 from process import BINARY
 from related import documents_of
+from releases import protocol_of
 from shop import declarations_of, make_shop
 from test_old_data import check_relations
 
@@ -42,9 +43,28 @@ def test_each_version_declares_relations(make_cluster, founder, other):
     wait_same(cluster.nodes)
 
 
-def test_relations_under_load_are_upgraded_and_go_back(make_cluster, monkeypatch):
+def check_turned_away(cluster, node, measured):
+    """The old program says what to do, with the node's files and without them. Today's program then joins again."""
+    leader = cluster.wait_leader()
+    write_until_snapshot(leader, node, leader.view()["applied"])
+    assert node.stop() == 0
+    node.binary = OLD_BINARY
+    assert node.start_to_fail() == 1
+    told = node.log().splitlines()[-1]
+    assert "a newer version of Coracle" in told and "upgrade this node" in told
+    measured(f"with its files: {told}")
+
+    node.wipe()
+    node.start()
+    advice = f"{node.name} runs an older version that cannot read this cluster's data: upgrade it"
+    measured("without files: " + node.wait_logged(f".*{advice}.*")[0])
+    wait_until("its readiness says so too", lambda: advice in node.get("/readyz").body.decode())
+    restart_as(cluster, node, BINARY)
+
+
+def test_under_load_the_way_back_is_open_until_the_upgrade_is_finished(make_cluster, monkeypatch, measured):
     """Goal: in every mixture of versions, and under leaders of both, no serial id comes twice, no write is lost, and no
-    cascade leaves an orphan. Finishing the upgrade does not close the way back."""
+    cascade leaves an orphan. After a second upgrade has been finished, the old release is turned away."""
     monkeypatch.syspath_prepend(SDK / "python")
     import coracle
 
@@ -73,7 +93,14 @@ def test_relations_under_load_are_upgraded_and_go_back(make_cluster, monkeypatch
                 cluster.make_leader(node)
                 load.wait_for(5, lambda: len(kept))
                 assert version(node) == 15
-            command(node, "upgrade", "--finish", status=0)
+
+        for node in cluster.nodes:
+            restart_as(cluster, node, BINARY)
+        # A leader that has just been elected refuses until it knows each member's version.
+        wait_until("the upgrade is finished", lambda: command(node, "upgrade", "--finish").returncode == 0)
+        wait_until("all know it", lambda: {version(node) for node in cluster.nodes} == {protocol_of(BINARY)})
+        check_turned_away(cluster, cluster.wait_formed()[1][0], measured)
+        load.wait_for(5, lambda: len(kept))
 
     wait_same(cluster.nodes)
     assert list(db["lines"].list()) == sorted(kept, key=lambda line: line["id"])
@@ -81,9 +108,11 @@ def test_relations_under_load_are_upgraded_and_go_back(make_cluster, monkeypatch
 
 
 def test_relations_go_back(make_cluster, monkeypatch, tmp_path):
-    """Goal: the old release reads a new cluster's relations from a snapshot, from the log and from a backup."""
-    cluster = make_cluster(1, COMPACT).start()
+    """Goal: the old release reads today's relations from a snapshot, from the log and from a backup."""
+    cluster = of_old_nodes(make_cluster(1, COMPACT)).start()
     node, _ = cluster.wait_formed()
+    assert node.put("first", "{}").status == 201  # gives the cluster the old release's protocol version
+    restart_as(cluster, node, BINARY)
     declare_relations(node, "first")
     write_until_snapshot(node, node, node.view()["applied"])
     declare_relations(node, "second")
@@ -98,7 +127,7 @@ def test_relations_go_back(make_cluster, monkeypatch, tmp_path):
 
 
 @EITHER
-def test_the_new_modes_of_a_restore_need_a_new_leader(make_cluster, founder, other, tmp_path):
+def test_0_8_0_refuses_the_new_modes_of_a_restore(make_cluster, founder, other, tmp_path):
     """Goal: no node of the old version takes them for a plain restore, neither as leader nor as follower."""
     cluster = start_mixed(make_cluster, founder, other, PATIENT)
     old, new = (next(node for node in cluster.nodes if node.binary == binary) for binary in (OLD_BINARY, BINARY))

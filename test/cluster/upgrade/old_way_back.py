@@ -1,7 +1,6 @@
 """Upgrades from 0.4.0 or a later release, and the way back to it. It is run as old_nodes.py is, with such a program."""
 
 import re
-import subprocess
 from collections.abc import Callable
 
 import process
@@ -14,6 +13,7 @@ from old_nodes import COMPACT, OLD_BINARY, compare_states, of_old_nodes, restart
 from old_protocol_10 import EITHER, PATIENT, start_mixed
 from old_protocol_11 import HINT, command, version, write_in_every_way
 from process import BINARY
+from releases import protocol_of
 from test_old_data import check_declarations, check_keys, check_searches, undo_mistakes
 from data.test_declarations import restore
 from members.test_standby import add_standby, wait_copied
@@ -22,8 +22,7 @@ from storage.test_scrub import SCRUBS, flip, newest, take_snapshot, wait_repaire
 
 
 def old_protocol() -> int:
-    (number,) = re.findall(r"protocol (\d+)", subprocess.check_output([OLD_BINARY, "version"], text=True))
-    return int(number)
+    return protocol_of(OLD_BINARY)
 
 
 @EITHER
@@ -38,7 +37,8 @@ def test_each_version_leads_and_sends_its_snapshot(make_cluster, founder, other)
         for part, leader, emptied in (("first", a, c), ("second", c, a)):
             cluster.make_leader(leader)
             refusal = command(leader, "upgrade", "--finish", status=1).stderr
-            assert ("leader is too old for 15" if leader.binary == OLD_BINARY else "(older version)") in refusal
+            too_old = f"leader is too old for {protocol_of(BINARY)}"
+            assert (too_old if leader.binary == OLD_BINARY else "(older version)") in refusal
             parts.append(use_every_feature(leader, part, keyed))
             for node in cluster.nodes:
                 write_in_every_way(node)
@@ -122,7 +122,7 @@ def test_only_finishing_closes_the_way_back(make_cluster, tmp_path):
     upgrade --finish` that release refuses the directory without harming it, and cannot join."""
     source = make_cluster(1).start().wait_leader()
     parts = [use_every_feature(source, "first", [])]
-    assert version(source) == 15
+    assert version(source) == protocol_of(BINARY)
     command(source, "backup", "--tokens", tmp_path / "backup", status=0)
 
     cluster = of_old_nodes(make_cluster(1)).start()
@@ -132,7 +132,8 @@ def test_only_finishing_closes_the_way_back(make_cluster, tmp_path):
         assert restore(node, (tmp_path / "backup").read_bytes(), "?existing=replace").status == 200
         assert version(node) == old_protocol()
     assert HINT in command(node, "status").stdout
-    assert "finished: the cluster has protocol version 15" in command(node, "upgrade", "--finish", status=0).stdout
+    told = command(node, "upgrade", "--finish", status=0).stdout
+    assert f"finished: the cluster has protocol version {protocol_of(BINARY)}" in told
 
     assert node.stop() == 0
     node.binary = OLD_BINARY
@@ -181,7 +182,7 @@ def test_elections_keep_the_way_back(make_cluster: Callable[..., Cluster]) -> No
         writer.wait_more()
         kill_leader_twice(cluster, writer)
     writer.check_kept(wait_same(cluster.nodes))
-    assert [version(node) for node in cluster.nodes] == [15] * 3
+    assert [version(node) for node in cluster.nodes] == [protocol_of(BINARY)] * 3
 
 
 def test_an_empty_and_a_recovered_cluster_go_back(make_cluster: Callable[..., Cluster]) -> None:
