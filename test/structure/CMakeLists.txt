@@ -25,6 +25,9 @@ coracle_test(NAME structure_workflow LABEL structure
 # The clients, the console and the documentation list the node's filter operators.
 coracle_test(NAME structure_operators LABEL structure
   COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_operators.py)
+# One list has the releases' commits.
+coracle_test(NAME structure_releases LABEL structure
+  COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_releases.py)
 # A release build is hardened, and loads only the expected libraries.
 if(CORACLE_HARDENING AND CMAKE_BUILD_TYPE MATCHES "^Rel" AND NOT CORACLE_SANITIZE)
   coracle_test(NAME structure_program LABEL structure

@@ -8,13 +8,9 @@ from pathlib import Path
 import pytest
 from fake_node import VIEW, ok
 from process import BINARY, run
+from releases import RELEASES
 
 SOURCE = Path(__file__).resolve().parents[3]
-# The protocol version of each release. A line that is here never changes: a new protocol version needs a new number.
-PROTOCOLS = {
-    "0.2.0": 10, "0.3.0": 11, "0.4.0": 12, "0.5.0": 12, "0.6.0": 13, "0.7.0": 14, "0.8.0": 15, "0.9.0": 15,
-    "0.10.0": 16,
-}
 
 
 def version():
@@ -27,7 +23,8 @@ def version():
 
 def test_a_new_protocol_has_a_new_number():
     number, _, protocol = version()
-    assert PROTOCOLS.get(number) == protocol, "raise the version in CMakeLists.txt, and add it to PROTOCOLS"
+    released = {release.version: release.protocol for release in RELEASES}
+    assert released.get(number, protocol) == protocol, f"{number} is released: raise the version in CMakeLists.txt"
     assert f"\n## {number}" in (SOURCE / "CHANGELOG.md").read_text()
 
 

@@ -1,4 +1,4 @@
-"""A closed cluster with certificates is upgraded from e6aa1d38. It is run as old_nodes.py is, with that program."""
+"""A closed cluster with certificates is upgraded from 0.1.0-build3. It is run as old_nodes.py is, with that program."""
 
 import http.client
 import itertools

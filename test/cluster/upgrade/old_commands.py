@@ -1,4 +1,5 @@
-"""The commands for documents, locks and backups at nodes of e6aa1d38. It is run as old_nodes.py is, with that program."""
+"""The commands for documents, locks and backups at nodes of 0.1.0-build3. It is run as old_nodes.py is, with that
+program."""
 
 # pytest finds the imported tests and fixtures.
 # flake8: noqa: F401

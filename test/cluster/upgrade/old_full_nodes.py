@@ -1,4 +1,4 @@
-"""Nodes that are filled until 507, with fbb55ecb and with today's program. It is run as old_nodes.py is."""
+"""Nodes that are filled until 507, with 0.4.0 and with today's program. It is run as old_nodes.py is."""
 
 import pytest
 from client import wait_until

@@ -1,4 +1,4 @@
-"""A data directory with a history, under e6aa1d38. It is run as old_nodes.py is, with that program."""
+"""A data directory with a history, under 0.1.0-build3. It is run as old_nodes.py is, with that program."""
 
 import pytest
 from recovery import test_undo

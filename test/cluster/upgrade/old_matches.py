@@ -1,4 +1,4 @@
-"""Every match of fbb55ecb, which is 0.4.0, is still a match. It is run as old_nodes.py is, with that program.
+"""Every match of 0.4.0 is still a match. It is run as old_nodes.py is, with that program.
 
 Method: both programs index the manual, and the translated messages of this machine's programs in several languages.
 The searches are random pieces of these texts, with quotes at random positions, in capitals, or without accents."""

@@ -1,4 +1,4 @@
-"""Clusters mixed with 5e717786, which is 0.2.0. It is run as old_nodes.py is, with that program."""
+"""Clusters mixed with 0.2.0. It is run as old_nodes.py is, with that program."""
 
 import json
 

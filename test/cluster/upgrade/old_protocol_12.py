@@ -1,5 +1,5 @@
-"""What a release of protocol version 12 lacks: fbb55ecb, which is 0.4.0, or bbb03b63, which is 0.5.0. It is run as
-old_nodes.py is, with one of these programs. The tests with 0_4_0 in their names are only for that release."""
+"""What a release of protocol version 12 lacks: 0.4.0 or 0.5.0. It is run as old_nodes.py is, with one of these
+programs. The tests with 0_4_0 in their names are only for that release."""
 
 import json
 import re

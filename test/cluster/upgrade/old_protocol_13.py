@@ -1,5 +1,4 @@
-"""Strict schemas beside the release of protocol version 13: 3e7bfdd4, which is 0.6.0. It is run as old_nodes.py is,
-with that program."""
+"""Strict schemas beside the release of protocol version 13: 0.6.0. It is run as old_nodes.py is, with that program."""
 
 from collections.abc import Callable
 from pathlib import Path

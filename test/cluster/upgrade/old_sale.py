@@ -1,4 +1,4 @@
-"""The sale of test_sale.py in a cluster mixed with e6aa1d38. It is run as old_nodes.py is, with that program."""
+"""The sale of test_sale.py in a cluster mixed with 0.1.0-build3. It is run as old_nodes.py is, with that program."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""Schemas in a cluster mixed with 5e717786. It is run as old_nodes.py is, with that program."""
+"""Schemas in a cluster mixed with 0.2.0. It is run as old_nodes.py is, with that program."""
 
 from client import wait_until
 from documents import wait_same
