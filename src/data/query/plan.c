@@ -48,9 +48,11 @@ static double estimate_count_cost(const struct source *source) {
 
 double estimate_source_cost(const struct source *source, const struct query *query,
                             const struct scan_goal *goal, double share) {
-  /* A list in id order reads a source in another order once for every PLAN_PASS_MAX matches. */
+  /* A list in id order, or a long one, reads a source in another order once for every PLAN_PASS_MAX matches.
+   */
   const uint64_t kept = goal->first < source->candidates ? goal->first : source->candidates;
-  const uint64_t passes = query->keys_n > 0 || goal->is_unordered || source_needs_no_sorting(source, query)
+  const bool is_sorted_at_once = query->keys_n > 0 && !goal->is_long;
+  const uint64_t passes = is_sorted_at_once || goal->is_unordered || source_needs_no_sorting(source, query)
                               ? 1
                               : 1 + kept / PLAN_PASS_MAX;
   const double each_pass = cost_per_candidate(source) * (double)(source->candidates - source->ordered) +

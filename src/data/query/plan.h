@@ -44,7 +44,7 @@ struct scan_goal {
   unsigned disabled;                /* a set of enum plan_switch, for a check's second try and for tests */
   bool is_unordered;  /* the matches may come in any order; only without sort keys and a cursor */
   bool defers_values; /* a match may come without its sort values; see scan_find_values() */
-  bool is_long;       /* so may the matches behind a cursor, which pays off for exports */
+  bool is_long;       /* a sorted list of any length, which is sorted in passes; only without `counts` */
 };
 
 /* One piece of the work of finding sources. */

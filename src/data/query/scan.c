@@ -168,6 +168,13 @@ static const struct access_method by_ranges = {open_ranges, next_in_ranges, are_
                                   by_search = {open_search, next_search_candidate, is_search_at_end},
                                   by_walked_search = {open_ranges, next_walked_match, are_ranges_at_end};
 
+/* Returns how many matches the next pass may keep for sorting. */
+static size_t count_kept_max(const struct scan *scan) {
+  const uint64_t left = scan->report.goal.first - scan->report.given;
+  const bool sorts_in_passes = scan->plan.query->keys_n == 0 || scan->report.goal.is_long;
+  return (size_t)(sorts_in_passes ? smaller_of(left, PLAN_PASS_MAX) : left);
+}
+
 /* ---- The order of an index ----
  *
  * Finding the sort values of each match and sorting by them is most of the work for a page. It is needless
@@ -220,7 +227,7 @@ static void leave_index_order(struct scan *scan, size_t *budget) {
   scan->keeps_index_order = false;
   scan->streams = false;
   scan->first_test = NULL;
-  scan->best.max = (size_t)(scan->report.goal.first - scan->report.given);
+  scan->best.max = count_kept_max(scan);
   if (scan->latest == NULL) return;
   scan_find_values(scan, scan->latest, &scan->report.place, budget);
   scan->report.lacks_values = false;
@@ -231,7 +238,6 @@ static void leave_index_order(struct scan *scan, size_t *budget) {
 
 static void begin_pass(struct scan *scan, enum scan_stage stage, const struct source *source, bool counts) {
   const struct query *query = &scan->report.selection->query;
-  const uint64_t left = scan->report.goal.first - scan->report.given;
   assert(source != NULL && !scan->is_evaluating && scan->report.given <= scan->report.goal.first);
   scan->stage = stage;
   scan->report.source = source;
@@ -254,7 +260,7 @@ static void begin_pass(struct scan *scan, enum scan_stage stage, const struct so
   scan->candidate_cost = query->has_match ? 0 : cost_per_document(source);
   scan->best.n = 0;
   scan->report.kept_n = 0;
-  scan->best.max = (size_t)(query->keys_n > 0 || left < PLAN_PASS_MAX ? left : PLAN_PASS_MAX);
+  scan->best.max = count_kept_max(scan);
 }
 
 void scan_open(struct scan *scan, const struct store *store, struct slice collection,
@@ -284,7 +290,11 @@ void scan_open_view(struct scan *scan, struct store_view *view, const struct sto
   scan->search.keys_examined = &scan->report.keys_examined;
   size_t budget = SIZE_MAX;
   if (scan->has_place) scan->report.goal.offset = 0; /* ranks count from the start of the list */
-  plan_open(&scan->plan, view, store, scan->report.collection, query, &scan->report.goal, &budget);
+  /* A long list may have few matches, so it is planned for one pass. See begin_next_pass(). */
+  struct scan_goal planned = scan->report.goal;
+  if (planned.is_long) planned.first = smaller_of(planned.first, PLAN_PASS_MAX);
+  planned.is_long = false;
+  plan_open(&scan->plan, view, store, scan->report.collection, query, &planned, &budget);
   scan->plan.after = scan->has_place ? &scan->report.place : NULL;
   scan->units += SIZE_MAX - budget;
   scan->stage = selection->has_short_cursor ? SCAN_RESUMING : SCAN_PLANNING;
@@ -406,6 +416,23 @@ static void end_pass(struct scan *scan) {
   }
   scan->stage = scan->best.n > 0 ? SCAN_SORTING : SCAN_FINISHED;
   scan->sorted_at = 0;
+}
+
+/* The last pass has kept as many matches as it could. If a long list has so many, it may need many more
+ * passes. A source that is in order needs only one, which may be cheaper now. */
+static void begin_next_pass(struct scan *scan) {
+  const struct plan *plan = &scan->plan;
+  const struct scan_goal *goal = &scan->report.goal;
+  const struct source *cheapest = scan->report.source;
+  for (size_t i = 0; goal->is_long && i < plan->sources_n; i++) {
+    const struct source *source = &plan->sources[i];
+    if (source->type != SOURCE_INDEX || source->ordered < source->candidates) continue;
+    if (estimate_source_cost(source, plan->query, goal, 1) <
+        estimate_source_cost(cheapest, plan->query, goal, 1))
+      cheapest = source;
+  }
+  if (goal->is_long) scan->walk_budget = UINT64_MAX; /* the fallback was the best source for one pass */
+  begin_pass(scan, SCAN_SEARCHING, cheapest, false);
 }
 
 /* ---- Matches ---- */
@@ -622,7 +649,7 @@ __attribute__((hot)) enum scan_result scan_next(struct scan *scan, size_t *budge
       budget_spend(budget, 1);
       if (scan->sorted_at < scan->report.kept_n) return return_match(scan, &best->ranked[scan->sorted_at++]);
       if (scan->report.kept_n == best->max && scan->report.given < scan->report.goal.first)
-        begin_pass(scan, SCAN_SEARCHING, scan->report.source, false);
+        begin_next_pass(scan);
       else
         scan->stage = SCAN_FINISHED;
       break;

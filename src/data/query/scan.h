@@ -109,8 +109,8 @@ struct scan {
 };
 
 /* Starts a scan. The struct must not move afterwards, and the texts of the goal must stay valid. A scan with
- * an order keeps up to goal->first documents in memory. With a ranked search, store_view_pin_search() must be
- * possible. */
+ * an order keeps up to goal->first documents in memory, unless goal->is_long. With a ranked search,
+ * store_view_pin_search() must be possible. */
 void scan_open(struct scan *, const struct store *, struct slice collection, const struct selection *,
                const struct scan_goal *);
 /* Starts a scan of an earlier view of the store, from store_view_take_documents(). scan_close() returns it.

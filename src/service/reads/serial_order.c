@@ -82,25 +82,9 @@ bool serial_order_set(const struct exchange *x, struct slice collection, struct 
 
 /* ---- Exports ---- */
 
-/* Returns how many matches an export needs, with those that its offset skips. */
-static uint64_t count_wanted(const struct selection *s) {
-  return s->limit < UINT64_MAX - s->offset ? s->offset + s->limit : UINT64_MAX;
-}
-
-struct scan_goal serial_order_goal(const struct selection *s) {
-  if (!s->has_serial_order) return (struct scan_goal){.first = count_wanted(s)};
+struct scan_goal serial_order_export_goal(const struct selection *s) {
+  /* The sum of the offset and the limit could overflow. */
+  const uint64_t wanted = s->limit < UINT64_MAX - s->offset ? s->offset + s->limit : UINT64_MAX;
   return (struct scan_goal){
-      .first = smaller_of(count_wanted(s), PLAN_PASS_MAX), .defers_values = true, .is_long = true};
-}
-
-enum scan_result serial_order_scan_next(struct scan *scan, size_t *budget) {
-  const enum scan_result result = scan_next(scan, budget);
-  const struct scan_report *report = &scan->report;
-  if (result != SCAN_END || !report->selection->has_serial_order) return result;
-
-  /* A scan that has not reached its goal has no more matches. */
-  const uint64_t left = count_wanted(report->selection) - report->given;
-  if (report->given < report->goal.first || left == 0) return SCAN_END;
-  scan_want_more(scan, smaller_of(left, PLAN_PASS_MAX));
-  return SCAN_MORE;
+      .first = wanted, .defers_values = s->has_serial_order, .is_long = s->has_serial_order};
 }

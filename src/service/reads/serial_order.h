@@ -5,7 +5,7 @@
 #ifndef CORACLE_READS_SERIAL_ORDER_H
 #define CORACLE_READS_SERIAL_ORDER_H
 
-#include "query/scan.h"
+#include "query/plan.h"
 #include "reads/list_parameters.h"
 
 /* Returns true if this node's store has the collection as a serial table. */
@@ -20,10 +20,7 @@ bool serial_order_id_is_number(const struct store_record *, size_t *budget);
  * bound. The cursor may also be a plain id, as in other collections. */
 bool serial_order_set(const struct exchange *, struct slice collection, struct selection *, struct error *);
 
-/* An export in serial order sorts a limited number of documents at a time, so it can have any size. The first
- * function gives the goal of its scan, and the second replaces scan_next(). Both also take other
- * selections. */
-struct scan_goal serial_order_goal(const struct selection *);
-enum scan_result serial_order_scan_next(struct scan *, size_t *budget);
+/* Returns the goal for the scan of any export. In serial order, an export can have any size. */
+struct scan_goal serial_order_export_goal(const struct selection *);
 
 #endif

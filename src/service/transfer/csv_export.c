@@ -293,7 +293,7 @@ static void next_document(struct csv_export *e, size_t *budget) {
   const bool wants_more = e->passed < s->offset || e->passed - s->offset < s->limit;
   enum scan_result matching = SCAN_END;
   if (wants_more && e->sorted == NULL)
-    matching = serial_order_scan_next(scan, budget);
+    matching = scan_next(scan, budget);
   else if (wants_more && e->passed < e->sorted_n)
     matching = SCAN_MATCH;
   if (matching == SCAN_END) {
@@ -411,7 +411,7 @@ enum api_action csv_export(struct exchange *x, const struct selection *s) {
     e->stage = CSV_COLLECTS;
   for (size_t i = 0; i < s->query.fields.n; i++) add_field(e, &s->query.fields.paths[i]);
 
-  struct scan_goal goal = serial_order_goal(s);
+  struct scan_goal goal = serial_order_export_goal(s);
   if (is_sorted) goal.first = smaller_of(goal.first, SELECTION_SORTED_MAX + 1);
   for (size_t i = 0; i < 2; i++) scan_open(&e->scans[i], replica_store(x->replica), x->collection, s, &goal);
   related_begin(list_parameters_of(x), x, e->scans[0].report.view, NULL);

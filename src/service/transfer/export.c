@@ -499,7 +499,7 @@ struct selected_export {
 /* Finds the next document, and writes it into the line. False: the budget is used up. */
 static bool fill_line(struct selected_export *e, uint64_t clock_ms, size_t *budget) {
   while (!e->row.has_begun) {
-    const enum scan_result matching = e->left > 0 ? serial_order_scan_next(&e->scan, budget) : SCAN_END;
+    const enum scan_result matching = e->left > 0 ? scan_next(&e->scan, budget) : SCAN_END;
     e->is_over = matching == SCAN_END;
     if (matching != SCAN_MATCH) return e->is_over;
     if (e->skipped == 0) break;
@@ -575,7 +575,7 @@ enum api_action export_selection_as_ndjson(struct exchange *x, const struct sele
   }
   struct selected_export *e = memory_zalloc(sizeof *e);
   write_head(x, s, &e->head);
-  const struct scan_goal goal = serial_order_goal(s);
+  const struct scan_goal goal = serial_order_export_goal(s);
   e->skipped = s->offset;
   e->left = s->limit;
   scan_open(&e->scan, replica_store(x->replica), x->collection, s, &goal);

@@ -10,12 +10,13 @@
 #include "store/view.h"
 
 struct serial_walk {
-  const struct store_view *view;   /* not owned */
-  struct slice collection;         /* points into the view */
-  uint64_t left;                   /* number of documents that are still to come; 0: the walk has ended */
-  size_t digits;                   /* of the numbers that this pass takes; 0: it takes the other ids */
-  bool has_longer_ids;             /* this pass has jumped over ids that may be numbers */
-  struct store_record *const *run; /* the next documents of the pass; the view's */
+  const struct record_tree *documents; /* the view's */
+  uint64_t first, end;                 /* the collection's ranks in that tree */
+  uint64_t at;                         /* the rank of the pass's next document */
+  uint64_t left;                       /* number of documents that are still to come; 0: the walk has ended */
+  size_t digits;                       /* of the numbers that this pass takes; 0: it takes the other ids */
+  bool has_longer_ids;                 /* this pass has jumped over ids that may be numbers */
+  struct store_record *const *run;     /* the next documents of the pass; the view's */
   size_t run_n;
 };
 
