@@ -309,13 +309,11 @@ def export(nodes: Nodes, _: range) -> object:
     return answer.body
 
 
-def export_visits(query: str, share: float = 1) -> Callable[[Nodes, range], None]:
+def export_visits(nodes: Nodes, _: range) -> None:
     """The responses are not compared, since older releases have the order of text."""
-    def work(nodes: Nodes, _: range) -> None:
-        answer = nodes.leader.get(f"{VISITS}?{query}", headers={"Accept": NDJSON})
-        if answer.status != 200 or answer.body.count(b"\n") < 0.9 * share * nodes.documents:
-            raise Failure(f"the export is incomplete: {answer}")
-    return work
+    answer = nodes.leader.get(VISITS, headers={"Accept": NDJSON})
+    if answer.status != 200 or answer.body.count(b"\n") != nodes.documents:
+        raise Failure(f"the export is incomplete: {answer}")
 
 
 def import_and_drop(nodes: Nodes, _: range) -> None:
@@ -395,7 +393,7 @@ ROWS = [
     Row("write with a reference", RELATED, send(put), 300),
     Row("insert with a serial id", RELATED, send(lambda n, _: Request("POST", VISITS, {"n": n})), 500),
     Row("page with a join", RELATED, page(lambda n: f"after=o{n % 100:07}&join={WITH_USER}", '"buyer"'), 300),
-    Row("export of a serial table", SERIAL, export_visits("")),
+    Row("export of a serial table", SERIAL, export_visits),
     Row("memory with indexes", INDEXED),
     Row("page of a compound index", INDEXED, page(lambda n: f"user:eq=u{n % USERS}&sort=-created"), 500),
     Row("page of two indexes", INDEXED, page(lambda n: f"status:eq={orders.STATUSES[n % 7]}&sort=-created"), 300),

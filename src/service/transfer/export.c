@@ -66,13 +66,14 @@ struct export {
   char count_from[COLLECTION_BYTES_MAX + 2]; /* collections from this name on are not counted yet */
 };
 
+static bool has_line_break(struct slice text) {
+  return memchr(text.at, '\n', text.n) != NULL || memchr(text.at, '\r', text.n) != NULL;
+}
+
 static void begin_document(struct export *e, const struct store_record *record) {
   e->record = record;
   e->offset = 0;
-  e->as_text = false;
-  if (!e->is_backup || record == NULL) return;
-  const struct slice body = store_record_body(record);
-  e->as_text = memchr(body.at, '\n', body.n) != NULL || memchr(body.at, '\r', body.n) != NULL;
+  e->as_text = e->is_backup && record != NULL && has_line_break(store_record_body(record));
 }
 
 /* Returns the document behind e->record, or the first one, in the order of all documents of the store. Passes
@@ -138,8 +139,9 @@ static void append_some(struct export *e, size_t room, struct bytes *out) {
   } else if (e->is_backup) {
     bytes_append(out, at, n); /* begin_document() has found no line break */
   } else {
+    /* The original is searched first, because reading the copy must wait until it is written. */
     bytes_append(out, at, n);
-    replace_line_breaks(out->data + out->n - n, n);
+    if (has_line_break((struct slice){at, n})) replace_line_breaks(out->data + out->n - n, n);
   }
   e->offset += n;
   if (e->offset < body.n) return;
@@ -282,6 +284,9 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
     if (e->grant->collections.n > 0 && !count_step(e, budget)) return API_WORKING;
     append_head(e, &text);
   }
+
+  /* A walk spends the budget for its search itself. */
+  const size_t search_units = e->has_serial_order ? 0 : NEXT_DOCUMENT_UNITS + e->grant->collections.n;
   const uint64_t left_before = e->left;
   while (!is_exhausted(e) && *budget > 0 && out->n + text.n < API_STREAM_BYTES) {
     if (e->record == NULL && e->has_serial_order) {
@@ -305,7 +310,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
       append_token(e, &text);
     else
       append_some(e, API_STREAM_BYTES - out->n - text.n, &text);
-    budget_spend(budget, NEXT_DOCUMENT_UNITS + e->grant->collections.n + text.n - before);
+    budget_spend(budget, search_units + text.n - before);
   }
   x->call->usage.examined += left_before - e->left;
   x->call->usage.returned += left_before - e->left;

@@ -7,7 +7,7 @@
 #include <assert.h>
 
 enum {
-  STEP_UNITS = 24,    /* cost of a look at the next id */
+  STEP_UNITS = 96,    /* cost of a look at an id, which often misses the processor's cache */
   SEARCH_UNITS = 256, /* cost of a search for an id */
 };
 
@@ -23,13 +23,16 @@ static void move_to(struct serial_walk *walk, uint64_t rank, size_t *budget) {
   budget_spend(budget, SEARCH_UNITS);
 }
 
-static void advance(struct serial_walk *walk, size_t n, size_t *budget) {
-  assert(n <= walk->run_n);
+static void advance(struct serial_walk *walk, uint64_t n, size_t *budget) {
+  assert(n <= walk->end - walk->at);
+  budget_spend(budget, STEP_UNITS);
+  if (n >= walk->run_n) {
+    move_to(walk, walk->at + n, budget);
+    return;
+  }
   walk->at += n;
   walk->run += n;
-  walk->run_n -= n;
-  if (walk->run_n == 0) move_to(walk, walk->at, budget);
-  budget_spend(budget, STEP_UNITS);
+  walk->run_n -= (size_t)n;
 }
 
 static void begin_pass(struct serial_walk *walk, size_t digits, size_t *budget) {
@@ -48,17 +51,43 @@ void serial_walk_open(struct serial_walk *walk, const struct store_view *view, s
   begin_pass(walk, 1, &budget);
 }
 
-static bool has_prefix(const struct store_record *record, struct slice prefix) {
-  return record->id_bytes >= prefix.n && memcmp(store_record_id(record).at, prefix.at, prefix.n) == 0;
+/* Returns true if the collection has a document this far behind the next one, and its id has the prefix. */
+static bool has_prefix_at(const struct serial_walk *walk, uint64_t distance, struct slice prefix,
+                          size_t *budget) {
+  if (distance >= walk->end - walk->at) return false;
+  struct store_record *const *record = walk->run;
+  if (distance < walk->run_n) {
+    record += distance;
+  } else {
+    record_tree_run_at(walk->documents, walk->at + distance, &record);
+    budget_spend(budget, SEARCH_UNITS);
+  }
+
+  budget_spend(budget, STEP_UNITS);
+  const struct slice id = store_record_id(*record);
+  return id.n >= prefix.n && memcmp(id.at, prefix.at, prefix.n) == 0;
 }
 
-/* Jumps over the run's ids that begin with `prefix`, as the next one does. */
+/* Jumps over the ids that begin with `prefix`, as the next one does. Each look at an id misses the
+ * processor's cache, so it takes as few as it can. */
 static void skip_prefix(struct serial_walk *walk, struct slice prefix, size_t *budget) {
-  const bool skips_all = has_prefix(walk->run[walk->run_n - 1], prefix);
-  const size_t n =
-      skips_all ? walk->run_n : FIRST_WHERE(i, 1, walk->run_n, !has_prefix(walk->run[i], prefix));
-  budget_spend(budget, SEARCH_UNITS);
-  advance(walk, n, budget);
+  /* Serial ids have few gaps, so most jumps are as long as the last one. */
+  const bool is_as_long = walk->last_jump > 0 && has_prefix_at(walk, walk->last_jump - 1, prefix, budget) &&
+                          !has_prefix_at(walk, walk->last_jump, prefix, budget);
+  if (!is_as_long) {
+    uint64_t beyond = 1;
+    while (has_prefix_at(walk, beyond, prefix, budget)) beyond *= 2;
+    walk->last_jump = FIRST_WHERE(i, beyond / 2 + 1, beyond, !has_prefix_at(walk, i, prefix, budget));
+  }
+  advance(walk, walk->last_jump, budget);
+}
+
+/* The order of text differs from the order in memory, so the processor cannot guess what comes next. */
+static void prefetch_ahead(const struct serial_walk *walk) {
+  enum { AHEAD = 12, CACHE_LINE_BYTES = 64 };
+  if (walk->run_n <= AHEAD) return;
+  __builtin_prefetch(walk->run[AHEAD]);
+  __builtin_prefetch((const char *)walk->run[AHEAD] + CACHE_LINE_BYTES);
 }
 
 const struct store_record *serial_walk_next(struct serial_walk *walk, size_t *budget) {
@@ -79,6 +108,7 @@ const struct store_record *serial_walk_next(struct serial_walk *walk, size_t *bu
       continue;
     }
 
+    prefetch_ahead(walk);
     advance(walk, 1, budget);
     const bool is_taken = walk->digits > 0 ? id.n == walk->digits && serial_order_id_is_number(record, budget)
                                            : !serial_order_id_is_number(record, budget);

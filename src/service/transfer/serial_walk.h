@@ -16,6 +16,7 @@ struct serial_walk {
   uint64_t left;                       /* number of documents that are still to come; 0: the walk has ended */
   size_t digits;                       /* of the numbers that this pass takes; 0: it takes the other ids */
   bool has_longer_ids;                 /* this pass has jumped over ids that may be numbers */
+  uint64_t last_jump;                  /* number of ids that the last jump has passed; 0: there was none */
   struct store_record *const *run;     /* the next documents of the pass; the view's */
   size_t run_n;
 };
