@@ -14,6 +14,7 @@
 
 enum { PATH_BYTES_MAX = 4000 }; /* one more id still fits into the 8 KiB that proxies take */
 
+/* Does nothing if the copy is gone already. */
 static void remove_copy(struct import_batch *batch, size_t position, struct slice field) {
   assert(position < batch->n); /* the positions are collected anew for each batch */
   struct import_span *text = &batch->items[position].text;
@@ -116,11 +117,12 @@ static bool look_up(struct merged_ids *ids, struct import_target *target, struct
       .method = "GET", .url = bytes_text(&lookup->path), .timeout_ms = RETRY_ATTEMPT_MS, .stream = &export};
   const bool is_answered = import_request(target, call);
 
-  /* import_request() has retried all failures but a refusal. The batch could not be stored either, so the
-   * import ends with the client's error. */
+  /* import_request() has retried every failure but a refusal. After such a failure the batch could not be
+   * stored either, so the import ends with the client's error. A refusal is handled below. */
   const bool is_refused = !is_answered && target->client->reply.status / 100 == 4;
   if (!is_answered && !is_refused) return false;
 
+  /* Only a success has a list. An empty refusal would read as "no document exists". */
   if (is_answered) {
     const bool is_list = remove_copies_of_listed(target, batch, lookup, field);
     if (is_list) return true;
