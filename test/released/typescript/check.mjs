@@ -2,8 +2,9 @@
 //
 //     node check.mjs NEW RELEASE...     each is a commit, or the folder of a source tree
 //
-// Method: uses.mjs instantiates, calls, wraps, stubs and overrides every export of the release's packed package. The uses
-// that compile with the release, under the options of `tsc --init`, must compile with NEW. It needs `npm ci` in test/clients.
+// Method: uses.mjs instantiates, calls, wraps, stubs and overrides every export of the release's packed package, and
+// shapes.mjs adds uses with many types of documents. The uses that compile with the release, under the options of
+// `tsc --init`, must compile with NEW. It needs `npm ci` in test/clients.
 // Once they all do, tsc also reports each exported result whose type it cannot name.
 //
 // A later release may add:
@@ -20,12 +21,13 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { compile, initProject } from '../../clients/lib/typescript.js';
+import { LimitError, compile, initProject } from '../../clients/lib/typescript.js';
 import { Declarations } from './declarations.mjs';
+import { generateShapeUses } from './shapes.mjs';
 import { SAMPLES, generateUses } from './uses.mjs';
 
-// Here the two releases contradict each other, so these uses of a release are left out.
-const CONTRADICTIONS = {
+// These uses of a release are left out, mostly since a later release contradicts them.
+const LEFT_OUT = {
   '0.6.0': [
     // Since 0.7.0, Expand also holds collections with a model.
     /^Expand: read/,
@@ -40,8 +42,8 @@ const CONTRADICTIONS = {
     /^Transaction\.(add|put): stub const/,
   ],
 };
-const isContradicted = (version, { subject, kind, code }) =>
-  CONTRADICTIONS[version]?.some((pattern) => pattern.test(`${subject}: ${kind} ${code}`));
+const isLeftOut = (version, { subject, kind, code }) =>
+  LEFT_OUT[version]?.some((pattern) => pattern.test(`${subject}: ${kind} ${code}`));
 
 const [newTree, ...releases] = process.argv.slice(2);
 if (!releases.length) {
@@ -74,6 +76,23 @@ function failuresOf(project, preamble, uses) {
   }));
 }
 
+/** Like failuresOf, but a use also fails if it takes tsc to a limit. The search ends at the first such use. */
+function failuresWithinLimits(project, preamble, uses) {
+  try {
+    return failuresOf(project, preamble, uses);
+  } catch (error) {
+    if (!(error instanceof LimitError)) throw error;
+    if (uses.length === 1) return new Map([[uses[0], error.message]]);
+    console.log(`${error.message} Trying each half of ${uses.length} uses.`);
+    const middle = Math.floor(uses.length / 2);
+    for (const half of [uses.slice(0, middle), uses.slice(middle)]) {
+      const failures = failuresWithinLimits(project, preamble, half);
+      if (failures.size) return failures;
+    }
+    throw error; // No single use causes it, so the limit is too low.
+  }
+}
+
 /** Returns the uses that compile with the release itself. */
 function validUses(project, preamble, uses) {
   // After a syntax error, tsc checks no types. This wrong use proves that it has.
@@ -92,9 +111,9 @@ for (const release of releases) {
   const project = projectWith(release);
   const declarations = new Declarations(join(project, 'node_modules/coracle'));
   const preamble = [...SAMPLES, ...declarations.preamble()];
-  const generated = generateUses(declarations).filter((use) => !isContradicted(declarations.version, use));
+  const generated = [...generateUses(declarations), ...generateShapeUses()].filter((use) => !isLeftOut(declarations.version, use));
   const uses = validUses(project, preamble, generated);
-  const failures = failuresOf(newProject, preamble, uses);
+  const failures = failuresWithinLimits(newProject, preamble, uses);
   // One example of each kind of use is enough.
   const examples = new Map([...failures].reverse().map(([use, error]) => [`${use.subject}: ${use.kind}`, [use.code, error]]));
   for (const [title, [code, error]] of examples) console.log(`BROKEN ${title}\n  ${code}\n  ${error}\n`);

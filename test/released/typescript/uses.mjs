@@ -24,6 +24,7 @@ const ARGUMENTS = [
 
 const angled = (list) => (list.length ? `<${list.join(', ')}>` : '');
 const namesOf = (nodes) => nodes.map((node) => node.name.text);
+const argumentsOf = (parameters) => parameters.map((each) => (each.dotDotDotToken ? '...' : '') + each.name.text);
 const typeParametersOf = (node) => [...(node?.typeParameters ?? [])];
 const typeOf = (node) => node.name.text + angled(namesOf(typeParametersOf(node)));
 const isMethod = (node) => ts.isMethodSignature(node) || ts.isMethodDeclaration(node);
@@ -141,14 +142,14 @@ class Generator {
 
     for (const given of [node.parameters, node.parameters.filter((each) => !each.questionToken)]) {
       const parameters = [...self, ...given.map(this.text)].join(', ');
-      const values = namesOf(given).join(', ');
+      const values = argumentsOf(given).join(', ');
       for (const call of typeArguments.map((types) => `${callee}${types}(${values})`)) {
         add('call', `function use(${parameters}): ${result} { const got = ${call}; return got; }`);
         this.add(subject, 'wrap', `function wrap${declared}(${parameters}): ${result} { return ${call}; }`);
       }
     }
     const parameters = [...self, ...node.parameters.map(this.text)].join(', ');
-    const call = `${callee}(${namesOf(node.parameters).join(', ')})`;
+    const call = `${callee}(${argumentsOf(node.parameters).join(', ')})`;
     add('export the result', `export const use = (${parameters}) => ${call};`);
     for (const types of node.type ? typeArguments : []) {
       const method = `typeof ${callee}${types}`;
@@ -158,7 +159,7 @@ class Generator {
 
     for (const [index, parameter] of node.parameters.entries()) {
       const useWith = (value) => {
-        const values = namesOf(node.parameters).map((name, at) => (at === index ? value : name));
+        const values = argumentsOf(node.parameters).map((name, at) => (at === index ? value : name));
         return `function use(${parameters}): ${result} { const got = ${callee}(${values.join(', ')}); return got; }`;
       };
       // An argument of the type `any` may choose a new overload.
@@ -174,7 +175,7 @@ class Generator {
     const [name, type, outer] = [node.name.text, typeOf(owner), typeParametersOf(owner)];
     const add = (kind, code) => this.addWithSamples(subject, kind, outer, code);
     const stub = `const stub: Pick<${type}, '${name}'>`;
-    const values = namesOf(node.parameters).join(', ');
+    const values = argumentsOf(node.parameters).join(', ');
     for (const overloads of [[node], owner.members.filter((each) => each.name?.text === name)]) {
       const methods = overloads.map((each) => `${name}${this.signature(each)};`).join(' ');
       add('stub', `${stub} = some<{ ${methods} }>();`);
