@@ -11,6 +11,7 @@ import sys
 import tempfile
 import time
 from collections import Counter
+from collections.abc import Iterator
 from pathlib import Path
 from textwrap import indent
 
@@ -85,7 +86,7 @@ class Comparison:
         if self.is_verbose:
             print(f"{step}\n  => {new}\n")
 
-        complaints = []
+        complaints = list(faults_of_pair(step, sides[-1], new))
         for position, (side, old) in enumerate(zip(sides, olds)):
             released = [part for later in olds[position + 1:] for part in parts_that_differ(step, old, later)]
             parts = list(parts_that_differ(step, old, new))
@@ -104,13 +105,32 @@ class Comparison:
             backup = sides[0].backup
             for side in sides:
                 side.restore(backup)
+            level_counters(sides)
 
     def report(self, program: Program, story: list[Step], step: Step, complaints: list[str]) -> None:
         self.failures_n += 1
         print(f"FAILED {program.name}, schema: {program.schema}, at {ACCESS[program.access]}")
         stands_alone = step is story[0] or program.name in CATALOGUES
-        shown = f"{step}" if stands_alone else f"{story[0]}\n...\n{step}"
+        beginning = next((each for each in story if each.pair), story[0])
+        shown = f"{step}" if stands_alone or step is beginning else f"{beginning}\n...\n{step}"
         print(indent(shown, "  | "), indent("\n".join(complaints), "  "), "", sep="\n", flush=True)
+
+
+def level_counters(sides: list[Side]) -> None:
+    """A restore lowers no counter of serial ids. So the sides that are behind skip the ids that another has used."""
+    for table, counter in sorted({each for side in sides for each in side.counters().items()}):
+        for side in sides:
+            if side.counters().get(table, counter) < counter:
+                side.skip_ids(table, counter)
+
+
+def faults_of_pair(step: Step, side: Side, outcome: Outcome) -> Iterator[str]:
+    """allowed.py judges each call alone. So it may excuse a change of one call that the other has not followed."""
+    if step.pair not in ("reread", "write") or outcome.status != "ok" or side.read_ids is None:
+        return
+    taken = outcome.written_ids() if step.pair == "write" else outcome.read_ids()
+    if sorted(taken) != sorted(side.read_ids):
+        yield f"pair\n  read before: {sorted(side.read_ids)}\n  taken now:   {sorted(taken)}"
 
 
 def names_of(kind: str, seed: int = 1, scale: float = 1) -> list[str]:

@@ -1,4 +1,4 @@
-"""Fails if CI's programs never use something that the last release offers: a route or parameter of its openapi.json, a
+"""Fails if the programs never use something that the last release offers: a route or parameter of its openapi.json, a
 command or option of its help, or a call or option of its Python client.
 
     completeness.py SOURCE PROGRAM"""
@@ -24,6 +24,7 @@ LEFT_OUT = {
     r"coracle (serve|setup|demo|doctor|inspect|recover)": "These work on a host, and have tests in cluster/.",
     r"coracle \w+ --(ca|secret-file|token-file|help|replay-mib|wait-ms)$": "These do not change a result.",
     r"coracle (status --watch|top --seconds|forget --yes)": "The outcome depends on timing.",
+    r"coracle status --check": "The outcome depends on the machine, for example on the room on its disk.",
 }
 
 

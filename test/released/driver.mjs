@@ -3,12 +3,19 @@
 import { createRequire } from 'node:module';
 import { createInterface } from 'node:readline';
 import { pathToFileURL } from 'node:url';
+import { inspect, isDeepStrictEqual } from 'node:util';
 import { runInThisContext } from 'node:vm';
 
 const coracle = await import(pathToFileURL(`${process.argv[2]}/sdk/js/coracle.js`));
 const { z } = createRequire(new URL('../clients/', import.meta.url))('zod');
-Object.assign(globalThis, coracle, { z });
+const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+Object.assign(globalThis, coracle, { z, inspect, isDeepStrictEqual, meanwhile });
 console.warn = () => {};
+
+async function meanwhile() {
+  console.log(JSON.stringify('meanwhile'));
+  await lines.next();
+}
 
 /** Makes JSON show the types too. */
 function describe(name, value) {
@@ -21,7 +28,7 @@ function describe(name, value) {
 
 const say = (status, result, message) => console.log(JSON.stringify([status, JSON.stringify(result, describe), message]));
 
-for await (const line of createInterface({ input: process.stdin })) {
+for await (const line of lines) {
   const [source, node, token] = JSON.parse(line);
   const step = runInThisContext(`async (node, token) => {
     let db, result;

@@ -1,8 +1,11 @@
 """Runs steps with the Python client that PYTHONPATH names. It reads a step from each line, and prints its status, the
-variable `result`, and the message of an error. All steps share one module."""
+variable `result`, and the message of an error. All steps share one module.
+
+A step may call `meanwhile()` once. That prints its name, and waits for a line."""
 
 import ast
 import asyncio
+import contextlib
 import dataclasses
 import inspect
 import json
@@ -17,7 +20,7 @@ import coracle
 import pydantic
 
 IMPORTS = """
-import asyncio, coracle, dataclasses, enum, pydantic
+import asyncio, copy, coracle, dataclasses, enum, json, pickle, pydantic
 from coracle import *
 from coracle import merge_patch, set_to
 from datetime import date, datetime, time, timedelta
@@ -49,6 +52,22 @@ def with_revision(pair: tuple[Any, int] | None) -> Any:
     return pair and {"class": type(pair).__name__, "document": pair[0], "revision": pair[1]}
 
 
+def meanwhile() -> None:
+    print(json.dumps("meanwhile"), flush=True)
+    sys.stdin.readline()
+
+
+def fields_of(instance: Any) -> dict[str, Any]:
+    """Returns the fields that are set. A partly read instance lacks some."""
+    if hasattr(instance, "__dict__"):
+        return {name: each for name, each in vars(instance).items() if name != "_sa_instance_state"}  # SQLAlchemy's own
+    fields = {}
+    for field in dataclasses.fields(instance):
+        with contextlib.suppress(AttributeError):
+            fields[field.name] = object.__getattribute__(instance, field.name)
+    return fields
+
+
 def describe(value: Any) -> Any:
     """Returns JSON that also shows the types."""
     if isinstance(value, dict):
@@ -59,8 +78,7 @@ def describe(value: Any) -> Any:
         fields = value._asdict() if hasattr(value, "_asdict") else dict(enumerate(value))
         return {"class": type(value).__name__, **describe(fields)}
     if dataclasses.is_dataclass(value) or isinstance(value, pydantic.BaseModel):
-        fields = {name: each for name, each in vars(value).items() if name != "_sa_instance_state"}  # SQLAlchemy's own
-        return {"class": type(value).__name__, **describe(fields)}
+        return {"class": type(value).__name__, **describe(fields_of(value))}
     if isinstance(value, datetime):
         return f"datetime {value.isoformat(timespec='microseconds')}"
     return value if value is None or type(value) in (str, int, float, bool) else repr(value)
@@ -71,9 +89,10 @@ def main() -> None:
     module = sys.modules["program"] = ModuleType("program")
     names = vars(module)
     exec(IMPORTS, names)
+    names.update(validator=validator, with_revision=with_revision, meanwhile=meanwhile)
     for line in sys.stdin:
         source, node, token = json.loads(line)
-        names.update(node=node, token=token, result=None, validator=validator, with_revision=with_revision)
+        names.update(node=node, token=token, result=None)
         code = compile(source, "step", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
         try:
             if inspect.iscoroutine(running := eval(code, names)):

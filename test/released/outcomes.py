@@ -1,5 +1,6 @@
 """What a step has done, without the values that differ in each run, and how two outcomes differ."""
 
+import csv
 import json
 import re
 import time
@@ -12,6 +13,7 @@ from typing import Any
 ABSENT = "<absent>"
 PROSE = re.compile(r"/(detail|warnings?|hint|label|columns/\d+/note)$")  # Text for people may be reworded.
 DAY_S = 86400
+BYTE_ORDER_MARK = "\ufeff"  # begins each CSV export
 GENERATED_ID = re.compile(r"\b0[0-9A-HJKMNP-TV-Z]{25}\b")
 TIME = re.compile(r"(20(?:2[6-9]|[3-9]\d)-\d\d-\d\d)[T ]\d\d:\d\d:\d\d(?:\.\d+)?")  # generated data is older
 DUE = re.compile(r'(?<="due":) ?(\d{13})\b')
@@ -41,6 +43,23 @@ class Outcome:
     stored: dict[str, str] = field(default_factory=dict)  # the lines of a backup that the step has changed
     routes: set[str] = field(default_factory=set)
     message: str = ""  # only shown
+
+    def documents(self) -> list[dict[str, Any]]:
+        """Returns what a read has returned as JSON, NDJSON or CSV."""
+        text = next(self.returned[part] for part in ("body", "stdout", "result") if part in self.returned)
+        if text.startswith(BYTE_ORDER_MARK):
+            return list(csv.DictReader(text.removeprefix(BYTE_ORDER_MARK).splitlines()))
+        if text.startswith("["):
+            return json.loads(text)
+        lines = [json.loads(line) for line in text.splitlines()]
+        is_from_reads = len(lines) == 1 and "results" in lines[0]
+        return lines[0]["results"][0]["documents"] if is_from_reads else lines
+
+    def read_ids(self) -> list[str]:
+        return [str(each["id"]) for each in self.documents()]
+
+    def written_ids(self) -> list[str]:
+        return [key.partition("/")[2] for key in self.stored]
 
 
 def days_until(milliseconds: re.Match[str]) -> str:

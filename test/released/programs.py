@@ -6,6 +6,7 @@ Values that differ from node to node are placeholders, which each side fills in 
     @revision(items/a)   the revision of that document
     @start, @latest      the node's revision when the story began, and now
     @down                an address that refuses connections
+    @last                the id of the last row that the story has read for its pair
     @next, @etag, ...    what an earlier step of the story has printed; see REMEMBERED in sides.py"""
 
 import json
@@ -13,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 from urllib.parse import quote, urlencode
 
-Language = Literal["http", "shell", "python", "javascript"]
+Language = Literal["http", "shell", "python", "javascript", "node"]
 
 
 @dataclass
@@ -28,14 +29,22 @@ class Step:
     is_mistake: bool = False  # users rely on its refusal
     is_reset: bool = False  # need not be repeated until another step has stored something
     polled_paths: tuple[str, ...] = ()  # It depends on timing whether the step reads these.
+    # A story's steps with "read" return some rows. Its step with "reread" or "write" must take just those, each once.
+    pair: Literal["read", "reread", "write"] | None = None
+    meanwhile: list["Step"] = field(default_factory=list)  # what happens while a client waits in `meanwhile()`
 
     def __str__(self) -> str:
         headers = [f"{name}: {value}" for name, value in self.headers.items()]
         contents = [f"{name}: {data[:900]!r}" for name, data in {"body": self.body, **self.files}.items() if data]
-        return "\n".join([self.text[:1500], *headers, *contents])
+        events = [f"meanwhile: {each}" for each in self.meanwhile]
+        return "\n".join([self.text[:1500], *headers, *contents, *events])
 
 
 Story = list[Step]
+
+# These happen to a program's only node, and only as a part of `meanwhile`.
+SNAPSHOT = Step("node", "take a snapshot")
+RESTART = Step("node", "restart")
 
 
 @dataclass
@@ -54,6 +63,7 @@ ACCESS = {
     "narrow": "a proxy that answers with a start page where the oldest release needs no route",
     "lossy": "a proxy that loses the response to each call's first write",
     "follower": "a follower of three nodes",
+    "balanced": "a balancer that sends each request to the next of three nodes",
 }
 
 

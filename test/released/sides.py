@@ -1,23 +1,26 @@
 """A side is one version at work: its nodes, its commands and both its clients. It runs steps."""
 
+import contextlib
 import json
 import os
 import re
 import select
 import shutil
 import socket
+import sqlite3
 import subprocess
 import sys
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 from urllib.parse import quote, urlsplit
 
-from client import DEADLINE_S, LOOPBACK
+from client import DEADLINE_S, LOOPBACK, wait_until
 from cluster import Cluster
 from outcomes import GENERATED_ID, Outcome, mask, round_times_to_live, times_in
 from process import clean_environment, die_with_parent
-from programs import Program, Step, request
-from traffic import Connections, Message, Proxy
+from programs import RESTART, SNAPSHOT, Program, Step, request
+from traffic import Balancer, Connections, Message, Proxy
 
 HERE = Path(__file__).resolve().parent
 NDJSON = "application/x-ndjson"
@@ -31,7 +34,8 @@ REMEMBERED = {
     "token": re.compile(r"(cor_[\w-]+)"),
     "undo": re.compile(r'"undo":"(coracle undo [^"]+)'),
 }
-PLACEHOLDER = re.compile(rf"@(start|{'|'.join(REMEMBERED)})\b")
+PLACEHOLDER = re.compile(rf"@(start|last|{'|'.join(REMEMBERED)})\b")
+COUNTER_LINE = re.compile(r'^\{"collection":"([^"]+)","counter":(\d+)', re.M)
 DOCUMENT_LINE = re.compile(r'\{"collection":"([^"]+)",.*?"(?:document|text)":.*?"id\\?": ?\\?"?([^",}\\]*)')
 
 
@@ -52,9 +56,12 @@ class Side:
         self.admin_token = self.token = ""
         (self.folder / "files").mkdir(parents=True)
         (self.folder / "coracle").symlink_to(self.binary)
-        needs_history = any("$DATA" in step.text for story in program.stories for step in story)
-        options = ["--cors-origin=http://shop.test", "--storage=" + ("disk" if needs_history else "memory")]
-        self.cluster = Cluster(self.folder, 3 if program.access == "follower" else 1, options)
+        needs_disk = any("$DATA" in step.text or step.meanwhile for story in program.stories for step in story)
+        options = ["--cors-origin=http://shop.test", "--storage=" + ("disk" if needs_disk else "memory")]
+        self.is_balanced = program.access == "balanced"
+        if self.is_balanced:
+            options.append("--follower-writes=forward")  # A redirect would lead a client past the balancer.
+        self.cluster = Cluster(self.folder, 3 if program.access in ("follower", "balanced") else 1, options)
         for node in self.cluster.nodes:
             node.binary = str(self.binary)
         self.cluster.nodes[0].start()
@@ -68,8 +75,7 @@ class Side:
         if followers:
             self.cluster.wait_formed()
         self.node = self.cluster.nodes[-1]
-        self.proxy.node = self.to_node = Connections(self.node.port)
-        self.to_leader = Connections(self.leader.port)
+        self.connect()
         if any(self.send(step).status >= 300 for step in program.setup):
             return False
         if program.access in ("token", "reader"):
@@ -81,6 +87,21 @@ class Side:
             self.manage(request("PUT", "/v1/tokens/anyone", body={"may": "nothing"}))
         self.read_state()
         return True
+
+    def connect(self) -> None:
+        self.proxy.node = Balancer([node.port for node in (self.cluster.nodes if self.is_balanced else [self.node])])
+        self.to_leader = Connections(self.leader.port)
+
+    def take_snapshot(self) -> None:
+        """`forget` is the only request that causes one at once."""
+        self.manage(request("POST", "/v1/cluster/forget"))
+        view = request("GET", "/v1/cluster")
+        wait_until(f"{self.name} has a snapshot", lambda: json.loads(self.manage(view))["forget"]["done"])
+
+    def restart(self) -> None:
+        self.node.stop()
+        self.node.start().wait_ready()
+        self.connect()
 
     def stop(self) -> None:
         for node in self.cluster.nodes:
@@ -121,10 +142,19 @@ class Side:
         self.read_state()
         self.remembered = {}
 
+    def counters(self) -> dict[str, int]:
+        return {table: int(counter) for table, counter in COUNTER_LINE.findall(self.backup)}
+
+    def skip_ids(self, table: str, last: int) -> None:
+        self.manage(request("POST", f"{table}/ids/next", {"count": 0, "after": last}))
+        self.read_state()
+
     # ---- Steps
 
     def begin_story(self) -> None:
         self.remembered = {"start": str(self.revision)}
+        self.steps_n = 0
+        self.read_ids: list[str] | None = []  # for the story's pair; None after a read has failed
         shutil.rmtree(self.folder / "files")
         (self.folder / "files").mkdir()
 
@@ -143,16 +173,22 @@ class Side:
     def run(self, step: Step) -> Outcome:
         headers = {name: self.fill(value) for name, value in step.headers.items()}
         body = self.fill(step.body.decode(errors="surrogateescape")).encode(errors="surrogateescape")
+        follows_link = "@next" in step.text
         step = replace(step, text=self.fill(step.text), headers=headers, body=body)
+        if follows_link:
+            del self.remembered["next"]  # The last page has no link to replace it.
         lines, revision = self.lines, self.revision
         self.earlier_times |= times_in(self.backup.partition("\n")[2])
         self.proxy.routes, self.proxy.has_written = set(), False
         self.proxy.polled_paths = {"/livez", *step.polled_paths}  # A client probes a slow node.
+        self.steps_n += 1
+        self.proxy.node.turn = self.steps_n  # A step begins at the same node on all sides.
 
         outcome = {"http": self.run_request, "shell": self.run_command}.get(step.language, self.run_call)(step)
 
         outcome.routes = set(self.proxy.routes)
-        if self.proxy.has_written or step.language in ("http", "shell") and not step.text.startswith("GET "):
+        may_write_directly = step.language in ("http", "shell") and not step.text.startswith("GET ")
+        if self.proxy.has_written or may_write_directly or step.meanwhile:
             self.read_state()
         # A node also takes revisions by itself, when it logs its clock.
         written = range(revision + 1, self.revision + 1) if lines != self.lines else range(0)
@@ -163,13 +199,22 @@ class Side:
         self.has_new_ids = any(GENERATED_ID.search(key_of(line)) for line in self.lines - lines)
         for number, line in enumerate(sorted(mask(each, self.earlier_times, written) for each in self.lines - lines)):
             outcome.stored[key_of(line).replace("<id>", f"<id {number}>")] = line
+        if step.pair == "read":
+            self.note_rows(outcome)
         return outcome
+
+    def note_rows(self, outcome: Outcome) -> None:
+        if outcome.status != "ok":
+            self.read_ids = None
+        elif self.read_ids is not None and (ids := outcome.read_ids()):
+            self.read_ids += ids
+            self.remembered["last"] = ids[-1]
 
     def send(self, step: Step, token: str = "") -> Message:
         """Follows a redirect, as `curl -L` does."""
         headers = ({"Authorization": f"Bearer {token}"} if token else {}) | step.headers
         message = Message([*step.text.split(), "HTTP/1.1"], headers, step.body)
-        response = self.to_node.exchange(message)
+        response = self.proxy.node.exchange(message)
         if response.status == 307:
             location = response.headers["location"]
             assert urlsplit(location).port == self.leader.port, f"{self.name} redirects to {location}"
@@ -202,7 +247,7 @@ class Side:
         returned = {"stdout": done.stdout.decode(errors="replace").replace(str(self.folder), "<folder>")}
         for file in files.iterdir():
             if file.is_file() and file.read_bytes() != step.files.get(file.name):
-                returned[file.name] = file.read_bytes().decode(errors="replace")
+                returned[file.name] = text_of(file)
         status = f"exit {done.returncode}" if done.returncode else "ok"
         return Outcome(status, returned, message=done.stderr.decode(errors="replace"))
 
@@ -215,14 +260,41 @@ class Side:
                 [*command, self.source], env=clean_environment(self.folder) | variables,
                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8", preexec_fn=die_with_parent,
             )
-        driver = self.drivers[step.language]
-        print(json.dumps([step.text, self.proxy.address, self.token or None]), file=driver.stdin, flush=True)
+        answer = self.ask_driver(step.language, [step.text, self.proxy.address, self.token or None])
+        if answer == "meanwhile":
+            try:
+                for event in step.meanwhile:
+                    self.run_event(event)
+            finally:
+                answer = self.ask_driver(step.language, "continue")  # Even after a failure, it must end its step.
+        status, result, message = answer
+        return Outcome(status, {"result": result}, message=message)
+
+    def ask_driver(self, language: str, question: Any) -> Any:
+        driver = self.drivers[language]
+        print(json.dumps(question), file=driver.stdin, flush=True)
         has_answer = select.select([driver.stdout], [], [], DEADLINE_S)[0]
         if not has_answer or not (line := driver.stdout.readline()):
-            self.drivers.pop(step.language).kill()
+            self.drivers.pop(language).kill()
             raise TimeoutError(f"the client of {self.name} hangs or has exited")
-        status, result, message = json.loads(line)
-        return Outcome(status, {"result": result}, message=message)
+        return json.loads(line)
+
+    def run_event(self, event: Step) -> None:
+        if event == SNAPSHOT:
+            self.take_snapshot()
+        elif event == RESTART:
+            self.restart()
+        else:
+            self.manage(event)
+
+
+def text_of(file: Path) -> str:
+    """Returns a SQLite database as SQL, in which times can be masked."""
+    data = file.read_bytes()
+    if not data.startswith(b"SQLite format 3"):
+        return data.decode(errors="replace")
+    with contextlib.closing(sqlite3.connect(file)) as database:
+        return "\n".join(database.iterdump())
 
 
 def key_of(line: str) -> str:

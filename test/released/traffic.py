@@ -89,6 +89,18 @@ class Connections:
         return response
 
 
+class Balancer:
+    """Sends each request to the next node."""
+
+    def __init__(self, ports: list[int]) -> None:
+        self.nodes = [Connections(port) for port in ports]
+        self.turn = 0
+
+    def exchange(self, request: Message) -> Message:
+        self.turn += 1
+        return self.nodes[self.turn % len(self.nodes)].exchange(request)
+
+
 def path_of(target: str) -> str:
     """Returns the path as openapi.json writes it."""
     path = re.sub(r"^/v1/collections/[^/]+", "/v1/collections/{collection}", target.partition("?")[0])
@@ -122,7 +134,7 @@ def needs_of(request: Message) -> set[str]:
 class Proxy(socketserver.ThreadingTCPServer):
     daemon_threads = True
     request_queue_size = 128
-    node: Connections
+    node: Balancer
 
     def __init__(self) -> None:
         super().__init__((LOOPBACK, 0), Forwarder)
