@@ -129,7 +129,7 @@ foreach(release bookworm trixie)
   set_tests_properties(clients_package_${release} PROPERTIES RESOURCE_LOCK debian)
 endforeach()
 
-# Generated programs, on this tree and on the last release. The entries with_oldest take all releases that compare.py knows.
+# Generated programs, on this tree and on the last release. The long entries take all releases that compare.py knows.
 releases_since(compared_releases 0.6.0)
 foreach(release ${compared_releases})
   list(APPEND compared_commits ${commit_${release}})
@@ -142,6 +142,9 @@ foreach(kind ${kinds} catalogues)
 endforeach()
 coracle_suite(released_with_oldest COMMAND ${compare} ${kinds})
 set_tests_properties(clients_released_with_oldest PROPERTIES FIXTURES_REQUIRED "${compared_releases}" COST 200 TIMEOUT 2400)
+coracle_suite(released_pairs_and_loops
+  COMMAND ${compare} pairs python_loops javascript_loops python_objects javascript_objects times)
+set_tests_properties(clients_released_pairs_and_loops PROPERTIES FIXTURES_REQUIRED "${compared_releases}" COST 200 TIMEOUT 2400)
 set(last_folder ${PROJECT_BINARY_DIR}/old-${commit_${last_release}})
 coracle_suite(released_completeness MEDIUM OLD ${last_release}
   COMMAND ${CORACLE_PYTHON} ../released/completeness.py ${last_folder}/source ${last_folder}/build/coracle)

@@ -1,13 +1,15 @@
 """Decides which differences break the promise. ALLOWED lists the others, each with its reason."""
 
-import csv
 import json
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from datetime import datetime, timedelta
 from typing import Any, NamedTuple
 
 from generators.files import KEYS
+from generators.objects import UNREAD
+from generators.time_columns import EPOCH, column_in
 from outcomes import ABSENT, Outcome, differences, fields_of
 from programs import Program, Step
 
@@ -46,6 +48,10 @@ def is_released(difference: Difference) -> bool:
 
 def new_route(pattern: str) -> Callable[[Difference], Any]:
     return lambda difference: re.fullmatch(pattern, difference.now)
+
+
+def says(pattern: str) -> Callable[[Difference], Any]:
+    return lambda difference: re.search(pattern, " ".join(difference.new.message.split()))
 
 
 def concerns_refused_rows(difference: Difference) -> bool:
@@ -91,15 +97,69 @@ def takes_lower_ids(difference: Difference) -> bool:
 
 def sorts_rows_by_number(difference: Difference) -> bool:
     """The columns stand in the order in which the rows first have them, so they may move too."""
-    texts = (each.returned["body"].removeprefix("\ufeff") for each in (difference.old, difference.new))
-    old, new = (list(csv.DictReader(text.splitlines())) for text in texts)
+    old, new = difference.old.documents(), difference.new.documents()
     return old != new == sorted(old, key=lambda row: int(row["id"]))
+
+
+def reads_part_by_number(difference: Difference) -> bool:
+    """Tells whether a part of a table was in the order of text, and is now in that of numbers. It may thus have other
+    rows; the story's pair checks which. Rows that both parts have must be equal."""
+    old, new = ({str(row["id"]): row for row in each.documents()} for each in (difference.old, difference.new))
+    is_reordered = list(old) != list(new) and list(old) == sorted(old) and list(new) == sorted(new, key=int)
+    has_same_rows = all(filled(old[id]) == filled(new[id]) for id in old.keys() & new.keys())
+    may_differ_in_length = "after=" in difference.step.text
+    return is_reordered and has_same_rows and (may_differ_in_length or len(old) == len(new))
+
+
+def filled(row: dict[str, Any]) -> dict[str, Any]:
+    """A row of CSV has an empty cell for each field that only other rows have."""
+    return {name: value for name, value in row.items() if value != ""}
+
+
+def reads_by_number(difference: Difference) -> bool:
+    is_part = difference.step.pair == "read"
+    return reads_part_by_number(difference) if is_part else sorts_rows_by_number(difference)
+
+
+def column_of_times(outcome: Outcome) -> dict[str, Any]:
+    """Returns the values that an import of time_columns.py has stored, by their rows."""
+    documents = {key: json.loads(line)["document"] for key, line in outcome.stored.items() if "/" in key}
+    return {key: each.get("seen", each.get("seen_at")) for key, each in documents.items()}
+
+
+def converts_column_with_january(difference: Difference) -> bool:
+    """Tells whether the numbers have become their times in the unit that the source meant, with one in January 1970."""
+    (unit, odd, _), millisecond = column_in(difference.step), timedelta(milliseconds=1)
+    old, new = column_of_times(difference.old), column_of_times(difference.new)
+    has_january = 0 < odd < timedelta(31) / unit
+    if not has_january or old.keys() != new.keys() or not all(isinstance(each, str) for each in new.values()):
+        return False
+    times = {key: datetime.fromisoformat(each.removesuffix("Z")) for key, each in new.items()}
+    return all(not isinstance(old[key], str) and abs(EPOCH + old[key] * unit - times[key]) < millisecond for key in old)
+
+
+def keeps_numbers_for_outlier(difference: Difference) -> bool:
+    """A value that lies among the column's others proves no second unit, so it is no reason to keep the numbers.
+    But these columns are short, so a second value within a month of 1970 is a reason."""
+    unit, odd, others = column_in(difference.step)
+    is_outlier = all(abs(each - odd) > timedelta(3600) / unit for each in others)
+    has_second = any(abs(each) < timedelta(31) / unit for each in others)
+    return (is_outlier or has_second) and bool(says("mix units|holds other data")(difference))
+
+
+def hid_rejected_line(difference: Difference) -> bool:
+    """Tells whether the restore stores what it did, and fails for a line that the node has rejected."""
+    old, new = difference.old, difference.new
+    return (old.status, new.status) == ("ok", "exit 1") and old.stored == new.stored and "rejected" in new.message
 
 
 DECIMAL_PATCH = r"model=Order.*patch.*(price|fee|rates|taxes|amount).*'\d+\.\d+'"  # as text, or as Decimal('…')
 QUERY = r"GET /v1/collections/\{collection\}"
 ID_FROM_FIELD = r"^(coracle import orders\S* --yes --id |POST \S*/orders\?id=)[Kk]ey"
 IMPORT = r"coracle import|text/csv|^POST .*x-ndjson|add_all|addAll"
+SERIAL_NDJSON = r"^GET \S*/(boats|trips)\b.*Accept: application/x-ndjson|^coracle export trips .*--format ndjson"
+LIMITED_WRITE = r"^(DELETE|PATCH) \S*/trips\?.*limit=\d|trips\.claim\(|\.(delete|patch)_?[aA]ll\(.*limit"
+NUMBER_OF_TWO_UNITS = "with (another unit|a day early in 1970|the first hour of 1970):|Julian days, with .*: -1"
 ALLOWED = [
     Allowed(
         "0.6.0", "Clients and imports ask for schemas, but work behind a proxy that hides them.",
@@ -211,7 +271,7 @@ ALLOWED = [
         "returned/headers/access-control-expose-headers/coracle-extended$", applies=is_addition,
     ),
     Allowed(
-        "0.6.0 0.7.0 0.8.0", "The number of documents that a search examines also varies between runs of one release.",
+        "0.6.0 0.7.0 0.8.0 0.9.0", "The number of documents that a search examines varies between runs of one release.",
         "returned/headers/server-timing$", "[?&]q=", differs_only_in_examined,
     ),
     Allowed(
@@ -318,12 +378,12 @@ ALLOWED = [
     ),
     Allowed(
         "0.8.0", "A limited write in a serial table took ids in the order of text, unlike the page with its filter.",
-        "stored/trips/|returned", r"^(DELETE|PATCH) \S*/trips\?.*limit=\d|trips\.(claim|delete_?[aA]ll)\(",
-        takes_lower_ids,
+        "stored/trips/|returned", LIMITED_WRITE, takes_lower_ids,
     ),
     Allowed(
         "0.8.0", "The CSV export of a serial table had its ids in the order of text.",
-        r"returned/body/\d+$", r"^GET \S*/(boats|trips).*text/csv", sorts_rows_by_number,
+        r"returned/(body|stdout)", r"^GET \S*/(boats|trips).*text/csv|^coracle export trips .*--format csv",
+        reads_by_number,
     ),
     Allowed(
         "0.8.0", "`expand` found no document for 5.0 or 1e1, unlike a join or a reference.",
@@ -374,6 +434,63 @@ ALLOWED = [
     Allowed(
         "0.6.0 0.7.0 0.8.0", "A browser may read those revisions.",
         "returned/headers/access-control-expose-headers/coracle-declarations$", applies=is_addition,
+    ),
+    Allowed(
+        "0.8.0", "A partly read instance had defaults for its unread fields, which could be stored over real values.",
+        "returned/result", applies=lambda each: (each.was, each.now) == (UNREAD, ABSENT),
+    ),
+    Allowed(
+        "0.8.0", "An import took one unit for a column with a lone value that fits another. 0.9.0 keeps the numbers.",
+        "status|stored", NUMBER_OF_TWO_UNITS, keeps_numbers_for_outlier,
+    ),
+    Allowed(
+        "0.8.0", "One far value for “never” decided a column's unit, and moved all other times to 1970.",
+        "status|stored", "with a day for never", says('"never"|holds other data'),
+    ),
+    Allowed(
+        "0.8.0", "An import of Julian days failed halfway at the value 0. Such a column stays numbers.",
+        "status|stored|returned", "Julian days, with a value for none",
+        lambda each: each.old.status == "exit 1" and says("Julian days with 0|holds other data")(each),
+    ),
+    Allowed(
+        "0.8.0 0.9.0", "An NDJSON read of a serial table had the order of text, unlike a write with the same limit.",
+        "returned/(body|stdout)", SERIAL_NDJSON, reads_by_number,
+    ),
+    Allowed(
+        "0.9.0", "That read no longer needs its warning.",
+        "returned/headers/coracle-warning$", SERIAL_NDJSON,
+        lambda each: "in the order of text" in each.was and each.now == ABSENT,
+    ),
+    Allowed(
+        "0.9.0", "A SQLite column of times stayed numbers if one was in January 1970. It is converted, as in 0.8.0.",
+        r"stored/(schema \w+/schema/properties/|\w+/\d+/document/)seen(_at)?(/|$)", NUMBER_OF_TWO_UNITS,
+        converts_column_with_january,
+    ),
+    Allowed(
+        "0.8.0 0.9.0", "An import asks how an earlier one has stored such a column, but works without an answer.",
+        "routes", NUMBER_OF_TWO_UNITS, new_route("GET .*/schema/current"),
+    ),
+    Allowed(
+        "0.9.0", "A restore that keeps rows looks for reused serial ids, but works without an answer.",
+        "routes", "^coracle restore .*--existing keep", new_route(QUERY + "( with .*)?|POST /v1/reads"),
+    ),
+    Allowed(
+        "0.9.0", "A restore exited with 0 if it could not read why the node had rejected a line.",
+        "status", "^coracle restore", hid_rejected_line,
+    ),
+    Allowed(
+        "0.8.0", "That restore failed, but printed no JSON.",
+        "returned/stdout$", r"^coracle restore.*u0000", lambda each: each.was == "" and each.old.status == "exit 1",
+    ),
+    Allowed(
+        "0.9.0", "A loop failed after an added field and a restart from a snapshot. It goes on, as in 0.8.0.",
+        "status|stored/mail/|routes", r"^(?=.*meanwhile: PUT \S*/schema/current).*meanwhile: take a snapshot",
+        lambda each: each.old.status.startswith("409 schema_replaced") and each.new.status == "ok",
+    ),
+    Allowed(
+        "0.9.0", "The functions of `dataclasses` raised for a partly read instance. They work, as in 0.8.0.",
+        "status", r"^result = .*dataclasses\.(asdict|astuple|replace)",
+        lambda each: (each.was, each.now) == ("_UnreadField", "ok"),
     ),
 ]
 

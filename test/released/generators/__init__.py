@@ -4,7 +4,10 @@ import math
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from generators import adopted, calls, commands, files, harbour, plain_requests, related_calls, relations, sql_tables
+from generators import (
+    adopted, calls, commands, files, harbour, loops, objects, pairs, plain_requests, related_calls, relations,
+    sql_tables, time_columns,
+)
 from generators.languages import JavaScript, Python
 from generators.models import Model
 from generators.shop import Shop
@@ -28,6 +31,7 @@ def with_model(shop: Shop, to: Python | JavaScript) -> Story:
 
 OF_CLIENTS = ["narrow", "token", "open", "lossy", "reader", "lossy", "open"]
 OF_RELATIONS = ["open", "token", "narrow", "lossy", "reader"]
+OF_LOOPS = ["open", "token", "open"]
 HARBOUR = {"schemas": ["table"], "setup": harbour.setup}
 KINDS = {
     "requests": Kind(8, ["open", "open", "token", "follower", "open", "open", "reader"], plain_requests.STORIES),
@@ -45,6 +49,12 @@ KINDS = {
     "relations": Kind(4, OF_RELATIONS, relations.STORIES, **HARBOUR),
     "python_relations": Kind(4, OF_RELATIONS, related_calls.STORIES, Python, **HARBOUR),
     "javascript_relations": Kind(4, OF_RELATIONS, related_calls.STORIES, JavaScript, **HARBOUR),
+    "pairs": Kind(3, ["balanced", "open", "balanced"], pairs.STORIES, **HARBOUR),
+    "python_loops": Kind(3, OF_LOOPS, loops.STORIES, Python, **HARBOUR),
+    "javascript_loops": Kind(3, OF_LOOPS, loops.STORIES, JavaScript, **HARBOUR),
+    "python_objects": Kind(2, ["open"], objects.PYTHON_STORIES, Python, **HARBOUR),
+    "javascript_objects": Kind(2, ["open"], objects.JAVASCRIPT_STORIES, JavaScript, **HARBOUR),
+    "times": Kind(4, ["open", "narrow", "token"], time_columns.STORIES, **HARBOUR),
 }
 
 

@@ -1,6 +1,8 @@
 """Stories of commands. They reach the node through CORACLE_NODE; $NODE avoids the proxy, and $DATA is its directory."""
 
+import contextlib
 import shlex
+import sqlite3
 from typing import Any
 
 from generators.shop import INDEXES, WORDS, Shop
@@ -17,6 +19,12 @@ def command(words: list[Any], options: dict[str, Any] | None = None, rest: str =
         option = "--" + name.replace("_", "-")
         arguments += [option] if value is True else [option, to_word(value)]
     return Step("shell", f"coracle {shlex.join(arguments)}{rest}", **traits)
+
+
+def sqlite_files(script: str) -> dict[str, bytes]:
+    with contextlib.closing(sqlite3.connect(":memory:")) as database:
+        database.executescript(script)
+        return {"old.sql": script.encode(), "old.db": database.serialize()}  # The script is for the report.
 
 
 def selection(shop: Shop) -> list[Any]:

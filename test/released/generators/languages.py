@@ -58,6 +58,15 @@ class Python(Language):
     def first_of(self, loop: str) -> str:
         return f"{self.prefix}for result in {loop}:\n    break"
 
+    def loop(self, name: str, items: str, lines: list[str]) -> str:
+        return self.block(f"for {name} in {items}", lines)
+
+    def when(self, condition: str, statement: str) -> str:
+        return f"if {condition}: {statement}"
+
+    def length(self, items: str) -> str:
+        return f"len({items})"
+
     def block(self, head: str, lines: list[str]) -> str:
         return f"{self.prefix}{head}:\n" + indent("\n".join(lines), "    ")
 
@@ -82,6 +91,15 @@ class JavaScript(Language):
 
     def first_of(self, loop: str) -> str:
         return f"for await (result of {loop}) break"
+
+    def loop(self, name: str, items: str, lines: list[str]) -> str:
+        return f"for await (const {name} of {items}) {{\n" + indent(";\n".join(lines), "  ") + ";\n}"
+
+    def when(self, condition: str, statement: str) -> str:
+        return f"if ({condition}) {statement}"
+
+    def length(self, items: str) -> str:
+        return f"{items}.length"
 
     def function(self, signature: str, lines: list[str]) -> str:
         return f"async function {signature} {{\n" + indent(";\n".join(lines), "  ") + ";\n}"

@@ -4,7 +4,7 @@ from generators import harbour
 from generators.harbour import NUMBERS
 from generators.languages import Code, Writer
 from generators.shop import Shop
-from programs import Step, Story
+from programs import Step, Story, request
 
 BOATS, TRIPS = Code("boats"), Code("trips")
 
@@ -70,6 +70,31 @@ def transaction(shop: Shop, to: Writer) -> Story:
     return [step(to, "result = []", to.function("work(tx)", [*first, *writes]), run)]
 
 
+def upsert(shop: Shop, to: Writer) -> Story:
+    """The second call finds the document of the first. Some names match several boats."""
+    key = shop.one({"name": "Skua"}, {"name": "Skua"}, {"name": shop.choice(harbour.NAMES)}, {"id": shop.one(2, 40)})
+    create, update = {"create": {"seats": 1}}, {"update": {"seats": to.call("increment", 1)}}
+    options = shop.in_turn(create | update, create, update, {}, {"create": {}} | update)
+    alone = [f"result = {to.awaited('boats.upsert', key, **options)}"]
+    in_transaction = [
+        to.function("work(tx)", ["return " + to.awaited("tx.upsert", BOATS, key, **options)]),
+        f"result = {to.wait}db.transaction(work)",
+    ]
+    return [step(to, *shop.one(alone, in_transaction)), step(to, *alone)]
+
+
+def upsert_by_index(shop: Shop, to: Writer) -> Story:
+    key = {"email": shop.in_turn("ADA@example.org", "ada@example.org", "lee@example.org")}
+    call = to.awaited("db.collection('users').upsert", key, create={"id": "lee"}, update={"points": 5})
+    index = request("PUT", "users/indexes/email", {"unique": shop.one("true", "caseless")})
+    return [index, step(to, f"result = {call}")]
+
+
+def add_all_with_key(shop: Shop, to: Writer) -> Story:
+    """`by` is an option of imports. JavaScript ignores it, and Python refuses it."""
+    return [step(to, "result = " + to.awaited("boats.add_all", [harbour.boat(shop)], by="name"))]
+
+
 def reference(shop: Shop, to: Writer) -> Story:
     field = shop.choice(list(harbour.REFERENCES))
     options = shop.some(0.7, on_delete=["refuse", "cascade", "null"]) | shop.some(dry_run=[True])
@@ -84,4 +109,7 @@ def migration(shop: Shop, to: Writer) -> Story:
     return [step(to, f"result = {call}"), *read(shop, to), *way_back]
 
 
-STORIES = {write: 11, read: 10, read_with_model: 1, transaction: 6, reference: 2, migration: 1}
+STORIES = {
+    write: 11, read: 10, read_with_model: 1, transaction: 6, upsert: 2, upsert_by_index: 1, add_all_with_key: 1,
+    reference: 2, migration: 1,
+}

@@ -1,11 +1,8 @@
 """Stories of requests and commands with serial ids, references, joins and migrations, and of imports into such tables.
 harbour.py has their data."""
 
-import contextlib
-import sqlite3
-
-from generators import harbour
-from generators.commands import LOCAL, OUTPUT_JSON, command
+from generators import harbour, pairs, whole_tables
+from generators.commands import LOCAL, OUTPUT_JSON, command, sqlite_files
 from generators.harbour import NUMBERS
 from generators.plain_requests import write
 from generators.shop import NDJSON, Shop
@@ -140,17 +137,15 @@ def import_sqlite(shop: Shop) -> Story:
         INSERT INTO {parents} VALUES {', '.join(rows)};
         INSERT INTO {children} VALUES (1, 2), (1, 10), (2, 10);
     """
-    with contextlib.closing(sqlite3.connect(":memory:")) as database:
-        database.executescript(script)
-        files = {"old.sql": script.encode(), "old.db": database.serialize()}  # The script is for the report.
     options = {"timezone": shop.one("UTC", "Europe/Berlin"), "yes": True, **OUTPUT_JSON} | shop.in_turn(
         {}, {"booleans": f"{parents}.flag", "times": f"{parents}.due"}, {"uuid_hyphens": True, "tables": parents},
         {"dry_run": True},
     )
-    return [command(["import", "old.db"], options, files=files), request("DELETE", f"{parents}/10")]
+    return [command(["import", "old.db"], options, files=sqlite_files(script)), request("DELETE", f"{parents}/10")]
 
 
 STORIES = {
     write_row: 15, reserve_ids: 1, query: 20, bulk_update: 10, bulk_command: 5, forecast: 1, reference: 3, migration: 2,
-    backup: 1, import_converted: 3, import_sqlite: 2,
+    backup: 1, import_converted: 3, import_sqlite: 2, pairs.archive_without_clients: 4, pairs.pages_after_ids: 1,
+    **whole_tables.STORIES,
 }
