@@ -102,6 +102,7 @@ AROUND_1970 = {
     "same_day": (BIRTHDAYS + [JANUARY_20] * 2 + [-1] * 50, 1, ""),
     "eldest": (BIRTHDAYS[74:] + [JANUARY_20], 1, ""),
     "dense": ([DAY_MS * n for n in range(-2000, 2000, 5)], 1, "another date"),
+    "only_around_1970": ([DAY_MS * n for n in range(-300, 900, 7)], 1000, "after 2054"),
     "in_microseconds": ([1000 * ms for ms in BIRTHDAYS + [JANUARY_20]], 0.001, ""),
     "like_a_julian_day": ([ms // 1000 for ms in BIRTHDAYS] + [2461101], 1000, ""),
     "few": ([BIRTHDAYS[60], JANUARY_20, BIRTHDAYS[150]], 1, "is open"),

@@ -146,6 +146,8 @@ static void doubt_times(struct catalog *catalog, const struct sql_table *table,
     advise_request(catalog, DOUBT_JANUARY_1970, table, column, REQUEST_NUMBERS);
   else if (numbers->all.least.number != 0 && !numbers->is_recent[column->conversion.unit])
     advise_request(catalog, DOUBT_UNUSUAL_TIMES, table, column, REQUEST_NUMBERS);
+  else if (number_summary_is_mostly_distant(numbers))
+    advise_request(catalog, DOUBT_DISTANT_TIMES, table, column, REQUEST_NUMBERS);
   else if (!is_declared)
     advise_request(catalog, DOUBT_GUESSED_TIMES, table, column,
                    has_only_text ? REQUEST_TEXT : REQUEST_NUMBERS);

@@ -35,6 +35,8 @@
     "or all may be times around 1970 in a finer unit. To keep the numbers")                                  \
   X(DOUBT_JANUARY_1970, "The unit of these columns is open. Some values become times in January 1970, but "  \
                         "may be recent times in a coarser unit. To keep the numbers")                        \
+  X(DOUBT_DISTANT_TIMES, "Most times of these columns are before 1886 or after 2054. They may be times "     \
+                         "around 1970 in a finer unit. To keep the numbers")                                 \
   X(DOUBT_UNUSUAL_TIMES, "No number of these columns becomes a time in 2001 to 2038, so they may count "     \
                          "from another date. To keep the numbers")                                           \
   X(DOUBT_FULL_TEXT, "The rows of full-text tables stay behind, and may be the only copy of their text. To " \

@@ -188,6 +188,15 @@ enum second_unit number_summary_second_unit(const struct number_summary *summary
   return has_others && is_1970_closer ? SECOND_UNIT_OPEN : SECOND_UNIT_LIKELY;
 }
 
+bool number_summary_is_mostly_distant(const struct number_summary *summary) {
+  const enum time_unit unit = number_summary_unit(summary);
+  if (unit == UNIT_JULIAN_DAYS || unit == UNIT_NANOSECONDS) return false; /* they have no finer unit */
+
+  /* A month in the finer unit has the same numbers as 85 years in this one. */
+  const struct spread_around_1970 *finer = &summary->spread[unit + 1];
+  return finer->decade_n > finer->near_n;
+}
+
 bool number_summary_has_notation(const struct number_summary *summary, enum time_notation notation) {
   return (summary->suggested & notation) && !(summary->ruled_out & notation);
 }

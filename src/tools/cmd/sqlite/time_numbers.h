@@ -65,6 +65,8 @@ enum second_unit {
 };
 enum second_unit number_summary_second_unit(const struct number_summary *);
 
+/* Returns true if most times are before 1886 or after 2054. The next finer unit has those around 1970. */
+bool number_summary_is_mostly_distant(const struct number_summary *);
 /* Returns true if all numbers fit the notation, and at least one is typical of it. */
 bool number_summary_has_notation(const struct number_summary *, enum time_notation);
 
