@@ -124,7 +124,7 @@ static void warn_of_limited_export(struct exchange *x) {
   response_add_warning(x->call,
                        slice_of("This NDJSON export takes its serial ids in the order of text: 10 comes "
                                 "before 2. A delete or patch with the same limit takes other documents. "
-                                "Choose a range of ids with a filter instead of a limit, or run 'coracle "
+                                "Choose a range of ids with a filter instead of a limit. Or run 'coracle "
                                 "upgrade --finish'."));
 }
 

@@ -124,6 +124,7 @@ struct response response_new(struct api *api, const struct api_view *view, const
   return r;
 }
 
+/* Commands and clients print a warning without decoding it, so its own sentences should have no comma. */
 void response_add_warning(struct api_call *call, struct slice text) {
   /* Some proxies take only 4 KiB of headers. One warning with the longest names still fits. */
   enum { WARNINGS_BYTES_MAX = 1400 };

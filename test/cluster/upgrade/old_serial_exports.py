@@ -68,7 +68,8 @@ def test_each_row_comes_once_through_a_rolling_upgrade(make_cluster, monkeypatch
         restart_as(cluster, node, BINARY)
         check_old_programs(cluster.nodes, node, monkeypatch)
         assert export_in_pages(cluster.nodes) == sorted(IDS, key=str) and version(node) == 15
-    assert "takes other documents" in command(node, "export", "orders", "--limit=3", status=0).stderr
+    warning = command(node, "export", "orders", "--limit=3", status=0).stderr
+    assert "takes other documents" in warning and "%" not in warning
 
     notice = "These tables have serial ids: orders."
     assert notice in command(node, "upgrade", status=0).stdout
