@@ -148,7 +148,7 @@ static void check_newest(struct writing *w, const struct meta *newest) {
 }
 
 static int read_meta(struct fake_files *disk, struct meta *meta, int *damaged_n) {
-  struct disk_fault fault = {""};
+  struct disk_fault fault = {0};
   const uint64_t changes = fake_files_count(disk, FAKE_CHANGES);
   const int error = meta_read(fake_files_table(disk), meta, damaged_n, &fault);
   FUZZ_CHECK(fake_files_count(disk, FAKE_CHANGES) == changes);

@@ -164,7 +164,7 @@ static int check_error(int error, const struct disk_fault *fault) {
 
 static int read_file(struct fake_files *disk, const char *name, const struct bytes *file) {
   struct snapshot_reader *reader = NULL;
-  struct disk_fault fault = {""};
+  struct disk_fault fault = {0};
   struct bytes image = {0};
   int error = check_error(snapshot_reader_open(fake_files_table(disk), name, &reader, &fault), &fault);
   FUZZ_CHECK((error == 0) == (reader != NULL));
@@ -187,7 +187,7 @@ static int read_file(struct fake_files *disk, const char *name, const struct byt
 static void list_names(struct fuzz_input *in) {
   struct fake_files *disk = fake_files_new(1);
   const struct files *files = fake_files_table(disk);
-  struct disk_fault fault = {""};
+  struct disk_fault fault = {0};
   char name[FILES_NAME_BYTES_MAX] = "snapshot/", again[FILES_NAME_BYTES_MAX] = "";
   uint64_t *indexes;
   size_t n = strlen(name), listed_n;

@@ -20,7 +20,7 @@ void trial_forget(struct world_directory *d) {
 /* The process that is started then goes on: in the next term, with an entry. */
 static void go_on(struct world *w, int node, struct disk *writer, const struct disk_found *found) {
   struct batch *batch = batch_new();
-  struct disk_fault fault = {{0}};
+  struct disk_fault fault = {0};
   struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_NOOP, 0);
   entry->term = found->raft.term + 1;
   entry->index =
@@ -49,7 +49,7 @@ static void take_back(struct world *w, struct disk_found *found) {
 /* A start may itself end in the middle, or since an operation fails. */
 static void open_in_vain(struct world *w, int node, struct fake_files *copy) {
   struct disk_found found;
-  struct disk_fault fault = {{0}};
+  struct disk_fault fault = {0};
   struct disk *writer = NULL;
   if (world_dice(w, 2) == 0)
     fake_files_crash_after(copy, world_dice(w, DIRECTORY_CHANGES_PER_START));
@@ -80,7 +80,7 @@ static bool same_found(const struct disk_found *a, const struct disk_found *b) {
 /* Files in which something is not what was written are refused, or hold what they did. */
 static void try_damaged(struct world *w, int node, struct fake_files *copy, const struct disk_found *before) {
   struct disk_found found;
-  struct disk_fault fault = {{0}};
+  struct disk_fault fault = {0};
   struct disk *writer = NULL;
   char what[160];
   if (fake_files_damage(copy, what)) {
@@ -99,7 +99,7 @@ static void try_damaged(struct world *w, int node, struct fake_files *copy, cons
 /* A process is started on a copy, after an end, goes on a little perhaps, and the power fails: what it has
  * found and what it has added must be there. Nor can any of it be lost unnoticed. */
 static void open_copy(struct world *w, int node, struct fake_files *copy, struct disk_found *found) {
-  struct disk_fault fault = {{0}};
+  struct disk_fault fault = {0};
   struct disk *writer;
   const bool goes_on = world_dice(w, 3) != 0;
   fake_files_set_room(copy, UINT64_MAX);

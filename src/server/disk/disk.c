@@ -169,7 +169,7 @@ static int remove_one(struct disk *disk, bool *is_any, struct disk_fault *fault)
   return error;
 }
 
-int disk_tidy(struct disk *disk, struct disk_fault *fault) {
+static int tidy_all(struct disk *disk, struct disk_fault *fault) {
   int error = remove_needless(disk, fault);
   while (remove_garbage(disk, false)) continue;
   if (error != 0 || log_number(disk->log) == 0) return error;
@@ -178,7 +178,7 @@ int disk_tidy(struct disk *disk, struct disk_fault *fault) {
   return error;
 }
 
-int disk_tidy_step(struct disk *disk, uint64_t bytes, bool *is_done, struct disk_fault *fault) {
+static int tidy_some(struct disk *disk, uint64_t bytes, bool *is_done, struct disk_fault *fault) {
   enum { FILE_BYTES_MIN = 256 * 1024 }; /* a rename or a small file counts as this much */
   const struct files *files = disk->files;
   /* The next segment comes first. Where there is no room for it, all is released at once. */
@@ -199,7 +199,32 @@ int disk_tidy_step(struct disk *disk, uint64_t bytes, bool *is_done, struct disk
     bytes -= released;
   }
   *is_done = true;
-  return error == 0 || error == CORACLE_EFULL ? disk_tidy(disk, fault) : error;
+  return error == 0 || error == CORACLE_EFULL ? tidy_all(disk, fault) : error;
+}
+
+/* A halted disk looks like one that stays full. */
+static int refuse_as_halted(struct disk *disk, struct disk_fault *fault) {
+  *fault = disk->scrub.halt_cause;
+  disk->scrub.tidying_fails = true;
+  return CORACLE_EFULL;
+}
+
+static int end_tidying(struct disk *disk, int error, const struct disk_fault *fault) {
+  disk->scrub.tidying_fails = only_copy_absorb(disk, error, fault);
+  return disk->scrub.tidying_fails ? CORACLE_EFULL : error;
+}
+
+int disk_tidy(struct disk *disk, struct disk_fault *fault) {
+  if (disk->scrub.is_halted) return refuse_as_halted(disk, fault);
+  return end_tidying(disk, tidy_all(disk, fault), fault);
+}
+
+int disk_tidy_step(struct disk *disk, uint64_t bytes, bool *is_done, struct disk_fault *fault) {
+  *is_done = true;
+  if (disk->scrub.is_halted) return refuse_as_halted(disk, fault);
+  const int error = tidy_some(disk, bytes, is_done, fault);
+  if (error != 0) *is_done = true;
+  return end_tidying(disk, error, fault);
 }
 
 /* Nothing tells whose file a hidden name was, so the node deletes none, and leaves the forget unfinished. The
@@ -254,9 +279,45 @@ static int forget(struct disk *disk, uint64_t index, struct disk_fault *fault) {
 
 /* ---- Images ---- */
 
-/* Steps of an image for which there was no room are passed over. */
+/* Steps of an image that was refused are passed over. */
 static bool is_refused(const struct disk *disk, const struct batch_step *step) {
   return step->own_image && disk->refused_index != 0 && step->snapshot->index == disk->refused_index;
+}
+
+/* Leaves an own image out. The log has all that it holds, and the node offers another later. */
+static void refuse_image(struct disk *disk, const struct batch_step *step, const struct disk_fault *fault) {
+  assert(step->own_image);
+  disk->refused_index = step->snapshot->index;
+  disk->image_refused = true;
+  only_copy_count_failure(disk, fault);
+}
+
+/* Takes an error of the snapshot's writer. Returns 0 if the image was refused instead: a repair's snapshot
+ * that fails must stop neither the process nor the log. */
+static int heed_image_error(struct disk *disk, const struct batch_step *step, int error,
+                            const struct disk_fault *fault) {
+  struct disk_fault ignored;
+  if (error == 0 || error == CORACLE_EFULL || !step->own_image) return error;
+
+  /* The next image gets a new file, but the same folder, whose sync must not be retried. */
+  const bool has_folder_failed = disk->writer != NULL && disk->writer->has_name;
+  if (has_folder_failed || !only_copy_outlives_failure(disk)) return error;
+
+  snapshot_writer_free(disk->writer);
+  disk->writer = NULL;
+  (void)!io_remove(disk->files, SNAPSHOT_INCOMING, &ignored); /* or else the next image replaces it */
+  refuse_image(disk, step, fault);
+  return 0;
+}
+
+/* Begins the segment that a repair needs. If that is not possible now, the node asks again. */
+static int try_new_segment(struct disk *disk, struct disk_fault *fault) {
+  const int error = log_begin_segment(disk->log, fault);
+  if (error == CORACLE_EFULL) {
+    only_copy_count_failure(disk, fault);
+    return 0;
+  }
+  return error != 0 && fault->may_repeat && only_copy_absorb(disk, error, fault) ? 0 : error;
 }
 
 static int write_chunk(struct disk *disk, const struct batch_step *step, const uint8_t *bytes,
@@ -271,32 +332,30 @@ static int write_chunk(struct disk *disk, const struct batch_step *step, const u
     while (error == CORACLE_EFULL && (error = make_room(disk, fault)) == 0);
     if (error == CORACLE_EFULL && may_take_spare && log_give_up_spare(disk->log))
       error = snapshot_writer_new(disk->files, &disk->meta.stamp, snapshot, &disk->writer, fault);
-    if (error == CORACLE_EFULL && step->own_image) {
-      disk->refused_index = snapshot->index;
-      disk->image_refused = true;
-    } else if (error != 0) {
-      return error;
-    }
+    if (error == CORACLE_EFULL && step->own_image)
+      refuse_image(disk, step, fault);
+    else if (error != 0)
+      return heed_image_error(disk, step, error, fault);
   }
   if (is_refused(disk, step)) return 0;
   assert(disk->writer != NULL && disk->writer->offset == step->offset);
   const struct coracle_raft_snapshot *begun = &disk->writer->snapshot;
   assert(begun->index == snapshot->index && begun->term == snapshot->term &&
          begun->bytes == snapshot->bytes && begun->tag == snapshot->tag);
-  return snapshot_writer_append(disk->writer, bytes, step->n, fault);
+  return heed_image_error(disk, step, snapshot_writer_append(disk->writer, bytes, step->n, fault), fault);
 }
 
 static int install(struct disk *disk, const struct batch_step *step, struct disk_fault *fault) {
   const struct coracle_raft_snapshot *snapshot = step->snapshot;
   int error = 0;
   if (is_refused(disk, step)) return 0;
-  disk->removable = 0;        /* of an earlier snapshot: disk_tidy() would remove this one */
   if (disk->writer != NULL) { /* NULL: this was done, and then there was no room for the rest */
     error = snapshot_writer_finish(disk->writer, fault);
-    if (error != 0) return error;
+    if (error != 0) return heed_image_error(disk, step, error, fault);
     snapshot_writer_free(disk->writer);
     disk->writer = NULL;
   }
+  disk->removable = 0; /* of an earlier snapshot: disk_tidy() would remove this one */
   if (disk->meta.snapshot != snapshot->index) {
     struct meta meta = disk->meta;
     meta.snapshot = snapshot->index;
@@ -306,8 +365,8 @@ static int install(struct disk *disk, const struct batch_step *step, struct disk
 
   /* Behind the damage of a segment, the record would make a start refuse (scrub/repairs.c). */
   if (step->keep_log && repairs_find(disk, SCRUB_SEGMENT, log_number(disk->log)) != NULL) {
-    error = log_begin_segment(disk->log, fault);
-    if (error != 0 && error != CORACLE_EFULL) return error;
+    error = try_new_segment(disk, fault);
+    if (error != 0) return error;
   }
 
   /* The record says what becomes of the log. Without it, after a crash, Figure 5.3's rule does. */
@@ -363,7 +422,7 @@ int disk_note_commit(struct disk *disk, const struct disk_commit *commit, struct
   const struct coracle_raft_position last = {.index = commit->index, .term = commit->term};
   struct bytes content = {0};
   int error = 0;
-  if (!disk_has_identity(disk, commit)) return 0;
+  if (!disk_has_identity(disk, commit) || disk->scrub.is_halted) return 0;
   if (disk->commit_state == COMMIT_CLOSED) {
     error = io_open(disk->files, COMMIT_NAME, FILES_UPDATE, &disk->commit_file, fault);
     if (error == CORACLE_ENOTFOUND) error = io_create(disk->files, COMMIT_NAME, &disk->commit_file, fault);
@@ -377,7 +436,10 @@ int disk_note_commit(struct disk *disk, const struct disk_commit *commit, struct
     bytes_close(&content);
   }
   disk->scrub.commit = error == 0 ? *commit : (struct disk_commit){0};
-  return error == CORACLE_EFULL ? 0 : error;
+
+  /* A start can do without the file. */
+  if (error == 0 || error == CORACLE_EFULL || only_copy_outlives_failure(disk)) return 0;
+  return error;
 }
 
 /* ---- Writing a batch ---- */
@@ -420,8 +482,7 @@ static int write_steps(struct disk *disk, const struct batch *batch, struct disk
       error = forget(disk, step->forget_index, fault);
       break;
     case BATCH_SEGMENT:
-      error = log_begin_segment(disk->log, fault);
-      if (error == CORACLE_EFULL) error = 0;
+      error = try_new_segment(disk, fault);
       break;
     case BATCH_ACKNOWLEDGED:
       error = acknowledged_write(disk, step->acknowledged, fault);
@@ -447,11 +508,22 @@ static void note_gap(struct disk *disk) {
 /* Files that are not needed, the history, and then the spare segment release their space for steps that are
  * under way. */
 int disk_write(struct disk *disk, struct batch *batch, struct disk_fault *fault) {
+  if (disk->scrub.is_halted) {
+    disk->is_blocked = true;
+    return refuse_as_halted(disk, fault);
+  }
+
   history_add_bulk(disk, batch->bulk);
   int error = write_steps(disk, batch, fault);
   while (error == CORACLE_EFULL && (error = make_room(disk, fault)) == 0)
     error = write_steps(disk, batch, fault);
   if (error == CORACLE_EFULL && log_give_up_spare(disk->log)) error = write_steps(disk, batch, fault);
+
+  /* While memory is the only sound copy, a batch that has failed waits like one that has found no room. */
+  if (error == CORACLE_EFULL) only_copy_count_failure(disk, fault);
+  disk->scrub.write_fails = only_copy_absorb(disk, error, fault);
+  if (disk->scrub.write_fails) error = CORACLE_EFULL;
+
   if (error == 0) disk->step = 0;
   if (error == CORACLE_EFULL) note_gap(disk);
   disk->is_blocked = error == CORACLE_EFULL;
@@ -488,18 +560,10 @@ struct disk_space disk_get_space(const struct disk *disk) {
       .segment_bytes = segment_bytes,
       .closed_bytes = (log->segments_n - 1 - trailing) * segment_bytes,
       .closed_index = log->header.last_index,
-      .unwritten_bytes = disk->is_blocked || log->roll ? 0 : log->header.bytes - log->end,
+      .unwritten_bytes = disk->is_blocked || log->roll || log->is_deleted ? 0 : log->header.bytes - log->end,
       .appended_bytes = log->appended_bytes};
   repairs_fill_space(disk, &space);
   return space;
-}
-
-size_t disk_parts(const struct disk *disk, char names[DISK_PARTS_MAX][FILES_NAME_BYTES_MAX]) {
-  if (disk->log->segments_n == 0) return 0;
-  const char *const parts[DISK_PARTS_MAX] = {disk->log->name, meta_name(0), meta_name(1), SNAPSHOT_FOLDER};
-  for (size_t i = 0; i < DISK_PARTS_MAX; i++) snprintf(names[i], FILES_NAME_BYTES_MAX, "%s", parts[i]);
-  if (disk->meta.snapshot > 0) snapshot_name(disk->meta.snapshot, names[DISK_PARTS_MAX - 1]);
-  return DISK_PARTS_MAX;
 }
 
 int disk_load(struct disk *disk, struct coracle_raft_position first, size_t bytes_max, struct bytes *loaded,

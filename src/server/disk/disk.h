@@ -22,7 +22,8 @@
  * Errors: CORACLE_EFULL, there is no room: the same call may be made again. CORACLE_EIO, a read, write or
  * sync failed: the process must end, and start again, since nobody knows what is durable. CORACLE_EDAMAGED:
  * entries or votes that were acknowledged may be lost, or files of another node are there. CORACLE_ELIMIT: a
- * newer version wrote it. The fault names the file and the remedy.
+ * newer version wrote it. The fault names the file and the remedy. While a file that a start needs is
+ * damaged, the process must not end, so the writer gives CORACLE_EFULL in place of CORACLE_EIO (scrub.h).
  *
  * One thread at a time uses a struct disk. A batch shares nothing with it, nor with its own sources. */
 #ifndef CORACLE_DISK_DISK_H
@@ -203,8 +204,8 @@ void batch_clear(struct batch *);              /* empty again; keeps its memory 
 /* Makes all of the batch durable. CORACLE_EFULL: call again with the same batch, later: it continues where it
  * stopped. CORACLE_EIO. */
 MUST_CHECK int disk_write(struct disk *, struct batch *, struct disk_fault *);
-/* True once, after a batch with an own image for which there was no room: nothing of that image is on the
- * disk. */
+/* True once, after a batch with an own image for which there was no room, or which a repair could not write:
+ * nothing of that image is on the disk. */
 bool disk_image_refused(struct disk *);
 /* Tells once, after a batch with a forget, what is left of it. */
 enum forget_remainder disk_forget_remainder(struct disk *);
@@ -227,10 +228,6 @@ MUST_CHECK int disk_tidy(struct disk *, struct disk_fault *);
 MUST_CHECK int disk_tidy_step(struct disk *, uint64_t bytes, bool *is_done, struct disk_fault *);
 /* Makes no system call, so the caller fills in free_bytes. */
 struct disk_space disk_get_space(const struct disk *);
-/* Names files that a start would need, relative to the directory: the segment that is written now, the meta
- * files, and the snapshot or its folder. Returns how many; 0 until there is a segment. */
-enum { DISK_PARTS_MAX = 4 };
-size_t disk_parts(const struct disk *, char names[DISK_PARTS_MAX][FILES_NAME_BYTES_MAX]);
 
 /* ---- The history ---- */
 

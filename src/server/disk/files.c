@@ -30,10 +30,12 @@ void disk_fault_set(struct disk_fault *fault, const char *format, ...) {
   char *shown = printable_copy(fault->text); /* other programs may have made names with control characters */
   snprintf(fault->text, sizeof fault->text, "%s", shown);
   free(shown);
+  fault->may_repeat = false;
 }
 
 int disk_fault_system(struct disk_fault *fault, int error, const char *doing, const char *name) {
   disk_fault_set(fault, "cannot %s %s: %s", doing, name, strerror(-error));
+  fault->may_repeat = true;
   return error == -ENOSPC || error == -EDQUOT ? CORACLE_EFULL : CORACLE_EIO;
 }
 
@@ -46,11 +48,16 @@ int io_damaged(const char *name, uint64_t offset, const char *wrong, struct disk
 
 /* ---- The system's calls ----
  *
- * The context is a descriptor of the data directory. It is held open, so renaming or replacing the
+ * The context has a descriptor of the data directory. It is held open, so renaming or replacing the
  * directory's path does not lead a running process elsewhere. */
 
+struct real_directory {
+  int descriptor;
+  char path[]; /* as it was opened */
+};
+
 static int directory_of(void *context) {
-  return *(const int *)context;
+  return ((const struct real_directory *)context)->descriptor;
 }
 
 /* openat(2), for as long as the process or the system has no free descriptor. Connections take and return
@@ -246,11 +253,31 @@ static int real_list(void *context, const char *name, int (*entry)(void *, const
   return result;
 }
 
+static int real_identify(void *context, const char *name, struct files_identity *identity) {
+  struct bytes path = {0};
+  struct stat about;
+  bytes_printf(&path, "%s/%s", ((const struct real_directory *)context)->path, name);
+  const int error = stat(bytes_text(&path), &about) == 0 ? 0 : -errno;
+  bytes_close(&path);
+  if (error == 0) *identity = (struct files_identity){about.st_dev, about.st_ino};
+  return error;
+}
+
+static int real_identify_open(void *context, int file, struct files_identity *identity) {
+  (void)context;
+  struct stat about;
+  if (fstat(file, &about) != 0) return -errno;
+  *identity = (struct files_identity){about.st_dev, about.st_ino};
+  return 0;
+}
+
 int files_open(const char *path, struct files *files) {
   const int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (directory < 0) return -errno;
-  int *context = memory_alloc(sizeof *context);
-  *context = directory;
+  const size_t path_bytes = strlen(path) + 1;
+  struct real_directory *context = memory_alloc(sizeof *context + path_bytes);
+  context->descriptor = directory;
+  memcpy(context->path, path, path_bytes);
   *files = (struct files){
       .context = context,
       .open = real_open,
@@ -267,6 +294,8 @@ int files_open(const char *path, struct files *files) {
       .make_directory = real_make_directory,
       .sync_directory = real_sync_directory,
       .list = real_list,
+      .identify = real_identify,
+      .identify_open = real_identify_open,
   };
   return 0;
 }
@@ -387,6 +416,7 @@ int io_install(const struct files *files, const char *temporary, const char *nam
   error = io_write(files, file, temporary, 0, content.at, content.n, fault);
   if (error == 0) error = io_sync(files, file, temporary, fault);
   files->close(files->context, file);
+  if (error != 0) fault->may_repeat = true; /* the next attempt makes a new file */
   if (error == 0) error = io_rename(files, temporary, name, fault);
   return error == 0 ? io_sync_directory(files, "", fault) : error;
 }

@@ -27,6 +27,11 @@ enum files_mode {
   FILES_CREATE, /* to read and write; -EEXIST if there is something of that name. Mode 0600 */
 };
 
+/* Tells files and folders apart, whatever their names are. */
+struct files_identity {
+  uint64_t device, inode;
+};
+
 struct files {
   void *context;
   /* A handle, 0 or more. */
@@ -57,6 +62,10 @@ struct files {
    * 0, and returns that. */
   int (*list)(void *context, const char *name, int (*entry)(void *argument, const char *name),
               void *argument);
+  /* Identifies what another process would find under that name now; "" is the data directory itself. Unlike
+   * the other functions, it does not follow a directory that was moved or unmounted. */
+  int (*identify)(void *context, const char *name, struct files_identity *);
+  int (*identify_open)(void *context, int file, struct files_identity *);
 };
 
 /* A real directory, which must exist. `path` is copied. 0 or negative errno. */
@@ -69,6 +78,8 @@ bool files_is_system_name(const char *name);
 /* The reason why something failed: one sentence for people, with file, offset and remedy. */
 struct disk_fault {
   char text[1024];
+  bool
+      may_repeat; /* the operation may be tried again, since no sync has failed on a file that stays in use */
 };
 __attribute__((format(printf, 2, 3))) void disk_fault_set(struct disk_fault *, const char *format, ...);
 

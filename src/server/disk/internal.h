@@ -134,7 +134,7 @@ MUST_CHECK int meta_make(const struct files *, struct meta *, struct disk_fault 
 MUST_CHECK int meta_write(const struct files *, struct meta *, struct disk_fault *);
 /* Checks one of the files, after `newest` was written. CORACLE_EDAMAGED; errors of meta_look(). */
 MUST_CHECK int meta_check(const struct files *, const struct meta *newest, int file, struct disk_fault *);
-/* Writes one of the files again, durably. It may be repeated after any error. */
+/* Writes one of the files again, durably. After an error, the fault says whether it may be repeated. */
 MUST_CHECK int meta_repair(const struct files *, const struct meta *newest, int file, struct disk_fault *);
 
 /* The files `commit` and `acknowledged` each hold one position in the log, behind a stamp. */
@@ -260,6 +260,7 @@ struct log {
   uint64_t dirty_bytes;    /* from `end` on may not be zero: a write found no room */
   uint64_t appended_bytes; /* of all frames that this process has written */
   bool roll;               /* the next frame goes to a new segment */
+  bool is_deleted;         /* its name is gone, or leads to another file; so it takes no more frames either */
 
   int spare; /* -1: there is none */
   uint64_t spare_bytes;
@@ -296,7 +297,7 @@ void log_free(struct log *); /* NULL is fine; closes its files */
 
 /* Makes the records durable: one frame and one sync; with a new segment first, if it does not fit. At
  * most FRAME_RECORDS_BYTES_MAX of them. CORACLE_EFULL: nothing has changed, and it may be called again.
- * CORACLE_EIO: the log must not be used any more. */
+ * CORACLE_EIO: the log must not be used any more, unless only_copy_absorb() allows it. */
 MUST_CHECK int log_append(struct log *, const void *records, size_t n, struct disk_fault *);
 /* Makes the next append begin a segment, unless the newest one is empty. */
 void log_end_segment(struct log *);
@@ -388,6 +389,7 @@ struct snapshot_writer {
   uint64_t offset;  /* bytes of the image that were taken */
   uint8_t *pending; /* taken, and no whole block yet: offset % SNAPSHOT_BLOCK_BYTES */
   uint8_t *block;   /* being written, with its checksum */
+  bool has_name;    /* it was renamed to its index */
   bool finished;
 };
 
@@ -518,7 +520,7 @@ bool notes_repair(const struct files *, const struct stamp *, const struct histo
  * of that index, separated by commas. */
 void old_copies_list(const struct disk *, uint64_t forget_index, struct bytes *paths);
 
-/* ---- scrub/scrub.c, scrub/segment_check.c, scrub/repairs.c ---- */
+/* ---- scrub/ ---- */
 
 /* The files of the history come last. */
 enum scrub_kind {
@@ -556,6 +558,12 @@ struct scrub_damage {
   uint64_t appended_bytes; /* of the log, when the damage was found */
   bool is_rewritten;       /* a snapshot of the same index has replaced the file */
   bool has_failed;         /* a repair has failed, and that was logged */
+  bool was_open;           /* the segment was deleted while the log was written to it */
+};
+
+struct known_folder {
+  bool is_known; /* a look has found it */
+  struct files_identity identity;
 };
 
 struct scrubber {
@@ -571,6 +579,16 @@ struct scrubber {
   /* The contents of two small files. Index 0: the file is not checked. */
   struct disk_commit commit;
   struct coracle_raft_position acknowledged;
+
+  /* look.c */
+  struct known_folder directory, log_folder; /* as they were first found */
+  unsigned misses;                           /* looks in a row at which something was missing */
+
+  /* only_copy.c */
+  uint64_t failures;               /* as in struct repair_state */
+  bool write_fails, tidying_fails; /* their last CORACLE_EFULL stood for a failure */
+  bool is_halted;                  /* a failure cannot be retried, so nothing is written any more */
+  struct disk_fault halt_cause;
 };
 
 void scrub_init(struct disk *);
@@ -579,6 +597,7 @@ void scrub_close(struct disk *);
 void scrub_forget_files(struct disk *);
 void scrub_file_name(struct scrub_file, char name[FILES_NAME_BYTES_MAX]);
 bool scrub_has_file(const struct disk *, struct scrub_file); /* false: the node has given it up */
+bool scrub_lacks_folder(const struct files *);
 /* These return NULL if the node does not have that file any more. */
 const struct log_segment *scrub_find_segment(const struct disk *, uint64_t number);
 const struct history_file *scrub_find_kept(const struct queue *files, uint64_t number);
@@ -596,6 +615,21 @@ struct scrub_damage *repairs_find(const struct disk *, enum scrub_kind, uint64_t
 void repairs_step(struct disk *, uint64_t now_ms);
 /* Sets the fields that tell the node its part in the repairs. */
 void repairs_fill_space(const struct disk *, struct disk_space *);
+
+/* Returns true if the name of the segment that is written now is gone, or leads to another file. */
+bool look_lacks_open_segment(const struct disk *);
+
+/* Returns true if a start needs such a file. */
+bool only_copy_depends_on(enum scrub_kind);
+/* Returns true if a failed operation must not end the process now. */
+bool only_copy_outlives_failure(struct disk *);
+/* Returns true if the error is a failure that the process outlives. The operation may then be tried again,
+ * unless the disk has halted. */
+bool only_copy_absorb(struct disk *, int error, const struct disk_fault *);
+/* Counts a write that has failed or found no room, if a repair depends on it. Logs the first. */
+void only_copy_count_failure(struct disk *, const struct disk_fault *);
+/* Ends all writing, after a failure that must not be retried. */
+void only_copy_halt(struct disk *, const struct disk_fault *);
 
 /* ---- disk.c, start.c ---- */
 

@@ -333,6 +333,7 @@ static int make_spare(struct log *log, uint64_t bytes, struct disk_fault *fault)
   if (error == 0) return 0;
   files->close(files->context, log->spare);
   log->spare = -1;
+  fault->may_repeat = true; /* the next attempt makes a new file */
   if (error == CORACLE_EFULL && io_remove(files, LOG_SPARE, fault) != 0) return CORACLE_EIO;
   return error;
 }
@@ -377,8 +378,15 @@ static int begin_segment_in_spare(struct log *log, uint64_t frame, struct disk_f
   segment_header_put(&log->frame, &header);
   log_name(header.number, name);
   error = io_write(files, log->spare, LOG_SPARE, 0, log->frame.data, log->frame.n, fault);
-  if (error == 0) error = io_sync(files, log->spare, LOG_SPARE, fault);
-  if (error == 0) error = io_rename(files, LOG_SPARE, name, fault);
+  if (error != 0) return error;
+  error = io_sync(files, log->spare, LOG_SPARE, fault);
+  if (error != 0) {
+    /* The spare has no entries, so a new file can take the place of one whose sync has failed. */
+    log_give_up_spare(log);
+    fault->may_repeat = true;
+    return error;
+  }
+  error = io_rename(files, LOG_SPARE, name, fault);
   if (error != 0) return error;
   error = io_sync_directory(files, LOG_FOLDER, fault);
   if (error != 0) return error;
@@ -390,7 +398,7 @@ static int begin_segment_in_spare(struct log *log, uint64_t frame, struct disk_f
   log->end = log->zeroed = SEGMENT_FRAMES_OFFSET;
   log->chain = header.checksum;
   log->dirty_bytes = 0;
-  log->roll = false;
+  log->roll = log->is_deleted = false;
   memcpy(log->name, name, sizeof name);
   log_add_segment(log, &header);
   log->number_next++;
@@ -467,14 +475,14 @@ static int append_frame(struct log *log, const void *records, size_t n, struct d
   /* Room was promised, but some file systems cannot keep that. The remains of a write that found none are
    * zeroed before anything else is written: a power cut could mix them with other bytes in their place, and
    * the segment after this one will say that there is nothing. */
-  if (log->dirty_bytes > 0) {
+  if (log->dirty_bytes > 0 && !log->is_deleted) {
     error = write_zeros(log, log->end, (size_t)log->dirty_bytes, fault);
     if (error == 0) error = io_sync(log->files, log->file, log->name, fault);
     if (error != 0) return error;
     log->dirty_bytes = 0;
   }
   const uint64_t bytes = frame_bytes(n);
-  if (log->file < 0 || log->roll || log->end + bytes > log->header.bytes) {
+  if (log->file < 0 || log->roll || log->is_deleted || log->end + bytes > log->header.bytes) {
     error = begin_segment(log, bytes, fault);
     if (error != 0) return error;
   }
@@ -490,8 +498,9 @@ static int append_frame(struct log *log, const void *records, size_t n, struct d
     log->zeroed = end + zeros_n;
   }
   uint64_t chain;
+  assert(!log->is_deleted); /* the node acknowledges this frame, so a start must be able to find it */
   error = write_frame(log, records, n, &chain, fault);
-  if (error == CORACLE_EFULL) log->dirty_bytes = bytes;
+  if (error != 0) log->dirty_bytes = bytes;
   if (error == 0) error = io_sync(log->files, log->file, log->name, fault);
   if (error != 0) return error;
 

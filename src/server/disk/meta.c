@@ -359,6 +359,12 @@ int meta_repair(const struct files *files, const struct meta *newest, int file, 
   struct meta_file found;
   if (meta_look(files, file, &found, fault) != 0) found.good[0] = found.good[1] = false;
   const struct meta record = record_for(&found, newest, file);
-  if (found.bytes <= META_FILE_BYTES && write_in_place(files, &record, fault) == 0) return 0;
-  return install(files, &record, fault);
+  if (found.bytes > META_FILE_BYTES) return install(files, &record, fault);
+  if (write_in_place(files, &record, fault) == 0) return 0;
+
+  /* A file whose sync has failed must be replaced now, or the next attempt would sync it again. */
+  const bool may_write_again = fault->may_repeat;
+  const int error = install(files, &record, fault);
+  if (!may_write_again) fault->may_repeat = false;
+  return error;
 }

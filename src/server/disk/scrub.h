@@ -17,10 +17,24 @@
  * compaction, and is as safe against a crash. The history refuses a file that is known to be damaged. Damage
  * that a compaction has overtaken, or that a crash has made the node forget, is found there by the next pass.
  *
- * The scrub never ends the process. A repair that fails is tried again. */
+ * THE RULE. While a file that a start needs is damaged, memory is the node's only sound copy. The node then
+ * acknowledges nothing that it cannot store, and neither exits without need nor in silence:
+ *
+ * 1. A segment that is known to be deleted takes no more frames. If it was the open one, and its repair
+ * cannot go on, the node rejects writes as on a full disk, and a leader hands over.
+ * 2. A failed operation does not end the process (scrub/only_copy.c). A snapshot or a new segment is left
+ * out, and tried again. Any other write waits and is tried again, as on a full disk.
+ * 3. A failed sync is never retried on the same file. A new file takes the place of a snapshot, a spare or a
+ *    temporary file. After any other failed sync the disk halts: it writes nothing more.
+ * 4. The log names the remedy, a backup, as soon as the repair has failed or cannot begin (node/repair.c).
+ * 5. A stop waits for a repair that can go on. If damage is left, the process tries a start on the directory,
+ *    and exits with 1 if that fails.
+ *
+ * A directory that is gone altogether has its own rules (node/integrity.c). */
 #ifndef CORACLE_DISK_SCRUB_H
 #define CORACLE_DISK_SCRUB_H
 
+#include "base/repair.h"
 #include "disk/disk.h"
 
 enum {
@@ -34,17 +48,40 @@ uint64_t disk_scrub_due_ms(const struct disk *);
 /* Checks a part of one file, and tries the repairs that are due. Not to be called while a batch waits for
  * room. While there is damage, disk_get_space() has news for the node, and disk_tidy() has work. */
 struct scrub_measures disk_scrub_step(struct disk *, uint64_t now_ms);
+struct scrub_measures disk_scrub_measures(const struct disk *);
 /* Takes the next line for the log. False: there is none. */
 bool disk_scrub_next_line(struct disk *, struct disk_fault *line);
-/* Notes all missing files as damaged, without waiting for a pass. Returns false if they will not be repaired:
- * the scrub is off, or the whole directory is being emptied. */
+/* Notes all missing files as damaged, without waiting for a pass. Returns false if they will not be repaired,
+ * because the whole directory is being emptied. */
 bool disk_scrub_missing_files(struct disk *);
+
+/* ---- Deleted files ---- */
+
+enum disk_look {
+  DISK_LOOK_IN_PLACE,  /* the directory has all that a start needs, or the repair replaces what it lacks */
+  DISK_LOOK_UNDECIDED, /* something is missing, and the next look decides */
+  DISK_LOOK_GONE,      /* the directory was deleted, moved, unmounted or emptied */
+};
+/* Looks for the directory, and for each file that a start needs. Call it about once a second. */
+enum disk_look disk_look(struct disk *);
+/* Begins to repair such files without waiting for a second look: before a stop, or after a failure. */
+void disk_look_at_once(struct disk *);
+
+/* ---- The only sound copy ---- */
+
+/* Makes no system call. */
+struct repair_state disk_repair_state(const struct disk *);
+
+enum disk_next_start { DISK_START_SUCCEEDS, DISK_START_LOSES_ENTRIES, DISK_START_FAILS };
+/* Reads the directory as the next start will, and changes nothing. The fault says why that fails. It makes
+ * log entries, so it belongs on their thread. */
+enum disk_next_start disk_try_start(const struct disk *, struct disk_fault *);
 
 /* ---- A deleted lock or folder ---- */
 
-/* Returns true if a meta file is as this node has written it. Otherwise the directory may have been emptied
- * or replaced. */
-bool disk_has_own_meta(const struct disk *);
+/* Returns false for a directory that was deleted, moved, unmounted, emptied or replaced, which must stay as
+ * it is. So must a folder that no scrub would fill again. */
+bool disk_may_rebuild(struct disk *);
 size_t disk_count_missing_files(const struct disk *);
 /* Makes a deleted folder again, durably. CORACLE_EFULL, CORACLE_EIO. */
 MUST_CHECK int disk_make_folder_again(struct disk *, const char *name, struct disk_fault *);

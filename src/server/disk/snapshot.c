@@ -308,6 +308,7 @@ int snapshot_writer_finish(struct snapshot_writer *w, struct disk_fault *fault) 
   if (error == 0) error = io_sync(w->files, w->file, SNAPSHOT_INCOMING, fault);
   snapshot_name(w->snapshot.index, name);
   if (error == 0) error = io_rename(w->files, SNAPSHOT_INCOMING, name, fault);
+  w->has_name = error == 0;
   if (error == 0) error = io_sync_directory(w->files, SNAPSHOT_FOLDER, fault);
   w->finished = error == 0;
   return error;

@@ -20,7 +20,8 @@
  * marked clean, so another sync would succeed and mean nothing (Rebello et al., ATC 2020). Only where the
  * data directory was deleted does the thread go on, and keeps nothing: there is nothing left that could be
  * wrong, and the cluster may need this process (node/integrity.c). And old entries that cannot be loaded end
- * nothing: the store has their result, and a snapshot takes their place. */
+ * nothing: the store has their result, and a snapshot takes their place. While memory is the only sound copy,
+ * the disk reports a failure as a lack of space, so the thread waits (disk/scrub.h). */
 #include "net/internal.h"
 
 #include "base/memory.h"
@@ -31,7 +32,6 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <sys/statfs.h>
 #include <unistd.h>
 
@@ -82,6 +82,9 @@ struct disk_thread {
   struct history_measures history; /* only the thread changes it */
   struct disk_space space;         /* likewise */
   struct scrub_measures scrub;     /* likewise */
+  struct repair_state repair;      /* likewise */
+  bool looks_for_stop;             /* the look that was asked for comes before a stop */
+  bool has_looked_for_stop;        /* and it is done */
   struct data_dir *look_dir; /* the directory at that path, or NULL; the caller's */
   bool gone; /* the directory is */
   struct histogram writes;
@@ -107,10 +110,7 @@ struct disk_thread {
   struct disk_commit noting;      /* index 0: none is to be noted */
   uint64_t noted_ns;              /* when a commit was last noted */
   uint64_t written_ns;            /* when a batch was last written */
-  struct stat folder, log_folder; /* the directory as it was first found, and its folder with the log */
-  bool has_folder, has_log_folder;
-  bool forgets;    /* it was deleted, and nothing is written any more */
-  unsigned misses; /* looks in a row that have not found them */
+  bool forgets;                   /* it was deleted, and nothing is written any more */
   uint64_t next_rebuild_ns; /* the lock and the folders are not checked before this time */
   bool has_failed_rebuild;  /* and that was logged */
 };
@@ -134,12 +134,10 @@ static bool is_missing(const char *folder, const char *name) {
   return is;
 }
 
-static bool lacks_folder(const struct disk_thread *t) {
-  return is_missing(t->path, "log") || is_missing(t->path, "snapshot");
-}
-
 static bool lacks_lock_or_folder(const struct disk_thread *t) {
-  return t->dir != NULL && (data_dir_check_lock(t->dir) != DATA_DIR_LOCK_HELD || lacks_folder(t));
+  if (t->dir == NULL) return false;
+  return data_dir_check_lock(t->dir) != DATA_DIR_LOCK_HELD || is_missing(t->path, "log") ||
+         is_missing(t->path, "snapshot");
 }
 
 /* The directory counts as gone for good, and nothing is written any more. */
@@ -170,13 +168,27 @@ static void measure_file_system(struct disk_thread *t) {
   uv_mutex_unlock(&t->mutex);
 }
 
+/* Logs the scrub's new lines, and shares its numbers with the loop. */
+static void update_scrub(struct disk_thread *t) {
+  for (struct disk_fault line; disk_scrub_next_line(t->disk, &line);)
+    log_printf(&t->log, NODE_LOG_WARN, "%s", line.text);
+  const struct scrub_measures measures = disk_scrub_measures(t->disk);
+  uv_mutex_lock(&t->mutex);
+  t->scrub = measures;
+  uv_mutex_unlock(&t->mutex);
+}
+
 /* The log can take several segments between two looks. So the file system is also measured whenever files
  * have come or gone. */
 static void update_space(struct disk_thread *t) {
   struct disk_space space = disk_get_space(t->disk);
   space.is_measured = space.is_measured && t->disk_bytes > 0;
+  const struct repair_state repair = disk_repair_state(t->disk);
+  const bool has_repair_changed =
+      repair.is_needed != t->repair.is_needed || repair.failures != t->repair.failures;
+  if (has_repair_changed) update_scrub(t); /* the cause is logged before the node draws the consequences */
   const bool has_changed =
-      space.repair_needs_segment != t->space.repair_needs_segment ||
+      has_repair_changed || space.repair_needs_segment != t->space.repair_needs_segment ||
       space.repair_index != t->space.repair_index || space.is_measured != t->space.is_measured ||
       space.has_spare != t->space.has_spare || space.closed_bytes != t->space.closed_bytes ||
       space.disposable_bytes != t->space.disposable_bytes;
@@ -189,6 +201,7 @@ static void update_space(struct disk_thread *t) {
   if (!t->writes_in_place) space.unwritten_bytes = smaller_of(space.unwritten_bytes, space.free_bytes);
   uv_mutex_lock(&t->mutex);
   t->space = space;
+  t->repair = repair;
   uv_mutex_unlock(&t->mutex);
   if (has_changed) uv_async_send(&t->news);
 }
@@ -201,57 +214,6 @@ static void set_full(struct disk_thread *t, bool full, const struct disk_fault *
   if (full) t->why = *why;
   uv_mutex_unlock(&t->mutex);
   if (changed) uv_async_send(&t->news);
-}
-
-/* Whether the path leads to the folder that was first found there. `is_known`: it was found before. A path
- * that cannot be looked at now says nothing. */
-static bool is_same_folder(const char *path, struct stat *first, bool *is_known) {
-  struct stat now;
-  if (stat(path, &now) != 0) return !*is_known || (errno != ENOENT && errno != ENOTDIR && errno != ESTALE);
-  if (!*is_known) *first = now;
-  *is_known = true;
-  return now.st_dev == first->st_dev && now.st_ino == first->st_ino;
-}
-
-/* Whether files were deleted, and their folders left. */
-static bool lacks_part(const struct disk_thread *t, const char *path) {
-  char names[DISK_PARTS_MAX][FILES_NAME_BYTES_MAX];
-  const size_t n = disk_parts(t->disk, names);
-  for (size_t i = 0; i < n; i++)
-    if (is_missing(path, names[i])) return true;
-  return false;
-}
-
-/* The files that are open live on when the directory is deleted, moved or unmounted, so no write fails. It
- * may be in the middle of a change, so two looks in a row decide. If only single files are missing, the scrub
- * replaces them. */
-static void look_at_folder(struct disk_thread *t, const char *path) {
-  enum { MISSES_MIN = 2 };
-  struct bytes log = {0};
-  bytes_printf(&log, "%s/log", path);
-  const bool has_folders = is_same_folder(path, &t->folder, &t->has_folder) &&
-                           is_same_folder(bytes_text(&log), &t->log_folder, &t->has_log_folder);
-  bytes_close(&log);
-  t->misses = has_folders && !lacks_part(t, path) ? 0 : t->misses + 1;
-  if (t->misses >= MISSES_MIN && has_folders && !t->forgets && !is_missing(path, "snapshot") &&
-      disk_scrub_missing_files(t->disk))
-    t->misses = 0;
-  uv_mutex_lock(&t->mutex);
-  t->gone = t->forgets || t->misses >= MISSES_MIN;
-  uv_mutex_unlock(&t->mutex);
-}
-
-/* A directory that was deleted, moved, unmounted, emptied or replaced must stay as it is. So must a folder
- * that no scrub would fill again. */
-static bool may_rebuild(struct disk_thread *t) {
-  struct bytes log = {0};
-  bytes_printf(&log, "%s/log", t->path);
-  const bool is_own =
-      is_same_folder(t->path, &t->folder, &t->has_folder) &&
-      (is_missing(t->path, "log") || is_same_folder(bytes_text(&log), &t->log_folder, &t->has_log_folder));
-  bytes_close(&log);
-  const bool has_scrub = disk_scrub_due_ms(t->disk) != UINT64_MAX;
-  return is_own && (has_scrub || !lacks_folder(t)) && disk_has_own_meta(t->disk);
 }
 
 /* Somebody may be emptying the directory, which must then end up empty. So this waits until no file has gone
@@ -294,7 +256,7 @@ static void rebuild_directory(struct disk_thread *t) {
   t->next_rebuild_ns = now_ns + CHECKS_APART_MS * 1000000ull;
   if (!lacks_lock_or_folder(t)) return;
   t->next_rebuild_ns = now_ns + TRIES_APART_MS * 1000000ull;
-  if (!t->has_failed_rebuild && may_rebuild(t)) wait_for_end_of_deletions(t);
+  if (!t->has_failed_rebuild && disk_may_rebuild(t->disk)) wait_for_end_of_deletions(t);
 
   /* Older releases, and other hosts, do not see the lock on the directory itself. */
   const enum data_dir_lock lock = data_dir_check_lock(t->dir);
@@ -306,17 +268,16 @@ static void rebuild_directory(struct disk_thread *t) {
     give_up_directory(t);
     return;
   }
-  if (!may_rebuild(t)) return;
+  if (!disk_may_rebuild(t->disk)) return;
   if (lock == DATA_DIR_LOCK_LOST && !report_rebuilt(t, "lock", data_dir_lock_again(t->dir, &fault), &fault))
     return;
-  if (is_missing(t->path, "log")) {
-    if (!report_rebuilt(t, "log/", disk_make_folder_again(t->disk, "log", &fault), &fault)) return;
-    t->has_log_folder = false; /* the next look takes the new one */
-  }
+  if (is_missing(t->path, "log") &&
+      !report_rebuilt(t, "log/", disk_make_folder_again(t->disk, "log", &fault), &fault))
+    return;
   if (is_missing(t->path, "snapshot") &&
       !report_rebuilt(t, "snapshot/", disk_make_folder_again(t->disk, "snapshot", &fault), &fault))
     return;
-  disk_scrub_missing_files(t->disk);
+  disk_look_at_once(t->disk);
   t->next_rebuild_ns = 0;
 }
 
@@ -347,23 +308,45 @@ static void maintain_history(struct disk_thread *t, const struct disk_sample *sa
   uv_mutex_unlock(&t->mutex);
 }
 
+/* A file that was deleted a moment ago must be repaired before the node stops. */
+static void look_for_stop(struct disk_thread *t) {
+  if (!t->forgets) disk_look_at_once(t->disk);
+  update_scrub(t);
+  update_space(t);
+  uv_mutex_lock(&t->mutex);
+  t->has_looked_for_stop = true;
+  uv_mutex_unlock(&t->mutex);
+  uv_async_send(&t->news);
+}
+
 /* Finds out how much room there is, and whether the directory is, if the loop has asked. */
 static void look_at_room(struct disk_thread *t) {
   uv_mutex_lock(&t->mutex);
   const char *path = t->look_at;
   t->look_at = NULL;
   if (path != NULL) t->dir = t->look_dir;
+  const bool is_for_stop = t->looks_for_stop && !t->has_looked_for_stop;
   uv_mutex_unlock(&t->mutex);
   if (path == NULL) return;
-  look_at_folder(t, path);
   t->path = path;
+  if (is_for_stop) {
+    look_for_stop(t);
+    return;
+  }
+
+  const enum disk_look look = t->forgets ? DISK_LOOK_GONE : disk_look(t->disk);
+  uv_mutex_lock(&t->mutex);
+  t->gone = look == DISK_LOOK_GONE;
+  uv_mutex_unlock(&t->mutex);
+  update_scrub(t);
+
   measure_file_system(t);
   char notes[FILES_NAME_BYTES_MAX];
   struct disk_sample sample = {.now_ms = shell_now_ms(),
                                .wall_ms = shell_wall_ms(),
                                .bytes = t->disk_bytes,
                                .free_bytes = t->disk_free_bytes,
-                               .lacks_notes = t->misses == 0 && disk_notes_name(t->disk, notes) &&
+                               .lacks_notes = look == DISK_LOOK_IN_PLACE && disk_notes_name(t->disk, notes) &&
                                               is_missing(path, notes)};
   if (!t->forgets) maintain_history(t, &sample);
   update_space(t);
@@ -392,6 +375,11 @@ static void load_entries(struct disk_thread *t) {
   uv_async_send(&t->news);
 }
 
+/* Under the mutex: whether the loop wants something that cannot wait for the next attempt at a batch. */
+static bool is_called_away(const struct disk_thread *t) {
+  return t->ending || t->load.index != 0 || (t->looks_for_stop && !t->has_looked_for_stop);
+}
+
 /* Makes the batch durable and tells the loop. The disk may be full for a long time: tidying finds room if the
  * data directory itself has some to give. False when the thread is to end before that. */
 static bool write_batch(struct disk_thread *t) {
@@ -411,7 +399,7 @@ static bool write_batch(struct disk_thread *t) {
 
     const uint64_t until_ns = uv_hrtime() + RETRY_MS * 1000000ull;
     uv_mutex_lock(&t->mutex);
-    for (uint64_t now_ns; !t->ending && t->load.index == 0 && (now_ns = uv_hrtime()) < until_ns;)
+    for (uint64_t now_ns; !is_called_away(t) && (now_ns = uv_hrtime()) < until_ns;)
       uv_cond_timedwait(&t->changed, &t->mutex, until_ns - now_ns);
     const bool is_ending = t->ending;
     uv_mutex_unlock(&t->mutex);
@@ -485,13 +473,9 @@ static void scrub(struct disk_thread *t) {
   t->scrub_rest_end_ns = now_ns + REST_MS_MIN * 1000000ull +
                          smaller_of(REST_FACTOR * (now_ns - begun_ns), REST_MS_MAX * 1000000ull);
 
-  for (struct disk_fault line; disk_scrub_next_line(t->disk, &line);)
-    log_printf(&t->log, NODE_LOG_WARN, "%s", line.text);
   const bool has_damage = measures.damaged_n > 0 || measures.repaired_n != t->scrub.repaired_n;
   if (has_damage || t->full) t->tidy_due = true; /* a full disk is tried again only in an undisturbed rest */
-  uv_mutex_lock(&t->mutex);
-  t->scrub = measures;
-  uv_mutex_unlock(&t->mutex);
+  update_scrub(t);
   if (!has_damage) return;
   update_space(t);
   uv_async_send(&t->news);
@@ -629,6 +613,7 @@ static void run(void *argument) {
       break;
     }
   }
+  look_for_stop(t); /* once more, so that the process does not end in silence */
   uv_mutex_lock(&t->mutex);
   t->ended = true;
   uv_mutex_unlock(&t->mutex);
@@ -656,6 +641,8 @@ static void on_news(uv_async_t *async) {
                                  .history = t->history,
                                  .space = t->space,
                                  .scrub = t->scrub,
+                                 .repair = t->repair,
+                                 .has_looked_for_stop = t->has_looked_for_stop,
                                  .has_loaded = t->has_loaded,
                                  .loaded = slice_of_bytes(&loaded),
                                  .gone = t->gone,
@@ -775,6 +762,13 @@ void disk_thread_look(struct disk_thread *t, const char *data_dir, struct data_d
   t->look_dir = dir;
   t->look_at = data_dir;
   unlock_and_wake(t, t->state == RESTS);
+}
+
+void disk_thread_look_for_stop(struct disk_thread *t, const char *data_dir) {
+  uv_mutex_lock(&t->mutex);
+  t->look_at = data_dir;
+  t->looks_for_stop = true;
+  unlock_and_wake(t, true);
 }
 
 void disk_thread_end(struct disk_thread *t) {

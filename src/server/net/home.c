@@ -16,6 +16,7 @@
 
 #include "base/array.h"
 #include "disk/files.h"
+#include "disk/scrub.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -506,6 +507,28 @@ void recovery_log(const struct recovery *recovery, struct log *log) {
              (double)found->snapshot.bytes / 1e6);
   log_printf(log, NODE_LOG_INFO, "recovered in %" PRIu64 " ms: %s, and %zu entries in %.1f MB of log",
              recovery->took_ms, snapshot, found->entries_n, (double)found->log_bytes / 1e6);
+}
+
+bool recovery_check_next_start(const struct recovery *recovery, struct log *log) {
+  struct disk_fault fault = {0};
+  service_notify("EXTEND_TIMEOUT_USEC=600000000\nSTATUS=checking whether the damaged files allow a start");
+  switch (disk_try_start(recovery->disk, &fault)) {
+  case DISK_START_SUCCEEDS:
+    log_printf(log, NODE_LOG_WARN, "the repair is unfinished, but this node can start again");
+    return true;
+  case DISK_START_LOSES_ENTRIES:
+    log_printf(
+        log, NODE_LOG_ERROR,
+        "the repair is unfinished. This node can start again, but its log has lost the newest entries. "
+        "Unless other nodes have them, restore a backup");
+    return true;
+  case DISK_START_FAILS:
+    break;
+  }
+  log_printf(log, NODE_LOG_ERROR,
+             "exiting: the repair is unfinished, so this node will not start again. Data directory %s: %s",
+             recovery->data_dir, fault.text);
+  return false;
 }
 
 void recovery_close(struct recovery *recovery) {

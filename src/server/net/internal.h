@@ -201,6 +201,8 @@ struct disk_news {
   struct history_measures history;        /* found by disk_thread_look() too */
   struct disk_space space;                /* as of the last batch, or later */
   struct scrub_measures scrub;            /* as of its last step */
+  struct repair_state repair;             /* as of the same moment as `space` */
+  bool has_looked_for_stop;               /* disk_thread_look_for_stop() is done */
   bool has_loaded;                        /* disk_thread_load() is done; told once */
   struct slice loaded;                    /* then: for disk_loaded_entries(); valid during the call */
   bool gone;  /* the path that disk_thread_look() was given leads elsewhere now, or nowhere */
@@ -230,6 +232,8 @@ void disk_thread_sample(struct disk_thread *, uint64_t fresh_ms);
  * that it led to at the first call: on this thread it may take long. The path and `dir` must live as long as
  * the thread, which may change `dir`. Without `dir`, it repairs no lock or folder. */
 void disk_thread_look(struct disk_thread *, const char *data_dir, struct data_dir *dir);
+/* Has the thread look for deleted files at once, after at least one disk_thread_look(). */
+void disk_thread_look_for_stop(struct disk_thread *, const char *data_dir);
 /* Ends the thread when everything that was added is durable; writes that a full disk has no room for are
  * given up. The last news say that it has ended. */
 void disk_thread_end(struct disk_thread *);
@@ -287,6 +291,8 @@ struct shell {
   uint64_t persisted;       /* the newest that the node was told of */
   bool disk_full;           /* as the node was told */
   bool folder_gone;         /* likewise */
+  bool needs_repair;        /* likewise: memory may be its only sound copy */
+  uv_timer_t stop_look;     /* runs while a stop waits for the disk's look at its files */
   uv_timer_t sample;        /* for the history's notes of time */
   uv_timer_t disk_deadline; /* runs while the process waits for nothing but the disk */
   int disk_end_ms;          /* its length */
@@ -541,6 +547,9 @@ MUST_CHECK int recovery_open(struct recovery *, const char *data_dir, const stru
                              struct log *, char *why, size_t why_bytes);
 /* Logs what was found. */
 void recovery_log(const struct recovery *, struct log *);
+/* For a node that has ended before its repair did. Logs what the next start will find, and returns false if
+ * that start will fail. */
+bool recovery_check_next_start(const struct recovery *, struct log *);
 /* At the very end. Writes nothing. */
 void recovery_close(struct recovery *);
 

@@ -386,6 +386,9 @@ static void on_news_due(uv_timer_t *timer) {
     bytes_append_string(&text, text.n > 0 ? "\nWATCHDOG=1" : "WATCHDOG=1");
     service->next_watchdog_ms = now_ms + service->watchdog_ms;
   }
+  /* The manager would kill a stopping node in the middle of its repair. */
+  if (shell->stopping && shell->needs_repair)
+    bytes_printf(&text, "%sEXTEND_TIMEOUT_USEC=60000000", text.n > 0 ? "\n" : "");
   if (text.n > 0) service_notify(bytes_text(&text));
   bytes_close(&text);
 }

@@ -28,6 +28,7 @@ struct start {
   bool is_durable;        /* storage is disk */
   bool hangup_is_ignored; /* SIGHUP is, since before this process began */
   pid_t parent;           /* the process that started this one */
+  bool has_abandoned_repair; /* the node has ended while a file that a start needs was damaged */
   char name[NODE_NAME_BYTES_MAX + 1];
   struct home home; /* the data directory */
   char *secret_file;
@@ -309,9 +310,10 @@ static int run(struct start *start, int listener) {
     }
   }
   status = shell_run(shell);
+  start->has_abandoned_repair = shell->needs_repair && !shell->folder_gone;
 close_shell:
   tell_failure(start); /* now, since shell_close() may end the process */
-  shell_close(shell, status);
+  shell_close(shell, status == 0 && start->has_abandoned_repair ? STATUS_FAILED : status);
 free_shell:
   free(shell);
   return status;
@@ -346,6 +348,10 @@ static int load_and_run(struct start *start, int listener) {
                     start->why, sizeof start->why) == 0) {
     memory_keep_released();
     status = run(start, listener);
+    /* The check reads the whole log, so it comes when the node has released its memory. */
+    const bool is_lost =
+        start->has_abandoned_repair && !recovery_check_next_start(&start->recovery, &start->log);
+    if (is_lost && status == 0) status = STATUS_FAILED;
     recovery_close(&start->recovery);
   } else {
     close(listener);

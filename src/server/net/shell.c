@@ -62,6 +62,14 @@ static void take_scrub_news(struct shell *shell, struct scrub_measures scrub) {
   shell->measures.scrub = scrub;
 }
 
+/* The disk has looked at its files for the stop, or is too slow for that. */
+static void tell_stop(uv_timer_t *stop_look) {
+  struct shell *shell = stop_look->data;
+  uv_timer_stop(stop_look);
+  if (shell->needs_repair) service_notify("EXTEND_TIMEOUT_USEC=60000000");
+  shell_step(shell, (struct node_event){.type = NODE_STOP});
+}
+
 static void on_disk_news(void *argument, const struct disk_news *news) {
   struct shell *shell = argument;
   shell->measures.disk_writes = *news->writes;
@@ -72,6 +80,8 @@ static void on_disk_news(void *argument, const struct disk_news *news) {
   shell->measures.disk_bytes = news->disk_bytes;
   shell->measures.disk_free_bytes = news->disk_free_bytes;
   if (!shell->exiting) node_set_disk_space(shell->node, &news->space);
+  if (!shell->exiting) node_set_repair_state(shell->node, &news->repair);
+  shell->needs_repair = news->repair.is_needed;
 
   if (news->persisted != shell->persisted) {
     shell->persisted = news->persisted;
@@ -89,7 +99,9 @@ static void on_disk_news(void *argument, const struct disk_news *news) {
   }
   if (news->full != shell->disk_full) {
     shell->disk_full = news->full;
-    if (news->full)
+    if (news->full && news->repair.disk_fails)
+      log_printf(&shell->log, NODE_LOG_ERROR, "the disk takes no writes: %s", news->why);
+    else if (news->full)
       log_printf(&shell->log, NODE_LOG_WARN, "the disk is full: %s%s", news->why,
                  news->space.lacks_inodes ? " (the file system has no free inodes)" : "");
     else
@@ -105,13 +117,16 @@ static void on_disk_news(void *argument, const struct disk_news *news) {
                  shell->data_dir);
     shell_step(shell, (struct node_event){.type = NODE_FOLDER, .gone = news->gone});
   }
+  if (news->has_looked_for_stop && uv_is_active((uv_handle_t *)&shell->stop_look))
+    tell_stop(&shell->stop_look);
   if (!news->ended) return;
 
   /* The node has ended too. Writes that are missing were never acknowledged to a client. */
   if (news->persisted < shell->persist_asked)
     log_printf(&shell->log, NODE_LOG_WARN,
-               "the disk is full: this node stops without storing its newest writes. The node has not "
-               "acknowledged those writes");
+               "the disk %s: this node stops without storing its newest writes. The node has not "
+               "acknowledged those writes",
+               news->repair.disk_fails ? "takes no writes" : "is full");
   uv_timer_stop(&shell->disk_deadline);
   uv_stop(&shell->loop);
 }
@@ -127,6 +142,14 @@ int shell_start_disk(struct shell *shell, struct disk *disk, const char *data_di
   return 0;
 }
 
+/* For an exit that has no time to read the directory. */
+static void warn_of_unfinished_repair(struct shell *shell) {
+  if (!shell->needs_repair) return;
+  log_printf(&shell->log, NODE_LOG_ERROR,
+             "exiting before the damaged files are repaired, so this node may not start again. 'coracle "
+             "inspect' checks its data directory");
+}
+
 /* The disk's thread hangs in the system, and cannot be waited for. */
 static void on_disk_deadline(uv_timer_t *timer) {
   struct shell *shell = timer->data;
@@ -134,6 +157,7 @@ static void on_disk_deadline(uv_timer_t *timer) {
              "exiting: the disk has not finished its pending writes within %d s. The newest writes may not "
              "be on disk; this node has not acknowledged them",
              shell->disk_end_ms / 1000);
+  warn_of_unfinished_repair(shell);
   _exit(1);
 }
 
@@ -324,11 +348,22 @@ static void on_before_sleep(uv_prepare_t *prepare) {
 
 /* The first signal lets the node end in order. A second one means that the user does not want to wait. */
 static void on_signal(uv_signal_t *signal, int number) {
+  enum { LOOK_MS_MAX = 250 }; /* a leader whose disk hangs must still hand over */
   struct shell *shell = signal->data;
-  if (shell->stopping) _exit(128 + number);
+  if (shell->stopping) {
+    warn_of_unfinished_repair(shell);
+    _exit(128 + number);
+  }
   shell->stopping = true;
   service_notify("STOPPING=1");
-  shell_step(shell, (struct node_event){.type = NODE_STOP});
+  if (shell->disk_thread == NULL) {
+    tell_stop(&shell->stop_look);
+    return;
+  }
+
+  /* The node must know of every deleted file before it decides whether it may stop. */
+  disk_thread_look_for_stop(shell->disk_thread, shell->data_dir);
+  uv_timer_start(&shell->stop_look, tell_stop, LOOK_MS_MAX, 0);
 }
 
 static bool has_terminal(void) {
@@ -393,13 +428,14 @@ int shell_open(struct shell *shell, enum node_log_level level, const char *name,
   uv_idle_init(&shell->loop, &shell->handshake);
   uv_timer_init(&shell->loop, &shell->disk_deadline);
   uv_timer_init(&shell->loop, &shell->sample);
+  uv_timer_init(&shell->loop, &shell->stop_look);
   uv_timer_init(&shell->loop, &shell->abandoned);
 
   shell->loop.data = shell;
   shell->sigterm.data = shell->sigint.data = shell->sighup.data = shell;
   shell->before_sleep.data = shell->after_sleep.data = shell;
   shell->wake.data = shell->accept_again.data = shell->sweep.data = shell->disk_deadline.data = shell;
-  shell->handshake.data = shell->sample.data = shell;
+  shell->handshake.data = shell->sample.data = shell->stop_look.data = shell;
   shell->measures.started_wall_ms = shell_wall_ms();
   shell->listener = -1;
   list_init(&shell->streams);
@@ -434,6 +470,7 @@ void shell_close(struct shell *shell, int status) {
       (uv_handle_t *)&shell->udp,          (uv_handle_t *)&shell->disk_deadline,
       (uv_handle_t *)&shell->sighup,       (uv_handle_t *)&shell->handshake,
       (uv_handle_t *)&shell->sample,       (uv_handle_t *)&shell->abandoned,
+      (uv_handle_t *)&shell->stop_look,
   };
   shell->exiting = true;
   if (!resolver_end(shell)) {

@@ -121,6 +121,13 @@ bool disk_space_fits_repair(const struct node *node) {
   return make_forecast(node, &f) && f.needed_bytes <= space->free_bytes + space->disposable_bytes;
 }
 
+bool disk_space_prevents_repair(const struct node *node) {
+  const struct disk_space *space = &node->disk_space;
+  struct forecast f;
+  if (!space->has_spare) return node->disk_reports_full;
+  return make_forecast(node, &f) && !disk_space_fits_repair(node);
+}
+
 /* ---- Space for the snapshot after a drop ---- */
 
 static uint64_t collection_image_bytes(const struct store *store, struct slice name) {
@@ -213,15 +220,16 @@ static enum kept_space decide_kept_space(struct node *node, const struct forecas
   return status.role == CORACLE_RAFT_LEADER ? KEPT_NOTHING : KEPT_USED_UP;
 }
 
-static void update_storage(struct node *node) {
-  const bool is_full = node->disk_reports_full || node->kept_space != KEPT_NOTHING;
+void disk_space_update_storage(struct node *node) {
+  const bool is_full =
+      node->disk_reports_full || node->kept_space != KEPT_NOTHING || node->repair.rejects_writes;
   if (storage_set_full(&node->storage, is_full) && !is_full && node->member)
     replica_storage_has_room(node->replica);
 }
 
 void disk_space_set_full(struct node *node, bool is_full) {
   node->disk_reports_full = is_full;
-  update_storage(node);
+  disk_space_update_storage(node);
 }
 
 void disk_space_watch(struct node *node) {
@@ -234,7 +242,7 @@ void disk_space_watch(struct node *node) {
   }
   if (kept == node->kept_space) return;
   node->kept_space = kept;
-  update_storage(node);
+  disk_space_update_storage(node);
   handover_consider(node);
 }
 
@@ -436,7 +444,7 @@ void disk_space_fill_view(struct node *node, const struct coracle_raft_status *s
                           struct api_view *view) {
   struct forecast f;
   if (status->role == CORACLE_RAFT_LEADER) fill_reserve(node, status, view);
-  if (node->directory_is_gone || !make_forecast(node, &f)) return;
+  if (node->directory_is_gone || node->repair.disk.disk_fails || !make_forecast(node, &f)) return;
   fill_own_advice(node, f, view);
   if (view->disk_full == NULL) return;
 

@@ -161,7 +161,7 @@ static bool objects_to(struct node *node, const struct join_situation *s, const 
   /* The terms need no clock. The ages count where an outage came between the last entry and the recovery. */
   if (has_majority(node, s) && (run->first_term <= notice->predecessor.term || run->age_ms >= notice->age_ms))
     return true;
-  if (!node->options.durable || node->directory_is_gone) return true; /* an exit would lose its data */
+  if (!node->options.durable || node_has_only_copy(node)) return true; /* an exit would lose its data */
   /* Only a copy of the member's directory was recovered, or the directory of a removed member. */
   if (member == join_id(node->join) || peers_follower_level(node->peers, member) != 0) return true;
   return s->raft.role == CORACLE_RAFT_LEADER &&

@@ -103,7 +103,7 @@ void integrity_restart_if_documents_dropped(struct node *node) {
   struct coracle_raft_status status;
   if (!replica_is_lost(node->replica) || node->stop_deadline_ms != 0) return;
   node_status(node, &status);
-  if ((node->options.durable && !node->directory_is_gone) || node_is_spare(node))
+  if ((node->options.durable && !node_has_only_copy(node)) || node_is_spare(node))
     shut_down(node, NODE_STATUS_RESTART, NODE_LOG_WARN,
               "restarting to reload the documents: this node discarded its documents from memory to receive "
               "the leader's snapshot, but the transfer did not finish. To avoid such restarts, give the node "

@@ -59,7 +59,7 @@ struct leaders {
   bool missed;                          /* it was logged that there is no leader */
 };
 
-enum handover_reason { HANDOVER_NONE, HANDOVER_DISK, HANDOVER_MEMORY, HANDOVER_PORT };
+enum handover_reason { HANDOVER_NONE, HANDOVER_DISK, HANDOVER_DAMAGE, HANDOVER_MEMORY, HANDOVER_PORT };
 
 /* The hand-overs of a leader that cannot serve. */
 struct handover {
@@ -255,6 +255,18 @@ struct capacity {
   char waiting[STAYS_BYTES_MAX]; /* missing_bytes as a sentence */
 };
 
+struct repair {
+  struct repair_state disk;    /* as last told */
+  uint64_t sequence, retry_ms; /* of the last request for a new segment */
+  uint64_t moved_ms;           /* when the repair began or last advanced; 0: none is needed */
+  uint64_t image_sequence;     /* the node's, at that time */
+  uint64_t applied;            /* likewise, but no higher than the index that the repair needs */
+  uint64_t next_log_ms;        /* earliest time of the next line with the remedy */
+  bool rejects_writes;         /* the open segment was deleted, and its repair cannot go on */
+  bool delays_stop;            /* NODE_STOP has come, and node_stop() waits for the repair */
+  uint64_t failures_before_stop;
+};
+
 struct node {
   struct node_options options;
   char name[NODE_NAME_BYTES_MAX + 1];
@@ -301,8 +313,8 @@ struct node {
   struct forks forks;
   struct capacity capacity;
   struct disk_space disk_space;
-  uint64_t repair_sequence, repair_retry_ms; /* of the last request for a new segment */
-  bool disk_reports_full;                    /* storage.full is also true while space is kept */
+  struct repair repair;
+  bool disk_reports_full; /* storage.full is also true while space is kept */
   enum kept_space {
     KEPT_NOTHING,
     KEPT_FOR_DROP, /* the next segment would take the space for a snapshot without the largest collection */
@@ -364,6 +376,10 @@ void disk_space_watch(struct node *);
 bool disk_space_wants_snapshot(const struct node *);
 /* Whether a snapshot still fits after the log has moved to its spare segment. */
 bool disk_space_fits_repair(const struct node *);
+/* Whether it is known not to fit. Neither holds while the disk is being measured, or makes its spare. */
+bool disk_space_prevents_repair(const struct node *);
+/* Decides again whether storage counts as full. */
+void disk_space_update_storage(struct node *);
 /* Adds the reserve and the advice to a view that has its members and refusals. */
 void disk_space_fill_view(struct node *, const struct coracle_raft_status *, struct api_view *);
 /* See struct api_room. */
@@ -496,8 +512,16 @@ void integrity_restart_if_documents_dropped(struct node *);
 void integrity_exit_if_directory_gone(struct node *);
 
 /* repair.c */
-/* Asks the disk for a new segment if a repair needs one. */
+/* Advances a repair, and draws the consequences if it cannot go on. */
 void repair_watch(struct node *);
+/* Returns true if the stop has to wait for a repair. repair_watch() then calls node_stop(). */
+bool repair_delay_stop(struct node *);
+/* Returns true if this node takes no writes because of its damaged files, not even deletes. */
+bool repair_blocks_writes(const struct node *);
+/* Returns true if the node may be unable to load its documents again, once the process has ended. */
+static inline bool node_has_only_copy(const struct node *node) {
+  return node->repair.disk.is_needed || node->directory_is_gone;
+}
 /* Returns the index for replica_snapshot_for_repair(). */
 uint64_t repair_snapshot_index(const struct node *);
 

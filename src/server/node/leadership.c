@@ -28,6 +28,8 @@ enum {
 static void put_reason(enum handover_reason reason, const char *whose, struct bytes *out) {
   if (reason == HANDOVER_DISK)
     bytes_printf(out, "%s disk is full", whose);
+  else if (reason == HANDOVER_DAMAGE)
+    bytes_printf(out, "%s damaged files cannot be repaired", whose);
   else if (reason == HANDOVER_MEMORY)
     bytes_printf(out, "%s memory is too low for writes", whose);
   else
@@ -292,6 +294,7 @@ static bool others_can_serve(struct node *node, const struct coracle_raft_status
 }
 
 static enum handover_reason find_reason(struct node *node, const struct coracle_raft_status *status) {
+  if (repair_blocks_writes(node)) return HANDOVER_DAMAGE;
   if (node->storage.full) return HANDOVER_DISK;
   if (node->storage.memory_short) return HANDOVER_MEMORY;
   if (majority_says(node, status, REACH_CLOSED)) return HANDOVER_PORT;

@@ -370,6 +370,14 @@ static void tick(struct node *node) {
   check_deadlines(node);
 }
 
+/* During a repair the cause may be an error, and the disk has logged it. */
+static void heed_refused_image(struct node *node) {
+  const bool is_news = replica_image_refused(node->replica);
+  if (is_news && !node->repair.disk.is_needed)
+    outbox_log(&node->outbox, NODE_LOG_WARN,
+               "not enough disk space for a snapshot; log compaction is postponed");
+}
+
 void node_step(struct node *node, const struct node_event *event) {
   struct node_stream *stream = event->stream;
   struct join_situation situation;
@@ -437,9 +445,7 @@ void node_step(struct node *node, const struct node_event *event) {
     release(node, stream);
     break;
   case NODE_PERSISTED:
-    if (event->image_refused && node->member && replica_image_refused(node->replica))
-      outbox_log(&node->outbox, NODE_LOG_WARN,
-                 "not enough disk space for a snapshot; log compaction is postponed");
+    if (event->image_refused && node->member) heed_refused_image(node);
     if (event->forget_remainder != FORGET_REMAINDER_NONE) forget_on_remainder(node, event->forget_remainder);
     consensus_persisted(node, event->sequence);
     break;
@@ -465,7 +471,7 @@ void node_step(struct node *node, const struct node_event *event) {
     break;
   case NODE_STOP:
     if (node->exit_status == NODE_STATUS_RESTART) node->exit_status = 0;
-    node_stop(node);
+    if (!repair_delay_stop(node)) node_stop(node);
     break;
   }
 

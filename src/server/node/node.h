@@ -16,6 +16,7 @@
 #include "base/address.h"
 #include "base/cluster_id.h"
 #include "base/measures.h"
+#include "base/repair.h"
 #include "join/join.h"
 #include "outbox/effect.h"
 
@@ -117,7 +118,7 @@ enum node_event_type {
   NODE_FOLDER,    /* `gone`: the data directory is not where it was; false: it is there again */
   NODE_MEMORY,    /* this process may use `max_bytes` of memory, of which `left_bytes` are left */
   NODE_SECRETS,   /* data: `secret` and `other_secret` of the options, which have changed */
-  NODE_STOP,      /* SIGTERM: the node answers waiting requests and closes, and then wants NODE_EXIT */
+  NODE_STOP, /* SIGTERM: the node finishes a repair, answers waiting requests, and then wants NODE_EXIT */
 };
 
 struct node_event {
@@ -193,5 +194,6 @@ bool node_wants_measurement(const struct node *);
 
 /* Gives the newest numbers of the disk. The node acts on them in its next turn. */
 void node_set_disk_space(struct node *, const struct disk_space *);
+void node_set_repair_state(struct node *, const struct repair_state *);
 
 #endif

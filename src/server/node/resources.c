@@ -136,7 +136,11 @@ bool resources_report_to_leader(struct node *node) {
   enum storage_condition condition = shortage_of_storage(node);
   const bool changed = condition != before;
   node->logged.storage = condition;
-  if (changed && condition == STORAGE_FULL)
+  if (changed && condition == STORAGE_FULL && repair_blocks_writes(node))
+    outbox_log(
+        &node->outbox, NODE_LOG_WARN,
+        "as the leader, this node rejects writes until its damaged files are repaired; reads continue");
+  else if (changed && condition == STORAGE_FULL)
     outbox_log(
         &node->outbox, NODE_LOG_WARN,
         "storage is full: as the leader, this node rejects writes until disk space is freed; reads continue");

@@ -112,6 +112,14 @@ static const char *shortage_of_disks(struct node *node, const struct coracle_raf
              node->name);
     return node->disk_full;
   }
+  if (repair_blocks_writes(node)) {
+    snprintf(
+        node->disk_full, sizeof node->disk_full,
+        "Node %s cannot store writes until it has repaired its damaged files; its log says what prevents "
+        "that. Keep the node running, and save the documents with 'coracle backup --stale FILE'.",
+        node->name);
+    return node->disk_full;
+  }
   for (size_t i = 0; i < status->peers_n; i++) {
     const struct api_member *member = &node->members[i];
     const bool is_full = member->storage == STORAGE_FULL;
@@ -201,7 +209,7 @@ static void fill_refusals(struct node *node, struct api_view *view, const struct
   const enum storage_condition memory = shortage_of_memory(node, &situation->raft);
   view->disk_full = shortage_of_disks(node, &situation->raft);
   view->has_reserve = view->disk_full != NULL && !integrity_blocks_writes(node) &&
-                      view->writes_stopped == NULL && view->committed_own_term;
+                      !repair_blocks_writes(node) && view->writes_stopped == NULL && view->committed_own_term;
   view->memory_short = memory >= STORAGE_MEMORY_SHORT ? node->memory_short : NULL;
   view->memory_full = memory >= STORAGE_MEMORY_FULL;
   view->memory_out = node->memory.condition == STORAGE_MEMORY_OUT;
@@ -212,6 +220,23 @@ static struct coracle_raft_position end_of_log(const struct coracle_raft *raft, 
   const uint64_t term =
       last_index == snapshot->index ? snapshot->term : coracle_raft_term_at(raft, last_index);
   return (struct coracle_raft_position){.term = term, .index = last_index};
+}
+
+static const char *explain_no_leader(struct node *node, const struct join_situation *situation) {
+  const struct storage *storage = &node->storage;
+  if (node->stopping) return "this node is shutting down; send the request to another node";
+
+  /* A sole voter wins its election as soon as its disk has the vote, so only the disk can be in the way. */
+  const bool waits_for_disk = node->member && storage->unstored.n > 0 && node_is_sole_voter(node);
+  const uint64_t waited_ms = node->outbox.now_ms - storage->moved_ms;
+  if (waits_for_disk && node->repair.disk.disk_fails)
+    return "this node is the only voter, and its disk takes no writes; check the disk and the system log";
+  if (waits_for_disk && storage->full)
+    return "this node is the only voter, and its disk is full; free some space";
+  if (waits_for_disk && waited_ms >= node->options.settings.election_timeout_ms)
+    return "this node is the only voter, and its disk hangs; check the disk and the system log";
+
+  return join_no_leader_reason(node->join, situation, node->outbox.now_ms);
 }
 
 const struct api_view *node_view(struct node *node) {
@@ -313,9 +338,7 @@ const struct api_view *node_view(struct node *node) {
         view->leader_token != NULL || connections_reach_leader(node->connections, view->leader->id);
   }
   if (view->leader == NULL || (!view->leader->self && !view->leader_linked))
-    view->no_leader_reason = node->stopping
-                                 ? "this node is shutting down; send the request to another node"
-                                 : join_no_leader_reason(node->join, &situation, node->outbox.now_ms);
+    view->no_leader_reason = explain_no_leader(node, &situation);
   view->memory_advice = capacity_advise(node, view);
   forks_fill_view(node, view);
   return view;
@@ -352,6 +375,9 @@ void node_summary(struct node *node, struct bytes *out) {
     bytes_append_string(out, "stopping");
     return;
   }
+  /* The Debian package looks for the first words before it restarts a node (packaging/debian/postinst). */
+  if (node_has_only_copy(node))
+    bytes_append_string(out, "do not restart: its files are damaged or missing; ");
   if (view->leader == NULL) {
     bytes_printf(out, "no leader: %s", view->no_leader_reason);
     return;

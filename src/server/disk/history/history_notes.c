@@ -53,7 +53,7 @@ static void sync_notes(struct disk *disk) {
   struct history_keeper *h = &disk->history;
   h->has_unsynced_notes = false;
   h->unsynced_ms = 0;
-  if (h->notes_file < 0) return;
+  if (h->notes_file < 0 || disk->scrub.is_halted) return;
   int error = files->sync(files->context, h->notes_file);
   if (error == 0 && !h->is_notes_name_synced) {
     error = files->sync_directory(files->context, HISTORY_FOLDER);

@@ -275,12 +275,13 @@ void repairs_step(struct disk *disk, uint64_t now_ms) {
   struct scrubber *s = &disk->scrub;
   s->next_repair_ms = now_ms + POLL_MS;
 
-  for (size_t i = 0; i < s->damage.n;) {
+  for (size_t i = 0; i < s->damage.n && !s->is_halted;) {
     struct scrub_damage *damage = queue_at(&s->damage, i);
     char name[FILES_NAME_BYTES_MAX];
     struct disk_fault fault;
     scrub_file_name(damage->file, name);
     const int result = repair(disk, damage, &fault);
+    damage = queue_at(&s->damage, i); /* a failure may have found more damage, which moves the queue */
 
     if (result == 0) {
       disk_fault_set(queue_push(&s->lines), "scrub: repaired %s: %s", name, outcomes[damage->file.kind]);
@@ -293,13 +294,18 @@ void repairs_step(struct disk *disk, uint64_t now_ms) {
       /* Waiting is no failure, so the log gets no line. The file stays listed for the next look. */
       i++;
     } else {
-      /* The scrub never ends the process, and never gives up. A disk that fails is tried less often, and
-       * only a file's first failure is logged, since each retry would repeat the line. */
+      /* The scrub never ends the process. A disk that fails is tried less often, and only a file's first
+       * failure is logged, since each retry would repeat the line. */
       if (!damage->has_failed)
         disk_fault_set(queue_push(&s->lines), "scrub: cannot repair %s yet: %s", name, fault.text);
       damage->has_failed = true;
       s->next_repair_ms = now_ms + RETRY_MS;
+      if (only_copy_depends_on(damage->file.kind)) {
+        s->failures++;
+        if (!fault.may_repeat) only_copy_halt(disk, &fault);
+      }
       i++;
     }
   }
+  if (!disk_repair_state(disk).is_needed) s->failures = 0;
 }

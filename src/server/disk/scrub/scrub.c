@@ -29,6 +29,7 @@ void scrub_forget_files(struct disk *disk) {
       queue_remove(&s->damage, i);
   s->cursor = (struct scrub_cursor){0};
   s->commit.index = s->acknowledged.index = 0;
+  s->failures = 0;
 }
 
 /* ---- The files that the node has ---- */
@@ -197,7 +198,7 @@ static int stop_listing(void *argument, const char *name) {
 
 /* A repair would fail to make a file in a missing folder. The disk's thread either makes the folder again, or
  * takes the directory for gone (net/disk_thread.c). */
-static bool lacks_folder(const struct files *files) {
+bool scrub_lacks_folder(const struct files *files) {
   return files->list(files->context, LOG_FOLDER, stop_listing, NULL) == -ENOENT ||
          files->list(files->context, SNAPSHOT_FOLDER, stop_listing, NULL) == -ENOENT;
 }
@@ -205,9 +206,17 @@ static bool lacks_folder(const struct files *files) {
 static void report_if_missing(struct disk *disk, struct scrub_file file, const char *name) {
   struct disk_fault problem;
   if (file.kind >= SCRUB_HISTORY_SEGMENT && is_history_deleted(disk)) return;
-  disk_fault_set(&problem, "%s is missing", name);
-  if (io_was_deleted_alone(disk->files, name) && !lacks_folder(disk->files))
-    repairs_add(disk, file, problem.text);
+  const bool is_open = file.kind == SCRUB_SEGMENT && file.number == log_number(disk->log);
+  const bool is_missing = is_open ? look_lacks_open_segment(disk) : io_is_missing(disk->files, name);
+
+  /* A directory that somebody is emptying must end up empty. */
+  if (!is_missing || io_is_missing(disk->files, LOCK_NAME) || scrub_lacks_folder(disk->files)) return;
+
+  disk_fault_set(&problem, io_is_missing(disk->files, name) ? "%s is missing" : "%s was replaced", name);
+  repairs_add(disk, file, problem.text);
+  if (!is_open) return;
+  repairs_find(disk, file.kind, file.number)->was_open = true;
+  disk->log->is_deleted = true;
 }
 
 /* The check of a file has failed. A lack of descriptors or memory says nothing about the file. */
@@ -245,17 +254,24 @@ static void continue_pass(struct disk *disk) {
 
 uint64_t disk_scrub_due_ms(const struct disk *disk) {
   const struct scrubber *s = &disk->scrub;
-  if (disk->options.scrub_interval_ms == 0) return UINT64_MAX;
+  if (s->is_halted) return UINT64_MAX;
+  if (disk->options.scrub_interval_ms == 0) return s->damage.n > 0 ? s->next_repair_ms : UINT64_MAX;
   if (s->pass.n > 0) return 0;
   return s->damage.n > 0 ? smaller_of(s->next_pass_ms, s->next_repair_ms) : s->next_pass_ms;
+}
+
+struct scrub_measures disk_scrub_measures(const struct disk *disk) {
+  struct scrub_measures measures = disk->scrub.measures;
+  measures.damaged_n = disk->scrub.damage.n;
+  return measures;
 }
 
 struct scrub_measures disk_scrub_step(struct disk *disk, uint64_t now_ms) {
   struct scrubber *s = &disk->scrub;
   const uint64_t interval_ms = disk->options.scrub_interval_ms;
-  assert(interval_ms > 0 && !disk->is_blocked);
+  assert(!disk->is_blocked && !s->is_halted);
   if (s->next_pass_ms == 0) s->next_pass_ms = now_ms + smaller_of(interval_ms, SCRUB_FIRST_PASS_MS);
-  if (s->pass.n == 0 && now_ms >= s->next_pass_ms) {
+  if (interval_ms > 0 && s->pass.n == 0 && now_ms >= s->next_pass_ms) {
     if (s->records == NULL) s->records = XXH3_createState();
     if (s->records == NULL) memory_exhausted();
     s->next_pass_ms = now_ms + interval_ms;
@@ -263,8 +279,7 @@ struct scrub_measures disk_scrub_step(struct disk *disk, uint64_t now_ms) {
   }
   if (s->pass.n > 0) continue_pass(disk);
   if (s->damage.n > 0 && now_ms >= s->next_repair_ms) repairs_step(disk, now_ms);
-  s->measures.damaged_n = s->damage.n;
-  return s->measures;
+  return disk_scrub_measures(disk);
 }
 
 bool disk_scrub_next_line(struct disk *disk, struct disk_fault *line) {
@@ -276,7 +291,7 @@ bool disk_scrub_next_line(struct disk *disk, struct disk_fault *line) {
 }
 
 bool disk_scrub_missing_files(struct disk *disk) {
-  if (disk->options.scrub_interval_ms == 0 || io_is_missing(disk->files, LOCK_NAME)) return false;
+  if (io_is_missing(disk->files, LOCK_NAME)) return false;
   struct queue files = QUEUE_OF(struct scrub_file);
   list_files(disk, &files);
   for (size_t i = 0; i < files.n; i++) {
@@ -290,12 +305,6 @@ bool disk_scrub_missing_files(struct disk *disk) {
 }
 
 /* ---- A deleted lock or folder ---- */
-
-bool disk_has_own_meta(const struct disk *disk) {
-  struct disk_fault ignored;
-  return meta_check(disk->files, &disk->meta, 0, &ignored) == 0 ||
-         meta_check(disk->files, &disk->meta, 1, &ignored) == 0;
-}
 
 size_t disk_count_missing_files(const struct disk *disk) {
   struct queue files = QUEUE_OF(struct scrub_file);
@@ -317,12 +326,19 @@ int disk_make_folder_again(struct disk *disk, const char *name, struct disk_faul
     disk_fault_set(fault, "a snapshot was being written into it");
     return CORACLE_EIO;
   }
+  if (disk->scrub.is_halted) {
+    *fault = disk->scrub.halt_cause;
+    return CORACLE_EIO;
+  }
+
   const int error = files->make_directory(files->context, name);
-  return error != 0 ? disk_fault_system(fault, error, "create", name) : io_sync_directory(files, "", fault);
+  if (error != 0) return disk_fault_system(fault, error, "create", name);
+  if (strcmp(name, LOG_FOLDER) == 0) disk->scrub.log_folder.is_known = false; /* the next look takes it */
+  return io_sync_directory(files, "", fault);
 }
 
 struct scrub_measures disk_scrub_count_repair(struct disk *disk, uint64_t now_ms) {
   disk->scrub.measures.repaired_n++;
   disk->scrub.measures.repaired_ms = now_ms;
-  return disk->scrub.measures;
+  return disk_scrub_measures(disk);
 }

@@ -264,7 +264,7 @@ static void end_machine(struct run *run) {
 
 /* Recovery that is cut short itself, now and then. */
 static void start(struct run *run, struct disk_found *found) {
-  struct disk_fault fault = {{0}};
+  struct disk_fault fault = {0};
   while (dice(run, 3) == 0) {
     fake_files_crash_after(run->files, dice(run, 12));
     if (open_disk(run, found, &fault) == 0) disk_found_close(found);
@@ -344,7 +344,7 @@ static void run_free(struct run *run) {
 /* The first process, on an empty directory; false when it crashed in opening it. */
 static bool begin_first(struct run *run) {
   struct disk_found found;
-  struct disk_fault fault = {{0}};
+  struct disk_fault fault = {0};
   const bool opened = open_disk(run, &found, &fault) == 0;
   run->model.id = FRESH_ID;
   begin_process(run);
@@ -388,7 +388,7 @@ TEST(a_full_disk_delays_what_is_asked_for_and_loses_none_of_it) {
   int full = 0;
   for (uint64_t seed = 1; seed <= 200; seed++) {
     struct run *run = run_new(seed);
-    struct disk_fault fault = {{0}};
+    struct disk_fault fault = {0};
     assert_true(begin_first(run));
     for (int i = 0; i < 6; i++) {
       add_item(run);
@@ -422,7 +422,7 @@ TEST(a_write_without_room_is_done_again_and_nothing_twice) {
   int full = 0, given_up = 0;
   for (uint64_t seed = 1; seed <= 300; seed++) {
     struct run *run = run_new(seed);
-    struct disk_fault fault = {{0}};
+    struct disk_fault fault = {0};
     assert_true(begin_first(run));
     for (int i = 0; i < ITEMS; i++) {
       const bool begins_own_image = run->incoming.index != 0 && run->own && run->sent == 0;
@@ -454,7 +454,7 @@ TEST(a_write_without_room_is_done_again_and_nothing_twice) {
 
 static int write_vote(struct run *run) {
   struct coracle_raft_persist raft = {0};
-  struct disk_fault fault = {{0}};
+  struct disk_fault fault = {0};
   vote(run, &raft);
   batch_add(run->batch, ++run->sequence, &raft, false);
   run->digests[run->sequence] = digest_of(&run->model);
@@ -474,7 +474,7 @@ TEST(votes_have_the_room_of_the_spare) {
   for (uint64_t seed = 1; seed <= 50; seed++) {
     struct run *run = run_new(seed);
     struct disk_found found;
-    struct disk_fault fault = {{0}};
+    struct disk_fault fault = {0};
     assert_true(begin_first(run));
     fake_files_copy_on_write(run->files);
     while (!fake_files_exists(run->files, "log/spare")) assert_true(write_items(run, 1));
@@ -508,7 +508,7 @@ TEST(votes_have_the_room_of_the_spare) {
 TEST(a_failed_sync_ends_the_process_and_what_it_left_is_not_believed) {
   for (uint64_t seed = 1; seed <= 300; seed++) {
     struct run *run = run_new(seed);
-    struct disk_fault fault = {{0}};
+    struct disk_fault fault = {0};
     assert_true(begin_first(run));
     fake_files_fail(run->files, FAKE_BIT(FAKE_SYNC) | FAKE_BIT(FAKE_SYNC_DIRECTORY), dice(run, 40), -EIO);
     int error = 0;
@@ -550,7 +550,7 @@ TEST(every_start_has_a_greater_number_and_the_same_id) {
 static void refused(struct fake_files *files, const char *text) {
   struct run run = {.random = {1}, .files = files};
   struct disk_found found;
-  struct disk_fault fault = {{0}};
+  struct disk_fault fault = {0};
   assert_int_equal(open_disk(&run, &found, &fault), CORACLE_EDAMAGED);
   if (strstr(fault.text, text) == NULL) fail_msg("\"%s\" is not in \"%s\"", text, fault.text);
 }

@@ -122,7 +122,7 @@ TEST(test_a_disk_that_cannot_be_read) {
   for (uint64_t at = 0; failed; at++) {
     struct fake_files *files = fake_files_copy(scene.files, at);
     struct disk_found found;
-    struct disk_fault fault = {{0}};
+    struct disk_fault fault = {0};
     fake_files_fail(files, FAKE_ALL, at, -EIO);
     const int error = read_it(files, &found, &fault);
     failed = fake_files_failed(files) > 0;
@@ -260,7 +260,7 @@ static uint64_t lose_members(struct scene *scene, struct bytes *members) {
 
 static uint32_t find_members(struct scene *scene) {
   struct disk_found found;
-  struct disk_fault fault = {{0}};
+  struct disk_fault fault = {0};
   if (read_it(scene->files, &found, &fault) != 0) fail_msg("%s", fault.text);
   assert_true(found.members_lost && found.image != NULL && found.snapshot.configuration_index == 1);
   const uint32_t n = found.snapshot.configuration.members_n;

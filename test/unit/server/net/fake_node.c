@@ -545,6 +545,11 @@ bool node_is_bulk_change(const struct node *node, const struct coracle_raft_entr
   return false;
 }
 
+void node_set_repair_state(struct node *node, const struct repair_state *state) {
+  (void)node;
+  (void)state;
+}
+
 void node_set_disk_space(struct node *node, const struct disk_space *space) {
   (void)node;
   (void)space;

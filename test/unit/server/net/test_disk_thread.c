@@ -24,6 +24,7 @@ static struct {
   unsigned let_through;         /* so many do not */
   unsigned entered;             /* calls of disk_write() */
   int write_error, tidy_error;  /* what these return, until set to 0 */
+  enum disk_look look;          /* what disk_look() returns */
   bool refuses_image;           /* with the next write */
   uint64_t written[WRITES_MAX]; /* the sequence of each batch */
   unsigned written_n, tidied_n;
@@ -123,10 +124,26 @@ int disk_load(struct disk *disk, struct coracle_raft_position first, size_t byte
   return 0;
 }
 
-size_t disk_parts(const struct disk *disk, char names[DISK_PARTS_MAX][FILES_NAME_BYTES_MAX]) {
+enum disk_look disk_look(struct disk *disk) {
   (void)disk;
-  (void)names;
-  return 0;
+  uv_mutex_lock(&played.mutex);
+  const enum disk_look look = played.look;
+  uv_mutex_unlock(&played.mutex);
+  return look;
+}
+
+void disk_look_at_once(struct disk *disk) {
+  (void)disk;
+}
+
+struct repair_state disk_repair_state(const struct disk *disk) {
+  (void)disk;
+  return (struct repair_state){0};
+}
+
+struct scrub_measures disk_scrub_measures(const struct disk *disk) {
+  (void)disk;
+  return (struct scrub_measures){0};
 }
 
 uint64_t disk_scrub_due_ms(const struct disk *disk) {
@@ -146,12 +163,7 @@ bool disk_scrub_next_line(struct disk *disk, struct disk_fault *line) {
   return false;
 }
 
-bool disk_scrub_missing_files(struct disk *disk) {
-  (void)disk;
-  return false;
-}
-
-bool disk_has_own_meta(const struct disk *disk) {
+bool disk_may_rebuild(struct disk *disk) {
   (void)disk;
   return false;
 }
@@ -330,7 +342,7 @@ TEST(test_it_says_how_long_writes_take_and_what_room_there_is) {
   end(scene);
 }
 
-/* A directory that is deleted is told after two looks. A write that fails for it does not end the process. */
+/* A directory that is deleted is told after a look. A write that fails for it does not end the process. */
 TEST(test_the_directory_is_deleted) {
   char path[] = "/tmp/coracle-test-disk-XXXXXX", file[64];
   struct scene *scene = begin();
@@ -344,6 +356,9 @@ TEST(test_the_directory_is_deleted) {
   assert_false(scene->news.gone);
   assert_int_equal(unlink(file), 0);
   assert_int_equal(rmdir(path), 0);
+  uv_mutex_lock(&played.mutex);
+  played.look = DISK_LOOK_GONE;
+  uv_mutex_unlock(&played.mutex);
   while (!scene->news.gone) {
     disk_thread_look(scene->thread, path, &lock);
     turn(scene);
