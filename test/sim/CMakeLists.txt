@@ -31,6 +31,7 @@ add_library(coracle_world STATIC
   world_record.c
   world_references.c
   world_room.c
+  world_scrub.c
   world_stream.c
   world_trial.c
   world_unique.c)
@@ -76,6 +77,7 @@ add_library(coracle_sim OBJECT
   readers_answer.c
   readers_copy.c
   references.c references_check.c
+  repairs.c
   restarts.c
   run.c
   serial_ids.c
@@ -131,6 +133,8 @@ coracle_test(NAME sim_machines LABEL sim COMMAND coracle-sim --workload machines
 # In this seed, a standby meets the leaders of two histories in one term.
 coracle_test(NAME sim_machines_equal_terms LABEL sim COMMAND coracle-sim --workload machines --seeds 1539..1539)
 coracle_test(NAME sim_machines_long LABEL sim LONG COMMAND coracle-sim --workload machines --seeds 21..200)
+coracle_test(NAME sim_repairs LABEL sim COMMAND coracle-sim --workload repairs --first 20)
+coracle_test(NAME sim_repairs_long LABEL sim LONG COMMAND coracle-sim --workload repairs --seeds 21..300)
 coracle_test(NAME sim_links LABEL sim LONG COMMAND coracle-sim --workload links --first 6)
 coracle_test(NAME sim_tables LABEL sim COMMAND coracle-sim --workload tables --first 1)
 # In this seed, a follower loses its streams and returns within one millisecond.

@@ -191,6 +191,10 @@ static void print_counts(const uint64_t counts[COUNTS_N]) {
          counts[COUNT_FORKS]);
   printf("reads at an emptied store: %" PRIu64 " right, %" PRIu64 " refused\n", counts[COUNT_SLOW_RIGHT],
          counts[COUNT_SLOW_REFUSED]);
+  printf("repairs: %" PRIu64 " finished, %" PRIu64 " stuck for a while, %" PRIu64 " met by a stop, %" PRIu64
+         " abandoned\n",
+         counts[COUNT_REPAIRS], counts[COUNT_REPAIRS_STUCK], counts[COUNT_REPAIRS_AT_STOPS],
+         counts[COUNT_REPAIRS_ABANDONED]);
   printf("tables: %" PRIu64 " reads compared with the twin, %" PRIu64 " with the model\n",
          counts[COUNT_TWIN_READS], counts[COUNT_MODEL_READS]);
   printf("references: %" PRIu64 " cascades, %" PRIu64 " of them in cycles; %" PRIu64

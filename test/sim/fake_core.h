@@ -32,6 +32,8 @@ struct fake_entries {
 struct fake_node {
   bool is_directory;
   size_t handles_n;
+  bool has_failed_sync; /* for this process */
+  bool is_taken;        /* by fake_files_take() */
   /* A file's: */
   uint64_t size, durable_size;
   struct block **blocks; /* NULL: zeros */
@@ -75,6 +77,7 @@ struct fake_files {
   bool pictured;                    /* just now: what is begun is done there too, in part */
   struct fake_fault once, randomly; /* randomly: one in `after` */
   uint64_t failed_n;
+  uint64_t repeated_syncs, deleted_syncs;
 };
 
 int fake_node_new(struct fake_files *, bool is_directory);

@@ -168,6 +168,8 @@ void fake_files_kill(struct fake_files *f) {
     f->nodes[f->handles[i].node]->handles_n--;
     f->handles[i].node = NO_NODE;
   }
+  for (size_t i = 0; i < f->nodes_n; i++)
+    if (f->nodes[i] != NULL) f->nodes[i]->has_failed_sync = false;
   f->crashed = false;
   f->crash_after = UINT64_MAX;
   fake_files_free(fake_files_picture(f));
@@ -289,7 +291,9 @@ static void forget_changes_of(struct fake_node *directory, const char *name) {
 void fake_files_take(struct fake_files *f, const char *name) {
   int directory;
   const char *last;
-  if (fake_find(f, name, &directory, &last) == NO_NODE) return;
+  const int node = fake_find(f, name, &directory, &last);
+  if (node == NO_NODE) return;
+  f->nodes[node]->is_taken = true;
   forget_changes_of(f->nodes[directory], last);
   fake_entry_set(&f->nodes[directory]->entries, last, NO_NODE);
   fake_entry_set(&f->nodes[directory]->durable, last, NO_NODE);

@@ -201,6 +201,20 @@ uint64_t fake_files_count(const struct fake_files *f, unsigned operations) {
   return n;
 }
 
+uint64_t fake_files_repeated_syncs(const struct fake_files *f) {
+  return f->repeated_syncs;
+}
+
+uint64_t fake_files_deleted_syncs(const struct fake_files *f) {
+  return f->deleted_syncs;
+}
+
+static void count_sync(struct fake_files *f, struct fake_node *node, int error) {
+  f->repeated_syncs += node->has_failed_sync;
+  f->deleted_syncs += node->is_taken;
+  if (error != GO_ON) node->has_failed_sync = true;
+}
+
 /* ---- Room ---- */
 
 static size_t blocks_taken(const struct fake_node *node) {
@@ -442,6 +456,7 @@ static int fake_sync(void *context, int file) {
   struct fake_node *node = node_of(f, file, false);
   const bool was_there = f->crashed;
   const int error = begin(f, FAKE_SYNC);
+  count_sync(f, node, error);
   if (error == GO_ON) fake_file_settle(node);
   if (error != GO_ON && !was_there && !f->crashed) lose_some(f, node);
   return error;
@@ -497,8 +512,9 @@ static int fake_make_directory(void *context, const char *name) {
 static int fake_sync_directory(void *context, const char *name) {
   struct fake_files *f = context;
   const int error = begin(f, FAKE_SYNC_DIRECTORY);
-  if (error != GO_ON) return error;
   const int node = fake_find(f, name, NULL, NULL);
+  if (node != NO_NODE) count_sync(f, f->nodes[node], error);
+  if (error != GO_ON) return error;
   if (node == NO_NODE) return -ENOENT;
   if (!f->nodes[node]->is_directory) return -ENOTDIR;
   fake_directory_settle(f->nodes[node]);
@@ -523,6 +539,20 @@ static int fake_list(void *context, const char *name, int (*entry)(void *argumen
   return result;
 }
 
+static int fake_identify(void *context, const char *name, struct files_identity *identity) {
+  const int node = fake_find(context, name, NULL, NULL);
+  if (node == NO_NODE) return -ENOENT;
+  *identity = (struct files_identity){.inode = (uint64_t)node};
+  return 0;
+}
+
+static int fake_identify_open(void *context, int file, struct files_identity *identity) {
+  const struct fake_files *f = context;
+  assert(node_of(f, file, false) != NULL);
+  *identity = (struct files_identity){.inode = (uint64_t)f->handles[file].node};
+  return 0;
+}
+
 /* ---- Life ---- */
 
 static struct fake_files *new_empty(uint64_t seed) {
@@ -540,7 +570,9 @@ static struct fake_files *new_empty(uint64_t seed) {
                             .remove = fake_remove,
                             .make_directory = fake_make_directory,
                             .sync_directory = fake_sync_directory,
-                            .list = fake_list};
+                            .list = fake_list,
+                            .identify = fake_identify,
+                            .identify_open = fake_identify_open};
   return f;
 }
 

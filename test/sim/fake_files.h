@@ -62,6 +62,11 @@ enum {
 uint64_t fake_files_count(const struct fake_files *, unsigned operations);
 size_t fake_files_handles(const struct fake_files *); /* open ones */
 
+/* Syncs of a file or folder whose sync had failed for the same process. */
+uint64_t fake_files_repeated_syncs(const struct fake_files *);
+/* Syncs of an open file that fake_files_take() had taken away. */
+uint64_t fake_files_deleted_syncs(const struct fake_files *);
+
 /* ---- Crashes ---- */
 
 /* The process ends in the middle of the n-th change from now (0: the next): that one is not done, a write in

@@ -273,6 +273,15 @@ static void draw_bursts(struct plan *plan, struct random *random) {
   plan->resident_bytes = one_in(random, 3) ? 300 : 0;
 }
 
+/* repairs.c makes its own faults. Small segments give most logs an older one. */
+static void draw_repairs(struct plan *plan, struct random *random) {
+  plan->nodes = one_in(random, 2) ? 1 : 3;
+  plan->disk_us = 100u << between(random, 0, 6);
+  plan->segment_bytes = 8192u << between(random, 0, 2);
+  plan->compact_bytes = one_in(random, 3) ? 0 : between(random, 4000, 40000);
+  plan->resident_bytes = one_in(random, 3) ? 300 : 0;
+}
+
 /* Tests and mutants name low seeds, so those keep the mixed workload. Of the others, half have a crowd of
  * the first three kinds, and every third of the rest has bookings or schemas. The later workloads take
  * some of the seeds above all that tests name. */
@@ -284,6 +293,7 @@ enum workload workload_of_seed(uint64_t seed) {
   if (seed >= READS_SEED_MIN && seed % 23 == 1) return WORKLOAD_LINKS;
   if (seed >= READS_SEED_MIN && seed % 7 < 2) return seed % 7 == 0 ? WORKLOAD_TABLES : WORKLOAD_MEMORY;
   if (seed >= READS_SEED_MIN && seed % 13 < 3) return seed % 13 == 0 ? WORKLOAD_SERIAL : WORKLOAD_REFERENCES;
+  if (seed >= READS_SEED_MIN && seed % 11 == 1) return WORKLOAD_REPAIRS;
   if (one_in(&random, 2))
     return one_in(&random, 3) ? (enum workload)between(&random, WORKLOAD_BOOKINGS, WORKLOAD_SCHEMAS)
                               : WORKLOAD_MIXED;
@@ -296,7 +306,7 @@ const char *workload_name(enum workload workload) {
       [WORKLOAD_SIGNUPS] = "signups", [WORKLOAD_BOOKINGS] = "bookings", [WORKLOAD_SCHEMAS] = "schemas",
       [WORKLOAD_READS] = "reads",     [WORKLOAD_MACHINES] = "machines", [WORKLOAD_LINKS] = "links",
       [WORKLOAD_TABLES] = "tables",   [WORKLOAD_MEMORY] = "memory",     [WORKLOAD_REFERENCES] = "references",
-      [WORKLOAD_SERIAL] = "serial"};
+      [WORKLOAD_SERIAL] = "serial",   [WORKLOAD_REPAIRS] = "repairs"};
   return names[workload];
 }
 
@@ -326,6 +336,7 @@ void plan_draw(struct plan *plan, uint64_t seed, enum workload workload) {
     plan->disk_us = 300;
     if (workload == WORKLOAD_TABLES || workload == WORKLOAD_MEMORY) draw_tables(plan, &random);
     if (workload == WORKLOAD_REFERENCES || workload == WORKLOAD_SERIAL) draw_bursts(plan, &random);
+    if (workload == WORKLOAD_REPAIRS) draw_repairs(plan, &random);
     return;
   }
   plan->draws_constants = seed >= READS_SEED_MIN;

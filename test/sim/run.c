@@ -45,39 +45,42 @@ static void begin(struct sim *s, uint64_t seed, enum workload workload) {
   constants_set(&s->plan);
   const bool has_table = workload == WORKLOAD_TABLES || workload == WORKLOAD_MEMORY;
   const bool has_bursts = workload == WORKLOAD_REFERENCES || workload == WORKLOAD_SERIAL;
-  s->world = world_new(
-      &(struct world_options){.seed = seed,
-                              .nodes = sim_lasting_nodes(s) + (s->plan.every_ms[FAULT_VISITOR] > 0),
-                              .has_standby = s->plan.standby,
-                              .has_clones = workload == WORKLOAD_MACHINES,
-                              .follower_writes = s->plan.follower_writes,
-                              .durable = s->plan.durable,
-                              .disk_faults = !has_table && !has_bursts,
-                              .document_bytes_max = has_table ? 1024 * 1024 : 0,
-                              .has_array_indexes = has_table,
-                              .has_no_duplicates = has_table,
-                              .keeps_history = s->plan.every_ms[FAULT_FORGET] > 0 && seed % 2 == 0,
-                              .segment_bytes = s->plan.segment_bytes,
-                              .peers = s->plan.peers,
-                              .names = s->plan.names,
-                              .expect = s->plan.expect,
-                              .untold = true,
-                              .older = s->plan.older,
-                              .older_protocol = s->plan.limited ? PROTOCOL_SCOPED_KEYS - 1 : 0,
-                              .founded_by_older = s->plan.limited,
-                              .tls = s->plan.tls,
-                              .one_cluster = true,
-                              .values_once = !has_table && !has_bursts,
-                              .moves_records = !has_table, /* heap.c lets the nodes do that */
-                              .deletes_by_filter = workload == WORKLOAD_JOBS || workload == WORKLOAD_BOOKINGS,
-                              .slice_units = s->plan.slice_units,
-                              .token = s->plan.tokens ? SIM_TOKEN : NULL,
-                              .disk_us = s->plan.disk_us,
-                              .compact_bytes = s->plan.compact_bytes,
-                              .chunk_bytes_max = s->plan.chunk_bytes_max,
-                              .operations_per_turn = s->plan.operations_per_turn,
-                              .resident_bytes = s->plan.resident_bytes,
-                              .deletions_max = s->plan.deletions_max});
+  const bool has_repairs = workload == WORKLOAD_REPAIRS;
+  const uint64_t scrub_interval_ms = seed % 3 == 0 ? 24 * 3600 * 1000 : 2000;
+  s->world = world_new(&(struct world_options){
+      .seed = seed,
+      .nodes = sim_lasting_nodes(s) + (s->plan.every_ms[FAULT_VISITOR] > 0),
+      .has_standby = s->plan.standby,
+      .has_clones = workload == WORKLOAD_MACHINES,
+      .follower_writes = s->plan.follower_writes,
+      .durable = s->plan.durable,
+      .disk_faults = !has_table && !has_bursts && !has_repairs,
+      .scrub_interval_ms = has_repairs ? scrub_interval_ms : 0,
+      .document_bytes_max = has_table ? 1024 * 1024 : 0,
+      .has_array_indexes = has_table,
+      .has_no_duplicates = has_table,
+      .keeps_history = (s->plan.every_ms[FAULT_FORGET] > 0 || has_repairs) && seed % 2 == 0,
+      .segment_bytes = s->plan.segment_bytes,
+      .peers = s->plan.peers,
+      .names = s->plan.names,
+      .expect = s->plan.expect,
+      .untold = true,
+      .older = s->plan.older,
+      .older_protocol = s->plan.limited ? PROTOCOL_SCOPED_KEYS - 1 : 0,
+      .founded_by_older = s->plan.limited,
+      .tls = s->plan.tls,
+      .one_cluster = true,
+      .values_once = !has_table && !has_bursts,
+      .moves_records = !has_table, /* heap.c lets the nodes do that */
+      .deletes_by_filter = workload == WORKLOAD_JOBS || workload == WORKLOAD_BOOKINGS,
+      .slice_units = s->plan.slice_units,
+      .token = s->plan.tokens ? SIM_TOKEN : NULL,
+      .disk_us = s->plan.disk_us,
+      .compact_bytes = s->plan.compact_bytes,
+      .chunk_bytes_max = s->plan.chunk_bytes_max,
+      .operations_per_turn = s->plan.operations_per_turn,
+      .resident_bytes = s->plan.resident_bytes,
+      .deletions_max = s->plan.deletions_max});
   current_world = s->world;
   for (int i = 0; i < s->plan.nodes; i++) world_set_drift(s->world, i, s->plan.drift_ppm[i]);
   s->history = client_history_new();
@@ -362,13 +365,11 @@ void sim_recover(struct sim *s) {
 }
 
 void sim_run(uint64_t seed, enum workload workload, struct sim_result *result) {
-  static void (*const own_runs[WORKLOADS_N])(struct sim *) = {[WORKLOAD_READS] = slow_reads_run,
-                                                              [WORKLOAD_MACHINES] = machines_run,
-                                                              [WORKLOAD_LINKS] = links_run,
-                                                              [WORKLOAD_TABLES] = tables_run,
-                                                              [WORKLOAD_MEMORY] = tables_run,
-                                                              [WORKLOAD_REFERENCES] = references_run,
-                                                              [WORKLOAD_SERIAL] = serial_ids_run};
+  static void (*const own_runs[WORKLOADS_N])(struct sim *) = {
+      [WORKLOAD_READS] = slow_reads_run,  [WORKLOAD_MACHINES] = machines_run,
+      [WORKLOAD_LINKS] = links_run,       [WORKLOAD_TABLES] = tables_run,
+      [WORKLOAD_MEMORY] = tables_run,     [WORKLOAD_REFERENCES] = references_run,
+      [WORKLOAD_SERIAL] = serial_ids_run, [WORKLOAD_REPAIRS] = repairs_run};
   struct sim *s = memory_alloc(sizeof *s);
   begin(s, seed, workload);
   if (own_runs[workload] != NULL) {

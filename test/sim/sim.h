@@ -20,6 +20,7 @@
  *   restarts.c   a lock that is to expire in time while nodes are restarted
  *   deposed.c    reads at a leader that is cut off, while its successor takes writes
  *   machines.c    cloned and restored machines, in place of both phases
+ *   repairs.c     damaged and deleted files under running nodes, in place of both phases
  *   slow_reads.c  reads of every kind that wait at a node while it empties its store, in place of both phases
  *   links.c      links that stay broken for good, in place of both phases
  *   tables.c     lists on a large table, and nodes whose memory is counted (tables.h, heap.c)
@@ -84,19 +85,20 @@ enum fault {
 /* A workload is the mix of requests that the clients of a seed send. The crowd runs those from
  * WORKLOAD_STOCK to WORKLOAD_SCHEMAS. */
 enum workload {
-  WORKLOAD_MIXED,    /* reads and writes of every kind, readers of changes, locks and tokens */
-  WORKLOAD_STOCK,    /* patches and transactions on one or two documents */
-  WORKLOAD_JOBS,     /* claims, changes and deletions by filter, beside edits */
-  WORKLOAD_SIGNUPS,  /* few addresses, and a unique index that comes and goes */
-  WORKLOAD_BOOKINGS, /* reads, and transactions that check them, beside writes of every kind */
-  WORKLOAD_SCHEMAS,  /* writes of every kind, and a schema that keeps changing */
-  WORKLOAD_READS,    /* pipelined reads of slow clients, at nodes that lack the memory for two stores */
-  WORKLOAD_MACHINES, /* plain writes, while whole disks are cloned and restored */
-  WORKLOAD_LINKS,    /* plain writes, while the links of a minority stay broken */
-  WORKLOAD_TABLES,   /* lists, counts, groups and searches on a messy table, beside writes */
-  WORKLOAD_MEMORY,   /* the same with large indexes and writes, on nodes with little memory */
+  WORKLOAD_MIXED,      /* reads and writes of every kind, readers of changes, locks and tokens */
+  WORKLOAD_STOCK,      /* patches and transactions on one or two documents */
+  WORKLOAD_JOBS,       /* claims, changes and deletions by filter, beside edits */
+  WORKLOAD_SIGNUPS,    /* few addresses, and a unique index that comes and goes */
+  WORKLOAD_BOOKINGS,   /* reads, and transactions that check them, beside writes of every kind */
+  WORKLOAD_SCHEMAS,    /* writes of every kind, and a schema that keeps changing */
+  WORKLOAD_READS,      /* pipelined reads of slow clients, at nodes that lack the memory for two stores */
+  WORKLOAD_MACHINES,   /* plain writes, while whole disks are cloned and restored */
+  WORKLOAD_LINKS,      /* plain writes, while the links of a minority stay broken */
+  WORKLOAD_TABLES,     /* lists, counts, groups and searches on a messy table, beside writes */
+  WORKLOAD_MEMORY,     /* the same with large indexes and writes, on nodes with little memory */
   WORKLOAD_REFERENCES, /* writes of every route to parents and children, beside declarations and restores */
   WORKLOAD_SERIAL,     /* every way to get or give an id in a table with serial ids */
+  WORKLOAD_REPAIRS, /* plain writes, while files are damaged under running nodes, and repairs are hindered */
   WORKLOADS_N,
 };
 
@@ -224,21 +226,25 @@ enum count {
   /* Of slow reads that had no response when their node emptied its store. */
   COUNT_SLOW_RIGHT,
   COUNT_SLOW_REFUSED,
+  COUNT_REPAIRS,
+  COUNT_REPAIRS_STUCK,
+  COUNT_REPAIRS_AT_STOPS,
+  COUNT_REPAIRS_ABANDONED,
   COUNT_CLONES, /* that have stopped themselves */
   COUNT_FORKS,  /* nodes that have refused to serve a second history */
   /* Of reads of a table, by what they were compared with. */
   COUNT_TWIN_READS,
   COUNT_MODEL_READS,
   /* Of references. */
-  COUNT_CASCADES, /* entries */
-  COUNT_CYCLES,   /* ... in which every deleted document is the child of a deleted one */
-  COUNT_CASCADED, /* documents */
-  COUNT_NULLED,   /* fields */
+  COUNT_CASCADES,    /* entries */
+  COUNT_CYCLES,      /* ... in which every deleted document is the child of a deleted one */
+  COUNT_CASCADED,    /* documents */
+  COUNT_NULLED,      /* fields */
   COUNT_EARLY_NULLS, /* ... in a part of their own, with atomic=false */
   COUNT_PARENTS_MISSING,
   COUNT_STILL_REFERENCED,
   COUNT_VERIFIED,
-  COUNT_RENAMED, /* fields */
+  COUNT_RENAMED,       /* fields */
   COUNT_ORPHANS_FOUND, /* declarations that found some */
   COUNT_RESTORES,      /* also in the workload "serial" */
   /* Of serial ids. */
@@ -397,6 +403,9 @@ void slow_reads_run(struct sim *);
 
 /* machines.c: runs a whole seed of WORKLOAD_MACHINES */
 void machines_run(struct sim *);
+
+/* repairs.c: runs a whole seed of WORKLOAD_REPAIRS */
+void repairs_run(struct sim *);
 
 /* links.c: runs a whole seed of WORKLOAD_LINKS */
 void links_run(struct sim *);

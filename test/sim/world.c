@@ -202,6 +202,9 @@ static void happen(struct world *w, struct world_event *event) {
     w->processes[event->node].disk.load.is_done = true;
     process_poke(w, event->node);
     return;
+  case EVENT_SCRUB:
+    if (is_of_now(w, event)) scrub_step(w, event->node);
+    return;
   case EVENT_DISK:
     if (is_of_now(w, event)) world_disk_is_done(w, event->node, event->upto);
     return;

@@ -59,6 +59,7 @@ struct world_options {
   bool durable;     /* nodes have disks */
   bool disk_faults; /* ... on which processes end while they read, too, and which power cuts are tried on */
   bool keeps_history;     /* disks move old files to the history, and never let them age */
+  uint64_t scrub_interval_ms; /* processes look at their files, scrub and repair them; 0: they do not */
   uint64_t segment_bytes; /* of their logs; 0: 32 KiB */
   bool one_cluster;       /* a second one that anybody may count on is a failure */
   unsigned disk_us;       /* what it takes one to make things durable, on average; 0: 300 */
@@ -134,6 +135,13 @@ void world_limit_disk(struct world *, int node, uint64_t bytes);
 void world_fail_disk(struct world *, int node);
 /* Some bytes on it change. It must not be running. False: there are none. */
 bool world_harm_disk(struct world *, int node);
+/* Returns the files of a running process that scrubs, for the caller to damage or delete now. */
+struct fake_files *world_files_to_harm(struct world *, int node);
+enum { WORLD_DELETION_NOTICE_MS = 2100 }; /* two looks come within this time */
+/* It runs, and knows that a file is damaged which a start needs. */
+bool world_needs_repair(const struct world *, int node);
+/* Its last process has exited in that state. */
+bool world_has_abandoned_repair(const struct world *, int node);
 /* Its snapshot loses the list of members: see directory_lose_members(). Likewise. */
 bool world_lose_members(struct world *, int node);
 /* It has not written another one since. */

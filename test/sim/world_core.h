@@ -6,6 +6,7 @@
  *   world_directory.c the files that hold it
  *   world_copy.c      an older copy takes its place
  *   world_loss.c      it loses the end of its log
+ *   world_scrub.c     its files are harmed while it runs, and it repairs them
  *   world_trial.c     what if it ended now, or were damaged
  *   world_net.c       datagrams, and who can reach whom
  *   world_stream.c    connections
@@ -53,6 +54,7 @@ enum event_type {
   EVENT_PORT_FREE, /* of a killed process: the election address */
   EVENT_DISK,      /* a disk has done what it was asked for */
   EVENT_LOAD,      /* it has got to the entries that it was to read back */
+  EVENT_SCRUB,     /* it has time for a look at its files, or a step of the scrub */
 };
 
 struct world_event {
@@ -171,6 +173,7 @@ struct world_disk {
   uint64_t batch;      /* which of all that is */
   uint64_t done, told; /* sequences, of the process of now */
   bool full, full_told;
+  bool has_news; /* of its space or its damage */
   enum {
     ENDS_NOT,
     ENDS_KILLED,
@@ -341,11 +344,20 @@ void world_disk_crash(struct world *, int node, bool power);
 /* Is there news for the process? */
 bool world_disk_is_ready(const struct world_disk *);
 void world_disk_feed(struct world *, int node);
+void world_disk_tell_space(struct world *, int node); /* and the state of its repair */
+void world_disk_tidy(struct world *, int node);       /* a failure ends the process */
 void world_disk_wipe(struct world_disk *);
 void world_disk_free(struct world_disk *);
 uint64_t world_disk_last_index(const struct world_disk *);
 /* Of the entry at that index; 0: it has none there that is not in its snapshot. */
 uint64_t world_disk_term_at(const struct world_disk *, uint64_t index);
+
+/* world_scrub.c. Only scrub_step() needs options.scrub_interval_ms. */
+void scrub_begin(struct world *, int node);
+void scrub_step(struct world *, int node);
+void scrub_before_stop(struct world *, int node);
+void scrub_check_failure(struct world *, int node); /* its disk is about to end it */
+void scrub_after_exit(struct world *, int node);
 
 /* world_copy.c */
 /* That node has done something: its copy may hold all again. */

@@ -1,6 +1,7 @@
 #include "world_directory.h"
 
 #include "base/memory.h"
+#include "disk/scrub.h"
 #include "fake_snapshot.h"
 #include "node/node.h"
 #include "world_record.h"
@@ -202,6 +203,7 @@ int directory_open(struct world *w, int node, struct fake_files *files, struct d
                                        .segment_bytes = w->options.segment_bytes,
                                        .trailing_bytes = trailing_bytes(w),
                                        .history_ms = w->options.keeps_history ? UINT32_MAX : 0,
+                                       .scrub_interval_ms = w->options.scrub_interval_ms,
                                        /* A clock may have been put back, but not with the disk. */
                                        .start_min =
                                            world_dice(w, 8) == 0 && !d->replaced ? 0 : world_wall_ms(w)};
@@ -271,7 +273,7 @@ static void check_commit(struct world *w, const struct world_directory *d) {
 
 bool directory_start(struct world *w, int node) {
   struct world_directory *d = directory_of(w, node);
-  struct disk_fault fault = {{0}};
+  struct disk_fault fault = {0};
   int error = 0;
   bool tried = false;
   if (d->files == NULL) {
@@ -351,10 +353,10 @@ static void note_refused_image(struct world *w, int node) {
   struct world_disk *disk = &w->processes[node].disk;
   const struct world_write *write;
   if (!disk_image_refused(disk->directory.writer)) return;
-  WORLD_CHECK(w, disk->directory.limited);
+  WORLD_CHECK(w, disk->directory.limited || world_needs_repair(w, node));
   disk->directory.image_refused = true;
   for (size_t i = 0; i < disk->writing_n && (write = queue_at(&disk->writes, i)) != NULL; i++)
-    if (write->copy->persist.own_image && write->copy->raft.chunk.offset == 0)
+    if (write->copy->persist.own_image)
       disk->directory.refused_image = write->copy->raft.chunk.snapshot->index;
   world_trace(w, node, "has no room for its image of index %" PRIu64, disk->directory.refused_image);
 }
@@ -364,7 +366,7 @@ static enum directory_result result_of(struct world *w, int node, int error, con
   if (error == 0) return DIRECTORY_DONE;
   WORLD_CHECK(w, fault->text[0] != '\0');
   if (error == CORACLE_EFULL) {
-    WORLD_CHECK(w, d->limited);
+    WORLD_CHECK(w, d->limited || disk_repair_state(d->writer).disk_fails);
     return DIRECTORY_FULL;
   }
   WORLD_CHECK(w, error == CORACLE_EIO && fake_files_failed(d->files) > d->failed_before);
@@ -375,7 +377,7 @@ static enum directory_result result_of(struct world *w, int node, int error, con
 
 enum directory_result directory_write(struct world *w, int node) {
   struct world_directory *d = directory_of(w, node);
-  struct disk_fault fault = {{0}};
+  struct disk_fault fault = {0};
   if (w->options.disk_faults && world_dice(w, TRY_ONE_IN) == 0) fake_files_picture_one(d->files);
   const int error = disk_write(d->writer, d->batch, &fault);
   note_refused_image(w, node);
@@ -387,7 +389,7 @@ enum directory_result directory_write(struct world *w, int node) {
 bool directory_load(struct world *w, int node, struct coracle_raft_position first, size_t bytes_max,
                     struct bytes *loaded) {
   struct world_directory *d = directory_of(w, node);
-  struct disk_fault fault = {{0}};
+  struct disk_fault fault = {0};
   if (w->options.disk_faults && world_dice(w, UNREADABLE_ONE_IN) == 0) return false;
   const int error = disk_load(d->writer, first, bytes_max, loaded, &fault);
   if (error == 0) return true;
@@ -395,6 +397,7 @@ bool directory_load(struct world *w, int node, struct coracle_raft_position firs
   /* The disk may belong to another identity by now, which has no such entry. */
   const bool is_there = world_disk_term_at(&w->processes[node].disk, first.index) == first.term;
   if (error == CORACLE_EDAMAGED && (d->harmed || !is_there)) return false;
+  if (d->scrub.is_harmed) return false;
   WORLD_CHECK(w, error == CORACLE_EIO && fake_files_failed(d->files) > d->failed_before);
   d->failed_before = fake_files_failed(d->files);
   return false;
@@ -432,9 +435,9 @@ static void check_tidied(struct world *w, int node) {
 
 enum directory_result directory_tidy(struct world *w, int node) {
   const struct world_disk *disk = &w->processes[node].disk;
-  struct disk_fault fault = {{0}};
+  struct disk_fault fault = {0};
   const int error = disk_tidy(disk->directory.writer, &fault);
-  if (error == 0 && disk->writing_n == 0) {
+  if (error == 0 && disk->writing_n == 0 && !disk->directory.scrub.is_harmed) {
     check_tidied(w, node);
     if (w->options.disk_faults && world_dice(w, AUDIT_ONE_IN) == 0) trial_audit(w, node);
   }
@@ -444,7 +447,7 @@ enum directory_result directory_tidy(struct world *w, int node) {
 enum directory_result directory_note_commit(struct world *w, int node) {
   const struct world_disk *disk = &w->processes[node].disk;
   struct world_directory *d = directory_of(w, node);
-  struct disk_fault fault = {{0}};
+  struct disk_fault fault = {0};
   struct node_commit commit;
   if (d->writer == NULL || disk->writes.n > 0 || !node_committed(w->processes[node].node, &commit) ||
       commit.index == d->noted_commit)
@@ -460,7 +463,7 @@ enum directory_result directory_note_commit(struct world *w, int node) {
 void directory_crash(struct world *w, int node, bool power) {
   struct world_disk *disk = &w->processes[node].disk;
   struct world_directory *d = &disk->directory;
-  struct disk_fault fault = {{0}};
+  struct disk_fault fault = {0};
   if (d->writer == NULL) return;
   if (disk->writing_n > 0) d->torn = true;
   if (disk->writing_n > 0 && !d->failed && world_dice(w, 4) != 0) {
@@ -469,7 +472,7 @@ void directory_crash(struct world *w, int node, bool power) {
     note_refused_image(w, node);
     if (error == 0) (void)!disk_tidy(d->writer, &fault);
   }
-  d->torn = d->torn || d->failed;
+  d->torn = d->torn || d->failed || d->scrub.is_harmed; /* it may have outlived a failed write */
   d->failed = false;
   close_all(d);
   directory_end(w, d->files, power);
@@ -538,7 +541,7 @@ bool directory_lose_members(struct world *w, int node) {
 void directory_make(struct world *w, int node) {
   struct world_disk *disk = &w->processes[node].disk;
   struct world_directory *d = &disk->directory;
-  struct disk_fault fault = {{0}};
+  struct disk_fault fault = {0};
   const struct coracle_raft_persist raft = {.vote_changed = true,
                                             .term = disk->term,
                                             .voted_for = disk->voted_for,

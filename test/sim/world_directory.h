@@ -14,6 +14,15 @@ struct world_disk;
 
 enum { DIRECTORY_CHANGES_PER_START = 24 }; /* about as many does it take to open one */
 
+/* Of the last process. */
+struct world_scrub {
+  uint64_t next_look_ms;  /* by its clock */
+  bool is_harmed;         /* its files were, while it ran */
+  uint64_t deleted_ms;    /* when that last happened */
+  uint64_t deleted_syncs; /* at the last check */
+  bool has_abandoned_repair;
+};
+
 struct world_directory {
   struct fake_files *files; /* NULL: nothing was ever started there */
   struct disk *writer;      /* NULL: no process is at work */
@@ -37,6 +46,7 @@ struct world_directory {
   bool harmed, was_harmed; /* at rest: since the last start, ever */
   bool refused;            /* what was found does not do */
   uint64_t lost_members;   /* index of the snapshot that has lost them; 0: none has */
+  struct world_scrub scrub;
 };
 
 enum directory_result { DIRECTORY_DONE, DIRECTORY_FULL, DIRECTORY_FAILED };

@@ -5,6 +5,7 @@
  * This is the model, which all that is checked of disks is checked against. The files themselves are
  * world_directory.c's; when a process starts, both must agree. */
 #include "base/memory.h"
+#include "disk/scrub.h"
 #include "world_core.h"
 
 #include <inttypes.h>
@@ -242,7 +243,7 @@ static bool write_batch(struct world *w, int node) {
   return false;
 }
 
-static void tidy(struct world *w, int node) {
+void world_disk_tidy(struct world *w, int node) {
   const enum directory_result result = directory_tidy(w, node);
   if (result == DIRECTORY_FAILED)
     process_disk_failed(w, node);
@@ -255,7 +256,7 @@ void world_disk_is_done(struct world *w, int node, uint64_t batch) {
   if (disk->batch != batch) return;
   process_poke(w, node);
   if (disk->writing_n == 0) {
-    if (disk->full) tidy(w, node);
+    if (disk->full) world_disk_tidy(w, node);
     return;
   }
   if (disk->ends != ENDS_NOT) {
@@ -272,7 +273,7 @@ void world_disk_is_done(struct world *w, int node, uint64_t batch) {
   }
   trial_end(w, node);
   disk->writing_n = 0;
-  tidy(w, node);
+  world_disk_tidy(w, node);
   if (world_is_running(w, node)) begin(w, node);
 }
 
@@ -377,12 +378,23 @@ void world_disk_crash(struct world *w, int node, bool power) {
   disk->writing_n = 0;
   disk->done = disk->told = 0;
   disk->load = (struct world_load){0};
-  disk->full = disk->full_told = false;
+  disk->full = disk->full_told = disk->has_news = false;
   disk->ends = ENDS_NOT;
 }
 
 bool world_disk_is_ready(const struct world_disk *disk) {
-  return disk->told < disk->done || disk->full != disk->full_told || disk->load.is_done;
+  return disk->told < disk->done || disk->full != disk->full_told || disk->load.is_done || disk->has_news;
+}
+
+void world_disk_tell_space(struct world *w, int node) {
+  struct world_disk *disk = &w->processes[node].disk;
+  struct disk_space space = disk_get_space(disk->directory.writer);
+  space.free_bytes = fake_files_left(disk->directory.files);
+  space.volume_bytes = space.free_bytes + fake_files_used(disk->directory.files);
+  node_set_disk_space(w->processes[node].node, &space);
+  const struct repair_state repair = disk_repair_state(disk->directory.writer);
+  node_set_repair_state(w->processes[node].node, &repair);
+  disk->has_news = false;
 }
 
 void world_disk_feed(struct world *w, int node) {
@@ -391,10 +403,7 @@ void world_disk_feed(struct world *w, int node) {
     feed_load(w, node);
     return;
   }
-  struct disk_space space = disk_get_space(disk->directory.writer);
-  space.free_bytes = fake_files_left(disk->directory.files);
-  space.volume_bytes = space.free_bytes + fake_files_used(disk->directory.files);
-  node_set_disk_space(w->processes[node].node, &space);
+  world_disk_tell_space(w, node);
   if (disk->full != disk->full_told) {
     disk->full_told = disk->full;
     process_step(w, node, (struct node_event){.type = NODE_STORAGE, .full = disk->full});

@@ -272,6 +272,7 @@ static void finish_turn(struct world *w, int node, bool had_only_ticks) {
     return;
   }
   world_trace(w, node, "has ended");
+  scrub_after_exit(w, node);
   stream_process_ended(w, node, false);
   if (w->holder == node) process_free_address(w);
   world_disk_crash(w, node, false);
@@ -419,6 +420,7 @@ void world_start(struct world *w, int node) {
   durable_begin(w, node);
   AS_NODE(w, node, p->node = node_new(&options, process_ms(w, node)));
   directory_started(&p->disk.directory);
+  scrub_begin(w, node);
   world_trace(w, node, "is started with id %016" PRIx64 "%s", p->id,
               options.restored != NULL ? ", and what was on its disk" : "");
   stream_process_is_back(w, node);
@@ -443,6 +445,7 @@ static void end_process(struct world *w, int node, bool power) {
 }
 
 void process_disk_failed(struct world *w, int node) {
+  scrub_check_failure(w, node);
   stream_process_ended(w, node, true);
   end_process(w, node, world_dice(w, 3) == 0);
 }
@@ -519,6 +522,7 @@ void world_terminate(struct world *w, int node) {
   WORLD_CHECK(w, world_is_running(w, node));
   world_trace(w, node, "is told to stop");
   w->processes[node].stopping = true;
+  scrub_before_stop(w, node);
   process_step(w, node, (struct node_event){.type = NODE_STOP});
   finish_turn(w, node, false);
 }
