@@ -53,6 +53,7 @@ struct story {
   struct fake_files *files;
   enum harm harm;
   enum obstacle obstacle;
+  bool has_lost_open_segment; /* the log was still written to it when the node noticed the harm */
 };
 
 /* ---- Clients ---- */
@@ -185,8 +186,14 @@ static bool do_harm(struct story *t) {
   return change_file(t, "meta-", sim_dice(t->sim, 2), true);
 }
 
-static bool has_lost_open_segment(const struct story *t) {
-  return t->harm == DELETE_OPEN_SEGMENT || t->harm == REPLACE_OPEN_SEGMENT || t->harm == DELETE_MANY;
+static bool takes_open_segment(enum harm harm) {
+  return harm == DELETE_OPEN_SEGMENT || harm == REPLACE_OPEN_SEGMENT || harm == DELETE_MANY;
+}
+
+/* The log may have moved on to its next segment by now. */
+static bool is_newest_segment(const struct story *t, const char *name) {
+  char newest[FILES_NAME_BYTES_MAX];
+  return !name_file(t, "log/0", 0, newest) || strcmp(newest, name) <= 0;
 }
 
 /* ---- Obstacles ---- */
@@ -235,7 +242,7 @@ static void check_stuck_node(struct story *t) {
 
   /* Random failures let the repair succeed at any moment. */
   if (t->obstacle == FAILING_WRITES) return;
-  const bool cannot_store = is_halted(t) || (has_lost_open_segment(t) && t->obstacle != FAILED_SYNC);
+  const bool cannot_store = is_halted(t) || (t->has_lost_open_segment && t->obstacle != FAILED_SYNC);
   if (!cannot_store) return;
   if (is_alone) {
     const int status = try_order(t, t->node);
@@ -328,6 +335,8 @@ static bool run_round(struct story *t) {
   t->node = happens(s, 50) ? world_leader(w) : (int)sim_dice(s, (uint64_t)s->plan.nodes);
   t->files = world_files_to_harm(w, t->node);
   t->obstacle = (enum obstacle)sim_dice(s, OBSTACLES_N);
+  char open_segment[FILES_NAME_BYTES_MAX];
+  WORLD_CHECK(w, name_file(t, "log/0", 0, open_segment));
   const bool has_passes = w->options.scrub_interval_ms < STEP_MS;
   do t->harm = (enum harm)sim_dice(s, has_passes ? HARMS_N : FLIP_SEGMENT);
   while (!do_harm(t));
@@ -338,8 +347,10 @@ static bool run_round(struct story *t) {
   }
 
   /* A write may reach the deleted segment before the looks have found that out. */
-  if (has_lost_open_segment(t) && happens(s, 50)) try_orders(t, 1, 0);
-  if (await_notice(t))
+  if (takes_open_segment(t->harm) && happens(s, 50)) try_orders(t, 1, 0);
+  const bool is_noticed = await_notice(t);
+  t->has_lost_open_segment = takes_open_segment(t->harm) && is_newest_segment(t, open_segment);
+  if (is_noticed)
     hinder_repair(t);
   else
     world_kill(w, t->node); /* so the start must succeed without a repair */

@@ -2,11 +2,13 @@
 its loop turns, that it stops, and that a start takes longer. Method: sockets of the test's own take the manager's
 place."""
 
+import contextlib
 import os
 import re
 import socket
 
 import pytest
+import strace
 from client import DEADLINE_S, wait_until
 
 
@@ -81,3 +83,34 @@ def test_a_long_start_asks_for_time(make_cluster, manager_of):
     assert any(re.fullmatch(r"STATUS=reading the log: [0-9]+ % of [0-9.]+ MB", line) for line in manager.lines)
     manager.wait("READY=1")
     node.kill()  # while it is traced, nobody can look for leaks
+
+
+@pytest.mark.long
+@pytest.mark.skipif(strace.why_not() is not None, reason=str(strace.why_not()))
+def test_a_repair_forbids_a_restart_and_prolongs_a_stop(make_cluster, manager_of):
+    """Method: the open segment is deleted, and strace makes the repair slow."""
+    (node,) = make_cluster(1).nodes
+    strace.without_leak_check([node])
+    manager = manager_of(node)
+    assert node.start().wait_ready().put("kept", "{}").status == 201
+    with strace.tampering(node, "fdatasync:delay_enter=2000000"):
+        max(node.data_dir.glob("log/0*")).unlink()
+        manager.wait("STATUS=do not restart: .*")
+        node.terminate()
+        for _ in range(3):
+            manager.wait("EXTEND_TIMEOUT_USEC=[0-9]+")
+    assert node.exit_status() == 0 and node.logged("scrub: repaired")
+
+
+@pytest.mark.long
+@pytest.mark.elections
+@pytest.mark.skipif(strace.why_not() is not None, reason=str(strace.why_not()))
+def test_a_sole_voter_names_its_frozen_disk(make_cluster, manager_of):
+    (node,) = make_cluster(1).nodes
+    strace.without_leak_check([node])
+    manager = manager_of(node)
+    assert node.start().wait_ready().put("kept", "{}").status == 201
+    with strace.tampering(node, "fdatasync:delay_enter=60000000"):
+        with contextlib.suppress(TimeoutError):
+            node.put("frozen", "{}", timeout_s=0.5)
+        assert "its disk hangs" in manager.wait("STATUS=no leader: .*")
