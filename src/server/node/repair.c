@@ -74,7 +74,8 @@ static bool lacks_space(const struct node *node) {
  */
 static const char *find_obstacle(const struct node *node, uint64_t former_failures) {
   const struct repair *r = &node->repair;
-  if (r->disk.failures > former_failures || r->disk.disk_fails) return "a write to the disk has failed";
+  if (r->disk.failures > former_failures || r->disk.disk_fails)
+    return "a write has failed, or found no space";
   if (lacks_space(node)) return "the disk has no space for a snapshot";
 
   /* With nothing on its way to the disk, only the consensus is missing. */
