@@ -1,6 +1,6 @@
-"""Goal: while memory is its only sound copy, a node acknowledges nothing that it cannot store, and neither exits without
-need nor in silence. Method: files are harmed under running nodes. A read-only folder, a full file system or strace
-then hinders the repair."""
+"""Goal: while memory is its only sound copy, a node acknowledges nothing that it cannot store, and neither exits
+without need nor in silence. Method: files are harmed under running nodes. A read-only folder, a full file system or
+strace then hinders the repair."""
 
 import contextlib
 import os
