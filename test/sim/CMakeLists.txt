@@ -135,6 +135,9 @@ coracle_test(NAME sim_machines_equal_terms LABEL sim COMMAND coracle-sim --workl
 coracle_test(NAME sim_machines_long LABEL sim LONG COMMAND coracle-sim --workload machines --seeds 21..200)
 coracle_test(NAME sim_repairs LABEL sim COMMAND coracle-sim --workload repairs --first 20)
 coracle_test(NAME sim_repairs_long LABEL sim LONG COMMAND coracle-sim --workload repairs --seeds 21..300)
+# In this seed, a pass finds a copy in the place of the open segment before a look does.
+coracle_test(NAME sim_repairs_replaced_segment LABEL sim LONG
+  COMMAND coracle-sim --workload repairs --seeds 1799100001870..1799100001870)
 coracle_test(NAME sim_links LABEL sim LONG COMMAND coracle-sim --workload links --first 6)
 coracle_test(NAME sim_tables LABEL sim COMMAND coracle-sim --workload tables --first 1)
 # In this seed, a follower loses its streams and returns within one millisecond.

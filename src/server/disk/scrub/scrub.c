@@ -203,10 +203,14 @@ bool scrub_lacks_folder(const struct files *files) {
          files->list(files->context, SNAPSHOT_FOLDER, stop_listing, NULL) == -ENOENT;
 }
 
+static bool is_open_segment(const struct disk *disk, struct scrub_file file) {
+  return file.kind == SCRUB_SEGMENT && file.number == log_number(disk->log);
+}
+
 static void report_if_missing(struct disk *disk, struct scrub_file file, const char *name) {
   struct disk_fault problem;
   if (file.kind >= SCRUB_HISTORY_SEGMENT && is_history_deleted(disk)) return;
-  const bool is_open = file.kind == SCRUB_SEGMENT && file.number == log_number(disk->log);
+  const bool is_open = is_open_segment(disk, file);
   const bool is_missing = is_open ? look_lacks_open_segment(disk) : io_is_missing(disk->files, name);
 
   /* A directory that somebody is emptying must end up empty. */
@@ -228,7 +232,9 @@ static void report_failure(struct disk *disk, struct scrub_file file, const char
   if (handle >= 0) files->close(files->context, handle);
   if (handle == -EMFILE || handle == -ENFILE || handle == -ENOMEM) return;
   if (error != CORACLE_EIO) disk_fault_set(&problem, "%s is damaged", name);
-  if (handle == -ENOENT)
+
+  /* A copy in the place of the open segment fails its check too, but the log must also leave that file. */
+  if (handle == -ENOENT || (is_open_segment(disk, file) && look_lacks_open_segment(disk)))
     report_if_missing(disk, file, name);
   else
     repairs_add(disk, file, problem.text);
