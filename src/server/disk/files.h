@@ -78,8 +78,8 @@ bool files_is_system_name(const char *name);
 /* The reason why something failed: one sentence for people, with file, offset and remedy. */
 struct disk_fault {
   char text[1024];
-  bool
-      may_repeat; /* the operation may be tried again, since no sync has failed on a file that stays in use */
+  /* The operation may be tried again, since no sync has failed on a file that stays in use. */
+  bool may_repeat;
 };
 __attribute__((format(printf, 2, 3))) void disk_fault_set(struct disk_fault *, const char *format, ...);
 

@@ -203,7 +203,7 @@ static int rewrite_commit(struct disk *disk, struct disk_fault *fault) {
   return is_written ? 0 : REPAIR_WAITS;
 }
 
-/* The tidying makes a new spare. */
+/* A damaged spare would become a damaged segment. The tidying makes a new one. */
 static void drop_spare(struct disk *disk, struct scrub_file file) {
   /* Since the check, the spare may have become a segment, or have been deleted for its room. */
   if (!scrub_has_file(disk, file)) return;
