@@ -5,6 +5,7 @@
  * The result takes the disk's place as an old copy does (world_copy.c). Its model says what each start must
  * know from then on: the lost entry, and that entry's term. */
 #include "disk/format.h"
+#include "join/join.h"
 #include "world_core.h"
 
 #include <inttypes.h>
@@ -83,14 +84,30 @@ static void lose_frames(struct world *w, struct world_disk *disk) {
 
 /* ---- The disk with the loss ---- */
 
-static bool is_sole_voter(const struct world_disk *disk) {
+static struct coracle_raft_configuration members_of(const struct world_disk *disk) {
   struct coracle_raft_configuration members = {0};
   if (disk->snapshot.index > 0) members = disk->snapshot.configuration;
   for (size_t i = 0; i < disk->entries_n; i++)
     if (disk->entries[i]->type == CORACLE_RAFT_CONFIGURATION)
       (void)!coracle_raft_configuration_decode(disk->entries[i]->data, disk->entries[i]->bytes, &members);
+  return members;
+}
+
+static bool is_sole_voter(const struct world_disk *disk) {
+  const struct coracle_raft_configuration members = members_of(disk);
   const struct coracle_raft_member *self = coracle_raft_configuration_find(&members, disk->id);
   return self != NULL && self->voter && coracle_raft_configuration_voters(&members) == 1;
+}
+
+/* Returns true if the log shows a sole voter, and no sign that others are to come. */
+static bool seems_alone(const struct world_disk *disk) {
+  const struct coracle_raft_configuration members = members_of(disk);
+  for (uint32_t i = 0; i < members.members_n; i++) {
+    const struct coracle_raft_member *member = &members.members[i];
+    const bool may_get_vote = member->id != disk->id && !join_member_is_standby(member);
+    if (may_get_vote || join_member_waits(member) || join_member_size(member) > 1) return false;
+  }
+  return is_sole_voter(disk);
 }
 
 /* Gives the copy the disk's commit file, durably. False: that file does not name the entry. */
@@ -116,10 +133,12 @@ struct world_disk *world_copy_with_loss(struct world *w, int node, struct world_
   if (older == NULL) lose_frames(w, copy);
   copy->acknowledged = lost;
 
-  /* The guarantees exclude a vote in a later term that is lost too, and a log that shows a sole voter. */
+  /* The guarantees exclude a vote in a later term that is lost too, and a node that seems to be alone. A
+   * node that really is the only voter would wait for `coracle recover`. */
   const bool is_same_node = copy->id == disk->id && cluster_id_equal(copy->cluster, disk->cluster);
   const bool loses_later_vote = older != NULL && disk->term > lost.term;
-  if (!is_same_node || loses_later_vote || is_sole_voter(copy) || !world_lacks_acknowledged(copy) ||
+  const bool is_alone = seems_alone(copy) || (is_sole_voter(copy) && is_sole_voter(disk));
+  if (!is_same_node || loses_later_vote || is_alone || !world_lacks_acknowledged(copy) ||
       !keep_commit_file(disk, copy, last)) {
     world_free_copy(copy);
     return NULL;

@@ -1,6 +1,8 @@
 /* The bytes of the handshake's messages and of members' data. The layouts are in join.h. */
 #include "join/join.h"
 
+#include "base/member_data.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
@@ -9,21 +11,15 @@ enum {
   FLAG_LEADER = 2,
   FLAG_MEMORY_STORAGE = 4,
   FLAG_WAS_MEMBER = 8,
-  FLAG_WAITING = 16,
+  FLAG_WAITING = MEMBER_FLAG_WAITING,
   FLAG_TLS = 32,
-  FLAG_STANDBY = 64,
+  FLAG_STANDBY = MEMBER_FLAG_STANDBY,
 };
 enum {
   CARD_FLAGS = FLAG_ESTABLISHED | FLAG_LEADER | FLAG_MEMORY_STORAGE | FLAG_WAS_MEMBER,
   MEMBER_FLAGS = FLAG_MEMORY_STORAGE | FLAG_WAITING | FLAG_TLS | FLAG_STANDBY,
 };
 enum { TOKEN_NONE, TOKEN_FOLLOWS, TOKEN_OF_STANDBY };
-enum {
-  MEMBER_VERSION = 1,
-  MEMBER_VERSION_WITH_SIZE = 2,
-  MEMBER_VERSION_WITH_HOST = 3,
-  MEMBER_VERSION_WITH_TLS = 4,
-};
 
 /* ---- Messages ---- */
 
@@ -198,10 +194,6 @@ static uint8_t version_for(const struct join_member *info) {
   return info->size == 0 ? MEMBER_VERSION : MEMBER_VERSION_WITH_SIZE;
 }
 
-static bool is_known(uint8_t version) {
-  return version >= MEMBER_VERSION && version <= MEMBER_VERSION_WITH_TLS;
-}
-
 void join_member_encode(const struct join_member *info, struct coracle_raft_member *member) {
   struct bytes b = {0};
   const uint8_t version = version_for(info);
@@ -225,7 +217,7 @@ int join_member_decode(const struct coracle_raft_member *member, struct join_mem
   if (member->data_bytes == 0)
     return 0; /* `coracle recover` did not know the data: the node tells it when it leads */
   const uint8_t version = get_u8(&r);
-  if (!is_known(version)) return CORACLE_EMALFORMED;
+  if (!member_version_is_known(version)) return CORACLE_EMALFORMED;
   const uint8_t flags = get_u8(&r);
   if ((flags & ~MEMBER_FLAGS) != 0) r.failed = true;
   info->memory_storage = (flags & FLAG_MEMORY_STORAGE) != 0;
@@ -241,22 +233,16 @@ int join_member_decode(const struct coracle_raft_member *member, struct join_mem
   return reader_done(&r) ? 0 : CORACLE_EMALFORMED;
 }
 
-static bool has_flag(const struct coracle_raft_member *member, uint8_t flag) {
-  return member->data_bytes > 1 && is_known(member->data[0]) && (member->data[1] & flag) != 0;
-}
-
 bool join_member_waits(const struct coracle_raft_member *member) {
-  return has_flag(member, FLAG_WAITING);
+  return member_data_has_flag(member->data, member->data_bytes, FLAG_WAITING);
 }
 
 bool join_member_is_standby(const struct coracle_raft_member *member) {
-  return has_flag(member, FLAG_STANDBY);
+  return member_data_has_flag(member->data, member->data_bytes, FLAG_STANDBY);
 }
 
 uint8_t join_member_size(const struct coracle_raft_member *member) {
-  const bool has_size =
-      member->data_bytes > 1 && is_known(member->data[0]) && member->data[0] != MEMBER_VERSION;
-  return has_size ? member->data[member->data_bytes - 1] : 0;
+  return member_data_cluster_size(member->data, member->data_bytes);
 }
 
 const char *join_member_name(const struct coracle_raft_member *member, struct join_member *info) {

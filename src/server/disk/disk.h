@@ -97,6 +97,7 @@ struct disk_options {
   uint64_t history_ms;    /* how far back the history reaches at least; 0: it is off, and is deleted */
   uint64_t history_bytes; /* its bound; 0: a tenth of the disk, up to 4 GiB */
   uint64_t scrub_interval_ms; /* see scrub.h; 0: off */
+  bool expects_other_voters;  /* by --expect or --peers */
   uint64_t start_min; /* lowest start number: the wall clock, so that a restored copy counts as newer too */
   void (*progress)(void *argument, uint64_t done_bytes,
                    uint64_t all_bytes); /* of reading the log, from 0 on; or NULL */

@@ -5,6 +5,7 @@
  * it did before. */
 #include "disk/internal.h"
 
+#include "base/member_data.h"
 #include "base/memory.h"
 
 #include <errno.h>
@@ -264,8 +265,9 @@ static void find_commit(struct disk_found *found, struct coracle_raft_position l
   if (term == last.term) found->commit_index = last.index;
 }
 
-/* Judges by the newest configuration in the log or the snapshot, as the consensus core will. */
-static bool is_sole_voter(const struct disk_found *found, uint64_t id) {
+/* Returns true if the node is the only voter, and waits for no others. It judges by the newest configuration
+ * in the log or the snapshot, as the consensus core will. */
+static bool is_alone(const struct disk *disk, const struct disk_found *found) {
   struct coracle_raft_configuration members = found->snapshot.configuration;
   for (size_t i = found->entries_n; i-- > 0 && found->entries[i]->index > found->snapshot.index;) {
     const struct coracle_raft_entry *entry = found->entries[i];
@@ -273,20 +275,34 @@ static bool is_sole_voter(const struct disk_found *found, uint64_t id) {
     if (coracle_raft_configuration_decode(entry->data, entry->bytes, &members) != 0) return false;
     break;
   }
-  const struct coracle_raft_member *self = coracle_raft_configuration_find(&members, id);
-  return self != NULL && self->voter && coracle_raft_configuration_voters(&members) == 1;
+  const struct coracle_raft_member *self = coracle_raft_configuration_find(&members, disk->meta.stamp.id);
+  if (self == NULL || !self->voter) return false;
+
+  /* A lost entry may have given any other member a vote. Only a standby never gets one. */
+  for (uint32_t i = 0; i < members.members_n; i++) {
+    const struct coracle_raft_member *other = &members.members[i];
+    const bool is_standby = member_data_has_flag(other->data, other->data_bytes, MEMBER_FLAG_STANDBY);
+    if (other != self && !is_standby) return false;
+  }
+
+  /* The voters that the node was waiting for may have joined in the lost entries. A size in the log overrides
+   * the options. */
+  if (member_data_has_flag(self->data, self->data_bytes, MEMBER_FLAG_WAITING)) return false;
+  const uint8_t logged_size = member_data_cluster_size(self->data, self->data_bytes);
+  return logged_size != 0 ? logged_size == 1 : !disk->options.expects_other_voters;
 }
 
 /* Only durable entries are noted as committed, so a log that is older than the commit file has lost its end.
  * A copy of a running node's directory can look the same. The node starts, but the entry counts as one that
  * it has acknowledged: it votes as if it had the entry, and does not lead. raft/lost.c has the argument.
  *
- * A sole voter is exempt, since no other node can be elected and send it the entry. The exemption is made
- * here, and not in the core, so that an older release finds no file `acknowledged` either. */
+ * A sole voter that waits for no others is exempt, since no other node can be elected and send it the entry.
+ * The exemption is made here, and not in the core, so that an older release finds no file `acknowledged`
+ * either. */
 static void find_loss(struct disk *disk, struct disk_found *found, struct coracle_raft_position committed) {
   const struct coracle_raft_position end = end_of_log(found);
   if (is_as_new(end, committed)) return;
-  const bool is_exempt = is_sole_voter(found, disk->meta.stamp.id);
+  const bool is_exempt = is_alone(disk, found);
   snprintf(found->loss, sizeof found->loss,
            "the log ends at entry %" PRIu64 "%s, but entries up to %" PRIu64
            " were committed. The disk has lost the last writes, or this directory was copied while in use%s",

@@ -432,11 +432,14 @@ static uint64_t choose_segment_bytes(void) {
 
 int recovery_open(struct recovery *recovery, const char *data_dir, const struct serve_options *given,
                   struct log *log, char *why, size_t why_bytes) {
+  const uint64_t expected_voters =
+      given->settings.expect != 0 ? given->settings.expect : given->settings.peers.n;
   struct disk_options options = {.segment_bytes = choose_segment_bytes(),
                                  .trailing_bytes = trailing_bytes_of(given->settings.compact_bytes),
                                  .history_ms = given->history_ms,
                                  .history_bytes = given->history_bytes,
                                  .scrub_interval_ms = given->scrub_interval_ms,
+                                 .expects_other_voters = expected_voters > 1,
                                  .start_min = shell_wall_ms(),
                                  .progress = on_progress,
                                  .progress_argument = recovery};

@@ -649,6 +649,11 @@ static void note_lost_entry(const struct survey *survey, struct health *health,
          "These voters do not tell whether they have entry %" PRIu64 ": %s. If no leader is "
          "elected, upgrade them, and run 'coracle status' again.",
          lost.index, bytes_text(&untold));
+  else if (!is_found && view->voters_n == 1) /* its log may have lost the entry that added the other voters */
+    note(health, true,
+         "Start all other nodes of the cluster, since the lost entries may have made them voters. If no leader "
+         "is elected then, compare the line 'last entry' of 'coracle inspect', and run 'coracle recover' on "
+         "the newest log. See \"Lost entries\" in reference/recovery.md.");
   else if (!is_found)
     note(
         health, true,

@@ -3,6 +3,7 @@ says how the cluster continues. Method: zeros over a stopped node's last write, 
 simulator has these faults too, and test_offline.py has the sole voter."""
 
 import json
+import re
 import shutil
 import struct
 
@@ -157,3 +158,27 @@ def test_a_survivor_whose_log_shows_a_sole_voter_is_recovered(make_cluster):
     assert inspect_json(founder)["next_start"]["acknowledged_index"] >= revision
     run(founder.folder, "recover", founder.data_dir, "--yes", status=0)
     assert founder.start().wait_ready().get("/v1/collections/items/alone").status == 200
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("frames_left", [1, 2], ids=["before its learners", "with a learner"])
+def test_a_founder_that_has_lost_the_other_voters_waits_for_them(make_cluster, frames_left):
+    cluster = make_cluster(3, ["--expect", "3"])
+    founder, holder, behind = cluster.nodes
+    founder.start().wait_logged("step 2")
+    holder.start()
+    behind.start()
+    leader, _ = cluster.wait_formed()
+    write(leader, "first", cluster.nodes)
+    behind.kill()
+    write(cluster.wait_leader([founder, holder]), "paid", [founder, holder])
+    kill_together([founder, holder])
+    with open(min(founder.data_dir.glob("log/0*")), "r+b") as segment:
+        segment.seek([frame.start() for frame in re.finditer(b"CRF\x01", segment.read())][frames_left])
+        segment.write(bytes(65536))
+
+    status_with("Start all other nodes", founder.start())
+    status_with(f"Start the missing voters: {holder.name}.", behind.start())
+    holder.start()
+    cluster.wait_formed()
+    assert [node.get("/v1/collections/items/paid").status for node in cluster.nodes] == [200] * 3

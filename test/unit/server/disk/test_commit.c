@@ -1,7 +1,8 @@
 /* Goal: the file `commit` is believed when what it says is true for certain, and else says nothing: a torn
  * one, one of another identity, one that is newer than the log. It never keeps a node from starting or
  * writing. An entry that it names and that the log lacks is remembered as lost, unless the node is the only
- * voter. */
+ * voter, and waits for no others. */
+#include "base/member_data.h"
 #include "disk/disk.h"
 
 #include "fake_files.h"
@@ -169,13 +170,10 @@ TEST(a_sick_disk_is_told) {
 
 /* ---- Lost entries ---- */
 
-/* Appends entry 6 of term 2: a configuration of that many voters, of which this node is the first. */
-static void write_voters(struct scene *s, uint32_t n) {
-  struct coracle_raft_configuration voters = {.members_n = n};
+/* Appends the configuration as entry 6 of term 2. */
+static void write_members(struct scene *s, const struct coracle_raft_configuration *members) {
   struct disk_fault fault;
-  for (uint32_t i = 0; i < n; i++)
-    voters.members[i] = (struct coracle_raft_member){.id = ID + i, .voter = true};
-  struct coracle_raft_entry *entry = coracle_raft_configuration_entry(&voters);
+  struct coracle_raft_entry *entry = coracle_raft_configuration_entry(members);
   entry->index = ENTRIES_N + 1;
   entry->term = 2;
   struct batch *batch = batch_new();
@@ -183,6 +181,14 @@ static void write_voters(struct scene *s, uint32_t n) {
   assert_int_equal(disk_write(s->disk, batch, &fault), 0);
   batch_free(batch);
   coracle_raft_entry_unref(entry);
+}
+
+/* This node is the first of the voters. */
+static void write_voters(struct scene *s, uint32_t n) {
+  struct coracle_raft_configuration voters = {.members_n = n};
+  for (uint32_t i = 0; i < n; i++)
+    voters.members[i] = (struct coracle_raft_member){.id = ID + i, .voter = true};
+  write_members(s, &voters);
 }
 
 TEST(a_lost_entry_is_known_until_the_log_has_it_again) {
@@ -223,6 +229,38 @@ TEST(a_sole_voter_only_warns) {
   restart(&s, false);
   assert_true(s.warns && s.lost.index == 0 && !fake_files_exists(s.files, "acknowledged"));
   scene_end(&s);
+}
+
+TEST(a_sole_voter_waits_if_the_lost_entries_may_have_added_voters) {
+  static const struct {
+    uint8_t flags, size, other_flags;
+    bool has_other, expects_other_voters, waits;
+  } cases[] = {
+      {.flags = MEMBER_FLAG_WAITING, .waits = true},
+      {.has_other = true, .waits = true},
+      {.has_other = true, .other_flags = MEMBER_FLAG_STANDBY, .waits = false},
+      {.size = 3, .waits = true},
+      {.expects_other_voters = true, .waits = true},
+      {.expects_other_voters = true, .size = 1, .waits = false},
+  };
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    const struct disk_options options = {.fresh_id = ID,
+                                         .expects_other_voters = cases[i].expects_other_voters};
+    const struct coracle_raft_configuration members = {
+        .members_n = cases[i].has_other ? 2 : 1,
+        .members = {{ID, true, 3, {MEMBER_VERSION_WITH_SIZE, cases[i].flags, cases[i].size}},
+                    {ID + 1, false, 2, {MEMBER_VERSION, cases[i].other_flags}}}};
+    struct scene s = scene_new();
+    struct disk_found found;
+    struct disk_fault fault;
+    write_members(&s, &members);
+    assert_int_equal(note(&s, 9, 2), 0);
+    disk_free(s.disk);
+    assert_int_equal(disk_open(fake_files_table(s.files), &options, &s.disk, &found, &fault), 0);
+    assert_int_equal(found.acknowledged.index, cases[i].waits ? 9 : 0);
+    disk_found_close(&found);
+    scene_end(&s);
+  }
 }
 
 TEST(a_start_that_is_killed_forgets_no_lost_entry) {

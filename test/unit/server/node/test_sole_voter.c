@@ -164,3 +164,31 @@ TEST(the_simulator_ends_a_restored_sole_voter_that_hears_nothing) {
   WORLD_UNTIL(w, world_is_formed(w), STEP_MS);
   world_free(w);
 }
+
+/* ---- A lost log ---- */
+
+/* The founder's log is cut back to a time when the others were learners. Only node 1 still has the write. */
+TEST(a_founder_that_has_lost_the_other_voters_waits_for_them) {
+  struct world *w = new_cluster(false);
+  resize(w, 1);
+  struct world_disk *older = world_copy_disk(w, FOUNDER);
+  resize(w, NODES);
+  world_kill(w, 2);
+  assert_int_equal(world_status(w, FOUNDER, "PUT", "/v1/collections/c/paid", "{}"), 201);
+  WORLD_UNTIL(w, world_commit_covers_log(w, FOUNDER), STEP_MS);
+  struct world_disk *shortened = world_copy_with_loss(w, FOUNDER, older);
+  assert_non_null(shortened);
+  world_kill(w, FOUNDER);
+  world_kill(w, 1);
+  world_put_copy_back(w, FOUNDER, shortened);
+
+  world_start(w, 2);
+  world_start(w, FOUNDER);
+  world_run(w, 4 * STEP_MS);
+  assert_int_equal(world_leader(w), -1);
+
+  world_start(w, 1);
+  WORLD_UNTIL(w, world_is_formed(w), 2 * STEP_MS);
+  assert_int_equal(world_status(w, FOUNDER, "GET", "/v1/collections/c/paid", NULL), 200);
+  world_free(w);
+}
