@@ -70,6 +70,7 @@ class Image(Mount):
 
     kind = None
     mkfs_options = ("-q",)
+    mount_options = ()
 
     def __init__(self, folder, megabytes):
         super().__init__(folder)
@@ -79,7 +80,7 @@ class Image(Mount):
         command(f"mkfs.{self.kind}", *self.mkfs_options, self.image)
 
     def mount(self):
-        command("mount", "-o", "loop", self.image, self.point)
+        command("mount", "-o", ",".join(["loop", *self.mount_options]), self.image, self.point)
 
     def __exit__(self, *_):
         super().__exit__()

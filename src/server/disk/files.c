@@ -135,14 +135,23 @@ static int64_t read_directly(int file, uint64_t offset, uint8_t *data, size_t n)
   return error != 0 ? error : (int64_t)have;
 }
 
-/* Without O_DIRECT, the kernel is asked to drop the cached pages first. */
+/* The kernel drops only whole folios, the runs of pages in which it caches a file. So the range is widened to
+ * the largest folio. Without readahead, a read then fetches no pages that the next call would drop unused. */
+static void drop_cached_pages(int file, uint64_t offset, size_t n) {
+  enum { FOLIO_BYTES_MAX = 2 * 1024 * 1024 };
+  const uint64_t first = offset / FOLIO_BYTES_MAX, last = (offset + n) / FOLIO_BYTES_MAX;
+  posix_fadvise(file, (off_t)(first * FOLIO_BYTES_MAX), (off_t)((last - first + 1) * FOLIO_BYTES_MAX),
+                POSIX_FADV_DONTNEED);
+  posix_fadvise(file, 0, 0, POSIX_FADV_RANDOM);
+}
+
+/* Some file systems accept O_DIRECT, and still read through the cache: ext4 with data=journal does, and btrfs
+ * for compressed files. Nothing tells that, so the cached pages are dropped in any case. */
 static int64_t real_read_uncached(void *context, int file, uint64_t offset, void *data, size_t n) {
+  drop_cached_pages(file, offset, n);
   const int64_t got = read_directly(file, offset, data, n);
   if (got != -EINVAL) return got;
   if (fcntl(file, F_SETFL, 0) != 0) return -errno;
-  const uint64_t page_bytes = (uint64_t)sysconf(_SC_PAGESIZE); /* only whole pages are dropped */
-  posix_fadvise(file, (off_t)(offset - offset % page_bytes), (off_t)(n + 2 * page_bytes),
-                POSIX_FADV_DONTNEED);
   return real_read(context, file, offset, data, n);
 }
 
