@@ -2,6 +2,10 @@
  * SIGHUP, so that a renewed one is used without a restart. A pair that clients would refuse changes nothing.
  * With --tls-authority, each look issues a certificate, which is used if its period or its authority is new.
  *
+ * A host may get its address after the node has started, as with slow DHCP. So an issued certificate is also
+ * used if it adds an address, at SIGHUP and in the first minutes. Later addresses wait for the next period,
+ * since a host with containers gets new ones all the time.
+ *
  * Files may take long to read, so another thread does it while the loop runs. */
 #include "net/internal.h"
 
@@ -12,6 +16,8 @@
 
 enum {
   LOOK_MS = 60000,
+  EARLY_MS = 10 * 60 * 1000, /* after the start, in which the host's new addresses are certified */
+  EARLY_LOOK_MS = 3000,
   TOLD_AGAIN_S = 24 * 60 * 60,
 };
 
@@ -21,10 +27,13 @@ struct certificate {
   bool is_issued;              /* `file` is an authority */
   struct tls_identity *identity;
   uv_timer_t timer;
+  uint64_t
+      early_until_ms; /* by the loop's clock; 0: that time is over, or the certificate has no addresses */
 
   /* A look at the files that is under way. */
   bool is_looking, is_asked; /* `is_asked`: by SIGHUP, so the log has an answer in any case */
   bool is_outdated;          /* a SIGHUP came meanwhile, so the files may have changed behind this look */
+  bool wants_addresses;      /* a new address is a reason for a new certificate */
   struct tls_identity *found;
   char why[TLS_WHY_BYTES];
 
@@ -84,12 +93,18 @@ static struct tls_identity *load(struct certificate *c) {
   return tls_identity_read(c->file, c->key_file, c->why);
 }
 
+/* Returns true if the certificate in use serves as well as the one that a look has found. */
+static bool is_unchanged(const struct certificate *c, const struct tls_identity *found) {
+  if (!tls_identity_equal(found, c->identity)) return false;
+  return !c->wants_addresses || !tls_identity_adds_name(found, c->identity);
+}
+
 static void look(void *shell) {
   struct certificate *c = ((struct shell *)shell)->certificate;
   c->why[0] = '\0';
   c->found = load(c);
   /* The loop replaces c->identity only after this look. */
-  if (c->found == NULL || tls_identity_equal(c->found, c->identity) ||
+  if (c->found == NULL || is_unchanged(c, c->found) ||
       tls_identity_may_replace(c->found, c->identity, c->file, c->host, now_s(), c->why))
     return;
   tls_identity_free(c->found);
@@ -114,7 +129,7 @@ static void on_looked(void *argument) {
     certificate_look(shell, true);
     return;
   }
-  if (found != NULL && tls_identity_equal(found, c->identity)) {
+  if (found != NULL && is_unchanged(c, found)) {
     if (is_asked) log_printf(&shell->log, NODE_LOG_INFO, "certificate %s is unchanged", c->file);
     c->told[0] = '\0';
   } else if (found != NULL) {
@@ -138,6 +153,7 @@ void certificate_look(struct shell *shell, bool is_asked) {
   c->is_outdated = c->is_outdated || (c->is_looking && is_asked);
   if (c->is_looking) return;
   c->is_looking = true;
+  c->wants_addresses = c->is_issued && (c->is_asked || c->early_until_ms != 0);
   const int error = job_start(&shell->loop, look, on_looked, shell);
   if (error == 0) return;
   snprintf(c->why, sizeof c->why,
@@ -146,8 +162,14 @@ void certificate_look(struct shell *shell, bool is_asked) {
   on_looked(shell);
 }
 
-static void on_minute(uv_timer_t *timer) {
-  certificate_look(timer->loop->data, false);
+static void on_timer(uv_timer_t *timer) {
+  struct shell *shell = timer->loop->data;
+  struct certificate *c = shell->certificate;
+  certificate_look(shell, false);
+  if (c->early_until_ms != 0 && uv_now(timer->loop) >= c->early_until_ms) {
+    c->early_until_ms = 0;
+    uv_timer_start(timer, on_timer, LOOK_MS, LOOK_MS);
+  }
 }
 
 /* ---- Start and end ---- */
@@ -168,7 +190,10 @@ int certificate_open(struct shell *shell, const struct serve_options *options, c
   shell->certificate = c;
   take(shell, identity, "is loaded");
   uv_timer_init(&shell->loop, &c->timer);
-  uv_timer_start(&c->timer, on_minute, LOOK_MS, LOOK_MS);
+  const bool has_addresses = c->is_issued && host != NULL;
+  const uint64_t look_ms = has_addresses ? EARLY_LOOK_MS : LOOK_MS;
+  c->early_until_ms = has_addresses ? uv_now(&shell->loop) + EARLY_MS : 0;
+  uv_timer_start(&c->timer, on_timer, look_ms, look_ms);
   return 0;
 }
 

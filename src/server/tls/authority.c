@@ -276,7 +276,7 @@ struct tls_identity *tls_identity_issue(const struct tls_text *text, const char 
       identity->issuer_flaw = &excludes_host;
   }
   /* Each certificate has a new key. It differs from the last one only if its authority or its host does.
-   * The addresses do not count, since those of containers come and go. */
+   * The addresses do not count, since those of containers come and go: see tls_identity_adds_name(). */
   if (identity != NULL) {
     const char *name = host != NULL ? host : "";
     memcpy(identity->texts_hash[0], authority->texts_hash[0], sizeof identity->texts_hash[0]);

@@ -60,23 +60,38 @@ const struct tls_flaw *tls_identity_flaw(const struct tls_identity *identity, in
 
 /* ---- A renewal ---- */
 
-/* True if `identity` is valid for at least one host name or IP address of `other`. */
-static bool covers_a_name(const struct tls_identity *identity, const struct tls_identity *other) {
+struct coverage {
+  size_t covered_n, missing_n;
+};
+
+/* Counts the host names and IP addresses of `other` for which `identity` is valid, and is not. */
+static struct coverage compare_names(const struct tls_identity *identity, const struct tls_identity *other) {
   GENERAL_NAMES *names = openssl->X509_get_ext_d2i(certificate_of(other), NID_subject_alt_name, NULL, NULL);
   const OPENSSL_STACK *stack = (const OPENSSL_STACK *)names;
-  bool covers = false;
-  for (int i = 0; !covers && i < openssl->OPENSSL_sk_num(stack); i++) {
+  struct coverage coverage = {0};
+  for (int i = 0; i < openssl->OPENSSL_sk_num(stack); i++) {
     const GENERAL_NAME *name = openssl->OPENSSL_sk_value(stack, i);
     if (name->type != GEN_DNS && name->type != GEN_IPADD) continue;
     const ASN1_STRING *value = name->type == GEN_DNS ? name->d.dNSName : name->d.iPAddress;
     const unsigned char *at = openssl->ASN1_STRING_get0_data(value);
     const size_t n = (size_t)openssl->ASN1_STRING_length(value);
-    covers = name->type == GEN_DNS ? openssl->X509_check_host(certificate_of(identity), (const char *)at, n,
-                                                              X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1
-                                   : openssl->X509_check_ip(certificate_of(identity), at, n, 0) == 1;
+    const bool covers = name->type == GEN_DNS
+                            ? openssl->X509_check_host(certificate_of(identity), (const char *)at, n,
+                                                       X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1
+                            : openssl->X509_check_ip(certificate_of(identity), at, n, 0) == 1;
+    coverage.covered_n += covers;
+    coverage.missing_n += !covers;
   }
   openssl->GENERAL_NAMES_free(names);
-  return covers;
+  return coverage;
+}
+
+static bool covers_a_name(const struct tls_identity *identity, const struct tls_identity *other) {
+  return compare_names(identity, other).covered_n > 0;
+}
+
+bool tls_identity_adds_name(const struct tls_identity *renewed, const struct tls_identity *current) {
+  return compare_names(current, renewed).missing_n > 0;
 }
 
 bool tls_identity_may_replace(const struct tls_identity *renewed, const struct tls_identity *current,

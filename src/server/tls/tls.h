@@ -38,6 +38,8 @@ struct tls_identity *tls_identity_read(const char *file, const char *key_file, c
 void tls_identity_free(struct tls_identity *);
 /* Both were made of the same texts, or were issued by the same authority for the same period. */
 bool tls_identity_equal(const struct tls_identity *, const struct tls_identity *);
+/* Returns true if `renewed` has a host name or an IP address for which `current` is not valid. */
+bool tls_identity_adds_name(const struct tls_identity *renewed, const struct tls_identity *current);
 /* Seconds since 1970, between which the certificate is good. */
 int64_t tls_identity_from(const struct tls_identity *);
 int64_t tls_identity_until(const struct tls_identity *);

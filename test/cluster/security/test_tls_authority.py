@@ -5,11 +5,13 @@ With CORACLE_RENEWALS set, the node gets no signal to renew, which takes a minut
 import contextlib
 import os
 import signal
+import socket
 import ssl
 import subprocess
 import time
 from http.client import HTTPSConnection
 
+import hosts
 import pytest
 from background import Background
 from certificates import Authority
@@ -101,3 +103,36 @@ def test_files_that_are_no_authority(make_cluster, tmp_path):
         node.options = ["--tls-authority", *options]
         assert node.start_to_fail() != 0 and reason in node.log()
         assert reason in run(tmp_path, "doctor", "--http", node.address, *node.options, status=1).stdout
+
+
+@pytest.mark.parametrize("is_reloaded", [True, pytest.param(False, marks=pytest.mark.long)])
+def test_an_address_that_comes_after_the_start(make_cluster, tmp_path, is_reloaded):
+    if why := hosts.why_not():
+        pytest.skip(why)
+    authority = Authority(tmp_path, days=1000)
+    context = ssl.create_default_context(cafile=authority.file)
+    (node,) = make_cluster(1, ["--tls-authority", authority.with_key()]).nodes
+
+    def is_certified(address):
+        with socket.create_connection((address, node.port), DEADLINE_S) as connection:
+            with contextlib.suppress(ssl.SSLCertVerificationError):
+                context.wrap_socket(connection, server_hostname=address).close()
+                return True
+        return False
+
+    with hosts.Network(1) as network:
+        (host,), late = network.hosts, f"{network.prefix}.77"
+        node.wrapper, node.advertised = hosts.entering(host.namespace), host.address
+        node.start().wait_logged("ready: open")
+        host.run("ip", "addr", "add", f"{late}/{hosts.PREFIX_BITS}", "dev", "eth0")
+        if is_reloaded:
+            node.send_signal(signal.SIGHUP)
+        wait_until("the certificate has the new address", lambda: is_certified(late))
+        assert is_certified(host.address)
+
+        # An address that goes is no reason for a new certificate.
+        host.run("ip", "addr", "del", f"{late}/{hosts.PREFIX_BITS}", "dev", "eth0")
+        node.send_signal(signal.SIGHUP)
+        node.wait_logged("certificate .* is unchanged")
+        assert node.log().count("issued a certificate") == 2
+        node.stop()
