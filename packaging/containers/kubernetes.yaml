@@ -132,9 +132,12 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/coracle}
             - {name: secret, mountPath: /etc/coracle, readOnly: true} # where the commands look for it, too
+            - {name: tmp, mountPath: /tmp} # for the temporary files of exports and imports
       volumes:
         - name: secret
           secret: {secretName: coracle, defaultMode: 0440}
+        - name: tmp
+          emptyDir: {}
   volumeClaimTemplates:
     - metadata:
         name: data

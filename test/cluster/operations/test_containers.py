@@ -53,7 +53,7 @@ POD = {
                         "seccompProfile": {"type": "RuntimeDefault"}},
     "initContainers": [CONTAINER], "containers": [CONTAINER],
     "volumes": [{"name": NAME, "secret": {"secretName": NAME, "defaultMode": int},
-                 "persistentVolumeClaim": {"claimName": NAME}}],
+                 "persistentVolumeClaim": {"claimName": NAME}, "emptyDir": {}}],
 }  # fmt: skip
 CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": QUANTITY}}}
 KINDS = {
@@ -108,6 +108,8 @@ class Container(Node):
     """One node. It has the files {path: (text, mode)}, and its data at the path `volume`. The files are root's,
     except those of mode 600."""
 
+    empty_volumes = ()  # their paths
+
     def __init__(self, folder, place, name, host_name, words, environment, volume, files):
         super().__init__(folder, hosts.ELECTION_PORT, name, port=hosts.HTTP_PORT)
         self.place, self.host, self.host_name = place, place.address, host_name
@@ -118,7 +120,7 @@ class Container(Node):
         return f"http://{self.host_name}:{self.port}"
 
     def running(self, words):
-        """A command as it is run in the container: by its user, who can write to the volume only."""
+        """A command as it is run in the container: by its user, who can write to the volumes only."""
         data = self.folder / "volume"
         data.mkdir(exist_ok=True)
         os.chown(data, USER, USER)
@@ -128,7 +130,9 @@ class Container(Node):
         for path, (text, mode) in self.files.items():
             lines.append(f"mkdir -p {Path(path).parent}; printf %s {shlex.quote(text)} >{path}")
             lines.append(f"chown {USER if mode == 0o600 else 0}:{USER} {path}; chmod {mode:o} {path}")
-        lines.append("mount -t tmpfs -o ro tmpfs /tmp; cd /; PATH=/usr/bin:/bin")  # the tests' own PATH is in /tmp
+        lines.append("PATH=/usr/bin:/bin; cd /")  # the tests' own PATH is in /tmp
+        lines += [f"mount -t tmpfs -o ro tmpfs {folder}" for folder in ("/tmp", "/var/tmp")]
+        lines += [f"mount -t tmpfs tmpfs {folder}" for folder in self.empty_volumes]
         lines.append(f'exec setpriv --reuid {USER} --regid {USER} --clear-groups env -i "$@"')
         variables = [f"{name}={value}" for name, value in self.variables.items()]
         script = ["unshare", "--mount", "sh", "-c", "\n".join(lines), "sh"]
@@ -306,7 +310,8 @@ class Kubernetes(Engine):
         assert {pod["securityContext"][field] for field in ("runAsUser", "runAsGroup", "fsGroup")} == {USER}
         assert self.container["lifecycle"]["preStop"]["sleep"]["seconds"] < pod["terminationGracePeriodSeconds"] / 2
         mounts = {mount["name"]: mount["mountPath"] for mount in self.container["volumeMounts"]}
-        (claim,), (volume,) = spec["volumeClaimTemplates"], pod["volumes"]
+        self.empty_volumes = [mounts.pop(volume["name"]) for volume in pod["volumes"] if "emptyDir" in volume]
+        (claim,), (volume,) = spec["volumeClaimTemplates"], [each for each in pod["volumes"] if "secret" in each]
         self.claim = claim["metadata"]["name"]
         assert set(mounts) == {self.claim, volume["name"]}
         self.data = mounts[self.claim]
@@ -326,7 +331,7 @@ class Kubernetes(Engine):
         node.place, node.host, node.words, node.variables = place, place.address, entry_point + words, variables
         # Kubernetes writes the first line. The others stand in for its name server.
         names = f"{place.address} {self.full(name)} {name}\n" + self.dns.replace(self.full(name), "")
-        node.files = self.files | {"/etc/hosts": (names, 0o444)}
+        node.files, node.empty_volumes = self.files | {"/etc/hosts": (names, 0o444)}, self.empty_volumes
         node.start()
         wait_until("the program runs", lambda: any(file.stat().st_size for file in node.log_files()[-2:]))
 
@@ -461,6 +466,21 @@ def test_kubernetes(start):
     assert re.fullmatch(r"coracle-\d{8}T\d{6}Z\.ndjson", saved.name)
     assert '"id":"oar"' in saved.read_text() and '{"end":true,"documents":1,' in saved.read_text()
     assert '"anyone"' in saved.read_text() and '"shop"' in saved.read_text()
+
+
+def test_commands_with_temporary_files_work_in_a_pod(start):
+    """Goal: the pod's root is read-only, and `kubectl exec` can set no TMPDIR."""
+    pod = start(Kubernetes).containers["coracle-0"]
+    assert "oar" in pod.run(["coracle", "export", "--format", "postgresql"])
+    pod.run(["coracle", "export", "--format", "sqlite", "--file", "/var/lib/coracle/shop.db"])
+
+    # An import into a serial table reads its input twice.
+    schema = {"properties": {"id": {"type": "integer", "x-serial": True}, "name": {"type": "string"}}}
+    pod.run(["coracle", "schema", "boats", "--set", "-", "--table"], json.dumps(schema))
+    rows = "".join(json.dumps({"name": "x" * 1000}) + "\n" for _ in range(3000))
+    importing = pod.running(["coracle", "import", "-", "--collection", "boats"])
+    done = subprocess.run(importing, input=rows, capture_output=True, text=True)
+    assert done.returncode == 0 and "TMPDIR" not in done.stderr, done.stderr
 
 
 def test_a_new_pod_announces_its_own_address(start, network):
