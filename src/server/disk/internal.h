@@ -604,7 +604,7 @@ const struct history_file *scrub_find_kept(const struct queue *files, uint64_t n
 
 /* Checks the next part of a segment or of the spare, by the table `files`. CORACLE_EDAMAGED,
  * CORACLE_ENOTFOUND; CORACLE_EIO, with a fault. */
-MUST_CHECK int segment_check_step(struct disk *, const struct files *, struct scrub_file,
+MUST_CHECK int segment_check_step(struct disk *, const struct files *, struct scrub_file, uint64_t now_ms,
                                   struct disk_fault *);
 
 /* Notes and logs that the file is damaged. `problem` is a clause that names it. */

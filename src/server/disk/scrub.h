@@ -9,11 +9,12 @@
  *
  *   meta, commit, acknowledged   written again
  *   log/spare                    made again
+ *   a segment's unused space     overwritten with zeros
  *   a segment, the snapshot      the node writes a new snapshot (node/repair.c), and the file is deleted
  *   a file of the history        deleted, which leaves a gap; of the notes of time, only the damaged ones
  *   lock, log/, snapshot/        made again by the disk's thread (net/disk_thread.c), before their files
  *
- * Segments are chained, so none is ever rewritten. Every step of their repair is also a step of an ordinary
+ * Segments are chained, so no frame is rewritten. Every step of their repair is also a step of an ordinary
  * compaction, and is as safe against a crash. The history refuses a file that is known to be damaged. Damage
  * that a compaction has overtaken, or that a crash has made the node forget, is found there by the next pass.
  *

@@ -157,7 +157,8 @@ static int check_snapshot_block(struct disk *disk, const struct files *files, co
 }
 
 /* Checks the part of the file at the cursor. Any error means damage; only CORACLE_EIO has a useful fault. */
-static int check_part(struct disk *disk, struct scrub_file file, const char *name, struct disk_fault *fault) {
+static int check_part(struct disk *disk, struct scrub_file file, const char *name, uint64_t now_ms,
+                      struct disk_fault *fault) {
   const struct files files = io_uncached(disk->files);
   struct scrubber *s = &disk->scrub;
   const struct coracle_raft_position commit = {.index = s->commit.index, .term = s->commit.term};
@@ -165,7 +166,7 @@ static int check_part(struct disk *disk, struct scrub_file file, const char *nam
   case SCRUB_SPARE:
   case SCRUB_SEGMENT:
   case SCRUB_HISTORY_SEGMENT:
-    return segment_check_step(disk, &files, file, fault);
+    return segment_check_step(disk, &files, file, now_ms, fault);
   case SCRUB_SNAPSHOT:
   case SCRUB_HISTORY_SNAPSHOT:
     return check_snapshot_block(disk, &files, name, fault);
@@ -242,14 +243,14 @@ static void report_failure(struct disk *disk, struct scrub_file file, const char
 
 /* ---- Passes ---- */
 
-static void continue_pass(struct disk *disk) {
+static void continue_pass(struct disk *disk, uint64_t now_ms) {
   struct scrubber *s = &disk->scrub;
   const struct scrub_file file = *(const struct scrub_file *)queue_at(&s->pass, 0);
   if (scrub_has_file(disk, file) && repairs_find(disk, file.kind, file.number) == NULL) {
     char name[FILES_NAME_BYTES_MAX];
     struct disk_fault fault = {0};
     scrub_file_name(file, name);
-    const int error = check_part(disk, file, name, &fault);
+    const int error = check_part(disk, file, name, now_ms, &fault);
     if (error == 0 && !s->cursor.is_done) return;
     if (error != 0) report_failure(disk, file, name, error, &fault);
   }
@@ -283,7 +284,7 @@ struct scrub_measures disk_scrub_step(struct disk *disk, uint64_t now_ms) {
     s->next_pass_ms = now_ms + interval_ms;
     list_files(disk, &s->pass);
   }
-  if (s->pass.n > 0) continue_pass(disk);
+  if (s->pass.n > 0) continue_pass(disk, now_ms);
   if (s->damage.n > 0 && now_ms >= s->next_repair_ms) repairs_step(disk, now_ms);
   return disk_scrub_measures(disk);
 }

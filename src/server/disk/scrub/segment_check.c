@@ -3,11 +3,15 @@
  *
  * A start has to judge where the log ends (log_read.c). A running node knows it: the last frame's checksum is
  * the chain of the next segment, or of the next frame to be written. So this check also finds the last frames
- * zeroed, which a start would take for a torn write. Only zeros may follow that frame. */
+ * zeroed, which a start would take for a torn write. Only zeros may follow that frame.
+ *
+ * Damage in the unused parts of a segment, before its first frame and after its last, has cost no entry. It
+ * is overwritten with zeros at once. The ordinary repair would delete the file, and its history with it. */
 #include "disk/internal.h"
 
 #include "base/memory.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
@@ -64,10 +68,7 @@ static int check_frame_body(struct scrubber *s, struct window w) {
 /* Checks the frames in the window, up to the one with that chain. */
 static int check_frames(struct scrubber *s, struct window w, uint64_t final) {
   struct scrub_cursor *c = &s->cursor;
-  if (c->offset == SEGMENT_HEADER_BYTES) {
-    if (!is_all_zero(w.data, SEGMENT_FRAMES_OFFSET - SEGMENT_HEADER_BYTES)) return CORACLE_EDAMAGED;
-    c->offset = SEGMENT_FRAMES_OFFSET;
-  }
+  if (c->offset == SEGMENT_HEADER_BYTES) c->offset = SEGMENT_FRAMES_OFFSET;
   while (true) {
     const int error = c->frame.n > 0 ? check_frame_body(s, w) : 0;
     if (error != 0 || c->frame.n > 0) return error;
@@ -113,7 +114,56 @@ static int read_window(const struct scrub_cursor *c, const struct files *files, 
   return error == 0 && (bytes != c->bytes || got != n) ? CORACLE_EDAMAGED : error;
 }
 
-int segment_check_step(struct disk *disk, const struct files *files, struct scrub_file file,
+/* ---- Damage in the unused parts ---- */
+
+/* Writes zeros over the n bytes at the offset, from the first byte that is not zero to the last. A power cut
+ * can harm no frame in the same sector, just as when the log grows. */
+static int write_zeros(const struct files *files, const char *name, uint64_t offset, uint8_t *data, size_t n,
+                       struct disk_fault *fault) {
+  size_t first = 0;
+  while (first < n && data[first] == 0) first++;
+  while (n > first && data[n - 1] == 0) n--;
+  memset(data + first, 0, n - first);
+
+  int segment;
+  int error = io_open(files, name, FILES_UPDATE, &segment, fault);
+  if (error != 0) return error;
+  error = io_write(files, segment, name, offset + first, data + first, n - first, fault);
+  if (error == 0) error = io_sync(files, segment, name, fault);
+  files->close(files->context, segment);
+  return error;
+}
+
+/* Makes the bytes from the cursor up to `end` zero, and reads them again. CORACLE_EDAMAGED: the disk does not
+ * take that, so the file needs the ordinary repair. */
+static int clear_unused(struct disk *disk, const struct files *files, const char *name, uint64_t end,
+                        uint64_t now_ms) {
+  struct scrub_cursor at = disk->scrub.cursor;
+  assert(at.is_past_frames || end <= SEGMENT_FRAMES_OFFSET); /* no frame is overwritten */
+  struct disk_fault ignored;
+  uint8_t *data = memory_alloc(SCRUB_STEP_BYTES);
+  bool is_clear = true;
+  for (; is_clear && at.offset < end; at.offset += SCRUB_STEP_BYTES) {
+    const size_t n = smaller_of(end - at.offset, SCRUB_STEP_BYTES);
+    is_clear = read_window(&at, files, name, data, n, &ignored) == 0;
+    if (!is_clear || is_all_zero(data, n)) continue;
+    is_clear = write_zeros(files, name, at.offset, data, n, &ignored) == 0 &&
+               read_window(&at, files, name, data, n, &ignored) == 0 && is_all_zero(data, n);
+  }
+  free(data);
+  if (!is_clear) return CORACLE_EDAMAGED;
+
+  disk_fault_set(queue_push(&disk->scrub.lines),
+                 "scrub: repaired %s: only its unused space was damaged, so nothing is lost. Check the disk "
+                 "and the system log",
+                 name);
+  disk_scrub_count_repair(disk, now_ms);
+  return 0;
+}
+
+/* ---- One step ---- */
+
+int segment_check_step(struct disk *disk, const struct files *files, struct scrub_file file, uint64_t now_ms,
                        struct disk_fault *fault) {
   const struct log *log = disk->log;
   struct scrub_cursor *c = &disk->scrub.cursor;
@@ -139,10 +189,20 @@ int segment_check_step(struct disk *disk, const struct files *files, struct scru
   int error = read_window(c, files, name, data, n, fault);
   disk->scrub.measures.read_bytes += n;
   if (error == 0 && !c->is_past_frames) {
-    error = check_frames(&disk->scrub, (struct window){data, c->offset, c->offset + n}, final);
+    const bool is_first = c->offset == SEGMENT_HEADER_BYTES;
+    if (is_first && !is_all_zero(data, SEGMENT_FRAMES_OFFSET - SEGMENT_HEADER_BYTES))
+      error = clear_unused(disk, files, name, SEGMENT_FRAMES_OFFSET, now_ms);
+    if (error == 0)
+      error = check_frames(&disk->scrub, (struct window){data, c->offset, c->offset + n}, final);
     if (error != 0 && final == 0) error = check_torn_end(disk, files, file, name, fault);
   } else if (error == 0 && !is_all_zero(data, n)) {
     error = check_torn_end(disk, files, file, name, fault);
+    /* Only the known end of the frames proves the rest unused. The spare has nothing worth keeping. */
+    if (error == CORACLE_EDAMAGED && final != 0 && file.kind != SCRUB_SPARE) {
+      assert(c->chain == final || (file.number == log_number(log) && c->offset >= log->end));
+      error = clear_unused(disk, files, name, c->bytes, now_ms);
+      c->is_done = true;
+    }
   } else {
     c->offset += n;
     c->is_done = c->offset >= c->bytes;

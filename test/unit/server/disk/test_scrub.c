@@ -247,6 +247,37 @@ TEST(a_flip_anywhere_in_a_segment_is_found) {
   }
 }
 
+TEST(a_flip_in_unused_space_costs_no_history) {
+  static const char *const segments[] = {NEWEST, "log/0000000000000005", "history/0000000000000002.log"};
+  for (size_t i = 0; i < sizeof segments / sizeof *segments; i++) {
+    struct segment_scan scan;
+    for (int place = 0; place < 3; place++) {
+      begin(1, false);
+      assert_int_equal(segment_read(fake_files_table(s.fake), segments[i], NULL, &scan, &s.fault), 0);
+      const uint64_t offsets[] = {SEGMENT_FRAMES_OFFSET - 1, scan.end, SEGMENT_BYTES - 1};
+      assert_true(scan.end < SEGMENT_BYTES);
+      fake_files_flip(s.fake, segments[i], offsets[place], 1);
+      scrub();
+      assert_true(fake_files_exists(s.fake, segments[i]));
+      write_entries(5);
+      compact();
+      scrub();
+      assert_int_equal(assert_history_is_sound(), 1);
+      assert_int_equal(cut_power_and_start(FAKE_LOSE_ALL), s.last);
+      end();
+    }
+  }
+}
+
+TEST(unused_space_that_cannot_be_cleared_gets_the_ordinary_repair) {
+  begin(1, false);
+  fake_files_flip(s.fake, NEWEST, SEGMENT_BYTES - 1, 1);
+  fake_files_fail(s.fake, FAKE_BIT(FAKE_WRITE), 0, -EIO);
+  assert_repaired(1);
+  assert_non_null(strstr(bytes_text(&s.log), "a new snapshot has replaced it"));
+  end();
+}
+
 static void zero_last_frames(void) {
   struct bytes content = {0};
   fake_files_content(s.fake, NEWEST, &content);
@@ -286,7 +317,7 @@ TEST(a_crash_in_the_repair_of_zeroed_last_frames_never_prevents_the_start) {
 TEST(a_busy_log_leaves_its_damaged_segment_before_the_snapshot) {
   begin_empty(1, SEGMENT_BYTES);
   assert_int_equal(append(1), 0);
-  harm("log/0000000000000001", FLIP);
+  fake_files_flip(s.fake, "log/0000000000000001", SEGMENT_FRAMES_OFFSET, 4);
   scrub();
   assert_int_equal(append(1), 0);
   const struct disk_space space = disk_get_space(s.disk);
@@ -337,7 +368,7 @@ TEST(a_repair_is_followed_by_a_pass_over_the_files_that_it_has_retired) {
 TEST(a_repair_waits_for_the_commit) {
   begin(1, false);
   assert_int_equal(append(1), 0);
-  harm(NEWEST, FLIP);
+  fake_files_flip(s.fake, NEWEST, SEGMENT_FRAMES_OFFSET, 4);
   scrub();
   assert_int_equal(s.measures.damaged_n, 1);
   assert_int_equal(disk_get_space(s.disk).repair_index, s.last);
