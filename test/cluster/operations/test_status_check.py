@@ -160,6 +160,13 @@ def test_a_followers_disk_was_repaired(make_cluster):
     run(leader.folder, "status", "--node", leader.address, status=0)
 
 
+def test_each_crontab_of_the_manual_finds_the_program():
+    """Cron's own PATH is /usr/bin:/bin, but the archive and `make install` put the program into /usr/local/bin."""
+    manual = "".join(page.read_text() for page in monitoring.GUIDE.parent.rglob("*.md"))
+    crontabs = re.findall(r"^```cron(?:tab)?\n(.*)", manual, re.M)
+    assert crontabs and set(crontabs) == {"PATH=/usr/local/bin:/usr/bin:/bin"}
+
+
 @pytest.mark.long
 def test_the_line_for_cron(make_cluster, fake_node, tmp_path):
     """The manual's line calls the heartbeat service only after a good check, and prints only after a bad one."""
