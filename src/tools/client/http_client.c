@@ -1,5 +1,6 @@
 #include "client/http_client.h"
 
+#include "base/calendar.h"
 #include "base/memory.h"
 #include "client/transport.h"
 #include "http/authorization.h"
@@ -248,6 +249,15 @@ static void copy_nonce(struct http_client_reply *reply, struct slice challenges)
   if (end != NULL) copy_text(reply->nonce, sizeof reply->nonce, (struct slice){begin, (size_t)(end - begin)});
 }
 
+/* Returns the seconds since 1970 of an HTTP date (RFC 9110, 5.6.7), or 0 for any other text. */
+static int64_t parse_date(struct slice value) {
+  char text[HTTP_CLIENT_TEXT_MAX];
+  const char *rest = text;
+  struct tm time = {0};
+  copy_text(text, sizeof text, value);
+  return calendar_take(&rest, "%a, %d %b %Y %H:%M:%S GMT", &time) ? calendar_seconds(&time) : 0;
+}
+
 /* Takes the known fields from `head`: lines of "NAME: VALUE" CR LF, as http/response.h makes them. */
 static void keep_fields(struct http_client_reply *reply, struct slice head) {
   while (head.n > 0) {
@@ -256,6 +266,7 @@ static void keep_fields(struct http_client_reply *reply, struct slice head) {
     const struct slice name = {head.at, (size_t)(colon - head.at)};
     const struct slice value = {colon + 2, (size_t)(end - colon) - 2};
     if (slice_is_caseless(name, "ETag")) copy_text(reply->etag, sizeof reply->etag, value);
+    if (slice_is_caseless(name, "Date")) reply->date_s = parse_date(value);
     if (slice_is_caseless(name, "Location")) copy_text(reply->location, sizeof reply->location, value);
     if (slice_is_caseless(name, "Coracle-Extended")) reply->is_extended_table = true;
     if (slice_is_caseless(name, "Coracle-Table")) reply->is_table = true;

@@ -106,6 +106,15 @@ static void ask_for_path(struct inquiry *inquiry, const char *path) {
   node->path_status = reply->status;
 }
 
+/* The node has read its clock between the request and now, and has dropped the milliseconds. Only the
+ * difference that neither explains counts, so a slow response does not look like a wrong clock. */
+static void compare_clock(struct survey_node *node, int64_t date_s, int64_t asked_ms) {
+  const int64_t earliest_ms = date_s * 1000, latest_ms = earliest_ms + 999, now_ms = (int64_t)clock_wall_ms();
+  node->tells_time = date_s != 0;
+  if (earliest_ms > now_ms) node->clock_ahead_ms = earliest_ms - now_ms;
+  if (latest_ms < asked_ms) node->clock_ahead_ms = latest_ms - asked_ms;
+}
+
 /* Asks one node, in a thread of its own. */
 static void *ask_node(void *argument) {
   struct task *task = argument;
@@ -115,6 +124,7 @@ static void *ask_node(void *argument) {
                             .node = node,
                             .deadline_ms = clock_now_ms() + (uint64_t)clock_stretch_ms(NODE_MS)};
   const struct http_client_reply *reply = &inquiry.reply;
+  const int64_t asked_ms = (int64_t)clock_wall_ms();
   if (!ask(&inquiry, "/v1/cluster", clock_stretch_ms(CONNECT_MS)))
     node->fault = printable_copy(reply->error);
   else if (reply->status != 200)
@@ -125,6 +135,7 @@ static void *ask_node(void *argument) {
   node->says_remedy = reply->says_remedy || reply_has_error_code(reply, "https_required");
   node->is_refused = reply->nonce[0] != '\0' || inquiry.credentials.fault[0] != '\0';
   if (node->fault != NULL) goto done;
+  compare_clock(node, reply->date_s, asked_ms);
 
   inquiry.deadline_ms =
       clock_now_ms() + (uint64_t)clock_stretch_ms(NODE_MS); /* its name may have taken long */
@@ -651,7 +662,8 @@ static void note_lost_entry(const struct survey *survey, struct health *health,
          lost.index, bytes_text(&untold));
   else if (!is_found && view->voters_n == 1) /* its log may have lost the entry that added the other voters */
     note(health, true,
-         "Start all other nodes of the cluster, since the lost entries may have made them voters. If no leader "
+         "Start all other nodes of the cluster, since the lost entries may have made them voters. If no "
+         "leader "
          "is elected then, compare the line 'last entry' of 'coracle inspect', and run 'coracle recover' on "
          "the newest log. See \"Lost entries\" in reference/recovery.md.");
   else if (!is_found)

@@ -37,6 +37,8 @@ struct survey_node {
   struct cluster_number protocol;  /* its protocol version; nodes of 0.1.0 do not say */
   char *unready;                   /* why it would not answer a read now; NULL: it would */
   struct cluster_number documents; /* in all of its collections */
+  bool tells_time;                 /* its response had a date */
+  int64_t clock_ahead_ms;          /* of this host's clock, at least; negative: it is behind */
   long path_status;                /* of the response to survey->path; 0: there was none */
   char *path_text;                 /* with status 200 the body as it came, otherwise an error message */
 };

@@ -120,6 +120,53 @@ static void check_first_backup(const struct survey *survey, const struct cluster
                         "nightly ones, run 'systemctl enable --now coracle-backup.timer' on one host.\n");
 }
 
+/* ---- Clocks ---- */
+
+enum { CLOCK_DIFFERENCE_MS_MAX = 2 * 60 * 1000 };
+
+static int compare_offsets(const void *a, const void *b) {
+  const int64_t first = *(const int64_t *)a, second = *(const int64_t *)b;
+  return (first > second) - (first < second);
+}
+
+/* Returns how far the median of the members' clocks is ahead of this host's. This host may be wrong too, so
+ * its clock only breaks a tie, and judges a single node. */
+static int64_t median_clock_ms(const struct survey *survey, const struct cluster_view *view) {
+  int64_t offsets[SURVEY_NODES_MAX + 1];
+  size_t n = 0;
+  for (size_t i = 0; i < view->members_n && n < SURVEY_NODES_MAX; i++) {
+    const struct survey_node *node = survey_find(survey, view->members[i].id);
+    if (node != NULL && node->tells_time) offsets[n++] = node->clock_ahead_ms;
+  }
+  if (n < 2) return 0;
+
+  if (n % 2 == 0) offsets[n++] = 0;
+  qsort(offsets, n, sizeof *offsets, compare_offsets);
+  return offsets[n / 2];
+}
+
+/* Any voter may become the leader, and a standby may be recovered, so every member's clock counts. */
+static void check_clocks(const struct survey *survey, const struct cluster_view *view, struct bytes *out) {
+  const int64_t median_ms = median_clock_ms(survey, view);
+  for (size_t i = 0; i < view->members_n; i++) {
+    const struct survey_node *node = survey_find(survey, view->members[i].id);
+    if (node == NULL || !node->tells_time) continue;
+    const int64_t ahead_ms = node->clock_ahead_ms - median_ms;
+    if (llabs(ahead_ms) < CLOCK_DIFFERENCE_MS_MAX) continue;
+
+    /* The span is cut to whole units. The added seconds keep five hours from being shown as four. */
+    char span[CLUSTER_TEXT_SPAN_MAX];
+    cluster_text_span((uint64_t)llabs(ahead_ms) + 10000, span);
+    bytes_printf(out,
+                 "The clock of node %s is %s %s %s. A leader with a wrong clock stores wrong timestamps. "
+                 "Synchronize the hosts' clocks, as with 'timedatectl set-ntp true'.\n",
+                 view->members[i].name, span, ahead_ms > 0 ? "ahead of" : "behind",
+                 llabs(median_ms) < CLOCK_DIFFERENCE_MS_MAX ? "this host's" : "the other nodes' clocks");
+  }
+}
+
+/* ---- All together ---- */
+
 void problems_list(const struct survey *survey, const struct health *health, uint64_t wall_ms,
                    struct bytes *out) {
   const struct cluster_view *view = health->view;
@@ -135,6 +182,7 @@ void problems_list(const struct survey *survey, const struct health *health, uin
   bytes_append_slice(out, slice_of_bytes(&health->warnings));
   check_standbys(view, out);
   check_first_backup(survey, view, wall_ms, out);
+  check_clocks(survey, view, out);
 
   bool is_denied = false;
   for (size_t i = 0; i < view->members_n; i++) {

@@ -4,6 +4,8 @@
  * of a node covers. Those rules read the metrics, which older nodes serve too. They have the same thresholds
  * here, but no delays, since the command remembers nothing from one run to the next.
  *
+ * The command also compares the members' clocks, which no node can see.
+ *
  * An alarm that cannot see must not be silent, so a node that withholds its metrics is a problem too. */
 #ifndef CORACLE_CMD_PROBLEMS_H
 #define CORACLE_CMD_PROBLEMS_H

@@ -15,6 +15,7 @@ from client import LOOPBACK, wait_until
 from fake_node import ok
 from members.test_standby import add_standby, wait_copied
 from process import BINARY, clean_environment, free_port, run
+from recovery.test_moments import can_fake_time, faketime
 from storage.test_scrub import SCRUBS, flip
 
 
@@ -75,6 +76,24 @@ def lose_one_after_the_other(cluster):
 
 def test_members_are_lost(trio):
     lose_one_after_the_other(trio)
+
+
+def test_a_members_clock_is_wrong(make_cluster, tmp_path):
+    if not can_fake_time(tmp_path):
+        pytest.skip("this needs libfaketime, and a program that can load it")
+    cluster = make_cluster(3)
+    fast = cluster.nodes[0]
+    fast.environment |= faketime() | {"FAKETIME": "+5h"}
+    leader, _ = cluster.start().wait_formed()
+
+    def about_clocks(node, **environment):
+        return [line.split(". ")[0] for line in check(node, **environment) if "clock" in line]
+
+    assert about_clocks(leader) == [f"The clock of node {fast.name} is 5h ahead of this host's"]
+    # A wrong clock on the checking host accuses no sound member.
+    assert about_clocks(leader, **faketime(), FAKETIME="-1h") == [
+        f"The clock of node {fast.name} is 5h ahead of the other nodes' clocks"
+    ]
 
 
 def test_options_that_contradict_it(tmp_path):

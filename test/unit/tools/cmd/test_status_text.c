@@ -322,3 +322,31 @@ TEST(the_first_backup_is_overdue_after_26_hours) {
   assert_problem("\ncoracle_documents 0\ncoracle_documents_bytes 9\n", none, HOURS_MS(27), NULL);
   assert_problem(documents, ",\"last_backup\":{\"age_s\":5}", HOURS_MS(27), NULL);
 }
+
+TEST(the_clock_of_a_single_node_is_compared_with_this_host) {
+  static const struct {
+    int64_t ahead_ms;
+    const char *said;
+  } cases[] = {
+      {119999, NULL}, {-119999, NULL}, {120000, "is 2m ahead of this host's"}, {-599000, "is 10m behind"}};
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    struct survey survey = {.cluster_id = OLD_CLUSTER};
+    struct health health;
+    struct bytes problems = {0};
+    add(&survey, "h1:8001",
+        "{\"cluster_id\":\"" OLD_CLUSTER "\",\"size\":1,\"self\":\"1\",\"leader\":" LEADER
+        ",\"members\":[" UP("1", "a") "]}",
+        NULL, NULL);
+    survey.nodes[0].path_status = 200;
+    survey.nodes[0].path_text = copy("");
+    survey.nodes[0].tells_time = true;
+    survey.nodes[0].clock_ahead_ms = cases[i].ahead_ms;
+    health_merge(&survey, &health);
+    problems_list(&survey, &health, 0, &problems);
+    assert_true(cases[i].said != NULL ? strstr(bytes_text(&problems), cases[i].said) != NULL
+                                      : problems.n == 0);
+    bytes_close(&problems);
+    health_close(&health);
+    survey_close(&survey);
+  }
+}
