@@ -18,6 +18,9 @@
 #define EXTENDED_MARK "extended "
 #define SERIAL_MARK "serial "
 
+/* The note in the schemas that an undo declares on its way (cmd/undo/interim.h). It is their first field. */
+#define INTERIM_KEYWORD "x-undo"
+
 /* Each kind does all that the kinds before it do. */
 enum schema_kind { SCHEMA_PLAIN, SCHEMA_STRICT, SCHEMA_TABLE };
 

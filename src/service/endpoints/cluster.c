@@ -202,15 +202,33 @@ static void find_indexes_without_memory(const struct exchange *x, bool hides,
   }
 }
 
-static void find_unfinished_tables(const struct exchange *x, bool hides, struct health_report_inputs *facts) {
+/* Only the beginning is read, since each request for the status looks at all schemas. */
+static bool is_interim(struct slice json) {
+  static const char note[] = "{\"" INTERIM_KEYWORD "\":";
+  return json.n >= strlen(note) && memcmp(json.at, note, strlen(note)) == 0;
+}
+
+/* Finds the schemas whose filling or undo is running, or was interrupted. */
+static void find_unfinished_schemas(const struct exchange *x, bool hides,
+                                    struct health_report_inputs *facts) {
   const struct store *store = replica_store(x->replica);
   const struct slice schemas = slice_of(SCHEMAS_COLLECTION);
   for (const struct store_record *schema = store_after(store, schemas, (struct slice){0}); schema != NULL;
        schema = store_after(store, schemas, store_record_id(schema))) {
-    if (stored_schema_parse(store_record_body(schema)).filling.n == 0) continue;
-    if (hides && !access_sees(x, store_record_id(schema))) continue;
-    if (facts->unfinished_tables_n == 0) facts->unfinished_table = store_record_id(schema);
-    facts->unfinished_tables_n++;
+    const struct stored_schema stored = stored_schema_parse(store_record_body(schema));
+    const struct slice collection = store_record_id(schema);
+    if (stored.filling.n == 0 && !is_interim(stored.json)) continue;
+    if (hides && !access_sees(x, collection)) continue;
+
+    if (stored.filling.n > 0) {
+      if (facts->unfinished_tables_n == 0) facts->unfinished_table = collection;
+      facts->unfinished_tables_n++;
+    }
+    if (is_interim(stored.json)) {
+      if (facts->interim_schemas_n < HEALTH_INTERIM_SCHEMAS_MAX)
+        facts->interim_collections[facts->interim_schemas_n] = collection;
+      facts->interim_schemas_n++;
+    }
   }
 }
 
@@ -253,7 +271,7 @@ struct health_report_inputs health_gather_inputs(const struct exchange *x, bool 
       .search_lacks_language = sees_all && store_count_searches_in_state(store, SEARCH_UNSUPPORTED) > 0,
       .is_reachable = !x->api->loopback};
   find_indexes_without_memory(x, hides, &facts);
-  find_unfinished_tables(x, hides, &facts);
+  find_unfinished_schemas(x, hides, &facts);
   find_unverified_references(x, hides, &facts);
   return facts;
 }

@@ -55,6 +55,8 @@ endpoint openapi_get, page_get, page_file_get, client_js_get, client_py_get;
 
 /* ---- The cluster's health, for GET /v1/cluster: health.c ---- */
 
+enum { HEALTH_INTERIM_SCHEMAS_MAX = 16 }; /* that get a finding each; the others are only counted */
+
 /* Inputs of the health report beyond struct api_view. It quotes them, so omit what the client may not see. */
 struct health_report_inputs {
   const char *writes_refused; /* why this leader rejects writes; NULL if it accepts them, or does not lead */
@@ -78,6 +80,8 @@ struct health_report_inputs {
   struct slice unfinished_table;           /* the first of them */
   size_t unverified_references_n;          /* likewise */
   const struct reference *unverified_reference;
+  size_t interim_schemas_n; /* likewise: those that an undo has declared, and has not replaced yet */
+  struct slice interim_collections[HEALTH_INTERIM_SCHEMAS_MAX]; /* of the first of them */
 };
 
 /* Gathers the inputs. With `hides`, it leaves out what the client's token may not see. They may point into

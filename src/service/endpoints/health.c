@@ -426,6 +426,29 @@ static void add_table_finding(struct finding_list *out, const struct health_repo
   bytes_close(&which);
 }
 
+/* A client that may not see the names gets one finding for all. The note in a schema does not tell the undo's
+ * options, so the finding cannot print them. */
+static void add_undo_findings(struct finding_list *out, const struct health_report_inputs *facts) {
+  const size_t listed_n =
+      smaller_of(facts->interim_schemas_n, facts->sees_names ? HEALTH_INTERIM_SCHEMAS_MAX : 1);
+  for (size_t i = 0; i < listed_n; i++) {
+    const struct slice name = facts->sees_names ? facts->interim_collections[i] : slice_of("COLLECTION");
+    struct bytes which = {0};
+    if (facts->sees_names)
+      bytes_printf(&which, "The collection %.*s", (int)name.n, name.at);
+    else
+      bytes_append_string(&which, "A collection");
+    if (i + 1 == listed_n && facts->interim_schemas_n > listed_n)
+      bytes_printf(&which, ", like %zu more,", facts->interim_schemas_n - listed_n);
+    add_finding(out, "undo_unfinished", WARNING, NULL,
+                "%s has the interim schema of an undo, so it may lack documents, rules and indexes. Unless "
+                "the undo is still running, repeat its 'coracle undo' command. 'coracle history %s%.*s' "
+                "prints that command again, below the one that would take the undo back.",
+                bytes_text(&which), name.at[0] == '-' ? "-- " : "", (int)name.n, name.at);
+    bytes_close(&which);
+  }
+}
+
 static void add_reference_finding(struct finding_list *out, const struct health_report_inputs *facts) {
   const struct reference *r = facts->unverified_reference;
   if (r == NULL) return;
@@ -465,6 +488,7 @@ void health_list_findings(const struct api_view *view, const struct health_repor
     add_finding(out, "handover_failed", INFO, view->name, "%s", view->report.handover_failure);
   add_local_findings(out, view, facts);
   add_backup_finding(out, facts);
+  add_undo_findings(out, facts);
   add_table_finding(out, facts);
   add_reference_finding(out, facts);
   const uint64_t days = (facts->token_expiry_s + SECONDS_PER_DAY - 1) / SECONDS_PER_DAY;

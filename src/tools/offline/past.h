@@ -224,9 +224,6 @@ struct past_request {
 MUST_CHECK int past_find_request(struct past *, uint64_t revision, struct past_request *,
                                  struct disk_fault *);
 
-/* The note in the schemas that an undo declares on its way (cmd/undo/interim.h). */
-#define INTERIM_KEYWORD "x-undo"
-
 /* The declarations and drops that one command seems to have made. All zero if there are none. */
 struct past_series {
   uint64_t since, until;    /* the revision before its first entry, and that of its last */

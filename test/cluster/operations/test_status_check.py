@@ -16,6 +16,7 @@ from fake_node import ok
 from members.test_standby import add_standby, wait_copied
 from process import BINARY, clean_environment, free_port, run
 from recovery.test_moments import can_fake_time, faketime
+from shop import declare_table
 from storage.test_scrub import SCRUBS, flip
 
 
@@ -201,3 +202,33 @@ def test_the_line_for_cron(make_cluster, fake_node, tmp_path):
         lines = (done.stdout + done.stderr).decode().splitlines()
         calls += lines == []
         assert (without(shortage, lines) == []) == is_up and len(service.asked) == calls
+
+
+@pytest.mark.long
+@pytest.mark.deadlines
+def test_an_undo_has_stopped_halfway(make_cluster):
+    """Method: other documents take the room of a dropped table, so that only a part of it fits again."""
+    node = make_cluster(1, ["--max-data-bytes", "1M"]).start().wait_leader()
+
+    def command(*words, status=0, **more):
+        done = run(node.folder, *words, "--node", node.address, status=status, **more)
+        return done.stdout + done.stderr
+
+    declare_table(node, "members", {"id": {"type": "integer", "x-serial": True}, "note": {"type": "string"}})
+    command("import", "-", "--collection", "members", input=(json.dumps({"note": "x" * 150}) + "\n") * 3000)
+    dropped = command("drop", "members", "--declarations", "--yes", "--output=text")
+    printed = re.search(r"coracle (undo .*?)(?: --node|$)", dropped, re.M)[1]
+    undo = [*printed.split(), "--yes", "--data-dir", node.data_dir]
+    for number in range(14):
+        assert node.put(f"{number}", json.dumps({"text": "x" * 50000})).status == 201
+    command(*undo, "--timeout", "1s", status=None)
+    command("drop", "items", "--yes")
+    assert 0 < int(command("count", "members")) < 3000
+
+    (problem,) = [line for line in check(node) if "undo" in line]
+    assert problem.startswith("The collection members has the interim schema") and "'coracle undo'" in problem
+    assert "'coracle history members'" in problem
+    assert printed in run(node.folder, "history", "members", "--data-dir", node.data_dir, "--output=text").stdout
+    command(*undo)
+    assert int(command("count", "members")) == 3000
+    assert [line for line in check(node) if "undo" in line] == []
