@@ -335,7 +335,8 @@ static bool change_next_documents(struct step *step) {
     bytes_append(&step->body, target->operations.data + rows[n]->operation.at, rows[n]->operation.n);
   }
   bytes_append_string(&step->body, "]}");
-  import_append_preferences(target, "return=minimal, ", &headers);
+  /* The rows are independent, so an undo may take some back and keep others. */
+  import_append_preferences(target, "return=minimal, change-kind=batch, ", &headers);
   const bool is_stored = post(step, "/v1/transactions", bytes_text(&headers));
   bytes_close(&headers);
   const struct http_client_reply *reply = &target->client->reply;
