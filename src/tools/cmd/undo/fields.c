@@ -1,8 +1,10 @@
 #include "cmd/undo/fields.h"
 
 #include "base/array.h"
+#include "json/paths.h"
 #include "json/text.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 enum { VERSIONS_MAX = 3 };
@@ -253,6 +255,56 @@ bool fields_merge(struct slice wanted, struct slice old, struct slice new, struc
   const bool differs = merge_values(values, &path, out, conflicts);
   bytes_close(&path);
   return differs;
+}
+
+/* ---- Patches ---- */
+
+/* Appends an operation to the open array. `value` may be missing, and `more` has further fields or is empty. */
+static void append_operation(const char *op, const struct bytes *pointer, struct slice value, const char *more,
+                             struct bytes *out) {
+  if (out->data[out->n - 1] != '[') bytes_append_string(out, ",");
+  bytes_printf(out, "{\"op\":\"%s\",\"path\":", op);
+  name_quote(slice_of_bytes(pointer), out);
+  if (value.at != NULL) {
+    bytes_append_string(out, ",\"value\":");
+    bytes_append_slice(out, value);
+  }
+  bytes_printf(out, "%s}", more);
+}
+
+/* Appends the operations for one value. `pointer` leads to it, and is overwritten for its fields. */
+static void append_operations(struct slice from, struct slice to, struct bytes *pointer, struct bytes *out) {
+  if (slice_equal(from, to)) return;
+  if (is_object(from) && is_object(to)) {
+    struct fields fields = fields_join((struct slice[]){from, to}, 2);
+    for (size_t i = 0, pointer_bytes = pointer->n; i < fields.n; i++) {
+      pointer->n = pointer_bytes;
+      pointer_append_token(pointer, fields.all[i].name);
+      append_operations(fields.all[i].values[0], fields.all[i].values[1], pointer, out);
+    }
+    fields_close(&fields);
+    return;
+  }
+  if (are_equal(from, to)) return;
+
+  if (from.at != NULL) {
+    append_operation("test", pointer, from, "", out);
+  } else {
+    /* JSON Patch has no test for a missing field. But an exclude accepts only an array, null or a missing
+     * field, and this increment only a number or a missing field. The add below replaces its result. */
+    append_operation("exclude", pointer, slice_of("0"), "", out);
+    append_operation("increment", pointer, slice_of("0"), ",\"from\":0", out);
+  }
+  append_operation(to.at != NULL ? "add" : "remove", pointer, to, "", out);
+}
+
+void fields_append_patch(struct slice from, struct slice to, struct bytes *out) {
+  assert(is_object(json_trim(from)) && is_object(json_trim(to)));
+  struct bytes pointer = {0};
+  bytes_append_string(out, "[");
+  append_operations(json_trim(from), json_trim(to), &pointer, out);
+  bytes_append_string(out, "]");
+  bytes_close(&pointer);
 }
 
 /* ---- Leaving fields out ---- */

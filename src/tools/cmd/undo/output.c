@@ -133,12 +133,34 @@ static size_t count_shown(const struct undo *undo, const struct undo_notes *note
 
 /* Appends a list of documents that the user should look at, with their reasons. Without --diff, it shows only
  * its first documents. */
-static void append_list(const struct undo *undo, enum undo_list list, struct bytes *out) {
-  const struct undo_notes *notes = &undo->plan.lists[list];
+static void append_notes(const struct undo *undo, enum undo_list list, const struct undo_notes *notes,
+                         struct bytes *out) {
   const size_t shown_n = count_shown(undo, notes);
   if (notes->n > 0) bytes_printf(out, "%s:\n", LISTS[list].heading);
   for (size_t i = 0; i < shown_n; i++) append_reason(undo, notes->all[i].name, notes->all[i].reason, out);
   if (notes->n > shown_n) bytes_printf(out, "  and %s more; --diff names all\n", GROUPED(notes->n - shown_n));
+}
+
+static void append_list(const struct undo *undo, enum undo_list list, struct bytes *out) {
+  append_notes(undo, list, &undo->plan.lists[list], out);
+}
+
+static int compare_notes(const void *a, const void *b) {
+  return undo_compare_names(&((const struct undo_note *)a)->name, &((const struct undo_note *)b)->name);
+}
+
+/* Returns the busy documents that the undo has reverted, and that the plan does not list as written again. The
+ * caller frees `all`. */
+static struct undo_notes list_busy_documents(const struct undo *undo) {
+  const struct undo_notes *planned = &undo->plan.lists[UNDO_WRITTEN_AGAIN];
+  struct undo_notes notes = {0};
+  for (size_t i = 0; i < undo->report.busy.n; i++) {
+    const struct undo_note note = {undo_name_of(undo->report.busy.at[i]), "it was written again since"};
+    if (planned->n == 0 || bsearch(&note, planned->all, planned->n, sizeof note, compare_notes) == NULL)
+      *ARRAY_APPEND(notes.all, notes.n, notes.capacity) = note;
+  }
+  if (notes.n > 0) qsort(notes.all, notes.n, sizeof *notes.all, compare_notes);
+  return notes;
 }
 
 static void append_lines(const char *heading, const struct bytes *lines, struct bytes *out) {
@@ -274,6 +296,9 @@ void undo_append_report(const struct undo *undo, struct bytes *out) {
                GROUPED(undo->written_before_n + undo->plan.writes_n));
   if (undo->is_recounted && undo->plan.counts[UNDO_KEEP_LATER] > undo->first_counts[UNDO_KEEP_LATER])
     append_list(undo, UNDO_LATER_WRITES, out);
+  const struct undo_notes busy = list_busy_documents(undo);
+  append_notes(undo, UNDO_WRITTEN_AGAIN, &busy, out);
+  free(busy.all);
   if (counts[UNDO_TOO_LATE] > 0)
     bytes_printf(out, "Expired meanwhile: %s.\n", GROUPED(counts[UNDO_TOO_LATE]));
   if (failures_n > 0) bytes_printf(out, "Left as they are: %s.\n", GROUPED(failures_n));
@@ -318,6 +343,11 @@ static void append_json_reason(const struct undo *undo, struct undo_name name, c
   append_json_name(undo, name, out);
   field_text(out, "reason", reason);
   bytes_append_string(out, "}");
+}
+
+static void append_json_notes(const struct undo *undo, const struct undo_notes *notes, struct bytes *out) {
+  for (size_t i = 0; i < count_shown(undo, notes); i++)
+    append_json_reason(undo, notes->all[i].name, notes->all[i].reason, out);
 }
 
 static void append_json_version(const struct undo *undo, const char *name, struct undo_version version,
@@ -379,13 +409,14 @@ void undo_print_json(const struct undo *undo) {
   for (size_t i = 0; i < undo->report.failures_n; i++)
     append_json_reason(undo, undo->report.failures[i].name, undo->report.failures[i].reason, &out);
   bytes_append_string(&out, "]");
+  const struct undo_notes busy = list_busy_documents(undo);
   for (size_t list = 0; list < UNDO_LISTS_N; list++) {
-    const struct undo_notes *notes = &undo->plan.lists[list];
     field_open_nested(&out, LISTS[list].field, "[");
-    for (size_t i = 0; i < count_shown(undo, notes); i++)
-      append_json_reason(undo, notes->all[i].name, notes->all[i].reason, &out);
+    append_json_notes(undo, &undo->plan.lists[list], &out);
+    if (list == UNDO_WRITTEN_AGAIN) append_json_notes(undo, &busy, &out);
     bytes_append_string(&out, "]");
   }
+  free(busy.all);
   field_bool(&out, "splits_transactions", undo->plan.split_revision != 0);
   field_bool(&out, "in_parts", undo->in_parts_n > 0);
   field_bool(&out, "may_miss_writes", may_miss_writes(undo));

@@ -83,7 +83,10 @@ struct undo_write {
   const struct undo_group *cycle; /* the writes that must be one request with it (sequence.h), or NULL */
   uint32_t first_need;            /* as `next` in struct undo_need */
   enum undo_state state;          /* for the writer */
+  bool is_written;                /* likewise */
   bool is_rejected;               /* likewise: the document is still as it was counted */
+  bool is_busy;                   /* likewise: a client has written it since, so only its fields are reverted */
+  bool has_lost_values;           /* as in struct undo_document */
   bool omits_defaults;            /* `wanted` lacks a default that --keep-defaults would add */
 };
 

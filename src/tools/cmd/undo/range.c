@@ -423,6 +423,7 @@ static struct verdict verdict_of(const struct undo_range *range, const struct un
   const struct undo_write write = {.name = document->name,
                                    .wanted = document->wanted,
                                    .now = document->current,
+                                   .has_lost_values = document->has_lost_values,
                                    .omits_defaults = document->omits_defaults};
   /* Documents that expire are spared because they may be locks, but a bulk change takes no lock. */
   struct undo_rules rules = *range->rules;

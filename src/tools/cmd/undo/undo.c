@@ -552,6 +552,10 @@ static enum outcome make_plan(struct undo *undo) {
   /* Older nodes refuse timestamps=keep, so it is sent only where it matters. */
   undo->touches_timestamps = plan_touches_timestamps(undo);
   undo->target.keeps_timestamps = undo->touches_timestamps && undo->rules.keep_timestamps;
+  /* --to alone keeps no later write, so it cannot merge one. A copy may lack days of them. */
+  undo->target.patches_busy_documents = (names_mistake(undo->options) || undo->options->declarations) &&
+                                        !is_from_copy(undo) && undo->protocol_version >= PROTOCOL_SET_OPERATIONS;
+  undo->target.seed = undo->rules.seed;
   return OUTCOME_DONE;
 }
 
@@ -604,12 +608,9 @@ static bool can_count_again(struct undo *undo) {
 
 /* Counts the documents again, and writes those that are left. */
 static enum outcome write_again(struct undo *undo) {
-  const struct undo_report last = undo->report;
   undo_keep_first_count(undo);
-  undo_report_close(&undo->report);
-  undo->written_before_n = last.counts[UNDO_WRITTEN];
-  undo->report =
-      (struct undo_report){.failures_max = last.failures_max, .counts[UNDO_WRITTEN] = undo->written_before_n};
+  undo->written_before_n = undo->report.counts[UNDO_WRITTEN];
+  undo_report_continue(&undo->report);
   close_plan(undo);
   const enum outcome outcome = make_plan(undo);
   if (outcome != OUTCOME_DONE || undo->plan.writes_n == 0) return outcome;

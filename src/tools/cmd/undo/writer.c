@@ -7,7 +7,9 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "client/reply.h"
+#include "cmd/undo/fields.h"
 #include "http/response.h"
+#include "json/patch.h"
 #include "terminal/clock.h"
 #include "terminal/signals.h"
 #include "terminal/terminal.h"
@@ -73,6 +75,7 @@ struct batch {
 struct rejection {
   struct undo_write *write;   /* the write that is to blame, or else the first one */
   bool is_of_batch;           /* the transaction as a whole is too large or too deeply nested */
+  bool needs_patch;           /* the write has turned out to be busy, and gets another try */
   struct undo_write *blocker; /* an unfinished write that a unique value or a reference requires first */
   enum undo_result result;
   char reason[HTTP_CLIENT_TEXT_MAX];
@@ -82,9 +85,18 @@ uint64_t undo_target_clock_ms(const struct undo_target *target) {
   return target->clock_ms + (clock_now_ms() - target->clock_read_ms);
 }
 
+void undo_report_continue(struct undo_report *report) {
+  for (size_t i = 0; i < report->failures_n; i++) free(report->failures[i].reason);
+  report->failures_n = report->rejecting_schemas.n = 0;
+  for (enum undo_result result = 0; result < UNDO_RESULTS_N; result++)
+    if (result != UNDO_WRITTEN) report->counts[result] = 0;
+}
+
 void undo_report_close(struct undo_report *report) {
   for (size_t i = 0; i < report->failures_n; i++) free(report->failures[i].reason);
   free(report->failures);
+  for (size_t i = 0; i < report->busy.n; i++) store_record_unref(report->busy.at[i]);
+  ARRAY_CLOSE(report->busy);
   ARRAY_CLOSE(report->rejecting_schemas);
 }
 
@@ -98,6 +110,7 @@ static void finish(struct writer *writer, struct undo_write *write, enum undo_re
                    const char *reason) {
   struct undo_report *report = writer->report;
   write->state = UNDO_FINISHED;
+  write->is_written = result == UNDO_WRITTEN;
   write->is_rejected = result == UNDO_NOT_UNIQUE || result == UNDO_REJECTED;
   writer->finished++;
   pthread_mutex_lock(&writer->mutex);
@@ -136,6 +149,53 @@ static void stop_with_error(struct worker *worker, enum outcome outcome) {
   writer->is_stopped = true;
   client_fail(writer->client, "%s", worker->client.error);
   pthread_mutex_unlock(&writer->mutex);
+}
+
+/* ---- Busy documents ---- */
+
+/* A bug in version 0.1.0 could store other documents. */
+static bool is_json_object(const struct undo_target *target, struct slice text) {
+  struct json_error error;
+  return json_check(text, target->seed, &error) && json_type(json_trim(text)) == JSON_OBJECT;
+}
+
+/* Returns true if a patch may take the place of a write whose document has a newer revision. */
+static bool may_patch(const struct writer *writer, const struct undo_write *write) {
+  if (!writer->target->patches_busy_documents || undo_write_action(write) != UNDO_REVERT) return false;
+  if (write->now->expires || write->wanted.expires_ms != 0) return false;
+  return is_json_object(writer->target, write->wanted.body) &&
+         is_json_object(writer->target, store_record_body(write->now));
+}
+
+static void append_patch(struct bytes *out, const struct undo_write *write) {
+  assert(undo_write_action(write) == UNDO_REVERT && write->wanted.expires_ms == 0);
+  fields_append_patch(store_record_body(write->now), write->wanted.body, out);
+}
+
+/* Returns true if the write's patch would succeed on that newer version of its document. */
+static bool patch_fits(const struct writer *writer, const struct undo_write *write, struct slice newer) {
+  if (!may_patch(writer, write) || !is_json_object(writer->target, newer)) return false;
+  struct bytes operations = {0};
+  append_patch(&operations, write);
+
+  /* The patch nests its values more deeply than the document does, perhaps too deeply. */
+  struct json_error error;
+  bool fits = json_check(slice_of_bytes(&operations), writer->target->seed, &error);
+  if (fits) {
+    struct json_patch *patch = json_patch_new(JSON_PATCH, json_trim(newer), slice_of_bytes(&operations),
+                                              writer->target->request_bytes_max, writer->target->seed);
+    fits = json_patch_step(patch, &(size_t){SIZE_MAX}) == JSON_PATCH_DONE;
+    json_patch_free(patch);
+  }
+  bytes_close(&operations);
+  return fits;
+}
+
+/* The report may outlive the plan, so it gets copies. Only the main thread may make records. */
+static void report_patched_documents(const struct undo_plan *plan, struct undo_report *report) {
+  for (const struct undo_write *write = plan->writes; write < plan->writes + plan->writes_n; write++)
+    if (write->is_busy && write->is_written && !write->has_lost_values)
+      *ARRAY_PUSH(report->busy) = store_record_with_body(write->now, slice_of("{}"));
 }
 
 /* ---- Units ---- */
@@ -264,9 +324,18 @@ static void append_path(struct bytes *out, const struct undo_write *write) {
   percent_encode(out, write->name.id);
 }
 
-/* Appends a write as the JSON of a transaction's operation: a put of the wanted version, or a delete if there
- * is none. */
+/* Appends a write as the JSON of a transaction's operation: a put of the wanted version, a delete if there is
+ * none, or the patch of a busy document. */
 static void append_operation(struct bytes *out, const struct undo_write *write, uint64_t clock_ms) {
+  if (write->is_busy) {
+    bytes_append_string(out, "{\"method\":\"patch\",\"path\":\"");
+    append_path(out, write);
+    bytes_append_string(out, "\",\"body\":");
+    append_patch(out, write);
+    bytes_append_string(out, "}");
+    return;
+  }
+
   bytes_append_string(out, write->wanted.body.at != NULL ? "{\"method\":\"put\"" : "{\"method\":\"delete\"");
   bytes_append_string(out, ",\"path\":\"");
   append_path(out, write);
@@ -303,6 +372,7 @@ static void build_transaction(struct request *request, const struct batch *batch
 
 /* Builds the PUT or DELETE of one document. */
 static void build_single_write(struct request *request, const struct undo_write *write, uint64_t clock_ms) {
+  assert(!write->is_busy);
   const bool is_put = undo_write_action(write) != UNDO_DELETE;
   request->method = is_put ? "PUT" : "DELETE";
   bytes_append_string(&request->path, "/v1/collections/");
@@ -341,8 +411,9 @@ static enum outcome request_batch(struct worker *worker, const struct batch *bat
       key, target->change_id, origin_kind_name(kind_of_batch(batch)), target->fields_since);
 
   /* A single write is a plain request, since its document may be too large or too deep for a transaction. But
-   * a DELETE takes no timestamps=keep, with which an older node must refuse the very first request. */
-  if (batch->n > 1 || (target->keeps_timestamps && undo_write_action(first) == UNDO_DELETE))
+   * a DELETE takes no timestamps=keep, with which an older node must refuse the very first request. A patch
+   * always travels in a transaction, so that its errors have one form. */
+  if (batch->n > 1 || first->is_busy || (target->keeps_timestamps && undo_write_action(first) == UNDO_DELETE))
     build_transaction(&request, batch, undo_target_clock_ms(target));
   else
     build_single_write(&request, first, undo_target_clock_ms(target));
@@ -427,6 +498,20 @@ static bool read_taken_value(const struct undo_plan *plan, const struct batch *b
   return names_document;
 }
 
+/* Returns the first patch of the batch, or NULL. */
+static struct undo_write *find_patch(const struct batch *batch) {
+  for (size_t i = 0; i < batch->n; i++)
+    if (batch->writes[i]->is_busy) return batch->writes[i];
+  return NULL;
+}
+
+/* Returns true if a reverted field has changed, if the patch is beyond the node's limits, or if the node has
+ * given up waiting for the document. */
+static bool is_failure_of_patch(const char *code, int status) {
+  return strcmp(code, "patch_test_failed") == 0 || strcmp(code, "patch_not_applicable") == 0 ||
+         strcmp(code, "write_conflict") == 0 || status == 400 || status == 413;
+}
+
 enum batch_outcome { BATCH_WRITTEN, BATCH_REJECTED, BATCH_REPEAT, BATCH_FAILED };
 
 /* Reads the error response to a batch. Returns BATCH_REJECTED if the error concerns only these writes, and
@@ -443,6 +528,8 @@ static enum batch_outcome read_rejection(struct worker *worker, const struct bat
   *rejection = (struct rejection){.write = batch->writes[position < batch->n ? position : 0],
                                   .is_of_batch = batch->units_n > 1 && !names_operation,
                                   .result = UNDO_REJECTED};
+  /* Only a patch waits for other writes, and only a patch may be larger than the plan has assumed. */
+  if (!names_operation && find_patch(batch) != NULL) rejection->write = find_patch(batch);
 
   const struct slice problem = names_operation ? of_operation : root;
   struct bytes code_buffer = {0}, detail_buffer = {0};
@@ -452,8 +539,14 @@ static enum batch_outcome read_rejection(struct worker *worker, const struct bat
   const struct slice collection = rejection->write->name.collection;
   const bool violates_schema = strcmp(code, "schema_violated") == 0;
   enum batch_outcome outcome = BATCH_REJECTED;
-  if (strcmp(code, "precondition_failed") == 0 || strcmp(code, "document_not_found") == 0) {
-    /* Another client has written the document since the plan was made. */
+  const bool has_newer_version = strcmp(code, "precondition_failed") == 0;
+  if (has_newer_version && !rejection->write->is_busy && may_patch(worker->writer, rejection->write)) {
+    /* Another client has written the document since the plan was made, but perhaps only other fields. */
+    rejection->write->is_busy = true;
+    rejection->needs_patch = true;
+  } else if (has_newer_version || strcmp(code, "document_not_found") == 0 ||
+             (rejection->write->is_busy && is_failure_of_patch(code, status))) {
+    /* That client's write stands in the way. */
     rejection->result = UNDO_CHANGED;
     snprintf(rejection->reason, sizeof rejection->reason, "%s", CHANGED_REASON);
   } else if (strcmp(code, "not_unique") == 0) {
@@ -579,6 +672,7 @@ static void write_blocked(struct worker *worker, struct undo_write *write, struc
       while (stack.n > lowest) queue_pop_last(&stack);
       continue;
     }
+    if (rejection.needs_patch) continue;
     const enum undo_state state = rejection.blocker != NULL ? rejection.blocker->state : UNDO_FINISHED;
     /* A blocker that was not tried yet goes first. */
     if (state == UNDO_PENDING) {
@@ -596,8 +690,8 @@ static void write_blocked(struct worker *worker, struct undo_write *write, struc
 
 /* ---- The workers ---- */
 
-/* Gives up each group of writes that is too large for one request, if one of its documents has changed since
- * the plan was made. The conditions of a request protect only one part of such a group, and the user may have
+/* Gives up each group of writes that is too large for one request, if a write since the plan was made stands
+ * in its way. The conditions of a request protect only one part of such a group, and the user may have
  * taken long to confirm. So all its documents are read before any is written. */
 static void check_large_groups(struct worker *worker) {
   struct writer *writer = worker->writer;
@@ -614,9 +708,12 @@ static void check_large_groups(struct worker *worker) {
     /* The ETag is the revision in quotes, perhaps behind a proxy's W/. A missing document gives 0. */
     const char *etag = worker->client.reply.etag;
     const uint64_t revision = strtoull(etag + strspn(etag, "W/\""), NULL, 10);
+    const bool has_changed = revision != (write->now != NULL ? write->now->revision : 0);
     if (outcome != OUTCOME_DONE && outcome != OUTCOME_MISSING)
       stop_with_error(worker, outcome);
-    else if (revision != (write->now != NULL ? write->now->revision : 0))
+    else if (has_changed && revision != 0 && patch_fits(writer, write, slice_of_bytes(&worker->client.reply.body)))
+      write->is_busy = true;
+    else if (has_changed)
       give_up(writer, write, UNDO_CHANGED, CHANGED_REASON);
   }
   bytes_close(&path);
@@ -625,6 +722,7 @@ static void check_large_groups(struct worker *worker) {
 /* Deals with the write for which the cluster has rejected a batch. The batch's other writes stay pending. */
 static void handle_rejection(struct worker *worker, const struct rejection *rejection) {
   struct writer *writer = worker->writer;
+  if (rejection->needs_patch) return; /* the write stays pending too */
   if (rejection->blocker != NULL && !writer->is_single_threaded) {
     /* Another write of the plan must free a unique value first. The threads end, and one continues alone. */
     writer->is_stopped = true;
@@ -723,6 +821,7 @@ enum outcome undo_write_plan(struct client *client, const struct undo_target *ta
   write_range(&workers[0], ordered_n, plan->writes_n);
 
   progress_end(&writer.progress);
+  report_patched_documents(plan, report);
   for (size_t i = 0; i < WORKERS_N; i++) {
     client_close(&workers[i].client);
     bytes_close(&workers[i].body);

@@ -2,7 +2,11 @@
  *
  * The writes travel in transactions, which keep a document's bytes and which every released leader knows. A
  * document that the cluster rejects is left as it is, with the rest of its group, and the others continue. An
- * error that concerns all documents, such as a disk that stays full, ends the undo. */
+ * error that concerns all documents, such as a disk that stays full, ends the undo.
+ *
+ * A *busy* document is one that a client has written since the count. Its revision may never hold still, so it
+ * gets a patch instead, on condition that each reverted field is as it was counted. A delete or a restoration
+ * concerns the whole document, and a document that expires may be a lock. Those are left as they are. */
 #ifndef CORACLE_CMD_UNDO_WRITER_H
 #define CORACLE_CMD_UNDO_WRITER_H
 
@@ -16,8 +20,10 @@ struct undo_target {
   uint64_t clock_ms;          /* the cluster clock at `clock_read_ms`; 0 if the node is too old to tell it */
   uint64_t clock_read_ms;     /* by clock_now_ms() */
   uint64_t fields_since;      /* the revision before the plan was made; see FIELDS_SINCE_FORMAT */
+  const uint8_t *seed;        /* for json_check(); not owned */
   char change_id[RETRY_KEY_BYTES]; /* of all requests */
   bool keeps_timestamps;           /* all requests have timestamps=keep */
+  bool patches_busy_documents;     /* otherwise they are all left as they are */
 };
 
 /* Returns the cluster clock. It may be behind, but never ahead, so no document expires early. */
@@ -44,7 +50,10 @@ struct undo_report {
   } * failures;   /* the first documents that were left; owned */
   size_t failures_n, failures_capacity;
   ARRAY_OF(struct slice) rejecting_schemas; /* the collections whose schemas have rejected a document */
+  ARRAY_OF(struct store_record *) busy;     /* owned; they name the patched documents to list as written again */
 };
+/* Prepares the report for another plan. It keeps only the results of the documents that were written. */
+void undo_report_continue(struct undo_report *);
 void undo_report_close(struct undo_report *);
 
 bool undo_fits_one_request(const struct undo_target *, const struct undo_group *);
