@@ -4,10 +4,12 @@
  *   filling then moves the values back.
  * - A removed field moves from "properties" to "x-removed". The filling then deletes its values.
  * - An unchecked field loses its rules. It need not be present, and neither need an optional one.
+ * - A violated field is one in which a stored document breaks the base. It keeps only its default.
  * - A lenient schema is for documents that the base would refuse. It drops nearly all rules. */
 #include "cmd/undo/interim.h"
 
 #include "schema/extensions.h"
+#include "schema/field_summary.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -98,6 +100,24 @@ static struct slice kept_rules(const struct interim_schema *s, struct slice name
   return is_timestamp ? rules : any_value;
 }
 
+static void append_violated_property(const struct interim_schema *s, struct slice name, struct bytes *out) {
+  struct bytes quoted = {0};
+  name_quote(name, &quoted);
+  const struct slice rules = find_rule(properties_of(s->base), slice_of_bytes(&quoted));
+  bytes_close(&quoted);
+
+  /* A table stores null in a missing field that is nullable and required, which is its default then. */
+  const struct field_summary field = schema_summarize_field(s->reversal->old, name, &(size_t){SIZE_MAX});
+  const bool has_keywords = rules.n > 0 && json_type(rules) == JSON_OBJECT;
+  struct slice value = has_keywords ? find_rule(rules, slice_of("\"default\"")) : (struct slice){0};
+  if (value.n == 0 && field.is_nullable && field.is_required) value = slice_of("null");
+
+  append_name(name, out);
+  bytes_append_string(out, ":{");
+  if (value.n > 0 && !field_names_have(&s->unchecked, name)) append_member(slice_of("\"default\""), value, out);
+  bytes_append_string(out, "}");
+}
+
 static void append_properties(const struct interim_schema *s, struct bytes *out) {
   struct slice quoted, rules;
   struct bytes text = {0};
@@ -108,6 +128,8 @@ static void append_properties(const struct interim_schema *s, struct bytes *out)
        json_next_member(&rest, &quoted, &rules);) {
     const struct slice name = decode_name(quoted, &text);
     const struct renamed_field *renamed = find_renamed(s, name);
+
+    if (field_names_have(&s->violated, name)) continue; /* it follows below */
 
     /* An ordinary field stays, unless it goes to "x-removed". A table cannot have it in both places. */
     if (renamed == NULL) {
@@ -127,6 +149,7 @@ static void append_properties(const struct interim_schema *s, struct bytes *out)
   /* The values of a renamed field must move back even if the base does not list it, or there is no base. */
   for (size_t i = 0; i < s->renamed.n; i++)
     if (!is_listed[i]) append_renamed_property(&s->renamed.at[i], slice_of("{}"), out);
+  for (size_t i = 0; i < s->violated.n; i++) append_violated_property(s, s->violated.at[i], out);
 
   bytes_append_string(out, "}");
   free(is_listed);
@@ -143,7 +166,7 @@ static struct json_cursor open_names(const struct interim_schema *s, const char 
 
 static bool may_be_missing(const struct interim_schema *s, struct slice name) {
   return field_names_have(&s->removed, name) || field_names_have(&s->unchecked, name) ||
-         field_names_have(&s->optional, name);
+         field_names_have(&s->violated, name) || field_names_have(&s->optional, name);
 }
 
 static void append_required(const struct interim_schema *s, struct bytes *out) {
@@ -173,6 +196,7 @@ static void append_removed(const struct interim_schema *s, struct bytes *out) {
   for (struct json_cursor rest = open_names(s, REMOVED_KEYWORD); json_next_element(&rest, &quoted);) {
     const struct slice name = decode_name(quoted, &text);
     if (field_names_have(&s->removed, name)) continue; /* it follows below, and must not come twice */
+    if (field_names_have(&s->violated, name)) continue; /* it is in "properties" */
     if (find_renamed(s, name) != NULL) continue;       /* no name can be both renamed and removed */
     append_name(name, &names);
   }

@@ -19,6 +19,7 @@ struct interim_schema {
   renamed_fields renamed; /* these get their old names back */
   field_names removed;    /* their values are deleted */
   field_names unchecked;  /* these may have any value, or be missing */
+  field_names violated;   /* likewise, but they keep their defaults; the base need not list them */
   field_names optional;   /* these may be missing */
 };
 

@@ -232,7 +232,10 @@ static void follow_mistake(struct undo_range *range, struct undo_document *docum
 static void follow_reversed_filling(struct undo_range *range, const struct undo_reversal *reversal,
                                     const struct past_change *change) {
   const struct reversed_schema *table = undo_reversal_at(reversal, change->revision);
-  const bool is_mistake = table != NULL && table->revision <= reversal->last_revision;
+  /* After its first count, the undo may fill the table itself. The reversal does not know that schema. */
+  const bool is_of_later_schema =
+      change->origin.kind == ORIGIN_FILL && change->origin.since > reversal->last_revision;
+  const bool is_mistake = table != NULL && table->revision <= reversal->last_revision && !is_of_later_schema;
   struct undo_document *document = find_document(range, change);
   if ((document == NULL && !is_mistake) || change->previous == NULL) return;
   struct store_record *before = undo_tables_complete(range->rules->tables, change->previous);

@@ -1,6 +1,8 @@
 /* Changes the cluster's declarations for an undo, before and after its documents. */
 #include "cmd/undo/declarations.h"
 #include "cmd/undo/interim.h"
+#include "cmd/undo/violations.h"
+#include "json/paths.h"
 #include "requests/schemas.h"
 #include "schema/extensions.h"
 #include "schema/field_summary.h"
@@ -107,6 +109,66 @@ static bool cannot_be_filled(const void *schema, struct slice name, struct slice
   return !field.has_default && !field.is_nullable;
 }
 
+/* Returns true if the last response reports documents that break a schema. */
+static bool has_violations(const struct client *client) {
+  return number_of(response_of(client, JSON_OBJECT), "violations") > 0;
+}
+
+typedef ARRAY_OF(char *) owned_texts;
+
+/* Adds the top-level fields that the last response blames. Returns false if all are known. The names point into
+ * `texts`. */
+static bool add_blamed_fields(const struct client *client, field_names *names, owned_texts *texts) {
+  const size_t known_n = names->n;
+  struct bytes path = {0}, token = {0};
+  struct slice document;
+  for (struct json_cursor rest = elements_of(response_of(client, JSON_OBJECT), "documents");
+       json_next_element(&rest, &document);) {
+    struct slice pointer = text_of(document, "path", &path);
+    if (pointer.n == 0 || !pointer_is_valid(pointer)) continue; /* the rule is about the whole document */
+    pointer_next_token(&pointer, &token);
+    if (field_names_have(names, slice_of_bytes(&token))) continue;
+    char *name = memory_strndup(bytes_text(&token), token.n);
+    *ARRAY_PUSH(*texts) = name;
+    *ARRAY_PUSH(*names) = (struct slice){name, token.n};
+  }
+  bytes_close(&path);
+  bytes_close(&token);
+  return names->n > known_n;
+}
+
+/* Declares the interim schema without the rules of the fields in which stored documents break it. A refusal
+ * names only the first few documents, and one field of each, so this may take several attempts. */
+static enum outcome declare_around_violations(struct undo_declarations *d, struct client *client,
+                                              struct interim_schema interim, enum interim_kind kind) {
+  enum { ATTEMPTS_MAX = 32 };
+  assert(interim.violated.n == 0);
+  owned_texts texts = {0};
+  enum outcome outcome = declare_interim(d, client, &interim, kind);
+  for (int i = 1; i < ATTEMPTS_MAX && is_refusal(client, outcome); i++) {
+    if (!add_blamed_fields(client, &interim.violated, &texts)) break;
+    outcome = declare_interim(d, client, &interim, kind);
+  }
+
+  for (size_t i = 0; i < texts.n; i++) free(texts.at[i]);
+  ARRAY_CLOSE(texts);
+  ARRAY_CLOSE(interim.violated);
+  return outcome;
+}
+
+/* Gives the stored documents the defaults of the old table, which is the interim schema's base. Even with
+ * --keep-existing, a table needs them in all documents, but a filling stops at any broken rule. */
+static enum outcome fill_despite_violations(struct undo_declarations *d, struct client *client,
+                                            struct interim_schema interim) {
+  assert(interim.base->is_table && interim.reversal->old != NULL);
+  struct bytes names = {0};
+  interim.optional = choose_fields(interim.base, cannot_be_filled, interim.reversal->old, &names);
+  const enum outcome outcome = declare_around_violations(d, client, interim, INTERIM_FILLING);
+  ARRAY_CLOSE(interim.optional);
+  bytes_close(&names);
+  return outcome;
+}
+
 /* A document that --keep-existing has let stay breaks a rule of its own schema. */
 static bool old_schema_rejects_write(const struct undo_plan *plan, const struct undo_rules *rules,
                                      const char *collection) {
@@ -146,11 +208,26 @@ static bool has_old_names(const struct undo_reversal *reversal) {
   return false;
 }
 
+/* Declares the interim schema for a serial table that was gone. Documents that were added meanwhile have text
+ * ids, and may lack its defaults. Only a table without serial ids can fill them. At the end of the undo, that
+ * would give more documents text ids, so it happens now. */
+static enum outcome resume_serial_ids(struct undo_declarations *d, struct client *client,
+                                      struct interim_schema interim, bool *has_filled) {
+  enum outcome outcome = declare_interim(d, client, &interim, INTERIM_KEEPING);
+  if (!is_refusal(client, outcome)) return outcome;
+
+  *has_filled = true;
+  outcome = fill_despite_violations(d, client, interim);
+  if (outcome == OUTCOME_DONE) outcome = declare_around_violations(d, client, interim, INTERIM_KEEPING);
+  return is_refusal(client, outcome) ? declare_strictest(d, client, interim, INTERIM_KEEPING) : outcome;
+}
+
 /* Declares a schema that takes both the present documents and the old ones. */
 static enum outcome admit_old_documents(struct undo_declarations *d, struct client *client,
-                                        const struct undo_reversal *reversal, bool has_violations) {
+                                        const struct undo_reversal *reversal, bool has_old_violations,
+                                        bool *has_filled) {
   /* A plain schema can ignore the present documents, while a strict one might raise the protocol version. */
-  if (!has_strict_schema(reversal) && !has_violations) {
+  if (!has_strict_schema(reversal) && !has_old_violations) {
     struct declared *wanted = wanted_schema(d, reversal->collection);
     if (wanted != NULL) wanted->keeps_existing = true;
     return take_schema_steps(d, client, reversal->collection);
@@ -160,11 +237,13 @@ static enum outcome admit_old_documents(struct undo_declarations *d, struct clie
   struct bytes names = {0};
   struct interim_schema interim = {.base = old,
                                    .reversal = reversal,
-                                   .is_lenient = has_violations || reversal->old == NULL,
+                                   .is_lenient = has_old_violations || reversal->old == NULL,
                                    .unchecked = choose_fields(old, has_other_rules_now, now, &names)};
   /* A lost timestamp must take its old value. */
   for (size_t i = 0; i < reversal->lost.n; i++) *ARRAY_PUSH(interim.unchecked) = reversal->lost.at[i];
-  const enum outcome outcome = declare_strictest(d, client, interim, INTERIM_KEEPING);
+
+  const bool has_lost_serial_ids = !interim.is_lenient && old->is_serial && (now == NULL || !now->is_serial);
+  const enum outcome outcome = has_lost_serial_ids ? resume_serial_ids(d, client, interim, has_filled) : declare_strictest(d, client, interim, INTERIM_KEEPING);
   ARRAY_CLOSE(interim.unchecked);
   bytes_close(&names);
   return outcome;
@@ -223,7 +302,7 @@ static enum outcome prepare_schema(struct undo_declarations *d, struct client *c
                              : changes_schema && has_old_names(reversal);
   if (!is_needed) return OUTCOME_DONE;
   return admit_old_documents(d, client, reversal,
-                             old_schema_rejects_write(plan, rules, reversal->collection));
+                             old_schema_rejects_write(plan, rules, reversal->collection), has_filled);
 }
 
 enum outcome undo_declarations_begin(struct undo_declarations *d, struct client *client,
@@ -247,79 +326,67 @@ enum outcome undo_declarations_begin(struct undo_declarations *d, struct client 
 
 /* ---- After the documents ---- */
 
-/* Appends a line for each document that a check of a schema names. */
-static void append_violations(struct slice check, const char *collection, struct bytes *out) {
-  const struct slice documents = field_of(check, "documents");
-  if (json_type(documents) != JSON_ARRAY) return;
-  struct bytes text = {0};
-  struct slice document;
-  for (struct json_cursor rest = json_open(documents); json_next_element(&rest, &document);) {
-    bytes_printf(out, "    %s/", collection);
-    terminal_show(text_of(document, "id", &text), SIZE_MAX, out);
-    bytes_append_string(out, ": ");
-    terminal_show(text_of(document, "detail", &text), SIZE_MAX, out);
-    bytes_append_string(out, "\n");
-  }
-  bytes_close(&text);
+/* Declares the step's schema as with --keep-existing. A table must first have filled the documents that break
+ * its rules. If one has a wrong type or an unknown field, a strict schema is refused even so. The collection
+ * then keeps an interim schema with the rules of all other fields. */
+static enum outcome keep_violations(struct undo_declarations *d, struct client *client,
+                                    const struct step *step) {
+  struct declared *old = wanted_schema(d, step->wanted->collection);
+  assert(old == step->wanted && old != NULL);
+  const struct undo_reversal *reversal = undo_reversals_find(&d->reversals, slice_of(old->collection));
+  const struct interim_schema interim = {.base = old, .reversal = reversal};
+  const bool is_strict = reversal->old != NULL;
+  old->keeps_existing = true;
+
+  enum outcome outcome = OUTCOME_DONE;
+  if (is_strict && old->is_table) outcome = fill_despite_violations(d, client, interim);
+  if (outcome != OUTCOME_DONE && !is_refusal(client, outcome)) return outcome;
+  outcome = plan_take_step(client, &d->requests, &d->plan, step);
+  if (!is_strict || !is_refusal(client, outcome) || !has_violations(client)) return outcome;
+
+  outcome = declare_around_violations(d, client, interim, INTERIM_KEEPING);
+  return outcome == OUTCOME_DONE || is_refusal(client, outcome) ? OUTCOME_CONFLICT : outcome;
 }
 
-/* Documents that break a rule of the old schema stay, as with --keep-existing. They are older than that rule,
- * or were written while it was gone. A table still fills them, as far as its defaults go. `check` gets the
- * node's report on them. */
-static enum outcome keep_violations(struct undo_declarations *d, struct client *client,
-                                    const struct step *step, struct bytes *check) {
-  struct declared *old = wanted_schema(d, step->wanted->collection);
+/* Names the documents that break the step's schema now. Clients may have added some since its first refusal. */
+static enum outcome report_violations(struct undo_declarations *d, struct client *client,
+                                      const struct step *step, bool is_refused) {
+  const struct declared *old = step->wanted;
   struct schema_request request = step_schema_request(&d->requests, step);
   request.dry_run = true;
-  enum outcome outcome = declare_schema(client, &request, slice_of_bytes(&old->json), d->requests.timeout_ms);
-  const uint64_t violations_n = number_of(response_of(client, JSON_OBJECT), "violations");
-  if (outcome != OUTCOME_DONE || violations_n == 0) return outcome;
-  old->keeps_existing = true;
-  bytes_append_slice(check, response_of(client, JSON_OBJECT));
+  request.keep_existing = false;
+  request.fill = old->is_table;
+  const enum outcome outcome =
+      declare_schema(client, &request, slice_of_bytes(&old->json), d->requests.timeout_ms);
+  if (outcome != OUTCOME_DONE) return outcome;
 
   const struct undo_reversal *reversal = undo_reversals_find(&d->reversals, slice_of(old->collection));
-  if (!old->is_table || reversal->old == NULL) return OUTCOME_DONE;
-  struct bytes names = {0};
-  struct interim_schema interim = {.base = old,
-                                   .reversal = reversal,
-                                   .optional = choose_fields(old, cannot_be_filled, reversal->old, &names)};
-  outcome = declare_interim(d, client, &interim, INTERIM_FILLING);
-  ARRAY_CLOSE(interim.optional);
-  bytes_close(&names);
-  return is_refusal(client, outcome) ? OUTCOME_DONE : outcome;
-}
-
-/* Even with --keep-existing, a strict schema checks names and types. So it may be refused after all. */
-static void report_violations(struct undo_declarations *d, const char *collection, struct slice check,
-                              bool is_refused) {
-  const uint64_t n = number_of(check, "violations");
-  struct bytes *out = is_refused ? &d->failures : &d->warnings;
-  bytes_printf(out, "  %s: %s document%s a rule of the schema%s\n", collection, GROUPED(n),
-               n == 1 ? " breaks" : "s break",
-               is_refused
-                   ? ". Correct or delete those with a wrong type or an unknown field, and repeat the undo"
-                   : ", and must fit at the next write");
-  append_violations(check, collection, out);
+  if (has_violations(client))
+    undo_append_violations(client, old, response_of(client, JSON_OBJECT), is_refused, reversal->last_revision,
+                           is_refused ? &d->failures : &d->warnings);
+  else if (is_refused)
+    bytes_printf(&d->failures, "  %s: documents broke a rule of the schema; repeat the undo\n", old->collection);
+  return OUTCOME_DONE;
 }
 
 static enum outcome take_last_step(struct undo_declarations *d, struct client *client,
                                    const struct step *step) {
-  const struct declared *wanted = step->wanted;
-  enum outcome outcome = OUTCOME_DONE;
-  struct bytes check = {0};
-  if (wanted != NULL && wanted->kind == DECLARED_SCHEMA && !wanted->keeps_existing)
-    outcome = keep_violations(d, client, step, &check);
-  if (outcome == OUTCOME_DONE) outcome = plan_take_step(client, &d->requests, &d->plan, step);
-  const bool is_refused = is_refusal(client, outcome);
-  if (check.n > 0) report_violations(d, step_subject(step)->collection, slice_of_bytes(&check), is_refused);
-  /* The node's own advice on such documents names options that an undo lacks. */
-  if (is_refused && (check.n == 0 || outcome != OUTCOME_CONFLICT)) {
-    bytes_append_string(&d->failures, "  ");
-    terminal_show(slice_of(client->error), SIZE_MAX, &d->failures);
-    bytes_append_string(&d->failures, "\n");
+  enum outcome outcome = plan_take_step(client, &d->requests, &d->plan, step);
+
+  /* Documents that break a rule of the old schema stay. They are older than that rule, or were written while
+   * it was gone. The node's own advice on them names options that an undo lacks. */
+  const bool declares_schema = step->wanted != NULL && step->wanted->kind == DECLARED_SCHEMA;
+  if (declares_schema && is_refusal(client, outcome) && has_violations(client)) {
+    outcome = keep_violations(d, client, step);
+    if (outcome == OUTCOME_DONE || outcome == OUTCOME_CONFLICT)
+      outcome = report_violations(d, client, step, outcome == OUTCOME_CONFLICT);
   }
-  bytes_close(&check);
-  return is_refused ? OUTCOME_DONE : outcome;
+  if (!is_refusal(client, outcome)) return outcome;
+
+  bytes_append_string(&d->failures, "  ");
+  terminal_show(slice_of(client->error), SIZE_MAX, &d->failures);
+  bytes_append_string(&d->failures, "\n");
+  return OUTCOME_DONE;
 }
 
 enum outcome undo_declarations_finish(struct undo_declarations *d, struct client *client) {
