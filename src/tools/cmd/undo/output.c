@@ -2,6 +2,7 @@
 #include "cmd/undo/undo.h"
 
 #include "api/response.h"
+#include "base/shell_word.h"
 #include "cmd/undo/fields.h"
 #include "terminal/terminal.h"
 
@@ -185,6 +186,32 @@ static void append_declarations(const struct undo *undo, struct bytes *out) {
     bytes_append_string(out, "No declaration is left to take back.\n");
 }
 
+/* Appends the command that takes back the removal of a field. */
+static void append_undo_of_removal(const struct undo *undo, const struct undo_removed_field *field,
+                                   struct bytes *out) {
+  bytes_printf(out, "coracle undo --declarations --to %" PRIu64 " --until %" PRIu64 " --tables=%.*s --keep-writes",
+               field->since, field->until, (int)field->collection.n, field->collection.at);
+  append_connection_options(&undo->client, NULL, out);
+  if (undo->options->local.data_dir == NULL) return;
+  bytes_append_string(out, " --data-dir");
+  shell_argument_append(out, slice_of(undo->options->local.data_dir));
+}
+
+/* The old values of such a field count as deleted, so the plan shows no change for them. */
+static void append_removed_fields(const struct undo *undo, struct bytes *out) {
+  struct undo_removed_field field;
+  for (size_t i = 0; undo_tables_removed_field_at(undo->rules.tables, i, &field); i++) {
+    bytes_append_string(out, "The field ");
+    terminal_show(field.name, SIZE_MAX, out);
+    bytes_printf(out,
+                 " of %.*s was removed and declared again since, so its old values stay lost. To bring them back "
+                 "in all documents, run this first, and then repeat the undo:\n  ",
+                 (int)field.collection.n, field.collection.at);
+    append_undo_of_removal(undo, &field, out);
+    bytes_append_string(out, "\n");
+  }
+}
+
 /* Appends the warnings below the plan's counts: each is a way in which the undo may do more or less than the
  * user expects. */
 static void append_remarks(const struct undo *undo, struct bytes *out) {
@@ -195,6 +222,7 @@ static void append_remarks(const struct undo *undo, struct bytes *out) {
     bytes_append_string(out,
                         "This leaves out the defaults of a schema that has been removed. --keep-defaults "
                         "adds them.\n");
+  append_removed_fields(undo, out);
   if (undo->plan.split_revision != 0)
     bytes_printf(out,
                  "This splits transactions, such as that of revision %" PRIu64
@@ -350,6 +378,25 @@ static void append_json_notes(const struct undo *undo, const struct undo_notes *
     append_json_reason(undo, notes->all[i].name, notes->all[i].reason, out);
 }
 
+/* Appends nothing if there are none. */
+static void append_json_removed_fields(const struct undo *undo, struct bytes *out) {
+  struct undo_removed_field field;
+  if (!undo_tables_removed_field_at(undo->rules.tables, 0, &field)) return;
+  struct bytes command = {0};
+  field_open_nested(out, "removed_fields", "[");
+  for (size_t i = 0; undo_tables_removed_field_at(undo->rules.tables, i, &field); i++) {
+    command.n = 0;
+    append_undo_of_removal(undo, &field, &command);
+    array_begin_object(out);
+    field_string(out, "collection", field.collection);
+    field_string(out, "field", field.name);
+    field_string(out, "undo", slice_of_bytes(&command));
+    bytes_append_string(out, "}");
+  }
+  bytes_append_string(out, "]");
+  bytes_close(&command);
+}
+
 static void append_json_version(const struct undo *undo, const char *name, struct undo_version version,
                                 struct bytes *out) {
   if (version.body.at == NULL) return;
@@ -422,6 +469,7 @@ void undo_print_json(const struct undo *undo) {
   field_bool(&out, "may_miss_writes", may_miss_writes(undo));
   field_bool(&out, "replaces_timestamps", replaces_timestamps(undo));
   if (undo->plan.omits_defaults) field_bool(&out, "omits_defaults", true);
+  append_json_removed_fields(undo, &out);
   const struct undo_declarations *d = &undo->declarations;
   append_json_lines(undo->options->declarations ? "declarations" : "left_declarations", &d->changes, &out);
   if (d->later_values_n > 0) field_u64(&out, "later_values", d->later_values_n);

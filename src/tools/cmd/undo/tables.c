@@ -18,6 +18,7 @@ struct schema_version {
   struct schema *schema;     /* a reference, which is compiled on first use; NULL for a removal */
   uint64_t noted_first;      /* of an interim schema: the first revision that its undo has taken back */
   uint64_t taken_back_first; /* if an undo has taken this schema back: likewise; otherwise 0 */
+  bool is_unfinished;        /* the next version ends its filling */
   bool knows_updated;
   struct completed_document empty; /* the document {} after an undo, which shows the `updated` fields */
   struct slice updated[SCHEMA_TIMESTAMPS_MAX]; /* their quoted names; they point into `empty` */
@@ -28,6 +29,7 @@ struct undo_tables {
   ARRAY_OF(struct schema_version) versions; /* sorted by collection and revision */
   struct schema_validator *validator;       /* owned */
   undo_reversals reversals;                 /* those that are taken back; not owned */
+  ARRAY_OF(struct undo_removed_field) removed_fields;
   uint8_t seed[JSON_SEED_BYTES];
 };
 
@@ -70,6 +72,7 @@ static void add_version(void *argument, struct slice collection, uint64_t revisi
   bytes_append_slice(&version.collection, collection);
   if (text.n > 0 && json_check(stored.json, tables->seed, &error)) {
     version.kind = stored.kind;
+    version.is_unfinished = stored.filling.n > 0;
     version.noted_first = interim_first_revision(json_trim(stored.json));
     if (stored.is_extended)
       version.schema = schema_new_extended_table(stored.json);
@@ -126,6 +129,7 @@ void undo_tables_free(struct undo_tables *tables) {
   }
   ARRAY_CLOSE(tables->versions);
   ARRAY_CLOSE(tables->reversals);
+  ARRAY_CLOSE(tables->removed_fields);
   free(tables);
 }
 
@@ -266,9 +270,57 @@ static void drop_colliding_defaults(const struct schema_version *version, struct
   bytes_close(&names[1]);
 }
 
+static bool lists_field(const struct schema_version *version, struct slice name) {
+  return version->kind >= SCHEMA_STRICT && schema_compile(version->schema, &(size_t){SIZE_MAX}) == SCHEMA_VALID &&
+         field_type_lists_field(version->schema, schema_document_type(version->schema), name);
+}
+
+static bool has_value(struct slice object, struct slice name) {
+  struct bytes quoted = {0};
+  name_quote(name, &quoted);
+  const struct slice value = find_rule(json_trim(object), slice_of_bytes(&quoted));
+  bytes_close(&quoted);
+  return value.n > 0 && json_type(value) != JSON_NULL;
+}
+
+static bool knows_removed_field(const struct undo_tables *tables, struct slice collection, struct slice name) {
+  for (size_t i = 0; i < tables->removed_fields.n; i++) {
+    const struct undo_removed_field *field = &tables->removed_fields.at[i];
+    if (slice_equal(field->collection, collection) && slice_equal(field->name, name)) return true;
+  }
+  return false;
+}
+
+/* Notes the values that a table removes from a document, if today's schema has their field again. A user who
+ * goes back to before the removal expects them. */
+static void note_removed_fields(struct undo_tables *tables, const struct schema_version *table,
+                                struct slice document) {
+  if (table->kind != SCHEMA_TABLE || schema_compile(table->schema, &(size_t){SIZE_MAX}) != SCHEMA_VALID) return;
+  const struct slice collection = slice_of_bytes(&table->collection);
+  for (size_t i = 0; i < schema_old_names_count(table->schema); i++) {
+    const struct old_name old = schema_old_name_at(table->schema, i);
+    const struct schema_version *newest = newest_version(tables, collection);
+    if (old.is_renamed || !lists_field(newest, old.name)) continue;
+    if (knows_removed_field(tables, collection, old.name) || !has_value(document, old.name)) continue;
+
+    /* The field is back once the filling of its new table has ended. */
+    const struct schema_version *again = table;
+    while (again < newest && (again->is_unfinished || !lists_field(again, old.name))) again++;
+    *ARRAY_PUSH(tables->removed_fields) =
+        (struct undo_removed_field){collection, old.name, table->revision - 1, again->revision};
+  }
+}
+
+bool undo_tables_removed_field_at(const struct undo_tables *tables, size_t number,
+                                  struct undo_removed_field *field) {
+  if (tables == NULL || number >= tables->removed_fields.n) return false;
+  *field = tables->removed_fields.at[number];
+  return true;
+}
+
 /* Returns the record's body as the tables that were declared after it would have filled it. The caller closes
  * the result. */
-static struct bytes apply_later_schemas(const struct undo_tables *tables, const struct store_record *record) {
+static struct bytes apply_later_schemas(struct undo_tables *tables, const struct store_record *record) {
   const struct slice collection = store_record_collection(record);
   const size_t end = position_after(tables, collection, UINT64_MAX);
   struct bytes text = copy_body(tables, record), own = {0};
@@ -276,6 +328,7 @@ static struct bytes apply_later_schemas(const struct undo_tables *tables, const 
   for (size_t i = position_after(tables, collection, record->revision); i < end; i++) {
     const struct schema_version *version = &tables->versions.at[i];
     if (record->revision < version->taken_back_first) continue;
+    note_removed_fields(tables, version, slice_of_bytes(&own));
     drop_colliding_defaults(version, slice_of_bytes(&own), &text);
     apply_names(version, &own);
     /* A strict schema fills nothing, but today's converts the times that an undo writes. */

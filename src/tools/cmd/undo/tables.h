@@ -58,6 +58,15 @@ bool undo_tables_adapt(struct undo_tables *, struct store_record *stored, struct
  * passed json_check(), and the tables may be NULL. The caller closes the result. */
 struct bytes undo_tables_add_new_names(const struct undo_tables *, const struct store_record *);
 
+/* A field that a table has removed, and that today's schema has again. A version that was completed so far had
+ * a value in it, and has lost that. */
+struct undo_removed_field {
+  struct slice collection, name; /* they live as long as the tables */
+  uint64_t since, until;         /* the revision before the removal, and the one of the field's return */
+};
+/* Returns false after the last of them. */
+bool undo_tables_removed_field_at(const struct undo_tables *, size_t number, struct undo_removed_field *);
+
 /* Returns true if today's schema would reject the version. */
 bool undo_tables_reject(const struct undo_tables *, struct slice collection, struct slice body);
 /* Returns the kind of the collection's schema today. */
