@@ -1,20 +1,30 @@
 #!/usr/bin/env python3
 """Measures the time and memory of `coracle undo`, and how much it delays another client.
 
-    python3 test/bench/undo.py BUILD/coracle [--documents 100000,1000000]
+    python3 test/bench/undo.py BUILD/coracle [--rows 100000] [--rounds 5] [--documents 100000,1000000]
 
-Three nodes run on this machine, and the command runs beside a follower. For each size, a collection of documents of 140
-bytes is imported. A drop of it is undone, and then a patch of all its documents. A dry run comes first, and shows the
-part that reads the history. One client writes small documents at the leader, one after the other: before the mistakes,
-and during each command. The exit status is 1 if other bytes come back than were imported."""
+The first part compares three undos with a restore of the same table, which has --rows orders. Each run has a new single
+node. Its figure is the processor time of the command and the node together. --rounds 0 leaves this part out.
+
+In the second part, three nodes run on this machine, and the command runs beside a follower. For each size of
+--documents, a collection of documents of 140 bytes is imported. A drop of it is undone, and then a patch of all its
+documents. A dry run comes first, and shows the part that reads the history. One client writes small documents at the
+leader, one after the other: before the mistakes, and during each command. --documents '' leaves this part out.
+
+The exit status is 1 if other documents come back than were imported."""
 
 import argparse
+import json
+import resource
+import shlex
 import statistics
+import subprocess
 import time
 from collections.abc import Callable
+from pathlib import Path
 
 from measure import DEADLINE_S, ClusterMaker, Failure, check_export, import_documents, parser_of, run_benchmark
-from measure import run_command, write_documents
+from measure import ask, in_turns, run_command, write_documents
 
 from background import Background
 from lines import wait_settled
@@ -22,6 +32,104 @@ from node import Node
 
 QUIET_S = 2.0
 MISTAKES = {"drop": ("DELETE", "", None), "patch": ("PATCH", "?id:exists=true&limit=all", '{"generation":2}')}
+
+ORDER = {
+    "id": {"type": "integer", "x-serial": True},
+    "customer": {"type": "string"},
+    "total": {"type": "number"},
+    "state": {"enum": ["open", "paid"], "default": "open"},
+    "created": {"type": "string", "format": "date-time", "x-timestamp": "created"},
+    "updated": {"type": "string", "format": "date-time", "x-timestamp": "updated"},
+}
+RESTORE = "restore"
+TABLE_MISTAKES = {
+    "undo of a patch": ["patch", "orders", "--where", "id:exists=true", '{"total":0}'],
+    "undo of a drop": ["drop", "orders"],
+    "undo of a drop with declarations": ["drop", "orders", "--declarations"],
+}
+
+
+# ---- Beside a restore
+
+
+def output_of(node: Node, *words: object) -> str:
+    done = subprocess.run(
+        [node.binary, *map(str, words)], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
+    )
+    if done.returncode != 0:
+        raise Failure(f"{words}: {done.stdout}{done.stderr}")
+    return done.stdout
+
+
+def processor_s_of_commands() -> float:
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
+
+
+def wait_idle(node: Node) -> float:
+    """Returns the node's processor time, once it has ended the work that follows a command, such as a snapshot."""
+    while True:
+        before_s = node.processor_s()
+        time.sleep(0.2)
+        if node.processor_s() - before_s < 0.002:
+            return float(node.processor_s())
+
+
+def export_orders(node: Node) -> str:
+    """Leaves `updated` out, since the undo of a patch sets it."""
+    return output_of(node, "export", "orders", "--fields=id,customer,total,state,created", "--node", node.address)
+
+
+def measure_way_back(make_cluster: ClusterMaker, rows: Path, way: str) -> tuple[float, float]:
+    """Makes the mistake, and returns the processor seconds of the command and of the node for taking it back."""
+    cluster = make_cluster(1).start()
+    node = cluster.wait_leader()
+    ask(node, "PUT", "/v1/collections/orders/schema/current?table=true", {"properties": ORDER, "required": ["total"]})
+    import_documents(node, rows, "orders")
+    orders = export_orders(node)
+
+    if way == RESTORE:
+        backup = rows.with_name("backup")
+        backup.write_text(output_of(node, "backup", "-", "--node", node.address))
+        output_of(node, "drop", "orders", "--declarations", "--yes", "--node", node.address)
+        words = ["restore", str(backup), "--node", node.address]
+    else:
+        report = output_of(node, *TABLE_MISTAKES[way], "--yes", "--output=json", "--node", node.address)
+        words = [*shlex.split(json.loads(report)["undo"])[1:], "--data-dir", str(node.data_dir)]
+
+    node_before_s, command_before_s = wait_idle(node), processor_s_of_commands()
+    output_of(node, *words, "--yes")
+    spent_s = processor_s_of_commands() - command_before_s, wait_idle(node) - node_before_s
+    if export_orders(node) != orders:
+        raise Failure(f"the {way} has brought other orders back")
+    make_cluster.end(cluster)
+    return spent_s
+
+
+def compare_with_restore(make_cluster: ClusterMaker, rows_n: int, rounds: int) -> None:
+    rows = make_cluster.folder / "orders"
+    with open(rows, "w") as lines:
+        lines.writelines(
+            json.dumps({"id": n, "customer": f"customer{n % 5000}@example.com", "total": n % 900 + 0.5}) + "\n"
+            for n in range(1, rows_n + 1)
+        )
+    runs: dict[str, list[tuple[float, float]]] = {way: [] for way in (RESTORE, *TABLE_MISTAKES)}
+    for way in in_turns(list(runs), rounds):
+        runs[way].append(measure_way_back(make_cluster, rows, way))
+
+    print(f"{rows_n} rows of a table, processor seconds, medians of {rounds} rounds")
+    print(f"  {'':34}command    node    both  times a restore")
+    for way, spent in runs.items():
+        command_s, node_s = (statistics.median(part) for part in zip(*spent))
+        ratios = [sum(own) / sum(restore) for own, restore in zip(spent, runs[RESTORE])]
+        print(
+            f"  {way:34}{command_s:7.3f}{node_s:8.3f}{statistics.median(map(sum, spent)):8.3f}"
+            f"  {statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})",
+            flush=True,
+        )
+
+
+# ---- Beside another client
 
 
 def beside_a_client(leader: Node, what: str, work: Callable[[], str | None]) -> float:
@@ -75,9 +183,12 @@ def measure_size(make_cluster: ClusterMaker, documents: int) -> None:
 
 
 def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
-    for documents in options.documents.split(","):
+    if options.rounds > 0:
+        compare_with_restore(make_cluster, options.rows, options.rounds)
+    for documents in filter(None, options.documents.split(",")):
         measure_size(make_cluster, int(documents))
 
 
 if __name__ == "__main__":
-    run_benchmark(measure, parser_of(__doc__, documents="100000,1000000").parse_args(), elections=True)
+    parser = parser_of(__doc__, rows=100000, rounds=5, documents="100000,1000000")
+    run_benchmark(measure, parser.parse_args(), elections=True)
