@@ -227,11 +227,14 @@ def test_a_write_during_the_undo_while_the_node_of_its_directory_is_down(
         for path in ("people/p0", "people/p1"):
             assert people.db.send("PATCH", path, {"name": "A"}).status == 200
             people.before[0][path] |= {"name": "A"}
+        if event == "dies":  # only a second count can tell the undo what to do about a deleted document
+            people.db.delete("people/p2")
+            del people.before[0]["people/p2"]
         is_released.set()
         output = undo.communicate(timeout=DEADLINE_S)
     assert undo.returncode == status, output
-    if event == "dies":
-        assert "phone" not in people.db.get("people/p0")
+    if event == "stays down":
+        assert people.db.get("people/p0").get("phone") != "555-0"
     if event != "returns":
         follower.start().wait_ready()
         command(leader, *words)
