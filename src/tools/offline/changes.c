@@ -27,6 +27,22 @@ static void report(const struct change_reporter *reporter, const struct past_cha
   reporter->visitor->change(reporter->visitor->argument, change);
 }
 
+/* Reports the deletion of each of the subject's documents that a drop has removed from the view. */
+static void report_deletions(const struct change_reporter *reporter, const struct store_view *before,
+                             struct past_change deletion) {
+  const struct slice wanted_id = reporter->subject->id;
+  struct store_record *const *records;
+  deletion.kind = PAST_DELETED;
+  for (size_t n; (n = store_view_records_after(before, deletion.collection, deletion.id, &records)) > 0;) {
+    for (size_t i = 0; i < n; i++) {
+      if (!slice_equal(store_record_collection(records[i]), deletion.collection)) return;
+      deletion.previous = records[i];
+      deletion.id = store_record_id(records[i]);
+      if (wanted_id.n == 0 || slice_equal(wanted_id, deletion.id)) report(reporter, &deletion);
+    }
+  }
+}
+
 static int apply_drop(const struct change_reporter *reporter, struct store *store,
                       const struct log_record *entry, struct past_change change, struct disk_fault *fault) {
   const struct past_subject dropped = {.collection = change.collection, .id = reporter->subject->id};
@@ -35,13 +51,7 @@ static int apply_drop(const struct change_reporter *reporter, struct store *stor
   struct store_result result;
   const int error = state_apply(store, entry, &result, fault);
   if (error == 0 && !result.replayed && result.outcome == STORE_DROPPED && documents > 0) {
-    struct past_change deletion = change;
-    deletion.kind = PAST_DELETED;
-    while (before != NULL &&
-           (deletion.previous = store_view_after(before, change.collection, deletion.id)) != NULL) {
-      deletion.id = store_record_id(deletion.previous);
-      if (dropped.id.n == 0 || slice_equal(dropped.id, deletion.id)) report(reporter, &deletion);
-    }
+    if (before != NULL) report_deletions(reporter, before, change);
     change.kind = PAST_DROPPED;
     change.documents = documents;
     report(reporter, &change);

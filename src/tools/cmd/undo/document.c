@@ -370,6 +370,10 @@ void undo_document_follow_filling(const struct undo_rules *rules, struct undo_do
 
 /* Makes the wanted version the one to write: without outdated defaults, and perhaps with its old time. */
 static void adapt_wanted(const struct undo_rules *rules, struct undo_document *document) {
+  /* Completing a deleted version would only remove its timestamp, and adapting it would bring that back. */
+  const bool is_only_deleted = document->base == document->source && document->current == NULL;
+  if (is_only_deleted && rules->keep_timestamps && undo_tables_are_older(rules->tables, document->source)) return;
+
   complete_wanted(rules, document);
   struct undo_write write = {.wanted = document->wanted, .now = document->current};
   struct bytes adapted = {0};
@@ -391,8 +395,7 @@ void undo_document_finish(const struct undo_rules *rules, struct undo_document *
   adapt_wanted(rules, document);
 }
 
-void undo_document_free(void *argument) {
-  struct undo_document *document = argument;
+void undo_document_free(struct undo_document *document) {
   store_record_unref(document->base);
   store_record_unref(document->current);
   store_record_unref(document->source);

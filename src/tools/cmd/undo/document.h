@@ -36,7 +36,7 @@ struct undo_document {
 
 /* Takes the mistake's first write of a document. The undo wants the version before it. */
 struct undo_document *undo_document_new(const struct undo_rules *, const struct past_change *);
-void undo_document_free(void *document); /* for tdestroy() */
+void undo_document_free(struct undo_document *);
 /* Estimates the memory that a document takes beside the replay's store, with its part of the plan. */
 uint64_t undo_document_memory(const struct undo_document *);
 

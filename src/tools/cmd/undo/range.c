@@ -4,7 +4,7 @@
 #include "cmd/undo/document.h"
 
 #include <assert.h>
-#include <search.h>
+#include <sodium.h>
 #include <stdlib.h>
 
 /* A transaction of the mistake. Those that share documents are one set of a union-find structure. */
@@ -40,6 +40,15 @@ static int compare_documents(const void *a, const void *b) {
 
 static int compare_pointers(const void *a, const void *b) {
   return compare_documents(*(struct undo_document *const *)a, *(struct undo_document *const *)b);
+}
+
+/* Clients choose the names, so the hash has a secret key. */
+static uint64_t hash_name(const struct undo_range *range, struct undo_name name) {
+  _Static_assert(JSON_SEED_BYTES == crypto_shorthash_KEYBYTES, "the seed serves as the key");
+  uint64_t of_collection, of_id;
+  crypto_shorthash((uint8_t *)&of_collection, (const uint8_t *)name.collection.at, name.collection.n, range->rules->seed);
+  crypto_shorthash((uint8_t *)&of_id, (const uint8_t *)name.id.at, name.id.n, range->rules->seed);
+  return 3 * of_collection + of_id;
 }
 
 /* Returns a revision after which no undo in the history writes the document. */
@@ -165,7 +174,7 @@ static void join_transaction(struct undo_range *range, struct undo_document *doc
 /* Begins to follow a document at the mistake's first write of it. */
 static struct undo_document *add_document(struct undo_range *range, const struct past_change *change) {
   struct undo_document *document = undo_document_new(range->rules, change);
-  if (tsearch(document, &range->tree, compare_documents) == NULL) memory_exhausted();
+  hash_table_link(&range->by_name, hash_name(range, document->name), document);
   bytes_append(&range->documents, &document, sizeof(struct undo_document *));
   range->visitor.held_bytes += undo_document_memory(document);
   return document;
@@ -202,9 +211,12 @@ static bool is_in_bulk_change(const struct undo_range *range, const struct past_
 }
 
 static struct undo_document *find_document(const struct undo_range *range, const struct past_change *change) {
-  const struct undo_document key = {.name = {change->collection, change->id}};
-  struct undo_document *const *found = tfind(&key, &range->tree, compare_documents);
-  return found != NULL ? *found : NULL;
+  const struct undo_name name = {change->collection, change->id};
+  HASH_FOR_EACH (struct hash_link, link, &range->by_name, hash_name(range, name)) {
+    struct undo_document *document = link->item;
+    if (undo_compare_names(&document->name, &name) == 0) return document;
+  }
+  return NULL;
 }
 
 /* Takes one write that the undo is to take back. */
@@ -495,10 +507,17 @@ static void plan_document(struct undo_plan *plan, struct transaction *root,
   if (document->partial_revision != 0) plan->split_revision = document->partial_revision;
 }
 
+/* A drop and most bulk changes write in the order of names. */
+static bool are_documents_sorted(const struct undo_range *range) {
+  for (size_t i = 1; i < count_documents(range); i++)
+    if (compare_documents(document_at(range, i - 1), document_at(range, i)) > 0) return false;
+  return true;
+}
+
 /* Turns the documents that the replay has followed into the undo's plan, in the order of their names. */
 void undo_range_plan(struct undo_range *range, struct undo_plan *plan, uint64_t clock_ms) {
   *plan = (struct undo_plan){0};
-  if (range->documents.n > 0)
+  if (!are_documents_sorted(range))
     qsort(range->documents.data, count_documents(range), sizeof(struct undo_document *), compare_pointers);
 
   /* A later drop was undone if its deletion of the sample document, which is step 1, is cancelled. */
@@ -526,7 +545,8 @@ void undo_range_plan(struct undo_range *range, struct undo_plan *plan, uint64_t 
 }
 
 void undo_range_close(struct undo_range *range) {
-  tdestroy(range->tree, undo_document_free);
+  for (size_t i = 0; i < count_documents(range); i++) undo_document_free(document_at(range, i));
+  hash_table_close(&range->by_name);
   bytes_close(&range->documents);
   for (size_t i = 1; i <= range->transactions.n; i++) free(transaction_at(range, i)->obstacle);
   queue_close(&range->transactions);

@@ -26,7 +26,7 @@ struct undo_range {
   struct bulk_guess bulk;
   struct past_visitor visitor;
   struct past_selection selection;   /* the documents whose versions the replay holds */
-  void *tree;                        /* of the documents, for tsearch() */
+  struct hash_table by_name;         /* links to the documents */
   struct bytes documents;            /* pointers to them; owned */
   struct queue transactions;         /* of the mistake, in order */
   struct queue drops;                /* that have come while a document of the mistake was missing */

@@ -345,19 +345,30 @@ static void remove_updated_fields(const struct undo_tables *tables, struct schem
   for (size_t i = 0; i < newest->updated_n; i++) remove_field(text, slice_of_bytes(text), newest->updated[i]);
 }
 
+bool undo_tables_are_older(const struct undo_tables *tables, const struct store_record *record) {
+  const struct schema_version *newest = newest_version(tables, store_record_collection(record));
+  const struct undo_reversal *reversal = undo_tables_reversal(tables, store_record_collection(record));
+  return newest != NULL && newest->revision <= record->revision &&
+         (reversal == NULL || undo_reversal_at(reversal, record->revision) == NULL);
+}
+
 struct store_record *undo_tables_complete(struct undo_tables *tables, struct store_record *record) {
   if (record == NULL) return NULL;
   if (tables == NULL) return store_record_ref(record);
-  /* Only today's table, a schema that is newer than the record, or a reversal can change it. */
+  /* Only today's `updated`, a schema that is newer than the record, or a reversal can change it. */
   const struct slice body = store_record_body(record);
   struct schema_version *newest = newest_version(tables, store_record_collection(record));
-  const bool may_change =
-      newest != NULL && (newest->kind == SCHEMA_TABLE || newest->revision > record->revision ||
-                         undo_tables_reversal(tables, store_record_collection(record)) != NULL);
-  if (!may_change || !is_json_object(tables, body)) return store_record_ref(record);
+  if (newest == NULL) return store_record_ref(record);
+  find_updated_fields(tables, newest);
+  const bool is_up_to_date = undo_tables_are_older(tables, record);
+  if ((is_up_to_date && newest->updated_n == 0) || !is_json_object(tables, body)) return store_record_ref(record);
 
   /* Fillings and timestamps are no user's changes, so two versions must not differ in them. */
-  struct bytes text = apply_later_schemas(tables, record);
+  struct bytes text = {0};
+  if (is_up_to_date)
+    bytes_append_slice(&text, body);
+  else
+    text = apply_later_schemas(tables, record);
   remove_updated_fields(tables, newest, &text);
   struct store_record *result = slice_equal(slice_of_bytes(&text), body)
                                     ? store_record_ref(record)

@@ -33,6 +33,9 @@ void undo_tables_add_schema(struct undo_tables *, const struct store_record *sch
  * record itself if nothing changes. Either argument may be NULL. */
 struct store_record *undo_tables_complete(struct undo_tables *, struct store_record *);
 
+/* Returns true if the record was written under today's schema, so that completing it changes only `updated`. */
+bool undo_tables_are_older(const struct undo_tables *, const struct store_record *);
+
 /* Returns NULL unless the undo takes the collection's schemas back. The tables may be NULL. */
 const struct undo_reversal *undo_tables_reversal(const struct undo_tables *, struct slice collection);
 /* A client's write may fill a document before the filling reaches it. If the undo takes that filling back,

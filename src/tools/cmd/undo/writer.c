@@ -22,8 +22,6 @@
 
 enum {
   WORKERS_N = 4,
-  /* Every leader takes so many. Only writes that must be atomic make a larger transaction. */
-  BATCH_WRITES = COMMAND_SMALL_TRANSACTION_MAX,
   TRANSACTION_BYTES = 256 * 1024, /* larger transactions would delay other clients */
   OPERATION_BYTES = 160,          /* of an operation and its transaction, without names and document */
   SPACE_PAUSE_MS = 200,           /* before a request that got 507 is repeated */
@@ -749,11 +747,11 @@ static void write_range(struct worker *worker, size_t at, size_t end) {
   while (at < end && !must_stop(writer)) {
     struct batch batch = {0};
     for (size_t i = at; i < end && batch.units_n < worker->batch_max; i++)
-      if (!batch_add(writer, &batch, order[i], BATCH_WRITES, bytes_max)) break;
+      if (!batch_add(writer, &batch, order[i], writer->target->writes_max, bytes_max)) break;
     /* A rejected batch stores nothing, and its response names only one write. So large batches would be sent
      * many times: their size is halved after a rejection, and doubled after a success. */
     if (send_batch(worker, &batch, &rejection)) {
-      worker->batch_max = smaller_of(2 * worker->batch_max, BATCH_WRITES);
+      worker->batch_max = smaller_of(2 * worker->batch_max, writer->target->writes_max);
     } else {
       worker->batch_max = (batch.units_n + 1) / 2;
       handle_rejection(worker, &rejection);
@@ -766,11 +764,11 @@ static void write_range(struct worker *worker, size_t at, size_t end) {
 static void *run_worker(void *argument) {
   struct worker *worker = argument;
   struct writer *writer = worker->writer;
-  const size_t n = writer->plan->writes_n;
+  const size_t n = writer->plan->writes_n, part_n = writer->target->writes_max;
   while (!must_stop(writer)) {
-    const size_t at = atomic_fetch_add(&writer->next, BATCH_WRITES);
+    const size_t at = atomic_fetch_add(&writer->next, part_n);
     if (at >= n) break;
-    write_range(worker, at, smaller_of(at + BATCH_WRITES, n));
+    write_range(worker, at, smaller_of(at + part_n, n));
   }
   return NULL;
 }
@@ -790,7 +788,7 @@ enum outcome undo_write_plan(struct client *client, const struct undo_target *ta
   /* Each worker has its own connection. The first runs in this thread. */
   for (size_t i = 0; i < WORKERS_N; i++) {
     workers[i] =
-        (struct worker){.writer = &writer, .is_main = i == 0, .client = *client, .batch_max = BATCH_WRITES};
+        (struct worker){.writer = &writer, .is_main = i == 0, .client = *client, .batch_max = COMMAND_SMALL_TRANSACTION_MAX};
     workers[i].client.http = http_client_new(client->options->ca);
     workers[i].client.reply = (struct http_client_reply){0};
   }
