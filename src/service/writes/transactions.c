@@ -445,8 +445,8 @@ static enum api_action propose(struct exchange *x, struct transaction *t, struct
   if (verdict != INTEGRITY_HOLDS) return stop_at_references(x, t, verdict, &error);
   const struct command *entry =
       t->is_transaction || transaction.operations_n > 1 ? &transaction : transaction.operations;
-  /* Whether a write grows its document depends on the base. Finding the freed bytes takes a look at all pending
-   * writes, so it is spared while there is space anyway. */
+  /* Whether a write grows its document depends on the base. Finding the freed bytes takes a look at all
+   * pending writes, so it is spared while there is space anyway. */
   const uint64_t freed_bytes = write_has_space(x, growth_bytes) ? 0 : freed_bytes_of(x, t);
   const uint64_t net_bytes = growth_bytes - smaller_of(growth_bytes, freed_bytes);
   if (t->pending_index != 0 && !write_has_space(x, net_bytes)) return confirm_refusal(x, t);

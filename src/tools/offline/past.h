@@ -165,6 +165,8 @@ struct past_visitor {
   /* Versions are reported for a whole collection too, and a drop first reports the deletion of each document.
    */
   bool wants_versions;
+  /* Writes of documents need not be reported, and the store may lack them. */
+  bool wants_only_settings;
   /* If not NULL, the versions of other documents may be stubs, and a drop may not report their deletion. */
   const struct past_selection *selection;
   uint64_t held_bytes; /* the visitor's own memory, which counts towards the limit */

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "store/account.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,8 +21,9 @@ struct replay {
   uint64_t unreadable;     /* the entry at which reading ahead has failed, or 0 */
   int unreadable_error;    /* the reason */
   struct disk_fault unreadable_fault;
-  uint64_t applied;  /* the index of the last entry in the store */
-  uint64_t reported; /* the visitor knows the changes up to this revision */
+  bool checks_documents; /* an entry up to the replay's end checks a unique index */
+  uint64_t applied;      /* the index of the last entry in the store */
+  uint64_t reported;     /* the visitor knows the changes up to this revision */
 };
 
 static void free_store(struct replay *replay) {
@@ -71,6 +73,24 @@ static int fail_for_memory(const struct replay *replay, struct disk_fault *fault
 
 /* ---- Replaying ---- */
 
+static bool wants_only_settings(const struct replay *replay) {
+  return replay->reporter.visitor != NULL && replay->reporter.visitor->wants_only_settings;
+}
+
+/* Documents decide whether an index becomes unique. No other setting depends on them. */
+static bool is_check_of_documents(const struct log_record *entry) {
+  const enum command_type type = entry_writes_of(entry).command.type;
+  return type == COMMAND_DECLARE_UNIQUE || type == COMMAND_CHECK_UNIQUE;
+}
+
+static bool may_skip(const struct replay *replay, const struct log_record *entry) {
+  if (!wants_only_settings(replay) || replay->checks_documents) return false;
+  assert(replay->subject != NULL); /* so read_ahead() has seen all entries */
+  struct entry_writes writes = entry_writes_of(entry);
+  struct command write;
+  return entry_writes_next(&writes, &write);
+}
+
 /* Makes replay->partial for the entries from the snapshot up to `until`, and goes back to the first of them.
  */
 static int read_ahead(struct replay *replay, struct snapshot_reader *image, const char *name, uint64_t until,
@@ -95,6 +115,7 @@ static int read_ahead(struct replay *replay, struct snapshot_reader *image, cons
     if (replay->unreadable_error != 0 || entry.index == 0) break;
     if (entry.entry_type == CORACLE_RAFT_COMMAND)
       partial_foresee(replay->partial, index, entry.data.at, entry.data.n);
+    if (wants_only_settings(replay) && is_check_of_documents(&entry)) replay->checks_documents = true;
   }
   struct snapshot_reader *same_image;
   error = history_seek(history, replay->applied, &same_image, fault);
@@ -144,7 +165,9 @@ static int replay_until(struct replay *replay, uint64_t until, struct disk_fault
       return past_refuse(replay->past, fault, "this node's history lacks the entries after revision %" PRIu64,
                          replay->applied);
     if (replay->reporter.visitor != NULL) {
-      error = changes_apply(&replay->reporter, replay->store, &entry, entry.index > replay->reported, fault);
+      if (!may_skip(replay, &entry))
+        error =
+            changes_apply(&replay->reporter, replay->store, &entry, entry.index > replay->reported, fault);
     } else {
       error = state_apply(replay->store, &entry, &result, fault);
       store_result_close(&result);

@@ -111,7 +111,7 @@ int undo_declarations_follow(struct undo_declarations *d, struct past *past,
                              const struct past_subject *subject, struct disk_fault *fault) {
   if (!past_has_declarations(past, subject, d->since, d->until)) return 0;
   d->subject = subject;
-  const struct past_visitor visitor = {.change = follow_change, .argument = d};
+  const struct past_visitor visitor = {.change = follow_change, .argument = d, .wants_only_settings = true};
   const int error = past_visit_changes(past, subject, d->since, past_newest(past), &visitor, fault);
   for (size_t i = 0; i < d->reversals.n; i++)
     give_old_names(&d->after, d->reversals.at[i], d->reversals.at[i]->last_revision);

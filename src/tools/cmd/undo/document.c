@@ -372,7 +372,8 @@ void undo_document_follow_filling(const struct undo_rules *rules, struct undo_do
 static void adapt_wanted(const struct undo_rules *rules, struct undo_document *document) {
   /* Completing a deleted version would only remove its timestamp, and adapting it would bring that back. */
   const bool is_only_deleted = document->base == document->source && document->current == NULL;
-  if (is_only_deleted && rules->keep_timestamps && undo_tables_are_older(rules->tables, document->source)) return;
+  if (is_only_deleted && rules->keep_timestamps && undo_tables_are_older(rules->tables, document->source))
+    return;
 
   complete_wanted(rules, document);
   struct undo_write write = {.wanted = document->wanted, .now = document->current};

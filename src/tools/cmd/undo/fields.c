@@ -259,9 +259,10 @@ bool fields_merge(struct slice wanted, struct slice old, struct slice new, struc
 
 /* ---- Patches ---- */
 
-/* Appends an operation to the open array. `value` may be missing, and `more` has further fields or is empty. */
-static void append_operation(const char *op, const struct bytes *pointer, struct slice value, const char *more,
-                             struct bytes *out) {
+/* Appends an operation to the open array. `value` may be missing, and `more` has further fields or is empty.
+ */
+static void append_operation(const char *op, const struct bytes *pointer, struct slice value,
+                             const char *more, struct bytes *out) {
   if (out->data[out->n - 1] != '[') bytes_append_string(out, ",");
   bytes_printf(out, "{\"op\":\"%s\",\"path\":", op);
   name_quote(slice_of_bytes(pointer), out);

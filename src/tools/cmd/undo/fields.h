@@ -34,8 +34,8 @@ void fields_compare(struct slice from, struct slice to, const struct field_visit
 bool fields_merge(struct slice wanted, struct slice old, struct slice new, struct bytes *out,
                   const struct field_visitor *conflicts);
 
-/* Appends a JSON patch that turns the object `from` into the object `to`. It fails on any document in which one
- * of the fields that it changes is not as in `from`. All other fields may have any value, and keep it. */
+/* Appends a JSON patch that turns the object `from` into the object `to`. It fails on any document in which
+ * one of the fields that it changes is not as in `from`. All other fields may have any value, and keep it. */
 void fields_append_patch(struct slice from, struct slice to, struct bytes *out);
 
 /* Appends `document` without the fields, at any depth, that neither `one` nor `other` has. A field that only

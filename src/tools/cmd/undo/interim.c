@@ -114,7 +114,8 @@ static void append_violated_property(const struct interim_schema *s, struct slic
 
   append_name(name, out);
   bytes_append_string(out, ":{");
-  if (value.n > 0 && !field_names_have(&s->unchecked, name)) append_member(slice_of("\"default\""), value, out);
+  if (value.n > 0 && !field_names_have(&s->unchecked, name))
+    append_member(slice_of("\"default\""), value, out);
   bytes_append_string(out, "}");
 }
 
@@ -195,9 +196,9 @@ static void append_removed(const struct interim_schema *s, struct bytes *out) {
   /* The base's removed fields stay removed, because older backups still have them. */
   for (struct json_cursor rest = open_names(s, REMOVED_KEYWORD); json_next_element(&rest, &quoted);) {
     const struct slice name = decode_name(quoted, &text);
-    if (field_names_have(&s->removed, name)) continue; /* it follows below, and must not come twice */
+    if (field_names_have(&s->removed, name)) continue;  /* it follows below, and must not come twice */
     if (field_names_have(&s->violated, name)) continue; /* it is in "properties" */
-    if (find_renamed(s, name) != NULL) continue;       /* no name can be both renamed and removed */
+    if (find_renamed(s, name) != NULL) continue;        /* no name can be both renamed and removed */
     append_name(name, &names);
   }
   for (size_t i = 0; i < s->removed.n; i++) append_name(s->removed.at[i], &names);

@@ -150,8 +150,8 @@ static int compare_notes(const void *a, const void *b) {
   return undo_compare_names(&((const struct undo_note *)a)->name, &((const struct undo_note *)b)->name);
 }
 
-/* Returns the busy documents that the undo has reverted, and that the plan does not list as written again. The
- * caller frees `all`. */
+/* Returns the busy documents that the undo has reverted, and that the plan does not list as written again.
+ * The caller frees `all`. */
 static struct undo_notes list_busy_documents(const struct undo *undo) {
   const struct undo_notes *planned = &undo->plan.lists[UNDO_WRITTEN_AGAIN];
   struct undo_notes notes = {0};
@@ -189,7 +189,8 @@ static void append_declarations(const struct undo *undo, struct bytes *out) {
 /* Appends the command that takes back the removal of a field. */
 static void append_undo_of_removal(const struct undo *undo, const struct undo_removed_field *field,
                                    struct bytes *out) {
-  bytes_printf(out, "coracle undo --declarations --to %" PRIu64 " --until %" PRIu64 " --tables=%.*s --keep-writes",
+  bytes_printf(out,
+               "coracle undo --declarations --to %" PRIu64 " --until %" PRIu64 " --tables=%.*s --keep-writes",
                field->since, field->until, (int)field->collection.n, field->collection.at);
   append_connection_options(&undo->client, NULL, out);
   if (undo->options->local.data_dir == NULL) return;
@@ -203,10 +204,11 @@ static void append_removed_fields(const struct undo *undo, struct bytes *out) {
   for (size_t i = 0; undo_tables_removed_field_at(undo->rules.tables, i, &field); i++) {
     bytes_append_string(out, "The field ");
     terminal_show(field.name, SIZE_MAX, out);
-    bytes_printf(out,
-                 " of %.*s was removed and declared again since, so its old values stay lost. To bring them back "
-                 "in all documents, run this first, and then repeat the undo:\n  ",
-                 (int)field.collection.n, field.collection.at);
+    bytes_printf(
+        out,
+        " of %.*s was removed and declared again since, so its old values stay lost. To bring them back "
+        "in all documents, run this first, and then repeat the undo:\n  ",
+        (int)field.collection.n, field.collection.at);
     append_undo_of_removal(undo, &field, out);
     bytes_append_string(out, "\n");
   }

@@ -85,9 +85,9 @@ struct undo_write {
   enum undo_state state;          /* for the writer */
   bool is_written;                /* likewise */
   bool is_rejected;               /* likewise: the document is still as it was counted */
-  bool is_busy;                   /* likewise: a client has written it since, so only its fields are reverted */
-  bool has_lost_values;           /* as in struct undo_document */
-  bool omits_defaults;            /* `wanted` lacks a default that --keep-defaults would add */
+  bool is_busy;         /* likewise: a client has written it since, so only its fields are reverted */
+  bool has_lost_values; /* as in struct undo_document */
+  bool omits_defaults;  /* `wanted` lacks a default that --keep-defaults would add */
 };
 
 /* An item in the list of the writes that references require before another. */

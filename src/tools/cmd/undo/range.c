@@ -46,7 +46,8 @@ static int compare_pointers(const void *a, const void *b) {
 static uint64_t hash_name(const struct undo_range *range, struct undo_name name) {
   _Static_assert(JSON_SEED_BYTES == crypto_shorthash_KEYBYTES, "the seed serves as the key");
   uint64_t of_collection, of_id;
-  crypto_shorthash((uint8_t *)&of_collection, (const uint8_t *)name.collection.at, name.collection.n, range->rules->seed);
+  crypto_shorthash((uint8_t *)&of_collection, (const uint8_t *)name.collection.at, name.collection.n,
+                   range->rules->seed);
   crypto_shorthash((uint8_t *)&of_id, (const uint8_t *)name.id.at, name.id.n, range->rules->seed);
   return 3 * of_collection + of_id;
 }

@@ -2,11 +2,11 @@
 #include "cmd/undo/declarations.h"
 #include "cmd/undo/interim.h"
 #include "cmd/undo/violations.h"
-#include "json/paths.h"
 #include "requests/schemas.h"
 #include "schema/extensions.h"
 #include "schema/field_summary.h"
 #include "terminal/terminal.h"
+#include "json/paths.h"
 
 /* Returns true if the cluster has refused this one change. Any other error would meet the next one too. */
 static bool is_refusal(const struct client *client, enum outcome outcome) {
@@ -116,8 +116,8 @@ static bool has_violations(const struct client *client) {
 
 typedef ARRAY_OF(char *) owned_texts;
 
-/* Adds the top-level fields that the last response blames. Returns false if all are known. The names point into
- * `texts`. */
+/* Adds the top-level fields that the last response blames. Returns false if all are known. The names point
+ * into `texts`. */
 static bool add_blamed_fields(const struct client *client, field_names *names, owned_texts *texts) {
   const size_t known_n = names->n;
   struct bytes path = {0}, token = {0};
@@ -243,7 +243,8 @@ static enum outcome admit_old_documents(struct undo_declarations *d, struct clie
   for (size_t i = 0; i < reversal->lost.n; i++) *ARRAY_PUSH(interim.unchecked) = reversal->lost.at[i];
 
   const bool has_lost_serial_ids = !interim.is_lenient && old->is_serial && (now == NULL || !now->is_serial);
-  const enum outcome outcome = has_lost_serial_ids ? resume_serial_ids(d, client, interim, has_filled) : declare_strictest(d, client, interim, INTERIM_KEEPING);
+  const enum outcome outcome = has_lost_serial_ids ? resume_serial_ids(d, client, interim, has_filled)
+                                                   : declare_strictest(d, client, interim, INTERIM_KEEPING);
   ARRAY_CLOSE(interim.unchecked);
   bytes_close(&names);
   return outcome;
@@ -301,8 +302,8 @@ static enum outcome prepare_schema(struct undo_declarations *d, struct client *c
                              ? changes_schema || reversal->lost.n > 0
                              : changes_schema && has_old_names(reversal);
   if (!is_needed) return OUTCOME_DONE;
-  return admit_old_documents(d, client, reversal,
-                             old_schema_rejects_write(plan, rules, reversal->collection), has_filled);
+  return admit_old_documents(d, client, reversal, old_schema_rejects_write(plan, rules, reversal->collection),
+                             has_filled);
 }
 
 enum outcome undo_declarations_begin(struct undo_declarations *d, struct client *client,
@@ -348,7 +349,8 @@ static enum outcome keep_violations(struct undo_declarations *d, struct client *
   return outcome == OUTCOME_DONE || is_refusal(client, outcome) ? OUTCOME_CONFLICT : outcome;
 }
 
-/* Names the documents that break the step's schema now. Clients may have added some since its first refusal. */
+/* Names the documents that break the step's schema now. Clients may have added some since its first refusal.
+ */
 static enum outcome report_violations(struct undo_declarations *d, struct client *client,
                                       const struct step *step, bool is_refused) {
   const struct declared *old = step->wanted;
@@ -365,7 +367,8 @@ static enum outcome report_violations(struct undo_declarations *d, struct client
     undo_append_violations(client, old, response_of(client, JSON_OBJECT), is_refused, reversal->last_revision,
                            is_refused ? &d->failures : &d->warnings);
   else if (is_refused)
-    bytes_printf(&d->failures, "  %s: documents broke a rule of the schema; repeat the undo\n", old->collection);
+    bytes_printf(&d->failures, "  %s: documents broke a rule of the schema; repeat the undo\n",
+                 old->collection);
   return OUTCOME_DONE;
 }
 

@@ -271,7 +271,8 @@ static void drop_colliding_defaults(const struct schema_version *version, struct
 }
 
 static bool lists_field(const struct schema_version *version, struct slice name) {
-  return version->kind >= SCHEMA_STRICT && schema_compile(version->schema, &(size_t){SIZE_MAX}) == SCHEMA_VALID &&
+  return version->kind >= SCHEMA_STRICT &&
+         schema_compile(version->schema, &(size_t){SIZE_MAX}) == SCHEMA_VALID &&
          field_type_lists_field(version->schema, schema_document_type(version->schema), name);
 }
 
@@ -283,7 +284,8 @@ static bool has_value(struct slice object, struct slice name) {
   return value.n > 0 && json_type(value) != JSON_NULL;
 }
 
-static bool knows_removed_field(const struct undo_tables *tables, struct slice collection, struct slice name) {
+static bool knows_removed_field(const struct undo_tables *tables, struct slice collection,
+                                struct slice name) {
   for (size_t i = 0; i < tables->removed_fields.n; i++) {
     const struct undo_removed_field *field = &tables->removed_fields.at[i];
     if (slice_equal(field->collection, collection) && slice_equal(field->name, name)) return true;
@@ -295,7 +297,8 @@ static bool knows_removed_field(const struct undo_tables *tables, struct slice c
  * goes back to before the removal expects them. */
 static void note_removed_fields(struct undo_tables *tables, const struct schema_version *table,
                                 struct slice document) {
-  if (table->kind != SCHEMA_TABLE || schema_compile(table->schema, &(size_t){SIZE_MAX}) != SCHEMA_VALID) return;
+  if (table->kind != SCHEMA_TABLE || schema_compile(table->schema, &(size_t){SIZE_MAX}) != SCHEMA_VALID)
+    return;
   const struct slice collection = slice_of_bytes(&table->collection);
   for (size_t i = 0; i < schema_old_names_count(table->schema); i++) {
     const struct old_name old = schema_old_name_at(table->schema, i);
@@ -361,7 +364,8 @@ struct store_record *undo_tables_complete(struct undo_tables *tables, struct sto
   if (newest == NULL) return store_record_ref(record);
   find_updated_fields(tables, newest);
   const bool is_up_to_date = undo_tables_are_older(tables, record);
-  if ((is_up_to_date && newest->updated_n == 0) || !is_json_object(tables, body)) return store_record_ref(record);
+  if ((is_up_to_date && newest->updated_n == 0) || !is_json_object(tables, body))
+    return store_record_ref(record);
 
   /* Fillings and timestamps are no user's changes, so two versions must not differ in them. */
   struct bytes text = {0};

@@ -33,7 +33,8 @@ void undo_tables_add_schema(struct undo_tables *, const struct store_record *sch
  * record itself if nothing changes. Either argument may be NULL. */
 struct store_record *undo_tables_complete(struct undo_tables *, struct store_record *);
 
-/* Returns true if the record was written under today's schema, so that completing it changes only `updated`. */
+/* Returns true if the record was written under today's schema, so that completing it changes only `updated`.
+ */
 bool undo_tables_are_older(const struct undo_tables *, const struct store_record *);
 
 /* Returns NULL unless the undo takes the collection's schemas back. The tables may be NULL. */
@@ -61,8 +62,8 @@ bool undo_tables_adapt(struct undo_tables *, struct store_record *stored, struct
  * passed json_check(), and the tables may be NULL. The caller closes the result. */
 struct bytes undo_tables_add_new_names(const struct undo_tables *, const struct store_record *);
 
-/* A field that a table has removed, and that today's schema has again. A version that was completed so far had
- * a value in it, and has lost that. */
+/* A field that a table has removed, and that today's schema has again. A version that was completed so far
+ * had a value in it, and has lost that. */
 struct undo_removed_field {
   struct slice collection, name; /* they live as long as the tables */
   uint64_t since, until;         /* the revision before the removal, and the one of the field's return */

@@ -554,7 +554,8 @@ static enum outcome make_plan(struct undo *undo) {
   undo->target.keeps_timestamps = undo->touches_timestamps && undo->rules.keep_timestamps;
   /* --to alone keeps no later write, so it cannot merge one. A copy may lack days of them. */
   undo->target.patches_busy_documents = (names_mistake(undo->options) || undo->options->declarations) &&
-                                        !is_from_copy(undo) && undo->protocol_version >= PROTOCOL_SET_OPERATIONS;
+                                        !is_from_copy(undo) &&
+                                        undo->protocol_version >= PROTOCOL_SET_OPERATIONS;
   undo->target.seed = undo->rules.seed;
   return OUTCOME_DONE;
 }

@@ -20,8 +20,8 @@ static bool lists_text_id(struct slice check) {
   return has_text_id;
 }
 
-static void append_command_on_text_ids(const struct client *client, const char *command, const char *collection,
-                                       struct bytes *out) {
+static void append_command_on_text_ids(const struct client *client, const char *command,
+                                       const char *collection, struct bytes *out) {
   bytes_printf(out, "coracle %s", command);
   append_connection_options(client, NULL, out);
   bytes_printf(out, " --where %s%s %s", TEXT_ID_FILTER, collection[0] == '-' ? " --" : "", collection);
@@ -35,10 +35,11 @@ static void append_way_to_serial_ids(const struct client *client, const char *co
   bytes_printf(&file, "text-ids-%s-%" PRIu64 ".ndjson", collection, revision);
   bytes_printf(&export, "export --file %s", bytes_text(&file));
 
-  bytes_printf(out,
-               "  %s: documents with text ids can be read and deleted, but not changed. To add them again with "
-               "serial ids, if nothing refers to them:\n    ",
-               collection);
+  bytes_printf(
+      out,
+      "  %s: documents with text ids can be read and deleted, but not changed. To add them again with "
+      "serial ids, if nothing refers to them:\n    ",
+      collection);
   append_command_on_text_ids(client, bytes_text(&export), collection, out);
   bytes_append_string(out, " && ");
   append_command_on_text_ids(client, "delete", collection, out);
@@ -56,8 +57,9 @@ void undo_append_violations(const struct client *client, const struct declared *
   assert(violations_n > 0);
   bytes_printf(out, "  %s: %s document%s a rule of the schema%s\n", schema->collection, GROUPED(violations_n),
                violations_n == 1 ? " breaks" : "s break",
-               is_refused ? ". Correct or delete those with a wrong type or an unknown field, and repeat the undo"
-                          : ", and must fit at the next write");
+               is_refused
+                   ? ". Correct or delete those with a wrong type or an unknown field, and repeat the undo"
+                   : ", and must fit at the next write");
 
   struct bytes text = {0};
   struct slice document;
@@ -73,5 +75,6 @@ void undo_append_violations(const struct client *client, const struct declared *
   bytes_close(&text);
   if (violations_n > listed_n) bytes_printf(out, "    and %s more\n", GROUPED(violations_n - listed_n));
 
-  if (schema->is_serial && lists_text_id(check)) append_way_to_serial_ids(client, schema->collection, revision, out);
+  if (schema->is_serial && lists_text_id(check))
+    append_way_to_serial_ids(client, schema->collection, revision, out);
 }

@@ -9,10 +9,10 @@
 #include "client/reply.h"
 #include "cmd/undo/fields.h"
 #include "http/response.h"
-#include "json/patch.h"
 #include "terminal/clock.h"
 #include "terminal/signals.h"
 #include "terminal/terminal.h"
+#include "json/patch.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -709,7 +709,8 @@ static void check_large_groups(struct worker *worker) {
     const bool has_changed = revision != (write->now != NULL ? write->now->revision : 0);
     if (outcome != OUTCOME_DONE && outcome != OUTCOME_MISSING)
       stop_with_error(worker, outcome);
-    else if (has_changed && revision != 0 && patch_fits(writer, write, slice_of_bytes(&worker->client.reply.body)))
+    else if (has_changed && revision != 0 &&
+             patch_fits(writer, write, slice_of_bytes(&worker->client.reply.body)))
       write->is_busy = true;
     else if (has_changed)
       give_up(writer, write, UNDO_CHANGED, CHANGED_REASON);
@@ -787,8 +788,8 @@ enum outcome undo_write_plan(struct client *client, const struct undo_target *ta
   signals_catch_interrupt_once(on_interrupt);
   /* Each worker has its own connection. The first runs in this thread. */
   for (size_t i = 0; i < WORKERS_N; i++) {
-    workers[i] =
-        (struct worker){.writer = &writer, .is_main = i == 0, .client = *client, .batch_max = COMMAND_SMALL_TRANSACTION_MAX};
+    workers[i] = (struct worker){
+        .writer = &writer, .is_main = i == 0, .client = *client, .batch_max = COMMAND_SMALL_TRANSACTION_MAX};
     workers[i].client.http = http_client_new(client->options->ca);
     workers[i].client.reply = (struct http_client_reply){0};
   }

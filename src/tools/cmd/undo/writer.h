@@ -4,9 +4,10 @@
  * document that the cluster rejects is left as it is, with the rest of its group, and the others continue. An
  * error that concerns all documents, such as a disk that stays full, ends the undo.
  *
- * A *busy* document is one that a client has written since the count. Its revision may never hold still, so it
- * gets a patch instead, on condition that each reverted field is as it was counted. A delete or a restoration
- * concerns the whole document, and a document that expires may be a lock. Those are left as they are. */
+ * A *busy* document is one that a client has written since the count. Its revision may never hold still, so
+ * it gets a patch instead, on condition that each reverted field is as it was counted. A delete or a
+ * restoration concerns the whole document, and a document that expires may be a lock. Those are left as they
+ * are. */
 #ifndef CORACLE_CMD_UNDO_WRITER_H
 #define CORACLE_CMD_UNDO_WRITER_H
 
@@ -50,7 +51,7 @@ struct undo_report {
   } * failures;   /* the first documents that were left; owned */
   size_t failures_n, failures_capacity;
   ARRAY_OF(struct slice) rejecting_schemas; /* the collections whose schemas have rejected a document */
-  ARRAY_OF(struct store_record *) busy;     /* owned; they name the patched documents to list as written again */
+  ARRAY_OF(struct store_record *) busy; /* owned; they name the patched documents to list as written again */
 };
 /* Prepares the report for another plan. It keeps only the results of the documents that were written. */
 void undo_report_continue(struct undo_report *);
