@@ -494,9 +494,12 @@ void model_compare(struct world *w, int node, struct model *m, const struct stor
   for (; m->compared_keys_n < m->keys.n; m->compared_keys_n++)
     compare_key(w, node, m, queue_at(&m->keys, m->compared_keys_n), store);
   model_unique_compare(w, node, m, store);
-  if (store_documents(store) != m->documents_n)
+
+  /* The model has no lists of renames. The state hash compares them between the nodes. */
+  const uint64_t documents_n = store_documents(store) - store_count(store, slice_of(RENAMES_COLLECTION));
+  if (documents_n != m->documents_n)
     world_fail(w, "%c has %" PRIu64 " documents at %" PRIu64 ", and there must be %" PRIu64, 'a' + node,
-               store_documents(store), m->applied, m->documents_n);
+               documents_n, m->applied, m->documents_n);
   if (store_idempotency_key_count(store) != m->keys.n)
     world_fail(w, "%c remembers %" PRIu64 " idempotency keys at %" PRIu64 ", and there must be %zu",
                'a' + node, store_idempotency_key_count(store), m->applied, m->keys.n);

@@ -162,10 +162,12 @@ TEST_WITH(a_deleted_lock_file_admits_nobody, make_scratch, remove_scratch) {
 /* A program that the holder starts and that outlives it must not keep the directory. */
 TEST_WITH(the_lock_is_not_inherited, make_scratch, remove_scratch) {
   pid_t child;
-  char *const arguments[] = {"sleep", "30", NULL};
+  char *const arguments[] = {"sh", "-c", "kill -STOP $$", NULL};
   struct data_dir lock;
   assert_int_equal(data_dir_open(under_scratch("data"), &lock, why, sizeof why), 0);
-  assert_int_equal(posix_spawnp(&child, "sleep", NULL, NULL, arguments, NULL), 0);
+  assert_int_equal(posix_spawnp(&child, "sh", NULL, NULL, arguments, NULL), 0);
+  /* The spawn returns before the kernel has closed the child's files, so wait until the program has run. */
+  assert_int_equal(waitpid(child, NULL, WUNTRACED), child);
   data_dir_close(&lock);
   struct data_dir again;
   const int error = data_dir_open(under_scratch("data"), &again, why, sizeof why);

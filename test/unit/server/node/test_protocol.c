@@ -74,8 +74,8 @@ TEST(an_older_first_voter_keeps_the_way_back_until_the_upgrade_is_finished) {
     WORLD_UNTIL(w, world_is_formed(w), 5000);
     assert_answer(w, 0, "PUT", LOCK, "{}", 201, NULL);
     assert_int_equal(logged_protocol(w, 0), w->options.older_protocol == 12 ? 12 : PROTOCOL_OF_NEW_CLUSTERS);
-    for (int i = 0; i < 2; i++) assert_answer(w, 0, "POST", UPGRADE, NULL, 200, "{\"protocol_version\":15}");
-    WORLD_UNTIL(w, world_has_logged(w, 2, "protocol version was raised to 15"), 1000);
+    for (int i = 0; i < 2; i++) assert_answer(w, 0, "POST", UPGRADE, NULL, 200, "{\"protocol_version\":16}");
+    WORLD_UNTIL(w, world_has_logged(w, 2, "protocol version was raised to 16"), 1000);
     world_free(w);
   }
 }
@@ -86,7 +86,7 @@ TEST(a_cluster_of_one_may_join_another) {
   world_start_all(w);
   world_run(w, 5000);
   assert_int_equal(world_leader(w), 0);
-  assert_answer(w, 0, "GET", "/v1/cluster", NULL, 200, "\"protocol_version\":15,\"members\"");
+  assert_answer(w, 0, "GET", "/v1/cluster", NULL, 200, "\"protocol_version\":16,\"members\"");
   assert_false(replica_is_established(node_replica(world_node(w, 0))));
   world_free(w);
 }

@@ -374,7 +374,7 @@ TEST(the_leader_asks_with_the_followers_token) {
                       "GET /v1/replication HTTP/1.1\r\nHost: 127.0.0.1:16001\r\nConnection: Upgrade\r\n"
                       "Upgrade: coracle-replication/1\r\nAuthorization: Bearer "
                       "b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1\r\n"
-                      "Coracle-Level: 15\r\n\r\n");
+                      "Coracle-Level: 16\r\n\r\n");
   wire->received.n = 0;
   world_run(b.world, 50);
   assert_int_equal(wire->received.n, 0); /* no frame before 101 */
