@@ -166,21 +166,29 @@ def test_a_stop_repairs_a_file_that_was_deleted_a_moment_ago(make_cluster: Maker
 
 
 @needs_mounts
-@pytest.mark.parametrize("offset, status, line", [(600, 1, "will not start again"), (10**6, 0, "can start again")])
-def test_a_stop_that_abandons_a_repair_tells_of_the_next_start(
-    make_cluster: Maker, offset: int, status: int, line: str
-) -> None:
-    """Method: the bit is in the first frame, or in the segment's unused part, which a start forgives."""
+def test_a_stop_that_abandons_a_repair_tells_that_the_next_start_fails(make_cluster: Maker) -> None:
     mounts.enter_namespace()
     node = start_with_a_document(make_cluster, "--scrub-interval", "1s")
     with without_snapshots(node):
-        flip(segments(node)[-1], offset)
+        flip(segments(node)[-1], 600)  # in the first frame
         node.wait_logged(REMEDY)
-        assert node.stop() == status and node.logged(line)
-    if status == 0:
-        assert ids_after_restart(node) == {"kept"}
-    else:
-        assert node.start_to_fail() == 1
+        assert node.stop() == 1 and node.logged("will not start again")
+    assert node.start_to_fail() == 1
+
+
+@needs_mounts
+def test_a_stop_that_abandons_a_repair_tells_that_the_next_start_succeeds(make_cluster: Maker) -> None:
+    """Method: the last frame is zeroed, so a start takes the log for a shorter one."""
+    mounts.enter_namespace()
+    node = start_with_a_document(make_cluster, "--scrub-interval", "1s")
+    shorter_log = segments(node)[-1].read_bytes()
+    assert node.put("last", "{}").status == 201
+    with without_snapshots(node):
+        with segments(node)[-1].open("r+b") as segment:
+            segment.write(shorter_log)
+        node.wait_logged(REMEDY)
+        assert node.stop() == 0 and node.logged("can start again")
+    assert ids_after_restart(node) == {"kept"}
 
 
 @pytest.mark.deadlines
