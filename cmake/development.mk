@@ -22,7 +22,7 @@ FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
   test-clients lint asan tsan jitter coverage coverage-sim mutants model fuzz torture bench pictures format test-paused \
   list-exempt test-surroundings test-pydantic test-random-models test-old-toolchain test-containers screenshots dist \
   test-dist test-archives link-checker build-asan release-check soak soak-status setup-fuzz test-static test-benchmarks \
-  lint-workflow $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
+  lint-workflow test-guest $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
 
 help-all: help
 	@echo
@@ -40,6 +40,7 @@ help-all: help
 	@echo "make test-random-models  tries MODELS=2000 generated models with Debian's pydantic and with 2.13"
 	@echo 'make test-old-toolchain  runs `make demo` and `make test` with the versions of Ubuntu 22.04; needs micromamba'
 	@echo "make test-containers     builds the image, and types the manual's Compose steps into Podman; needs root and micromamba"
+	@echo 'make test-guest          boots the Debian package in QEMU, and cuts its power CUTS=5 times; needs root'
 	@echo 'make test-dist           runs the tests of `make dist` again; test-static runs only those of cluster/, with ARGS for ctest'
 	@echo 'make test-benchmarks     runs each benchmark at a tiny size; ARGS choose benchmarks'
 	@echo "make lint-workflow       checks GitHub's workflow with actionlint; needs micromamba"
@@ -98,6 +99,9 @@ test-containers: $(COMPOSE)/bin/docker-compose
 	@sh cmake/setup.sh podman
 	test '$(IMAGE)' = keep || test/containers/podman.sh $(BUILD)/containers build
 	PATH="$(COMPOSE)/bin:$$PATH" test/containers/podman.sh $(BUILD)/containers test $(ARGS)
+
+test-guest: build
+	CORACLE_TORTURE_SEED=$(SEED) CORACLE_GUEST_CUTS=$(or $(CUTS),5) test/guest/guest.sh $(BUILD)/release $(ARGS)
 
 # Static programs with musl. Their libraries take minutes, so they are kept, and `make clean` leaves them.
 ARCHITECTURES = amd64 arm64
@@ -197,7 +201,7 @@ setup-ci: setup-all
 # The tiers after continuous integration; test/README.md says what each has.
 # All packages come first, since steps run side by side and only one apt-get can run at a time.
 release-check: everything $(NODE_MODULES) | setup-ci
-	@for list in dist images servers; do sh cmake/setup.sh $$list || exit; done
+	@for list in dist images servers guest; do sh cmake/setup.sh $$list || exit; done
 	JOBS=$(JOBS) $(TEST_PYTHON) -B test/tiers/release_check.py $(BUILD) $(ARGS)
 
 HOURS = 2

@@ -9,6 +9,7 @@
 #     setup.sh dist       that, and what `make dist` needs for the other processor
 #     setup.sh images     what the checks of `make dist` read container images with
 #     setup.sh debian     what makes minimal systems, to try that package on
+#     setup.sh guest      that, and the emulator of `make test-guest`
 #     setup.sh lint       the linters
 #     setup.sh fuzz       for `make fuzz`
 #     setup.sh clients    for `make test-clients`; content with any Node.js that is new enough
@@ -113,6 +114,12 @@ git
 iproute2
 lintian
 '
+# The guest's kernel is installed in the guest's own system: here its package would change how this machine boots.
+guest=$debian'
+qemu-system-x86
+e2fsprogs
+python3-pytest
+'
 lint='
 git
 clang-format
@@ -179,6 +186,7 @@ static) needs=$static ;;
 dist) needs=$dist ;;
 images) needs=$images ;;
 debian) needs=$debian ;;
+guest) needs=$guest ;;
 lint) needs=$lint ;;
 fuzz) needs=$fuzz ;;
 clients)
@@ -192,7 +200,7 @@ podman) needs=$debian$podman ;;
 old) needs=$old ;;
 toolchain) needs=$program${tests}gcc-11 ;;
 *)
-  echo "usage: setup.sh program | tests | all | package | static | dist | images | debian | lint | fuzz | clients | servers | podman | old | toolchain" >&2
+  echo "usage: setup.sh program | tests | all | package | static | dist | images | debian | guest | lint | fuzz | clients | servers | podman | old | toolchain" >&2
   exit 2
   ;;
 esac

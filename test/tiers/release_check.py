@@ -69,6 +69,7 @@ def steps_of(build: Path) -> list[Command | Suite]:
         *(torture(build, *run) for run in runs),
         Command("surroundings", make(build, "test-surroundings", f"SEED={TORTURE_SEED}"),
                 ["test/cluster/clients/surroundings.py", "test/clients/surroundings/package.json"]),
+        Command("guest", make(build, "test-guest", f"SEED={TORTURE_SEED}"), files("guest/*.sh", "guest/*.py")),
         Command("mutants", make(build, "mutants", f"ARGS={' '.join(MUTANTS.split())}"), ["test/mutants/run.py"]),
         Command("workflow", make(build, "lint-workflow"), [".github/workflows/readme.yml"]),
         Command("pydantic", make(build, "test-pydantic"),

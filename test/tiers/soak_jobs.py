@@ -95,6 +95,7 @@ def jobs_of(build: Path) -> list[Job]:
         *mutant_jobs(build),
         *client_jobs(build),
         Job("newcomer", ["test/debian/newcomer.sh", str(build / "release"), "trixie", "all"]),
+        Job("guest", make(build, "test-guest", "CUTS=20")),  # the Makefile takes its seed from the clock
         Job("asan", make(build, "test-asan")),
         Job("lint", make(build, "lint")),
         Job("old-toolchain", make(build, "test-old-toolchain")),
