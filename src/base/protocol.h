@@ -86,6 +86,8 @@ enum {
   PROTOCOL_SERIAL_EXPORTS = 16, /* an NDJSON read of a serial table has the order of numbers */
   PROTOCOL_OLD_NAMES = 16,      /* snapshots hold when tables have renamed or removed their fields */
 
+  PROTOCOL_WHOLE_CHANGES = 16, /* declarations have origins too, so the log names all entries of a change */
+
   PROTOCOL_VERSION = 16, /* the protocol version of this build */
   /* A new cluster starts at this version if one of its first voters is older than PROTOCOL_ORIGINS. */
   PROTOCOL_OF_NEW_CLUSTERS = 10,

@@ -492,6 +492,10 @@ ALLOWED = [
         "status", r"^result = .*dataclasses\.(asdict|astuple|replace)",
         lambda each: (each.was, each.now) == ("_UnreadField", "ok"),
     ),
+    Allowed(
+        "0.6.0 0.7.0 0.8.0 0.9.0", "A delete, a declaration or a bulk change names the number for its undo.",
+        "returned/headers/(access-control-expose-headers/)?coracle-change$", applies=is_addition,
+    ),
 ]
 
 

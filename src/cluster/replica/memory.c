@@ -290,8 +290,8 @@ static uint64_t unique_growth_at(const struct replica *r, uint64_t index, enum u
 }
 
 void pending_growth_note_proposal(struct replica *r, const struct coracle_raft_entry *entry) {
-  const size_t at = entry->data[0] == COMMAND_MORE_INDEXES; /* a declaration has no other prefix */
-  if (entry->data[at] == COMMAND_DECLARE_UNIQUE) r->pending_growth.declared_index = entry->index;
+  if (command_declaration_type(entry->data, entry->bytes) == COMMAND_DECLARE_UNIQUE)
+    r->pending_growth.declared_index = entry->index;
 }
 
 /* Drops the entries that are applied, and adds a bound for each new one. */

@@ -6,10 +6,11 @@
 #include "store/references.h"
 #include "replica/internal.h"
 
-/* This runs for every entry, so it reads only the type. These commands never have a prefix. */
+/* This runs for every entry, so it reads only the type. */
 static bool changes_references(const struct coracle_raft_entry *entry) {
-  return entry->type == CORACLE_RAFT_COMMAND && entry->bytes > 0 &&
-         (entry->data[0] == COMMAND_DECLARE_REFERENCES || entry->data[0] == COMMAND_REMOVE_REFERENCES);
+  if (entry->type != CORACLE_RAFT_COMMAND) return false;
+  const unsigned type = command_declaration_type(entry->data, entry->bytes);
+  return type == COMMAND_DECLARE_REFERENCES || type == COMMAND_REMOVE_REFERENCES;
 }
 
 void newest_references_drop(struct replica *r) {

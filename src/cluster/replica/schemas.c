@@ -6,9 +6,10 @@
  * counts. */
 #include "replica/internal.h"
 
-/* This runs for every entry, so it reads only the type. These commands never have a prefix. */
+/* This runs for every entry, so it reads only the type. */
 void schemas_note_entry(struct queue *changes, struct coracle_raft_entry *entry) {
-  if (entry->type != CORACLE_RAFT_COMMAND || entry->bytes == 0 || !command_changes_schema(entry->data[0]))
+  if (entry->type != CORACLE_RAFT_COMMAND ||
+      !command_changes_schema(command_declaration_type(entry->data, entry->bytes)))
     return;
   coracle_raft_entry_ref(entry);
   *(struct coracle_raft_entry **)queue_push(changes) = entry;

@@ -18,8 +18,9 @@ enum {
   MARK_COMMAND_BYTES = 1 + 8 + 8,
   ORIGIN_FIXED_BYTES = 1 + 1 + 1,
   CHANGE_BYTES = 8 + 8,
-  HAS_CHANGE = 0x80, /* a bit beside the kind of an origin */
 };
+/* The byte with the kind of an origin. */
+enum { KIND_MASK = 0x1f, KEEPS_TIMESTAMPS = 0x20, NAMES_DECLARATIONS = 0x40, HAS_CHANGE = 0x80 };
 _Static_assert(sizeof(struct command_once) == ONCE_BYTES - 1, "it is copied as a whole");
 
 /* ---- The table of types ---- */
@@ -61,9 +62,34 @@ const char *origin_kind_name(enum origin_kind kind) {
   return kind < sizeof names / sizeof *names ? names[kind] : NULL;
 }
 
-bool command_takes_origin(const struct command *c) {
+bool origin_names_whole_change(const struct command_origin *origin) {
+  if (origin->names_declarations) return true;
+  /* A drop has a change id only as a part of a larger removal. */
+  if (origin->kind == ORIGIN_DROP) return origin->change == 0;
+  return origin->kind != ORIGIN_IMPORT && origin->kind != ORIGIN_RESTORE && origin->kind != ORIGIN_FILL &&
+         origin->kind != ORIGIN_UNDO && origin->kind != ORIGIN_UNDO_TRANSACTION;
+}
+
+bool command_is_declaration(unsigned type) {
+  assert(type <= UINT8_MAX);
+  const enum layout layout = types[type].layout;
+  return layout == LAYOUT_INDEX || layout == LAYOUT_SETTING || type == COMMAND_DECLARE_UNIQUE;
+}
+
+bool command_writes_documents(const struct command *c) {
   const enum layout layout = types[c->type].layout;
   return layout == LAYOUT_DOCUMENT || layout == LAYOUT_OPERATIONS || layout == LAYOUT_COLLECTION;
+}
+
+bool command_takes_origin(const struct command *c) {
+  return command_writes_documents(c) || command_is_declaration(c->type) || c->type == COMMAND_RAISE_COUNTER;
+}
+
+static bool origin_needs_whole_changes(const struct command *c) {
+  const struct command_origin *origin = &c->origin;
+  if (origin->kind == ORIGIN_NONE) return false;
+  return !command_writes_documents(c) || origin->kind == ORIGIN_DECLARATION || origin->names_declarations ||
+         origin->keeps_timestamps;
 }
 
 static uint64_t at_least(uint64_t version, uint64_t minimum) {
@@ -90,6 +116,7 @@ uint64_t command_protocol(const struct command *c) {
   if (c->type == COMMAND_DECLARE_SCHEMA && stored_schema_parse(c->body).is_extended)
     version = at_least(version, PROTOCOL_EXTENDED_TABLES);
   if (c->origin.kind == ORIGIN_FILL) version = at_least(version, PROTOCOL_TABLES);
+  if (origin_needs_whole_changes(c)) version = at_least(version, PROTOCOL_WHOLE_CHANGES);
   if (c->has_high_limits) version = at_least(version, PROTOCOL_MORE_INDEXES);
   for (size_t i = 0; i < c->operations_n; i++)
     version = at_least(version, command_protocol(&c->operations[i]));
@@ -180,7 +207,7 @@ size_t command_size(const struct command *c) {
   case LAYOUT_UNIQUE:
     return size + 1 + 1 + 2 + 1 + c->collection.n + c->id.n;
   case LAYOUT_SETTING:
-    return 1 + 1 + c->collection.n + c->body.n;
+    return size + 1 + 1 + c->collection.n + c->body.n;
   case LAYOUT_COUNTER:
     return size + 1 + 8 + c->collection.n;
   case LAYOUT_PROTOCOL:
@@ -217,7 +244,11 @@ static uint8_t *write_origin(uint8_t *out, const struct command *c) {
   const struct command_origin *origin = &c->origin;
   assert(origin_is_valid(c));
   out = write_uint(out, COMMAND_ORIGIN, 1);
-  out = write_uint(out, origin->kind | (origin->change != 0 ? HAS_CHANGE : 0), 1);
+  unsigned kind = origin->kind;
+  if (origin->change != 0) kind |= HAS_CHANGE;
+  if (origin->names_declarations) kind |= NAMES_DECLARATIONS;
+  if (origin->keeps_timestamps) kind |= KEEPS_TIMESTAMPS;
+  out = write_uint(out, kind, 1);
   out = write_slice(write_uint(out, origin->token.n, 1), origin->token);
   if (origin->change == 0) return out;
   return write_uint(write_uint(out, origin->change, 8), origin->since, 8);
@@ -355,12 +386,22 @@ static bool read_operations(struct reader *r, struct command *c, bool *lasts) {
 }
 
 enum origin_kind command_origin_kind(const uint8_t *data, size_t bytes) {
-  return bytes > 1 && data[0] == COMMAND_ORIGIN ? data[1] & (HAS_CHANGE - 1) : ORIGIN_NONE;
+  return bytes > 1 && data[0] == COMMAND_ORIGIN ? data[1] & KIND_MASK : ORIGIN_NONE;
+}
+
+unsigned command_declaration_type(const uint8_t *data, size_t bytes) {
+  size_t at = 0;
+  if (bytes >= ORIGIN_FIXED_BYTES && data[0] == COMMAND_ORIGIN)
+    at = ORIGIN_FIXED_BYTES + (size_t)data[2] + (data[1] & HAS_CHANGE ? (size_t)CHANGE_BYTES : 0);
+  if (at < bytes && data[at] == COMMAND_MORE_INDEXES) at++;
+  return at < bytes && command_is_declaration(data[at]) ? data[at] : 0;
 }
 
 static void read_origin(struct reader *r, struct command_origin *origin) {
   const uint8_t kind = get_u8(r);
-  origin->kind = kind & (HAS_CHANGE - 1);
+  origin->kind = kind & KIND_MASK;
+  origin->names_declarations = (kind & NAMES_DECLARATIONS) != 0;
+  origin->keeps_timestamps = (kind & KEEPS_TIMESTAMPS) != 0;
   origin->token = get_string8(r);
   if (!(kind & HAS_CHANGE)) return;
   origin->change = get_u64(r);
@@ -376,15 +417,15 @@ int command_decode(const void *data, size_t bytes, struct command *command, stru
   bool is_valid = false;
 
   read_type(&r, &c);
-  if (c.type == COMMAND_MORE_INDEXES) {
-    c.has_high_limits = true;
-    read_type(&r, &c);
-    if (!takes_high_limits(&c)) return CORACLE_EMALFORMED;
-  }
   const bool has_origin = c.type == COMMAND_ORIGIN;
   if (has_origin) {
     read_origin(&r, &c.origin);
     read_type(&r, &c);
+  }
+  if (c.type == COMMAND_MORE_INDEXES) {
+    c.has_high_limits = true;
+    read_type(&r, &c);
+    if (!takes_high_limits(&c)) return CORACLE_EMALFORMED;
   }
   const bool is_once = c.type == COMMAND_ONCE || c.type == COMMAND_SCOPED_ONCE;
   if (is_once) {

@@ -47,7 +47,8 @@
  *   2       2      the work of this step, in documents and values
  *   4       rest   the collection and the field, as in LAYOUT_INDEX
  *
- * LAYOUT_SETTING, for the schema, the search or the references of a collection; it never has a prefix:
+ * LAYOUT_SETTING, for the schema, the search or the references of a collection; its only prefix is the
+ * origin:
  *
  *   0       1      enum command_type
  *   1       1      n = length of the collection's name, 1 to 128
@@ -104,10 +105,12 @@
  * COMMAND_MORE_INDEXES is one byte before a DECLARE_INDEX or DECLARE_UNIQUE, and gives it the higher limits
  * on indexes (store.h).
  *
- * COMMAND_ORIGIN names the request behind a write of documents or a drop. It comes before all other prefixes:
+ * COMMAND_ORIGIN names the request behind a write of documents or a drop. From PROTOCOL_WHOLE_CHANGES on, it
+ * also names that behind a declaration or a counter. It comes before all other prefixes:
  *
  *   0       1      enum command_type
- *   1       1      enum origin_kind, plus 128 if the entry has a change id
+ *   1       1      enum origin_kind, plus 128 if the entry has a change id; from PROTOCOL_WHOLE_CHANGES on,
+ *                  plus 64 for `names_declarations`, and 32 for `keeps_timestamps`
  *   2       1      n = length of the token's name, 0 to ORIGIN_TOKEN_BYTES_MAX
  *   3       n      the token's name
  *   3+n     16     only with a change id: that id, which is not 0, and the revision `since`, 8 bytes each
@@ -176,6 +179,9 @@ static inline bool command_changes_schema(unsigned type) {
   return type == COMMAND_DECLARE_SCHEMA || type == COMMAND_REMOVE_SCHEMA;
 }
 
+/* Returns true if the type declares or removes an index, a schema, a search or references. */
+bool command_is_declaration(unsigned type);
+
 enum command_condition {
   COMMAND_ALWAYS = 0,
   COMMAND_IF_ABSENT = 1,   /* If-None-Match: *; fails as PRECONDITION_FAILED */
@@ -220,7 +226,8 @@ struct command_once {
   X(BATCH, 10, "batch") /* a transaction whose client says that its writes are independent */                \
   X(UNDO, 11, "undo")   /* likewise, from `coracle undo` */                                                  \
   X(UNDO_TRANSACTION, 12, "undo-transaction")                                                                \
-  X(FILL, 13, "fill") /* the declaration of a table completes old documents */
+  X(FILL, 13, "fill") /* the declaration of a table completes old documents */                               \
+  X(DECLARATION, 14, "declaration")
 
 enum origin_kind {
   ORIGIN_NONE = 0,
@@ -240,6 +247,8 @@ struct command_origin {
   struct slice token;    /* the token's name, not owned; empty for expiry, and for the cluster's secret */
   uint64_t change;       /* entries with the same token and change id are one change; 0: the entry is alone */
   uint64_t since;        /* with a change id: the leader's revision when it first saw that id */
+  bool names_declarations; /* with a change id: the declarations of that change have origins too */
+  bool keeps_timestamps;   /* the request has had timestamps=keep; false in an older cluster's log */
 };
 
 /* Returns a name such as "import", or NULL for ORIGIN_NONE and for a number that is no kind. */
@@ -247,10 +256,16 @@ const char *origin_kind_name(enum origin_kind);
 
 /* Returns the kind of an encoded command's origin, without decoding or checking the rest. */
 enum origin_kind command_origin_kind(const uint8_t *data, size_t bytes);
+/* Likewise returns the type of an encoded declaration, or 0 for any other command. */
+unsigned command_declaration_type(const uint8_t *data, size_t bytes);
 
 static inline bool origin_is_same_change(const struct command_origin *a, const struct command_origin *b) {
   return a->change != 0 && a->change == b->change && slice_equal(a->token, b->token);
 }
+
+/* Returns true if the origins in the log name all that the entry's command has done. Otherwise the command
+ * may have made declarations that have none, and `coracle undo` needs more than a revision. */
+bool origin_names_whole_change(const struct command_origin *);
 
 struct command {
   enum command_type type;           /* never a prefix, except for a CLOCK by itself */
@@ -291,7 +306,10 @@ static inline bool command_is_large_transaction(const struct command *c) {
   return c->type == COMMAND_TRANSACTION && c->operations_n > COMMAND_SMALL_TRANSACTION_MAX;
 }
 
-/* Returns true for a write of documents or a drop. Other commands are recognised by their first byte. */
+/* Returns true for a write of documents or a drop. */
+bool command_writes_documents(const struct command *);
+/* Returns true for those, and for a declaration or a counter. Other commands are recognised by their first
+ * byte. */
 bool command_takes_origin(const struct command *);
 
 /* Returns the name of the command's type, such as "put". */

@@ -80,7 +80,7 @@ bool api_has_tls(const struct api *);
 
 enum {
   API_CSV_BYTES_MAX = 16 * 1024 * 1024, /* size limit of a CSV body; the console has a copy */
-  API_STREAM_BYTES = 64 * 1024,           /* a streamed response pauses when this many bytes are unsent */
+  API_STREAM_BYTES = 64 * 1024,         /* a streamed response pauses when this many bytes are unsent */
 };
 
 enum api_action {
@@ -118,9 +118,9 @@ struct api_call {
   bool head_only;
   bool http_1_0;
   uint64_t fields_since; /* of Prefer: fields-since=REVISION, or 0 */
-  bool minimal;     /* the client sent Prefer: return=minimal */
-  bool is_shared;   /* the request came over a follower's shared connection, which must stay open */
-  bool lacks_token; /* the request was allowed without a token, although tokens exist */
+  bool minimal;          /* the client sent Prefer: return=minimal */
+  bool is_shared;        /* the request came over a follower's shared connection, which must stay open */
+  bool lacks_token;      /* the request was allowed without a token, although tokens exist */
 
   struct bytes warnings; /* the value of Coracle-Warning, from response_add_warning(); owned */
 
@@ -135,14 +135,19 @@ struct api_call {
   const char *notice;  /* an audit line for the node's log, or NULL; valid until the next request */
   const char *warning; /* a warning for the node's log, or NULL; valid until the next request */
 
-  struct command_origin write_origin; /* set by proposals.c; the token is added for each proposal */
-  bool keeps_timestamps;              /* set by parameters.c, for timestamps=keep */
+  bool keeps_timestamps; /* set by parameters.c, for timestamps=keep */
+
+  /* Set by proposals.c, which adds the token for each proposal. */
+  struct command_origin write_origin;       /* of the documents; a filling replaces it by its own */
+  struct command_origin declaration_origin; /* of the declarations and counters */
+  bool is_whole_change;                     /* it has proposed an entry for Coracle-Change to name */
+  uint64_t change_revision;                 /* of the first such entry, once that is applied; or 0 */
 
   /* Set by idempotency.c. */
   struct command_once once;                 /* the hashes of the Idempotency-Key and of the request */
   uint8_t shared_key[COMMAND_DIGEST_BYTES]; /* the hash of the Idempotency-Key without the token's name */
-  struct list_link in_flight; /* a write with an idempotency key is in api->in_flight until it ends */
-  struct bytes location;      /* the Location header for a replay of this write; owned */
+  struct list_link in_flight;   /* a write with an idempotency key is in api->in_flight until it ends */
+  struct bytes location;        /* the Location header for a replay of this write; owned */
   enum schema_kind schema_kind; /* a replay says whether the document may differ from the one sent */
 
   /* Set by the framework when the request waits, or runs as a job. */

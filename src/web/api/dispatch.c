@@ -337,6 +337,7 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
 enum api_action api_complete(struct api *api, const struct api_view *view, struct replica *replica,
                              struct api_call *call, void *waiter, struct replica_result *result,
                              struct bytes *out) {
+  write_note_result(call, result);
   struct exchange x = exchange_new(api, view, replica, call, waiter, out);
   const enum api_action action = call->job != NULL     ? job_deliver_replica_result(&x, result)
                                  : call->saved != NULL ? read_resume_after_wait(&x, result->verdict)

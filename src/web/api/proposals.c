@@ -245,6 +245,7 @@ bool change_is_claim(const struct exchange *x) {
 
 static enum origin_kind kind_of_request(const struct exchange *x) {
   const enum http_method method = x->route->method;
+  if (x->route->flags & ROUTE_DECLARES) return ORIGIN_DECLARATION;
   if (x->id.at != NULL) return ORIGIN_WRITE;
   if (x->collection.at == NULL) return x->request->streams ? ORIGIN_RESTORE : ORIGIN_TRANSACTION;
   if (method == HTTP_POST_) return x->request->streams ? ORIGIN_IMPORT : ORIGIN_WRITE;
@@ -271,38 +272,73 @@ uint64_t write_hash_change_id(struct slice text) {
   return get_u64(&reader) | UINT64_C(1) << 63;
 }
 
-void write_note_origin(struct exchange *x) {
+static struct command_origin origin_of_request(const struct exchange *x) {
   static const struct endpoint_state_type type = {.bytes = sizeof(struct change_ids)};
-  struct command_origin *origin = &x->call->write_origin;
-  if (x->route->need != NEED_WRITE) return; /* the request writes no documents */
-  const enum origin_kind kind = origin->kind = kind_of_request(x);
+  const enum origin_kind kind = kind_of_request(x);
   const struct slice given = preference_value(x->request, "change");
   const bool has_several_entries = kind == ORIGIN_IMPORT || kind == ORIGIN_RESTORE ||
-                                   kind == ORIGIN_PATCH_BY_FILTER || kind == ORIGIN_DELETE_BY_FILTER;
-  if (given.n == 0 && !has_several_entries) return;
+                                   kind == ORIGIN_PATCH_BY_FILTER || kind == ORIGIN_DELETE_BY_FILTER ||
+                                   kind == ORIGIN_DECLARATION;
+  if (given.n == 0 && !has_several_entries) return (struct command_origin){.kind = kind};
 
   struct change_ids *ids = api_endpoint_state(x->api, &type);
-  origin->since = x->view->applied;
   if (given.n == 0) {
     const uint64_t unique[] = {x->view->term, ids->made_n++};
-    origin->change = write_hash_change_id((struct slice){(const char *)unique, sizeof unique});
-    return;
+    const uint64_t made = write_hash_change_id((struct slice){(const char *)unique, sizeof unique});
+    return (struct command_origin){.kind = kind, .change = made, .since = x->view->applied};
   }
-  origin->kind = kind_of_change(x->request, kind);
-  origin->change = write_hash_change_id(given);
-  struct recent_change *recent = &ids->recent[origin->change % RECENT_CHANGES];
-  if (recent->id != origin->change) *recent = (struct recent_change){origin->change, origin->since};
-  origin->since = recent->since;
+
+  const uint64_t id = write_hash_change_id(given);
+  struct recent_change *recent = &ids->recent[id % RECENT_CHANGES];
+  if (recent->id != id) *recent = (struct recent_change){id, x->view->applied};
+  return (struct command_origin){
+      .kind = kind_of_change(x->request, kind), .change = id, .since = recent->since};
+}
+
+void write_note_origin(struct exchange *x) {
+  struct api_call *call = x->call;
+  if (x->route->need != NEED_WRITE) return; /* the request writes no documents */
+  call->write_origin = call->declaration_origin = origin_of_request(x);
+
+  /* Only the log says that an undo has made a declaration. The rules for an undo's documents do not apply. */
+  const bool is_by_undo = call->write_origin.kind == ORIGIN_DECLARATION &&
+                          slice_is_caseless(preference_value(x->request, "change-kind"), "undo");
+  if (is_by_undo) call->declaration_origin.kind = ORIGIN_UNDO;
+}
+
+void write_note_result(struct api_call *call, const struct replica_result *result) {
+  if (!call->is_whole_change || call->change_revision != 0) return;
+  if (result->verdict == REPLICA_APPLIED && !result->store.replayed) call->change_revision = result->index;
 }
 
 /* An origin never makes a write fail. So it is left out if it would raise the cluster's protocol version, or
  * if a transaction fills its entry to the last bytes. */
 static void add_origin(const struct exchange *x, struct command *command) {
-  if (replica_protocol_version(x->replica) < PROTOCOL_ORIGINS || !command_takes_origin(command)) return;
-  command->origin = x->call->write_origin;
-  command->origin.token = slice_of(x->call->grant->name);
+  const uint64_t version = replica_protocol_version(x->replica);
+  const bool is_write = command_writes_documents(command);
+  const bool is_about_declarations = !is_write || x->call->write_origin.kind == ORIGIN_DECLARATION;
+  const uint64_t needed = is_about_declarations ? PROTOCOL_WHOLE_CHANGES : PROTOCOL_ORIGINS;
+  if (version < needed || !command_takes_origin(command)) return;
+
+  struct command_origin *origin = &command->origin;
+  *origin = is_write ? x->call->write_origin : x->call->declaration_origin;
+  origin->token = slice_of(x->call->grant->name);
+  if (version >= PROTOCOL_WHOLE_CHANGES) {
+    origin->names_declarations = origin->change != 0;
+    origin->keeps_timestamps = x->call->keeps_timestamps;
+  }
   if (command->type == COMMAND_TRANSACTION && command_size(command) > CORACLE_RAFT_ENTRY_BYTES_MAX)
-    command->origin = (struct command_origin){0};
+    *origin = (struct command_origin){0};
+}
+
+/* Returns true if the response is to name the entry's revision, for `coracle undo`. The revision of an
+ * ordinary put is its ETag. A filling belongs to the change that declared its schema, which may be an earlier
+ * one. */
+static bool names_change(const struct exchange *x, const struct command_origin *origin) {
+  if (origin->names_declarations) return origin->kind != ORIGIN_FILL;
+  const bool is_delete = x->call->route != NULL && x->call->route->method == HTTP_DELETE_;
+  return is_delete && origin->kind != ORIGIN_NONE &&
+         replica_protocol_version(x->replica) >= PROTOCOL_WHOLE_CHANGES;
 }
 
 /* ---- Proposing ---- */
@@ -327,6 +363,7 @@ bool writes_try_propose(struct exchange *x, const struct command *command, uint6
   command_encode(&whole, entry->data);
   replica_raise_protocol_version(x->replica, version);
   replica_propose(x->replica, entry, growth_bytes, x->waiter);
+  if (names_change(x, &whole.origin)) x->call->is_whole_change = true;
   return true;
 }
 

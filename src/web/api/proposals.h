@@ -39,8 +39,10 @@ bool write_require_space(const struct exchange *, enum disk_reserve, uint64_t gr
 bool write_explain_unique_too_large(const struct exchange *, uint64_t needed_bytes, struct error *);
 /* Returns true if a change by filter is a claim, which writes one log entry. */
 bool change_is_claim(const struct exchange *);
-/* Sets call->write_origin for a request that has reached the leader. */
+/* Sets the call's origins for a request that has reached the leader. */
 void write_note_origin(struct exchange *);
+/* Takes each result of a call, to learn the revision by which `coracle undo` finds its whole change. */
+void write_note_result(struct api_call *, const struct replica_result *);
 /* Returns the change id that the log has for the header Prefer: change=TEXT. */
 uint64_t write_hash_change_id(struct slice text);
 /* Proposes the command with the request's idempotency key and origin. Rejects the request if a member is too

@@ -119,6 +119,7 @@ struct response response_new(struct api *api, const struct api_view *view, const
                        .hides_node_details = call->grant != NULL && call->grant->may == RIGHT_NOTHING,
                        .offers_basic = call->offers_basic,
                        .prefix = slice_of_bytes(&call->prefix),
+                       .change_revision = call->change_revision,
                        .warnings = &call->warnings};
   attachments_prepare_response(call, &r);
   return r;
@@ -171,6 +172,8 @@ void response_begin(const struct response *r, int status, enum cache_policy cach
   }
   if (r->revision_before != 0)
     http_response_header_u64(r->out, "Coracle-Revision-Before", r->revision_before);
+  if (r->change_revision != 0 && status < 300)
+    http_response_header_u64(r->out, "Coracle-Change", r->change_revision);
   if (r->stale && r->view->freshness_known)
     http_response_header_u64(r->out, "Coracle-Staleness-Ms", r->view->staleness_ms);
   if (r->warnings != NULL && r->warnings->n > 0)

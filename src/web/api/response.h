@@ -29,6 +29,7 @@ struct response {
   struct slice prefix;      /* a reverse proxy's path prefix, which goes before every path in the response */
   uint64_t clock_ms;        /* the cluster's replicated clock, by which documents expire */
   uint64_t revision_before; /* the revision that undoes a drop or a change by filter; 0 for other requests */
+  uint64_t change_revision; /* the value of Coracle-Change for a success, or 0 */
   const struct bytes *warnings; /* the call's, which may grow until the response begins; not owned */
 };
 

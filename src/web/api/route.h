@@ -80,6 +80,7 @@ enum route_flag {
   ROUTE_ANY_ID = 1 << 7,          /* the path's {id} need not be a valid document id */
   ROUTE_READS_FIRST = 1 << 8,     /* the write reads the store, and may get a 4xx before it is proposed */
   ROUTE_MAY_DELETE = 1 << 9,      /* the write may be only deletes, so a full disk does not stop it unread */
+  ROUTE_DECLARES = 1 << 10,       /* the write makes or removes a declaration */
 };
 
 struct route {

@@ -243,10 +243,14 @@ struct document_version replica_newest_version(struct replica *replica, struct s
   return pending_find(&replica->pending, replica->store, collection, id);
 }
 
+static unsigned declaration_type_of(const struct coracle_raft_entry *entry) {
+  return command_declaration_type(entry->data, entry->bytes);
+}
+
 static bool changes_schema(const struct coracle_raft_entry *entry, struct command *change) {
   struct command_once once;
   bool has_once;
-  return command_changes_schema(entry->data[0]) &&
+  return command_changes_schema(declaration_type_of(entry)) &&
          command_decode(entry->data, entry->bytes, change, &once, &has_once) == 0;
 }
 
@@ -266,14 +270,15 @@ struct document_version replica_newest_schema(const struct replica *replica, str
 size_t replica_pending_schemas(const struct replica *replica) {
   size_t n = 0;
   for (size_t i = 0; i < replica->proposals_n; i++)
-    n += command_changes_schema(replica->proposals[i].entry->data[0]);
+    n += command_changes_schema(declaration_type_of(replica->proposals[i].entry));
   return n;
 }
 
 static bool changes_references(const struct coracle_raft_entry *entry, struct command *change) {
   struct command_once once;
   bool has_once;
-  return (entry->data[0] == COMMAND_DECLARE_REFERENCES || entry->data[0] == COMMAND_REMOVE_REFERENCES) &&
+  return (declaration_type_of(entry) == COMMAND_DECLARE_REFERENCES ||
+          declaration_type_of(entry) == COMMAND_REMOVE_REFERENCES) &&
          command_decode(entry->data, entry->bytes, change, &once, &has_once) == 0;
 }
 
@@ -303,16 +308,15 @@ struct reference_set *replica_newest_references(struct replica *replica) {
 bool replica_has_pending_references(const struct replica *replica, struct slice collection) {
   struct command change;
   for (size_t i = 0; i < replica->proposals_n; i++)
-    if (changes_references(replica->proposals[i].entry, &change) && slice_equal(change.collection, collection))
+    if (changes_references(replica->proposals[i].entry, &change) &&
+        slice_equal(change.collection, collection))
       return true;
   return false;
 }
 
 bool replica_awaits_unique_index(const struct replica *replica) {
-  for (size_t i = 0; i < replica->proposals_n; i++) {
-    const uint8_t *data = replica->proposals[i].entry->data;
-    if (data[data[0] == COMMAND_MORE_INDEXES] == COMMAND_DECLARE_UNIQUE) return true;
-  }
+  for (size_t i = 0; i < replica->proposals_n; i++)
+    if (declaration_type_of(replica->proposals[i].entry) == COMMAND_DECLARE_UNIQUE) return true;
   return false;
 }
 

@@ -5,7 +5,8 @@
 #define ALLOWED "https://app.example"
 #define FROM(origin) "Origin: " origin "\r\n"
 #define EXPOSED                                                                                              \
-  "Accept-Patch, Accept-Post, Allow, Coracle-Declarations, Coracle-Expires-In, Coracle-Extended, "           \
+  "Accept-Patch, Accept-Post, Allow, Coracle-Change, Coracle-Declarations, Coracle-Expires-In, "             \
+  "Coracle-Extended, "                                                                                       \
   "Coracle-Node, Coracle-Predecessor, "                                                                      \
   "Coracle-Revision, Coracle-Revision-Before, Coracle-Role, Coracle-Staleness-Ms, "                          \
   "Coracle-Strict, Coracle-Table, Coracle-Term, "                                                            \
