@@ -235,6 +235,13 @@ void client_print_error(struct client *client) {
 
 /* ---- Requests ---- */
 
+void client_begin_change(struct client *client) {
+  uint8_t random[sizeof client->change.id / 2];
+  randombytes_buf(random, sizeof random);
+  client->change = (struct client_change){0};
+  sodium_bin2hex(client->change.id, sizeof client->change.id, random, sizeof random);
+}
+
 /* Parses a node's address in any form that http_node_read() accepts. */
 static bool parse_node_address(const char *text, struct http_url *parsed) {
   char node[HTTP_NODE_MAX];
@@ -298,6 +305,8 @@ static bool send_following_redirects(struct client *client, struct http_client_c
     call.url = (const char *)url.data;
     credentials_ask(&client->credentials, client->http, &call, reply);
     warnings_print(client->command, reply);
+    if (client->change.id[0] != '\0' && client->change.revision == 0)
+      client->change.revision = reply->change_revision;
 
     /* Only 307 and 308 preserve the method and the body (RFC 9110, 15.4). */
     is_final = (reply->status != 307 && reply->status != 308) || reply->location[0] == '\0';
@@ -389,6 +398,8 @@ static bool send_next_attempt(struct client *client, struct http_client_call cal
   attempts->sent_n++;
   bytes_printf(&headers, "%sattempt=%016" PRIx64 ".%" PRIu64 ".%s", prefer, attempts->id, attempts->sent_n,
                attempts->stamp);
+  if (client->change.id[0] != '\0') bytes_printf(&headers, ", change=%s", client->change.id);
+  if (client->change.is_undo) bytes_append_string(&headers, ", change-kind=undo");
   /* The caller's preferences join that line, since some proxies keep only one line of each name. */
   const char *given = call.headers != NULL ? call.headers : "";
   if (strncmp(given, prefer, strlen(prefer)) == 0) {
@@ -426,24 +437,17 @@ bool client_request_streamed(struct client *client, const char *method, const ch
   return client_send(client, call);
 }
 
-bool client_post_change(struct client *client, const char *path, const char *change,
-                        const struct http_client_stream *stream) {
+bool client_post_once(struct client *client, const char *path, const struct http_client_stream *stream) {
   struct bytes headers = {0};
-  bytes_printf(&headers, "Prefer: change=%s\r\n", change);
+  if (client->change.id[0] != '\0') bytes_printf(&headers, "Prefer: change=%s\r\n", client->change.id);
   const struct http_client_call call = {.method = "POST",
                                         .url = path,
                                         .headers = bytes_text(&headers),
                                         .timeout_ms = clock_stretch_ms(WRITE_TIMEOUT_MS),
                                         .stream = stream};
-  const bool is_done = client_send(client, call);
+  const bool is_done = send_following_redirects(client, call);
   bytes_close(&headers);
   return is_done;
-}
-
-bool client_post_once(struct client *client, const char *path, const struct http_client_stream *stream) {
-  const struct http_client_call call = {
-      .method = "POST", .url = path, .timeout_ms = clock_stretch_ms(WRITE_TIMEOUT_MS), .stream = stream};
-  return send_following_redirects(client, call);
 }
 
 static bool rewind_empty_body(void *context) {

@@ -74,6 +74,13 @@ struct client_attempts {
   char stamp[65]; /* from the leader's last refusal */
 };
 
+/* The requests of one command are one change in the history, which one `coracle undo` takes back. */
+struct client_change {
+  char id[33];       /* for Prefer: change=ID; empty before client_begin_change() */
+  bool is_undo;      /* its declarations are an undo's */
+  uint64_t revision; /* the first that a response has named in Coracle-Change, or 0 */
+};
+
 struct client {
   const char *command; /* the subcommand's name, which prefixes error messages */
   const struct client_options *options;
@@ -86,6 +93,7 @@ struct client {
   struct default_node_search search;
   struct credentials credentials;
   struct client_attempts attempts;
+  struct client_change change;
   struct http_client *http;         /* owned */
   struct http_client_reply reply;   /* the response to the last request */
   char error[HTTP_CLIENT_TEXT_MAX]; /* the last error message, in printable ASCII */
@@ -102,6 +110,10 @@ void client_close(struct client *);
 
 /* ---- Requests ---- */
 
+/* Gives one new change id to all later writes, except those with an idempotency key, whose callers write the
+ * header Prefer themselves. */
+void client_begin_change(struct client *);
+
 /* Sends a request, without a body if `json` is NULL, and follows redirects within the cluster. Returns true
  * for a 2xx status. The response is in client->reply. */
 bool client_request(struct client *, const char *method, const char *path, const char *json);
@@ -109,9 +121,6 @@ bool client_request(struct client *, const char *method, const char *path, const
  * to rewind, since a write is sent again if the leader has a new stamp. */
 bool client_request_streamed(struct client *, const char *method, const char *path,
                              const struct http_client_stream *);
-/* Like client_request_streamed(), for a POST that is a part of the change with this id. */
-bool client_post_change(struct client *, const char *path, const char *change,
-                        const struct http_client_stream *);
 /* Posts a body that can be read only once. It is not numbered as an attempt, so it must not be repeated. */
 bool client_post_once(struct client *, const char *path, const struct http_client_stream *);
 /* Posts an empty body without a stamp, and takes the stamp from the leader's refusal. A large body then need

@@ -281,6 +281,8 @@ static void keep_fields(struct http_client_reply *reply, struct slice head) {
       reply->revision = 0;
     if (slice_is_caseless(name, "Coracle-Revision-Before") && !slice_to_u64(value, &reply->revision_before))
       reply->revision_before = 0;
+    if (slice_is_caseless(name, "Coracle-Change") && !slice_to_u64(value, &reply->change_revision))
+      reply->change_revision = 0;
     head = (struct slice){end + 2, head.n - (size_t)(end + 2 - head.at)};
   }
 }

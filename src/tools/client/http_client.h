@@ -65,6 +65,7 @@ struct http_client_reply {
   char nonce[HTTP_CLIENT_NONCE_MAX];   /* of a 401, for a proof (http/authorization.h); empty without */
   uint64_t revision;                   /* Coracle-Revision; 0 without */
   uint64_t revision_before;            /* Coracle-Revision-Before; 0 without */
+  uint64_t change_revision;            /* Coracle-Change; 0 without */
   int64_t date_s;                      /* Date, in seconds since 1970; 0 without */
   bool is_extended_table; /* Coracle-Extended says so */
   bool is_table, is_unfinished_table;            /* Coracle-Table says so */

@@ -95,9 +95,10 @@ static enum outcome apply(struct client *client, const struct document_options *
   bool needs_undo = false;
   for (const struct step *step = plan->steps.at; step < plan->steps.at + plan->steps.n; step++) {
     if (step->needs_prune && !options->prune) continue;
-    undo_offer_add_table(&tables, slice_of(step_subject(step)->collection));
+    past_list_add(&tables, slice_of(step_subject(step)->collection));
     needs_undo |= step->action != STEP_ADD || (options->fill && step->wanted->is_table);
   }
+  client_begin_change(client);
   const uint64_t before = needs_undo ? undo_offer_read_revision(client) : 0;
   const enum outcome outcome = plan_apply(client, options, plan);
   /* A request without an answer may still take effect, so no revision is known to be the last. */

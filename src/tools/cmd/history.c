@@ -44,7 +44,8 @@ struct row {
   struct bytes details;         /* how it changed a schema, a search or references */
   struct bytes token;           /* as past_token_of() names it; empty if the row sums up several */
   enum origin_kind request; /* ORIGIN_NONE if the log does not name it, or the row sums up several kinds */
-  uint64_t change_id;       /* of a bulk change with an origin */
+  uint64_t change_id;       /* of a bulk change or a declaration with an origin */
+  bool is_whole;            /* its revision alone names its change, with all declarations */
   enum past_form form;      /* of one without */
   bool is_sum;              /* the row sums up several requests */
   bool has_operations;      /* its first entry is a batch or a transaction */
@@ -60,9 +61,10 @@ struct listing {
   size_t limit;
   struct row *rows; /* in the order of their first revisions; room for twice the limit */
   size_t n;
-  struct row newest;         /* the newest change that may be a mistake; `first` is 0 if there is none */
-  uint64_t last_declaration; /* its revision, or 0 */
+  struct row newest;           /* the newest change that may be a mistake; `first` is 0 if there is none */
+  struct row last_declaration; /* likewise */
   bool lists_declarations;
+  bool marks_cascades;        /* a large one is a bulk change */
   bool knows_kept_timestamps; /* all nodes of the cluster do */
   size_t current;             /* the row that took the last change */
   uint64_t omitted;           /* the number of older rows that were removed */
@@ -216,7 +218,9 @@ static enum row_kind kind_of_row(const struct listing *listing, const struct pas
   if (change->kind == PAST_SETTING) return ROW_SETTING;
   /* The first entry of a change by filter may fail, and is then repeated in parts. */
   const bool is_bulk = change->is_bulk || (change->continues_bulk && change->form != PAST_IMPORT);
-  return is_bulk && listing->subject.id.n == 0 ? ROW_BULK : ROW_WRITES;
+  const bool is_large_cascade =
+      listing->marks_cascades && past_is_cascade(change) && change->operations_n >= BULK_DOCUMENTS_MIN;
+  return (is_bulk || is_large_cascade) && listing->subject.id.n == 0 ? ROW_BULK : ROW_WRITES;
 }
 
 /* Tells whether an undo is proposed for such a row. An undo is seldom the mistake, and a filling cannot be
@@ -227,10 +231,12 @@ static bool may_be_mistake(const struct row *row) {
 }
 
 /* Copies the fields that a proposal needs, since the row may yet be summed up with others. */
-static void note_newest(struct listing *listing, const struct row *row) {
-  struct row *newest = &listing->newest;
+static void note_newest(struct row *newest, const struct row *row) {
+  newest->kind = row->kind;
   newest->first = row->first;
   newest->request = row->request;
+  newest->change_id = row->change_id;
+  newest->is_whole = row->is_whole;
   newest->has_operations = row->has_operations;
   newest->keeps_timestamps = row->keeps_timestamps;
   newest->token.n = 0;
@@ -246,6 +252,11 @@ static bool needs_kept_timestamps(const struct past_change *change) {
   return schema != NULL && stored_schema_is_table(store_record_body(schema));
 }
 
+/* The failed check of a unique index has no origin. It belongs to the declaration that has asked for it. */
+static bool is_failed_check(const struct listing *listing, const struct past_change *change) {
+  return change->command == COMMAND_CHECK_UNIQUE && listing->last_declaration.is_whole;
+}
+
 static void add_change(void *argument, const struct past_change *reported) {
   static const char *const token_settings[WRITE_KINDS] = {"added the token", "changed the token",
                                                           "removed the token", "let expire the token"};
@@ -255,7 +266,6 @@ static void add_change(void *argument, const struct past_change *reported) {
   const bool is_boundary = change.kind == PAST_EXISTED || change.kind == PAST_UNKNOWN;
   if (listing->token != NULL && !is_boundary && !slice_is(token, listing->token)) return;
   if (change.kind == PAST_SETTING && !listing->lists_declarations) return;
-  if (change.kind == PAST_SETTING) listing->last_declaration = change.revision;
   if (collection_is_tokens(change.collection))
     change = (struct past_change){.kind = PAST_SETTING,
                                   .revision = change.revision,
@@ -269,6 +279,8 @@ static void add_change(void *argument, const struct past_change *reported) {
                         .first = change.revision,
                         .request = change.origin.kind,
                         .change_id = change.origin.change,
+                        .is_whole = change.kind == PAST_SETTING ? change.origin.names_declarations
+                                                                : origin_names_whole_change(&change.origin),
                         .form = change.form,
                         .has_operations = change.operations_n > 0,
                         .setting = change.setting};
@@ -291,7 +303,9 @@ static void add_change(void *argument, const struct past_change *reported) {
   /* The undo of a patch is a new version, so a change that also replaces documents sets `updated`. */
   row->keeps_timestamps =
       row->counts[PAST_REPLACED] == 0 && (row->keeps_timestamps || needs_kept_timestamps(&change));
-  if (may_be_mistake(row)) note_newest(listing, row);
+  if (may_be_mistake(row)) note_newest(&listing->newest, row);
+  if (reported->kind == PAST_SETTING && !is_failed_check(listing, reported))
+    note_newest(&listing->last_declaration, row);
   if (change.store != NULL)
     listing->knows_kept_timestamps = store_protocol(change.store) >= PROTOCOL_KEPT_TIMESTAMPS;
 }
@@ -352,42 +366,32 @@ static bool is_undone_alone(const struct listing *listing, const struct row *row
   return listing->subject.id.n > 0 && !past_is_atomic(row->request);
 }
 
-static void append_place(const struct history_options *options, const struct local_node *node,
-                         struct bytes *out) {
-  local_node_append_node_option(node, out);
-  if (options->local.data_dir == NULL) return;
-  bytes_append_string(out, " --data-dir");
-  shell_argument_append(out, slice_of(options->local.data_dir));
-}
-
-/* Finds the declarations that seem to belong to a restore, an import or a drop. The caller closes the series.
- */
+/* Finds the declarations without an origin that seem to belong to a restore, an import or a drop. The caller
+ * closes the series. */
 static struct past_series find_series_of_row(const struct listing *listing, const struct row *row) {
   struct past_series series = {0};
-  struct past_request request;
+  struct past_request request = {0};
   struct disk_fault ignored; /* the proposed undo reports it */
   if (listing->subject.id.n > 0 || listing->token != NULL) return series;
+  if (row->is_whole && row->change_id != 0) return series;
   if (row->request == ORIGIN_DROP) past_find_series(listing->past, row->first, &series);
   if ((row->request == ORIGIN_RESTORE || row->request == ORIGIN_IMPORT) &&
-      past_find_request(listing->past, row->first, &request, &ignored) == 0)
+      past_find_request(listing->past, row->first, PAST_WRITES, &request, &ignored) == 0)
     past_find_series_of_load(listing->past, &request, &series);
   if (!series.has_declaration) past_series_close(&series);
+  past_request_close(&request);
   return series;
-}
-
-/* The revisions are spelt out, so that the command means the same after its own declarations. */
-static void append_series(const struct past_series *series, struct bytes *out) {
-  if (series->collections.n > 0)
-    undo_offer_append_options(
-        series->since, series->until, slice_of_bytes(&series->collections),
-        series->has_drop || series->has_undo_writes ? UNDO_WITH_BULK : UNDO_ONLY_DECLARATIONS, out);
-  else
-    bytes_printf(out, " --declarations --to %" PRIu64 " --until %" PRIu64, series->since, series->until);
 }
 
 static void append_undo_command(const struct listing *listing, const struct row *row,
                                 const struct past_series *series, struct bytes *out) {
   const struct past_subject *subject = &listing->subject;
+  if (row->is_whole && !series->has_declaration && !is_undone_alone(listing, row)) {
+    bytes_printf(out, "coracle undo %" PRIu64, row->first);
+    bytes_append_slice(out, slice_of_bytes(&listing->place));
+    return;
+  }
+
   bool looks_like_option = false;
   struct bytes words = {0};
   if (is_undone_alone(listing, row)) {
@@ -396,8 +400,10 @@ static void append_undo_command(const struct listing *listing, const struct row 
     shell_argument_append(&words, subject->id);
   }
   bytes_printf(out, "coracle undo%s", looks_like_option ? "" : bytes_text(&words));
-  if (!series->has_drop) bytes_printf(out, " --change %" PRIu64, row->first);
-  if (series->has_declaration) append_series(series, out);
+  if (series->has_declaration)
+    undo_offer_append_series(series, row->first, out);
+  else
+    bytes_printf(out, " --change %" PRIu64, row->first);
   /* A table's schema may have gone before its documents. */
   if (row->keeps_timestamps || (series->has_drop && listing->knows_kept_timestamps))
     bytes_append_string(out, " --keep-timestamps");
@@ -419,11 +425,12 @@ static uint64_t append_proposal(const struct listing *listing, const struct row 
   }
   const struct row *undo = listing->rows + listing->n - 1;
   while (undo > listing->rows && !past_is_undo(undo->request)) undo--;
-  if (past_is_undo(undo->request) && undo->first > row->first)
+  if (past_is_undo(undo->request) && undo->first > row->first && !past_is_undo(row->request))
     bytes_printf(out, "\nThe undo at revision %" PRIu64 " may have taken back the following change already.",
                  undo->first);
-  bytes_printf(out, "\nTo take back the %s",
-               row->request != ORIGIN_NONE ? origin_kind_name(row->request) : "change");
+  const char *noun = row->request != ORIGIN_NONE ? origin_kind_name(row->request) : "change";
+  if (row->kind == ROW_BULK && row->request == ORIGIN_WRITE && row->change_id == 0) noun = "cascading delete";
+  bytes_printf(out, "\nTo take back the %s", noun);
   if (row->token.n > 0) bytes_append_string(out, " by ");
   terminal_show(slice_of_bytes(&row->token), SIZE_MAX, out);
   struct past_series series = find_series_of_row(listing, row);
@@ -445,13 +452,17 @@ static uint64_t append_proposal(const struct listing *listing, const struct row 
 }
 
 static void append_proposal_for_declarations(const struct listing *listing, struct bytes *out) {
+  if (listing->last_declaration.is_whole) {
+    append_proposal(listing, &listing->last_declaration, out);
+    return;
+  }
   struct past_series series;
-  past_find_series(listing->past, listing->last_declaration, &series);
+  past_find_series(listing->past, listing->last_declaration.first, &series);
   if (series.has_declaration) {
     bytes_printf(
         out, "\nTo take back the %s up to revision %" PRIu64 ", and keep all other writes:\n  coracle undo",
         series.is_undo ? "undo" : "declarations", series.until);
-    append_series(&series, out);
+    undo_offer_append_series(&series, 0, out);
     if (series.has_undo_writes && listing->knows_kept_timestamps)
       bytes_append_string(out, " --keep-timestamps");
     bytes_append_slice(out, slice_of_bytes(&listing->place));
@@ -460,18 +471,30 @@ static void append_proposal_for_declarations(const struct listing *listing, stru
   past_series_close(&series);
 }
 
-/* Proposes undos for the last declarations, unless a bulk change is newer or includes them, for the newest
- * write, and for the last bulk change. */
+static bool is_same_change(const struct row *a, const struct row *b) {
+  return a->change_id != 0 && a->change_id == b->change_id &&
+         slice_equal(slice_of_bytes(&a->token), slice_of_bytes(&b->token));
+}
+
+/* Proposes undos for the last declarations, unless a bulk change is newer or includes them, and for the last
+ * bulk change. Without one, it proposes that of the newest write. */
 static void append_proposals(const struct listing *listing, struct bytes *out) {
   const struct row *bulk = last_bulk_change(listing), *newest = &listing->newest;
+  const struct row *declaration = &listing->last_declaration;
   struct bytes of_newest = {0}, of_bulk = {0};
   uint64_t included = bulk != NULL ? append_proposal(listing, bulk, &of_bulk) : 0;
-  /* The newest write may be an import whose row is left out, since so many declarations follow it. */
-  if (newest->first != 0 && (bulk == NULL || bulk->first != newest->first)) {
+  bool has_same_change = bulk != NULL && is_same_change(bulk, declaration);
+
+  /* The newest write may be a bulk change whose row is summed up, or left out for many declarations. An
+   * ordinary one beside a bulk change is most likely the application's. */
+  const bool is_other_bulk = bulk != NULL && newest->kind != ROW_WRITES && newest->first != bulk->first;
+  if (newest->first != 0 && (bulk == NULL || is_other_bulk)) {
     const uint64_t last = append_proposal(listing, newest, &of_newest);
     if (last > included) included = last;
+    has_same_change = has_same_change || is_same_change(newest, declaration);
   }
-  if (listing->last_declaration > included && (bulk == NULL || listing->last_declaration > bulk->last))
+
+  if (declaration->first > included && !has_same_change && (bulk == NULL || declaration->first > bulk->last))
     append_proposal_for_declarations(listing, out);
   else if (newest->first == 0)
     bytes_append_string(out, "\nThis part of the history has no single change to undo.\n");
@@ -609,7 +632,10 @@ static int show_history(const struct history_options *options) {
                               .token = options->token,
                               /* Older scripts take each row of one collection for a write. */
                               .lists_declarations =
-                                  options->arguments.n == 0 || options->output != CLIENT_JSON,
+                                  options->token == NULL &&
+                                  (options->arguments.n == 0 || options->output != CLIENT_JSON),
+                              /* In JSON, the `kind` of a cascade stays "writes". */
+                              .marks_cascades = options->output != CLIENT_JSON,
                               .limit = options->limit,
                               .rows = memory_alloc(2 * options->limit * sizeof(struct row))};
     /* check_options() has accepted the arguments. */
@@ -618,12 +644,13 @@ static int show_history(const struct history_options *options) {
     if (error == 0 && options->output == CLIENT_JSON) {
       append_json(&listing, &out);
     } else if (error == 0) {
-      append_place(options, &node, &listing.place);
+      local_node_append_place(&node, &options->local, &listing.place);
       append_text(&node, &listing, &out);
     }
     bytes_close(&listing.place);
     for (size_t i = 0; i < listing.n; i++) row_close(&listing, &listing.rows[i]);
     row_close(&listing, &listing.newest);
+    row_close(&listing, &listing.last_declaration);
     free(listing.rows);
     local_node_close(&node);
   }

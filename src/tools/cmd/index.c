@@ -266,6 +266,7 @@ static void hint_about_index(struct client *client, const struct document_option
 
 static enum outcome run(struct client *client, const struct document_options *options) {
   if (options->action == LIST) return list_indexes(client, options);
+  client_begin_change(client);
   struct bytes path = {0};
   const struct slice collection = slice_of(options->arguments.at[0]);
   if (options->ranked)

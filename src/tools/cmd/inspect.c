@@ -300,9 +300,9 @@ static void print_command(const struct log_record *record, FILE *out) {
   }
   if (command.type == COMMAND_DROP)
     fprintf(out,
-            ", the whole collection ('coracle undo --change %" PRIu64 "' brings it back; "
+            ", the whole collection ('coracle undo %s%" PRIu64 "' brings it back; "
             "'coracle recover --until %" PRIu64 "' takes all collections back)",
-            record->index, record->index - 1);
+            origin_names_whole_change(&command.origin) ? "" : "--change ", record->index, record->index - 1);
   if (command.unique == UNIQUE_CASELESS) fputs(", caseless", out);
   if (command.protocol != 0) fprintf(out, "to version %" PRIu64, command.protocol);
   if (command.type == COMMAND_RAISE_COUNTER) fprintf(out, " to %" PRIu64, command.counter);

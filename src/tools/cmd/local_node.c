@@ -204,7 +204,8 @@ static void append_address(const struct join_member *member, struct bytes *out) 
     bytes_append_string(out, address_format(&member->http, text));
 }
 
-void local_node_append_node_option(const struct local_node *node, struct bytes *out) {
+void local_node_append_place(const struct local_node *node, const struct local_node_options *options,
+                             struct bytes *out) {
   struct coracle_raft_configuration members;
   struct bytes nodes = {0};
   past_read_members(node->past, &members);
@@ -221,6 +222,10 @@ void local_node_append_node_option(const struct local_node *node, struct bytes *
     shell_argument_append(out, slice_of_bytes(&nodes));
   }
   bytes_close(&nodes);
+
+  if (options->data_dir == NULL) return;
+  bytes_append_string(out, " --data-dir");
+  shell_argument_append(out, slice_of(options->data_dir));
 }
 
 const char *local_node_refuse_moment(const void *field) {

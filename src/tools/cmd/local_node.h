@@ -52,9 +52,9 @@ MUST_CHECK int local_node_open(struct local_node *, const struct local_node_opti
                                struct disk_fault *);
 void local_node_close(struct local_node *);
 
-/* Appends the option --node with which a command reaches the directory's cluster, unless the default does
- * that or the address is not known. */
-void local_node_append_node_option(const struct local_node *, struct bytes *out);
+/* Appends the options with which a printed command finds the directory and its cluster. --node is left out if
+ * the default does that, or the address is not known. */
+void local_node_append_place(const struct local_node *, const struct local_node_options *, struct bytes *out);
 
 /* Does past_find_revision(), and waits a moment if the node has yet to note the
  * time of its newest writes. */

@@ -156,6 +156,7 @@ static enum outcome act_on_existing(struct client *client, const struct document
 }
 
 static enum outcome run(struct client *client, const struct document_options *options) {
+  client_begin_change(client);
   if (options->to != NULL) return declare_given(client, options);
   struct reference_set *set = reference_set_new();
   enum outcome outcome = request_references(client, options->timeout_ms, set);

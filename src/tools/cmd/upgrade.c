@@ -188,8 +188,8 @@ int upgrade_command(int argc, char **argv) {
           "its log readable for the older release, so that you can go back. --finish is needed only if the "
           "new release has a higher protocol version. From protocol version 12 on, the log also names the "
           "token and the request of each write, for 'coracle history' and 'coracle undo'. From version 16 "
-          "on, "
-          "tables with serial ids export NDJSON in the order of numbers.",
+          "on, it names those of declarations too, and tables with serial ids export NDJSON in the order of "
+          "numbers.",
       OPTION_TABLE(table),
   };
   return client_run_subcommand(&command, argc, argv, &(struct upgrade_options){0}, upgrade);

@@ -339,6 +339,7 @@ static void take_result(struct import_target *target, struct slice result) {
   struct import_item *item = &target->batch->items[target->sent[line - 1]];
   if (item->outcome != IMPORT_WAITS) return;
   item->is_answered = status != 504; /* after a 504, the document may or may not be stored */
+  if (status < 300 && target->revision == 0) target->revision = number_of(result, "revision");
   if (status < 300)
     import_set_outcome(target, item, status == 201 ? IMPORT_CREATED : IMPORT_REPLACED);
   else
@@ -351,10 +352,7 @@ static bool take_results(void *context, struct slice piece) {
 }
 
 void import_append_preferences(struct import_target *target, const char *others, struct bytes *out) {
-  /* All batches share one change id, so that one undo takes the whole import back. */
-  if (target->change_id[0] == '\0') retry_make_key(target->change_id);
-  bytes_printf(out, "Prefer: %schange=%s, " FIELDS_SINCE_FORMAT "\r\n", others, target->change_id,
-               target->fields_since);
+  bytes_printf(out, "Prefer: %s" FIELDS_SINCE_FORMAT "\r\n", others, target->fields_since);
 }
 
 bool import_send_documents(struct import_target *target) {

@@ -231,9 +231,9 @@ struct import_target {
   struct progress progress;
   bool is_serial; /* the collection is a table with serial ids */
   char cluster_id[40];
-  char change_id[RETRY_KEY_BYTES]; /* it makes all batches one change for `coracle undo` */
-  uint64_t fields_since;           /* the revision when the input began; see FIELDS_SINCE_FORMAT */
-  bool has_abandoned_attempt;      /* the last attempt has no response, and may still arrive */
+  uint64_t revision;          /* of one of its writes, for `coracle undo`; or 0 */
+  uint64_t fields_since;      /* the revision when the input began; see FIELDS_SINCE_FORMAT */
+  bool has_abandoned_attempt; /* the last attempt has no response, and may still arrive */
 
   /* The batch under way. */
   struct import_batch *batch;          /* not owned */

@@ -342,6 +342,7 @@ static bool change_next_documents(struct step *step) {
   const struct http_client_reply *reply = &target->client->reply;
   if (!is_stored && reply_leaves_doubt(reply)) target->has_abandoned_attempt = true;
   if (is_stored) {
+    if (target->revision == 0) target->revision = reply_etag_revision(reply);
     for (size_t i = 0; i < n; i++) import_set_outcome(target, rows[i], outcome_of_change(rows[i]));
     advance(step, n);
     return true;

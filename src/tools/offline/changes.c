@@ -140,10 +140,9 @@ int changes_apply(struct change_reporter *reporter, struct store *store, const s
                                .is_partial = subject_splits_transaction(subject, all),
                                .collection = command->collection,
                                .store = store};
-  if (has_origin)
-    classify_by_origin(&change);
-  else
-    shapes_classify(&reporter->shapes, entry, &all, &change);
+  /* A declaration has a change id too, but is no bulk change. */
+  if (has_origin && command_writes_documents(command)) classify_by_origin(&change);
+  if (!has_origin) shapes_classify(&reporter->shapes, entry, &all, &change);
   if (reports && command->type == COMMAND_DROP && subject_is_target(subject, command))
     return apply_drop(reporter, store, entry, change, fault);
   change.setting = describe_setting(store, command);

@@ -4,7 +4,7 @@
  *   replay.c   rebuilds documents from its history
  *   changes.c  tells what a log entry has changed
  *   origins.c  finds the entries of a request or a token
- *   series.c   guesses which declarations belong to one command
+ *   series.c   guesses which declarations without an origin belong to one command
  *   shapes.c   guesses the request behind an entry that has no origin */
 #ifndef CORACLE_OFFLINE_INTERNAL_H
 #define CORACLE_OFFLINE_INTERNAL_H

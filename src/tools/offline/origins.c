@@ -63,68 +63,153 @@ void visit_entries(struct past *past, uint64_t since, uint64_t until, entry_visi
 
 struct request_search {
   struct past_request *request;
+  enum past_extent extent;
   const char *obstacle; /* why the given revision names no request, or NULL */
   uint64_t visited;     /* the last revision that was read */
   uint64_t unknown;     /* the last revision that is missing, or may be part of a request without saying so */
 };
 
+static const char *find_obstacle(const struct command *command, enum past_extent extent) {
+  const enum origin_kind kind = command->origin.kind;
+  if (!command_writes_documents(command) || collection_is_hidden(command->collection)) {
+    if (extent == PAST_WRITES)
+      return "wrote no document. If it has changed a declaration, pass --declarations. 'coracle history' "
+             "shows "
+             "the revision of each change";
+    if (command->origin.names_declarations) return NULL;
+    return "has changed neither a document nor a declaration. 'coracle undo' alone lists the last changes";
+  }
+  if (kind == ORIGIN_EXPIRY) return "deleted expired documents, and those do not come back";
+  if (kind == ORIGIN_FILL)
+    return "filled in a table's defaults, and the table would add them again. To correct the "
+           "values, patch the documents. To take back the table's declaration too, pass --declarations";
+  if (kind == ORIGIN_NONE && command->operations_n > 0)
+    return "does not name its request, like all writes before 'coracle upgrade --finish'. Give a "
+           "collection, --to and --until instead";
+  return NULL;
+}
+
 static void read_given_entry(void *argument, uint64_t revision, struct entry_writes writes) {
   struct request_search *search = argument;
   struct past_request *request = search->request;
-  const struct command *command = &writes.command;
-  const struct slice token = command->origin.token;
+  const struct slice token = writes.command.origin.token;
   request->first = request->last = revision;
-  request->origin = command->origin;
+  request->origin = writes.command.origin;
   request->origin.token.at = request->token;
   if (token.n > 0) memcpy(request->token, token.at, token.n);
-  if (!command_takes_origin(command) || collection_is_hidden(command->collection))
-    search->obstacle = "wrote no document. If it has changed a declaration, pass --declarations. 'coracle "
-                       "history' shows the revision of each change";
-  else if (command->origin.kind == ORIGIN_EXPIRY)
-    search->obstacle = "deleted expired documents, and those do not come back";
-  else if (command->origin.kind == ORIGIN_FILL)
-    search->obstacle =
-        "filled in a table's defaults, and the table would add them again. To correct the "
-        "values, patch the documents. To take back the table's declaration too, pass --declarations";
-  else if (command->origin.kind == ORIGIN_NONE && command->operations_n > 0)
-    search->obstacle = "does not name its request, like all writes before 'coracle upgrade --finish'. Give a "
-                       "collection, --to and --until instead";
+  search->obstacle = find_obstacle(&writes.command, search->extent);
+}
+
+static void add_writes(struct past_request *request, uint64_t revision, struct entry_writes writes) {
+  const struct command_origin *origin = &writes.command.origin;
+  if (request->first_write == 0) request->first_write = revision;
+  if (origin->keeps_timestamps) request->keeps_timestamps = true;
+
+  /* A put behind a delete is the null of a reference, except in a client's own transaction. */
+  struct slice previous = {0};
+  for (struct command write; entry_writes_next(&writes, &write); previous = write.collection) {
+    const bool is_first = previous.n == 0;
+    if (write.type == COMMAND_PUT && (is_first || past_is_atomic(origin->kind)))
+      request->stores_documents = true;
+    if (!slice_equal(write.collection, previous) && !collection_is_hidden(write.collection))
+      past_list_add(&request->collections, write.collection);
+  }
+}
+
+/* Takes each entry of the request, in order. */
+static void add_entry(void *argument, uint64_t revision, struct entry_writes writes) {
+  const struct request_search *search = argument;
+  struct past_request *request = search->request;
+  const struct command *command = &writes.command;
+  const bool is_write = command_writes_documents(command);
+  /* A whole change is named after its documents: a drop, say, that has first removed a reference. */
+  if (is_write && request->first_write == 0 && search->extent == PAST_WHOLE_CHANGE)
+    request->origin.kind = command->origin.kind;
+  if (is_write) add_writes(request, revision, writes);
+  if (command_is_declaration(command->type)) {
+    if (request->first_declaration == 0) request->first_declaration = revision;
+    request->last_declaration = revision;
+    past_list_add(&request->collections, command->collection);
+  }
+
+  if (!is_write && search->extent == PAST_WRITES) return;
+  if (revision <= request->first) {
+    request->first = revision;
+    request->may_have_more = command->origin.change != 0 && command->origin.since < search->unknown;
+  }
+  if (revision > request->last) request->last = revision;
 }
 
 static void match_entry(void *argument, uint64_t revision, struct entry_writes writes) {
   struct request_search *search = argument;
   struct past_request *request = search->request;
-  const struct command_origin *origin = &writes.command.origin;
+  const struct command *command = &writes.command;
   if (revision != search->visited + 1) {
     search->unknown = revision - 1;
     if (revision > request->first) request->may_have_more = true;
   }
-  if (origin->kind == ORIGIN_NONE && writes.command.operations_n > 0) search->unknown = revision;
   search->visited = revision;
-  if (!origin_is_same_change(origin, &request->origin)) return;
-  if (revision <= request->first) {
-    request->first = revision;
-    request->may_have_more = origin->since < search->unknown;
-  }
-  if (revision > request->last) request->last = revision;
+
+  /* An upgrade may have been finished in the middle of the command. */
+  const bool wants_declarations = search->extent == PAST_WHOLE_CHANGE && request->origin.names_declarations;
+  const bool may_belong =
+      command->operations_n > 0 || (wants_declarations && command_is_declaration(command->type));
+  if (command->origin.kind == ORIGIN_NONE && may_belong) search->unknown = revision;
+  if (origin_is_same_change(&command->origin, &request->origin)) add_entry(search, revision, writes);
 }
 
-int past_find_request(struct past *past, uint64_t revision, struct past_request *request,
-                      struct disk_fault *fault) {
-  struct request_search search = {.request = request};
+int past_find_request(struct past *past, uint64_t revision, enum past_extent extent,
+                      struct past_request *request, struct disk_fault *fault) {
+  struct request_search search = {.request = request, .extent = extent};
   *request = (struct past_request){0};
   if (revision <= past->newest) visit_entries(past, revision - 1, revision, read_given_entry, &search);
+  /* The origin of a filling has the revision of its schema. */
+  if (extent == PAST_WHOLE_CHANGE && request->origin.kind == ORIGIN_FILL) {
+    revision = request->origin.since;
+    *request = (struct past_request){0};
+    if (revision != 0) visit_entries(past, revision - 1, revision, read_given_entry, &search);
+  }
   if (request->first == 0)
     return past_refuse(past, fault, "revision %" PRIu64 " is not in this node's history", revision);
   if (search.obstacle != NULL) {
     disk_fault_set(fault, "revision %" PRIu64 " %s", revision, search.obstacle);
     return CORACLE_ENOTFOUND;
   }
-  if (request->origin.change == 0) return 0;
+
+  if (request->origin.change == 0) {
+    visit_entries(past, revision - 1, revision, add_entry, &search);
+    return 0;
+  }
   /* The change may have begun under an earlier leader, so `since` cannot shorten the search. */
   visit_entries(past, 0, past->newest, match_entry, &search);
   if (search.visited < past->newest) request->may_have_more = true;
   return 0;
+}
+
+void past_request_close(struct past_request *request) {
+  bytes_close(&request->collections);
+  *request = (struct past_request){0};
+}
+
+/* ---- One collection ---- */
+
+struct name_search {
+  struct slice collection;
+  bool is_found;
+};
+
+static void look_for_name(void *argument, uint64_t revision, struct entry_writes writes) {
+  struct name_search *search = argument;
+  (void)revision;
+  if (slice_equal(writes.command.collection, search->collection)) search->is_found = true;
+  for (struct command write; !search->is_found && entry_writes_next(&writes, &write);)
+    search->is_found = slice_equal(write.collection, search->collection);
+}
+
+bool past_names_collection(struct past *past, struct slice collection) {
+  struct name_search search = {.collection = collection};
+  visit_entries(past, 0, past->newest, look_for_name, &search);
+  return search.is_found;
 }
 
 /* ---- Undos ---- */

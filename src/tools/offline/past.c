@@ -151,6 +151,11 @@ bool past_list_has(struct slice list, struct slice name) {
   return false;
 }
 
+void past_list_add(struct bytes *list, struct slice name) {
+  if (past_list_has(slice_of_bytes(list), name)) return;
+  bytes_printf(list, "%s%.*s", list->n > 0 ? "," : "", (int)name.n, name.at);
+}
+
 bool past_subject_covers(const struct past_subject *subject, struct slice collection) {
   if (subject == NULL) return true;
   if (subject->collection.n > 0) return slice_equal(subject->collection, collection);

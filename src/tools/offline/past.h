@@ -64,6 +64,8 @@ struct past_subject {
 
 /* Returns true if a list of names with commas has this one. */
 bool past_list_has(struct slice list, struct slice name);
+/* Appends a name to such a list, unless it is there. */
+void past_list_add(struct bytes *list, struct slice name);
 /* Returns true if the subject has documents of the collection. NULL stands for all. */
 bool past_subject_covers(const struct past_subject *, struct slice collection);
 
@@ -138,6 +140,12 @@ struct past_change {
   /* A partial store after the entry, with the subject's declarations; NULL for PAST_UNKNOWN. */
   const struct store *store;
 };
+
+/* Returns true if the change is a part of one document's delete, to which references have added writes. */
+static inline bool past_is_cascade(const struct past_change *change) {
+  const enum origin_kind kind = change->origin.kind;
+  return (kind == ORIGIN_WRITE || kind == ORIGIN_CLAIM) && change->operations_n > 1;
+}
 
 /* The documents that some entries write. The caller sets the fields before `read_until`, and calls
  * past_select(). */
@@ -217,20 +225,36 @@ void past_visit_schemas(struct past *, uint64_t since, struct past_schema_visito
 /* All entries of one request, or of the requests that share a change id. It must not be moved. */
 struct past_request {
   struct command_origin origin;
-  char token[ORIGIN_TOKEN_BYTES_MAX]; /* the storage of origin.token */
-  uint64_t first, last;               /* revisions */
-  bool may_have_more; /* the history lacks entries or origins where the request may have written too */
+  char token[ORIGIN_TOKEN_BYTES_MAX];           /* the storage of origin.token */
+  uint64_t first, last;                         /* revisions */
+  uint64_t first_write;                         /* the first that writes documents, or 0 */
+  uint64_t first_declaration, last_declaration; /* of those that have its origin, or 0 */
+  struct bytes collections; /* the names of those that it writes or declares, with commas; owned */
+  bool stores_documents;    /* it does more to documents than to delete them, with the references' actions */
+  bool keeps_timestamps;    /* a write has had timestamps=keep */
+  bool may_have_more;       /* the history lacks entries or origins where the request may have written too */
 };
 
-/* Finds the request that wrote a revision. Fails with CORACLE_ENOTFOUND if that would be a guess. */
-MUST_CHECK int past_find_request(struct past *, uint64_t revision, struct past_request *,
-                                 struct disk_fault *);
+enum past_extent {
+  PAST_WRITES,       /* the given revision, `first` and `last` are writes of documents */
+  PAST_WHOLE_CHANGE, /* they may be declarations too, and a filling stands for the change of its schema */
+};
 
-/* The declarations and drops that one command seems to have made. All zero if there are none. */
+/* Finds the request that wrote a revision. Fails with CORACLE_ENOTFOUND if that would be a guess. The caller
+ * closes the request, also after an error. */
+MUST_CHECK int past_find_request(struct past *, uint64_t revision, enum past_extent, struct past_request *,
+                                 struct disk_fault *);
+void past_request_close(struct past_request *);
+/* Returns true if some entry of the history writes or declares the collection. */
+bool past_names_collection(struct past *, struct slice collection);
+
+/* The declarations without an origin, and the drops, that one command seems to have made. All zero if there
+ * are none. */
 struct past_series {
   uint64_t since, until;    /* the revision before its first entry, and that of its last */
-  struct bytes collections; /* their names with commas; empty for a restore or import; owned */
+  struct bytes collections; /* their names with commas; owned */
   bool has_declaration, has_drop;
+  bool is_load;                  /* it surrounds a restore or an import */
   bool is_undo, has_undo_writes; /* it is an undo's, and may include that undo's documents */
 };
 /* Finds the series of a declaration, a filling or a drop. */

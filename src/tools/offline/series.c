@@ -1,5 +1,5 @@
-/* Guesses which declarations belong to one command. The log has no origin for them, so this goes by their
- * neighbours and their times. It applies no entry. */
+/* Guesses which declarations belong to one command, by their neighbours and their times. This is only for
+ * declarations without an origin, which clusters below PROTOCOL_WHOLE_CHANGES write. It applies no entry. */
 #include "offline/internal.h"
 
 enum {
@@ -18,11 +18,6 @@ static bool is_about_search(enum command_type type) {
 
 static bool is_about_references(enum command_type type) {
   return type == COMMAND_DECLARE_REFERENCES || type == COMMAND_REMOVE_REFERENCES;
-}
-
-static bool is_declaration(enum command_type type) {
-  return is_about_index(type) || is_about_search(type) || is_about_references(type) ||
-         command_changes_schema(type);
 }
 
 bool command_begins_filling(const struct command *command) {
@@ -84,18 +79,13 @@ struct series_search {
   struct bytes interims; /* the collections that an undo has yet to give their old schemas, with commas */
 };
 
-static void add_to_list(struct bytes *list, struct slice name) {
-  if (!past_list_has(slice_of_bytes(list), name))
-    bytes_printf(list, "%s%.*s", list->n > 0 ? "," : "", (int)name.n, name.at);
-}
-
 static void remove_from_list(struct bytes *list, struct slice name) {
   const struct slice all = slice_of_bytes(list);
   struct bytes rest = {0};
   for (size_t begin = 0, end = 0; begin < all.n; begin = ++end) {
     while (end < all.n && all.at[end] != ',') end++;
     const struct slice one = {all.at + begin, end - begin};
-    if (!slice_equal(one, name)) add_to_list(&rest, one);
+    if (!slice_equal(one, name)) past_list_add(&rest, one);
   }
   bytes_close(list);
   *list = rest;
@@ -136,10 +126,10 @@ static void join(struct series_search *s, uint64_t revision, const struct comman
                  struct slice key) {
   struct past_series *series = s->series;
   series->until = revision;
-  add_to_list(&series->collections, command->collection);
+  past_list_add(&series->collections, command->collection);
   if (declares_interim(command)) {
     series->is_undo = true;
-    add_to_list(&s->interims, command->collection);
+    past_list_add(&s->interims, command->collection);
   } else if (command_changes_schema(command->type)) {
     remove_from_list(&s->interims, command->collection);
   }
@@ -189,7 +179,7 @@ static void take_undo_writes(struct series_search *s, uint64_t revision, struct 
   series->until = revision;
   s->undo_change = change;
   for (struct command write; entry_writes_next(&writes, &write);)
-    add_to_list(&series->collections, write.collection);
+    past_list_add(&series->collections, write.collection);
 }
 
 /* A client's write to one of its collections ends a series, unless a long request is still at work. */
@@ -213,10 +203,15 @@ static void take_entry(void *argument, uint64_t revision, struct entry_writes wr
   struct series_search *s = argument;
   const struct command *command = &writes.command;
   if (revision > s->given && s->is_ended) return;
-  if (!is_declaration(command->type) && command->type != COMMAND_DROP) {
+  if (command->origin.names_declarations && !command_writes_documents(command)) return;
+  const bool is_unnamed_drop = command->type == COMMAND_DROP && !command->origin.names_declarations;
+  if (!command_is_declaration(command->type) && !is_unnamed_drop) {
     take_writes(s, revision, writes);
     return;
   }
+  /* Somebody else has declared in a collection that the load has not touched. */
+  if (s->follows_load && !past_list_has(slice_of_bytes(&s->series->collections), command->collection)) return;
+
   struct bytes key = {0};
   append_key(command, &key);
   const bool joins = may_join(s, revision, command, &key);
@@ -257,6 +252,11 @@ static uint64_t find_start_of_import(struct past *past, const struct past_reques
   return since;
 }
 
+static void add_declared_collection(void *collections, uint64_t revision, struct entry_writes writes) {
+  (void)revision;
+  if (command_is_declaration(writes.command.type)) past_list_add(collections, writes.command.collection);
+}
+
 void past_find_series_of_load(struct past *past, const struct past_request *request,
                               struct past_series *series) {
   /* A restore makes its first declarations itself, after the leader has noted `since`. */
@@ -265,15 +265,19 @@ void past_find_series_of_load(struct past *past, const struct past_request *requ
                              : find_start_of_import(past, request);
   *series = (struct past_series){0};
   if (since == UINT64_MAX) return;
-  *series = (struct past_series){.since = since, .until = request->last};
+  /* A load declares its tables before its last document, so it touches empty ones only in that way. */
+  *series = (struct past_series){.since = since, .until = request->last, .is_load = true};
+  bytes_append_slice(&series->collections, slice_of_bytes(&request->collections));
+  visit_entries(past, since, request->last, add_declared_collection, &series->collections);
+
   struct series_search search = {.past = past,
                                  .series = series,
                                  .pause_ms_max = LOAD_PAUSE_MS_MAX,
                                  .follows_load = true,
                                  .only_adds = request->origin.kind == ORIGIN_IMPORT};
   run_search(past, &search, request->last, past->newest);
-  series->collections.n = 0;
-  series->has_declaration = past_has_declarations(past, NULL, series->since, series->until);
+  const struct past_subject touched = {.tables = slice_of_bytes(&series->collections)};
+  series->has_declaration = past_has_declarations(past, &touched, series->since, series->until);
 }
 
 void past_series_close(struct past_series *series) {
@@ -291,7 +295,8 @@ struct declaration_search {
 static void note_declaration(void *argument, uint64_t revision, struct entry_writes writes) {
   struct declaration_search *search = argument;
   (void)revision;
-  if (is_declaration(writes.command.type) && past_subject_covers(search->subject, writes.command.collection))
+  if (command_is_declaration(writes.command.type) &&
+      past_subject_covers(search->subject, writes.command.collection))
     search->is_found = true;
 }
 

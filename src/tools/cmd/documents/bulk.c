@@ -268,9 +268,24 @@ static enum outcome write_drop(struct bulk *bulk) {
 
 /* ---- The result ---- */
 
+/* The undo runs on the host of any node, and an older program knows only the long form. */
+static bool all_hosts_take_numbers(const struct cluster_view *view) {
+  if (view->protocol.n >= PROTOCOL_WHOLE_CHANGES) return true;
+  for (size_t i = 0; i < view->members_n; i++)
+    if (!view->members[i].protocol.known || view->members[i].protocol.n < PROTOCOL_WHOLE_CHANGES)
+      return false;
+  return view->members_n > 0;
+}
+
 static void append_undo(const struct bulk *bulk, struct bytes *out) {
-  bytes_printf(out, "coracle undo --change %" PRIu64, bulk->report.revision);
-  if (bulk->outlook.keeps_timestamps || bulk->options->keep_timestamps)
+  /* Programs get the long form, which they may take apart. */
+  const bool is_short = bulk->options->client.output == CLIENT_TEXT && all_hosts_take_numbers(&bulk->cluster);
+  bytes_printf(out, "coracle undo %s%" PRIu64, is_short ? "" : "--change ", bulk->report.revision);
+
+  /* The short form decides about timestamps by itself, as far as the cluster's log tells them. */
+  const bool keeps_timestamps = bulk->outlook.keeps_timestamps || bulk->options->keep_timestamps;
+  const uint64_t needed = bulk->patch != NULL ? PROTOCOL_WHOLE_CHANGES : PROTOCOL_KEPT_TIMESTAMPS;
+  if (keeps_timestamps && (!is_short || bulk->cluster.protocol.n < needed))
     bytes_append_string(out, " --keep-timestamps");
   append_connection_options(bulk->client, &bulk->cluster, out);
 }

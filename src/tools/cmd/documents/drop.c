@@ -29,7 +29,6 @@ struct removal {
 
   uint64_t deleted_n, removed_n; /* documents and declarations so far */
   uint64_t before, after;        /* the revisions around the changes; 0: unknown */
-  char change[RETRY_KEY_BYTES];  /* the id that all drops share */
   bool needs_disk_space;         /* a full disk has refused a step, as it does for indexes and searches */
 };
 
@@ -188,7 +187,7 @@ static enum outcome drop_documents(struct removal *r) {
     uint64_t n = 0;
     enum outcome outcome = count_documents(r, collection, &n);
     if (outcome == OUTCOME_DONE && n > 0)
-      outcome = request_drop(r->client, collection, r->change, r->options->timeout_ms);
+      outcome = request_drop(r->client, collection, r->client->change.id, r->options->timeout_ms);
     if (outcome != OUTCOME_DONE) return outcome;
     r->deleted_n += n;
   }
@@ -200,7 +199,7 @@ static enum outcome remove_all(struct removal *r) {
   enum outcome outcome = get_path(r->client, r->options, "/v1/collections?limit=1");
   if (outcome != OUTCOME_DONE) return outcome;
   r->before = r->client->reply.revision;
-  retry_make_key(r->change);
+  client_begin_change(r->client);
   bulk_catch_interrupt();
   outcome = remove_declarations(r, true);
   if (outcome == OUTCOME_DONE) outcome = drop_documents(r);
@@ -215,13 +214,19 @@ static enum outcome remove_all(struct removal *r) {
 /* ---- The result ---- */
 
 static void append_undo(const struct removal *r, struct bytes *out) {
-  struct bytes tables = {0};
-  for (size_t i = 0; i < r->wanted.collections.n; i++)
-    undo_offer_add_table(&tables, slice_of(r->wanted.collections.at[i]));
-  bytes_append_string(out, "coracle undo");
-  undo_offer_append_options(r->before, r->after, slice_of_bytes(&tables), UNDO_WITH_BULK, out);
-  bytes_close(&tables);
-  if (r->outlook.keeps_timestamps) bytes_append_string(out, " --keep-timestamps");
+  /* Programs get the long form, which they may take apart. */
+  const uint64_t number = r->options->client.output == CLIENT_TEXT ? r->client->change.revision : 0;
+  if (number != 0) {
+    bytes_printf(out, "coracle undo %" PRIu64, number);
+  } else {
+    struct bytes tables = {0};
+    for (size_t i = 0; i < r->wanted.collections.n; i++)
+      past_list_add(&tables, slice_of(r->wanted.collections.at[i]));
+    bytes_append_string(out, "coracle undo");
+    undo_offer_append_options(r->before, r->after, slice_of_bytes(&tables), UNDO_WITH_BULK, out);
+    bytes_close(&tables);
+    if (r->outlook.keeps_timestamps) bytes_append_string(out, " --keep-timestamps");
+  }
   append_connection_options(r->client, &r->view, out);
 }
 

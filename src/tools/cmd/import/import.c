@@ -5,6 +5,7 @@
 #include "cmd/csv_options.h"
 #include "cmd/sqlite/sqlite.h"
 #include "csv/id_copy.h"
+#include "requests/undo_offer.h"
 #include "store/counters.h"
 #include "terminal/clock.h"
 #include "terminal/question.h"
@@ -753,6 +754,8 @@ static int store_file(struct import *import) {
   if (is_whole) import_report_refused(import);
   import_print_summary(import);
   if (!is_whole && !import->options.dry_run) import_print_resume_command(import);
+  if (is_whole && import->target.revision != 0 && import->options.client.output == CLIENT_TEXT)
+    undo_offer_print_import(&import->client, import->target.revision);
   const bool is_written = client_flush_stdout(&import->client);
   if (!is_written) client_print_error(&import->client);
   return is_written && is_whole && import->refused.n == 0 ? 0 : 1;
@@ -800,6 +803,7 @@ int import_command(int argc, char **argv) {
   setlocale(LC_CTYPE, "C.UTF-8"); /* for the width of letters in the preview */
   client_open(&import.client, IMPORT_COMMAND.name, &import.options.client);
   client_choose_node(&import.client);
+  client_begin_change(&import.client);
   /* `reading` begins as a copy of the options. The user's answers change it later. */
   import.reading.csv = import.options.csv;
   import.reading.csv.is_merge = import.options.existing == IMPORT_MERGE;

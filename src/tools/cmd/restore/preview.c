@@ -47,7 +47,7 @@ static void begin_collection(struct restore_preview *p, struct slice collection)
   /* The printed undo has this list in one option, without quotes. A list that is too long for that is not
    * used, so it need not grow further. */
   const bool has_room = p->collections.n <= RESTORE_NAMES_BYTES_MAX;
-  if (has_room && collection_name_is_valid(collection)) undo_offer_add_table(&p->collections, collection);
+  if (has_room && collection_name_is_valid(collection)) past_list_add(&p->collections, collection);
 }
 
 /* This function and the next three return false if the line is invalid. */
@@ -229,8 +229,7 @@ static bool has_declarations(const struct declarations *all, const char *collect
 static void find_declarable(struct restore_preview *p) {
   for (size_t i = 0; i < p->backup.collections.n; i++) {
     const char *collection = p->backup.collections.at[i];
-    if (!has_declarations(&p->cluster, collection))
-      undo_offer_add_table(&p->declarable, slice_of(collection));
+    if (!has_declarations(&p->cluster, collection)) past_list_add(&p->declarable, slice_of(collection));
   }
 }
 
@@ -287,7 +286,7 @@ static void list_step(struct restore_preview *p, const struct step *step) {
       /* The collection has other declarations, so this one may have been removed on purpose. A repeat with
        * --declare would add it, and restore.c prints that command. */
       append_step(*step, &p->left_out);
-      undo_offer_add_table(&p->incomplete, collection);
+      past_list_add(&p->incomplete, collection);
     }
     break;
   }

@@ -292,14 +292,13 @@ static void advise_options(struct client *client) {
 
 /* The uploads of one restore. */
 struct upload {
-  struct bytes path;            /* without the parameter declare; owned */
-  const char *declare;          /* that parameter for the next upload; NULL: none */
-  char change[RETRY_KEY_BYTES]; /* the id that makes them one change in the history */
-  uint64_t revision;            /* of an entry that one of them has written; 0: none is known */
-  uint64_t before;              /* the cluster's revision before them; 0: it is not known */
-  bool may_have_documents;      /* a response has counted stored documents, or has left that open */
-  struct bytes declared;        /* the revisions of their declarations, as for undo --revisions; owned */
-  bool may_have_declared_more;  /* a response has not named them */
+  struct bytes path;           /* without the parameter declare; owned */
+  const char *declare;         /* that parameter for the next upload; NULL: none */
+  uint64_t revision;           /* of an entry that one of them has written; 0: none is known */
+  uint64_t before;             /* the cluster's revision before them; 0: it is not known */
+  bool may_have_documents;     /* a response has counted stored documents, or has left that open */
+  struct bytes declared;       /* the revisions of their declarations, as for undo --revisions; owned */
+  bool may_have_declared_more; /* a response has not named them */
 };
 
 /* Only the options of this version add their parameters, which an older node refuses. */
@@ -339,7 +338,7 @@ static bool send_backup(struct client *client, struct backup_source *source, str
   const char *path = bytes_text(&whole_path);
   /* The uploads of a file are numbered, so that an abandoned one cannot undo later writes. */
   if (source->is_large_file) client_fetch_stamp(client, path, stream.type);
-  const bool is_stored = source->is_file ? client_post_change(client, path, upload->change, &stream)
+  const bool is_stored = source->is_file ? client_request_streamed(client, "POST", path, &stream)
                                          : client_post_once(client, path, &stream);
   bytes_close(&whole_path);
   if (upload->revision == 0) upload->revision = revision_of_change(&client->reply);
@@ -426,9 +425,9 @@ static bool may_change_declarations(const struct restore_preview *preview) {
   return preview->is_known ? preview->changes.n > 0 : preview->backup.items.n > 0;
 }
 
-/* The log does not say which request has made a declaration, so the undo names the revisions of the restore's
- * own. If they are not known, it takes all in the restore's collections and time, and the user is told so. It
- * goes to standard error, since programs read the other output. */
+/* The log of an older cluster does not say which request has made a declaration, so the long form names the
+ * revisions of the restore's own. If they are not known, it takes all in the restore's collections and time,
+ * and the user is told so. The undo goes to standard error, since programs read the other output. */
 static void print_undo(struct client *client, const struct restore_options *options,
                        const struct backup_source *source, const struct cluster_view *view,
                        const struct upload *upload) {
@@ -441,9 +440,18 @@ static void print_undo(struct client *client, const struct restore_options *opti
     if (upload->may_have_documents) fputs(SEE_HISTORY_ADVICE, stderr);
     return;
   }
+
   struct bytes text = {0};
   bytes_printf(&text, "To undo this%s, run on a node's host:\n  coracle undo",
                takes_tokens(options) && source->text.has_tokens ? ", except for the tokens" : "");
+  if (client->change.revision != 0) {
+    bytes_printf(&text, " %" PRIu64, client->change.revision);
+    append_connection_options(client, view, &text);
+    fprintf(stderr, "%s\n", bytes_text(&text));
+    bytes_close(&text);
+    return;
+  }
+
   if (upload->revision != 0) bytes_printf(&text, " --change %" PRIu64, upload->revision);
   if (has_range) bytes_printf(&text, " --to %" PRIu64 " --until %" PRIu64, upload->before, after);
   if (has_range && preview->collections.n <= RESTORE_NAMES_BYTES_MAX)
@@ -565,7 +573,7 @@ static bool restore_into(struct client *client, const struct restore_options *op
 
   struct upload upload = {.declare = options->declare};
   append_path(options, view->summary[0] == '\0', &upload.path);
-  retry_make_key(upload.change);
+  client_begin_change(client);
   /* A pipe's declarations are not known yet. */
   if (offers_undo(options, view) && (!source->is_previewed || may_change_declarations(&source->preview)))
     upload.before = undo_offer_read_revision(client);

@@ -414,6 +414,7 @@ int schema_command(int argc, char **argv) {
   if (status != OPTIONS_GO_ON) return status;
   output_open();
   client_open(&client, command.name, &options.client);
+  client_begin_change(&client);
   enum outcome outcome = run(&client, &options);
   if (!client_flush_stdout(&client)) outcome = OUTCOME_FAILED;
   if (outcome != OUTCOME_DONE) client_print_error(&client);

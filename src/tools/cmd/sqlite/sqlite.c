@@ -183,7 +183,7 @@ static bool plan_and_confirm(struct database_import *import) {
 
 static void print_undo(struct database_import *import, uint64_t before) {
   struct bytes tables = {0};
-  FOR_EACH_TABLE (table, &import->catalog) undo_offer_add_table(&tables, slice_of(table->collection));
+  FOR_EACH_TABLE (table, &import->catalog) past_list_add(&tables, slice_of(table->collection));
   undo_offer_print(import->client, before, slice_of_bytes(&tables), UNDO_WITH_BULK);
   bytes_close(&tables);
 }

@@ -26,7 +26,9 @@ static bool declare(struct destination *d, struct import_target *target, enum ph
     options.node = d->client->current;
     struct client client;
     client_open(&client, d->client->command, &options);
+    client.change = d->client->change;
     outcome = plan_run_phase(&client, &requests, &d->plan, phase);
+    d->client->change = client.change;
     if (outcome != OUTCOME_DONE) client_fail(d->client, "%s", client.error);
     client_close(&client);
   }

@@ -17,8 +17,12 @@ static void append_options_to_continue(const struct undo *undo, bool with_declar
   const struct undo_rules *rules = &undo->rules;
   /* --until is always named, so the second run takes back no write that has come since the first. */
   const bool names_request = undo->request.first != 0;
-  if (names_request) bytes_printf(out, " --change %" PRIu64, undo->options->change);
-  if (!names_request || (with_declarations && undo->declarations.until != 0))
+  const bool names_declarations = undo->declarations.change != NULL;
+  /* The user's revision may be a declaration, which --change takes only with --declarations. */
+  const bool needs_write = undo->options->declarations && names_declarations && !with_declarations;
+  if (names_request)
+    bytes_printf(out, " --change %" PRIu64, needs_write ? undo->request.first_write : undo->options->change);
+  if (!names_request || (with_declarations && undo->declarations.until != 0 && !names_declarations))
     bytes_printf(out, " --to %" PRIu64 " --until %" PRIu64,
                  names_request ? undo->declarations.since : undo->to,
                  names_request ? undo->declarations.until : undo->until);
@@ -83,12 +87,16 @@ static bool is_rejected_by_table(const struct undo *undo) {
   return false;
 }
 
-static void append_second_undo(const struct undo *undo, bool with_declarations, struct bytes *out) {
+void undo_append_place(const struct undo *undo, struct bytes *out) {
   const struct local_node_options *local = &undo->options->local;
-  bytes_append_string(out, "  ");
-  begin_command(undo, "undo", out);
+  append_connection_options(&undo->client, NULL, out);
   append_option("data-dir", local->data_dir, out);
   if (local->memory_mib != 0) bytes_printf(out, " --replay-mib %" PRIu64, local->memory_mib);
+}
+
+static void append_second_undo(const struct undo *undo, bool with_declarations, struct bytes *out) {
+  bytes_append_string(out, "  coracle undo");
+  undo_append_place(undo, out);
   append_options_to_continue(undo, with_declarations, out);
   /* A table returns only if all its documents have its defaults. */
   if (!with_declarations && !undo->rules.keep_defaults && is_rejected_by_table(undo))
@@ -150,9 +158,11 @@ static void append_undo_with_declarations(const struct undo *undo, struct bytes 
 }
 
 void undo_append_advice(const struct undo *undo, struct bytes *out) {
-  bytes_printf(out, "The undo is incomplete. To count again and continue, %srepeat it with",
+  bytes_printf(out, "The undo is incomplete. To count again and continue, %srepeat it",
                is_from_copy(undo) ? "take a new copy and " : "");
-  append_options_to_continue(undo, undo->options->declarations, out);
+  /* A number means the same change every time. */
+  bytes_append_string(out, undo->options->number != NULL ? "." : " with");
+  if (undo->options->number == NULL) append_options_to_continue(undo, undo->options->declarations, out);
   bytes_append_string(out, "\n");
   if (undo->report.rejecting_schemas.n == 0 || undo->keeps_writes) return;
   if (is_rejected_by_mistake(undo))

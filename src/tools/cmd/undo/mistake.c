@@ -25,51 +25,83 @@ static enum outcome find_range(struct undo *undo, struct past *past, uint64_t *t
   return OUTCOME_INVALID;
 }
 
+/* The log names the request's declarations, so nothing is guessed. */
+static void take_named_request(struct undo *undo) {
+  const struct past_request *request = &undo->request;
+  undo->to = request->first - 1;
+  undo->until = request->last;
+  if (request->first_write == 0) undo->keeps_writes = true;
+  if (request->first_declaration == 0) return;
+  undo->declarations.since = request->first_declaration - 1;
+  undo->declarations.until = request->last_declaration;
+  undo->declarations.change = &request->origin;
+}
+
 /* The revision of --change is a declaration, or a drop among declarations. Their series is the mistake. */
 static void take_series(struct undo *undo) {
   const struct past_series *series = &undo->series;
-  undo->request = (struct past_request){0};
+  past_request_close(&undo->request);
   undo->to = series->since;
   undo->until = series->until;
   if (series->has_drop || series->has_undo_writes)
     undo->rules.only_bulk = true;
   else
     undo->keeps_writes = true;
-  if (undo->subject.collection.n + undo->subject.tables.n == 0)
+}
+
+/* An older cluster's log does not say which declarations belong to a request, so this is a guess. Returns
+ * true if they have taken the request's place. */
+static bool guess_declarations(struct undo *undo, struct past *past, bool has_request) {
+  const enum origin_kind kind = undo->request.origin.kind;
+  const struct past_series *series = &undo->series;
+  past_series_close(&undo->series);
+  if (has_request && (kind == ORIGIN_RESTORE || kind == ORIGIN_IMPORT))
+    past_find_series_of_load(past, &undo->request, &undo->series);
+  else if (!has_request || kind == ORIGIN_DROP)
+    past_find_series(past, undo->options->change, &undo->series);
+  if (!series->has_declaration) return false;
+
+  undo->declarations.since = series->since;
+  undo->declarations.until = series->until;
+  if (!undo->options->declarations) return false;
+  /* Other collections may have somebody else's declarations among these revisions. */
+  if (undo->options->arguments.n == 0 && undo->options->tables == NULL)
     undo->subject.tables = slice_of_bytes(&series->collections);
+  if (!series->is_load) take_series(undo);
+  return !series->is_load;
 }
 
 static enum outcome find_request(struct undo *undo, struct past *past) {
   const struct undo_options *options = undo->options;
-  struct undo_declarations *declarations = &undo->declarations;
   struct disk_fault fault;
-  const int error = past_find_request(past, options->change, &undo->request, &fault);
-  const enum origin_kind kind = undo->request.origin.kind;
+  const bool wants_declarations = options->declarations && options->to == NULL;
+  const int error = past_find_request(
+      past, options->change, wants_declarations ? PAST_WHOLE_CHANGE : PAST_WRITES, &undo->request, &fault);
   undo->to = undo->request.first - 1;
   undo->until = undo->request.last;
+
+  /* With --to and --until, the user chooses the declarations. */
   if (options->to != NULL)
     return error != 0 ? fail(undo, &fault)
-                      : find_range(undo, past, &declarations->since, &declarations->until);
-
-  /* The log does not say which declarations belong to a request, so this is a guess. */
-  if (error == 0 && (kind == ORIGIN_RESTORE || kind == ORIGIN_IMPORT))
-    past_find_series_of_load(past, &undo->request, &undo->series);
-  else if (error != 0 || kind == ORIGIN_DROP)
-    past_find_series(past, options->change, &undo->series);
-  if (undo->series.has_declaration) {
-    declarations->since = undo->series.since;
-    declarations->until = undo->series.until;
-  }
-  if (options->declarations && undo->series.has_declaration && undo->series.collections.n > 0) {
-    take_series(undo);
+                      : find_range(undo, past, &undo->declarations.since, &undo->declarations.until);
+  if (error == 0 && undo->request.origin.names_declarations) {
+    take_named_request(undo);
     return OUTCOME_DONE;
   }
+  if (guess_declarations(undo, past, error == 0)) return OUTCOME_DONE;
   return error != 0 ? fail(undo, &fault) : OUTCOME_DONE;
 }
 
 enum outcome undo_find_mistake(struct undo *undo, struct past *past) {
   undo->keeps_writes = undo->options->keep_writes;
+  past_request_close(&undo->request);
+  if (undo->options->number != NULL) {
+    const enum outcome outcome = undo_resolve_number(undo, past);
+    if (outcome == OUTCOME_DONE) take_named_request(undo);
+    return outcome;
+  }
   if (undo->options->change != 0) return find_request(undo, past);
+
   const enum outcome outcome = find_range(undo, past, &undo->to, &undo->until);
   undo->declarations.since = undo->to;
   undo->declarations.until = undo->until;

@@ -1,6 +1,6 @@
-/* `coracle undo` takes back one request or a range of revisions (range.h), or puts a collection or a document
- * back as it was. It reads a node's data directory, counts the differences (plan.h), asks, and writes through
- * the running cluster (writer.h). It may take declarations back too (declarations.h). */
+/* `coracle undo` takes back one change (number.c) or a range of revisions (range.h), or puts a collection or
+ * a document back as it was. It reads a node's data directory, counts the differences (plan.h), asks, and
+ * writes through the running cluster (writer.h). It may take declarations back too (declarations.h). */
 #include "cmd/undo/undo.h"
 
 #include "base/shell_word.h"
@@ -32,8 +32,9 @@ static const struct option OPTIONS[] = {
         .min = 1,
         .max = INT64_MAX,
         .has_no_variable = true,
-        .help = "Take back the whole request that wrote this revision, in all its collections, and keep all "
-                "other writes. 'coracle history' shows the revisions.",
+        .help =
+            "Like NUMBER, but take back only the documents of the change that wrote this revision, unless "
+            "--declarations is given. A collection or an id may narrow it.",
     },
     {
         MOMENT_OPTION("to", offsetof(struct undo_options, to)),
@@ -63,7 +64,9 @@ static const struct option OPTIONS[] = {
         .help =
             "Also take back the schemas, indexes, searches and references of these revisions, unless they "
             "were changed again. A removed field gets its values back, and a renamed one its name. With "
-            "--change, --to and --until choose only the declarations; without them, that is a guess.",
+            "--change, --to and --until choose only the declarations; without them, it takes the change's "
+            "own, "
+            "which is a guess before 'coracle upgrade --finish'.",
     },
     {
         TEXT_OPTION("revisions", "LIST", offsetof(struct undo_options, revisions)),
@@ -79,7 +82,7 @@ static const struct option OPTIONS[] = {
     },
     {
         UNDO_FLAG("delete-later-values", delete_later_values),
-        .help = "With --declarations and --yes: remove a new field even if clients have written values into "
+        .help = "With --yes: remove a new field even if clients have written values into "
                 "it since. Otherwise nothing is changed then.",
     },
     {
@@ -106,8 +109,9 @@ static const struct option OPTIONS[] = {
     },
     {
         UNDO_FLAG("delete-new", rules.delete_new),
-        .help = "Delete the documents that were created since then. This is the default with --change, "
-                "--until and --token.",
+        .help =
+            "Delete the documents that were created since then. This is the default with NUMBER, --change, "
+            "--until and --token.",
     },
     {UNDO_FLAG("keep-new", keep_new), .help = "Keep those documents. This is the default otherwise."},
     {
@@ -188,8 +192,7 @@ static const char *find_fault_of_declarations(const struct undo_options *options
     return "--delete-later-values needs --declarations";
   if (!options->declarations) return options->keep_writes ? "--keep-writes needs --declarations" : NULL;
   if (options->rules.token != NULL)
-    return "the history does not know which token has made a declaration, so --declarations excludes "
-           "--token. "
+    return "--token takes back only writes, so --declarations excludes it. "
            "Choose the declarations with --to, --until and a collection";
   if (options->arguments.n > 1 || options->where != NULL || options->rules.keep_changed)
     return "a declaration concerns all documents, so --declarations excludes an ID, --where and "
@@ -197,6 +200,12 @@ static const char *find_fault_of_declarations(const struct undo_options *options
   if (options->change != 0 && (options->to == NULL) != (options->until == NULL))
     return "with --change, give both --to and --until for the declarations, or neither";
   return NULL;
+}
+
+/* Returns true for `coracle undo` alone, which only lists the last changes. Programs get no list. */
+static bool asks_for_list(const struct undo_options *options) {
+  return options->arguments.n == 0 && options->to == NULL && options->tables == NULL &&
+         !names_mistake(options) && options->client.output == CLIENT_TEXT;
 }
 
 /* Returns false, and appends the first reason, if the command's arguments and options do not fit together. */
@@ -213,6 +222,11 @@ static bool check_options(const void *values, struct bytes *why) {
   if ((options->arguments.n > 0 || needs_subject) &&
       !local_node_read_subject(&options->arguments, &subject, why))
     return false;
+  if (options->keep_new && options->rules.delete_new) {
+    bytes_append_string(why, "--keep-new and --delete-new contradict each other");
+    return false;
+  }
+  if (undo_has_number(options)) return undo_check_number(options, why);
 
   /* The mistake is named either by --change alone, or by --to with the options that narrow it. */
   const size_t length_before = why->n;
@@ -224,22 +238,23 @@ static bool check_options(const void *values, struct bytes *why) {
   else if (options->change != 0 && (has_range || options->rules.only_bulk))
     bytes_append_string(
         why, "--change finds the writes by itself: leave out --to, --until, --token and --only-bulk");
-  else if (options->change == 0 && options->to == NULL)
+  else if (options->change == 0 && options->to == NULL && !asks_for_list(options))
     point_to_history(&options->arguments, why);
   else if (options->rules.only_bulk && options->until == NULL)
     bytes_append_string(why, "--only-bulk needs --until: give the last revision of the bulk change");
-  else if (options->keep_new && options->rules.delete_new)
-    bytes_append_string(why, "--keep-new and --delete-new contradict each other");
   return why->n == length_before;
 }
 
 static const struct option_command COMMAND = {
     .name = "undo",
-    .summary = "Takes back one request, or the changes of a collection, a document or a token between --to "
-               "and --until. Run it on the host of any node. It counts the documents and asks before it "
-               "writes them. The exit status is 4 if some are left as they are.",
+    .summary =
+        "Takes back the whole change that has written the revision NUMBER, with its declarations, and keeps "
+        "all other writes. Without arguments, it lists the last changes and their numbers. With --to and "
+        "--until, it takes back the changes of a collection, a document or a token. "
+        "Run it on the host of any node. It counts the documents and asks before it "
+        "writes them. The exit status is 4 if some are left as they are.",
     OPTION_TABLE(OPTIONS),
-    .argument = "[COLLECTION [ID]]",
+    .argument = "[NUMBER | COLLECTION [ID]]",
     .argument_offset = offsetof(struct undo_options, arguments),
     .arguments_max = 2,
     .check = check_options,
@@ -620,10 +635,6 @@ static enum outcome write_again(struct undo *undo) {
 
 static enum outcome write_documents(struct undo *undo, struct bytes *out) {
   if (undo->plan.writes_n == 0) return OUTCOME_DONE;
-  /* A mark in the change id tells later undos that this one takes back no other undo. */
-  const bool takes_back_only_ordinary_writes =
-      keeps_other_writes(undo->options) && !undo->range.takes_back_undo;
-  undo_make_change_id(takes_back_only_ordinary_writes, undo->target.change_id);
   enum outcome outcome = undo_write_plan(&undo->client, &undo->target, &undo->plan, &undo->report);
   /* The old table would fill its default into a document that another client's write has kept from getting
    * its value back. */
@@ -636,10 +647,24 @@ static enum outcome write_documents(struct undo *undo, struct bytes *out) {
   return outcome;
 }
 
+/* Gives the undo's documents and declarations one change id, so that one number takes it back too. */
+static void begin_change(struct undo *undo) {
+  /* A mark in the change id tells later undos that this one takes back no other undo. */
+  const bool takes_back_only_ordinary_writes =
+      keeps_other_writes(undo->options) && !undo->range.takes_back_undo;
+  undo_make_change_id(takes_back_only_ordinary_writes, undo->target.change_id);
+
+  if (undo->protocol_version < PROTOCOL_WHOLE_CHANGES) return;
+  _Static_assert(sizeof undo->client.change.id == sizeof undo->target.change_id, "it is copied whole");
+  memcpy(undo->client.change.id, undo->target.change_id, sizeof undo->client.change.id);
+  undo->client.change.is_undo = true;
+}
+
 /* Makes the plan's changes, and appends the report. If some are left, it also appends how to continue. */
 static enum outcome write_and_report(struct undo *undo, struct bytes *out) {
   const bool has_declarations = changes_declarations(undo);
   undo->is_confirmed = true;
+  begin_change(undo);
   enum outcome outcome = has_declarations ? begin_declarations(undo) : OUTCOME_DONE;
   if (outcome == OUTCOME_DONE) outcome = write_documents(undo, out);
   if (outcome == OUTCOME_DONE && has_declarations) {
@@ -733,11 +758,18 @@ int undo_command(int argc, char **argv) {
   if (status != OPTIONS_GO_ON) return status;
   setlocale(LC_CTYPE, "C.UTF-8");
   /* check_options() has accepted the arguments. */
+  if (undo_has_number(&options)) undo_take_number(&options);
   if (options.arguments.n > 0) (void)local_node_read_subject(&options.arguments, &undo.subject, NULL);
   if (options.tables != NULL) undo.subject.tables = slice_of(options.tables);
   undo.target = (struct undo_target){.request_bytes_max = UINT64_MAX, .timeout_ms = options.timeout_ms};
   undo.report.failures_max = options.diff ? SIZE_MAX : UNDO_FAILURES_MAX;
   client_open(&undo.client, COMMAND.name, &options.client);
+  if (asks_for_list(&options)) {
+    undo_list_recent(&undo.client, &options);
+    client_print_error(&undo.client);
+    client_close(&undo.client);
+    return OUTCOME_INVALID;
+  }
 
   /* Each step runs only if those before it have succeeded. The outcome is the exit status. */
   struct query query = {0};
@@ -755,6 +787,7 @@ int undo_command(int argc, char **argv) {
   close_plan(&undo);
   undo_declarations_close(&undo.declarations);
   past_series_close(&undo.series);
+  past_request_close(&undo.request);
   evaluator_close(&where);
   query_close(&query);
   client_close(&undo.client);

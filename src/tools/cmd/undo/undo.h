@@ -15,10 +15,11 @@ struct undo_options {
   struct undo_rules rules;
   bool declarations, keep_writes, delete_later_values, keep_new, diff, dry_run, yes;
   uint64_t change, timeout_ms;
+  const char *number; /* the argument of `coracle undo NUMBER`, which `change` then has too; or NULL */
 };
 
 struct undo {
-  const struct undo_options *options;
+  struct undo_options *options; /* a number sets those that its change needs */
   struct client client;
   struct past_subject subject;
   struct undo_rules rules;
@@ -32,7 +33,7 @@ struct undo {
   uint64_t to, until, from;        /* revisions; `from` is the newest that was counted */
   struct past_documents then, now; /* unless keeps_other_writes() */
   struct undo_range range;         /* otherwise */
-  struct past_request request;     /* with --change */
+  struct past_request request;     /* with --change or a number */
   bool keeps_writes;               /* it takes back only declarations, and their fillings */
   struct past_series series;       /* with --change alone: the declarations that seem to belong to it */
   struct undo_declarations declarations; /* without --declarations, they are only listed */
@@ -89,6 +90,23 @@ static inline uint64_t count_failures(const struct undo_report *report) {
 /* Sets `to`, `until`, the request, and the revisions of the declarations, as the options name them. */
 enum outcome undo_find_mistake(struct undo *, struct past *);
 
+/* ---- number.c ---- */
+
+/* Returns true if the only argument is a number, and no option makes that a collection's name. */
+bool undo_has_number(const struct undo_options *);
+/* Returns false, and appends the reason, if the other arguments or options do not fit a number. */
+bool undo_check_number(const struct undo_options *, struct bytes *why);
+/* Moves the number from the arguments to `change`. */
+void undo_take_number(struct undo_options *);
+/* Finds the request of the number, and sets the options that take it back whole. Fails if that needs a guess,
+ * or if the token may not write all that the request has changed. */
+enum outcome undo_resolve_number(struct undo *, struct past *);
+
+/* ---- recent.c ---- */
+
+/* Lists the last changes with their numbers, for `coracle undo` alone. */
+void undo_list_recent(struct client *, const struct undo_options *);
+
 /* ---- later_values.c ---- */
 
 /* Sets the numbers of later values in the declarations, and in their reversals. */
@@ -109,6 +127,8 @@ void undo_print_json(const struct undo *);
 
 /* ---- advice.c ---- */
 
+/* Appends the options with which another undo reaches the same cluster and history. */
+void undo_append_place(const struct undo *, struct bytes *out);
 /* Tells how to continue an incomplete undo. */
 void undo_append_advice(const struct undo *, struct bytes *out);
 

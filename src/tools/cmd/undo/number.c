@@ -1,0 +1,188 @@
+/* `coracle undo NUMBER` takes back the whole change that has written that revision, and nothing else. The
+ * number stands for --change, and for the options that the change needs. Nothing here guesses. */
+#include "cmd/undo/undo.h"
+
+#include "base/protocol.h"
+#include "client/reply.h"
+#include "filter/query.h"
+#include "requests/undo_offer.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+/* ---- The command line ---- */
+
+static uint64_t parse_number(const char *argument) {
+  uint64_t number;
+  return slice_to_u64(slice_of(argument), &number) && number <= INT64_MAX ? number : 0;
+}
+
+static void append_both_forms(const char *number, struct bytes *out) {
+  bytes_printf(
+      out,
+      "To take back the change with that revision, run 'coracle undo --change %s', and add "
+      "--declarations for its declarations. To put the collection back, run 'coracle undo %s --to WHEN'",
+      number, number);
+}
+
+bool undo_has_number(const struct undo_options *options) {
+  const bool has_other_choice = options->to != NULL || options->change != 0 || options->rules.token != NULL;
+  return !has_other_choice && options->arguments.n > 0 && parse_number(options->arguments.at[0]) != 0;
+}
+
+bool undo_check_number(const struct undo_options *options, struct bytes *why) {
+  const char *number = options->arguments.at[0];
+  if (options->arguments.n > 1 || options->until != NULL) {
+    bytes_printf(why, "with %s, %s could be a revision or a collection. ",
+                 options->until != NULL ? "--until" : "an id", number);
+    append_both_forms(number, why);
+    return false;
+  }
+  if (options->rules.only_bulk || options->revisions != NULL) {
+    bytes_append_string(why, "a number finds its change by itself: leave out --only-bulk and --revisions");
+    return false;
+  }
+  return true;
+}
+
+void undo_take_number(struct undo_options *options) {
+  options->number = options->arguments.at[0];
+  options->change = parse_number(options->number);
+  options->arguments.n = 0;
+}
+
+/* ---- Refusals ---- */
+
+static enum outcome get(struct undo *undo, struct slice collection, const char *rest) {
+  struct bytes path = {0};
+  bytes_printf(&path, "/v1/collections/%.*s%s", (int)collection.n, collection.at, rest);
+  const struct http_client_call call = {
+      .method = "GET", .url = bytes_text(&path), .timeout_ms = RETRY_ATTEMPT_MS};
+  const enum outcome outcome = retry_request(&undo->client, call, undo->target.timeout_ms);
+  bytes_close(&path);
+  return outcome;
+}
+
+/* The history also knows a collection that was just dropped, and the cluster one that is older than it. */
+static enum outcome refuse_name_of_collection(struct undo *undo, struct past *past) {
+  const char *number = undo->options->number;
+  if (!past_names_collection(past, slice_of(number))) {
+    const enum outcome outcome = get(undo, slice_of(number), "?limit=1");
+    if (outcome == OUTCOME_UNAVAILABLE) return outcome;
+    undo->client.error[0] = '\0'; /* a limited token may not read it, and so cannot mean it */
+    struct json_cursor documents = json_open(slice_of("[]"));
+    if (outcome == OUTCOME_DONE && json_type(reply_json(&undo->client.reply)) == JSON_ARRAY)
+      documents = json_open(reply_json(&undo->client.reply));
+    if (!json_next_element(&documents, &(struct slice){0})) return OUTCOME_DONE;
+  }
+
+  struct bytes forms = {0};
+  append_both_forms(number, &forms);
+  client_fail(&undo->client, "nothing was changed, because %s is also the name of a collection. %s", number,
+              bytes_text(&forms));
+  bytes_close(&forms);
+  return OUTCOME_INVALID;
+}
+
+/* Prints one long form. It has the series' declarations, unless that is NULL. */
+static void print_long_form(const struct undo *undo, const struct past_series *series,
+                            bool keeps_timestamps) {
+  struct bytes words = {0};
+  if (series != NULL)
+    undo_offer_append_series(series, undo->options->change, &words);
+  else
+    bytes_printf(&words, " --change %" PRIu64, undo->options->change);
+  if (keeps_timestamps && undo->protocol_version >= PROTOCOL_KEPT_TIMESTAMPS)
+    bytes_append_string(&words, " --keep-timestamps");
+  undo_append_place(undo, &words);
+  fprintf(stderr, "  coracle undo%s\n", bytes_text(&words));
+  bytes_close(&words);
+}
+
+/* The user must see what the history has guessed, so this only prints the commands. */
+static enum outcome refuse_to_guess(struct undo *undo, const struct past_series *series) {
+  const bool has_writes = undo->request.first_write != 0;
+  client_fail(&undo->client,
+              "nothing was changed, because revision %" PRIu64
+              " is from before 'coracle upgrade --finish', and "
+              "the log does not say which declarations belong to it",
+              undo->options->change);
+  client_print_error(&undo->client);
+  if (has_writes) {
+    fputs("To take back its documents:\n", stderr);
+    print_long_form(undo, NULL, !undo->request.stores_documents);
+  }
+  if (series->has_declaration) {
+    fprintf(stderr, "To take back %s that seem to belong to it; check their list before you confirm:\n",
+            has_writes ? "its documents, and the declarations" : "the declarations");
+    print_long_form(undo, series, series->has_drop || series->has_undo_writes);
+  }
+  return OUTCOME_INVALID;
+}
+
+/* A token for some collections would take back only a part of the change. The forecast is a read that needs
+ * the permission to write. */
+static enum outcome require_permissions(struct undo *undo) {
+  struct slice rest = slice_of_bytes(&undo->request.collections), name;
+  while (rest.n > 0 && query_next_item(&rest, &name)) {
+    if (!past_subject_covers(&undo->subject, name)) continue;
+    const enum outcome outcome = get(undo, name, "/undo/forecast");
+    if (outcome == OUTCOME_UNAVAILABLE) return outcome;
+    undo->client.error[0] = '\0';
+    if (outcome != OUTCOME_DENIED) continue;
+    client_fail(
+        &undo->client,
+        "nothing was changed, because the undo must write the collection %.*s, and this token may not. "
+        "Use a token that may, or the cluster's secret",
+        (int)name.n, name.at);
+    return OUTCOME_DENIED;
+  }
+  return OUTCOME_DONE;
+}
+
+/* ---- The change ---- */
+
+static enum outcome find_whole_change(struct undo *undo, struct past *past) {
+  struct past_request *request = &undo->request;
+  struct past_series *series = &undo->series;
+  struct disk_fault fault;
+  const int error = past_find_request(past, undo->options->change, PAST_WHOLE_CHANGE, request, &fault);
+  if (error == 0 && origin_names_whole_change(&request->origin)) return OUTCOME_DONE;
+
+  /* An older cluster has written the revision, or it is no change at all. */
+  if (error == 0 && (request->origin.kind == ORIGIN_RESTORE || request->origin.kind == ORIGIN_IMPORT))
+    past_find_series_of_load(past, request, series);
+  else
+    past_find_series(past, undo->options->change, series);
+  if (error == 0 || series->has_declaration) return refuse_to_guess(undo, series);
+  client_fail(&undo->client, "%s", fault.text);
+  return OUTCOME_FAILED;
+}
+
+enum outcome undo_resolve_number(struct undo *undo, struct past *past) {
+  struct undo_options *options = undo->options;
+  const struct past_request *request = &undo->request;
+  enum outcome outcome = refuse_name_of_collection(undo, past);
+  if (outcome == OUTCOME_DONE) outcome = find_whole_change(undo, past);
+  if (outcome != OUTCOME_DONE) return outcome;
+
+  options->declarations = request->first_declaration != 0;
+  if (options->declarations && (options->where != NULL || options->rules.keep_changed)) {
+    client_fail(
+        &undo->client,
+        "nothing was changed, because this change has made declarations, which concern all documents. "
+        "Leave out --where and --keep-changed");
+    if (request->first_write != 0)
+      client_fail(&undo->client, "%s, or take back only documents, with --change %" PRIu64,
+                  undo->client.error, request->first_write);
+    return OUTCOME_INVALID;
+  }
+
+  /* Deleted documents come back as they were, but the undo of a patch is a new version. The undo of an undo
+   * that has put a table back does not make one either. */
+  const bool is_undo_of_table = past_is_undo(request->origin.kind) && options->declarations;
+  const bool keeps_timestamps = !request->stores_documents || request->keeps_timestamps || is_undo_of_table;
+  if (keeps_timestamps && undo->protocol_version >= PROTOCOL_KEPT_TIMESTAMPS)
+    undo->rules.keep_timestamps = true;
+  return options->dry_run ? OUTCOME_DONE : require_permissions(undo);
+}

@@ -1,0 +1,200 @@
+/* `coracle undo` alone lists the last bulk changes, cascades and declarations, each with its number. */
+#include "cmd/undo/undo.h"
+
+#include "declare/declarations.h"
+#include "terminal/clock.h"
+#include "terminal/terminal.h"
+
+#include <inttypes.h>
+#include <sodium.h>
+#include <stdio.h>
+
+enum {
+  CHANGES_SHOWN = 10,
+  CHANGES_KEPT = 256, /* a change that continues after so many others gets a second line */
+  NAMES_COLUMNS = 30,
+  DECLARATION_COLUMNS = 70,
+  REQUEST_MS = 2000,
+};
+
+enum { WRITE_KINDS = PAST_DELETED + 1 };
+
+struct recent_change {
+  uint64_t first, last; /* revisions */
+  uint64_t id;          /* the change id, or 0 */
+  enum origin_kind kind;
+  enum past_form form;
+  struct bytes token, collections;
+  uint64_t counts[WRITE_KINDS]; /* of documents, by enum past_change_kind */
+  uint64_t declarations_n;
+  struct bytes declaration; /* what the first one has done */
+};
+
+struct recent_changes {
+  struct recent_change at[CHANGES_KEPT]; /* in the order of their last revisions */
+  size_t n;
+};
+
+static void close_change(struct recent_change *change) {
+  bytes_close(&change->token);
+  bytes_close(&change->collections);
+  bytes_close(&change->declaration);
+}
+
+/* ---- The history ---- */
+
+static bool is_listed(const struct past_change *change) {
+  if (change->kind == PAST_SETTING) return change->command != COMMAND_CHECK_UNIQUE;
+  if (change->kind == PAST_DROPPED) return true;
+  /* A filling is a part of its table's declaration, and an undo never changes tokens. */
+  if (change->kind > PAST_DELETED || change->origin.kind == ORIGIN_FILL ||
+      collection_is_hidden(change->collection))
+    return false;
+  return change->is_bulk || change->continues_bulk || past_is_cascade(change);
+}
+
+static bool belongs_to(const struct recent_change *listed, const struct past_change *change) {
+  const struct command_origin *origin = &change->origin;
+  if (listed->last == change->revision) return true;
+  if (origin->change != 0)
+    return listed->id == origin->change && slice_equal(slice_of_bytes(&listed->token), past_token_of(origin));
+  /* Without origins, neighbouring entries of one form are most likely one bulk change. */
+  return origin->kind == ORIGIN_NONE && listed->kind == ORIGIN_NONE && listed->last + 1 == change->revision &&
+         change->operations_n > 0 && listed->form == change->form;
+}
+
+/* Moves the change's line to the end, or adds one there. */
+static struct recent_change *line_of(struct recent_changes *all, const struct past_change *change) {
+  size_t after = all->n; /* the position behind its line; 0 if it has none */
+  while (after > 0 && !belongs_to(&all->at[after - 1], change)) after--;
+  if (after > 0 && after == all->n) return &all->at[after - 1];
+
+  struct recent_change line = {.first = change->revision,
+                               .id = change->origin.change,
+                               .kind = change->origin.kind,
+                               .form = change->form};
+  if (after > 0) {
+    line = all->at[after - 1];
+  } else {
+    bytes_append_slice(&line.token, past_token_of(&change->origin));
+    if (all->n == CHANGES_KEPT) {
+      close_change(&all->at[0]);
+      after = 1;
+    }
+  }
+  if (after > 0) {
+    memmove(&all->at[after - 1], &all->at[after], (all->n - after) * sizeof line);
+    all->n--;
+  }
+  all->at[all->n] = line;
+  return &all->at[all->n++];
+}
+
+static void add_change(void *all, const struct past_change *change) {
+  if (!is_listed(change)) return;
+  struct recent_change *line = line_of(all, change);
+  line->last = change->revision;
+  /* The line shows only the first names, and a restore may have thousands. */
+  if (line->collections.n <= NAMES_COLUMNS) past_list_add(&line->collections, change->collection);
+
+  if (change->kind != PAST_SETTING) {
+    if (line->kind == ORIGIN_DECLARATION) line->kind = change->origin.kind;
+    line->counts[change->kind == PAST_DROPPED ? PAST_DELETED : change->kind] += change->documents;
+    return;
+  }
+  if (line->declarations_n++ > 0) return;
+  struct bytes details = {0};
+  declaration_append_change(change, &details);
+  bytes_append_string(&line->declaration, change->setting);
+  if (change->id.n > 0) bytes_printf(&line->declaration, " %.*s", (int)change->id.n, change->id.at);
+  if (details.n > 0) bytes_printf(&line->declaration, ": %s", bytes_text(&details));
+  bytes_close(&details);
+}
+
+/* ---- The list ---- */
+
+static void append_effect(const struct recent_change *line, struct bytes *out) {
+  static const char *const names[WRITE_KINDS] = {
+      [PAST_CREATED] = "created", [PAST_REPLACED] = "replaced", [PAST_DELETED] = "deleted"};
+  for (size_t kind = 0; kind < WRITE_KINDS; kind++)
+    if (line->counts[kind] > 0)
+      bytes_printf(out, "%s%s %s", out->n > 0 ? ", " : "", GROUPED(line->counts[kind]), names[kind]);
+  if (line->declarations_n == 0) return;
+
+  if (out->n > 0) {
+    bytes_printf(out, ", %s declaration%s", GROUPED(line->declarations_n),
+                 line->declarations_n == 1 ? "" : "s");
+    return;
+  }
+  terminal_show(slice_of_bytes(&line->declaration), DECLARATION_COLUMNS, out);
+  if (line->declarations_n > 1) bytes_printf(out, ", and %s more", GROUPED(line->declarations_n - 1));
+}
+
+static void print_changes(const struct past *past, const struct recent_changes *all) {
+  static const char *const headings[] = {"NUMBER", "TIME", "TOKEN", "REQUEST", "COLLECTION", "CHANGE"};
+  struct table table = {.columns = sizeof headings / sizeof *headings, .right = "100000"};
+  struct bytes effect = {0}, out = {0};
+  for (size_t i = 0; i < table.columns; i++) table_cell(&table, "%s", headings[i]);
+
+  for (size_t i = all->n - smaller_of(all->n, CHANGES_SHOWN); i < all->n; i++) {
+    const struct recent_change *line = &all->at[i];
+    /* The node has not yet noted the time of its last second of entries. */
+    bool was_away;
+    const uint64_t wall_ms = past_time_of(past, line->first, &was_away);
+    table_cell(&table, "%" PRIu64, line->first);
+    table_cell(&table, "%s%s", wall_ms != 0 && was_away ? "by " : "",
+               wall_ms != 0 ? TIME_TEXT(wall_ms) : "just now");
+    table_text(&table, line->token.n > 0 ? slice_of_bytes(&line->token) : slice_of("-"), SIZE_MAX);
+    table_cell(&table, "%s", line->kind != ORIGIN_NONE ? origin_kind_name(line->kind) : "-");
+    table_text(&table, slice_of_bytes(&line->collections), NAMES_COLUMNS);
+    effect.n = 0;
+    append_effect(line, &effect);
+    table_text(&table, slice_of_bytes(&effect), SIZE_MAX);
+  }
+  table_end(&table, &out);
+  client_print(&out);
+  bytes_close(&effect);
+  bytes_close(&out);
+}
+
+/* A host may have nodes of several clusters, and a number means another change in each. */
+static bool read_cluster_id(struct client *client, uint8_t id[CLUSTER_ID_BYTES]) {
+  struct cluster_view view = {0};
+  const bool is_known =
+      client_ask_briefly(client, "/v1/cluster", clock_stretch_ms(REQUEST_MS)) &&
+      cluster_view_parse(&view, slice_of_bytes(&client->reply.body)) == 0 &&
+      sodium_hex2bin(id, CLUSTER_ID_BYTES, view.cluster_id, strlen(view.cluster_id), NULL, NULL, NULL) == 0;
+  cluster_view_close(&view);
+  return is_known;
+}
+
+void undo_list_recent(struct client *client, const struct undo_options *options) {
+  uint8_t cluster[CLUSTER_ID_BYTES] = {0};
+  struct local_node node;
+  struct disk_fault fault = {0};
+  const struct local_node_options *local = &options->local;
+  const bool knows_cluster = local->data_dir == NULL && read_cluster_id(client, cluster);
+  if (local_node_open(&node, local, knows_cluster ? cluster : NULL, &fault) != 0) {
+    client_fail(client, "a NUMBER, --change or --to is missing, and the last changes cannot be listed: %s",
+                fault.text);
+    return;
+  }
+
+  struct recent_changes all = {0};
+  const struct past_visitor visitor = {.change = add_change, .argument = &all};
+  const int error = past_visit_changes(node.past, &(struct past_subject){0}, past_oldest(node.past),
+                                       past_newest(node.past), &visitor, &fault);
+  if (error == 0 && all.n > 0) print_changes(node.past, &all);
+  if (fault.text[0] != '\0') fprintf(stderr, "coracle undo: warning: %s\n", fault.text);
+
+  struct bytes place = {0};
+  local_node_append_place(&node, local, &place);
+  if (error == 0 && all.n == 0) fputs("The history has no bulk change, cascade or declaration.\n", stderr);
+  fprintf(stderr,
+          "\nNothing was changed. To take back one change, run:\n  coracle undo NUMBER%s\n"
+          "'coracle history' also shows the numbers of single writes.\n",
+          bytes_text(&place));
+  bytes_close(&place);
+  for (size_t i = 0; i < all.n; i++) close_change(&all.at[i]);
+  local_node_close(&node);
+}
