@@ -19,6 +19,7 @@ import { onRights } from './shared/rights.js';
 import { go, hashOf, route, viewOf } from './shared/route.js';
 import { afterSignIn } from './shared/sign_in.js';
 import { onToken } from './shared/token.js';
+import { showKeptUndo } from './shared/undo_notice.js';
 
 const REST_MS = 300; // after the first view
 const PATIENCE_MS = 2500;
@@ -150,4 +151,5 @@ keepUpWithMembers();
 show();
 watchCluster();
 watchCollections();
+showKeptUndo();
 clusterId().then(() => setTimeout(documents, REST_MS));

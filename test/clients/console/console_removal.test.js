@@ -50,7 +50,7 @@ async function makeTable(name) {
 
 async function undo(page) {
   const line = await label(page, 'The command that undoes it').textContent();
-  assert.match(line, / --declarations /);
+  assert.match(line, /^coracle undo \d+ --node \S+$/);
   const words = [...line.split(' ').slice(1), '--yes', '--data-dir', cluster.leader.data];
   execFileSync(process.env.CORACLE_BIN, words, { timeout: LIMIT_MS, stdio: 'pipe' });
   await press(page, 'Close this message');
@@ -157,6 +157,28 @@ test('one undo brings a deleted table back, also after an interruption', OPTIONS
   assert.deepEqual(await stateOf('notes'), []);
   await undo(page);
   assert.deepEqual(await stateOf('notes'), before);
+});
+
+test('the undo of a deleted table stays through a reload, until it is closed', OPTIONS, async (t) => {
+  const before = await makeTable('plans');
+  const page = await open(t, urlOf('plans'));
+  await listed(page, 'plans').waitFor();
+  // Another client declares in the middle of the delete.
+  const declare = (route) => send('PUT', 'others/indexes/foreign').then(() => route.continue());
+  await page.route('**/plans/search/current', (route) => (route.request().method() === 'DELETE' ? declare(route) : route.continue()));
+  await pick(page, 'Delete table');
+  await confirm(page, 'plans');
+  await see(page, 'Deleted the table plans.');
+  await page.reload();
+  await see(page, 'Deleted the table plans.');
+  await undo(page);
+  await send('DELETE', 'others/indexes/foreign');
+  assert.deepEqual(await stateOf('plans'), before);
+
+  await page.goto(urlOf('plans'));
+  await page.reload();
+  await shows(page, ['1', '2', '3']);
+  assert.ok(await label(page, 'The command that undoes it').isHidden());
 });
 
 test('changed fields and removed declarations have an undo', OPTIONS, async (t) => {

@@ -420,7 +420,7 @@ test('a slow list offers an index; the leader is killed in the middle of a chang
   await press(page, 'Continue');
   await dialog(page).waitFor({ state: 'detached' });
   const line = await label(page, 'The command that undoes it').textContent();
-  assert.match(line, /^coracle undo --change \d+ --node \S+$/);
+  assert.match(line, /^coracle undo \d+ --node \S+$/);
   assert.equal(await count(`large?n:eq=${round}`), 30000);
 });
 

@@ -157,7 +157,7 @@ export class RemovalDialog {
 
   /** @param {RemovalStep} step */
   async send({ kind, path }) {
-    await write('DELETE', pathOf(this.collection) + path).catch((error) => {
+    await write('DELETE', pathOf(this.collection) + path, { change: this.undo.change }).catch((error) => {
       if (!hasCode(error, `${kind}_not_found`)) throw error; // the response to an earlier try may have been lost
     });
   }

@@ -15,7 +15,7 @@ import { JsonField } from '../shared/json_field.js';
 import { count, filterFor, rowOf } from '../shared/list.js';
 import { here } from '../shared/nodes.js';
 import { tell } from '../shared/notices.js';
-import { hasCode, leaderLink, messageOf, pathOf, Problem } from '../shared/request.js';
+import { changeNumber, hasCode, leaderLink, messageOf, pathOf, Problem } from '../shared/request.js';
 import { may, onRights } from '../shared/rights.js';
 import { go } from '../shared/route.js';
 import { remove, restore, revision, stored } from '../shared/stored.js';
@@ -468,8 +468,9 @@ export class Editor {
     await outlook.update({ count: 1 });
     // The document's own revision may be older than the history.
     const before = (await count(collection, [], {})).revision;
+    let number;
     try {
-      await remove(collection, id, isForced ? undefined : base);
+      number = changeNumber((await remove(collection, id, isForced ? undefined : base)).headers);
     } catch (error) {
       if (!(error instanceof Problem && error.status === 412)) throw error;
       return this.offerForcedDelete(await stored(collection, id));
@@ -481,7 +482,7 @@ export class Editor {
         () => tell(`Restored ${inNotice(id)}.`),
         (error) => tell(error.message),
       );
-    const change = { collection, id, before, onlyMissing: true, outlook, mayCascade };
+    const change = { collection, id, number, before, onlyMissing: true, outlook, mayCascade };
     // The button could bring back only the version that was shown, and no children.
     return tellUndo(`Deleted ${inNotice(id)}.`, change, isForced || mayCascade ? '' : 'Undo', back);
   }

@@ -161,7 +161,7 @@ function openRemoval({ collection, member, unique }) {
     line: () => curl(here().url + path, { method: 'DELETE' }),
     act: async (dialog) => {
       const undo = new DeclarationUndo(collection);
-      await undo.record(() => write('DELETE', path)).catch((error) => {
+      await undo.record(() => write('DELETE', path, { change: undo.change })).catch((error) => {
         if (!hasCode(error, 'index_not_found')) throw error; // the response to an earlier try may have been lost
       });
       dialog.close();

@@ -70,7 +70,7 @@ export function openSearchDeclaration(collection, search) {
       if (repeated) throw new Error(`The field ${repeated[0]} is named twice. Empty one of the two.`);
       const undo = new DeclarationUndo(collection);
       const request = { method: 'PUT', body: json(), headers: { 'Content-Type': 'application/json' } };
-      await undo.record(() => ask(path, request));
+      await undo.record(() => ask(path, { ...request, change: undo.change }));
       dialog.close();
       if (search) undo.tell('Changed the ranked search.');
       else tell('Made the ranked search.');
@@ -86,7 +86,7 @@ export function openSearchRemoval(collection) {
     line: () => curl(here().url + path, { method: 'DELETE' }),
     act: async (dialog) => {
       const undo = new DeclarationUndo(collection);
-      await undo.record(() => ask(path, { method: 'DELETE' })).catch((error) => {
+      await undo.record(() => ask(path, { method: 'DELETE', change: undo.change })).catch((error) => {
         if (!hasCode(error, 'search_not_found')) throw error; // the response to an earlier try may have been lost
       });
       dialog.close();

@@ -494,7 +494,7 @@ export class SchemaTab {
     const undo = new DeclarationUndo(collection);
     const replaces = Boolean(this.declared?.text);
     try {
-      await undo.record(() => this.put(this.pathFor(step), text, step === FILL));
+      await undo.record(() => this.put(this.pathFor(step), text, step === FILL, undo.change));
     } catch (error) {
       // An interrupted filling has declared the draft. Only the filling is left to do.
       if (this.declared?.filling && isSame(this.declared, { text, kind })) this.endDraft();
@@ -532,12 +532,12 @@ export class SchemaTab {
   }
 
   /** Declares a schema, and then learns what the cluster has, whatever the outcome.
-   * @param {string} path @param {string} json @param {boolean} fills */
-  async put(path, json, fills) {
+   * @param {string} path @param {string} json @param {boolean} fills @param {WholeChange} change */
+  async put(path, json, fills, change) {
     const doing = fills ? 'Filling the documents… Keep this page open until that ends.' : 'Declaring the schema…';
     this.offer(this.step, make('p', {}, doing));
     try {
-      const { filled } = await (await write('PUT', path, { json })).json();
+      const { filled } = await (await write('PUT', path, { json, change })).json();
       // Only the node's own count shows that a filling has ended.
       if (fills && typeof filled !== 'number') throw new Error('The response does not confirm the filling.');
     } catch (error) {
@@ -556,7 +556,7 @@ export class SchemaTab {
       act: async (dialog) => {
         if (await this.isOutdated({ text: '' })) return dialog.close();
         const undo = new DeclarationUndo(this.collection);
-        await undo.record(() => write('DELETE', this.path)).catch((error) => {
+        await undo.record(() => write('DELETE', this.path, { change: undo.change })).catch((error) => {
           if (!hasCode(error, 'schema_not_found')) throw error; // the response to an earlier try may have been lost
         });
         dialog.close();

@@ -8,7 +8,7 @@ import { Dialog } from '../shared/dialog.js';
 import { button, fill, make, say, set } from '../shared/dom.js';
 import { iconButton } from '../shared/icons.js';
 import { tell } from '../shared/notices.js';
-import { askText, leaderLink, messageOf } from '../shared/request.js';
+import { askText, leaderLink, messageOf, newKey } from '../shared/request.js';
 import { may, rights } from '../shared/rights.js';
 import { go } from '../shared/route.js';
 import { DeclarationUndo } from '../shared/undo_line.js';
@@ -31,9 +31,10 @@ const IDS = [
 const UNDO = 'Afterwards you get the command that undoes this. It works as long as a node’s history has the values.';
 const HEADINGS = ['', 'Field', 'Type', 'Default', 'Required', 'Unique'];
 
-/** @type {import('./table_saving.js').Send} */
-const send = (method, path, body) =>
-  askText(path, { method, body, headers: body ? { 'Content-Type': 'application/json' } : {} });
+/** @param {WholeChange} [change] of which its writes are a part @returns {import('./table_saving.js').Send} */
+const senderOf = (change) => (method, path, body) =>
+  askText(path, { method, body, change, headers: body ? { 'Content-Type': 'application/json' } : {} });
+const send = senderOf();
 
 /** @param {string} table @param {import('./table_saving.js').Consequence[]} consequences
  * @param {UndoOutlook} outlook @returns {Promise<boolean>} */
@@ -64,7 +65,6 @@ export class TablePanel {
   constructor(window, draft) {
     this.window = window;
     this.draft = draft;
-    this.saving = new TableSaving(send, draft);
     this.creates = draft.isNew;
     /** @type {'editing' | 'checking' | 'storing'} */
     this.phase = 'editing';
@@ -75,6 +75,7 @@ export class TablePanel {
     this.outlook = new UndoOutlook(draft.name, 'patch');
     /** A new table has no earlier state to go back to. */
     this.undo = this.creates ? undefined : new DeclarationUndo(draft.name, this.outlook);
+    this.saving = new TableSaving(senderOf(this.undo?.change ?? { id: newKey() }), draft);
     /** @type {Map<Row, FieldRow>} */
     this.views = new Map();
     /** @type {Row | undefined} */

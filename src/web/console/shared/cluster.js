@@ -3,7 +3,7 @@
 import { mergeHealth } from './health.js';
 import { here, isReached, know, leave, note, places } from './nodes.js';
 import { keepUpWithHttps } from './policy.js';
-import { PROTOCOL_ORIGINS, PROTOCOL_RELATIONS } from './protocol.js';
+import { PROTOCOL_ORIGINS, PROTOCOL_RELATIONS, PROTOCOL_WHOLE_CHANGES } from './protocol.js';
 import { rest } from './request.js';
 import { learnRights } from './rights.js';
 import { signed, token } from './token.js';
@@ -169,6 +169,9 @@ export const predatesReferences = () => protocolVersion > 0 && protocolVersion <
 
 /** Whether the cluster's log names the request behind each write. */
 export const logNamesRequests = () => protocolVersion >= PROTOCOL_ORIGINS;
+
+/** Whether it names that behind each declaration too, so that one number undoes any change. */
+export const logNamesChanges = () => protocolVersion >= PROTOCOL_WHOLE_CHANGES;
 
 /** Undefined: the node did not refuse. @param {Answer | undefined} answer @returns {Refusal | undefined} */
 export const refusalOf = (answer) =>

@@ -19,11 +19,12 @@ export function hush() {
 }
 
 /** @param {string} text @param {string} [action] what can be done @param {() => void} [act]
- * @param {Node} [details] are shown below the text */
-export function tell(text, action = '', act = () => {}, details) {
+ * @param {Node} [details] are shown below the text @param {() => void} [onClose] */
+export function tell(text, action = '', act = () => {}, details, onClose) {
   clearTimeout(timer);
   const close = () => {
     if (details) kept = [];
+    onClose?.();
     hush();
   };
   const press = () => {

@@ -128,8 +128,18 @@ function withDoubt(problem, earlier) {
 function nextHeaders(request, attemptId) {
   const headers = signed(request.headers);
   if (request.fieldsSince) headers.append('Prefer', `fields-since=${request.fieldsSince}`);
+  if (request.change) headers.append('Prefer', `change=${request.change.id}`);
   if (attemptId) headers.append('Prefer', `attempt=${attemptId}.${++attemptsSent}.${stamp}`);
   return headers;
+}
+
+/** Returns the number that `coracle undo` takes. An older cluster names none. @param {Headers} headers */
+export const changeNumber = (headers) => Number(headers.get('Coracle-Change')) || undefined;
+
+/** @param {Asking} request @param {Response} response a success, which is returned */
+function noteChange({ change }, response) {
+  if (change) change.number ??= changeNumber(response.headers);
+  return response;
 }
 
 /** @param {string} path @param {Asking} request */
@@ -166,7 +176,7 @@ export async function ask(path, request = {}) {
       const headers = nextHeaders(request, attemptId);
       const response = await fetch(node.url + path, { cache: 'no-store', ...request, headers, signal });
       if (isOtherPage(response, path)) throw new Error('A proxy has redirected the request');
-      if (response.ok) return response;
+      if (response.ok) return noteChange(request, response);
       problem = await problemOf(response);
       if (isOfProxy(problem)) throw new Error('A proxy could not reach the node');
       if (problem.code === 'token_needed') {
@@ -210,12 +220,12 @@ export const newKey = () =>
 /**
  * @param {'PUT' | 'POST' | 'PATCH' | 'DELETE'} method
  * @param {string} path
- * @param {{json?: string, headers?: Record<string, string>, key?: string, fieldsSince?: number}} [write]
+ * @param {{json?: string, headers?: Record<string, string>, key?: string, fieldsSince?: number, change?: WholeChange}} [write]
  */
-export function write(method, path, { json, headers = {}, key = newKey(), fieldsSince } = {}) {
+export function write(method, path, { json, headers = {}, key = newKey(), fieldsSince, change } = {}) {
   const all = new Headers({ ...headers, 'Idempotency-Key': key });
   if (json !== undefined && !all.has('Content-Type')) all.set('Content-Type', 'application/json');
-  return ask(path, { method, body: json, headers: all, fieldsSince });
+  return ask(path, { method, body: json, headers: all, fieldsSince, change });
 }
 
 /** The path of a collection, or of a document in it. @param {string} collection @param {string} [id] */

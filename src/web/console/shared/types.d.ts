@@ -21,6 +21,15 @@ interface Asking extends RequestInit {
   attemptId?: string;
   /** A node refuses it if one of its fields was renamed or removed after this revision. */
   fieldsSince?: number;
+  /** It is a part of this change. */
+  change?: WholeChange;
+}
+
+/** The requests that one undo takes back. */
+interface WholeChange {
+  id: string;
+  /** The first revision that a response has named in Coracle-Change. */
+  number?: number;
 }
 
 /** Of what this token may not do, or nobody without one. */

@@ -1,13 +1,13 @@
 // The notice after a removal or a change, with the command that undoes it.
 
-import { cluster, logNamesRequests } from './cluster.js';
+import { cluster, logNamesChanges, logNamesRequests } from './cluster.js';
 import { quote } from './curl.js';
-import { CurlLine } from './curl_line.js';
-import { make } from './dom.js';
 import { tell } from './notices.js';
-import { askText } from './request.js';
+import { askText, newKey } from './request.js';
+import { showUndo } from './undo_notice.js';
 
 const DEFAULT_NODE = 'http://127.0.0.1:8001'; // of the commands
+const CASCADE = ' It also restores all that references have deleted or set to null.';
 
 /** Returns the revision before a drop or a change by filter. An old leader does not tell it.
  * @param {Headers} headers */
@@ -34,11 +34,15 @@ function undoCommand(names, selection, { keepsTimestamps }) {
   return ['coracle undo', ...words.map(quote)].join(' ');
 }
 
+/** The number alone takes back the whole change, and decides about timestamps. @param {number} number */
+const shortCommand = (number) => undoCommand([], [String(number)], { keepsTimestamps: false });
+
 /**
  * @typedef {object} Undoable
  * @property {string} collection
  * @property {import('./undo_outlook.js').UndoOutlook} outlook from before the change
  * @property {string} [id]
+ * @property {number} [number] that a response has named for the change
  * @property {number} [before] a revision before the change; without it the notice has no command
  * @property {number} [beforeOwn] the revision right before one of its writes, if that is known
  * @property {number} [last] its last revision, if that is known
@@ -71,45 +75,41 @@ function undoOfCascade({ beforeOwn }) {
   if (!beforeOwn)
     return { command: 'coracle history', warning: ' Then pass the revision of the delete to "coracle undo --change".' };
   const command = undoCommand([], ['--change', String(beforeOwn + 1)], { keepsTimestamps: true });
-  return { command, warning: ' It also restores all that references have deleted or set to null.' };
+  return { command, warning: CASCADE };
 }
 
 /** @param {Undoable} change */
 function undoOf(change) {
+  const number = change.number ?? (change.beforeOwn && logNamesChanges() ? change.beforeOwn + 1 : undefined);
+  if (number) return { command: shortCommand(number), warning: change.mayCascade ? CASCADE : '' };
   if (change.mayCascade) return undoOfCascade(change);
   if (!change.before) return undefined;
   if (!change.beforeOwn || !logNamesRequests()) return undoOfRange(change.before, change);
   return { command: undoCommand([], ['--change', String(change.beforeOwn + 1)], change.outlook), warning: '' };
 }
 
-/** @param {string} command @param {string | false | undefined} warning @param {string} risk of the outlook */
-function detailsOf(command, warning, risk) {
-  const line = new CurlLine('The command that undoes it');
-  line.show(command);
-  const how = 'Put "sudo" first if it runs as a service, or "docker exec -it CONTAINER" if it runs in a container.';
-  const hint = make('p', {}, `To undo it, run this on the host of a node. ${how}`, warning);
-  return make('div', { class: 'undo' }, hint, line.element, risk !== '' && make('p', {}, make('b', {}, risk)));
-}
-
 /** @param {string} text what has happened @param {Undoable} change
  * @param {string} [action] @param {() => void} [act] as for tell() */
 export function tellUndo(text, change, action, act) {
-  const { command, warning } = undoOf(change) ?? {};
-  return tell(text, action, act, command ? detailsOf(command, warning, change.outlook.warning) : undefined);
+  const undo = undoOf(change);
+  if (!undo) return tell(text, action, act);
+  return showUndo({ text, ...undo, risk: change.outlook.warning }, { action, act });
 }
 
 /** The read is linearizable, so its revision covers all earlier changes. A failure only costs the undo's command. */
 const currentRevision = () =>
   askText('/v1/collections?limit=1', { isQuiet: true }).then(({ headers }) => lastRevision(headers), () => undefined);
 
-/** The undo of requests that change a collection's declarations. The log has no change id for those, so the command
- * selects them by the revisions around them. */
+/** The undo of requests that change a collection's declarations. Each of them passes `change`. The log of an
+ * older cluster has no change id for declarations, so the command then selects them by the revisions around them. */
 export class DeclarationUndo {
   /** @param {string} collection
    * @param {{change?: string, keepsTimestamps: boolean, warning: string}} [outlook] if documents change too */
   constructor(collection, outlook = { keepsTimestamps: false, warning: '' }) {
     this.collection = collection;
     this.outlook = outlook;
+    /** @type {WholeChange} */
+    this.change = { id: newKey() };
     this.hasBegun = false;
     /** As the outlook had it before the first request, when the table still had its schema. */
     this.keepsTimestamps = false;
@@ -148,13 +148,14 @@ export class DeclarationUndo {
   tell(text, note) {
     const { collection, before, last, outlook } = this;
     if (!this.hasChanged) return tell(text, '', undefined, note);
+    const risk = outlook.warning;
+    if (this.change.number) return showUndo({ text, command: shortCommand(this.change.number), risk }, { note });
+    if (!before || !last)
+      return showUndo({ text, command: 'coracle history', warning: ' It proposes the undo.', risk }, { note });
+
     const selection = ['--declarations', '--to', String(before), '--until', String(last)];
     // The writes of other clients in that range must stay. Only a drop is a write of our own.
     selection.push(outlook.change === 'drop' ? '--only-bulk' : '--keep-writes');
-    const details = before && last
-      ? detailsOf(undoCommand([collection], selection, this), '', outlook.warning)
-      : detailsOf('coracle history', ' It proposes the undo.', outlook.warning);
-    if (note) details.prepend(note);
-    return tell(text, '', undefined, details);
+    return showUndo({ text, command: undoCommand([collection], selection, this), risk }, { note });
   }
 }
