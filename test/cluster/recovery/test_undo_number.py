@@ -1,0 +1,215 @@
+"""Goal: one number takes back a whole command, and nothing else. Method: real nodes, and each kind of mistake of
+shop_mistakes.py. A backup must then have the documents and declarations from before."""
+
+import json
+import re
+
+import pytest
+from client import wait_until
+from shop_mistakes import MISTAKES, is_short, prepare, printed_undos, state_of
+from process import run
+from recovery.test_history_command import changes, history
+from related import Database, command, indexes_of
+from shop import new_token
+
+FAILED, USAGE, DENIED = 1, 2, 6
+
+
+@pytest.fixture
+def node(make_cluster):
+    node = make_cluster(1).start().wait_leader()
+    prepare(node)
+    return node
+
+
+def make(node, words, **more):
+    """Runs the mistake, and returns the one undo that it prints."""
+    as_text = [] if words[0] == "declarations" else ["--output=text"]
+    done = command(node, *words, *as_text, **more)
+    (printed,) = printed_undos(done.stdout + done.stderr)
+    return printed
+
+
+def undo(node, *words, **more):
+    done = command(node, "undo", *words, "--yes", "--data-dir", node.data_dir, **more)
+    return done.stdout + done.stderr
+
+
+def catch_up(node):
+    last = node.view()["applied"]
+    wait_until("the history has all", lambda: history(node, "--until", last, status=None).returncode == 0)
+
+
+def number_of(answer):
+    return int(answer.header("coracle-change"))
+
+
+@pytest.mark.parametrize("kind", MISTAKES)
+def test_the_printed_number_takes_back_the_command(node, kind):
+    """Goal: the history proposes the same change, and the indexes that others add just before and after it stay."""
+    words = MISTAKES[kind](node)
+    db = Database(node)
+    db.put("others/indexes/before")
+    documents, declarations = state_of(node)
+    printed = make(node, words)
+    assert is_short(printed) and state_of(node) != (documents, declarations)
+    catch_up(node)
+    proposed = printed_undos(history(node).stdout)[0]
+    plan = undo(node, printed[1], "--dry-run", "--output=json")
+    assert is_short(proposed) and undo(node, proposed[1], "--dry-run", "--output=json") == plan
+
+    db.put("others/indexes/after")
+    run(node.folder, *printed, "--yes", "--data-dir", node.data_dir, status=0)
+    assert indexes_of(node, "others") == ["after", "before"]
+    db.delete("others/indexes/after")
+    assert state_of(node) == (documents, declarations)
+    assert "There is nothing to write" in undo(node, printed[1])
+
+
+def test_a_declaration_in_the_middle_of_the_change_stays(node):
+    """Goal: also in the same collection. Every revision of the change names all of it."""
+    db, job = Database(node), Database(node).having("Prefer", "change=job")
+    before = state_of(node)
+    first = number_of(job.delete("customers/indexes/email"))
+    db.put("customers/indexes/email,last")
+    middle = number_of(job.delete("people"))
+    db.put("notes/b", {})
+    last = number_of(job.delete("people/schema/current"))
+    plans = {undo(node, number, "--dry-run", "--output=json") for number in (first, middle, last)}
+    assert plans == {undo(node, "--change", middle, "--declarations", "--keep-timestamps", "--dry-run", "--output=json")}
+
+    # Without --declarations, --change means only the documents.
+    assert "wrote no document" in undo(node, "--change", first, status=FAILED)
+    left = json.loads(undo(node, "--change", middle, "--dry-run", "--output=json"))
+    assert (left["to"], left["until"], len(left["left_declarations"])) == (middle - 1, middle, 2)
+    assert f"--change {middle}" in undo(node, first, "--where", "name:eq=N0", status=USAGE)
+
+    undo(node, last)
+    assert "email,last" in indexes_of(node, "customers") and db.get("notes/b")
+    db.delete("customers/indexes/email,last")
+    db.delete("notes/b")
+    assert state_of(node) == before
+
+
+def test_a_filling_names_its_declaration_and_an_undo_has_a_number(node):
+    before = state_of(node)
+    make(node, MISTAKES["field"](node))
+    mistaken = state_of(node)
+    catch_up(node)
+    (filling,) = (row["revision"] for row in changes(node, "--limit=100") if row.get("request") == "fill")
+    undo(node, filling)
+    assert state_of(node) == before
+
+    catch_up(node)
+    text = history(node).stdout
+    assert "To take back the undo by " in text
+    undo(node, printed_undos(text)[0][1])
+    assert state_of(node) == mistaken
+
+
+def test_single_requests_have_numbers(node):
+    before, db = state_of(node), Database(node)
+    numbers = [
+        number_of(db.send("PUT", "notes/indexes/text?unique=true")),
+        int(db.send("PATCH", "notes/a", {"text": "new"}).header("etag").strip('"')),
+        number_of(db.delete("people/p1")),
+        number_of(db.delete("customers/1")),
+    ]
+    for number in reversed(numbers):
+        undo(node, number)
+    assert state_of(node) == before
+
+
+def test_the_undo_of_a_patch_is_a_new_version(node):
+    db = Database(node)
+    number = make(node, ["patch", "people", "--where=name:ne=N0", '{"phone": null}', "--yes"])[1]
+    assert "replaces the table's" in undo(node, number, "--where", "name:eq=N1", "--diff")
+    assert [db.get(f"people/p{n}")["phone"] for n in (1, 2)] == ["555-1", None]
+
+
+def test_json_keeps_the_long_form(node):
+    dropped = json.loads(command(node, "drop", "people", "--yes").stdout)["undo"]
+    assert re.fullmatch(r"coracle undo --change \d+ --keep-timestamps --node \S+", dropped)
+    removed = json.loads(command(node, "drop", "people", "--declarations", "--yes").stdout)["undo"]
+    assert re.match(r"coracle undo --declarations --to \d+ --until \d+ --tables=people --only-bulk ", removed)
+
+
+def test_a_number_that_could_be_a_collection_is_refused(node):
+    db = Database(node)
+    number = number_of(db.delete("people"))
+    forms = f"coracle undo --change {number}", f"coracle undo {number} --to"
+    refusals = [undo(node, number, *more, status=USAGE) for more in (["p1"], ["--until", number])]
+    db.put(f"{number}/a", {})
+    refusals.append(undo(node, number, status=USAGE))
+    emptied = number_of(db.delete(str(number)))
+    refusals.append(undo(node, number, status=USAGE))
+    assert all(form in refusal for form in forms for refusal in refusals) and db.count("people") == 0
+
+    undo(node, number, "--to", emptied - 1)
+    assert db.get(f"{number}/a") and db.count("people") == 0
+    assert "is not in this node's history" in undo(node, 1_000_000, status=FAILED)
+    assert "neither a document nor a declaration" in undo(node, 1, status=FAILED)
+
+
+@pytest.mark.parametrize("kind", ["removal", "field", "restore"])
+def test_at_a_follower(make_cluster, kind):
+    leader, (follower, _) = make_cluster(3).start().wait_formed()
+    prepare(leader)
+    words = MISTAKES[kind](follower)
+    before = state_of(leader)
+    printed = make(follower, words)
+    assert is_short(printed)
+    undo(follower, printed[1])
+    assert state_of(leader) == before
+
+
+def test_a_limited_token_takes_back_only_what_it_may_write(node):
+    before = state_of(node)
+    clerk = {"CORACLE_TOKEN": new_token(node, "clerk", "people")}
+    own = make(node, ["drop", "people", "--declarations", "--yes"], **clerk)[1]
+    catch_up(node)
+    settings = [row for row in changes(node) if row["kind"] == "setting" and row.get("token") == "clerk"]
+    assert [(row["request"], row["change"]) for row in settings] == [("declaration", "removed the schema")]
+    assert {row["kind"] for row in changes(node, "--token=clerk")} == {"state", "drop"}
+    undo(node, own, **clerk)
+    assert state_of(node) == before
+
+    wide = make(node, MISTAKES["removal"](node))[1]
+    removed = state_of(node)
+    assert "and this token may not" in undo(node, wide, status=DENIED, **clerk)
+    assert state_of(node) == removed
+    undo(node, wide, "--tables=people", **clerk)
+    assert Database(node).count("people") == 3
+
+
+def test_undo_alone_lists_the_last_ten_changes(node):
+    db = Database(node)
+    for n in range(10):
+        db.put(f"notes/indexes/f{n}")
+    cascade = number_of(db.delete("customers/1"))
+    db.put("notes/b", {})
+    removal = make(node, ["drop", "people", "--declarations", "--yes"])[1]
+    catch_up(node)
+    before = state_of(node)
+    done = command(node, "undo", "--yes", "--data-dir", node.data_dir, status=USAGE)
+    heading, *lines = (re.split(r"  +", line.strip()) for line in done.stdout.splitlines())
+    assert heading == ["NUMBER", "TIME", "TOKEN", "REQUEST", "COLLECTION", "CHANGE"] and len(lines) == 10
+    assert lines[0][3:] == ["declaration", "notes", "declared the index f2"]
+    assert [[line[0], *line[3:]] for line in lines[-2:]] == [
+        [str(cascade), "write", "customers,invoices", "3 deleted"],
+        [removal, "drop", "people", "3 deleted, 1 declaration"],
+    ]
+    assert "coracle undo NUMBER" in done.stderr and state_of(node) == before
+
+
+def test_the_history_proposes_a_large_cascade_and_no_ordinary_write(node):
+    db = Database(node)
+    db.load("invoices", ({"id": n, "customer": 1, "total": n} for n in range(100, 130)))
+    cascade = number_of(db.delete("customers/1"))
+    for n in range(30):
+        db.put(f"notes/n{n}", {})
+    catch_up(node)
+    text = history(node).stdout
+    assert "IN BULK: 33 deleted" in text and [words[1] for words in printed_undos(text)] == [str(cascade)]
+    assert [row["kind"] for row in changes(node, "--limit=100") if row["revision"] == cascade] == ["writes"]
+    assert printed_undos(history(node, "--since", cascade).stdout)[0][1] == str(node.view()["applied"])
