@@ -51,8 +51,8 @@ def follow(machines, heading, instead=("", "")):
             if heading == "Upgrade":
                 host.download_upgrade()
             # The page can only have an example of a revision, and nobody is there to confirm the undo.
-            output = host.type(re.sub(r"--to \d+", f"--to {revision} --yes", step.command))
-            revision = "".join(re.findall(r"Coracle-Revision-Before: (\d+)", output))
+            output = host.type(re.sub(r"coracle undo \d+", f"coracle undo {revision} --yes", step.command))
+            revision = "".join(re.findall(r"Coracle-Change: (\d+)", output))
             if heading == "Set up" and (token := re.search(r"^cor_\S+$", output, re.M)):
                 host.type(f"export CORACLE_TOKEN={token[0]}")  # The page tells its reader to paste the token.
             if step.output:
