@@ -496,6 +496,14 @@ ALLOWED = [
         "0.6.0 0.7.0 0.8.0 0.9.0", "A delete, a declaration or a bulk change names the number for its undo.",
         "returned/headers/(access-control-expose-headers/)?coracle-change$", applies=is_addition,
     ),
+    Allowed(
+        "0.6.0 0.7.0 0.8.0 0.9.0", "The history says who has made a declaration.",
+        r"returned/stdout/changes/\d+/(token|request)$", "coracle history", is_addition,
+    ),
+    Allowed(
+        "0.9.0", "An import prints its undo, but works without the cluster's answer.",
+        "routes", "coracle import", new_route("GET /v1/cluster"),
+    ),
 ]
 
 

@@ -4,6 +4,7 @@ Method: real nodes and commands. CORACLE_DESCENDANTS sets the size of the cascad
 import json
 import os
 import random
+import re
 import shlex
 import time
 from collections.abc import Callable
@@ -89,7 +90,7 @@ def test_a_terminal_asks_before_one_delete_cascades(node: Node) -> None:
         terminal.end(answer)
         assert "4 documents of cards" in terminal.text
         send(node, "GET", "cards/0", status)
-    assert "coracle undo --change" in terminal.text
+    assert re.search(r"coracle undo \d+ ", terminal.text)
 
 
 def test_matches_that_go_with_another_match_cost_few_requests(node: Node) -> None:

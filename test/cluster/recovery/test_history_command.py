@@ -46,9 +46,9 @@ def test_many_changes_are_few_rows(make_cluster):
         "had 0 documents", "IN BULK: 1,000 created", "IN BULK: 1,000 replaced", "DROPPED with 1,000 documents",
         "29 created", "created n29",
     ], text  # fmt: skip
-    assert text.endswith(f"  coracle undo --change {drop} --node {node.address} --data-dir {node.data_dir}\n")
-    assert re.findall(r"coracle undo --change (\d+)", text) == [str(last), str(drop)]
-    assert re.findall(r"coracle undo --change (\d+)", history(node, "--until", drop).stdout) == [str(drop)]
+    assert text.endswith(f"  coracle undo {drop} --node {node.address} --data-dir {node.data_dir}\n")
+    assert re.findall(r"coracle undo (\d+)", text) == [str(drop)]
+    assert re.findall(r"coracle undo (\d+)", history(node, "--until", drop).stdout) == [str(drop)]
     assert f"pass --until {drop - 1}." in history(node, "items", "--limit", 2).stdout
     rows = changes(node, "items", "--since", drop - 1, "--until", drop)
     assert [(row["kind"], row["documents"]) for row in rows] == [("state", 1000), ("drop", 1000)]
@@ -80,8 +80,9 @@ def test_all_collections_are_listed(make_cluster):
     assert [" ".join(row.split()) for row in re.findall(r"(?m)^.*? [\d-]*\d  (\D.*)$", text)] == [
         "- - - had 0 documents", "anyone import items IN BULK: 3 created",
         "anyone patch-by-filter items IN BULK: 3 replaced", "anyone import items IN BULK: 4 created",
-        "anyone write items replaced d0", "- - users asked for the unique index mail",
-        "- - users removed the unique index mail", "- - - added the token shop", "anyone write users created ada",
+        "anyone write items replaced d0", "anyone declaration users asked for the unique index mail",
+        "anyone declaration users removed the unique index mail", "- - - added the token shop",
+        "anyone write users created ada",
     ], text  # fmt: skip
     assert changes(node)[-3].items() >= {"kind": "setting", "collection": "users", "name": "mail"}.items()
     run(node.folder, *text.splitlines()[-1].split()[1:], "--node", node.address, "--yes", status=0, **secret)
@@ -98,7 +99,7 @@ def test_a_change_id_joins_requests_and_nothing_else_does(make_cluster):
     wait_until("the last write", lambda: changes(node)[-1].get("id") == "last")
     imports = [row for row in changes(node) if row.get("request") == "import"]
     assert [row["created"] for row in imports] == [2, 2, 4, 2]
-    assert f"coracle undo --change {imports[2]['revision']} " in history(node).stdout
+    assert f"coracle undo {imports[2]['revision']} " in history(node).stdout
 
 
 def test_large_transactions_are_one_row(make_cluster):
@@ -178,4 +179,4 @@ def test_the_newest_write_is_offered_from_within_a_sum(make_cluster):
     newest = node.put("mistake", "{}", "c0").revision
     wait_noted(node, "c0", newest)
     for options in ([], ["--limit", 1]):
-        assert re.findall(r"coracle undo --change (\d+)", history(node, *options).stdout) == [str(newest)]
+        assert re.findall(r"coracle undo (\d+)", history(node, *options).stdout) == [str(newest)]

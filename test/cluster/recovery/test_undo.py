@@ -86,7 +86,7 @@ def test_the_same_bytes_come_back(node):
     } | {f"plain{number}": "{ }" for number in range(5)}
     stored = {name: ok(node.put(name, body.encode())).body for name, body in bodies.items()}
     before = revision_before(node, "DELETE", ITEMS)
-    assert node.wait_logged(rf"run 'coracle undo --change {before + 1}'")
+    assert node.wait_logged(rf"run 'coracle undo {before + 1}'")
 
     shown = run(node.folder, *words(node, "items", "--to", before, "--dry-run"), status=0).stdout
     assert re.search(r"restore +9 +deleted since +17, a/b", shown) and "\u202e" not in shown, shown

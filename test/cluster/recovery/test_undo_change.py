@@ -99,7 +99,7 @@ def test_a_transaction_comes_back_in_one_revision(node):
     for part in (["items", "--to", before], ["archive", "--to", before, "--until", moved], ["items", "--change", moved],
                  ["--change", moved, "--where", "id:eq=a"], ["--change", moved, "--keep-new"]):  # fmt: skip
         assert "This splits transactions" in run(node.folder, *words(node, *part, "--dry-run"), status=0).stdout
-    assert f"coracle undo --change {moved} " in history(node, "items", "a").stdout
+    assert f"coracle undo {moved} " in history(node, "items", "a").stdout
 
     assert undo(node, "--change", moved) == {"restore": 2, "delete": 2, "written": 4}
     assert (counts(node), node.view()["applied"]) == ((2, 0), moved + 1)

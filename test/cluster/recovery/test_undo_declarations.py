@@ -62,8 +62,8 @@ class People:
         return history(self.node).stdout
 
     def paste(self, shown: str) -> str:
-        """Runs the first undo with declarations as it was printed, so it must find the cluster by itself."""
-        line = re.findall(r"^  coracle (undo .*--declarations.*)", shown, re.M)[0]
+        """Runs the first undo as it was printed, so it must find the cluster by itself."""
+        line = re.findall(r"^  coracle (undo .*)", shown, re.M)[0]
         return run(self.node.folder, *shlex.split(line), "--yes", status=0).stdout
 
 
@@ -315,8 +315,7 @@ def test_a_first_table_loses_its_defaults_and_converted_times(node: Node, first_
 
 
 @pytest.mark.long
-@pytest.mark.deadlines
-def test_an_import_has_declarations_only_if_it_began_with_them(node: Node) -> None:
+def test_an_import_has_only_its_own_declarations(node: Node) -> None:
     people = People(node, None)
     people.db.put("people/indexes/name")
     assert "declarations" not in people.undo("--change", people.to, "--dry-run")
@@ -330,7 +329,7 @@ def test_an_import_has_declarations_only_if_it_began_with_them(node: Node) -> No
     rows = people.db.send("GET", "boats/1").header("etag").strip('"')
     assert "boats: remove the table" in people.undo("--change", rows, "--dry-run")
     shown = people.proposals()
-    assert f"coracle undo --change {rows} --node" in shown
+    assert f"coracle undo {rows} --node" in shown
     people.paste(shown)
     assert people.state() == people.before
 

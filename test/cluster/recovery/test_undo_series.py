@@ -124,5 +124,5 @@ def test_history_keeps_a_migration_apart_and_proposes_no_undo(node):
     rows = wait_until("the undo", lambda: (found := changes(node))[-1].get("created") == 100 and found)
     assert [(row["collection"], row["created"]) for row in rows if row.get("token") == "migration"] == [("items", 100)]
     text = history(node).stdout
-    assert "(several)" not in text and f"coracle undo --change {dropped} " in text, text
+    assert "(several)" not in text and f"coracle undo {dropped} " in text, text
     assert dropped < int(re.search(r"The undo at revision (\d+) may have taken", text)[1]) <= undone

@@ -58,5 +58,5 @@ def test_no_proposal_rests_on_a_guess(upgraded):
     text = history(upgraded).stdout
     assert "IN BULK" in text and "\n  coracle undo" not in text
     dropped = test_undo.revision_before(upgraded, "DELETE", test_undo.ITEMS) + 1
-    wait_until("a proposal", lambda: f"coracle undo --change {dropped} " in history(upgraded).stdout)
+    wait_until("a proposal", lambda: f"coracle undo {dropped} " in history(upgraded).stdout)
     assert test_undo.undo(upgraded, "--change", dropped)["written"] == 300

@@ -57,8 +57,7 @@ def test_no_number_rests_on_a_guess_while_the_way_back_is_open(cluster, kind):
     (node,) = cluster.nodes
     restart_as(cluster, node, BINARY)
     words = MISTAKES[kind](node)
-    Database(node).put("notes/marker", {})
-    before = state_of(node)
+    before, since = state_of(node), node.view()["applied"]
     printed = make(node, words)
     mistaken = state_of(node)
     catch_up(node)
@@ -66,7 +65,7 @@ def test_no_number_rests_on_a_guess_while_the_way_back_is_open(cluster, kind):
 
     listed = command(node, "undo", "--data-dir", node.data_dir, status=USAGE).stdout.splitlines()[-1].split()[0]
     if kind not in WITHOUT_DECLARATIONS | {"csv by key"}:
-        assert not any(is_short(words) for words in printed_undos(history(node).stdout))
+        assert not any(is_short(words) for words in printed_undos(history(node, "--since", since).stdout))
         offered = printed_undos(undo(node, listed, status=USAGE))
         assert offered and state_of(node) == mistaken
         for words in offered:
@@ -75,6 +74,22 @@ def test_no_number_rests_on_a_guess_while_the_way_back_is_open(cluster, kind):
     undo(node, *printed[1:])
     assert state_of(node) == before and version(node) == 15
     restart_as(cluster, node, OLD_BINARY)
+    assert state_of(node) == before
+
+
+@pytest.mark.deadlines  # a pause would split the declarations that the history proposes together
+@pytest.mark.parametrize("kind", ["removal", "field", "declarations", "sqlite"])
+def test_the_history_still_guesses_in_an_old_log(cluster, monkeypatch, kind):
+    (node,) = cluster.nodes
+    words = MISTAKES[kind](node)
+    before, since = state_of(node), node.view()["applied"]
+    make_as_old(node, words, monkeypatch)
+    restart_as(cluster, node, BINARY)
+    finish(node)
+    catch_up(node)
+    proposed = printed_undos(history(node, "--since", since).stdout)[-1]
+    assert "--declarations" in proposed
+    process.run(node.folder, *proposed, "--yes", status=0)
     assert state_of(node) == before
 
 

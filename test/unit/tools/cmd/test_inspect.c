@@ -426,7 +426,7 @@ TEST(test_commands_are_told) {
       "batch        1 operation: put c/d if-base 7, 2 bytes, once, key ab0000000000000000000000000000cd",
       "\"operation\":\"batch\",\"operations\":[" PUT "]," ONCE "}");
   assert_told(&drop,
-              "drop         c, the whole collection ('coracle undo --change 63' brings it back; "
+              "drop         c, the whole collection ('coracle undo 63' brings it back; "
               "'coracle recover --until 62' takes all collections back), once, key "
               "ab0000000000000000000000000000cd",
               "\"operation\":\"drop\",\"collection\":\"c\"," ONCE "}");
