@@ -167,6 +167,7 @@ static bool count_is_valid(const struct command *c) {
 }
 
 static bool origin_is_valid(const struct command *c) {
+  if (c->origin.names_declarations && c->origin.change == 0) return false;
   return command_takes_origin(c) && origin_kind_name(c->origin.kind) != NULL &&
          c->origin.token.n <= ORIGIN_TOKEN_BYTES_MAX;
 }

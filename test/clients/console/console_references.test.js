@@ -270,8 +270,8 @@ test('a delete is announced although a proxy hides the references', OPTIONS, asy
   await hide(/dry_run/, 403);
   await remove(1);
   await press(page, 'Delete it anyway');
-  await see(page, 'coracle history');
-  assert.equal(await button(page, 'Undo').count(), 0);
+  await see(page, 'It also restores all that references have deleted');
+  await undo(page);
 });
 
 test('a chosen row is deleted after its own null, but not after a change by others', OPTIONS, async (t) => {

@@ -165,7 +165,8 @@ test('the undo of a deleted table stays through a reload, until it is closed', O
   await listed(page, 'plans').waitFor();
   // Another client declares in the middle of the delete.
   const declare = (route) => send('PUT', 'others/indexes/foreign').then(() => route.continue());
-  await page.route('**/plans/search/current', (route) => (route.request().method() === 'DELETE' ? declare(route) : route.continue()));
+  const isDelete = (route) => route.request().method() === 'DELETE';
+  await page.route('**/plans/search/current', (route) => (isDelete(route) ? declare(route) : route.continue()));
   await pick(page, 'Delete table');
   await confirm(page, 'plans');
   await see(page, 'Deleted the table plans.');

@@ -96,7 +96,7 @@ test("each undo of a deletion keeps a table's timestamps", OPTIONS, async (t) =>
   const page = await view(t, 'timed/a');
   await see(page, /As of revision/);
   await press(page, 'Delete');
-  await see(page, '--keep-timestamps');
+  await see(page, /coracle undo \d+/);
   await press(page, 'Undo');
   await see(page, 'Restored a.');
   assert.deepEqual(await list('timed'), before);

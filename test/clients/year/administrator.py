@@ -32,6 +32,8 @@ BAD_DISK_SHARE = 0.1  # of the faults, which come just after some damage
 class Undo(NamedTuple):
     words: list[str]
     is_printed: bool
+    since: int  # the revisions around the mistake
+    until: int
 
 
 class Administrator:
@@ -155,17 +157,17 @@ class Administrator:
             status, output = self.attempt(*words)
             assert status in (0, *INTERRUPTED), output
         if printed := re.search(r"^ +coracle (undo .*)", output, re.MULTILINE):
-            return Undo(shlex.split(printed[1]), is_printed=True)
+            return Undo(shlex.split(printed[1]), True, since, self.revision())
         assert not is_calm, output
         self.next_id("shops")  # so the range is never empty
-        revisions = ["--to", str(since), "--until", str(self.revision())]
+        until = self.revision()
+        revisions = ["--to", str(since), "--until", str(until)]
         scope = "--only-bulk" if words[0] == "drop" else "--keep-writes"
-        return Undo(["undo", "--declarations", *revisions, f"--tables={table}", scope], is_printed=False)
+        return Undo(["undo", "--declarations", *revisions, f"--tables={table}", scope], False, since, until)
 
     def undo_declarations(self, undo: Undo) -> None:
         """Adds only what stands for a node's host, and for the answer to the question."""
-        since, until = (int(undo.words[undo.words.index(option) + 1]) for option in ("--to", "--until"))
-        node, _ = wait_until("a history", lambda: self.find_history(since, until))
+        node, _ = wait_until("a history", lambda: self.find_history(undo.since, undo.until))
         words = [*undo.words, f"--data-dir={node.data_dir}", "--yes"]
         status, output = self.attempt(*words)
         # The directory of a dead node lacks the clerks' newest writes, and the undo then asks for a repetition.

@@ -280,7 +280,7 @@ def test_the_command_continues_at_the_next_leader(make_cluster: MakeCluster, pat
         assert restoring.returncode == 0, messages
     cluster.wait_leader(cluster.running)
     assert state_of(follower) == before
-    assert ("--revisions" in messages) != ("check that list before you confirm" in messages)
+    assert "--revisions" not in messages
     paste_undo(follower, messages)
     assert state_of(follower) == dropped
 

@@ -444,8 +444,11 @@ static void print_undo(struct client *client, const struct restore_options *opti
   struct bytes text = {0};
   bytes_printf(&text, "To undo this%s, run on a node's host:\n  coracle undo",
                takes_tokens(options) && source->text.has_tokens ? ", except for the tokens" : "");
-  if (client->change.revision != 0) {
-    bytes_printf(&text, " %" PRIu64, client->change.revision);
+  /* Only a success names its change, but a failed restore's writes have it too. */
+  uint64_t number = client->change.revision;
+  if (number == 0 && view->protocol.n >= PROTOCOL_WHOLE_CHANGES) number = upload->revision;
+  if (number != 0) {
+    bytes_printf(&text, " %" PRIu64, number);
     append_connection_options(client, view, &text);
     fprintf(stderr, "%s\n", bytes_text(&text));
     bytes_close(&text);

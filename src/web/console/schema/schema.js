@@ -532,7 +532,7 @@ export class SchemaTab {
   }
 
   /** Declares a schema, and then learns what the cluster has, whatever the outcome.
-   * @param {string} path @param {string} json @param {boolean} fills @param {WholeChange} change */
+   * @param {string} path @param {string} json @param {boolean} fills @param {WholeChange} [change] */
   async put(path, json, fills, change) {
     const doing = fills ? 'Filling the documents… Keep this page open until that ends.' : 'Declaring the schema…';
     this.offer(this.step, make('p', {}, doing));

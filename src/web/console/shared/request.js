@@ -220,7 +220,8 @@ export const newKey = () =>
 /**
  * @param {'PUT' | 'POST' | 'PATCH' | 'DELETE'} method
  * @param {string} path
- * @param {{json?: string, headers?: Record<string, string>, key?: string, fieldsSince?: number, change?: WholeChange}} [write]
+ * @param {{json?: string, headers?: Record<string, string>, key?: string, fieldsSince?: number,
+ *   change?: WholeChange}} [write]
  */
 export function write(method, path, { json, headers = {}, key = newKey(), fieldsSince, change } = {}) {
   const all = new Headers({ ...headers, 'Idempotency-Key': key });

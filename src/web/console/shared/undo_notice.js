@@ -42,7 +42,8 @@ export function showUndo(notice, { note, action, act } = {}) {
   const line = new CurlLine('The command that undoes it');
   line.show(command);
   const hint = make('p', {}, `To undo it, run this on the host of a node. ${HOW}`, warning);
-  const details = make('div', { class: 'undo' }, note, hint, line.element, risk !== '' && make('p', {}, make('b', {}, risk)));
+  const caution = risk !== '' && make('p', {}, make('b', {}, risk));
+  const details = make('div', { class: 'undo' }, note, hint, line.element, caution);
   tell(text, action, act, details, () => keep());
   clusterId().then((cluster) => keep({ cluster, notice }));
 }

@@ -428,10 +428,12 @@ TEST(a_body_of_4_gib_is_refused) {
   munmap(map, n);
 }
 
-TEST(an_origin_has_one_spelling_and_precedes_only_writes) {
+TEST(an_origin_has_one_spelling) {
   static const char spelled[] = "\x12\x88\x02me\7\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\5c";
   const struct command drop = {
-      .type = COMMAND_DROP, .collection = slice_of("c"), .origin = {ORIGIN_DROP, slice_of("me"), 7, 3}};
+      .type = COMMAND_DROP,
+      .collection = slice_of("c"),
+      .origin = {.kind = ORIGIN_DROP, .token = slice_of("me"), .change = 7, .since = 3}};
   struct bytes out = encoded(&drop);
   struct command back;
   assert_int_equal(out.n, sizeof spelled - 1);
@@ -449,5 +451,45 @@ TEST(an_origin_has_one_spelling_and_precedes_only_writes) {
   assert_int_equal(decode_exactly("\x12\0\0\5c", 5), CORACLE_EMALFORMED);
   assert_int_equal(decode_exactly("\x12\x7f\0\5c", 5), CORACLE_EMALFORMED);
   assert_int_equal(decode_exactly("\x12\1\0\x12\1\0\5c", 8), CORACLE_EMALFORMED);
-  assert_int_equal(decode_exactly("\x12\1\0\x11\1c", 6), CORACLE_EMALFORMED); /* the removal of a schema */
+  assert_int_equal(decode_exactly("\x12\x41\0\5c", 5), CORACLE_EMALFORMED); /* a whole change without an id */
+  assert_int_equal(decode_exactly("\x12\1\0\x0f", 4), CORACLE_EMALFORMED);  /* a forget */
+}
+
+TEST(the_origin_of_a_declaration_needs_protocol_16) {
+  const struct command_origin origin = {.kind = ORIGIN_DECLARATION,
+                                        .token = slice_of("me"),
+                                        .change = 7,
+                                        .since = 3,
+                                        .names_declarations = true};
+  const struct slice c = slice_of("c"), field = slice_of("f");
+  const struct command declarations[] = {
+      {.type = COMMAND_DECLARE_SCHEMA, .collection = c, .body = slice_of("{}")},
+      {.type = COMMAND_REMOVE_REFERENCES, .collection = c},
+      {.type = COMMAND_REMOVE_INDEX, .collection = c, .id = field},
+      {.type = COMMAND_DECLARE_UNIQUE,
+       .collection = c,
+       .id = field,
+       .unique = UNIQUE_EXACT,
+       .has_high_limits = true},
+  };
+  for (size_t i = 0; i < sizeof declarations / sizeof *declarations; i++) {
+    struct command named = declarations[i], back;
+    named.origin = origin;
+    assert_true(command_protocol(&declarations[i]) < PROTOCOL_WHOLE_CHANGES);
+    assert_int_equal(command_protocol(&named), PROTOCOL_WHOLE_CHANGES);
+
+    struct bytes bare = encoded(&declarations[i]), out = encoded(&named);
+    assert_int_equal(command_declaration_type(bare.data, bare.n), named.type);
+    assert_int_equal(command_declaration_type(out.data, out.n), named.type);
+    assert_int_equal(command_declaration_type(out.data, out.n - bare.n), 0);
+    assert_int_equal(decode(out.data, out.n, &back), 0);
+    assert_true(back.type == named.type && back.has_high_limits == named.has_high_limits);
+    assert_true(origin_is_same_change(&back.origin, &origin) && back.origin.names_declarations);
+    bytes_close(&bare);
+    bytes_close(&out);
+  }
+
+  const struct command quiet = {
+      .type = COMMAND_DROP, .collection = c, .origin = {.kind = ORIGIN_DROP, .keeps_timestamps = true}};
+  assert_int_equal(command_protocol(&quiet), PROTOCOL_WHOLE_CHANGES);
 }

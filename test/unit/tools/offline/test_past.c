@@ -389,16 +389,20 @@ static void assert_request(struct node *node, uint64_t revision, uint64_t first,
                            bool may_have_more) {
   struct past *past = open_past(node, UINT64_MAX, true);
   struct past_request request;
-  assert_int_equal(past_find_request(past, revision, &request, &node->fault), 0);
+  assert_int_equal(past_find_request(past, revision, PAST_WRITES, &request, &node->fault), 0);
   assert_int_equal(request.first, first);
   assert_int_equal(request.last, last);
   assert_int_equal(request.may_have_more, may_have_more);
+  past_request_close(&request);
   past_free(past);
 }
 
 TEST(test_a_request_is_found_whole_or_with_a_warning) {
-  const struct command_origin ours = {ORIGIN_IMPORT, slice_of("we"), 7, 1},
-                              theirs = {ORIGIN_IMPORT, slice_of("they"), 7, 0};
+  const struct command_origin ours = {.kind = ORIGIN_IMPORT,
+                                      .token = slice_of("we"),
+                                      .change = 7,
+                                      .since = 1},
+                              theirs = {.kind = ORIGIN_IMPORT, .token = slice_of("they"), .change = 7};
   struct past_request request;
   struct node node;
   open_node(&node);
@@ -411,7 +415,7 @@ TEST(test_a_request_is_found_whole_or_with_a_warning) {
   assert_request(&node, node.last, 3, node.last, false);
   assert_request(&node, 2, 2, 2, true); /* it began before the entry without an origin */
   struct past *past = open_past(&node, UINT64_MAX, true);
-  assert_int_equal(past_find_request(past, 1, &request, &node.fault), CORACLE_ENOTFOUND);
+  assert_int_equal(past_find_request(past, 1, PAST_WRITES, &request, &node.fault), CORACLE_ENOTFOUND);
   past_free(past);
 
   assert_int_equal(node.table->remove(node.table->context, HISTORY_FOLDER "/0000000000000004.log"), 0);
