@@ -76,7 +76,8 @@ def test_a_declaration_in_the_middle_of_the_change_stays(node):
     db.put("notes/b", {})
     last = number_of(job.delete("people/schema/current"))
     plans = {undo(node, number, "--dry-run", "--output=json") for number in (first, middle, last)}
-    assert plans == {undo(node, "--change", middle, "--declarations", "--keep-timestamps", "--dry-run", "--output=json")}
+    long_form = "--change", middle, "--declarations", "--keep-timestamps"
+    assert plans == {undo(node, *long_form, "--dry-run", "--output=json")}
 
     # Without --declarations, --change means only the documents.
     assert "wrote no document" in undo(node, "--change", first, status=FAILED)
