@@ -111,7 +111,9 @@ void client_append_node_option(const struct client *client, const struct cluster
     return;
   }
   for (size_t i = 0; i < client->nodes_n; i++) bytes_printf(out, "%s%s", i > 0 ? "," : "", client->nodes[i]);
-  if (view != NULL && strcmp(client->node, DEFAULT_NODE) == 0) default_node_append_others(view, out);
+  /* After client_use_members(), the list has the others already. */
+  if (view != NULL && client->nodes_n == 1 && strcmp(client->node, DEFAULT_NODE) == 0)
+    default_node_append_others(view, out);
 }
 
 enum node_attempt client_try_each_node(struct client *client,
