@@ -8,6 +8,8 @@ import mounts
 import pytest
 from storage.test_scrub import SCRUBS, newest, take_snapshot, wait_repaired
 
+pytestmark = pytest.mark.long
+
 
 def flip_all(image, mark):
     """A journal may have a second copy."""
@@ -18,7 +20,6 @@ def flip_all(image, mark):
             disk[at] ^= 1
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     "kind, option, why_not",
     [(mounts.Ext4, "data=journal", mounts.why_not), (mounts.Btrfs, "compress-force=lzo", mounts.why_no_btrfs)],

@@ -152,8 +152,9 @@ static void send_request(struct client *c, const struct slice_request *request, 
 
 /* Returns the head without the headers that differ for a streamed body, and the body. */
 static struct bytes response_of(const struct client *c, bool has_revisions) {
-  static const char *const revisions[] = {"\"revision\":", "ETag: \"", "\"checksum\":\"",
-                                          "Coracle-Revision: ", "Coracle-Revision-Before: "};
+  static const char *const revisions[] = {
+      "\"revision\":",   "ETag: \"", "\"checksum\":\"", "Coracle-Revision: ", "Coracle-Revision-Before: ",
+      "Coracle-Change: "};
   struct bytes out = {0};
   for (const char *at = text_of(&c->answer), *end = c->body + c->body_bytes; at < end;) {
     if (at < c->body && at[0] == '\n' &&
