@@ -83,6 +83,7 @@ enum {
   PROTOCOL_REFERENCES = 15,      /* commands and snapshots hold references, and their large cascades */
   PROTOCOL_JOINS = 15,           /* a read or a check takes join and $has */
 
+  PROTOCOL_STATUSES = 16,       /* a transaction's key and entry say which puts have created documents */
   PROTOCOL_SERIAL_EXPORTS = 16, /* an NDJSON read of a serial table has the order of numbers */
   PROTOCOL_OLD_NAMES = 16,      /* snapshots hold when tables have renamed or removed their fields */
 

@@ -13,6 +13,7 @@ struct store_record {
   uint8_t collection_bytes;
   bool expires : 1; /* the time when it expires follows the body */
   bool is_new : 1;  /* the write of this version created the document; false after loading an image */
+  bool is_replacement : 1; /* it replaced another version; likewise false after loading an image */
   uint16_t id_bytes;
   char data[]; /* collection, id, body: use the accessors */
 };

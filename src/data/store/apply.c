@@ -5,6 +5,7 @@
 #include "base/codec.h"
 #include "base/memory.h"
 #include "store/counters.h"
+#include "store/creations.h"
 #include "store/partial.h"
 
 #include <assert.h>
@@ -81,6 +82,7 @@ static struct store_record *make_record(const struct store *store, const struct 
   struct store_record *r = record_new(c->collection.n, c->id.n, c->body.n, expires_ms != 0);
   r->revision = revision;
   r->is_new = step->current == NULL;
+  r->is_replacement = step->current != NULL;
   memcpy(r->data, c->collection.at, c->collection.n);
   memcpy(r->data + c->collection.n, c->id.at, c->id.n);
   memcpy(r->data + c->collection.n + c->id.n, c->body.at, c->body.n);
@@ -135,7 +137,7 @@ static struct store_record *execute(struct store *store, const struct step *step
     return step->record;
   case STORE_DELETED:
     if (!collection_is_hidden(c->collection))
-      deletions_add(&store->deletions, revision, c->collection, c->id);
+      deletions_add(&store->deletions, revision, c->collection, c->id, step->current->expires);
     store_remove(store, step->hash, step->current);
     return NULL;
   case STORE_EXISTS:
@@ -281,7 +283,7 @@ static int apply_command(struct store *store, const struct command *command, str
     return 0;
   case COMMAND_DROP:
     if (store_drop(store, command->collection))
-      deletions_add(&store->deletions, result->revision, command->collection, (struct slice){0});
+      deletions_add(&store->deletions, result->revision, command->collection, (struct slice){0}, false);
     result->outcome = STORE_DROPPED;
     return 0;
   case COMMAND_DECLARE_INDEX:
@@ -411,6 +413,9 @@ int store_apply_in_steps(struct store *store, uint64_t index, const void *comman
     }
     counters_follow_result(store, &r);
     if (c.clock_ms != 0) r.clock_ms = store_clock_ms(store);
+    const bool has_statuses = c.type == COMMAND_TRANSACTION && r.outcome == STORE_DONE;
+    if (has_once && has_statuses && store_protocol(store) >= PROTOCOL_STATUSES)
+      creations_write_note(&c, &r, once.note);
     /* BASE_MOVED is not final: the leader recomputes the patch and proposes it with the same key. */
     if (has_once && r.outcome != STORE_BASE_MOVED) keys_remember_result(store, &once, &r);
     if (store->partial != NULL) partial_end_command(store, &c, &r);

@@ -9,6 +9,7 @@
 #include <assert.h>
 
 enum {
+  EXPECTS_CREATION = 0x80,                  /* a bit beside the condition of a PUT */
   DOCUMENT_FIXED_BYTES = 1 + 1 + 8 + 1 + 2, /* all but the collection, the id and the body */
   SEVERAL_FIXED_BYTES = 1 + 2,
   OPERATION_FIXED_BYTES = 4,
@@ -106,6 +107,7 @@ uint64_t command_protocol(const struct command *c) {
   if (c->lasts_ms != 0) version = at_least(version, PROTOCOL_EXPIRY);
   if (c->lasts_ms & COMMAND_LASTS_IF_NEW && c->lasts_ms != COMMAND_LASTS_AS_BEFORE)
     version = at_least(version, PROTOCOL_KEPT_EXPIRY);
+  if (c->expects_creation) version = at_least(version, PROTOCOL_STATUSES);
   if (collection_is_tokens(c->collection)) version = at_least(version, PROTOCOL_TOKENS);
   if (c->shared_key != NULL) version = at_least(version, PROTOCOL_SCOPED_KEYS);
   if (c->origin.kind != ORIGIN_NONE) version = at_least(version, PROTOCOL_ORIGINS);
@@ -133,7 +135,7 @@ static bool document_command_is_valid(const struct command *c) {
   if (c->type == COMMAND_PUT) {
     if (c->body.n == 0 || c->body.n > UINT32_MAX) return false;
   } else {
-    if (c->type != COMMAND_DELETE || c->body.n > 0 || c->lasts_ms != 0) return false;
+    if (c->type != COMMAND_DELETE || c->body.n > 0 || c->lasts_ms != 0 || c->expects_creation) return false;
     if (c->condition == COMMAND_CREATE || c->condition == COMMAND_IF_BASE) return false;
   }
   return (collection_name_is_valid(c->collection) || collection_is_tokens(c->collection)) &&
@@ -232,7 +234,7 @@ static uint8_t *write_document_command(uint8_t *out, const struct command *c) {
   assert(document_command_is_valid(c));
   if (c->lasts_ms != 0) out = write_uint(write_uint(out, COMMAND_LASTING, 1), c->lasts_ms, 8);
   out = write_uint(out, c->type, 1);
-  out = write_uint(out, c->condition, 1);
+  out = write_uint(out, c->condition | (c->expects_creation ? EXPECTS_CREATION : 0), 1);
   out = write_uint(out, c->revision, 8);
   out = write_uint(out, c->collection.n, 1);
   out = write_slice(out, c->collection);
@@ -350,7 +352,9 @@ static void read_type(struct reader *r, struct command *c) {
 
 /* Reads all that follows the type. False: it is cut off. The caller checks the rules. */
 static bool read_document_command(struct reader *r, struct command *c) {
-  c->condition = get_u8(r);
+  const uint8_t condition = get_u8(r);
+  c->condition = condition & (EXPECTS_CREATION - 1);
+  c->expects_creation = (condition & EXPECTS_CREATION) != 0;
   c->revision = get_u64(r);
   c->collection = get_string8(r);
   c->id = read_slice(r, get_u16(r));

@@ -6,7 +6,7 @@
  *
  *   offset  bytes
  *   0       1      enum command_type
- *   1       1      enum command_condition
+ *   1       1      enum command_condition; from PROTOCOL_STATUSES on, plus 128 for `expects_creation`
  *   2       8      revision, for COMMAND_IF_REVISION and COMMAND_IF_BASE; else 0
  *   10      1      n = length of the collection's name, 1 to 128
  *   11      n      collection
@@ -296,6 +296,7 @@ struct command {
   enum uniqueness unique; /* DECLARE_UNIQUE, CHECK_UNIQUE */
   uint16_t work;          /* likewise */
   bool has_high_limits;   /* DECLARE_INDEX, DECLARE_UNIQUE: it has the prefix MORE_INDEXES */
+  bool expects_creation;  /* PUT of a large transaction: see store/creations.h */
   /* PUT: the leader's note of the schemas that the body was checked against. It is not encoded. */
   uint64_t stamp;
   uint64_t references_stamp;    /* PUT, DELETE, DROP: likewise, of the references */

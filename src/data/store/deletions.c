@@ -13,6 +13,7 @@ struct deletion_entry {
   uint64_t names_offset; /* offset of the collection name and id in the ring of names, modulo its size */
   uint16_t id_bytes;
   uint8_t collection_bytes;
+  bool may_be_expiry;
 };
 _Static_assert(sizeof(struct deletion_entry) <= 24, "the 8 MiB in docs/reference/limits.md assume this size");
 
@@ -34,7 +35,8 @@ void deletions_forget(struct deletions *d) {
   d->first = d->end = end; /* readers hold these numbers */
 }
 
-void deletions_add(struct deletions *d, uint64_t revision, struct slice collection, struct slice id) {
+void deletions_add(struct deletions *d, uint64_t revision, struct slice collection, struct slice id,
+                   bool may_be_expiry) {
   const size_t n = collection.n + id.n, max = d->max != 0 ? d->max : DELETIONS_MAX;
   assert(d->first == d->end || deletion_entry_at(d, d->end - 1)->revision <= revision);
 
@@ -55,7 +57,8 @@ void deletions_add(struct deletions *d, uint64_t revision, struct slice collecti
   *deletion_entry_at(d, d->end++) = (struct deletion_entry){.revision = revision,
                                                             .names_offset = at,
                                                             .id_bytes = (uint16_t)id.n,
-                                                            .collection_bytes = (uint8_t)collection.n};
+                                                            .collection_bytes = (uint8_t)collection.n,
+                                                            .may_be_expiry = may_be_expiry};
   char *name = *names + at % DELETIONS_NAMES_CHUNK_BYTES;
   memcpy(name, collection.at, collection.n);
   if (id.n > 0) memcpy(name + collection.n, id.at, id.n);
@@ -74,7 +77,8 @@ bool deletions_get(const struct deletions *d, uint64_t number, struct deletion *
       d->names[position / DELETIONS_NAMES_CHUNK_BYTES] + position % DELETIONS_NAMES_CHUNK_BYTES;
   *deletion = (struct deletion){.revision = entry->revision,
                                 .collection = {names, entry->collection_bytes},
-                                .id = {names + entry->collection_bytes, entry->id_bytes}};
+                                .id = {names + entry->collection_bytes, entry->id_bytes},
+                                .may_be_expiry = entry->may_be_expiry};
   return true;
 }
 
@@ -143,9 +147,10 @@ void store_record_past_deletions(struct store *store, uint64_t index, const void
     return;
   }
   if (has_once && first.revision != index) return; /* this entry was a retry, and deleted nothing */
-  if (c.type == COMMAND_DROP) deletions_add(&store->deletions, index, c.collection, (struct slice){0});
+  if (c.type == COMMAND_DROP) deletions_add(&store->deletions, index, c.collection, (struct slice){0}, false);
   struct slice operations = c.encoded_operations;
   do {
-    if (c.type == COMMAND_DELETE) deletions_add(&store->deletions, index, c.collection, c.id);
+    /* The entry does not say whether the document had a time to live. */
+    if (c.type == COMMAND_DELETE) deletions_add(&store->deletions, index, c.collection, c.id, true);
   } while (command_next(&operations, &c));
 }

@@ -522,7 +522,8 @@ void deletions_close(struct deletions *);
 /* Drops all deletions. Readers that have seen the last one can continue, and the others get a reset. */
 void deletions_forget(struct deletions *);
 /* The revision is at least that of the last deletion. An empty id: the collection was dropped. */
-void deletions_add(struct deletions *, uint64_t revision, struct slice collection, struct slice id);
+void deletions_add(struct deletions *, uint64_t revision, struct slice collection, struct slice id,
+                   bool may_be_expiry);
 
 /* ---- Lent views (loans.c) ---- */
 

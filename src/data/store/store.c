@@ -90,6 +90,7 @@ struct store_record *record_new(size_t collection_bytes, size_t id_bytes, size_t
   r->collection_bytes = (uint8_t)collection_bytes;
   r->expires = expires;
   r->is_new = false;
+  r->is_replacement = false;
   r->id_bytes = (uint16_t)id_bytes;
   return r;
 }

@@ -297,6 +297,7 @@ uint64_t store_oldest_claimed_id_revision(const struct store *);
 struct deletion {
   uint64_t revision;
   struct slice collection, id; /* no id: the whole collection was dropped */
+  bool may_be_expiry;          /* the document had a time to live, or that is unknown */
 };
 
 /* Entries and names lie in two rings of small chunks. A chunk is allocated when the ring first reaches it and

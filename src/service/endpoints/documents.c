@@ -55,7 +55,8 @@ enum api_action document_get(struct exchange *x) {
 /* Proposes the write to Raft, unless the request is a retry of an earlier one or there is no space for it. */
 static enum api_action propose_write(struct exchange *x, const struct command *command) {
   const uint64_t growth = write_store_growth_bytes(x, command);
-  if (replay_response_if_key_known(x)) return API_RESPONDED;
+  enum api_action action;
+  if (replay_write_if_key_known(x, command, &action)) return action;
   if (!write_require_space(x, reserve_of_command(command), growth)) return API_RESPONDED;
   return writes_propose(x, command, growth) ? API_WAITING : API_RESPONDED;
 }

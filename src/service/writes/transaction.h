@@ -5,6 +5,7 @@
 
 #include "api/job.h"
 #include "api/refusal.h"
+#include "api/replayed_writes.h"
 #include "references/integrity.h"
 #include "tables/conformance.h"
 #include "tables/document.h"
@@ -50,6 +51,7 @@ enum transaction_stage {
   STAGE_AWAITING_REFERENCES, /* waits after INTEGRITY_WAITS */
   STAGE_RESTARTING,          /* has given up an attempt and its latches, but not the view of its checks */
   STAGE_PROPOSED,            /* waits for the outcome of its writes, or of the record of a refusal */
+  STAGE_REPLAYING,           /* finds the documents of the first request with its idempotency key */
   STAGE_ENDED,               /* is being freed */
 };
 
@@ -102,6 +104,9 @@ struct transaction {
   /* Set only in STAGE_PROPOSED, if the proposal is the record of a refusal. */
   struct refusal refusal;
 
+  /* Set only in STAGE_REPLAYING; owned. */
+  struct replay_search *search;
+
   /* Used only in STAGE_PARSING, if is_transaction: 1 + the index of each bucket's last write, or 0. */
   uint16_t buckets[];
 };
@@ -141,7 +146,13 @@ enum api_action transaction_respond_refused(struct exchange *, const struct tran
                                             const struct store_result *);
 /* Tells a client that has folded its writes which of their collections are tables. */
 enum api_action transaction_respond_tables(struct exchange *, const struct transaction *);
-/* Like replay_response_if_retry(). The store numbers only the writes, and the client all operations. */
-bool transaction_replay_if_retry(struct exchange *, const struct transaction *, struct store_result);
+/* Returns true for the replay of a success whose response should have a body. */
+bool transaction_replay_has_body(const struct exchange *, const struct transaction *,
+                                 const struct store_result *first);
+/* Responds to such a replay in STAGE_REPLAYING, or returns API_SLEEPING. */
+enum api_action transaction_replay_step(struct exchange *, const struct transaction *);
+/* Responds to any other replay, or to a misused key. */
+enum api_action transaction_replay_outcome(struct exchange *, const struct transaction *,
+                                           struct store_result);
 
 #endif

@@ -1,8 +1,11 @@
 /* Writes the response to a transaction, or to a single write that has run as one. */
 #include "api/idempotency.h"
 #include "api/outcomes.h"
+#include "base/memory.h"
 #include "tables/body_path.h"
 #include "writes/transaction.h"
+
+#include <stdlib.h>
 
 void transaction_name_operation(const struct transaction *t, size_t operation, struct error *error) {
   if (!t->is_transaction) return;
@@ -66,23 +69,58 @@ enum api_action transaction_respond_tables(struct exchange *x, const struct tran
   return respond_problem_body(&x->response, PROBLEM_NEEDS_ORDERED_WRITES, &body);
 }
 
-static void append_operation_result(struct bytes *body, const struct command *command,
-                                    const struct store_operation *done) {
+/* ---- Successes ---- */
+
+/* `document` is empty for a delete. */
+static void append_write_result(struct bytes *body, enum store_outcome outcome, struct slice collection,
+                                struct slice id, uint64_t revision, struct slice document) {
   array_begin_object(body);
-  field_u64(body, "status", (uint64_t)outcome_http_status(done->outcome));
-  body_path_append_field(body, command->collection, command->id);
-  if (done->record != NULL) {
-    field_etag(body, done->record->revision);
+  field_u64(body, "status", (uint64_t)outcome_http_status(outcome));
+  body_path_append_field(body, collection, id);
+  if (document.n > 0) {
+    field_etag(body, revision);
     field_name(body, "body");
-    bytes_append_slice(body, store_record_body(done->record));
+    bytes_append_slice(body, document);
   }
   bytes_append_string(body, "}");
+}
+
+/* Responds with the results of all operations. Those of the writes are in `result`, or for a replay in
+ * `replayed`, which is otherwise NULL. */
+static enum api_action respond_results(struct exchange *x, const struct transaction *t,
+                                       const struct store_result *result,
+                                       const struct replayed_write *replayed) {
+  const struct response *a = &x->response;
+  struct bytes body = {0};
+  bytes_append_string(&body, "{\"results\":[");
+  for (size_t position = 0, i = 0; position < t->parsed_n; position++) {
+    if (i == t->operations_n || t->operations[i].position != position) {
+      checks_append_result(t->checks, position - i, &body);
+      continue;
+    }
+    const struct command *command = &t->operations[i].command;
+    if (replayed != NULL) {
+      append_write_result(&body, replayed[i].outcome, command->collection, replayed[i].id, result->revision,
+                          replayed[i].body);
+    } else {
+      const struct store_record *record = result->operations[i].record;
+      append_write_result(&body, result->operations[i].outcome, command->collection, command->id,
+                          result->revision, record != NULL ? store_record_body(record) : (struct slice){0});
+    }
+    i++;
+  }
+  bytes_append_string(&body, "]}");
+
+  response_begin(a, 200, CACHE_NO_STORE);
+  if (replayed != NULL) http_response_header(a->out, "Idempotency-Replayed", slice_of("true"));
+  response_write_etag(a, result->revision);
+  response_end_json(a, &body);
+  return API_RESPONDED;
 }
 
 enum api_action transaction_respond_success(struct exchange *x, const struct transaction *t,
                                             const struct store_result *result) {
   const struct response *a = &x->response;
-  struct bytes body = {0};
   if (!t->is_transaction && t->operations[0].command.type == COMMAND_DELETE) return respond_empty(a, 204);
   if (!t->is_transaction) return respond_stored_document(x, result, result->outcome == STORE_CREATED);
   assert(result->operations_n >= t->operations_n);
@@ -95,25 +133,45 @@ enum api_action transaction_respond_success(struct exchange *x, const struct tra
     response_end_empty(a);
     return API_RESPONDED;
   }
-  bytes_append_string(&body, "{\"results\":[");
-  for (size_t position = 0, i = 0; position < t->parsed_n; position++) {
-    if (i == t->operations_n || t->operations[i].position != position) {
-      checks_append_result(t->checks, position - i, &body);
-      continue;
-    }
-    append_operation_result(&body, &t->operations[i].command, &result->operations[i]);
-    i++;
-  }
-  bytes_append_string(&body, "]}");
-  response_begin(a, 200, CACHE_NO_STORE);
-  response_write_etag(a, result->revision);
-  response_end_json(a, &body);
-  return API_RESPONDED;
+  return respond_results(x, t, result, NULL);
 }
 
-bool transaction_replay_if_retry(struct exchange *x, const struct transaction *t,
-                                 struct store_result result) {
+/* ---- Replays ---- */
+
+bool transaction_replay_has_body(const struct exchange *x, const struct transaction *t,
+                                 const struct store_result *first) {
+  if (!t->is_transaction) return replay_shows_document(x->call, first);
+  return first->replayed && first->outcome == STORE_DONE && !x->call->minimal;
+}
+
+enum api_action transaction_replay_step(struct exchange *x, const struct transaction *t) {
+  assert(t->stage == STAGE_REPLAYING && t->operations_n > 0);
+  const struct store_result *first = replay_search_outcome(t->search);
+  if (!t->is_transaction)
+    return replay_document_step(x, t->search, t->operations[0].command.collection,
+                                t->operations[0].command.id);
+
+  struct replayed_write *writes = memory_zalloc(t->operations_n * sizeof *writes);
+  for (size_t i = 0; i < t->operations_n; i++) {
+    const struct operation *op = &t->operations[i];
+    writes[i].collection = op->command.collection;
+    writes[i].is_delete = op->command.type == COMMAND_DELETE;
+    if (!op->document.has_generated_id) writes[i].id = op->command.id; /* each retry generates another */
+  }
+
+  const enum replay_finding finding = replay_search_step(t->search, x, writes, t->operations_n);
+  if (finding == REPLAY_HAS_WRITES) respond_results(x, t, first, writes);
+  if (finding == REPLAY_LACKS_WRITES) transaction_replay_outcome(x, t, *first);
+  free(writes);
+  return finding == REPLAY_AWAITS_ENTRY ? API_SLEEPING : API_RESPONDED;
+}
+
+enum api_action transaction_replay_outcome(struct exchange *x, const struct transaction *t,
+                                           struct store_result result) {
+  assert(result.replayed || result.outcome == STORE_KEY_REUSED);
+  /* The store numbers only the writes, and the client all operations. */
   if (result.outcome == STORE_REFUSED && t->operations_n > 0)
     result.failed = (uint16_t)failed_write(t, result.failed)->position;
-  return replay_response_if_retry(&x->response, x->call, &result);
+  replay_response_if_retry(&x->response, x->call, &result);
+  return API_RESPONDED;
 }

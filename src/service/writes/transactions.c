@@ -33,6 +33,7 @@
 #include "api/preconditions.h"
 #include "api/proposals.h"
 #include "base/memory.h"
+#include "store/creations.h"
 #include "tables/stale_names.h"
 #include "writes/audit.h"
 #include "writes/transaction.h"
@@ -54,12 +55,6 @@ static bool has_lost_race_to_create(const struct store_result *result, const voi
       result->outcome == STORE_REFUSED ? result->failed_outcome : result->outcome;
   return outcome == STORE_EXISTS && failed < t->operations_n &&
          t->operations[failed].command.condition != COMMAND_CREATE;
-}
-
-static bool replay_if_key_known(struct exchange *x, const struct transaction *t) {
-  struct store_result first;
-  idempotency_rekey_after_conflict(x, has_lost_race_to_create, t);
-  return idempotency_find_outcome(x, &first) && transaction_replay_if_retry(x, t, first);
 }
 
 static bool only_deletes(const struct transaction *t) {
@@ -119,6 +114,7 @@ static const struct stage_rule {
     [STAGE_AWAITING_REFERENCES] = {.from = FROM(STAGE_BUILDING), .keeps_view = true},
     [STAGE_RESTARTING] = {.from = FROM_CHECKS | FROM(STAGE_AWAITING_REFERENCES), .keeps_view = true},
     [STAGE_PROPOSED] = {.from = FROM(STAGE_CHECKING) | FROM(STAGE_TAKING_BASES) | FROM(STAGE_BUILDING)},
+    [STAGE_REPLAYING] = {.from = FROM_CHECKS | FROM(STAGE_AWAITING_INDEX) | FROM(STAGE_PROPOSED)},
     [STAGE_ENDED] = {.from = ~FROM(STAGE_ENDED)},
 };
 
@@ -141,6 +137,24 @@ static void enter_stage(struct transaction *t, enum transaction_stage stage, str
     assert(t->job.proposals_n == 0 && latches_are_granted(&t->latches));
     assert(t->checks == NULL || checks_have_attempt(t->checks));
   }
+}
+
+/* Answers a request whose idempotency key was used before. Its documents may have to come from the disk, so
+ * the job first releases all that others wait for. */
+static enum api_action replay(struct exchange *x, struct transaction *t, const struct store_result *first) {
+  if (!transaction_replay_has_body(x, t, first)) return transaction_replay_outcome(x, t, *first);
+  enter_stage(t, STAGE_REPLAYING, x->replica);
+  x->call->job_kind = JOB_UNLIMITED;
+  t->search = replay_search_new(x, first);
+  return transaction_replay_step(x, t);
+}
+
+static bool replay_if_key_known(struct exchange *x, struct transaction *t, enum api_action *action) {
+  struct store_result first;
+  idempotency_rekey_after_conflict(x, has_lost_race_to_create, t);
+  if (!idempotency_find_outcome(x, &first)) return false;
+  *action = replay(x, t, &first);
+  return true;
 }
 
 /* A job that has not proposed yet keeps its latches, so that no other patch overtakes it. */
@@ -295,9 +309,10 @@ static bool take_bases(struct exchange *x, struct transaction *t) {
 static enum api_action begin_attempt(struct exchange *x, struct transaction *t) {
   const bool builds = !t->is_confirming;
   struct error error;
+  enum api_action action;
   assert(t->makes_attempts);
   if (t->stage != STAGE_TAKING_BASES) enter_stage(t, STAGE_TAKING_BASES, x->replica);
-  if (replay_if_key_known(x, t)) return API_RESPONDED;
+  if (replay_if_key_known(x, t, &action)) return action;
   if (builds && !latches_are_requested(&t->latches)) request_latches(x, t);
   if (!latches_are_granted(&t->latches)) return API_SLEEPING;
   if (!take_bases(x, t)) {
@@ -421,6 +436,16 @@ static enum api_action stop_at_references(struct exchange *x, struct transaction
   return refuse_operation(x, t, position, error);
 }
 
+/* Marks the puts that will probably create their documents, where the key's note is too small for the
+ * statuses of a replay (store/creations.h). */
+static void mark_creations(struct exchange *x, const struct transaction *t, struct command *operations) {
+  if (t->operations_n <= CREATION_BITS || idempotency_get_key_and_hash(x->call) == NULL) return;
+  if (replica_protocol_version(x->replica) < PROTOCOL_STATUSES) return;
+  for (size_t i = 0; i < t->operations_n; i++)
+    if (operations[i].type == COMMAND_PUT)
+      operations[i].expects_creation = newest_version(x, &t->operations[i]).revision == 0;
+}
+
 /* `operations` has room for a command for each write. */
 static enum api_action propose(struct exchange *x, struct transaction *t, struct command *operations,
                                size_t *budget) {
@@ -434,6 +459,7 @@ static enum api_action propose(struct exchange *x, struct transaction *t, struct
     preconditions_allow_delete_404(x, &operations[i]);
     growth_bytes += growth_bytes_of(x, &t->operations[i], &operations[i]);
   }
+  mark_creations(x, t, operations);
   struct command transaction = {
       .type = COMMAND_TRANSACTION, .operations = operations, .operations_n = t->operations_n};
   if (t->is_transaction) idempotency_add_key_to_command(x, &transaction);
@@ -679,15 +705,18 @@ static enum api_action refuse_folded_write(struct exchange *x, struct transactio
   const struct document_version schema = replica_newest_schema(x->replica, op->command.collection);
   enter_stage(t, STAGE_CHECKING, x->replica);
   if (schema.is_pending) return await_schema(x, t, &schema);
-  return replay_if_key_known(x, t) ? API_RESPONDED : transaction_respond_tables(x, t);
+  enum api_action action;
+  return replay_if_key_known(x, t, &action) ? action : transaction_respond_tables(x, t);
 }
 
 static enum api_action check_and_write(struct exchange *x, struct transaction *t, size_t *budget) {
+  enum api_action action;
   assert(t->stage != STAGE_PARSING && t->stage != STAGE_PROPOSED);
+  if (t->stage == STAGE_REPLAYING) return transaction_replay_step(x, t);
   if (t->stage == STAGE_AWAITING_REFERENCES) enter_stage(t, STAGE_RESTARTING, x->replica);
   /* The writes of the original request may have made the checks of its retry false. */
   const bool begins = t->checks != NULL && !checks_have_attempt(t->checks);
-  if (begins && replay_if_key_known(x, t)) return API_RESPONDED;
+  if (begins && replay_if_key_known(x, t, &action)) return action;
 
   /* The last attempt may have stopped at an entry or an index. If queued proposals have moved since, the
    * entry may never get its number. */
@@ -718,7 +747,7 @@ static enum api_action check_and_write(struct exchange *x, struct transaction *t
       return transaction_respond_success(x, t, &(struct store_result){.revision = outcome.index});
   }
   if (t->makes_attempts) return apply_patches(x, t, budget);
-  if (replay_if_key_known(x, t)) return API_RESPONDED;
+  if (replay_if_key_known(x, t, &action)) return action;
   if (t->stage != STAGE_BUILDING) enter_stage(t, STAGE_BUILDING, x->replica);
   return validate_and_propose(x, t, false, budget);
 }
@@ -805,7 +834,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   if (t->stage != STAGE_PROPOSED) return resume(x, t, reply->verdict);
   if (reply->verdict != REPLICA_APPLIED) return respond_write_unconfirmed(&x->response, reply->verdict);
   if (has_lost_race_to_create(stored, t)) return start_again(x, t);
-  if (transaction_replay_if_retry(x, t, *stored)) return API_RESPONDED;
+  if (stored->replayed || stored->outcome == STORE_KEY_REUSED) return replay(x, t, stored);
   if (t->refusal.error != NULL) return transaction_respond_failure(x, t->refusal.operation, t->refusal.error);
   if (stored->outcome == STORE_BASE_MOVED) return start_again(x, t);
   if (stored->outcome == STORE_DROPPED) audit_drop(x, t->operations[0].command.collection);
@@ -829,6 +858,7 @@ static void release(struct job *job) {
   checks_free(t->checks, job->replica);
   bytes_close(&t->text);
   free(t->replay);
+  replay_search_free(t->search);
   free(t->operations);
   free(t);
 }

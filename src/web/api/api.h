@@ -153,6 +153,7 @@ struct api_call {
   /* Set by the framework when the request waits, or runs as a job. */
   struct saved_read *saved; /* the request data of a read that waits; owned */
   struct replica_read read; /* the pending read at the replica */
+  bool is_cancelled;        /* the client has gone, and the call only waits for the result of its write */
   struct job *job;          /* the job of a long request; owned, or NULL */
   uint64_t give_up_ms; /* the time at which the request stops waiting for a leader; 0 if it does not wait */
 

@@ -355,6 +355,7 @@ bool api_cancel(struct replica *replica, struct api_call *call) {
     job_close(replica, call);
     return true;
   }
+  call->is_cancelled = true;
   if (call->saved == NULL) return false;
   replica_cancel_read(replica, &call->read);
   return true;

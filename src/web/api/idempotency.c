@@ -178,20 +178,30 @@ uint64_t idempotency_noted_number(const uint8_t note[COMMAND_DIGEST_BYTES]) {
   return memcmp(note, number_prefix, sizeof number_prefix) == 0 ? get_u64(&number) : 0;
 }
 
-void idempotency_append_location(const struct api_call *call, const uint8_t note[COMMAND_DIGEST_BYTES],
-                                 struct bytes *out) {
+static bool is_empty_note(const uint8_t note[COMMAND_DIGEST_BYTES]) {
   static const uint8_t none[COMMAND_DIGEST_BYTES];
+  return memcmp(note, none, sizeof none) == 0;
+}
+
+void idempotency_append_id(struct slice id, const uint8_t note[COMMAND_DIGEST_BYTES], struct bytes *out) {
   char ulid[ULID_CHARACTERS];
-  bytes_append_slice(out, slice_of_bytes(&call->location));
-  if (memcmp(note, none, sizeof none) == 0) return;
-  /* The path ends with an id that was generated for this retry. */
-  while (out->data[out->n - 1] != '/') out->n--;
-  if (idempotency_noted_number(note) != 0) {
+  if (is_empty_note(note)) {
+    bytes_append_slice(out, id);
+  } else if (idempotency_noted_number(note) != 0) {
     bytes_append_u64(out, idempotency_noted_number(note));
   } else {
     ulid_unpack(note, ulid);
     bytes_append(out, ulid, sizeof ulid);
   }
+}
+
+void idempotency_append_location(const struct api_call *call, const uint8_t note[COMMAND_DIGEST_BYTES],
+                                 struct bytes *out) {
+  bytes_append_slice(out, slice_of_bytes(&call->location));
+  if (is_empty_note(note)) return;
+  /* The path ends with an id that was generated for this retry. */
+  while (out->data[out->n - 1] != '/') out->n--;
+  idempotency_append_id((struct slice){0}, note, out);
 }
 
 /* This changes the request's idempotency key, but not its bucket in api->in_flight. A concurrent retry

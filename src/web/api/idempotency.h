@@ -18,6 +18,8 @@ void idempotency_set_location(struct exchange *, struct slice id, bool is_genera
 void idempotency_note_number(struct exchange *, uint64_t number);
 /* Returns that number, or 0 if the note has none. */
 uint64_t idempotency_noted_number(const uint8_t note[COMMAND_DIGEST_BYTES]);
+/* Appends the id of the original single write: the one in its note, or else the retry's `id`. */
+void idempotency_append_id(struct slice id, const uint8_t note[COMMAND_DIGEST_BYTES], struct bytes *out);
 /* Appends the Location of the original request, whose key has this note. */
 void idempotency_append_location(const struct api_call *, const uint8_t note[COMMAND_DIGEST_BYTES],
                                  struct bytes *out);

@@ -2,10 +2,12 @@
 #include "api/outcomes.h"
 
 #include <assert.h>
+#include <stdlib.h>
 
 #include "api/idempotency.h"
 #include "api/leader.h"
 #include "api/refusal.h"
+#include "base/memory.h"
 
 /* ---- Outcomes ---- */
 
@@ -135,26 +137,11 @@ enum api_action respond_write_unconfirmed(const struct response *a, enum replica
       a, PROBLEM_BUSY, "Too many writes are waiting to be committed, so this write was rejected; try again.");
 }
 
-enum api_action respond_to_write_result(struct exchange *x, const struct replica_result *result) {
-  const struct store_result *stored = &result->store;
-  enum store_outcome outcome = stored->outcome;
-  struct error error;
-  if (result->verdict != REPLICA_APPLIED) return respond_write_unconfirmed(&x->response, result->verdict);
-  if (replay_response_if_retry(&x->response, x->call, stored)) return API_RESPONDED;
-  if (outcome == STORE_DROPPED) x->response.revision_before = stored->revision - 1;
-  const int status = outcome_http_status(outcome);
-  if (status < 400 && stored->record == NULL) return respond_empty(&x->response, status);
-  if (status < 400) return respond_stored_document(x, stored, x->route->method == HTTP_POST_);
-  if (x->route->method == HTTP_DELETE_) outcome = delete_outcome_for_client(x->call, outcome, stored->record);
-  outcome_to_error(outcome, stored->record, &error);
-  return respond_error(&x->response, &error);
-}
-
 /* ---- Responding to a retry with the original outcome ---- */
 
-/* Repeats the original request's successful response, but without a body, since bodies are not stored. */
+/* Repeats the original request's successful response. It has no body if `write` is NULL. */
 static void replay_success_response(const struct response *a, const struct api_call *call,
-                                    const struct store_result *first) {
+                                    const struct store_result *first, const struct replayed_write *write) {
   const int status = outcome_http_status(first->outcome);
   response_begin(a, status_for_prefer_header(call, status), CACHE_NO_STORE);
   http_response_header(a->out, "Idempotency-Replayed", slice_of("true"));
@@ -162,7 +149,10 @@ static void replay_success_response(const struct response *a, const struct api_c
     http_response_header_u64(a->out, "Coracle-Revision-Before", first->revision - 1);
   if (status != 204 && call->minimal)
     http_response_header(a->out, "Preference-Applied", slice_of("return=minimal"));
-  if (status != 204) response_write_etag(a, first->revision);
+  if (write != NULL && write->record != NULL)
+    response_write_document_headers(a, write->record);
+  else if (status != 204)
+    response_write_etag(a, first->revision);
   if (call->schema_kind != SCHEMA_PLAIN) http_response_header(a->out, "Coracle-Strict", slice_of(call->schema_kind == SCHEMA_TABLE ? "table" : "true"));
   if (status == 201 && call->location.n > 0) {
     struct bytes location = {0};
@@ -170,7 +160,10 @@ static void replay_success_response(const struct response *a, const struct api_c
     http_response_header(a->out, "Location", slice_of_bytes(&location));
     bytes_close(&location);
   }
-  response_end_empty(a);
+  if (write != NULL)
+    http_response_end(a->out, "application/json", write->body, a->keep_alive, a->head_only);
+  else
+    response_end_empty(a);
 }
 
 static const char replayed_error_detail[] =
@@ -215,13 +208,110 @@ bool replay_response_if_retry(const struct response *a, const struct api_call *c
   if (call->route->method == HTTP_DELETE_ && first.outcome == STORE_REFUSED)
     first.outcome = first.failed_outcome;
   if (outcome_http_status(first.outcome) < 400)
-    replay_success_response(a, call, &first);
+    replay_success_response(a, call, &first, NULL);
   else
     replay_error_response(a, &first);
   return true;
 }
 
-bool replay_response_if_key_known(struct exchange *x) {
+/* ---- The replay of a stored document ---- */
+
+bool replay_shows_document(const struct api_call *call, const struct store_result *first) {
+  return first->replayed && !call->minimal &&
+         (first->outcome == STORE_CREATED || first->outcome == STORE_REPLACED);
+}
+
+enum api_action replay_document_step(struct exchange *x, struct replay_search *search,
+                                     struct slice collection, struct slice id) {
+  const struct store_result *first = replay_search_outcome(search);
+  struct bytes first_id = {0};
+  idempotency_append_id(id, first->note, &first_id);
+  struct replayed_write write = {.collection = collection, .id = slice_of_bytes(&first_id)};
+  const enum replay_finding finding = replay_search_step(search, x, &write, 1);
+  if (finding != REPLAY_AWAITS_ENTRY)
+    replay_success_response(&x->response, x->call, first, finding == REPLAY_HAS_WRITES ? &write : NULL);
+  bytes_close(&first_id);
+  return finding == REPLAY_AWAITS_ENTRY ? API_SLEEPING : API_RESPONDED;
+}
+
+/* The retry of a PUT or POST has no job of its own, but needs one while its log entry is loaded. */
+struct document_replay {
+  struct job job;
+  struct replay_search *search; /* owned */
+  size_t collection_bytes, id_bytes;
+  char names[]; /* the collection, and then the id */
+};
+
+static enum api_action document_replay_step(struct exchange *x, struct job *job, size_t *budget) {
+  const struct document_replay *r = CONTAINER_OF(job, struct document_replay, job);
+  (void)budget;
+  return replay_document_step(x, r->search, (struct slice){r->names, r->collection_bytes},
+                              (struct slice){r->names + r->collection_bytes, r->id_bytes});
+}
+
+static void document_replay_release(struct job *job) {
+  struct document_replay *r = CONTAINER_OF(job, struct document_replay, job);
+  replay_search_free(r->search);
+  free(r);
+}
+
+static enum api_action replay_document(struct exchange *x, const struct store_result *first,
+                                       const struct command *put) {
+  static const struct job_type type = {document_replay_step, NULL, document_replay_release};
+  struct replay_search *search = replay_search_new(x, first);
+  if (replay_document_step(x, search, put->collection, put->id) == API_RESPONDED) {
+    replay_search_free(search);
+    return API_RESPONDED;
+  }
+
+  struct document_replay *r = memory_zalloc(sizeof *r + put->collection.n + put->id.n);
+  r->search = search;
+  r->collection_bytes = put->collection.n;
+  r->id_bytes = put->id.n;
+  memcpy(r->names, put->collection.at, put->collection.n);
+  memcpy(r->names + put->collection.n, put->id.at, put->id.n);
+  job_begin(x, &r->job, &type);
+  return API_SLEEPING;
+}
+
+/* The store has recognised a retry only when it applied it. The request is gone by now, but the retry's own
+ * entry names the document. */
+static enum api_action replay_proposed_document(struct exchange *x, const struct replica_result *result) {
+  const struct coracle_raft_entry *entry = replica_applied_entry(x->replica, result->index);
+  struct command put;
+  struct command_once once;
+  bool has_once;
+  const bool has_put =
+      entry != NULL && command_decode(entry->data, entry->bytes, &put, &once, &has_once) == 0;
+  /* Nobody would run the job of a client that has gone. */
+  if (has_put && !x->call->is_cancelled) return replay_document(x, &result->store, &put);
+  replay_success_response(&x->response, x->call, &result->store, NULL);
+  return API_RESPONDED;
+}
+
+/* ---- Single writes ---- */
+
+bool replay_write_if_key_known(struct exchange *x, const struct command *command, enum api_action *action) {
   struct store_result first;
-  return idempotency_find_outcome(x, &first) && replay_response_if_retry(&x->response, x->call, &first);
+  if (!idempotency_find_outcome(x, &first)) return false;
+  *action = API_RESPONDED;
+  if (!replay_shows_document(x->call, &first)) return replay_response_if_retry(&x->response, x->call, &first);
+  *action = replay_document(x, &first, command);
+  return true;
+}
+
+enum api_action respond_to_write_result(struct exchange *x, const struct replica_result *result) {
+  const struct store_result *stored = &result->store;
+  enum store_outcome outcome = stored->outcome;
+  struct error error;
+  if (result->verdict != REPLICA_APPLIED) return respond_write_unconfirmed(&x->response, result->verdict);
+  if (replay_shows_document(x->call, stored)) return replay_proposed_document(x, result);
+  if (replay_response_if_retry(&x->response, x->call, stored)) return API_RESPONDED;
+  if (outcome == STORE_DROPPED) x->response.revision_before = stored->revision - 1;
+  const int status = outcome_http_status(outcome);
+  if (status < 400 && stored->record == NULL) return respond_empty(&x->response, status);
+  if (status < 400) return respond_stored_document(x, stored, x->route->method == HTTP_POST_);
+  if (x->route->method == HTTP_DELETE_) outcome = delete_outcome_for_client(x->call, outcome, stored->record);
+  outcome_to_error(outcome, stored->record, &error);
+  return respond_error(&x->response, &error);
 }

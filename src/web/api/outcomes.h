@@ -2,7 +2,7 @@
 #ifndef CORACLE_API_OUTCOMES_H
 #define CORACLE_API_OUTCOMES_H
 
-#include "api/exchange.h"
+#include "api/replayed_writes.h"
 
 int outcome_http_status(enum store_outcome);
 enum problem outcome_to_problem(enum store_outcome);
@@ -25,9 +25,16 @@ enum api_action respond_write_unconfirmed(const struct response *, enum replica_
 /* Responds to a write when the result of its Raft proposal arrives. Multi-step writes use job.h instead. */
 enum api_action respond_to_write_result(struct exchange *, const struct replica_result *);
 
-/* If the idempotency key was used before, responds with the original outcome or a 422, and returns true. */
-bool replay_response_if_key_known(struct exchange *);
-/* If `result` marks a retry or a misused key, responds with the original outcome or 422, and returns true. */
+/* If the idempotency key was used before, begins the replay of this single write or responds with 422. It
+ * then sets *action, and returns true. */
+bool replay_write_if_key_known(struct exchange *, const struct command *, enum api_action *action);
+/* If `result` marks a retry or a misused key, responds with the original outcome or 422, and returns true. A
+ * success has no body here. */
 bool replay_response_if_retry(const struct response *, const struct api_call *, const struct store_result *);
+/* Returns true for the replay of a single write whose response should have the stored document. */
+bool replay_shows_document(const struct api_call *, const struct store_result *first);
+/* Responds to such a replay, or returns API_SLEEPING. `id` is the retry's, which may be newly generated. */
+enum api_action replay_document_step(struct exchange *, struct replay_search *, struct slice collection,
+                                     struct slice id);
 
 #endif

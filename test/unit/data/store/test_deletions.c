@@ -52,7 +52,7 @@ TEST(the_oldest_are_forgotten) {
     char number[9];
     snprintf(number, sizeof number, "%08u", (unsigned)i);
     memcpy(id, number, 8);
-    deletions_add(&d, 1 + i / 3, slice_of("c"), (struct slice){id, n});
+    deletions_add(&d, 1 + i / 3, slice_of("c"), (struct slice){id, n}, false);
     assert_true(d.end - d.first <= DELETIONS_MAX);
     if (i % 1000 != 0 || i == 0) continue;
     struct deletion first, last;
@@ -76,7 +76,7 @@ TEST(a_trim_keeps_the_newest_and_frees_the_rest) {
   char id[32];
   for (unsigned i = 1; i <= N; i++) {
     snprintf(id, sizeof id, "%025u", i);
-    deletions_add(d, i, slice_of("c"), slice_of(id));
+    deletions_add(d, i, slice_of("c"), slice_of(id), false);
     if (i < N / 2 || i % 10000 != 0) continue;
     store_trim_deletions(store, KEPT_BYTES);
     assert_in_range(d->end - d->first, KEPT_BYTES / 51, KEPT_BYTES / 40);
@@ -92,7 +92,7 @@ TEST(a_trim_keeps_the_newest_and_frees_the_rest) {
   }
   store_trim_deletions(store, 0);
   assert_int_equal(d->since, N);
-  deletions_add(d, N + 1, slice_of("c"), slice_of("a"));
+  deletions_add(d, N + 1, slice_of("c"), slice_of("a"), false);
   assert_deletion(d, N, N + 1, "c", "a");
   store_free(store);
 }
