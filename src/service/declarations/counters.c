@@ -151,7 +151,7 @@ enum api_action next_ids_post(struct exchange *x) {
   const uint64_t after = parameter_number(x, "after", 0), count = parameter_number(x, "count", 1);
   struct bytes variant = {0};
   bytes_printf(&variant, "after=%" PRIu64 "&count=%" PRIu64, after, count);
-  const bool may_begin = idempotency_claim_key(x, bytes_text(&variant));
+  const bool may_begin = idempotency_read_key(x, bytes_text(&variant));
   bytes_close(&variant);
   if (!may_begin) return API_RESPONDED;
   struct id_request *r = memory_zalloc(sizeof *r + x->collection.n + 1);

@@ -127,7 +127,7 @@ static enum api_action store_document(struct exchange *x, struct slice id) {
                               .id = document.id,
                               .body = document.text,
                               .lasts_ms = parameter_ttl_ms(x)};
-    if (preconditions_set_from_headers(x, &command) && idempotency_claim_key(x, NULL)) {
+    if (preconditions_set_from_headers(x, &command) && idempotency_read_key(x, NULL)) {
       if (is_post) idempotency_set_location(x, document.id, document.has_generated_id);
       if (idempotency_has_key(x->request))
         x->call->schema_kind =
@@ -175,7 +175,7 @@ enum api_action document_patch(struct exchange *x) {
   enum json_patch_kind kind;
   bool is_plain;
   if (!patch_read_body(x, &kind, &is_plain)) return API_RESPONDED;
-  if (!preconditions_set_from_headers(x, &command) || !idempotency_claim_key(x, creates ? "create" : NULL))
+  if (!preconditions_set_from_headers(x, &command) || !idempotency_read_key(x, creates ? "create" : NULL))
     return API_RESPONDED;
   if (creates) idempotency_set_location(x, x->id, false);
   return transaction_begin_patch(x, &command, kind, is_plain, creates);
@@ -211,7 +211,7 @@ bool document_delete_validate(struct exchange *x) {
 enum api_action document_delete(struct exchange *x) {
   struct command command = {
       .type = COMMAND_DELETE, .condition = COMMAND_ALWAYS, .collection = x->collection, .id = x->id};
-  if (!preconditions_set_from_headers(x, &command) || !idempotency_claim_key(x, NULL)) return API_RESPONDED;
+  if (!preconditions_set_from_headers(x, &command) || !idempotency_read_key(x, NULL)) return API_RESPONDED;
   return propose_delete(x, &command);
 }
 
@@ -274,7 +274,7 @@ enum api_action collection_drop(struct exchange *x) {
   if (!preconditions_require_none(
           x, "A collection has no ETag; leave If-Match and If-None-Match out, or delete documents one "
              "by one.") ||
-      !idempotency_claim_key(x, NULL))
+      !idempotency_read_key(x, NULL))
     return API_RESPONDED;
   return propose_delete(x, &command);
 }

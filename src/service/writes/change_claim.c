@@ -28,7 +28,7 @@ bool claim_read_idempotency_key(struct exchange *x) {
     percent_encode(&query, given->value);
     bytes_append_string(&query, "&");
   }
-  const bool is_valid = idempotency_claim_key(x, bytes_text(&query));
+  const bool is_valid = idempotency_read_key(x, bytes_text(&query));
   bytes_close(&query);
   return is_valid;
 }

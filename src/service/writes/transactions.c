@@ -935,7 +935,7 @@ enum api_action transaction_post(struct exchange *x) {
   t->is_transaction = true;
   t->is_folded = prefers_folded(x->request);
   if (!transaction_find_operations(x, slice_of_bytes(&t->text), &operations) ||
-      !idempotency_claim_key(x, NULL)) {
+      !idempotency_read_key(x, NULL)) {
     release(&t->job);
     return API_RESPONDED;
   }

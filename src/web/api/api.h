@@ -91,7 +91,9 @@ enum api_action {
   API_SLEEPING,   /* call api_step_job() when api_next_woken_job() has returned `waiter` */
   API_FORWARD,    /* send the request to the leader, as api_write_forwarded_request() writes it */
   API_UPGRADE,    /* `out` holds a 101 response; the connection now carries the leader's frames */
-  API_LEADERLESS, /* no leader is available; close the call, and restart the request when the view changes */
+  /* No leader is available, or the first attempt of a retry still runs. Close the call, and restart the
+   * request when the view changes, or at call->again_ms. */
+  API_LEADERLESS,
 };
 
 /* A node runs a limited number of jobs of each kind, and the others wait (connections/admission.c). */
@@ -144,6 +146,7 @@ struct api_call {
   uint64_t change_revision;                 /* of the first such entry, once that is applied; or 0 */
 
   /* Set by idempotency.c. */
+  bool has_once;                            /* the endpoint has read the key, so `once` is complete */
   struct command_once once;                 /* the hashes of the Idempotency-Key and of the request */
   uint8_t shared_key[COMMAND_DIGEST_BYTES]; /* the hash of the Idempotency-Key without the token's name */
   struct list_link in_flight;   /* a write with an idempotency key is in api->in_flight until it ends */
@@ -156,6 +159,7 @@ struct api_call {
   bool is_cancelled;        /* the client has gone, and the call only waits for the result of its write */
   struct job *job;          /* the job of a long request; owned, or NULL */
   uint64_t give_up_ms; /* the time at which the request stops waiting for a leader; 0 if it does not wait */
+  uint64_t again_ms;   /* an earlier time to restart the request, whatever the view; otherwise 0 */
 
   /* Set by an endpoint or a route's check, to tell the caller how to treat the request. What only the
    * endpoint reads belongs in its job, or in an attachment. */
@@ -334,6 +338,11 @@ void api_relay_leader_stream_head(struct api *, const struct api_call *, int sta
  * so if the node no longer leads, has restarted, or is still working on an earlier attempt (`sent_before`).
  */
 bool api_forward_can_retry(int status, struct slice body, bool sent_before);
+/* Returns true if the leader has refused a request because it still works on another one with the same key.
+ */
+bool api_forward_is_in_flight(int status, struct slice body);
+/* Returns when such a retry looks again whether its first attempt has ended, or 0 if its time is up. */
+uint64_t idempotency_next_look_ms(uint64_t came_ms, uint64_t give_up_ms, uint64_t now_ms);
 /* Call this when a request was sent to two leaders in turn. Returns true if the second leader's response also
  * settles the first attempt, which may still be in transit. */
 bool api_forward_outcome_is_known(const struct api_call *, struct slice response);

@@ -307,6 +307,7 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
     if (!require_leader(&x, &action)) return action;
     if (will_accept_writes_soon(view) && try_wait_for_leader(&x, &action)) return action;
     if (access == ACCESS_ASK_LEADER) break;
+    if (route->flags & ROUTE_TAKES_KEY && !idempotency_claim_key(&x, &action)) return action;
     if (!attempt_admit(&x)) return refuse_attempt(&x);
     write_note_origin(&x);
     if (!leader_accepts_write(&x)) return API_RESPONDED;

@@ -204,12 +204,16 @@ static bool body_has_problem_code(struct slice body, enum problem problem) {
   return body.n > 0 && memmem(body.at, body.n, member, (size_t)n) != NULL;
 }
 
+bool api_forward_is_in_flight(int status, struct slice body) {
+  return status == 409 && body_has_problem_code(body, PROBLEM_IDEMPOTENCY_KEY_IN_FLIGHT);
+}
+
 bool api_forward_can_retry(int status, struct slice body, bool sent_before) {
   switch (status) {
   case 403:
     return body_has_problem_code(body, PROBLEM_TOKEN_WRONG);
   case 409:
-    return sent_before && body_has_problem_code(body, PROBLEM_IDEMPOTENCY_KEY_IN_FLIGHT);
+    return sent_before && api_forward_is_in_flight(status, body);
   case 503:
     return body_has_problem_code(body, PROBLEM_NOT_LEADER) ||
            body_has_problem_code(body, PROBLEM_NO_LEADER) || body_has_problem_code(body, PROBLEM_NOT_READY);

@@ -22,11 +22,12 @@ bool idempotency_require_no_key(struct exchange *x, const char *detail) {
 }
 
 const struct command_once *idempotency_get_key_and_hash(const struct api_call *call) {
-  return list_is_linked(&call->in_flight) ? &call->once : NULL;
+  return call->has_once ? &call->once : NULL;
 }
 
 void idempotency_release_key(struct api_call *call) {
   if (list_is_linked(&call->in_flight)) list_remove(&call->in_flight);
+  call->has_once = false;
   bytes_close(&call->location);
 }
 
@@ -125,36 +126,74 @@ bool idempotency_find_outcome(struct exchange *x, struct store_result *first) {
          store_replay_outcome(replica_store(x->replica), &x->call->once, set_idempotency_key_hash(x), first);
 }
 
-bool idempotency_claim_key(struct exchange *x, const char *variant) {
-  const struct http_request *request = x->request;
-  struct command_once *once = &x->call->once;
-  struct bytes key = {0}, body = {0};
-  if (!idempotency_has_key(request)) return true;
-  if (http_request_header_count(request, HTTP_IDEMPOTENCY_KEY) > 1 ||
-      !parse_idempotency_key(http_request_header(request, HTTP_IDEMPOTENCY_KEY), &key)) {
-    bytes_close(&key);
+/* Sets call->shared_key and call->once.key. Returns false if the header is malformed. */
+static bool hash_key(struct exchange *x) {
+  struct bytes key = {0};
+  const bool is_valid = http_request_header_count(x->request, HTTP_IDEMPOTENCY_KEY) == 1 &&
+                        parse_idempotency_key(http_request_header(x->request, HTTP_IDEMPOTENCY_KEY), &key);
+  if (is_valid) {
+    crypto_generichash(x->call->shared_key, sizeof x->call->shared_key, key.data, key.n, NULL, 0);
+    set_idempotency_key_hash(x);
+  }
+  bytes_close(&key);
+  return is_valid;
+}
+
+uint64_t idempotency_next_look_ms(uint64_t came_ms, uint64_t give_up_ms, uint64_t now_ms) {
+  /* The pauses grow with the wait, so that thousands of waiting retries cost little. */
+  enum { PAUSE_MS_MIN = 5, PAUSE_MS_MAX = 250, WAIT_PER_PAUSE = 4 };
+  const uint64_t until_ms = smaller_of(give_up_ms, came_ms + WAIT_DEFAULT_MS);
+  if (came_ms == 0 || now_ms >= until_ms) return 0;
+  const uint64_t pause_ms = smaller_of(PAUSE_MS_MIN + (now_ms - came_ms) / WAIT_PER_PAUSE, PAUSE_MS_MAX);
+  return smaller_of(now_ms + pause_ms, until_ms);
+}
+
+static enum api_action await_first_attempt(struct exchange *x) {
+  struct api_call *call = x->call;
+  const uint64_t give_up_ms = x->arrival->ms + x->consistency.wait_ms;
+  /* A follower waits itself. Here its request would hold up the connection that all its clients share. */
+  if (!request_is_forwarded(x->request))
+    call->again_ms = idempotency_next_look_ms(x->arrival->ms, give_up_ms, x->view->now_ms);
+  if (call->again_ms != 0) {
+    call->give_up_ms = give_up_ms;
+    return API_LEADERLESS;
+  }
+
+  struct bytes body = {0};
+  problem_begin_body(&body, PROBLEM_IDEMPOTENCY_KEY_IN_FLIGHT,
+                     "A request with this " KEY_HEADER " is still in progress; try again in a moment.");
+  response_begin_problem(&x->response, PROBLEM_IDEMPOTENCY_KEY_IN_FLIGHT);
+  http_response_header_u64(x->response.out, "Retry-After", 1);
+  response_end_problem(&x->response, &body);
+  return API_RESPONDED;
+}
+
+bool idempotency_claim_key(struct exchange *x, enum api_action *action) {
+  const uint8_t *key = x->call->once.key;
+  /* The endpoint rejects a malformed key, and any key of an import. */
+  if (!idempotency_has_key(x->request) || x->request->streams || !hash_key(x)) return true;
+
+  struct list *bucket =
+      &x->api->in_flight[api_keyed_hash(x->api, key, COMMAND_DIGEST_BYTES) % IN_FLIGHT_BUCKETS];
+  LIST_FOR_EACH (const struct api_call, other, bucket, in_flight) {
+    if (memcmp(other->once.key, key, COMMAND_DIGEST_BYTES) != 0) continue;
+    *action = await_first_attempt(x);
+    return false;
+  }
+  list_append(bucket, &x->call->in_flight);
+  return true;
+}
+
+bool idempotency_read_key(struct exchange *x, const char *variant) {
+  assert(x->route->flags & ROUTE_TAKES_KEY);
+  if (!idempotency_has_key(x->request)) return true;
+  if (!list_is_linked(&x->call->in_flight))
     return reject_request(x, PROBLEM_INVALID_IDEMPOTENCY_KEY,
                           KEY_HEADER
                           " must be one key of 1 to %d printable ASCII characters, with or without quotes.",
                           IDEMPOTENCY_KEY_BYTES_MAX);
-  }
-  crypto_generichash(x->call->shared_key, sizeof x->call->shared_key, key.data, key.n, NULL, 0);
-  bytes_close(&key);
-  set_idempotency_key_hash(x);
-
-  struct list *bucket =
-      &x->api->in_flight[api_keyed_hash(x->api, once->key, sizeof once->key) % IN_FLIGHT_BUCKETS];
-  LIST_FOR_EACH (const struct api_call, other, bucket, in_flight) {
-    if (memcmp(other->once.key, once->key, sizeof once->key) != 0) continue;
-    problem_begin_body(&body, PROBLEM_IDEMPOTENCY_KEY_IN_FLIGHT,
-                       "A request with this " KEY_HEADER " is still in progress; try again in a moment.");
-    response_begin_problem(&x->response, PROBLEM_IDEMPOTENCY_KEY_IN_FLIGHT);
-    http_response_header_u64(x->response.out, "Retry-After", 1);
-    response_end_problem(&x->response, &body);
-    return false;
-  }
-  hash_request(x, variant, once->request);
-  list_append(bucket, &x->call->in_flight);
+  hash_request(x, variant, x->call->once.request);
+  x->call->has_once = true;
   return true;
 }
 
@@ -205,7 +244,7 @@ void idempotency_append_location(const struct api_call *call, const uint8_t note
 }
 
 /* This changes the request's idempotency key, but not its bucket in api->in_flight. A concurrent retry
- * therefore does not find it and gets no 409. That is harmless: the store applies only one of the two. */
+ * therefore does not find it, and does not wait. That is harmless: the store applies only one of the two. */
 void idempotency_rekey_after_conflict(struct exchange *x,
                                       bool (*is_conflict)(const struct store_result *, const void *),
                                       const void *context) {

@@ -7,10 +7,13 @@
 
 #include "api/exchange.h"
 
-/* Reads the Idempotency-Key header, if any, hashes the request, and marks the key as in use. `variant` names
- * an option that changes the write's effect, or is NULL. Rejects a malformed key with 400. Responds with 409
- * if a running request on this node has the same key, so the client learns that its timeout is too short. */
-bool idempotency_claim_key(struct exchange *, const char *variant);
+/* Marks the request's key as in use, before its endpoint runs. Returns false, and sets *action, if a running
+ * request on this node has the same key. The retry then starts again from time to time, as it would without
+ * a leader, so it holds nothing meanwhile. When its time is up, it gets 409. */
+bool idempotency_claim_key(struct exchange *, enum api_action *action);
+/* Hashes the request, if it has a key. `variant` names an option that changes the write's effect, or is
+ * NULL. Rejects a malformed key with 400. The route must have ROUTE_TAKES_KEY. */
+bool idempotency_read_key(struct exchange *, const char *variant);
 /* Saves the new document's path, for the Location header in case this request turns out to be a retry. A
  * generated id is also stored with the idempotency key, because each retry generates a different id. */
 void idempotency_set_location(struct exchange *, struct slice id, bool is_generated);

@@ -8,7 +8,8 @@
  * 2. chooses the response's media type (content.c), and checks the client's rights (access.c);
  * 3. validates the query parameters (parameters.c) and the path, and calls the route's `check`;
  * 4. lets a read wait until the store is current (reads.c), or sends a write to the leader (forwarding.c);
- * 5. refuses a write that its client may have abandoned (attempts.c).
+ * 5. lets a retry wait for its first attempt (idempotency.c);
+ * 6. refuses a write that its client may have abandoned (attempts.c).
  *
  * The endpoint then responds (response.h), proposes a write (proposals.h), or starts a job (job.h). */
 #ifndef CORACLE_API_ROUTE_H
@@ -81,6 +82,7 @@ enum route_flag {
   ROUTE_READS_FIRST = 1 << 8,     /* the write reads the store, and may get a 4xx before it is proposed */
   ROUTE_MAY_DELETE = 1 << 9,      /* the write may be only deletes, so a full disk does not stop it unread */
   ROUTE_DECLARES = 1 << 10,       /* the write makes or removes a declaration */
+  ROUTE_TAKES_KEY = 1 << 11,      /* the write may have an idempotency key (idempotency.h) */
 };
 
 struct route {

@@ -332,9 +332,9 @@ static void take_request(struct connections *c, struct client *client) {
                                  (needs_relay || !forward_has_connection(c, call));
   if (action == API_LEADERLESS || awaits_connection) {
     client_move(client, needs_relay ? CLIENT_AWAITS_RELAY : CLIENT_RETRIES);
-    client->was_leaderless = true;
+    if (call->api.again_ms == 0) client->was_leaderless = true;
     client->is_proven = call->api.is_proven; /* only for the same request again */
-    client->give_up_ms = call->api.give_up_ms;
+    client->give_up_ms = call_restart_ms(call);
     if (client->give_up_ms < c->give_up_ms) c->give_up_ms = client->give_up_ms;
     if (awaits_connection && !needs_relay) /* the next connection goes to the writes that share it */
       list_insert_before(c->leaderless.ends.next, &client->leaderless);

@@ -43,6 +43,7 @@ enum {
   RELAYS_MAX = 64,                           /* imports that are passed on to the leader */
   RELAYED_BYTES_MAX = 256 * 1024, /* of one import, each way: beyond it the faster side is not read */
   RESEND_MS = 20,                 /* between two attempts, while nothing is new about the leader */
+  LAST_LOOK_MS = 1000,            /* a waiting retry may be sent to the leader so much later than planned */
   CONNECT_DEADLINE_MS = 5000,     /* for a connection to the leader */
   IMPORTS_MAX = 16,               /* imports and restores that run at a time */
   JOBS_OF_A_KIND_MAX = 64,        /* the same for each other enum job_kind */

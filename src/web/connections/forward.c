@@ -20,7 +20,8 @@
  *
  * A request that finds no leader stays with its connection's parser, and nothing behind it is taken. So no
  * more of them wait than there are connections. They are given to api/ again whenever something about the
- * leader has changed, and at the end of their time, when they get the answer that says why. */
+ * leader has changed, and at the end of their time, when they get the answer that says why. A retry waits in
+ * the same way for its first attempt. */
 #include "base/memory.h"
 #include "base/protocol.h"
 #include "connections/internal.h"
@@ -250,10 +251,7 @@ void forward_receive(struct connections *c, struct node_stream *stream, const ui
     stream->deadline_ms = f->calls.n > 0  ? c->outbox->now_ms + BODY_DEADLINE_MS
                           : f->group != 0 ? c->outbox->now_ms + SLOW_FORWARD_IDLE_MS
                                           : UINT64_MAX;
-    /* A request that the leader has refused unseen is sent again, and its client hears nothing of it. */
-    const bool is_refused =
-        api_forward_can_retry(response.status, slice_of_bytes(&response.body), call->in_doubt);
-    if (!is_refused || !resend_later(c, call)) {
+    if (!resend_if_refused(c, call, &response)) {
       api_relay_leader_response(c->api, &call->api, response.status, slice_of_bytes(&response.head),
                                 slice_of_bytes(&response.body), &call->answer);
       call_complete(c, call);
@@ -470,10 +468,28 @@ void resend_forget(struct connections *c, struct call *call) {
   call->request = NULL;
 }
 
-bool resend_later(struct connections *c, struct call *call) {
+static bool can_resend(const struct connections *c, const struct call *call) {
   if (call->client == NULL || call->request == NULL || c->abandoning) return false;
-  if (c->outbox->now_ms >= call->give_up_ms) return false;
+  return c->outbox->now_ms < call->give_up_ms;
+}
+
+bool resend_later(struct connections *c, struct call *call) {
+  if (!can_resend(c, call)) return false;
   link_unsent(c, call, c->outbox->now_ms + RESEND_MS);
+  return true;
+}
+
+bool resend_if_refused(struct connections *c, struct call *call, const struct http_response *response) {
+  const struct slice body = slice_of_bytes(&response->body);
+  if (api_forward_can_retry(response->status, body, call->in_doubt)) return resend_later(c, call);
+  if (!api_forward_is_in_flight(response->status, body) || !can_resend(c, call)) return false;
+
+  /* The client's own first attempt still runs. The last look must reach the leader even if this node is
+   * late, since only the leader's 409 says what has happened. */
+  const uint64_t again_ms = idempotency_next_look_ms(call->came_ms, call->api.give_up_ms, c->outbox->now_ms);
+  if (again_ms == 0) return false;
+  if (call->give_up_ms < again_ms + LAST_LOOK_MS) call->give_up_ms = again_ms + LAST_LOOK_MS;
+  link_unsent(c, call, again_ms);
   return true;
 }
 
@@ -517,7 +533,7 @@ static void submit_again(struct connections *c, struct call *call) {
   assert(!is_late || (action != API_UPGRADE && action != API_LEADERLESS));
   if (action == API_LEADERLESS) {
     call->give_up_ms = call->api.give_up_ms;
-    link_unsent(c, call, call->give_up_ms);
+    link_unsent(c, call, call_restart_ms(call));
     return;
   }
   if (action != API_FORWARD) {

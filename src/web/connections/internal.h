@@ -377,6 +377,11 @@ static inline bool call_has_begun(const struct call *call) {
   return call->answer_state >= ANSWER_BEGUN;
 }
 
+/* After API_LEADERLESS: the latest time at which the request is given to api/ again. */
+static inline uint64_t call_restart_ms(const struct call *call) {
+  return call->api.again_ms != 0 ? call->api.again_ms : call->api.give_up_ms;
+}
+
 static inline bool call_is_queued(const struct call *call) {
   return list_is_linked(&call->queued);
 }
@@ -585,6 +590,8 @@ void forwards_leader_is(struct connections *, uint64_t leader);
 void resend_forget(struct connections *, struct call *);
 /* The leader is lost or has refused the call. True: it will be sent again. */
 bool resend_later(struct connections *, struct call *);
+/* True: the leader has refused the call unseen. It will be sent again, and its client hears nothing of it. */
+bool resend_if_refused(struct connections *, struct call *, const struct http_response *);
 /* Sends again the calls whose time has come, or all if the leader has changed. True: there were any. */
 bool resend_try(struct connections *, bool has_changed);
 
