@@ -176,6 +176,8 @@ static void carry_out(struct node *node, const struct coracle_raft_effects *effe
       peers_close_leader(node->peers);
     /* A leader that was elected again may have lost power, and with it the connections for writes. */
     const bool is_reelected = status.leader == former_leader && status.term != former_term;
+    if (status.leader != former_leader && leaders_may_still_answer(node, &status, former_leader, former_term))
+      connections_await_former_leader(node->connections);
     connections_leader_is(node->connections, node_view(node), is_reelected ? 0 : status.leader);
     consensus_take_upgraded(node);
   }

@@ -423,6 +423,9 @@ void consensus_take_upgraded(struct node *);
 /* leadership.c */
 /* The role, term or leader may have changed. */
 void leaders_changed(struct node *);
+/* Returns true if the leader that has just been lost probably runs, and answers the writes that it has. */
+bool leaders_may_still_answer(const struct node *, const struct coracle_raft_status *, uint64_t former_id,
+                              uint64_t former_term);
 /* The stream from the leader has ended. */
 void leaders_stream_ended(struct node *, const struct peers_event *);
 /* A message that may hand leadership over: received, before the core has it, or sent by the core. */

@@ -187,6 +187,19 @@ void leaders_changed(struct node *node) {
   l->leader = is_known ? status.leader : 0;
 }
 
+bool leaders_may_still_answer(const struct node *node, const struct coracle_raft_status *status,
+                              uint64_t former_id, uint64_t former_term) {
+  if (former_id == 0) return false;
+  if (node->leaders.handed_term == former_term + 1) return true;
+
+  /* The datagram that tells of a hand-over may be late or lost. But only a silent leader is voted out. */
+  const uint64_t recent_ms = node->options.settings.election_timeout_ms / 2;
+  for (size_t i = 0; i < status->peers_n; i++)
+    if (status->peers[i].id == former_id)
+      return node->outbox.now_ms < status->peers[i].last_contact_ms + recent_ms;
+  return false;
+}
+
 void leaders_stream_ended(struct node *node, const struct peers_event *event) {
   struct leaders *l = &node->leaders;
   if (event->is_silent) l->silent_ms = 2 * node->options.settings.election_timeout_ms;

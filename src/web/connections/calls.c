@@ -730,7 +730,7 @@ void connections_abandon(struct connections *c, const struct api_view *view) {
   struct list_link *next;
   c->view = view;
   c->abandoning = true;
-  forwards_leader_is(c, 0);
+  forwards_abandon(c);
   resend_try(c, true);
   for (struct list_link *at = list_first(&c->outbox->streams); at != NULL; at = next) {
     struct node_stream *stream = CONTAINER_OF(at, struct node_stream, link);

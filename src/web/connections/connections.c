@@ -26,6 +26,7 @@ struct connections *connections_new(const struct connections_options *options) {
                                 &c->slow,     &c->guests,   &c->newcomers,  &c->accounts};
   for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) list_init(lists[i]);
   list_init(&c->admitted);
+  list_init(&c->former);
   for (size_t i = 0; i < RANKS_N; i++) list_init(&c->put_off[i]);
   c->outbox = options->outbox;
   c->api = options->api;
@@ -205,7 +206,7 @@ bool client_check_head(struct connections *c, struct client *client, bool lacks_
   client->is_checked = true;
   decide_pipeline_offer(client);
   call->begun_us = timing_now_us(c);
-  request->keep_alive = keep_alive && !closes && !c->draining;
+  request->keep_alive = keep_alive && !closes && (!c->draining || client->is_follower);
   const enum api_action action = api_request_head(c->api, c->view, c->replica, request, &arrival, lacks_body,
                                                   &call->api, call, &call->answer);
   request->keep_alive = keep_alive;
@@ -288,7 +289,8 @@ static void take_request(struct connections *c, struct client *client) {
     call->answer_state = ANSWER_HELD;
   decide_pipeline_offer(client);
   unlink_if_linked(&client->leaderless);
-  if (c->draining) request->keep_alive = false;
+  /* A follower may have sent more writes already, and would not learn their outcomes. */
+  if (c->draining && !client->is_follower) request->keep_alive = false;
   if (call->body_streams) {
     client->receiving = call;
     begin_progress(c, client);
@@ -726,7 +728,7 @@ void connections_check_deadline(struct connections *c, const struct api_view *vi
   if (stream->kind == STREAM_CLIENT) admission_check_deadline(c, client_of(stream));
   const bool is_late = now_ms >= stream->deadline_ms;
   if (stream->kind == STREAM_FORWARD) {
-    if (is_late) forward_end(c, stream);
+    forward_check_deadline(c, stream);
     return;
   }
   struct client *client = client_of(stream);
@@ -747,8 +749,9 @@ void connections_check_deadline(struct connections *c, const struct api_view *vi
   } else if (is_late && client->calls_n == 0 && !client_is_deferred(client)) {
     if (is_guest(client))
       slots_leave(c, client);
-    else if (client->is_follower && view->role == CORACLE_RAFT_LEADER && !c->draining)
-      return; /* peers/ sees when it has gone */
+    else if (client->is_follower && (view->role == CORACLE_RAFT_LEADER || c->draining))
+      /* A write may be on its way, even just after a hand-over. peers/ sees when the follower has gone. */
+      stream->deadline_ms = client_deadline_ms(c, HTTP_WAITING_IDLE);
     else if (client->waiting == HTTP_WAITING_IDLE)
       outbox_stream_close(c->outbox, stream);
     else

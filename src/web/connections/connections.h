@@ -45,6 +45,7 @@ enum {
   RESEND_MS = 20,                 /* between two attempts, while nothing is new about the leader */
   LAST_LOOK_MS = 1000,            /* a waiting retry may be sent to the leader so much later than planned */
   CONNECT_DEADLINE_MS = 5000,     /* for a connection to the leader */
+  FORMER_LEADER_MS = 2000,        /* for the last answers of a leader that has handed over */
   IMPORTS_MAX = 16,               /* imports and restores that run at a time */
   JOBS_OF_A_KIND_MAX = 64,        /* the same for each other enum job_kind */
   QUEUE_TOO_LONG_MS = 1000,       /* a queue for job slots takes no more while its first has waited so long */
@@ -121,11 +122,15 @@ void connections_result(struct connections *, const struct api_view *, struct re
 /* Ends all long requests and answers all reads at once, with the reason why this node does not serve them. */
 void connections_abandon(struct connections *, const struct api_view *);
 /* The node stops soon: the next answer of each connection says that it closes, and a connection that is idle
- * for DRAINED_IDLE_MS is closed. So clients learn of it and lose no request. */
+ * for DRAINED_IDLE_MS is closed. So clients learn of it and lose no request. Followers close their own
+ * connections, when they have all answers. */
 void connections_drain(struct connections *);
 
 /* ---- The leader ---- */
 
+/* The leader has stepped down, but probably still answers the writes that it has. Call this before
+ * connections_leader_is(), which then leaves their connections open, for FORMER_LEADER_MS at most. */
+void connections_await_former_leader(struct connections *);
 /* `leader` (0: nobody) leads now. Connections to any other leader end, and their requests get no answer. */
 void connections_leader_is(struct connections *, const struct api_view *, uint64_t leader);
 /* A new stream, over which a follower will send the writes that it passes on. */

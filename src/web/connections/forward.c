@@ -7,6 +7,10 @@
  * that never reached a leader, or that a leader has refused: it leads no more, or was restarted and has a new
  * token. A repeated request goes where a new one would go: to the next leader, which may be this node.
  *
+ * A leader that hands over commits the writes that it has proposed, and refuses the others. So its
+ * connections stay open for a moment, until all answers are here. Even a write without a key then has a known
+ * outcome.
+ *
  * An answer may overtake those for other clients (OVERTAKES_HEADER). But an older leader answers in order,
  * and any leader reads only so many requests ahead. So each group of writes that may be slow, such as the
  * claims on one collection, shares another connection, if there are enough (api_call.forwarding_group).
@@ -297,10 +301,18 @@ void forward_ended(struct connections *c, struct node_stream *stream) {
   outbox_stream_close(c->outbox, stream);
 }
 
+void forward_check_deadline(struct connections *c, struct node_stream *stream) {
+  const struct forward *f = stream->owner;
+  const uint64_t now_ms = c->outbox->now_ms;
+  if (now_ms >= stream->deadline_ms || (list_is_linked(&f->former) && now_ms >= f->give_up_ms))
+    forward_end(c, stream);
+}
+
 void forward_release(struct connections *c, struct node_stream *stream) {
   struct forward *f = stream->owner;
   fail_all(c, f);
   unlink_if_linked(&f->offered);
+  unlink_if_linked(&f->former);
   if (list_is_linked(&f->relay)) {
     list_remove(&f->relay);
     c->relays_n--;
@@ -310,11 +322,40 @@ void forward_release(struct connections *c, struct node_stream *stream) {
   free(f);
 }
 
-void forwards_leader_is(struct connections *c, uint64_t leader) {
+static void await_last_answers(struct connections *c, struct forward *f) {
+  f->give_up_ms = c->outbox->now_ms + FORMER_LEADER_MS;
+  list_append(&c->former, &f->former);
+  /* A client's next write goes to the next leader, and must not overtake one that has to be sent again. */
+  for (size_t i = 0; i < f->calls.n; i++) {
+    struct call *call = *(struct call **)queue_at(&f->calls, i);
+    if (call->client == NULL || call->is_job) continue;
+    call->is_job = true;
+    call->client->jobs_n++;
+  }
+}
+
+void connections_await_former_leader(struct connections *c) {
+  for (size_t i = 0; i < SHARED_FORWARDS_MAX; i++) {
+    struct forward *f = c->shared[i];
+    if (f == NULL || !f->connected || f->calls.n == 0) continue;
+    c->shared[i] = NULL; /* forward_receive() ends it with its last answer */
+    await_last_answers(c, f);
+  }
+  LIST_FOR_EACH (struct forward, f, &c->relays, relay)
+    if (f->connected && f->import != NULL && !list_is_linked(&f->former)) await_last_answers(c, f);
+}
+
+/* Ends the connections that are in use, and go to any other leader. */
+static void forwards_leader_is(struct connections *c, uint64_t leader) {
   for (size_t i = 0; i < SHARED_FORWARDS_MAX; i++)
     if (c->shared[i] != NULL && c->shared[i]->leader != leader) forward_end(c, c->shared[i]->stream);
   LIST_FOR_EACH (struct forward, f, &c->relays, relay)
-    if (f->leader != leader && !f->stream->closing) forward_end(c, f->stream);
+    if (f->leader != leader && !f->stream->closing && !list_is_linked(&f->former)) forward_end(c, f->stream);
+}
+
+void forwards_abandon(struct connections *c) {
+  forwards_leader_is(c, 0);
+  LIST_FOR_EACH (struct forward, f, &c->former, former) forward_end(c, f->stream);
 }
 
 void connections_leader_is(struct connections *c, const struct api_view *view, uint64_t leader) {
@@ -372,6 +413,7 @@ static bool relay_has_room(const struct call *call) {
 static void relay_reuse(struct connections *c, struct forward *f) {
   if (list_is_empty(&c->leaderless) || c->view->leader_token != NULL) return;
   if (f->import->body_streams || f->stream->is_outdated || f->stream->paused) return;
+  if (list_is_linked(&f->former)) return;
   f->import->relay = NULL;
   f->import = NULL;
   list_remove(&f->relay);

@@ -244,6 +244,8 @@ struct forward {
   struct queue calls;                     /* of struct call *, in order */
   struct list_link offered;               /* in clients->offered, while it is spare */
   struct list_link relay;                 /* in clients->relays, if it is for an import */
+  struct list_link former;                /* in clients->former, if it only waits for its last answers */
+  uint64_t give_up_ms;                    /* until when it does */
   struct call *import;                    /* the import; NULL: it is over */
   bool has_all;                           /* the end of the import's body was sent */
 };
@@ -327,6 +329,7 @@ struct connections {
   uint64_t offers;     /* how many there have been */
   struct list relays;  /* of struct forward: each for an import */
   size_t relays_n;
+  struct list former; /* of struct forward: to a leader that has stepped down, and owes answers */
 
   /* Requests that took very long, and are named in the log. */
   uint64_t slow_until_ms; /* the end of the minute that these two count */
@@ -573,6 +576,8 @@ void forward_receive(struct connections *, struct node_stream *, const uint8_t *
 void forward_end(struct connections *, struct node_stream *);
 /* The same for a connection that the leader has ended. */
 void forward_ended(struct connections *, struct node_stream *);
+/* Ends the connection if its leader has not answered in time. */
+void forward_check_deadline(struct connections *, struct node_stream *);
 void forward_release(struct connections *, struct node_stream *);
 
 /* Begins to pass on a request whose body is streamed. False: that is not possible now. */
@@ -583,8 +588,8 @@ void relay_send(struct connections *, struct forward *);
 void relay_take(struct connections *, struct forward *);
 /* Nobody waits for the leader's answer any more. */
 void relay_end(struct connections *, struct call *);
-/* Ends the connections that are in use, and go to any other leader. */
-void forwards_leader_is(struct connections *, uint64_t leader);
+/* Ends all connections that are in use. */
+void forwards_abandon(struct connections *);
 
 /* Releases the copy of the call's request. */
 void resend_forget(struct connections *, struct call *);
