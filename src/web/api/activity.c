@@ -6,6 +6,7 @@
 #define XXH_INLINE_ALL /* every request hashes a short name */
 #include <xxhash.h>
 
+#include "api/content.h"
 #include "api/exchange.h"
 #include "base/memory.h"
 #include "store/search.h"
@@ -152,6 +153,51 @@ bool activity_contains_token(struct slice text) {
   return false;
 }
 
+/* What the log says about one request. */
+struct logged_request {
+  struct bytes path;        /* with the method in front */
+  bool has_collection;      /* the path names one */
+  struct bytes collections; /* those that the body names, each after a space */
+  bool has_more;            /* there was no room for all of them */
+  struct bytes error;       /* the code of the response, or empty */
+};
+
+void activity_log_collection(struct api_call *call, struct slice name) {
+  enum { BYTES_MAX = 200 };
+  struct logged_request *logged = call->usage.logged;
+  if (name.n == 0 || logged->has_collection || logged->has_more) return;
+  if (activity_contains_token(name)) name = slice_of("...");
+  for (struct slice rest = slice_of_bytes(&logged->collections); rest.n > 0;)
+    if (slice_equal(header_split_off(&rest, ' '), name)) return;
+
+  logged->has_more = logged->collections.n + name.n > BYTES_MAX;
+  bytes_append_string(&logged->collections, " ");
+  bytes_append_slice(&logged->collections, logged->has_more ? slice_of("...") : name);
+}
+
+/* Takes the next field "code" off the front of the text, and returns its value. */
+static struct slice take_code(struct slice *text) {
+  static const char field[] = "\"code\":\"";
+  const char *at = text->n > 0 ? memmem(text->at, text->n, field, strlen(field)) : NULL;
+  if (at == NULL) return (struct slice){0};
+  at += strlen(field);
+  *text = (struct slice){at, text->n - (size_t)(at - text->at)};
+  return header_split_off(text, '"');
+}
+
+/* The code is read from the bytes, since the response may be the leader's. It comes before any document, and
+ * the quotes in a message are escaped. */
+void activity_log_error(struct api_call *call, struct slice response) {
+  struct logged_request *logged = call->usage.logged;
+  if (logged == NULL) return;
+  const struct slice code = take_code(&response);
+  bytes_append_slice(&logged->error, code);
+  if (!slice_is(code, problem_code(PROBLEM_TRANSACTION_FAILED))) return;
+
+  const struct slice cause = take_code(&response);
+  if (cause.n > 0) bytes_printf(&logged->error, " (%.*s)", (int)cause.n, cause.at);
+}
+
 /* Saves the method and the path. The query string is left out, since it has the values of filters. */
 static void save_for_log(struct usage *usage, const struct http_request *request) {
   enum { BYTES_MAX = 200 };
@@ -171,7 +217,9 @@ static void save_for_log(struct usage *usage, const struct http_request *request
     text.n = BYTES_MAX;
     bytes_append_string(&text, "...");
   }
-  usage->logged = bytes_text(&text);
+  usage->logged = memory_zalloc(sizeof *usage->logged);
+  usage->logged->path = text;
+  usage->logged->has_collection = request->segments_n > 2 && slice_is(request->segments[1], "collections");
 }
 
 /* Followers and load balancers probe a node all the time, which would drown the other lines. */
@@ -181,10 +229,11 @@ static bool is_probe(const struct route *route) {
 
 static void write_log_line(struct api *api, struct api_call *call, int status, uint64_t took_us) {
   const struct usage *usage = &call->usage;
+  struct logged_request *logged = usage->logged;
   char address[ADDRESS_TEXT_MAX];
   struct bytes *line = &api->activity->line;
   line->n = 0;
-  bytes_append_string(line, usage->logged != NULL ? usage->logged : "a malformed request");
+  bytes_append_slice(line, logged != NULL ? slice_of_bytes(&logged->path) : slice_of("a malformed request"));
   if (status != 0)
     bytes_printf(line, ": %d in", status);
   else
@@ -205,6 +254,9 @@ static void write_log_line(struct api *api, struct api_call *call, int status, u
   if (usage->list != NULL && usage->list->query[0] != '\0' &&
       !activity_contains_token(slice_of(usage->list->query)))
     bytes_printf(line, " (%s)", usage->list->query);
+  if (logged != NULL && logged->collections.n > 0)
+    bytes_printf(line, ", collections%s", bytes_text(&logged->collections));
+  if (logged != NULL && logged->error.n > 0) bytes_printf(line, ", error %s", bytes_text(&logged->error));
   call->notice = bytes_text(line);
 }
 
@@ -282,6 +334,11 @@ void activity_close(struct api_call *call) {
   usage->api = NULL;
   if (usage->list == NULL && usage->logged == NULL) return;
   free(usage->list);
+  if (usage->logged != NULL) {
+    bytes_close(&usage->logged->path);
+    bytes_close(&usage->logged->collections);
+    bytes_close(&usage->logged->error);
+  }
   free(usage->logged);
   usage->list = NULL;
   usage->logged = NULL;

@@ -87,9 +87,14 @@ bool activity_contains_token(struct slice);
 /* ---- The life of a request ---- */
 
 void activity_begin(const struct exchange *);
+/* Adds a collection to the request's line in the log. Only for --log-requests. */
+void activity_log_collection(struct api_call *, struct slice name);
+/* Adds the code of an error response, which has a head and a body, to that line if there is one. */
+void activity_log_error(struct api_call *, struct slice response);
 /* Names the request's collection, unless it has one. The name must be valid, or empty. */
 static inline void activity_name_collection(struct api_call *call, struct slice name) {
   struct usage *usage = &call->usage;
+  if (usage->logged != NULL) activity_log_collection(call, name);
   if (usage->collection_bytes > 0 || name.n == 0) return;
   assert(name.n <= sizeof usage->collection);
   usage->collection_bytes = (uint8_t)name.n;

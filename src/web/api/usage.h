@@ -37,7 +37,7 @@ struct usage {
   struct api *api;           /* not owned; NULL if the request was malformed */
   struct list_link running;  /* in activity->running */
   struct listed_shape *list; /* owned, or NULL */
-  char *logged;              /* the method and path, with --log-requests; owned, or NULL */
+  struct logged_request *logged; /* with --log-requests; owned, or NULL */
   char collection[COLLECTION_BYTES_MAX];
 };
 

@@ -496,6 +496,7 @@ static void put_out(struct connections *c, struct call *call, size_t overtaken_n
   if (call->answer.n == 0) return;
   if (!call_has_begun(call)) {
     call->status = call_status(call);
+    if (call->status >= 400) activity_log_error(&call->api, slice_of_bytes(&call->answer));
     call->answer_state = ANSWER_BEGUN;
     unauthenticated_note(c, client, call);
     written = write_head(call, overtaken_n, out);

@@ -87,6 +87,21 @@ def test_an_older_node_is_named_and_a_field_name_stays_text(fake_node, tmp_path)
     assert first_row(page)["MISSING INDEX"] == "$(id)" and "index add" not in page and "\x1b" not in page
 
 
+def test_the_log_names_collections_and_error_codes(make_cluster):
+    node, _ = make_cluster(1, ["--log-requests"]).start().wait_formed()
+    assert node.put("oar", '{"code":"private"}').status == 201
+    puts = [{"method": "put", "path": path, "body": {}, "if_none_match": "*"} for path in ("a/1", "a/2", "items/oar")]
+    assert node.request("POST", "/v1/transactions", json.dumps({"operations": puts})).status == 409
+    node.wait_logged(r"transactions: 409 .*, collections a items, error transaction_failed \(precondition_failed\)\n")
+
+    reads = {"reads": [{"path": "items/oar"}, {"path": "users"}]}
+    assert node.request("POST", "/v1/reads", json.dumps(reads)).status == 200
+    node.wait_logged(r"POST /v1/reads: 200 .*, collections items users\n")
+    assert node.request("POST", "/v1/reads", "{").status == 400
+    node.wait_logged(r"POST /v1/reads: 400 .*, error invalid_json\n")
+    assert not node.logged("private")
+
+
 def test_requests_and_replicated_writes_are_logged(make_cluster):
     cluster = make_cluster(3, ["--log-requests", "--log-level", "warn"]).start()
     leader, (follower, other) = cluster.wait_formed()
