@@ -173,15 +173,21 @@ void writes_close(struct peers *p, uint64_t peer) {
     if (link->peer == peer) outbox_stream_close(p->outbox, link->stream);
 }
 
+/* A new leader may still wait for its predecessor's last answers, over a stream that it has used as a
+ * follower. connections/ closes that one. */
+static bool is_to_follower(const struct link *link, uint64_t peer) {
+  return link->peer == peer && link->stream->kind != STREAM_FORWARD;
+}
+
 void writes_close_former(struct peers *p, uint64_t peer, const uint8_t *token) {
   for (const struct link *link = NULL; (link = link_next(&p->writes, link)) != NULL;)
-    if (link->peer == peer && memcmp(link->token, token, sizeof link->token) != 0)
+    if (is_to_follower(link, peer) && memcmp(link->token, token, sizeof link->token) != 0)
       outbox_stream_close(p->outbox, link->stream);
 }
 
 void writes_close_unused(struct peers *p, uint64_t peer) {
   for (const struct link *link = NULL; (link = link_next(&p->writes, link)) != NULL;)
-    if (link->peer == peer && !link->is_used) outbox_stream_close(p->outbox, link->stream);
+    if (is_to_follower(link, peer) && !link->is_used) outbox_stream_close(p->outbox, link->stream);
 }
 
 void writes_close_unopened(struct peers *p) {

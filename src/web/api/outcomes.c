@@ -133,6 +133,11 @@ enum api_action respond_stored_document(const struct exchange *x, const struct s
 enum api_action respond_write_unconfirmed(const struct response *a, enum replica_verdict verdict) {
   if (verdict == REPLICA_UNKNOWN) return respond_outcome_unknown(a);
   if (verdict == REPLICA_NOT_LEADER) return respond_not_leader(a);
+  /* After this code, a follower sends the write to the next leader itself. */
+  if (a->view->is_transferring)
+    return respond_problem(
+        a, PROBLEM_NOT_READY,
+        "The leader is handing over to another node, so this write was rejected; try again.");
   return respond_problem(
       a, PROBLEM_BUSY, "Too many writes are waiting to be committed, so this write was rejected; try again.");
 }
