@@ -143,6 +143,7 @@ libnss3-tools
 caddy
 prometheus
 rclone
+golang-go
 zsh
 fish
 python3-requests

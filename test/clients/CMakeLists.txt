@@ -37,6 +37,8 @@ function(coracle_suite name)
     WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR} ENVIRONMENT "${environment}")
 endfunction()
 
+coracle_suite(go_example COMMAND ${pytest} go_example.py)
+
 # ---- Older releases, which are built from the repository's history ----
 
 set(upgrade ../cluster/upgrade)
