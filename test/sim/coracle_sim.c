@@ -156,8 +156,9 @@ static void print_counts(const uint64_t counts[COUNTS_N]) {
          counts[COUNT_REQUESTS], counts[COUNT_ANSWERED], counts[COUNT_TRANSACTIONS], counts[COUNT_PATCHES],
          counts[COUNT_DROPS], counts[COUNT_INDEXES], counts[COUNT_KEYS], counts[COUNT_RESENT],
          counts[COUNT_REPLAYED]);
-  printf("late copies: %" PRIu64 " replayed, %" PRIu64 " of them as refusals\n", counts[COUNT_LATE_COPIES],
-         counts[COUNT_LATE_REFUSALS]);
+  printf("late copies: %" PRIu64 " replayed, %" PRIu64 " of them with the first body, %" PRIu64
+         " as refusals\n",
+         counts[COUNT_LATE_COPIES], counts[COUNT_LATE_BODIES], counts[COUNT_LATE_REFUSALS]);
   printf("readers of changes: %" PRIu64 " positions compared; resumed %" PRIu64 " times, %" PRIu64
          " of them behind the log; %" PRIu64 " resets\n",
          counts[COUNT_POSITIONS], counts[COUNT_RESUMED], counts[COUNT_WALKS], counts[COUNT_RESETS]);

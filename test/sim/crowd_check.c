@@ -350,7 +350,7 @@ enum crowd_verdict crowd_check_response(struct sim *s, struct crowd_request *r,
     const char *result = outcome.text.at;
     for (const struct crowd_write *write = r->writes; write < r->writes + r->writes_n; write++) {
       check_success(s, write, &outcome);
-      if (write->method == CROWD_DELETE || is_replay) continue;
+      if (write->method == CROWD_DELETE || (is_replay && answer->body.n == 0)) continue;
       if (r->form == CROWD_TRANSACTION) result = strstr(result + 1, "\"body\":");
       WORLD_CHECK(s->world, result != NULL);
       const struct slice document = {result, strcspn(result, "}")};

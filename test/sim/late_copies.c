@@ -17,6 +17,7 @@ struct late_copy {
   struct request_sent request; /* owned; the slot is free if it has no method */
   struct bytes first;          /* describe() of the first response; owned */
   struct client client;        /* open while `is_sent` */
+  struct bytes body;           /* of the first response, if that was a success */
   bool is_sent;
   uint64_t next_ms, sent_ms;
 };
@@ -58,6 +59,7 @@ static void discard(struct late_copy *copy) {
   if (copy->is_sent) client_close(&copy->client);
   request_sent_close(&copy->request);
   bytes_close(&copy->first);
+  bytes_close(&copy->body);
   *copy = (struct late_copy){0};
 }
 
@@ -68,7 +70,9 @@ void late_copies_keep(struct sim *s, const struct client *client) {
   while (copy < s->late_copies->slots + COPIES_MAX && is_kept(copy)) copy++;
   if (copy == s->late_copies->slots + COPIES_MAX) return;
   copy->request = client_copy_last_request(client);
-  describe(&copy->request, queue_at(&client->answers, client->answers.n - 1), &copy->first);
+  const struct answer_seen *answer = queue_at(&client->answers, client->answers.n - 1);
+  describe(&copy->request, answer, &copy->first);
+  if (answer->status < 300) bytes_append_slice(&copy->body, slice_of_bytes(&answer->body));
   if (slice_is(slice_of_bytes(&copy->first), "none")) /* "changed":0 is not remembered */
     discard(copy);
   else
@@ -96,6 +100,17 @@ static bool is_final(const struct answer_seen *answer) {
          !answer_is(answer, "write_conflict") && !answer_is(answer, "idempotency_key_in_flight");
 }
 
+/* A replay may lack its body, as after a compaction. But it never has another one than the first response. */
+static void check_body(struct sim *s, struct late_copy *copy, const struct answer_seen *answer) {
+  const bool is_claim = slice_is(slice_of_bytes(&copy->first), "claimed");
+  if (is_claim || answer->status >= 300 || answer->body.n == 0 || copy->body.n == 0) return;
+  if (!slice_equal(slice_of_bytes(&answer->body), slice_of_bytes(&copy->body)))
+    world_fail(s->world, "%s %s was answered with %s, but its late copy with %s",
+               (const char *)copy->request.method.data, (const char *)copy->request.target.data,
+               bytes_text(&copy->body), (const char *)answer->body.data);
+  s->counts[COUNT_LATE_BODIES]++;
+}
+
 static void check_replay(struct sim *s, struct late_copy *copy, const struct answer_seen *answer) {
   const bool is_replay = answer_header(answer, "Idempotency-Replayed") != NULL;
   struct bytes now = {0};
@@ -105,6 +120,7 @@ static void check_replay(struct sim *s, struct late_copy *copy, const struct ans
                (const char *)copy->request.method.data, (const char *)copy->request.target.data,
                bytes_text(&copy->first), bytes_text(&now), is_replay ? "" : ", and not as a replay");
   bytes_close(&now);
+  check_body(s, copy, answer);
   s->counts[COUNT_LATE_COPIES]++;
   s->counts[COUNT_LATE_REFUSALS] += answer->status >= 400 && !answer_is(answer, "document_changed");
 }

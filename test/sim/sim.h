@@ -179,6 +179,7 @@ enum count {
   COUNT_RESENT,        /* sent again with its key */
   COUNT_REPLAYED,      /* answered as one that was sent again, and had been decided before */
   COUNT_LATE_COPIES,   /* late copies that got a replay */
+  COUNT_LATE_BODIES,   /* late copies that got the first response's body */
   COUNT_LATE_REFUSALS, /* late copies that got the replay of a refusal */
   COUNT_TRANSACTIONS,
   COUNT_PATCHES,

@@ -47,7 +47,7 @@ static void read_dropped(struct sim *s, const struct worker *worker, const struc
 /* ---- A transaction ---- */
 
 /* All of it took effect, as one entry of the log. The answer names that with each document that there is
- * then; a replay names none. */
+ * then; a replay may name none. */
 static void read_done(const struct worker *worker, const struct answer_seen *answer,
                       struct client_result results[PARTS_MAX]) {
   const uint64_t revision = number_after((const char *)answer->body.data, "\"etag\":\"\\\"");

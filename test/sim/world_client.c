@@ -146,7 +146,7 @@ static void check(struct client *client, const struct asked *asked, const struct
   if (strstr(target, "limit=") != NULL) return;    /* so has a change by filter */
   WORLD_CHECK(w, tag != NULL && tag[0] == '"');
   check_acknowledged(w, asked->cluster, strtoull(tag + 1, NULL, 10));
-  if (answer_header(answer, "Idempotency-Replayed") != NULL) return; /* it says what, and no more */
+  if (answer_header(answer, "Idempotency-Replayed") != NULL && answer->body.n == 0) return;
   if (body != NULL && memcmp(body, "{\"id\"", 5) == 0)               /* what it echoes is what was sent */
     WORLD_CHECK(w, strcmp(body, (const char *)answer->body.data) == 0);
 }

@@ -47,6 +47,7 @@ struct remembered {
   char *request; /* owned; NULL: nothing yet */
   int status, failed, failed_status;
   uint64_t revision; /* 0: no ETag */
+  char body[2048];   /* of the first response, or empty */
 };
 
 /* How often what came. */
@@ -219,7 +220,10 @@ static void assert_answer(struct model *m, const struct remembered *expected, bo
     snprintf(etag, sizeof etag, "\"%u\"", (unsigned)expected->revision);
     assert_header(c, "ETag", etag);
   }
-  if (is_success && is_replay) assert_string_equal(c->body, "");
+  /* This log has no origins, so a replay lacks its body once a document has changed. */
+  if (is_success && is_replay && c->body[0] != '\0' && expected->body[0] != '\0')
+    assert_string_equal(c->body, expected->body);
+  if (is_success && is_minimal) assert_string_equal(c->body, "");
   if (expected->failed_status == 0) return;
   json_t *body = body_json(c), *problem = json_object_get(body, "problem");
   assert_int_equal(json_integer_value(json_object_get(body, "operation")), expected->failed);
@@ -425,6 +429,7 @@ static void send(struct model *m, struct request *r, struct remembered *key, con
   if (key == NULL) return;
   *key = r->expected;
   key->request = strdup(text);
+  snprintf(key->body, sizeof key->body, "%s", m->c.body);
 }
 
 static void one_request(struct model *m) {

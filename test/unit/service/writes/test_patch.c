@@ -343,7 +343,7 @@ TEST(a_key_makes_it_take_effect_once) {
   assert_int_equal(c.status, 200);
   assert_header(&c, "Idempotency-Replayed", "true");
   assert_header(&c, "ETag", "\"18\"");
-  assert_string_equal(c.body, "");
+  assert_string_equal(c.body, "{\"id\":\"a\",\"n\":2}");
   assert_document(&c, "{\"id\":\"a\",\"n\":2}", "\"18\"");
   ask(&c, "PATCH", A, MERGE KEY, "{\"n\":3}");
   assert_problem(&c, 422, "idempotency_key_reused");

@@ -243,7 +243,8 @@ TEST(a_key_makes_it_take_effect_once) {
   assert_header(&c, "Idempotency-Replayed", "true");
   assert_header(&c, "ETag", "\"18\"");
   assert_header(&c, "Coracle-Revision", "18");
-  assert_string_equal(c.body, "");
+  assert_string_equal(c.body, "{\"results\":[{\"status\":201,\"path\":\"items/"
+                              "new\",\"etag\":\"\\\"18\\\"\",\"body\":{\"id\":\"new\"}}]}");
   /* Its test would not hold any more. */
   transact_once(&c, "patch", patch);
   assert_int_equal(c.status, 200);

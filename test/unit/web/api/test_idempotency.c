@@ -26,6 +26,14 @@ static void assert_replayed_empty(struct client *c, int status, const char *etag
   assert_string_equal(c->body, "");
 }
 
+/* The document ends with this text. A generated id may come before it. */
+static void assert_replayed_document(struct client *c, int status, const char *etag, const char *end) {
+  assert_replayed(c, status, etag);
+  assert_header(c, "Content-Type", "application/json");
+  assert_true(strncmp(c->body, "{\"id\":", strlen("{\"id\":")) == 0 && strlen(c->body) >= strlen(end));
+  assert_string_equal(c->body + strlen(c->body) - strlen(end), end);
+}
+
 static void assert_replayed_problem(struct client *c, int status, const char *code) {
   assert_replayed(c, status, NULL);
   assert_problem(c, status, code);
@@ -49,7 +57,7 @@ TEST(a_tag_that_a_proxy_changed_is_the_same_request) {
     snprintf(head, sizeof head, JSON KEY("k1") "If-Match: %s\r\n", tags[i]);
     ask(&c, "PUT", ITEMS "/a", head, "{\"x\":2}");
     if (i == 0) assert_int_equal(c.status, 200);
-    if (i > 0) assert_replayed_empty(&c, 200, "\"18\"");
+    if (i > 0) assert_replayed_document(&c, 200, "\"18\"", "\"x\":2}");
   }
   ask(&c, "PUT", ITEMS "/a", JSON KEY("k1") "If-Match: \"18\"\r\n", "{\"x\":2}");
   assert_problem(&c, 422, "idempotency_key_reused");
@@ -65,14 +73,13 @@ TEST(a_put_takes_effect_once) {
   assert_int_equal(c.status, 201);
   assert_header(&c, "Idempotency-Replayed", NULL);
   ask(&c, "PUT", ITEMS "/a", JSON KEY("k1"), "{\"x\":1}");
-  assert_replayed_empty(&c, 201, "\"17\"");
-  assert_header(&c, "Content-Length", "0");
+  assert_replayed_document(&c, 201, "\"17\"", "\"x\":1}");
   assert_header(&c, "Location", NULL);
   ask(&c, "PUT", ITEMS "/a", JSON KEY("k2"), "{\"x\":2}");
   assert_int_equal(c.status, 200);
   ask(&c, "PUT", ITEMS "/a", JSON KEY("k2"), "{\"x\":2}");
-  assert_replayed_empty(&c, 200, "\"18\"");
-  /* The older one does not come back. */
+  assert_replayed_document(&c, 200, "\"18\"", "\"x\":2}");
+  /* The older one does not come back. This cluster's log has no origins, so the replay has no body. */
   ask(&c, "PUT", ITEMS "/a", JSON KEY("k1"), "{\"x\":1}");
   assert_replayed_empty(&c, 201, "\"17\"");
   ask(&c, "GET", ITEMS "/a", NULL, NULL);
@@ -116,7 +123,7 @@ TEST(a_post_says_where_its_document_is) {
     assert_header(&c, "Location", ITEMS "/a%20%2F");
     assert_header(&c, "ETag", "\"17\"");
   }
-  assert_replayed_empty(&c, 201, "\"17\"");
+  assert_replayed_document(&c, 201, "\"17\"", "\"a /\"}");
   client_close(&c);
 }
 
@@ -131,7 +138,7 @@ TEST(a_made_id_is_found_again) {
   for (int i = 0; i < 2; i++) {
     c.view.wall_ms += 5000;
     ask(&c, "POST", ITEMS, JSON KEY("k"), "{\"x\":1}");
-    assert_replayed_empty(&c, 201, "\"17\"");
+    assert_replayed_document(&c, 201, "\"17\"", "\"x\":1}");
     assert_header(&c, "Location", location);
   }
   assert_int_equal(store_documents(replica_store(c.replica)), 1);
@@ -178,7 +185,7 @@ TEST(minimal_is_minimal_each_time) {
   assert_replayed_empty(&c, 201, "\"17\"");
   /* It is no other request for being answered otherwise. */
   ask(&c, "POST", ITEMS, JSON KEY("k"), "{\"id\":\"a\"}");
-  assert_replayed_empty(&c, 201, "\"17\"");
+  assert_replayed_document(&c, 201, "\"17\"", "\"a\"}");
   client_close(&c);
 }
 
@@ -352,7 +359,7 @@ TEST(two_at_a_time_are_one) {
   finish(&c, c.api, &other);
   assert_int_equal(c.status, 201);
   assert_int_equal(begin(&c, c.api, POST_TEXT("k"), &second), API_RESPONDED);
-  assert_replayed_empty(&c, 201, "\"17\"");
+  assert_replayed_document(&c, 201, "\"17\"", "}");
   api_call_close(&second);
   client_close(&c);
 }
@@ -369,7 +376,7 @@ TEST(who_has_gone_is_still_under_way) {
   api_call_close(&second);
   finish(&c, c.api, &first);
   assert_int_equal(begin(&c, c.api, POST_TEXT("k"), &second), API_RESPONDED);
-  assert_replayed_empty(&c, 201, "\"17\"");
+  assert_replayed_document(&c, 201, "\"17\"", "}");
   api_call_close(&second);
   client_close(&c);
 }
@@ -394,7 +401,7 @@ TEST(the_log_decides) {
   assert_int_equal(c.status, 201);
   snprintf(location, sizeof location, "%s", header(&c, "Location"));
   finish(&c, next, &second);
-  assert_replayed_empty(&c, 201, "\"17\"");
+  assert_replayed_document(&c, 201, "\"17\"", "}");
   assert_header(&c, "Location", location);
   finish(&c, third_node, &third);
   assert_problem(&c, 422, "idempotency_key_reused");
@@ -414,11 +421,11 @@ TEST(a_retry_needs_no_room) {
   ask(&c, "PUT", ITEMS "/b", JSON KEY("l"), "{\"x\":1234567890}");
   assert_problem(&c, 507, "store_full");
   ask(&c, "PUT", ITEMS "/a", JSON KEY("k"), "{\"x\":1234567890}");
-  assert_replayed_empty(&c, 201, "\"17\"");
+  assert_replayed_document(&c, 201, "\"17\"", "\"x\":1234567890}");
 
   c.view.disk_full = "The disk has no room.";
   ask(&c, "PUT", ITEMS "/a", JSON KEY("k"), "{\"x\":1234567890}");
-  assert_replayed_empty(&c, 201, "\"17\"");
+  assert_replayed_document(&c, 201, "\"17\"", "\"x\":1234567890}");
   ask(&c, "DELETE", ITEMS "/a", KEY("m"), NULL);
   assert_problem(&c, 507, "disk_full");
   ask(&c, "DELETE", ITEMS "/a", NULL, NULL);
