@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "api/access.h"
+#include "api/activity.h"
 #include "api/parameters.h"
 #include "base/memory.h"
 #include "base/protocol.h"
@@ -301,6 +302,7 @@ bool named_read_parse(struct named_read *read, const struct exchange *x, struct 
   if (!body_path_validate(read->collection, read->id, error) ||
       !access_check(x, NEED_READ, read->collection, error))
     return false;
+  if (x->call->usage.logged != NULL) activity_log_collection(x->call, read->collection);
 
   struct http_field all[PARAMETERS_MAX];
   /* No value grows when it is decoded, and a list has no more commas than in JSON. */
