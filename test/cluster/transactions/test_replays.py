@@ -251,13 +251,3 @@ def test_a_retry_waits_for_its_first_attempt(stalled):
         assert [(each.result().status, each.result().body) for each in same] == [(201, stored.body)] * 2
         assert [each.result().code for each in others] == ["idempotency_key_reused"] * 4
     assert leader.get(ITEMS).json() == [stored.json()]
-
-
-@pytest.mark.long
-@pytest.mark.deadlines
-def test_a_retry_waits_five_seconds_at_most(stalled):
-    """Method: the leader steps down after ten seconds without a majority, which would give another status."""
-    leader, follower, *_ = stalled
-    with ThreadPoolExecutor(2) as pool:
-        answers = pool.map(lambda node: retry(node, '{"n":1}', "?wait_ms=60000"), (leader, follower))
-        assert [answer.code for answer in answers] == ["idempotency_key_in_flight"] * 2

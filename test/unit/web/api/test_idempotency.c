@@ -364,6 +364,22 @@ TEST(two_at_a_time_are_one) {
   client_close(&c);
 }
 
+/* A retry looks again at growing intervals, and a last time when its wait_ms or five seconds are over. */
+TEST(a_retry_waits_five_seconds_at_most) {
+  enum { CAME_MS = 1000 };
+  static const uint64_t rows[][2] = {{0, 0}, {200, 200}, {5000, 5000}, {60000, 5000}};
+  for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    uint64_t now_ms = CAME_MS, next_ms;
+    unsigned looks = 0;
+    for (; (next_ms = idempotency_next_look_ms(CAME_MS, CAME_MS + rows[i][0], now_ms)) != 0; looks++) {
+      assert_in_range(next_ms, now_ms + 1, now_ms + 250);
+      now_ms = next_ms;
+    }
+    assert_int_equal(now_ms - CAME_MS, rows[i][1]);
+    assert_in_range(looks, 0, 40);
+  }
+}
+
 /* The client has gone, but its request is in the log. */
 TEST(who_has_gone_is_still_under_way) {
   struct client c;
