@@ -504,6 +504,16 @@ ALLOWED = [
         "0.9.0", "An import prints its undo, but works without the cluster's answer.",
         "routes", "coracle import", new_route("GET /v1/cluster"),
     ),
+    Allowed(
+        "0.6.0 0.7.0 0.8.0 0.9.0", "A replay has its body, so a plain request returns that after a lost response.",
+        "returned/result$", r"db\.request\(",
+        lambda each: each.program.access == "lossy" and each.was in ("undefined undefined", None),
+    ),
+    Allowed(
+        "0.6.0 0.7.0 0.8.0 0.9.0", "So a write returns the stored value of an enum, as without a loss.",
+        "returned/result/", r"items\.(add|put)\(.*enum\.Enum",
+        lambda each: each.program.access == "lossy" and str(each.was).endswith(f": {each.now!r}>"),
+    ),
 ]
 
 

@@ -1,4 +1,4 @@
-// Finds out what add() or put() has stored when the response is a replay, which has no body.
+// Finds out what add() or put() has stored when the response is a replay without a body.
 
 import { unknownOutcome } from './doubt.js';
 import { copyAsJson, segment } from './encode.js';

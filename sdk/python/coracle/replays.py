@@ -1,4 +1,4 @@
-"""Finds the document that add() or put() has stored, if the response was a replay and so had no body. It may differ
+"""Finds the document that add() or put() has stored, if the response was a replay without a body. It may differ
 from the one that was sent: a strict schema converts times, and a table adds defaults and timestamps."""
 
 from __future__ import annotations

@@ -359,8 +359,12 @@ test('after a lost response, add() and put() return their own complete document'
   await strict.schema(z.object({ due: z.date() }), { strict: true });
   proxy.lose(() => db.collection(strict.name).delete('a'));
   assert.deepEqual(await strict.put('a', { due: WITH_OFFSET }), { id: 'a', due: AT.toISOString() });
-  proxy.lose(() => (proxy.refusesReads = true));
-  await assert.rejects(tasks.put('d', given), { code: 'outcome_unknown', message: /was written/ });
+  // The replay of a document that was deleted with a time to live has no body, so the client needs a read.
+  proxy.lose(async () => {
+    await direct.delete('d');
+    proxy.refusesReads = true;
+  });
+  await assert.rejects(tasks.put('d', given, { expiresIn: 3600 }), { code: 'outcome_unknown', message: /was written/ });
   proxy.lose(() => {});
   assert.deepEqual(await strict.put('b', { due: AT }), { id: 'b', due: AT.toISOString() });
   proxy.lose(() => {});

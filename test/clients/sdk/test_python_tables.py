@@ -85,20 +85,31 @@ def test_a_replay_without_a_strict_schema_needs_no_read(client: Any, run: Any, p
     assert proxy.rules.pop() == ("GET", 403)
 
 
+def lose_the_body(proxy: Any, plain: Any) -> None:
+    """Loses the response to a put of "a" with a time to live. Its replay has no body once it has been deleted."""
+
+    def delete_and_put_back() -> None:
+        document = plain.get("a")
+        plain.delete("a")
+        plain.put("a", document)
+
+    proxy.once("PUT", delete_and_put_back)
+
+
 def test_a_strict_replay_succeeds_without_its_read(client: Any, run: Any, proxy: Any, plain: Any) -> None:
     plain.schema(BILLS, strict=True)
-    proxy.once("PUT", "lose")
+    lose_the_body(proxy, plain)
     proxy.once("GET", 403)
-    assert run(client(proxy.url)[plain.name].put("a", {"due": STORED_DUE})) == plain.get("a")
+    assert run(client(proxy.url)[plain.name].put("a", {"due": STORED_DUE}, expires_in=3600)) == plain.get("a")
     assert not proxy.rules
 
 
 def test_a_replay_that_cannot_be_read_is_no_refusal(client: Any, run: Any, proxy: Any, plain: Any) -> None:
     plain.schema(BILLS, table=True)
-    proxy.once("PUT", "lose")
+    lose_the_body(proxy, plain)
     proxy.once("GET", 403)
     with pytest.raises(Unavailable, match="was stored") as caught:
-        run(client(proxy.url)[plain.name].put("a", SENT))
+        run(client(proxy.url)[plain.name].put("a", SENT, expires_in=3600))
     assert caught.value.outcome_unknown and plain.get("a")
 
 

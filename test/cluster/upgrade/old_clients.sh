@@ -23,6 +23,9 @@ cp -R "$source/sdk" "$folder/new-clients/sdk"
 # can handle the signal.
 sed -i 's/return make_cluster(1).start().nodes/return make_cluster(1).start().wait_formed()/' \
   "$folder"/*-clients/test/clients/sdk/*.py
+# Before 0.10.0 a replay had no body, so a patch returned nothing once another client had written its document.
+sed -i 's/create=True) is None, "7 is/create=True) == {"id": "a", "n": 1}, "7 is/' \
+  "$folder/old-clients/test/clients/sdk/test_cases.py"
 # Hundreds of clients start, and each would compile its sources again.
 "${CORACLE_PYTHON:-python3}" -m compileall -q "$folder"/*-clients/sdk/python
 
@@ -69,7 +72,9 @@ case $version in
 0.7.0) still_right='not test_what_the_hashes_leave_out and not test_a_new_schema_changes_omitted_writes' ;;
 *) still_right= ;;
 esac
-run_cases old-clients "$CORACLE_BIN" "$still_right" &
+# Two more expect the read that followed such a replay.
+needs_no_read='not test_a_strict_replay_succeeds_without_its_read and not test_a_replay_that_cannot_be_read_is_no_refusal'
+run_cases old-clients "$CORACLE_BIN" "$needs_no_read${still_right:+ and $still_right}" &
 old_clients=$!
 # One case compares the whole header Prefer of an import's batches, and today's later batches have one more preference.
 run_cases new-clients "$CORACLE_OLD_BIN" 'not test_the_batches_of_an_import_share_a_change_id' || status=1
