@@ -505,6 +505,11 @@ ALLOWED = [
         "routes", "coracle import", new_route("GET /v1/cluster"),
     ),
     Allowed(
+        "0.6.0 0.7.0 0.8.0 0.9.0", "The replay of a success has the first response's body, and its headers.",
+        "returned/(body|headers/(content-type|coracle-expires-in))$", "Idempotency-Key",
+        lambda each: each.old.returned["body"] == "" and "idempotency-replayed" in each.old.returned["headers"],
+    ),
+    Allowed(
         "0.6.0 0.7.0 0.8.0 0.9.0", "A replay has its body, so a plain request returns that after a lost response.",
         "returned/result$", r"db\.request\(",
         lambda each: each.program.access == "lossy" and each.was in ("undefined undefined", None),
