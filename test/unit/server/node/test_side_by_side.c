@@ -87,7 +87,7 @@ TEST(a_slow_forwarded_write_delays_no_other_client) {
 
 /* A check waits for a pending write, and another client's request overtakes it. A handover then refuses the
  * check's transaction, and fails. The leader's parser still holds the other request, which must not run in
- * its place. */
+ * its place. The follower sends the transaction again. */
 TEST(an_overtaken_write_is_not_taken_for_a_later_one) {
   struct world *w = formed_with_older(0);
   const int leader = world_leader(w), follower = (leader + 1) % 3, target = (leader + 2) % 3;
@@ -109,8 +109,8 @@ TEST(an_overtaken_write_is_not_taken_for_a_later_one) {
   world_pause(w, target);
   client_ask(&handover, "POST", "/v1/cluster/leader", body);
   WORLD_UNTIL(w, client_answers(&checked) == 1, 10000);
-  assert_int_equal(client_answer(&checked, 0)->status, 503);
-  assert_answer(w, leader, "GET", "/v1/collections/d/a", NULL, 404, NULL);
+  assert_int_equal(client_answer(&checked, 0)->status, 200);
+  assert_answer(w, leader, "GET", "/v1/collections/d/a", NULL, 200, NULL);
   client_close(&pending), client_close(&handover), client_close(&checked), client_close(&other);
   world_free(w);
 }
