@@ -86,6 +86,7 @@ enum {
   PROTOCOL_STATUSES = 16,       /* a transaction's key and entry say which puts have created documents */
   PROTOCOL_SERIAL_EXPORTS = 16, /* an NDJSON read of a serial table has the order of numbers */
   PROTOCOL_OLD_NAMES = 16,      /* snapshots hold when tables have renamed or removed their fields */
+  PROTOCOL_UPSERTS = 16, /* a transaction takes upserts, and may name a document that it leaves unchanged */
 
   PROTOCOL_WHOLE_CHANGES = 16, /* declarations have origins too, so the log names all entries of a change */
 
@@ -100,6 +101,8 @@ static inline bool protocol_version_is_raise_target(uint64_t version) {
 }
 
 #define PROTOCOL_HEADER "Coracle-Level"
+/* Responses tell clients the cluster's protocol version in this header. */
+#define CLUSTER_PROTOCOL_HEADER "Coracle-Protocol"
 /* A leader sends this header in its upgrade request if the cluster has tokens. The follower then reveals
  * nothing about the cluster until it has received the tokens. */
 #define TOKENS_HEADER "Coracle-Has-Tokens"

@@ -166,6 +166,7 @@ static bool holds(const struct command *c, const struct model_document *document
     return !exists(document);
   case COMMAND_IF_REVISION:
   case COMMAND_IF_BASE:
+  case COMMAND_UNCHANGED:
     return exists(document) && document->revision == c->revision;
   }
   return false;
@@ -175,8 +176,9 @@ static enum store_outcome judge(const struct model *m, const struct command *c) 
   const struct model_document *document = find(m, c);
   if (!holds(c, document)) {
     if (c->condition == COMMAND_CREATE) return STORE_EXISTS;
-    return c->condition == COMMAND_IF_BASE ? STORE_BASE_MOVED : STORE_PRECONDITION_FAILED;
+    return command_has_base(c) ? STORE_BASE_MOVED : STORE_PRECONDITION_FAILED;
   }
+  if (c->condition == COMMAND_UNCHANGED) return STORE_UNCHANGED;
   if (c->type == COMMAND_PUT) return exists(document) ? STORE_REPLACED : STORE_CREATED;
   return exists(document) ? STORE_DELETED : STORE_NOT_FOUND;
 }
@@ -325,7 +327,7 @@ static enum store_outcome apply_transaction(struct world *w, struct model *m, ui
   for (uint16_t i = 0; i < n && command_next(&left, &operations[i]); i++) {
     const enum store_outcome outcome = judge(m, &operations[i]);
     if (outcome == STORE_BASE_MOVED) moved = true;
-    if (changes(outcome) || outcome == STORE_BASE_MOVED) continue;
+    if (changes(outcome) || outcome == STORE_BASE_MOVED || outcome == STORE_UNCHANGED) continue;
     key->failed = i;
     key->failed_outcome = outcome;
     return STORE_REFUSED;
@@ -337,7 +339,8 @@ static enum store_outcome apply_transaction(struct world *w, struct model *m, ui
     key->failed_outcome = STORE_NOT_UNIQUE;
     return STORE_REFUSED;
   }
-  for (size_t i = 0; i < n; i++) carry_out(w, m, index, &operations[i]);
+  for (size_t i = 0; i < n; i++)
+    if (operations[i].condition != COMMAND_UNCHANGED) carry_out(w, m, index, &operations[i]);
   return STORE_DONE;
 }
 

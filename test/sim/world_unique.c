@@ -39,16 +39,19 @@ bool model_unique_rejects(const struct model *m, const struct command *writes, s
   const struct slice body = writes[i].body;
   struct model_change other;
   if (writes[i].type != COMMAND_PUT || !slice_is(writes[i].collection, u->collection)) return false;
+  if (writes[i].condition == COMMAND_UNCHANGED) return false;
   for (size_t earlier = 0; earlier < i; earlier++)
     if (slice_is(writes[earlier].collection, u->collection) &&
+        writes[earlier].condition != COMMAND_UNCHANGED &&
         (collide(u, u->enforced, body, writes[earlier].body) ||
          collide(u, u->checking, body, writes[earlier].body)))
       return true;
   for (size_t at = 0; next_document(m, &at, &other);) {
     bool is_rewritten = false;
     for (size_t k = 0; k < n; k++)
-      is_rewritten |=
-          slice_equal(writes[k].collection, other.collection) && slice_equal(writes[k].id, other.id);
+      is_rewritten |= writes[k].condition != COMMAND_UNCHANGED &&
+                      slice_equal(writes[k].collection, other.collection) &&
+                      slice_equal(writes[k].id, other.id);
     if (is_rewritten) continue;
     if (collide(u, u->enforced, body, other.body)) return true;
     if (is_checked(u, &other) && collide(u, u->checking, body, other.body)) return true;

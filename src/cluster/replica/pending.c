@@ -79,6 +79,7 @@ static const struct pending_document *find_document(const struct pending *p, str
 
 static void add_write(struct pending *p, struct coracle_raft_entry *entry, const struct command *write,
                       bool is_in_batch) {
+  if (write->condition == COMMAND_UNCHANGED) return;
   const struct slice id = write->type == COMMAND_DROP ? slice_of("") : write->id;
   const uint64_t hash = hash_of(p, write->collection, id);
   const size_t patch_bytes = write->condition == COMMAND_IF_BASE ? write->body.n : 0;
@@ -188,7 +189,7 @@ void pending_remove_applied(struct pending *p, const struct store_result *result
 static void move_base(struct coracle_raft_entry *entry, const struct command *write, uint64_t first,
                       uint64_t by) {
   enum { REVISION_BYTES = 8 }; /* they precede the length byte of the collection's name (store/command.h) */
-  if (write->condition != COMMAND_IF_BASE || write->revision < first) return;
+  if (!command_has_base(write) || write->revision < first) return;
   const size_t name_offset = (size_t)((const uint8_t *)write->collection.at - entry->data);
   write_uint(entry->data + name_offset - 1 - REVISION_BYTES, write->revision + by, REVISION_BYTES);
 }

@@ -33,6 +33,7 @@ bool store_condition_holds(const struct command *c, const struct store_record *c
     return current != NULL;
   case COMMAND_IF_REVISION:
   case COMMAND_IF_BASE:
+  case COMMAND_UNCHANGED:
     return current != NULL && current->revision == c->revision;
   }
   abort(); /* command_decode() rejects all other conditions */
@@ -58,14 +59,16 @@ static void evaluate(const struct store *store, struct step *step) {
   if (c->lasts_ms == COMMAND_LASTS_KEEP && !keeps_deadline(store, step)) {
     step->outcome = STORE_NOT_FOUND;
   } else if (store_condition_holds(c, step->current)) {
-    if (c->type == COMMAND_PUT)
+    if (c->condition == COMMAND_UNCHANGED)
+      step->outcome = STORE_UNCHANGED;
+    else if (c->type == COMMAND_PUT)
       step->outcome = step->current != NULL ? STORE_REPLACED : STORE_CREATED;
     else
       step->outcome = step->current != NULL ? STORE_DELETED : STORE_NOT_FOUND;
   } else if (c->condition == COMMAND_CREATE) {
     step->outcome = STORE_EXISTS;
   } else {
-    step->outcome = c->condition == COMMAND_IF_BASE ? STORE_BASE_MOVED : STORE_PRECONDITION_FAILED;
+    step->outcome = command_has_base(c) ? STORE_BASE_MOVED : STORE_PRECONDITION_FAILED;
   }
 }
 
@@ -91,13 +94,17 @@ static struct store_record *make_record(const struct store *store, const struct 
   return store->partial != NULL ? partial_reduce(store, r) : r;
 }
 
-static void make_changes(const struct store *store, const struct step *steps, size_t n, uint64_t revision,
-                         struct unique_change *changes) {
-  assert(n > 0);
-  for (size_t i = 0; i < n; i++) {
-    changes[i] = (struct unique_change){steps[i].hash, steps[i].current, NULL};
-    if (steps[i].command.type == COMMAND_PUT) changes[i].record = make_record(store, &steps[i], revision);
+/* Makes a change for each step that is not STORE_UNCHANGED, and returns their number. */
+static size_t make_changes(const struct store *store, const struct step *steps, size_t n, uint64_t revision,
+                           struct unique_change *changes) {
+  size_t changes_n = 0;
+  for (const struct step *step = steps; step < steps + n; step++) {
+    if (step->outcome == STORE_UNCHANGED) continue;
+    struct store_record *record =
+        step->command.type == COMMAND_PUT ? make_record(store, step, revision) : NULL;
+    changes[changes_n++] = (struct unique_change){step->hash, step->current, record};
   }
+  return changes_n;
 }
 
 /* Makes the records of n steps that take effect together, and enters them into the unique indexes, unless
@@ -106,16 +113,21 @@ static void make_changes(const struct store *store, const struct step *steps, si
 static size_t prepare(struct store *store, struct step *steps, size_t n, uint64_t revision,
                       struct unique_change *changes) {
   struct store_operation violation;
-  size_t rejected;
+  size_t accepted_n;
   if (store->staged != NULL) {
-    rejected = staged_end(store, changes, &violation);
+    accepted_n = staged_end(store, changes, &violation);
   } else {
-    make_changes(store, steps, n, revision, changes);
-    rejected = unique_indexes_apply(store, changes, n, &violation);
+    const size_t changes_n = make_changes(store, steps, n, revision, changes);
+    accepted_n = unique_indexes_apply(store, changes, changes_n, &violation);
   }
-  for (size_t i = 0; i < n; i++) {
-    assert(changes[i].old == steps[i].current);
-    steps[i].record = changes[i].record;
+
+  size_t rejected = n;
+  for (size_t i = 0, change = 0; i < n; i++) {
+    if (steps[i].outcome == STORE_UNCHANGED) continue;
+    assert(changes[change].old == steps[i].current);
+    steps[i].record = changes[change].record;
+    if (change == accepted_n) rejected = i;
+    change++;
   }
   if (rejected == n) return n;
   for (size_t i = 0; i < n; i++) store_record_unref(steps[i].record);
@@ -140,6 +152,7 @@ static struct store_record *execute(struct store *store, const struct step *step
       deletions_add(&store->deletions, revision, c->collection, c->id, step->current->expires);
     store_remove(store, step->hash, step->current);
     return NULL;
+  case STORE_UNCHANGED:
   case STORE_EXISTS:
   case STORE_PRECONDITION_FAILED:
     return step->current != NULL ? store_record_ref(step->current) : NULL;
@@ -199,9 +212,10 @@ static int execute_all(struct store *store, struct step *steps, size_t n, bool s
     if (steps[i].outcome == STORE_BASE_MOVED && failed == n) failed = i;
   }
 
-  if (failed == n && stages) {
-    make_changes(store, steps, n, result->revision, changes);
-    staged_begin(store, result->revision, changes, n);
+  const size_t staged_n =
+      failed == n && stages ? make_changes(store, steps, n, result->revision, changes) : 0;
+  if (staged_n > 0) {
+    staged_begin(store, result->revision, changes, staged_n);
     return CORACLE_EBUSY;
   }
   store->indexes.is_ahead = store->staged != NULL;
@@ -368,6 +382,7 @@ static bool scan_ahead(struct store *store, const struct command *command, size_
     command_next(&left, &operation);
     command = &operation;
   }
+  if (command->condition == COMMAND_UNCHANGED) return true;
   /* Deferring an array costs more than updating it, so a single write rarely does it. */
   if (command->type == COMMAND_PUT || command->type == COMMAND_DELETE)
     return !declared_indexes_have_many_arrays(m, command->collection) ||
@@ -375,7 +390,8 @@ static bool scan_ahead(struct store *store, const struct command *command, size_
   for (size_t i = 0; command_next(&left, &operation); i++) {
     if (i < m->scanned_operations) continue;
     if (m->work > work_max) return false;
-    if (!declared_indexes_scan_ahead(store, operation.collection, operation.id, operation.body, work_max))
+    if (operation.condition != COMMAND_UNCHANGED &&
+        !declared_indexes_scan_ahead(store, operation.collection, operation.id, operation.body, work_max))
       return false;
     m->scanned_operations++;
   }

@@ -119,6 +119,7 @@ uint64_t command_protocol(const struct command *c) {
     version = at_least(version, PROTOCOL_EXTENDED_TABLES);
   if (c->origin.kind == ORIGIN_FILL) version = at_least(version, PROTOCOL_TABLES);
   if (origin_needs_whole_changes(c)) version = at_least(version, PROTOCOL_WHOLE_CHANGES);
+  if (c->condition == COMMAND_UNCHANGED) version = at_least(version, PROTOCOL_UPSERTS);
   if (c->has_high_limits) version = at_least(version, PROTOCOL_MORE_INDEXES);
   for (size_t i = 0; i < c->operations_n; i++)
     version = at_least(version, command_protocol(&c->operations[i]));
@@ -128,15 +129,13 @@ uint64_t command_protocol(const struct command *c) {
 /* ---- Rules: the encoder asserts them, and the decoder checks the log against them ---- */
 
 static bool document_command_is_valid(const struct command *c) {
-  const bool has_revision = c->condition == COMMAND_IF_REVISION || c->condition == COMMAND_IF_BASE;
-
-  if (c->condition > COMMAND_IF_BASE) return false;
-  if (!has_revision && c->revision != 0) return false;
+  if (c->condition > COMMAND_UNCHANGED) return false;
+  if (!command_has_revision(c) && c->revision != 0) return false;
   if (c->type == COMMAND_PUT) {
     if (c->body.n == 0 || c->body.n > UINT32_MAX) return false;
   } else {
     if (c->type != COMMAND_DELETE || c->body.n > 0 || c->lasts_ms != 0 || c->expects_creation) return false;
-    if (c->condition == COMMAND_CREATE || c->condition == COMMAND_IF_BASE) return false;
+    if (c->condition == COMMAND_CREATE || command_has_base(c)) return false;
   }
   return (collection_name_is_valid(c->collection) || collection_is_tokens(c->collection)) &&
          document_id_is_valid(c->id);
@@ -277,6 +276,7 @@ void command_encode(const struct command *c, uint8_t *out) {
 
   switch (types[c->type].layout) {
   case LAYOUT_DOCUMENT:
+    assert(c->condition != COMMAND_UNCHANGED);
     out = write_document_command(out, c);
     break;
   case LAYOUT_OPERATIONS:
@@ -286,6 +286,7 @@ void command_encode(const struct command *c, uint8_t *out) {
     for (size_t i = 0; i < c->operations_n; i++) {
       const struct command *operation = &c->operations[i];
       assert(operation->once == NULL && document_command_size(operation) <= UINT32_MAX);
+      assert(operation->condition != COMMAND_UNCHANGED || c->type == COMMAND_TRANSACTION);
       out = write_uint(out, document_command_size(operation), OPERATION_FIXED_BYTES);
       out = write_document_command(out, operation);
     }
@@ -385,6 +386,7 @@ static bool read_operations(struct reader *r, struct command *c, bool *lasts) {
   struct command operation;
   for (size_t i = 0; i < c->operations_n; i++) {
     if (!read_operation(&left, &operation) || !document_command_is_valid(&operation)) return false;
+    if (operation.condition == COMMAND_UNCHANGED && c->type != COMMAND_TRANSACTION) return false;
     if (operation.lasts_ms != 0) *lasts = true;
   }
   return left.n == 0;
@@ -452,7 +454,8 @@ int command_decode(const void *data, size_t bytes, struct command *command, stru
   bool lasts = c.lasts_ms != 0;
   switch (types[c.type].layout) {
   case LAYOUT_DOCUMENT:
-    is_valid = read_document_command(&r, &c) && document_command_is_valid(&c) && lasts == has_clock;
+    is_valid = read_document_command(&r, &c) && document_command_is_valid(&c) && lasts == has_clock &&
+               c.condition != COMMAND_UNCHANGED;
     break;
   case LAYOUT_OPERATIONS:
     is_valid = read_operations(&r, &c, &lasts) && lasts == has_clock;

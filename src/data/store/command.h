@@ -7,7 +7,7 @@
  *   offset  bytes
  *   0       1      enum command_type
  *   1       1      enum command_condition; from PROTOCOL_STATUSES on, plus 128 for `expects_creation`
- *   2       8      revision, for COMMAND_IF_REVISION and COMMAND_IF_BASE; else 0
+ *   2       8      revision, for COMMAND_IF_REVISION, COMMAND_IF_BASE and COMMAND_UNCHANGED; else 0
  *   10      1      n = length of the collection's name, 1 to 128
  *   11      n      collection
  *   11+n    2      m = length of the id, 1 to 512
@@ -191,6 +191,9 @@ enum command_condition {
   /* The body was computed from the document at that revision. Like IF_REVISION, but fails as BASE_MOVED,
    * which is no answer to a client; COMMAND_PUT only. */
   COMMAND_IF_BASE = 5,
+  /* Like IF_BASE, but the PUT stores nothing. Its body is that of the revision, for the replay of an upsert.
+   * Only in a transaction, from PROTOCOL_UPSERTS on. */
+  COMMAND_UNCHANGED = 6,
 };
 
 /* The kinds of unique indexes. The numbers stand in the log and in images. */
@@ -270,7 +273,7 @@ bool origin_names_whole_change(const struct command_origin *);
 struct command {
   enum command_type type;           /* never a prefix, except for a CLOCK by itself */
   enum command_condition condition; /* PUT, DELETE */
-  uint64_t revision;                /* COMMAND_IF_REVISION, COMMAND_IF_BASE */
+  uint64_t revision;                /* if command_has_revision() */
   struct slice collection;          /* not owned; not TRANSACTION, BATCH */
   struct slice id;                  /* not owned; PUT, DELETE; for an index: its name */
   struct slice body;                /* not owned; PUT, DECLARE_SCHEMA, DECLARE_SEARCH, DECLARE_REFERENCES */
@@ -302,6 +305,15 @@ struct command {
   uint64_t references_stamp;    /* PUT, DELETE, DROP: likewise, of the references */
   struct command_origin origin; /* only if command_takes_origin(), and not in operations */
 };
+
+/* Returns true if the write names a version that the leader has chosen, and that may still be pending. */
+static inline bool command_has_base(const struct command *c) {
+  return c->condition == COMMAND_IF_BASE || c->condition == COMMAND_UNCHANGED;
+}
+
+static inline bool command_has_revision(const struct command *c) {
+  return c->condition == COMMAND_IF_REVISION || command_has_base(c);
+}
 
 static inline bool command_is_large_transaction(const struct command *c) {
   return c->type == COMMAND_TRANSACTION && c->operations_n > COMMAND_SMALL_TRANSACTION_MAX;

@@ -26,7 +26,8 @@ struct store;
 uint64_t store_record_expires_ms(const struct store_record *);
 struct store_record *store_record_ref(struct store_record *);
 void store_record_unref(struct store_record *); /* NULL is fine */
-/* Returns a new record with the same names, revision and deadline. It has one reference, and is in no store. */
+/* Returns a new record with the same names, revision and deadline. It has one reference, and is in no store.
+ */
 struct store_record *store_record_with_body(const struct store_record *, struct slice body);
 
 /* ---- The store ---- */
@@ -61,6 +62,7 @@ enum store_outcome {
   STORE_FULL = 11,            /* the limit on the number of indexes is reached */
   STORE_NOT_UNIQUE = 12,      /* another document has the same value in a unique index */
   STORE_TOO_MANY_VALUES = 13, /* the document has more than UNIQUE_VALUES_MAX values in a unique index */
+  STORE_UNCHANGED = 14,       /* of an operation with COMMAND_UNCHANGED; its record is the stored document */
 };
 
 enum { UNIQUE_VALUES_MAX = 128 };
@@ -82,7 +84,7 @@ static inline struct unique_violation store_record_violation(const struct store_
 
 /* The result of one operation of a transaction or batch. */
 struct store_operation {
-  enum store_outcome outcome;  /* up to BASE_MOVED, or a violation */
+  enum store_outcome outcome;  /* up to BASE_MOVED, a violation, or UNCHANGED */
   struct store_record *record; /* as in struct store_result */
 };
 

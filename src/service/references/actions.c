@@ -90,6 +90,7 @@ static void merge(struct command *write, const struct command *action) {
   write->type = action->type;
   write->body = action->body; /* for a null, actions_add() has made it from the put's own body */
   write->stamp = action->stamp;
+  if (write->condition == COMMAND_UNCHANGED) write->condition = COMMAND_IF_BASE;
   if (action->type == COMMAND_PUT) return;
 
   /* The put has become a delete, which has no time to live. Two conditions exist only for puts, so the delete

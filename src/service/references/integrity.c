@@ -136,8 +136,7 @@ void integrity_close(struct integrity *k, struct replica *replica) {
 /* Rule 3: returns true, with the error, if the write would fail on the stored document whatever its
  * references say. */
 static bool fails_by_itself(const struct exchange *x, const struct command *write, struct error *error) {
-  if (write->type == COMMAND_DROP || write->condition == COMMAND_CREATE ||
-      write->condition == COMMAND_IF_BASE)
+  if (write->type == COMMAND_DROP || write->condition == COMMAND_CREATE || command_has_base(write))
     return false;
   const struct store_record *stored = store_get(replica_store(x->replica), write->collection, write->id);
   const bool holds = store_condition_holds(write, stored);

@@ -73,12 +73,10 @@ static const char *condition_name(const struct command *command) {
     return "create";
   case COMMAND_IF_BASE:
     return "if-base";
+  case COMMAND_UNCHANGED:
+    return "unchanged";
   }
   return "?";
-}
-
-static bool has_revision(const struct command *command) {
-  return command->condition == COMMAND_IF_REVISION || command->condition == COMMAND_IF_BASE;
 }
 
 /* ---- Text output ---- */
@@ -260,7 +258,7 @@ static void print_target(const struct command *command, FILE *out) {
   fputs("/", out);
   print(command->id, out);
   if (command->condition != COMMAND_ALWAYS) fprintf(out, " %s", condition_name(command));
-  if (has_revision(command)) fprintf(out, " %" PRIu64, command->revision);
+  if (command_has_revision(command)) fprintf(out, " %" PRIu64, command->revision);
   if (command->type == COMMAND_PUT) fprintf(out, ", %zu bytes", command->body.n);
   if (command->lasts_ms == COMMAND_LASTS_AS_BEFORE)
     fputs(", expires as before", out);
@@ -573,7 +571,7 @@ static void set_operation(json_t *object, const struct command *command) {
   if (command->id.n == 0) return;
   set(object, "id", text(command->id.at, command->id.n));
   set(object, "condition", string(condition_name(command)));
-  if (has_revision(command)) set(object, "revision", number(command->revision));
+  if (command_has_revision(command)) set(object, "revision", number(command->revision));
   if (command->type == COMMAND_PUT) set(object, "body_bytes", number(command->body.n));
   if (command->lasts_ms == COMMAND_LASTS_AS_BEFORE)
     set(object, "expires_in_ms", string("as-before"));

@@ -22,6 +22,7 @@ static const struct {
     [STORE_CREATED] = {.status = 201},
     [STORE_REPLACED] = {.status = 200},
     [STORE_DONE] = {.status = 200},
+    [STORE_UNCHANGED] = {.status = 200},
     [STORE_DELETED] = {.status = 204},
     [STORE_DROPPED] = {.status = 204},
     [STORE_EXISTS] =

@@ -7,6 +7,7 @@
 /* No document has revision 0, so a PUT with that condition can never succeed. The record of a refusal is one.
  */
 static inline bool write_may_store_document(const struct command *c) {
+  if (c->condition == COMMAND_UNCHANGED) return false;
   return c->type == COMMAND_PUT && !(c->condition == COMMAND_IF_REVISION && c->revision == 0);
 }
 

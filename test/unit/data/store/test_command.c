@@ -309,7 +309,8 @@ TEST(nothing_else_is_a_command) {
 
   ASSERT_REFUSED("\0\0" ZERO8 "\1c\1\0d{"); /* type 0 */
   ASSERT_REFUSED("\7\0" ZERO8 "\1c\1\0d{"); /* a type to come */
-  ASSERT_REFUSED("\1\6" ZERO8 "\1c\1\0d{"); /* a condition to come */
+  ASSERT_REFUSED("\1\6" ZERO8 "\1c\1\0d{"); /* a condition that only a transaction takes */
+  ASSERT_REFUSED("\1\7" ZERO8 "\1c\1\0d{"); /* a condition to come */
   ASSERT_REFUSED("\1\xff" ZERO8 "\1c\1\0d{");
   ASSERT_REFUSED("\1\0\1\0\0\0\0\0\0\0\1c\1\0d{"); /* a revision that no condition asks for */
   ASSERT_REFUSED("\1\4\0\0\0\0\0\0\0\1\1c\1\0d{");
@@ -353,6 +354,17 @@ TEST(nothing_else_is_several) {
   ASSERT_REFUSED("\6" KEY48); /* a key to nothing */
   ASSERT_REFUSED("\6" KEY48 "\6" KEY48 "\5c");
   ASSERT_REFUSED("\6" KEY48 "\7c");
+}
+
+TEST(only_a_transaction_leaves_a_document_unchanged) {
+#define UNCHANGED "\20\0\0\0\1\6" ZERO8 "\1c\1\0d{"
+  assert_int_equal(decode_exactly("\3\1\0" UNCHANGED, 23), 0);
+  ASSERT_REFUSED("\4\1\0" UNCHANGED);
+  ASSERT_REFUSED("\3\1\0\17\0\0\0\2\6" ZERO8 "\1c\1\0d"); /* a delete */
+
+  const struct command put = {.type = COMMAND_PUT, .condition = COMMAND_UNCHANGED};
+  const struct command transaction = {.type = COMMAND_TRANSACTION, .operations = &put, .operations_n = 1};
+  assert_int_equal(command_protocol(&transaction), PROTOCOL_UPSERTS);
 }
 
 TEST(nothing_else_expires) {
