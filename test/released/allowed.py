@@ -457,6 +457,10 @@ ALLOWED = [
         "returned/(body|stdout)", SERIAL_NDJSON, reads_by_number,
     ),
     Allowed(
+        "0.6.0 0.7.0 0.8.0 0.9.0", "A response names the cluster's protocol version, and a browser may read it.",
+        "returned/headers/(.*/)?coracle-protocol$", applies=is_addition,
+    ),
+    Allowed(
         "0.9.0", "That read no longer needs its warning.",
         "returned/headers/coracle-warning$", SERIAL_NDJSON,
         lambda each: "in the order of text" in each.was and each.now == ABSENT,

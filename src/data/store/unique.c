@@ -662,6 +662,29 @@ void store_find_by_unique_values(const struct store *store, const struct caseles
   }
 }
 
+/* ---- Lookups for upserts ---- */
+
+bool store_next_enforced_index(const struct store *store, struct slice collection, size_t *position,
+                               struct enforced_index *index) {
+  const size_t first = first_position(&store->unique, collection);
+  while (is_on_collection(&store->unique, first + *position, collection)) {
+    const struct unique_index *u = &store->unique.all[first + (*position)++];
+    if (is_checking(u)) continue;
+    *index = (struct enforced_index){u, u->kind, u->number, u->declaration->fields, u->declaration->fields_n};
+    return true;
+  }
+  return false;
+}
+
+bool store_find_id_by_unique_values(const struct store *store, const struct enforced_index *index,
+                                    const struct slice values[], struct slice *id) {
+  const struct digest digest =
+      unique_values_digest(values, index->fields_n, index->kind, store->table.hash_key);
+  const struct claim *claim = table_search(index->table->table, digest.low, claim_has_value, &digest);
+  *id = claim != NULL ? store_record_id(claim->document) : (struct slice){0};
+  return store->staged == NULL;
+}
+
 /* ---- Showing unique indexes, and their memory ---- */
 
 struct store_unique store_find_unique(const struct store *store, struct slice collection, struct slice name) {

@@ -74,6 +74,25 @@ bool store_next_caseless_index(const struct store *, const struct store_view *, 
 void store_find_by_unique_values(const struct store *, const struct caseless_index *,
                                  const struct slice values[], size_t n, const struct store_record *found[]);
 
+/* An enforced index of either kind, in which an upsert finds its document. It is valid until the store
+ * changes.
+ */
+struct enforced_index {
+  const struct unique_index *table;
+  enum uniqueness kind;
+  uint64_t number; /* differs for each unique index of the store */
+  const struct json_path *fields;
+  size_t fields_n;
+};
+/* Finds the collection's next such index. *position is 0 at first. */
+bool store_next_enforced_index(const struct store *, struct slice collection, size_t *position,
+                               struct enforced_index *);
+/* Sets *id to that of the document with these JSON values in the index's fields, or to an empty slice. It is
+ * borrowed until the store changes. Returns false while a staged transaction is half applied: the id may then
+ * be missing, or be that of one of its writes. */
+bool store_find_id_by_unique_values(const struct store *, const struct enforced_index *,
+                                    const struct slice values[], struct slice *id);
+
 /* Fills in the command that continues the oldest check, except for its `work`. Returns false if no check is
  * running. The command's names are borrowed until the next store_apply(). */
 bool store_next_unique_step(const struct store *, struct command *);

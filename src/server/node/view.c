@@ -261,6 +261,7 @@ const struct api_view *node_view(struct node *node) {
                         .term = raft->term,
                         .commit = raft->commit_index,
                         .applied = replica_applied(node->replica),
+                        .protocol = replica_protocol_version(node->replica),
                         .leader_commit = raft->leader_commit,
                         .members = node->members,
                         .members_n = raft->peers_n,

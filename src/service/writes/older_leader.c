@@ -64,6 +64,8 @@ static bool check_operation(const struct exchange *x, struct slice operation) {
       is_known = check_patch(x, value);
     else if (is_text(name, "\"method\"") && transaction_method_is_check(value))
       is_known = require_leader_version(x, PROTOCOL_CHECKS, "check in a transaction");
+    else if (is_text(name, "\"method\"") && transaction_method_is_upsert(value))
+      is_known = require_leader_version(x, PROTOCOL_UPSERTS, "upsert in a transaction");
     else if (is_text(name, "\"join\"") || (is_text(name, "\"filter\"") && has_relation(x, value)))
       is_known = require_leader_version(x, PROTOCOL_JOINS, "join and $has in a transaction");
     else if (is_text(name, "\"create\""))
@@ -84,7 +86,7 @@ bool transaction_check_leader(struct exchange *x) {
   if (x->view->role != CORACLE_RAFT_LEADER && x->body.n > 0 &&
       memmem(x->body.at, x->body.n, "\"check\"", strlen("\"check\"")) != NULL)
     x->call->forwarding_group = api_keyed_hash(x->api, x->call->token, sizeof x->call->token) | 1;
-  if (!read_body(x, PROTOCOL_JOINS, &body) || json_type(body) != JSON_OBJECT ||
+  if (!read_body(x, PROTOCOL_UPSERTS, &body) || json_type(body) != JSON_OBJECT ||
       !json_member(body, "operations", &operations) || json_type(operations) != JSON_ARRAY)
     return true;
   size_t n = 0;

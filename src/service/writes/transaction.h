@@ -1,5 +1,6 @@
 /* The state of a transaction, which these files share: transaction_request.c parses the operations,
- * transaction_ids.c numbers them, transactions.c runs them, and transaction_response.c answers. */
+ * transaction_upserts.c finds the documents of upserts, transaction_ids.c numbers new documents,
+ * transactions.c runs the operations, and transaction_response.c answers. */
 #ifndef CORACLE_WRITES_TRANSACTION_H
 #define CORACLE_WRITES_TRANSACTION_H
 
@@ -13,8 +14,18 @@
 #include "writes/checks.h"
 #include "writes/latches.h"
 #include "writes/serial_ids.h"
+#include "writes/upsert_key.h"
 
 enum { TRANSACTION_BUCKETS = 256 }; /* of the hash table that finds two writes to one document */
+
+/* An upsert as it was requested. Its struct operation has the write that it currently stands for. */
+struct upsert {
+  struct upsert_key key;
+  struct bytes created; /* `create` with the key; owned */
+  struct slice update;  /* points into the request text; empty if there is none */
+  enum { UPSERT_UNDECIDED, UPSERT_CREATES, UPSERT_PATCHES, UPSERT_KEEPS } form;
+  struct bytes found_id; /* of the document that it patches or keeps; owned */
+};
 
 /* One write of a transaction. For a patch or ordered writes, the command has no body until they are applied.
  */
@@ -25,7 +36,8 @@ struct operation {
   struct new_document document; /* the document of a put or post */
   struct serial_id serial_id;   /* of a post without an id */
   struct draft draft;
-  uint16_t same_bucket; /* 1 + the index of the previous write in its bucket, or 0 */
+  struct upsert *upsert; /* owned; NULL for other methods */
+  uint16_t same_bucket;  /* 1 + the index of the previous write in its bucket, or 0 */
 
   bool needs_base;           /* if so, the precondition in `command` is checked against `base` */
   bool is_patch;             /* the method is patch */
@@ -66,6 +78,7 @@ struct transaction {
   bool is_folded;      /* see prefers_folded() */
   /* Some write needs a base, or has ordered writes. A table with timestamps may set this later too. */
   bool makes_attempts;
+  bool has_upserts;
   struct json_cursor left; /* the operations that are not parsed yet */
   size_t parsed_n;         /* number of writes and checks */
   size_t parsed_bytes;     /* the memory that the parsed writes own */
@@ -107,7 +120,7 @@ struct transaction {
   /* Set only in STAGE_REPLAYING; owned. */
   struct replay_search *search;
 
-  /* Used only in STAGE_PARSING, if is_transaction: 1 + the index of each bucket's last write, or 0. */
+  /* Only if is_transaction, to find duplicates: 1 + the index of each bucket's last write, or 0. */
   uint16_t buckets[];
 };
 
@@ -123,6 +136,40 @@ bool transaction_read_operation(struct exchange *, struct transaction *, struct 
                                 struct error *);
 /* Adds an all-zero write. Earlier writes may move. */
 struct operation *transaction_add_write(struct transaction *);
+/* Makes the write a patch. The text is a JSON array or object. */
+void operation_set_patch(struct operation *, struct slice patch);
+/* Makes the write store its prepared `document`. */
+void operation_use_document(struct operation *);
+/* Compares the writes again, once the upserts have their ids. A duplicate sets its *position. */
+bool transaction_has_distinct_documents(const struct exchange *, struct transaction *, size_t *position,
+                                        struct error *);
+
+/* ---- transaction_upserts.c ---- */
+
+enum upserts_verdict {
+  UPSERTS_DECIDED,   /* each upsert has the form that fits the bases of this step */
+  UPSERTS_MORE,      /* the budget ran out while a schema was compiled */
+  UPSERTS_WAIT,      /* for the next log entry */
+  UPSERTS_REFUSED,   /* sets *error, and the operation's *position */
+  UPSERTS_TOO_LARGE, /* the found documents do not fit into a log entry */
+};
+
+/* Looks the keys up, before an attempt takes its bases. If a form changes, this releases the latches. */
+enum upserts_verdict transaction_decide_upserts(struct exchange *, struct transaction *, size_t *position,
+                                                size_t *budget, struct error *);
+/* Returns true if no write has taken the key of a new document since an earlier step has decided its upsert.
+ * The bases vouch for all other upserts. */
+bool transaction_keys_are_still_free(struct exchange *, struct transaction *);
+/* Checks the final document of an upsert that creates or patches. */
+bool upsert_keeps_its_key(const struct exchange *, const struct operation *, struct error *);
+/* For a replay: returns the id of the stored document that has the upsert's key now, or an empty slice. It is
+ * borrowed until the step ends. */
+struct slice upsert_stored_id(const struct exchange *, const struct operation *);
+void upsert_free(struct upsert *); /* accepts NULL */
+
+static inline bool operation_is_unchanged(const struct operation *op) {
+  return op->upsert != NULL && op->upsert->form == UPSERT_KEEPS;
+}
 
 /* ---- transaction_ids.c ---- */
 

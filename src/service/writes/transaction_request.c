@@ -1,11 +1,13 @@
-/* Parses the operations of a transaction, such as this one:
+/* Parses the operations of a transaction, such as these:
  *
- *     {"method": "put", "path": "items/1", "if_match": "17", "expires_in": 30, "body": {...}} */
+ *     {"method": "put", "path": "items/1", "if_match": "17", "expires_in": 30, "body": {...}}
+ *     {"method": "upsert", "path": "users", "key": {...}, "create": {...}, "update": {...}} */
 #include "api/access.h"
 #include "api/activity.h"
 #include "api/parameters.h"
 #include "api/preconditions.h"
 #include "base/array.h"
+#include "base/memory.h"
 #include "tables/body_path.h"
 #include "writes/transaction.h"
 #include "writes/write_endpoints.h"
@@ -22,12 +24,14 @@ enum operation_field {
   FIELD_CREATE,
   FIELD_BODY,
   FIELD_WRITES,
+  FIELD_KEY,
+  FIELD_UPDATE,
   FIELDS_N
 };
 
-enum method { METHOD_PUT, METHOD_POST, METHOD_PATCH, METHOD_DELETE, METHOD_CHECK, METHODS_N };
+enum method { METHOD_PUT, METHOD_POST, METHOD_PATCH, METHOD_DELETE, METHOD_UPSERT, METHOD_CHECK, METHODS_N };
 
-static const char *const method_names[METHODS_N] = {"put", "post", "patch", "delete", "check"};
+static const char *const method_names[METHODS_N] = {"put", "post", "patch", "delete", "upsert", "check"};
 
 /* Returns METHODS_N if the value is missing or names no method. */
 static enum method method_of(struct slice value) {
@@ -45,12 +49,22 @@ bool transaction_method_is_check(struct slice method) {
   return method_of(method) == METHOD_CHECK;
 }
 
+bool transaction_method_is_upsert(struct slice method) {
+  return method_of(method) == METHOD_UPSERT;
+}
+
+static bool method_takes_field(enum method method, enum operation_field field) {
+  const bool is_only_for_upserts = field == FIELD_KEY || field == FIELD_UPDATE;
+  if (method != METHOD_UPSERT) return !is_only_for_upserts;
+  return is_only_for_upserts || field == FIELD_METHOD || field == FIELD_PATH || field == FIELD_CREATE;
+}
+
 /* A check has other fields than a write, and reads them itself. */
 static bool read_operation_fields(struct slice value, struct slice fields[FIELDS_N], enum method *method,
                                   struct error *error) {
-  static const char *const names[FIELDS_N] = {"\"method\"",        "\"path\"",       "\"if_match\"",
-                                              "\"if_none_match\"", "\"expires_in\"", "\"renew\"",
-                                              "\"create\"",        "\"body\"",       "\"writes\""};
+  static const char *const names[FIELDS_N] = {
+      "\"method\"", "\"path\"", "\"if_match\"", "\"if_none_match\"", "\"expires_in\"", "\"renew\"",
+      "\"create\"", "\"body\"", "\"writes\"",   "\"key\"",           "\"update\""};
   enum { NAME_BYTES_MAX = 2 + 6 * (sizeof "if_none_match" - 1) }; /* longest name if all \u-escaped */
   struct slice name, field, unknown = {0};
   if (json_type(value) != JSON_OBJECT)
@@ -66,12 +80,16 @@ static bool read_operation_fields(struct slice value, struct slice fields[FIELDS
       unknown = name;
   }
   *method = method_of(fields[FIELD_METHOD]);
-  if (unknown.at != NULL && *method != METHOD_CHECK)
-    return error_set(error, PROBLEM_INVALID_TRANSACTION,
-                     "An operation has the unknown field %.*s; the valid fields are method, path, "
-                     "if_match, if_none_match, expires_in, renew, create, body and writes.",
-                     (int)(unknown.n < 32 ? unknown.n : 32), unknown.at);
-  return true;
+  for (size_t i = 0; i < FIELDS_N && unknown.at == NULL; i++)
+    if (fields[i].at != NULL && !method_takes_field(*method, (enum operation_field)i))
+      unknown = slice_of(names[i]);
+  if (unknown.at == NULL || *method == METHOD_CHECK) return true;
+  return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                   "An operation has the unknown field %.*s; the valid fields are method, path, %s.",
+                   (int)(unknown.n < 32 ? unknown.n : 32), unknown.at,
+                   *method == METHOD_UPSERT
+                       ? "key, create and update"
+                       : "if_match, if_none_match, expires_in, renew, create, body and writes");
 }
 
 static bool read_operation_path(struct slice value, bool has_id, struct operation *op, struct error *error) {
@@ -81,7 +99,7 @@ static bool read_operation_path(struct slice value, bool has_id, struct operatio
     return error_set(
         error, PROBLEM_INVALID_TRANSACTION, "%s",
         has_id ? "The path of this operation must be COLLECTION/ID, escaped as in a URL, such as \"items/1\"."
-               : "The path of a post operation must be a collection name without an id, such as \"items\".");
+               : "The path of a post or upsert must be a collection name without an id, such as \"items\".");
   return body_path_validate(command->collection, command->id, error);
 }
 
@@ -102,6 +120,30 @@ static bool read_preconditions(const struct slice fields[FIELDS_N], struct comma
   return wrong == NULL || error_set(error, PROBLEM_INVALID_PRECONDITION, "%s", wrong);
 }
 
+void operation_set_patch(struct operation *op, struct slice patch) {
+  op->is_patch = true;
+  op->needs_base = true;
+  op->is_plain = true;
+  op->patch = patch;
+  op->kind = json_type(patch) == JSON_ARRAY ? JSON_PATCH : JSON_MERGE_PATCH;
+}
+
+void operation_use_document(struct operation *op) {
+  op->command.id = op->document.id;
+  op->command.body = op->document.text;
+  op->draft.text = op->document.text;
+  if (op->document.storage.n > 0) op->draft.inserted_id = op->command.id;
+}
+
+/* `subject` begins the message. */
+static bool check_patch_form(struct slice value, const char *subject, struct error *error) {
+  if (json_type(value) == JSON_ARRAY) return true;
+  if (json_type(value) == JSON_OBJECT)
+    return patch_check_is_merge(value, false, "add the field with a JSON patch", error);
+  return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                   "%s must be an object (a merge patch) or an array (a JSON patch).", subject);
+}
+
 static bool read_operation_body(struct exchange *x, struct slice value, enum method method,
                                 struct operation *op, struct error *error) {
   if (method == METHOD_DELETE)
@@ -111,25 +153,14 @@ static bool read_operation_body(struct exchange *x, struct slice value, enum met
     return error_set(error, PROBLEM_INVALID_TRANSACTION, "A %s operation needs a body.",
                      method_names[method]);
   if (method == METHOD_PATCH) {
-    op->is_patch = true;
-    op->needs_base = true;
-    op->is_plain = true;
-    op->patch = value;
-    op->kind = json_type(value) == JSON_ARRAY ? JSON_PATCH : JSON_MERGE_PATCH;
-    if (json_type(value) == JSON_ARRAY) return true;
-    if (json_type(value) == JSON_OBJECT)
-      return patch_check_is_merge(value, false, "add the field with a JSON patch", error);
-    return error_set(error, PROBLEM_INVALID_TRANSACTION,
-                     "The body of a patch must be an object (a merge patch) or an array (a JSON patch).");
+    operation_set_patch(op, value);
+    return check_patch_form(value, "The body of a patch", error);
   }
   const struct slice id = method == METHOD_POST ? (struct slice){0} : op->command.id;
   if (!new_document_prepare(x, value, document_find_id(value), op->command.collection, id, &op->document,
                             error))
     return false;
-  op->command.id = op->document.id;
-  op->command.body = op->document.text;
-  op->draft.text = op->document.text;
-  if (op->document.storage.n > 0) op->draft.inserted_id = op->command.id;
+  operation_use_document(op);
   return true;
 }
 
@@ -144,16 +175,42 @@ static bool read_ordered_writes(const struct slice fields[FIELDS_N], enum method
   return ordered_writes_check(op->writes, false, PROBLEM_INVALID_TRANSACTION, error);
 }
 
+static bool read_upsert(const struct exchange *x, const struct slice fields[FIELDS_N], struct operation *op,
+                        struct error *error) {
+  /* An upsert must not raise the protocol version, since that would end the way back to the last release. */
+  if (replica_protocol_version(x->replica) < PROTOCOL_UPSERTS)
+    return error_set(error, PROBLEM_CLUSTER_TOO_OLD,
+                     "The operation upsert needs protocol version %d. Upgrade all nodes, and then run "
+                     "'coracle upgrade --finish'.",
+                     PROTOCOL_UPSERTS);
+
+  const struct slice create = fields[FIELD_CREATE], update = fields[FIELD_UPDATE];
+  struct upsert *upsert = op->upsert = memory_zalloc(sizeof *upsert);
+  if (!upsert_key_parse(&upsert->key, fields[FIELD_KEY], error)) return false;
+  if (create.at == NULL || json_type(create) != JSON_OBJECT)
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "An upsert operation needs create: an object with the fields that a new document gets "
+                     "beside the key. It may be {}.");
+  if (!upsert_key_add_to(&upsert->key, create, &upsert->created, error)) return false;
+
+  /* Typed clients send null for a field that is not set. */
+  if (update.at == NULL || json_type(update) == JSON_NULL) return true;
+  upsert->update = update;
+  return check_patch_form(update, "The update of an upsert", error);
+}
+
 /* Parses one write. The transaction frees the operation even if this fails. */
 static bool read_write(struct exchange *x, const struct slice fields[FIELDS_N], enum method method,
                        struct operation *op, struct error *error) {
   struct command *command = &op->command;
   assert(method != METHOD_CHECK && method < METHODS_N);
   const bool has_writes = fields[FIELD_WRITES].at != NULL;
-  if (!read_operation_path(fields[FIELD_PATH], method != METHOD_POST || has_writes, op, error)) return false;
+  const bool has_id = method != METHOD_UPSERT && (method != METHOD_POST || has_writes);
+  if (!read_operation_path(fields[FIELD_PATH], has_id, op, error)) return false;
   if (!access_check(x, NEED_WRITE, command->collection, error)) return false;
   activity_name_collection(x->call, command->collection);
   command->type = method == METHOD_DELETE ? COMMAND_DELETE : COMMAND_PUT;
+  if (method == METHOD_UPSERT) return read_upsert(x, fields, op, error);
   command->condition = method == METHOD_POST ? COMMAND_CREATE : COMMAND_ALWAYS;
   if (!read_preconditions(fields, command, error)) return false;
 
@@ -183,20 +240,39 @@ struct operation *transaction_add_write(struct transaction *t) {
   return op;
 }
 
-/* Enters the last write into the hash table. Returns an earlier write to the same document, or NULL. The
- * number of writes is limited, so the table is a part of the transaction and never grows. */
-static const struct operation *find_duplicate(const struct exchange *x, struct transaction *t) {
-  struct operation *op = &t->operations[t->operations_n - 1];
+/* Enters a write into the hash table. Returns false if an earlier one has the same document. The number of
+ * writes is limited, so the table is a part of the transaction and never grows. */
+static bool add_distinct_write(const struct exchange *x, struct transaction *t, size_t i,
+                               struct error *error) {
+  struct operation *op = &t->operations[i];
   const struct slice collection = op->command.collection, id = op->command.id;
   const uint64_t hash =
       3 * api_keyed_hash(x->api, collection.at, collection.n) + api_keyed_hash(x->api, id.at, id.n);
   op->same_bucket = t->buckets[hash % TRANSACTION_BUCKETS];
-  t->buckets[hash % TRANSACTION_BUCKETS] = (uint16_t)t->operations_n;
+  t->buckets[hash % TRANSACTION_BUCKETS] = (uint16_t)(i + 1);
   while (op->same_bucket != 0) {
     op = &t->operations[op->same_bucket - 1];
-    if (slice_equal(op->command.id, id) && slice_equal(op->command.collection, collection)) return op;
+    if (slice_equal(op->command.id, id) && slice_equal(op->command.collection, collection))
+      return error_set(error, PROBLEM_DUPLICATE_OPERATION,
+                       "Operation %zu (the first is 0) targets the same document as this operation; combine "
+                       "the two operations into one.",
+                       op->position);
   }
-  return NULL;
+  return true;
+}
+
+bool transaction_has_distinct_documents(const struct exchange *x, struct transaction *t, size_t *position,
+                                        struct error *error) {
+  assert(t->is_transaction);
+  if (t->operations_n == 1) return true;
+  memset(t->buckets, 0, TRANSACTION_BUCKETS * sizeof t->buckets[0]);
+  for (size_t i = 0; i < t->operations_n; i++) {
+    /* A serial id from an earlier attempt may be taken by now, but the post then gets another. */
+    if (t->operations[i].document.has_generated_id) continue;
+    *position = t->operations[i].position;
+    if (!add_distinct_write(x, t, i, error)) return false;
+  }
+  return true;
 }
 
 static bool reject_surplus(const char *what, unsigned limit, struct error *error) {
@@ -211,8 +287,9 @@ bool transaction_read_operation(struct exchange *x, struct transaction *t, struc
   const size_t position = t->parsed_n++;
   if (!read_operation_fields(value, fields, &method, error)) return false;
   if (method >= METHODS_N)
-    return error_set(error, PROBLEM_INVALID_TRANSACTION,
-                     "An operation's method must be \"put\", \"post\", \"patch\", \"delete\" or \"check\".");
+    return error_set(
+        error, PROBLEM_INVALID_TRANSACTION,
+        "An operation's method must be \"put\", \"post\", \"patch\", \"delete\", \"upsert\" or \"check\".");
   if (method == METHOD_CHECK) {
     if (position - t->operations_n == CHECKS_MAX) return reject_surplus("checks", CHECKS_MAX, error);
     return checks_add(&t->checks, x, value, position, budget, error);
@@ -226,12 +303,12 @@ bool transaction_read_operation(struct exchange *x, struct transaction *t, struc
   if (!read_write(x, fields, method, op, error)) return false;
   if (op->needs_base || op->writes.n > 0) t->makes_attempts = true;
   t->parsed_bytes += op->names.capacity + op->document.own_id.capacity + op->document.storage.capacity;
-  const struct operation *other = find_duplicate(x, t);
-  return other == NULL ||
-         error_set(error, PROBLEM_DUPLICATE_OPERATION,
-                   "Operation %zu (the first is 0) targets the same document as this operation; combine "
-                   "the two operations into one.",
-                   other->position);
+  if (op->upsert == NULL) return add_distinct_write(x, t, t->operations_n - 1, error);
+
+  /* An upsert has no id yet. Its new document will be copied once more, to insert one. */
+  t->has_upserts = t->makes_attempts = true;
+  t->parsed_bytes += sizeof *op->upsert + 2 * op->upsert->created.capacity;
+  return true;
 }
 
 bool transaction_find_operations(struct exchange *x, struct slice text, struct slice *operations) {

@@ -100,12 +100,13 @@ static enum api_action respond_results(struct exchange *x, const struct transact
     }
     const struct command *command = &t->operations[i].command;
     if (replayed != NULL) {
-      append_write_result(&body, replayed[i].outcome, command->collection, replayed[i].id, result->revision,
-                          replayed[i].body);
+      append_write_result(&body, replayed[i].outcome, command->collection, replayed[i].id,
+                          replayed[i].revision, replayed[i].body);
     } else {
       const struct store_record *record = result->operations[i].record;
       append_write_result(&body, result->operations[i].outcome, command->collection, command->id,
-                          result->revision, record != NULL ? store_record_body(record) : (struct slice){0});
+                          record != NULL ? record->revision : 0,
+                          record != NULL ? store_record_body(record) : (struct slice){0});
     }
     i++;
   }
@@ -156,7 +157,12 @@ enum api_action transaction_replay_step(struct exchange *x, const struct transac
     const struct operation *op = &t->operations[i];
     writes[i].collection = op->command.collection;
     writes[i].is_delete = op->command.type == COMMAND_DELETE;
-    if (!op->document.has_generated_id) writes[i].id = op->command.id; /* each retry generates another */
+    if (op->upsert != NULL) {
+      writes[i].id = upsert_stored_id(x, op);
+      writes[i].may_keep = op->upsert->update.n == 0;
+    } else if (!op->document.has_generated_id) { /* each retry generates another */
+      writes[i].id = op->command.id;
+    }
   }
 
   const enum replay_finding finding = replay_search_step(t->search, x, writes, t->operations_n);

@@ -20,6 +20,8 @@
  * References (references/integrity.h) come last, since they judge the final documents. They may add
  * operations to the entry. So a DELETE or drop of parents runs here too.
  *
+ * An upsert becomes a post or a patch at the start of each attempt (transaction_upserts.c).
+ *
  * A patch that changes nothing still counts as a write, like a PUT of the same bytes. Clients disagree on
  * when two documents are equal, and one more revision does no harm. */
 #include <assert.h>
@@ -53,8 +55,10 @@ static bool has_lost_race_to_create(const struct store_result *result, const voi
   const size_t failed = result->outcome == STORE_REFUSED ? result->failed : 0;
   const enum store_outcome outcome =
       result->outcome == STORE_REFUSED ? result->failed_outcome : result->outcome;
-  return outcome == STORE_EXISTS && failed < t->operations_n &&
-         t->operations[failed].command.condition != COMMAND_CREATE;
+  if (outcome != STORE_EXISTS || failed >= t->operations_n) return false;
+  /* A retry must judge alike, so the form that an upsert has at the moment does not count. */
+  const struct operation *op = &t->operations[failed];
+  return op->upsert != NULL ? upsert_key_is_id(&op->upsert->key) : op->command.condition != COMMAND_CREATE;
 }
 
 static bool only_deletes(const struct transaction *t) {
@@ -192,10 +196,12 @@ static enum api_action refuse(struct exchange *x, struct transaction *t, size_t 
   return action;
 }
 
-/* A malformed operation is a 400 of the whole transaction. Other errors are nested in transaction_failed. */
+/* A malformed operation is a 400 of the whole transaction, and a missing index a 422. Other errors are nested
+ * in transaction_failed. */
 static enum api_action refuse_operation(struct exchange *x, struct transaction *t, size_t operation,
                                         struct error *error) {
-  const bool is_malformed = problem_status(error->problem) == 400;
+  const bool is_malformed =
+      problem_status(error->problem) == 400 || error->problem == PROBLEM_UNIQUE_INDEX_NEEDED;
   if (is_malformed) transaction_name_operation(t, operation, error);
   return refuse(x, t, t->is_transaction && !is_malformed ? operation : REFUSAL_NO_OPERATION, error);
 }
@@ -238,7 +244,11 @@ static struct command operation_to_command(const struct operation *op) {
   if (!op->needs_base) return command;
   command.condition = op->base.revision != 0 ? COMMAND_IF_BASE : COMMAND_CREATE;
   command.revision = op->base.revision;
-  if (op->is_patch)
+  if (operation_is_unchanged(op)) {
+    command.condition = COMMAND_UNCHANGED;
+    command.body = op->base.body;
+  }
+  if (op->is_patch || operation_is_unchanged(op))
     command.lasts_ms = patched_document_ttl(command.lasts_ms, op->base.revision != 0, op->base.expires);
   return command;
 }
@@ -276,21 +286,24 @@ static void request_latches(struct exchange *x, struct transaction *t) {
     const struct operation *op = &t->operations[i];
     if (!op->needs_base) continue;
     latches_request(&t->latches, x, op->command.collection, op->command.id);
-    bytes += is_computed(op) ? newest_version(x, op).body.n : op->draft.text.n;
+    bytes += is_computed(op) || operation_is_unchanged(op) ? newest_version(x, op).body.n : op->draft.text.n;
   }
   t->reserved_bytes = smaller_of(bytes, CORACLE_RAFT_ENTRY_BYTES_MAX);
+}
+
+/* Returns true if an attempt must wait for the next log entry, whatever its bases would be. */
+static bool is_too_early(struct exchange *x, const struct transaction *t) {
+  const struct api_view *view = x->view;
+  if (t->is_confirming) return must_wait_for_pending_base(x, t);
+  /* A leader that hands over proposes nothing. A new leader has yet to apply the entries of earlier terms. */
+  return view->is_transferring || (view->role == CORACLE_RAFT_LEADER && !view->committed_own_term);
 }
 
 /* Takes a base for each patch: the newest version, or the stored one if a refusal is to be confirmed.
  * Returns false if the attempt must wait for the next log entry. */
 static bool take_bases(struct exchange *x, struct transaction *t) {
-  const struct api_view *view = x->view;
   const bool builds = !t->is_confirming;
-  /* A leader that hands over proposes nothing. A new leader has yet to apply the entries of earlier terms. */
-  const bool is_leader_changing =
-      view->is_transferring || (view->role == CORACLE_RAFT_LEADER && !view->committed_own_term);
-  if (builds && is_leader_changing) return false;
-  if (!builds && must_wait_for_pending_base(x, t)) return false;
+  if (is_too_early(x, t)) return false;
 
   t->pending_index = 0;
   for (size_t i = 0; i < t->operations_n; i++) {
@@ -305,14 +318,39 @@ static bool take_bases(struct exchange *x, struct transaction *t) {
   return true;
 }
 
+/* Returns false, and sets *action, unless each upsert has become an ordinary write. */
+static bool decide_upserts(struct exchange *x, struct transaction *t, size_t *budget,
+                           enum api_action *action) {
+  struct error error;
+  size_t position = 0;
+  const enum upserts_verdict verdict =
+      is_too_early(x, t) ? UPSERTS_WAIT : transaction_decide_upserts(x, t, &position, budget, &error);
+  if (verdict == UPSERTS_DECIDED) return true;
+
+  if (verdict == UPSERTS_MORE || verdict == UPSERTS_WAIT) {
+    *action = verdict == UPSERTS_MORE ? API_WORKING : job_await_next_entry(x, &t->job, PATCH_WAIT_MS);
+  } else if (!t->is_confirming) {
+    /* The lookups have seen pending writes, which may be the reason, and may never be committed. */
+    t->blocking_index = replica_last_proposal(x->replica);
+    t->blocking_order = replica_proposal_order(x->replica);
+    *action = confirm_refusal(x, t);
+  } else {
+    t->pending_index = 0;
+    *action =
+        verdict == UPSERTS_TOO_LARGE ? refuse_too_large(x, t) : refuse_operation(x, t, position, &error);
+  }
+  return false;
+}
+
 /* Takes the latches and the bases, and checks the preconditions. Enters STAGE_BUILDING if all is well. */
-static enum api_action begin_attempt(struct exchange *x, struct transaction *t) {
+static enum api_action begin_attempt(struct exchange *x, struct transaction *t, size_t *budget) {
   const bool builds = !t->is_confirming;
   struct error error;
   enum api_action action;
   assert(t->makes_attempts);
   if (t->stage != STAGE_TAKING_BASES) enter_stage(t, STAGE_TAKING_BASES, x->replica);
   if (replay_if_key_known(x, t, &action)) return action;
+  if (t->has_upserts && !decide_upserts(x, t, budget, &action)) return action;
   if (builds && !latches_are_requested(&t->latches)) request_latches(x, t);
   if (!latches_are_granted(&t->latches)) return API_SLEEPING;
   if (!take_bases(x, t)) {
@@ -341,7 +379,8 @@ static enum api_action begin_attempt(struct exchange *x, struct transaction *t) 
 }
 
 /* Replaces the bases of an attempt that took several slices by the newest versions. Returns false if a plain
- * write has changed one. The bytes are compared, since a pending revision may have gone to another write. */
+ * write has changed one, or has taken an upsert's key. The bytes are compared, since a pending revision may
+ * have gone to another write. */
 static bool refresh_bases(struct exchange *x, struct transaction *t) {
   for (size_t i = 0; i < t->operations_n; i++) {
     struct operation *op = &t->operations[i];
@@ -353,7 +392,7 @@ static bool refresh_bases(struct exchange *x, struct transaction *t) {
     document_version_unref(&op->base);
     op->base = newest;
   }
-  return true;
+  return !t->has_upserts || transaction_keys_are_still_free(x, t);
 }
 
 /* ---- Applying the patches, and proposing ---- */
@@ -374,7 +413,7 @@ static uint64_t freed_bytes_of(struct exchange *x, const struct transaction *t) 
   for (size_t i = 0; i < t->operations_n; i++) {
     const struct command *write = &t->operations[i].command;
     const struct document_version old = newest_version(x, &t->operations[i]);
-    if (old.is_pending || old.revision == 0) continue;
+    if (old.is_pending || old.revision == 0 || operation_is_unchanged(&t->operations[i])) continue;
     bytes += old.body.n - smaller_of(old.body.n, write->body.n);
     if (write->type == COMMAND_DELETE) bytes += write->collection.n + write->id.n;
   }
@@ -531,6 +570,7 @@ static bool keeps_its_names(const struct exchange *x, const struct operation *op
 static enum schema_result complete_and_validate(struct exchange *x, struct transaction *t,
                                                 struct operation *op, size_t *budget, struct error *error) {
   struct draft *draft = &op->draft;
+  if (operation_is_unchanged(op)) return SCHEMA_VALID;
   /* The replay of ordered writes has set the timestamps already. */
   draft->timestamps = op->writes.n > 0 ? TIMESTAMPS_KEEP : timestamp_rule_of_request(x);
   draft->is_patched = is_computed(op);
@@ -541,11 +581,14 @@ static enum schema_result complete_and_validate(struct exchange *x, struct trans
   const enum schema_result result = conformance_step(&t->conformance, x, draft, &op->command, budget, error);
   if (op->command.stamp != stamp) integrity_end_attempt(t->integrity, x->replica); /* it has another body */
   t->completed_bytes += draft->completed.text.n;
-  return result == SCHEMA_VALID && !keeps_its_names(x, op, error) ? SCHEMA_INVALID : result;
+  if (result != SCHEMA_VALID) return result;
+  if (!keeps_its_names(x, op, error)) return SCHEMA_INVALID;
+  return op->upsert == NULL || upsert_keeps_its_key(x, op, error) ? SCHEMA_VALID : SCHEMA_INVALID;
 }
 
 static bool has_outdated_schema(const struct exchange *x, const struct operation *op) {
-  return is_computed(op) && op->schema_hash != newest_strict_schema_hash(x, op->command.collection);
+  if (!is_computed(op) && op->upsert == NULL) return false;
+  return op->schema_hash != newest_strict_schema_hash(x, op->command.collection);
 }
 
 static enum api_action validate_and_propose(struct exchange *x, struct transaction *t, bool has_old_bases,
@@ -611,7 +654,7 @@ static enum api_action apply_patches(struct exchange *x, struct transaction *t, 
   const bool is_resumed = t->stage == STAGE_BUILDING;
   struct error error;
   if (!is_resumed) {
-    const enum api_action action = begin_attempt(x, t);
+    const enum api_action action = begin_attempt(x, t, budget);
     budget_spend(budget, t->operations_n * LOOKUP_UNITS);
     if (t->stage != STAGE_BUILDING) return action;
   }
@@ -622,7 +665,8 @@ static enum api_action apply_patches(struct exchange *x, struct transaction *t, 
     if (!is_computed(op)) continue;
     /* The first patch of a slice is opened even without budget, so that each slice makes progress. */
     if (*budget == 0 && t->at > first) return API_WORKING;
-    if (!t->is_patching)
+    /* An upsert's key is bound to its schema already. */
+    if (!t->is_patching && op->upsert == NULL)
       op->schema_hash = newest_strict_schema_hash(x, op->command.collection);
     else if (has_outdated_schema(x, op))
       return start_again(x, t);
@@ -632,6 +676,8 @@ static enum api_action apply_patches(struct exchange *x, struct transaction *t, 
     if (progress == JSON_PATCH_FAILED) {
       /* A lack of memory says nothing about the document, so it needs no confirmation. */
       if (error.problem == PROBLEM_BUSY) return respond_error(&x->response, &error);
+      /* A late copy of an upsert may find no document, and then never applies its update. */
+      if (op->upsert != NULL) error.is_valid_elsewhere = true;
       return refuse_under_schema(x, t, op, &error);
     }
     op->draft.text = slice_of_bytes(&op->patched);
@@ -691,7 +737,7 @@ static const struct operation *find_folded_write(const struct exchange *x, const
   if (!t->is_folded) return NULL;
   for (size_t i = 0; i < t->operations_n; i++) {
     const struct operation *op = &t->operations[i];
-    if (op->command.type == COMMAND_PUT && op->writes.n == 0 &&
+    if (op->command.type == COMMAND_PUT && op->writes.n == 0 && op->upsert == NULL &&
         stored_schema_is_table(replica_newest_schema(x->replica, op->command.collection).body))
       return op;
   }
@@ -854,6 +900,7 @@ static void release(struct job *job) {
     serial_id_release(&t->operations[i].serial_id);
     new_document_close(&t->operations[i].document);
     draft_close(&t->operations[i].draft);
+    upsert_free(t->operations[i].upsert);
   }
   checks_free(t->checks, job->replica);
   bytes_close(&t->text);

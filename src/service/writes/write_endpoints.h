@@ -8,8 +8,9 @@
 
 /* Transactions: transactions.c */
 endpoint transaction_post;
-/* Returns true if the JSON value of an operation's field "method" names a check. */
+/* Returns true if the JSON value of an operation's field "method" names a check, or an upsert. */
 bool transaction_method_is_check(struct slice method);
+bool transaction_method_is_upsert(struct slice method);
 /* Runs a validated PATCH as a transaction of one operation. The patch is x->body. `command` is the PUT of the
  * result, without a body. `is_plain` means that the patch was sent as plain application/json. */
 enum api_action transaction_begin_patch(struct exchange *, const struct command *, enum json_patch_kind,

@@ -105,6 +105,7 @@ struct store_record;
   X(PATCH_NOT_APPLICABLE, 422, "patch_not_applicable", "The patch cannot be applied to the document")        \
   X(INCREMENT_OUT_OF_RANGE, 422, "increment_out_of_range", "The incremented number would be out of range")   \
   X(SCHEMA_VIOLATED, 422, "schema_violated", "The document violates the collection's schema")                \
+  X(UNIQUE_INDEX_NEEDED, 422, "unique_index_needed", "The key of an upsert needs a unique index")            \
   X(CHECK_TOO_COSTLY, 422, "check_too_costly", "The checks examine too many documents")                      \
   X(IDEMPOTENCY_KEY_REUSED, 422, "idempotency_key_reused", "The idempotency key was already used")           \
   X(TOO_MANY_REQUESTS, 429, "too_many_requests", "Too many requests without a token come from this address") \

@@ -47,6 +47,10 @@ const struct store_result *replay_search_outcome(const struct replay_search *sea
 /* Sets write->outcome, or returns false if it is unknown. `logged` is NULL without the log entry. */
 static bool find_outcome(const struct store_result *first, size_t number, const struct command *logged,
                          struct replayed_write *write) {
+  if (write->revision < first->revision) {
+    write->outcome = STORE_UNCHANGED;
+    return true;
+  }
   /* The key of a single write has the outcome itself. */
   if (first->outcome != STORE_DONE) {
     write->outcome = first->outcome;
@@ -127,7 +131,10 @@ static bool find_in_store(const struct exchange *x, const struct store_result *f
     if (write->id.n == 0) return false;
 
     write->record = store_get(replica_store(x->replica), write->collection, write->id);
-    if (write->record == NULL || write->record->revision != first->revision) return false;
+    if (write->record == NULL) return false;
+    write->revision = write->record->revision;
+    const bool is_kept = write->may_keep && write->revision < first->revision;
+    if (write->revision != first->revision && !is_kept) return false;
     if (is_expired(x, write->record) || !find_outcome(first, i, NULL, write)) return false;
     write->body = store_record_body(write->record);
   }
@@ -154,11 +161,12 @@ static bool find_in_entry(const struct exchange *x, const struct store_result *f
     if (!is_same_write) return false;
     write->id = logged.id;
     write->body = logged.body;
+    write->revision = logged.condition == COMMAND_UNCHANGED ? logged.revision : first->revision;
     write->outcome = STORE_DELETED;
     if (write->is_delete) continue;
 
     const struct store_record *current = store_get(replica_store(x->replica), logged.collection, logged.id);
-    const bool is_unchanged = current != NULL && current->revision == first->revision;
+    const bool is_unchanged = current != NULL && current->revision == write->revision;
     write->record = is_unchanged ? current : NULL;
     if (!is_unchanged && store_forget_revision(replica_store(x->replica)) > first->revision)
       return false; /* rule 3 */

@@ -22,8 +22,10 @@ struct replayed_write {
   struct slice collection;
   struct slice id; /* empty if the retry does not tell it, as for a generated id */
   bool is_delete;
+  bool may_keep; /* it is an upsert without an update, which leaves an existing document unchanged */
 
-  enum store_outcome outcome;        /* CREATED, REPLACED or DELETED */
+  enum store_outcome outcome;        /* CREATED, REPLACED, DELETED or UNCHANGED */
+  uint64_t revision;                 /* of the document; that of the entry, unless the outcome is UNCHANGED */
   struct slice body;                 /* the document as it was stored; empty for a delete */
   const struct store_record *record; /* that document if it is unchanged; otherwise NULL */
 };

@@ -164,6 +164,7 @@ void response_begin(const struct response *r, int status, enum cache_policy cach
     http_response_header_u64(r->out, "Coracle-Term", r->view->term);
     http_response_header(r->out, "Coracle-Node", slice_of(r->api->name));
     http_response_line(r->out, slice_of("Coracle-Role"), role_name(r->view->role));
+    http_response_header_u64(r->out, CLUSTER_PROTOCOL_HEADER, r->view->protocol);
   }
   if (r->view->predecessor != NULL && !r->hides_node_details) {
     char id[CLUSTER_ID_TEXT_BYTES];

@@ -140,6 +140,7 @@ struct api_view {
 
   /* These fields say how far the local store has caught up with the cluster. */
   uint64_t commit, applied;                   /* the Raft commit index, and the last applied log index */
+  uint64_t protocol;                          /* the cluster's protocol version */
   uint64_t leader_commit;                     /* on a follower, the leader's last known commit index */
   uint64_t snapshot_bytes, snapshot_received; /* size and progress of an incoming snapshot, or 0 */
   bool snapshot_lacks_memory;                 /* it has stopped, and nothing is left to free */

@@ -96,6 +96,7 @@ const minimal = { prefer: 'return=minimal' };
 const put = (id) => ({ method: 'put', path: `items/${id}`, body: {} });
 const change = (id, body) => ({ method: 'patch', path: `items/${id}`, body });
 const remove = (id) => ({ method: 'delete', path: `items/${id}` });
+const upsert = (fields) => ({ method: 'upsert', path: 'items', key: fields, create: {}, update: { n: 1 } });
 const all = (operations, headers, status) => ['POST', '/v1/transactions', { body: { operations }, headers }, status];
 
 // In this order: [method, path, what is sent, status].
@@ -156,6 +157,7 @@ const REQUESTS = [
   all([put('t'), remove('b'), { method: 'post', path: 'items', body: {} }], {}, 200), all([put('t')], minimal, 204),
   all([{ ...put('t'), if_match: '1' }], {}, 409), all([change('t', [{ op: 'remove', path: '/x' }])], {}, 409),
   all([change('none', {})], {}, 409), all([remove('none')], key('five'), 409), all([remove('none')], key('five'), 409),
+  all([upsert({ id: 'u' })], {}, 200), all([upsert({ email: 'ada@example.org' })], {}, 422),
   all([], {}, 400), all([{ method: 'get', path: 'items/t' }], {}, 400), all([remove('t'), remove('t')], {}, 400),
   all([put('t'), put('t2')], key('seven'), 200), all([put('t'), put('t2')], key('seven'), 200),
 

@@ -7,7 +7,7 @@
 #define EXPOSED                                                                                              \
   "Accept-Patch, Accept-Post, Allow, Coracle-Change, Coracle-Declarations, Coracle-Expires-In, "             \
   "Coracle-Extended, "                                                                                       \
-  "Coracle-Node, Coracle-Predecessor, "                                                                      \
+  "Coracle-Node, Coracle-Predecessor, Coracle-Protocol, "                                                    \
   "Coracle-Revision, Coracle-Revision-Before, Coracle-Role, Coracle-Staleness-Ms, "                          \
   "Coracle-Strict, Coracle-Table, Coracle-Term, "                                                            \
   "Coracle-Warning, Date, ETag, Idempotency-Replayed, Link, Location, Preference-Applied, Retry-After, "     \
