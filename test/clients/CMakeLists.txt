@@ -92,6 +92,7 @@ coracle_suite(old_bulk_commands OLD 0.6.0 COMMAND ${pytest} ${upgrade}/old_bulk_
 coracle_suite(old_0.5.0 OLD 0.5.0 COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_12.py -k "not 0_4_0")
 coracle_suite(old_0.6.0 OLD 0.6.0 COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_13.py)
 coracle_suite(old_ordered_writes OLD 0.6.0 COMMAND ${pytest} sdk/old_ordered_writes.py)
+coracle_suite(old_upserts OLD 0.9.0 COMMAND ${pytest} sdk/old_upserts.py)
 coracle_suite(old_sdk_relations OLD 0.7.0 COMMAND ${pytest} sdk/old_relations.py)
 coracle_suite(old_0.7.0 OLD 0.7.0 COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_14.py
   ${upgrade}/old_references.py)

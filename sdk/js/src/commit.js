@@ -22,9 +22,13 @@ import { blameOldNode } from './versions.js';
 const WITHOUT_DOCUMENTS = { plain: MINIMAL, folded: { Prefer: `${MINIMAL.Prefer}, folded` } };
 const WITH_DOCUMENTS = { plain: {}, folded: { Prefer: 'folded' } };
 
-/** Tells whether the leader needs ordered writes, or is too old for them or for a content check.
+/** Tells whether the leader needs ordered writes, or is too old for them or for a content check, or refuses the
+ *  operation upsert itself.
  *  @param {unknown} error @param {Step[]} operations @returns {error is CoracleError} */
 function refusesForm(error, operations) {
+  if (operations[0].method === 'upsert') {
+    return hasCode(error, 'unique_index_needed', 'invalid_transaction', 'cluster_too_old');
+  }
   if (hasCode(error, 'invalid_read')) return Boolean(operations[error.problem.operation]?.etag);
   if (hasCode(error, 'invalid_transaction')) return error.message.includes('unknown field "writes"');
   if (hasCode(error, 'cluster_too_old')) return operations.some(({ writes }) => writes);

@@ -8,6 +8,7 @@
 // A read with an overlay is not repeated. The node names plain reads on which its result depends, and these count as
 // the transaction's reads. Reads of written documents that wait together, as those of inserts do, become one such list.
 
+import { clusterProtocols } from './cluster.js';
 import { collectionOfPath, idOfPath } from './combine.js';
 import { OverlayDependencies, ReadDependencies } from './dependencies.js';
 import { copyAsJson } from './encode.js';
@@ -122,6 +123,9 @@ export class Snapshot {
   checkedPaths = new Set();
   /** The collections of which the function has seen folded writes. @type {Set<string>} */
   folded = new Set();
+  /** Is set for a lone upsert, which depends only on which documents its lists have. The commit patches whatever
+   *  version is stored by then, and its response tells the result. */
+  checksOnlyIds = false;
   kinds;
   /** The turn's options for the next request. @type {object | undefined} */
   #nextOptions;
@@ -157,6 +161,24 @@ export class Snapshot {
 
   /** @param {Read} read @returns {Promise<any>} its result */
   read(read) {
+    return this.checksOnlyIds && !isDocumentRead(read) ? this.#readWithIds(read) : this.#enqueue(read);
+  }
+
+  /** Both reads share a request, and only that of the ids is kept. @param {Read} read */
+  async #readWithIds(read) {
+    const ids = { ...read, fields: 'id', etag: 'content' };
+    const [result] = await Promise.all([this.#enqueue(read), this.#enqueue(ids)]);
+    if (this.#dropsOtherChecks) this.seen.delete(keyOfRead(read));
+    return result;
+  }
+
+  /** The replay of a node before version 0.10.0 has no body. Only the checked document tells the result then. */
+  get #dropsOtherChecks() {
+    return this.checksOnlyIds && clusterProtocols.has(this.#db);
+  }
+
+  /** @param {Read} read @returns {Promise<any>} */
+  #enqueue(read) {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ read, resolve, reject });
       if (!this.#isReading) this.#readAll();
@@ -397,7 +419,7 @@ export class Snapshot {
       throw clarifyOverlayError(error, given.path);
     });
     const added = new Map();
-    for (const { if_match: etag, ...read } of result.checks) {
+    for (const { if_match: etag, ...read } of this.#dropsOtherChecks ? [] : result.checks) {
       delete read.method;
       if (!this.seen.has(keyOfRead(read))) added.set(keyOfRead(read), { read, etag });
     }

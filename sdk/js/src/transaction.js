@@ -4,7 +4,7 @@ import { collectionOfPath, idOfPath } from './combine.js';
 import { sendCommit } from './commit.js';
 import { fieldsForPaths, hasDottedName, rejectPaths, rejectPathsInDocument } from './dotted.js';
 import { copyAsJson, documentOf, encodePatch, nameOf, segment, writeParameters } from './encode.js';
-import { Conflict, CoracleError, Unavailable, hasCode, isMismatch, warnOnce } from './errors.js';
+import { Conflict, CoracleError, Unavailable, hasCode, isMismatch } from './errors.js';
 import { TX_CHANGES, matchesOf } from './filtered.js';
 import { getByIds, idValue } from './ids.js';
 import { jobLost, newJob } from './job.js';
@@ -12,7 +12,7 @@ import { JOINS, documentReviver, encodeJoins, relatedCollections } from './joins
 import { relatedTo } from './matches.js';
 import { fillForAdd, hasSerialModel, reviveDocument } from './model.js';
 import {
-  ANY, FIELD_NAMES, ID, NO_JOINS, NO_MATCH, WRITE, check, checkOptions, isOn, optionsOf, orNull,
+  FIELD_NAMES, ID, NO_JOINS, NO_MATCH, WRITE, check, checkOptions, isOn, optionsOf, orNull,
 } from './options.js';
 import { PartialElements } from './partial.js';
 import { allPages, countQuery, groupsQuery, listQuery } from './queries.js';
@@ -20,7 +20,7 @@ import { NewIds, reserveIds } from './serial.js';
 import { Snapshot } from './snapshot.js';
 import { newId, nextTask } from './time.js';
 import { Turn } from './turns.js';
-import { UpsertKey } from './upsert_key.js';
+import { parseUpsert } from './upsert_key.js';
 import { tooOld } from './versions.js';
 import { Writes } from './writes.js';
 
@@ -32,6 +32,7 @@ import { Writes } from './writes.js';
 /** @import { Kind } from './options.js' */
 /** @import { Changes } from './predictions.js' */
 /** @import { Query } from './queries.js' */
+/** @import { UpsertKey } from './upsert_key.js' */
 /** @import { Overlay } from './writes.js' */
 
 /** @typedef {{name: string, work: Promise<number>, given: {isUsed: boolean}}} RunningChange */
@@ -48,10 +49,6 @@ const OPERATIONS = {
   delete: optionsOf('tx.delete()', WRITE),
 };
 const INSERT = optionsOf('tx.insert()', WRITE);
-export const UPSERT = optionsOf('upsert()', { create: ANY, update: ANY }, 'Put the fields into create or update.');
-const UPDATE_WITHOUT_CREATE =
-  'upsert() has update but no create, so a new document does not get the values of update. ' +
-  'Put them into create too, or pass create: {} if the key is all that it needs.';
 const ONLY_FIELDS = { onlyFields: orNull(FIELD_NAMES) };
 const TX_READS = {
   get: optionsOf('tx.get()', { expand: NO_JOINS.expand, join: JOINS, ...ONLY_FIELDS }),
@@ -107,7 +104,8 @@ function requireNoWrites([step]) {
 
 /** Runs `build` and commits, again and again while its reads are outdated.
  *  @template R @param {Coracle} db @param {(tx: Transaction) => R} build
- *  @param {api.TransactionOptions & {work?: Function}} options `work` is the program's function, which `build` calls.
+ *  @param {api.TransactionOptions & {work?: Function, checksOnlyIds?: boolean}} options
+ *  `work` is the program's function, which `build` calls. For `checksOnlyIds`, see Snapshot.
  *  @param {(tx: Transaction) => Promise<unknown>} [commit] @returns {Promise<Awaited<R>>} */
 export async function runTransaction(db, build, options, commit = (tx) => tx.commit()) {
   const { signal, work = build } = options;
@@ -115,6 +113,7 @@ export async function runTransaction(db, build, options, commit = (tx) => tx.com
   try {
     for (;;) {
       const snapshot = new Snapshot(db, turn, signal);
+      snapshot.checksOnlyIds = Boolean(options.checksOnlyIds);
       const tx = new Transaction(db, snapshot, turn, options);
       let isCommitting = false;
       try {
@@ -384,13 +383,8 @@ export class Transaction {
   /** An upsert waits for the earlier upserts and inserts, since one of them may add the document with its key.
    *  @param {unknown} collection @param {unknown} givenKey @param {{create?: unknown, update?: any}} [options] */
   upsert(collection, givenKey, options) {
-    const [name, key] = [nameOf(collection), new UpsertKey(givenKey)];
-    const { create, update } = checkOptions(UPSERT, options);
-    const document = key.newDocument(create ?? {});
-    const patch = update === undefined || update === null ? undefined : copyAsJson(encodePatch(update));
-    if (patch) key.checkPatch(patch);
-    // This warns even if the document exists, so that a program learns of the mistake before a new key meets it.
-    if (patch && (create === undefined || create === null)) warnOnce(UPDATE_WITHOUT_CREATE);
+    const name = nameOf(collection);
+    const { key, document, update, patch } = parseUpsert(givenKey, options);
     const findAndWrite = async () => {
       const stored = await this.#findByKey(name, key);
       if (!stored) {

@@ -1,15 +1,99 @@
-// upsert() of a collection: a transaction with one tx.upsert(), whose result and errors are those of a single write.
+// upsert() of a collection, whose result and errors are those of a single write.
+//
+// With an update, it is one operation upsert, if the cluster has that. Otherwise, and if the node refuses it, the
+// call is a transaction with one tx.upsert(). That needs no unique index, and has the errors that programs know.
 
-import { segment } from './encode.js';
-import { hasCode, revisionOf } from './errors.js';
+import { clusterProtocols } from './cluster.js';
+import { sendCommit } from './commit.js';
+import { hasDottedName } from './dotted.js';
+import { unknownOutcome } from './doubt.js';
+import { copyAsJson, documentOf, segment } from './encode.js';
+import { CoracleError, hasCode, revisionOf } from './errors.js';
 import { errorOfProblem } from './failures.js';
-import { reviveDocument, withModels } from './model.js';
-import { checkOptions } from './options.js';
-import { UPSERT, runTransaction } from './transaction.js';
+import { fillForAdd, reviveDocument, withModels } from './model.js';
+import { ID, checkOptions } from './options.js';
+import { now } from './time.js';
+import { runTransaction } from './transaction.js';
+import { UPSERT, parseUpsert } from './upsert_key.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
 /** @import { Transaction } from './transaction.js' */
+
+/** @typedef {{name: string, path: string}} Target */
+
+const UPSERT_PROTOCOL = 16;
+const MISSING_INDEX_MS = 60_000;
+const MISSING_INDEXES_MAX = 1000;
+
+/** For each client, until when it takes a collection's key to have no unique index.
+ *  @type {WeakMap<Coracle, Map<string, number>>} */
+const missingIndexes = new WeakMap();
+
+/** @param {Coracle} db @param {string} index */
+function noteMissingIndex(db, index) {
+  const known = missingIndexes.get(db) ?? new Map();
+  if (known.size >= MISSING_INDEXES_MAX) known.clear();
+  missingIndexes.set(db, known.set(index, now() + MISSING_INDEX_MS));
+}
+
+/** Returns the new document with the model's defaults. Returns nothing if it has a mistake, which counts only if no
+ *  document has the key. @param {Target} collection @param {object} document */
+function filledDocument(collection, document) {
+  try {
+    const filled = fillForAdd(collection, document);
+    const body = copyAsJson(documentOf(filled));
+    return (body.id ?? null) === null || ID.test(body.id) ? body : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns the operation upsert, or nothing if the call needs the stored document.
+ *  @param {Target} collection @param {ReturnType<typeof parseUpsert>} parsed */
+function upsertOperation(collection, { key, document, update, patch }) {
+  // Only the stored document tells a dotted name from a path.
+  if (!Array.isArray(update) && hasDottedName(update, patch)) return undefined;
+  // Beside other fields, a node takes 7 and "7" for two ids.
+  if (key.hasId && key.names.length > 1) return undefined;
+  const create = filledDocument(collection, document);
+  return create && { method: 'upsert', path: segment(collection.name), key: key.values, create, update: patch };
+}
+
+/** Returns if the operation was refused for good, and a transaction is to find the error. A failed test is thrown at
+ *  once, since it is an ordinary result, such as "sold out". @param {unknown} error */
+function throwUnlessRefusal(error) {
+  if (!(error instanceof CoracleError)) throw error;
+  const ofWrite = error.code === 'transaction_failed' ? error.problem.problem : undefined;
+  if (ofWrite && ['patch_test_failed', 'increment_out_of_range'].includes(ofWrite.code)) throw errorOfProblem(ofWrite);
+  const isMalformed = (error.status === 400 || error.status === 413) && !error.outcomeUnknown;
+  if (!ofWrite && !isMalformed) throw error;
+}
+
+/** Returns the stored document. Returns nothing if the upsert needs a transaction; no copy of the operation can take
+ *  effect then. @param {Coracle} db @param {Target} collection @param {ReturnType<typeof parseUpsert>} parsed
+ *  @param {AbortSignal} [signal] */
+async function upsertAtNode(db, collection, parsed, signal) {
+  const index = `${collection.name}/${parsed.key.names}`;
+  if (now() < (missingIndexes.get(db)?.get(index) ?? 0)) return undefined;
+  const operation = upsertOperation(collection, parsed);
+  if (!operation) return undefined;
+
+  /** @type {api.Reply | undefined} */
+  let reply;
+  try {
+    const refusal = await sendCommit(db, [operation], false, { signal }, undefined, (received) => (reply = received));
+    if (hasCode(refusal, 'unique_index_needed')) noteMissingIndex(db, index);
+  } catch (error) {
+    throwUnlessRefusal(error);
+  }
+  if (!reply) return undefined;
+
+  const stored = reply.body?.results?.[0]?.body;
+  // The response is a replay, and the node has that version no more. Any other error would invite a second write.
+  if (!stored) throw unknownOutcome(`upsert() has written to "${collection.name}", but cannot read the result back.`);
+  return reviveDocument(collection, stored);
+}
 
 /** Returns the document that a commit has stored, or nothing if the response is a replay and that version is gone.
  *  @param {Coracle} db @param {string} path @param {api.Reply} reply @param {AbortSignal} [signal] */
@@ -21,18 +105,24 @@ async function committedDocument(db, path, reply, signal) {
   return current && revisionOf(current) === revisionOf(reply) ? current.body : undefined;
 }
 
-/** @param {Coracle} db @param {{path: string}} collection @param {unknown} key @param {any} given */
+/** @param {Coracle} db @param {Target} collection @param {unknown} key @param {any} given */
 export async function upsertAlone(db, collection, key, given) {
-  const { signal } = checkOptions(UPSERT, given);
+  const { update, signal } = checkOptions(UPSERT, given);
+  const hasUpdate = update !== undefined && update !== null;
+  if (hasUpdate && (clusterProtocols.get(db) ?? 0) >= UPSERT_PROTOCOL) {
+    const document = await upsertAtNode(db, collection, parseUpsert(key, given), signal);
+    if (document) return document;
+  }
+
   /** @type {api.Reply | undefined} */
   let reply;
   const upsert = (/** @type {Transaction} */ tx) => withModels(tx).upsert(collection, key, given);
   const commit = (/** @type {Transaction} */ tx) => tx.commit((received) => (reply = received));
-  const expected = await runTransaction(db, upsert, { signal }, commit).catch((error) => {
+  const expected = await runTransaction(db, upsert, { signal, checksOnlyIds: hasUpdate }, commit).catch((error) => {
     const ofWrite = hasCode(error, 'transaction_failed') && error.problem.problem;
     throw ofWrite ? errorOfProblem(ofWrite) : error;
   });
-  // The commit has checked the read, so the stored document differs from the expected one at most in its timestamps.
+  // The expected document lacks the commit's timestamps, and the patches of others since the read.
   const stored = reply && (await committedDocument(db, `${collection.path}/${segment(expected.id)}`, reply, signal));
   return stored ? reviveDocument(collection, stored) : expected;
 }

@@ -2,10 +2,11 @@
 //
 // A write that lost the key would make each repetition of the upsert add another document. So it is refused.
 
-import { copyAsJson, newDocumentOf, operationsOfMerge, stepsOfPath } from './encode.js';
+import { copyAsJson, encodePatch, newDocumentOf, operationsOfMerge, stepsOfPath } from './encode.js';
+import { warnOnce } from './errors.js';
 import { idValue } from './ids.js';
 import { ExactNumber } from './json.js';
-import { ID, check, describeValue, isPlainObject } from './options.js';
+import { ANY, ID, check, checkOptions, describeValue, isPlainObject, optionsOf } from './options.js';
 import { childOf, isEqual, setField } from './patch.js';
 import { isDate } from './realms.js';
 import { readUnlessHidden } from './schema_kinds.js';
@@ -16,6 +17,10 @@ import { readUnlessHidden } from './schema_kinds.js';
 
 /** `value` is in its JSON form. @typedef {{name: string, steps: string[], value: any}} KeyField */
 
+export const UPSERT = optionsOf('upsert()', { create: ANY, update: ANY }, 'Put the fields into create or update.');
+const UPDATE_WITHOUT_CREATE =
+  'upsert() has update but no create, so a new document does not get the values of update. ' +
+  'Put them into create too, or pass create: {} if the key is all that it needs.';
 const BEGINS_AS_TIME = /^\d{4}-\d\d-\d\d[t ]\d\d:/i;
 /** @type {Kind} */
 const KEY = {
@@ -73,6 +78,11 @@ export class UpsertKey {
 
   get hasId() {
     return this.#fields.some(isIdField);
+  }
+
+  /** The key as the operation upsert takes it. */
+  get values() {
+    return Object.fromEntries(this.#fields.map(({ name, value }) => [name, value]));
   }
 
   /** Unlike a program's filter, this one takes no number as text.
@@ -146,4 +156,17 @@ export class UpsertKey {
       throw new TypeError(`The new document would have ${describeValue(stored)} in the key's "${field.name}". ${remedy}`);
     }
   }
+}
+
+/** Checks the arguments of an upsert. Returns its key, its new document, and its update as given and as it is sent.
+ *  @param {unknown} givenKey @param {{create?: unknown, update?: any}} [options] */
+export function parseUpsert(givenKey, options) {
+  const key = new UpsertKey(givenKey);
+  const { create, update } = checkOptions(UPSERT, options);
+  const document = key.newDocument(create ?? {});
+  const patch = update === undefined || update === null ? undefined : copyAsJson(encodePatch(update));
+  if (patch) key.checkPatch(patch);
+  // This warns even if the document exists, so that a program learns of the mistake before a new key meets it.
+  if (patch && (create === undefined || create === null)) warnOnce(UPDATE_WITHOUT_CREATE);
+  return { key, document, update, patch };
 }

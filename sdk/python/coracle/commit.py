@@ -38,7 +38,7 @@ def _closing_operations(path: str) -> list[Document]:
 
 async def _send_commit(
     db: _Cluster, writes: list[str], checks: list[Document], writable_path: str, is_folded: bool, options: Document,
-    receive: Callable[[Reply], None] | None,
+    receive: Callable[[Reply], None] | None, is_upsert: bool = False,
 ) -> CoracleError | None:
     """Returns the leader's refusal if it needs another form, and no copy of the request can ever take effect.
     `receive` asks for the stored documents, and gets the response."""
@@ -59,7 +59,10 @@ async def _send_commit(
         return None
 
     def refuses_form(error: CoracleError) -> bool:
-        """Tells whether the leader needs ordered writes, or is too old for them or for a content check."""
+        """Tells whether the leader needs ordered writes, or is too old for them or for a content check, or refuses the
+        operation upsert itself."""
+        if is_upsert:
+            return error.code in ("unique_index_needed", "invalid_transaction", "cluster_too_old")
         if error.code == "invalid_read":
             check = error.problem.get("operation", -1) - len(writes)
             return check >= 0 and "etag" in checks[check]

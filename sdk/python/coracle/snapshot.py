@@ -106,6 +106,8 @@ class _Snapshot:
         self.changed = ""  # the key of the read that has caused the conflict
         self.needs_other_form = False  # The conflict only means that the reads must be made again in another form.
         self.folded: set[str] = set()  # The collections of which the program has seen folded writes.
+        # A lone upsert depends only on which documents its lists have. The commit patches whatever version is stored.
+        self.checks_only_ids = False
         self._has_old_node = self._has_old_guard = False
         self._has_content_etags = time.monotonic() >= db._old_form_ends_at
         self._revision = -1  # At this revision, all reads gave their results.
@@ -222,6 +224,10 @@ class _Snapshot:
 
     async def _confirm(self, wanted: dict[str, Document]) -> dict[str, Document]:
         self.require_open()
+        unchecked = [key for key, read in wanted.items() if self.checks_only_ids and "/" not in read["path"]]
+        for key in unchecked:  # A read of its ids goes with it, and takes its place among the checks.
+            ids = {**wanted[key], "fields": "id", "etag": "content"}
+            wanted = {**wanted, _key_of_read(ids): ids}
         if self.before_reads:
             await self.before_reads(wanted)
         _require_few_reads(len(self.reads) + sum(key not in self.reads for key in wanted))
@@ -230,8 +236,13 @@ class _Snapshot:
         for key, read in wanted.items():
             if _is_long(read):  # This limit gives the same etag, and a check examines nothing behind the page.
                 read = {**read, "limit": max(len(results[key]["documents"]), _PAGE_MAX)}
-            self.reads[key], self.etags[key] = read, results[key]["etag"]
+            if not (key in unchecked and self._drops_other_checks()):
+                self.reads[key], self.etags[key] = read, results[key]["etag"]
         return results
+
+    def _drops_other_checks(self) -> bool:
+        """The replay of a node before version 0.10.0 has no body. Only the checked document tells the result then."""
+        return self.checks_only_ids and self._db._protocol > 0
 
     async def _confirm_overlaid(self, read: Document) -> Document:
         self.require_open()
@@ -245,6 +256,8 @@ class _Snapshot:
             _raise_if_overlay_is_refused(error, read["path"])
             raise
         checks = [(_read_without(check, "method", "if_match"), check["if_match"]) for check in result.pop("checks")]
+        if self._drops_other_checks():
+            checks = []
         added = {key: check for check in checks if (key := _key_of_read(check[0])) not in self.reads}
         _require_few_reads(len(self.reads) + len(added))
         for key, check in added.items():

@@ -23,7 +23,7 @@ from .collection import AsyncCollection, _aliased_names, _encode_patch, _prepare
 from .commit import _operation, _send_commit
 from .decimals import _TableBody
 from .documents import _document, _dump_in_patch, _returned_document, _warn_of_outdated, _with_rules
-from .errors import _MISMATCH, Conflict, CoracleError, Document, _is_from_signal, _warn_once
+from .errors import _MISMATCH, Conflict, CoracleError, Document, _is_from_signal
 from .field_rules import _rules_of
 from .filters import Filter
 from .guards import _check_delete
@@ -50,7 +50,7 @@ from .signatures import (
 )
 from .snapshot import _Snapshot
 from .turns import _Turn
-from .upsert_keys import Key, _UpsertKey
+from .upsert_keys import Key, _UpsertKey, _warn_of_missing_create
 from .values import _stringify
 from .writes import _Writes
 
@@ -357,13 +357,7 @@ class _Transaction:
             new = await upsert_key.new_document(name, {} if create is None else create)
             if update is not None:
                 upsert_key.check_patch((await _prepare_patch(self._db, collection, update)).body)
-                # This warns even if the document exists, so that a program learns of the mistake before a new key
-                # meets it.
-                if create is None:
-                    _warn_once(
-                        "upsert() has update but no create, so a new document does not get the values of update. "
-                        "Put them into create too, or pass create={} if the key is all that it needs."
-                    )
+                _warn_of_missing_create(create)
             await self._wait_for_inserts(name)
             document = await self._find_by_key(name, upsert_key)
             if document is None:

@@ -1,16 +1,131 @@
-"""upsert() of a collection: a transaction with one tx.upsert(), whose result and errors are those of a single write."""
+"""upsert() of a collection, whose result and errors are those of a single write.
+
+With an update, it is one operation upsert, if the cluster has that. Otherwise, and if the node refuses the operation,
+it is a transaction with one tx.upsert(). That needs no unique index, and its errors are the ones that programs know."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import functools
+import json
+import re
+import time
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any
 
+from .arguments import _collection_name, _segment
+from .clock import _new_id
 from .cluster import _Cluster
-from .errors import CoracleError, _error_of_problem
+from .collection import _aliased_names, _prepare_patch
+from .commit import _send_commit
+from .documents import _document, _is_simple, _load_written, _try_read
+from .errors import CoracleError, Document, _error_of_problem, _unavailable
+from .field_rules import _FieldRules, _rules_of
+from .layouts import _layout_of
 from .messages import Reply
-from .queries import _load
+from .patch_values import _decimals_in, _unfit_field
+from .queries import _document_path, _load
+from .serial_ids import _PROVISIONAL_ID, _id_type
 from .transaction import _run_transaction, _Transaction
+from .upsert_keys import _UpsertKey, _warn_of_missing_create
+from .values import _stringify
+
+_UPSERT_PROTOCOL = 16
+_MISSING_INDEX_SECONDS = 60
+_MISSING_INDEXES_MAX = 1000
+_CONSTRAINT = re.compile(r'"(?:(?:min|max|exclusiveM)\w+|multipleOf|pattern|uniqueItems|const|enum)":')
+
+
+@functools.lru_cache(maxsize=1024)
+def _checks_only_types(model: Any) -> bool:
+    """Tells whether the model reads every document whose fields have their types."""
+    layout = _layout_of(model)
+    if not _is_simple(layout) or layout.extra == "forbid":
+        return False
+    json_schema = getattr(model, "model_json_schema", None) or getattr(model, "schema", None)
+    if json_schema is None:  # The client reads a plain dataclass itself, and pydantic one of its own.
+        return not any(name.startswith("__pydantic") for name in dir(model))
+    with suppress(Exception):  # pydantic has no schema for some types.
+        return not _CONSTRAINT.search(json.dumps(json_schema(), default=str))
+    return False
+
+
+def _only_sets_or_counts(body: Any) -> bool:
+    """Tells whether a patch only gives top-level fields values, or adds integers to them."""
+    if not isinstance(body, list):
+        return not any(value is None or isinstance(value, Mapping) for value in body.values())
+    return all(
+        each["path"].count("/") == 1 and each.get("value") is not None
+        and (each["op"] in ("add", "replace") or (each["op"] == "increment" and isinstance(each["value"], int)))
+        for each in body
+    )
+
+
+def _model_needs_stored(db: _Cluster, collection: object, update: object, body: object) -> bool:
+    """Tells whether the model must see the patched document before it is written, since it might not read it."""
+    model = _rules_of(collection).model
+    if not isinstance(update, Mapping) or not _only_sets_or_counts(body) or _aliased_names(collection, update):
+        return True
+    return bool(_unfit_field(db, model, update)) or any(each.needs_number for each in _decimals_in(model, update))
+
+
+def _model_reads_new(db: _Cluster, name: str, rules: _FieldRules, new: Document) -> bool:
+    """An unreadable new document is a mistake only if no document has the key."""
+    id = new.get("id")
+    if id is None and _id_type(rules.model):
+        if name not in db._schema_kinds.serial:
+            return False
+        id = _PROVISIONAL_ID
+    return not isinstance(_try_read(db, rules.model, {**new, "id": _new_id() if id is None else id}), Exception)
+
+
+async def _upsert_at_node(db: _Cluster, collection: object, given_key: object, create: object, update: object) -> Any:
+    """Returns the stored document. Returns None if the upsert needs a transaction; no copy of the operation can take
+    effect then."""
+    name, rules = _collection_name(collection), _rules_of(collection)
+    key = _UpsertKey(db, rules, given_key)
+    index = (name, *key.names)
+    # Beside other fields, a node takes 7 and "7" for two ids.
+    if time.monotonic() < db._missing_indexes.get(index, 0) or (key.id is not None and len(key.names) > 1):
+        return None
+    if rules.model and (rules.derived or rules.masked or not _checks_only_types(rules.model)):
+        return None
+
+    new = await key.new_document(name, {} if create is None else create)
+    patch = await _prepare_patch(db, collection, update)
+    key.check_patch(patch.body)
+    _warn_of_missing_create(create)
+    if patch.dotted:  # Only the stored document tells such a name from a path.
+        return None
+    if rules.model and (
+        _model_needs_stored(db, collection, update, patch.body) or not _model_reads_new(db, name, rules, new)
+    ):
+        return None
+
+    fields: Document = {"key": key.values, "create": _document(db, rules, new), "update": patch.body}
+    operation = _stringify({"method": "upsert", "path": _segment(name), **fields}, db._time_format)
+    replies: list[Reply] = []
+    try:
+        refusal = await _send_commit(db, [operation], [], _document_path(name, 0), False, {}, replies.append, True)
+    except CoracleError as error:
+        # A failed test is an ordinary result, such as "sold out". For other refusals, a transaction gives the error.
+        of_write = error.problem.get("problem") if error.code == "transaction_failed" else None
+        if of_write and of_write.get("code") in ("patch_test_failed", "increment_out_of_range"):
+            raise _error_of_problem(of_write) from None
+        if of_write or (error.status in (400, 413) and not error.outcome_unknown):
+            return None
+        raise
+    if refusal:
+        if refusal.code == "unique_index_needed":
+            if len(db._missing_indexes) >= _MISSING_INDEXES_MAX:
+                db._missing_indexes.clear()
+            db._missing_indexes[index] = time.monotonic() + _MISSING_INDEX_SECONDS
+        return None
+
+    if not replies[0].body:  # It is a replay, and that version is gone. Any other error would invite a second write.
+        cause = ConnectionError("The document was stored, but cannot be read back.")
+        raise _unavailable(f'upsert() in "{name}"', cause, outcome_unknown=True)
+    return _load_written(db, rules.model, replies[0].body["results"][0]["body"], new)
 
 
 async def _committed_document(db: _Cluster, path: str, reply: Reply) -> Any:
@@ -27,9 +142,14 @@ async def _committed_document(db: _Cluster, path: str, reply: Reply) -> Any:
 async def _upsert_alone(
     db: _Cluster, begin: Callable[[], _Transaction], collection: object, key: object, create: object, update: object
 ) -> Any:
+    may_use_node = update is not None and db._protocol >= _UPSERT_PROTOCOL
+    if may_use_node and (document := await _upsert_at_node(db, collection, key, create, update)) is not None:
+        return document
+
     commits: list[tuple[str, Reply]] = []
 
     def upsert(tx: Any) -> object:
+        tx._snapshot.checks_only_ids = update is not None
         tx._receive = lambda reply: commits.append((tx._writes.step(0).path, reply))
         return tx.upsert(collection, key, create=create, update=update)
 
@@ -39,6 +159,6 @@ async def _upsert_alone(
         if error.code == "transaction_failed" and "problem" in error.problem:
             raise _error_of_problem(error.problem["problem"]) from None
         raise
-    # The commit has checked the read, so the stored document differs from the expected one at most in its timestamps.
+    # The expected document lacks the commit's timestamps, and the patches of others since the read.
     stored = await _committed_document(db, *commits[0]) if commits else None
     return expected if stored is None else _load(collection, stored)

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from .arguments import _name, _wrong
 from .cluster import _Cluster
 from .documents import _returned_document, _try_read
-from .errors import Document
+from .errors import Document, _warn_once
 from .field_rules import _FieldRules
 from .filters import _Selection
 from .ids import _id_value
@@ -88,6 +88,15 @@ def _require_stored_names(model: Any, paths: Iterable[_Steps]) -> None:
         raise TypeError(f"upsert() has written nothing: {name.advice()}")
 
 
+def _warn_of_missing_create(create: object) -> None:
+    """This warns even if the document exists, so that a program learns of the mistake before a new key meets it."""
+    if create is None:
+        _warn_once(
+            "upsert() has update but no create, so a new document does not get the values of update. "
+            "Put them into create too, or pass create={} if the key is all that it needs."
+        )
+
+
 class _UpsertKey:
     def __init__(self, db: _Cluster, rules: _FieldRules, key: object) -> None:
         if not isinstance(key, Mapping) or not key:
@@ -95,6 +104,7 @@ class _UpsertKey:
         self._db, self._rules = db, rules
         self._fields = [self._field(name, value) for name, value in key.items()]
         self.names = [field.name for field in self._fields]
+        self.values = {field.name: field.value for field in self._fields}
         self.id = next((field.value for field in self._fields if field.steps == ("id",)), None)
         _require_stored_names(rules.model, [field.steps for field in self._fields])
 

@@ -150,13 +150,15 @@ class Proxy(http.server.ThreadingHTTPServer):
     Bytes are sent as the body of a 200, in place of the response of the request, which has taken effect.
     A function is called after the request has taken effect, and then the response is lost.
 
-    After cut(), no request gets a response. `seen` has the method and path of each request, and `bodies` its body."""
+    After cut(), no request gets a response. `seen` has the method and path of each request, and `bodies` its body.
+    `after` is called with that method and path before each response. `replaced_headers` change the response's."""
 
     def __init__(self, node):
         super().__init__((LOOPBACK, 0), ProxyHandler)
         self.node, self.url = node, f"http://{LOOPBACK}:{self.server_port}"
         self.rules, self.kept, self.is_cut, self.closed = [], queue.Queue(), False, threading.Event()
         self.seen, self.bodies = [], []
+        self.after, self.replaced_headers = lambda seen: None, {}
 
     def once(self, pattern, fault):
         self.rules.append((pattern, fault))
@@ -187,6 +189,8 @@ class ProxyHandler(http.server.BaseHTTPRequestHandler):
         if fault == 403:
             return self.send_error(403)
         answer = forward()
+        answer.headers |= proxy.replaced_headers
+        proxy.after(f"{self.command} {self.path}")
         if rule and b'"code":"stale_attempt"' in answer.body:  # The fault is for the attempt that runs.
             proxy.rules.insert(0, rule)
             fault = None
