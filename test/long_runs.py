@@ -175,6 +175,10 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
             pytest("cluster/data/test_random_references.py", REFERENCE_WRITES=size("WRITES", scaled(10_000))),
             *simulations(1000, "--workload", "references"),
         ],
+        "upserts": [
+            pytest("cluster/data/test_random_upserts.py", TORTURE_ROUNDS=kills(20)),
+            *simulations(1000, "--workload", "upserts"),
+        ],
         "joins": [pytest("cluster/data/test_random_joins.py", JOINS=f"{size('QUERIES', scaled(10_000))} postgres")],
         "filling": [
             *part(

@@ -12,9 +12,8 @@ enum { OPERATIONS_MAX = 8, DOCUMENT_BYTES_MAX = 300 };
 
 /* ---- The node ---- */
 
-static void store(struct replica *replica, const char *id, const char *body) {
-  const struct command command = {
-      .type = COMMAND_PUT, .collection = slice_of("c"), .id = slice_of(id), .body = slice_of(body)};
+static void apply(struct replica *replica, struct command command) {
+  command.collection = slice_of("c");
   struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(&command));
   struct replica_result result;
   command_encode(&command, entry->data);
@@ -23,10 +22,21 @@ static void store(struct replica *replica, const char *id, const char *body) {
   store_result_close(&result.store);
 }
 
+static void store(struct replica *replica, const char *id, const char *body) {
+  apply(replica, (struct command){.type = COMMAND_PUT, .id = slice_of(id), .body = slice_of(body)});
+}
+
 static void open_filled(struct node *node) {
   node_open(node, DOCUMENT_BYTES_MAX);
+  replica_raise_protocol_version(node->replica, PROTOCOL_VERSION);
   store(node->replica, "a", "{\"id\":\"a\",\"x\":1,\"y\":[1,{\"z\":\"\\u0000\"}]}"); /* 17 */
   store(node->replica, "7", "{\"id\" : 7}");
+  apply(node->replica,
+        (struct command){
+            .type = COMMAND_DECLARE_UNIQUE, .id = slice_of("x"), .unique = UNIQUE_CASELESS, .work = 100});
+  apply(node->replica,
+        (struct command){
+            .type = COMMAND_DECLARE_UNIQUE, .id = slice_of("y.0,w.v"), .unique = UNIQUE_EXACT, .work = 100});
 }
 
 static struct state_hash hash_of(const struct node *node) {
@@ -109,6 +119,24 @@ static const char *choose_patch(struct fuzz_input *in) {
   return choose(in, right, N(right), wrong, N(wrong));
 }
 
+static void write_upsert(struct fuzz_input *in, struct bytes *out) {
+  static const char *const keys[] = {"{\"x\":1}",      "{\"\\u0078\":1.0}", "{\"x\":\"A\"}",
+                                     "{\"/x\":\"a\"}", "{\"x\":true}",      "{\"id\":\"a\"}",
+                                     "{\"id\":\"7\"}", "{\"id\":8}",        "{\"w.v\":2,\"y.0\":1}"};
+  static const char *const wrong_keys[] = {
+      "{}",       "[]",           "{\"x\":null}",       "{\"x\":[1]}",         "{\"y\":1}",  "{\"x.*\":1}",
+      "{\"\":1}", "{\"id\":1.5}", "{\"x\":1,\"/x\":1}", "{\"x\":1,\"x.y\":1}", "{\"a,b\":1}"};
+  static const char *const creates[] = {
+      "{}", "{ }", "{}", "{\"x\":null}", "{\"id\":null,\"w\":{}}", "{\"y\":[1]}", "{\"id\":\"b\"}"};
+  static const char *const wrong_creates[] = {"null", "true", "{\"id\":\"\"}", "{\"w\":1}"};
+  bytes_printf(out, "{\"method\":\"upsert\",\"path\":\"%s\"",
+               fuzz_byte(in) < 224 ? "c" : choose_path(in, true));
+  bytes_printf(out, ",\"key\":%s", choose(in, keys, N(keys), wrong_keys, N(wrong_keys)));
+  bytes_printf(out, ",\"create\":%s", choose(in, creates, N(creates), wrong_creates, N(wrong_creates)));
+  if (fuzz_byte(in) % 3 != 0) bytes_printf(out, ",\"update\":%s", choose_patch(in));
+  bytes_append_string(out, "}");
+}
+
 static void write_operation(struct fuzz_input *in, struct bytes *out) {
   static const char *const methods[] = {"put", "patch", "post",       "delete",
                                         "PUT", "patch", "\\u0050ost", "Delete"};
@@ -140,7 +168,7 @@ static void write_body(struct fuzz_input *in, struct bytes *out) {
   bytes_append_string(out, "{\"operations\":[");
   for (unsigned i = 0; i <= n; i++) {
     if (i > 0) bytes_append_string(out, ",");
-    write_operation(in, out);
+    (fuzz_byte(in) % 3 == 2 ? write_upsert : write_operation)(in, out);
   }
   bytes_append_string(out, "]}");
   for (unsigned i = 0; changes >= 224 && i < changes % 4; i++)
@@ -159,6 +187,18 @@ static bool is_as_before(const struct node *node) {
          revision_of(node, "7") == 18;
 }
 
+static const char *body_of(const struct bytes *response) {
+  return strstr((const char *)response->data, "\r\n\r\n");
+}
+
+/* Only an upsert without an update succeeds and leaves its document as it was. */
+static bool has_written(const struct node *node, const struct bytes *response) {
+  char etag[64];
+  snprintf(etag, sizeof etag, "\"etag\":\"\\\"%" PRIu64 "\\\"\"",
+           store_revision(replica_store(node->replica)));
+  return strstr(body_of(response), etag) != NULL || strstr(body_of(response), "\"status\":204") != NULL;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
   struct fuzz_input in = {data, data + n};
   const size_t slice_units = 1u + fuzz_byte(&in) * 8u;
@@ -170,10 +210,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
   const struct state_hash before = hash_of(&one);
   const int status = send(&one, slice_of_bytes(&body), SIZE_MAX, &at_once);
   const struct state_hash after = hash_of(&one);
-  FUZZ_CHECK(status == 200 || status == 400 || status == 409);
+  FUZZ_CHECK(status == 200 || status == 400 || status == 409 || status == 422);
   FUZZ_CHECK((strstr((char *)at_once.data, "\"transaction_failed\"") != NULL) == (status == 409));
-  FUZZ_CHECK((status == 200) != is_as_before(&one));
-  if (status == 400) FUZZ_CHECK(state_hash_equal(before, after)); /* no key is remembered */
+  FUZZ_CHECK((status == 200 && has_written(&one, &at_once)) != is_as_before(&one));
+  /* No key is remembered for a malformed request, unless the stored documents decide that, as for an upsert.
+   */
+  const bool may_be_upsert = strstr(bytes_text(&body), "upsert") != NULL;
+  if (status == 422 || (status == 400 && !may_be_upsert)) FUZZ_CHECK(state_hash_equal(before, after));
 
   FUZZ_CHECK(send(&other, slice_of_bytes(&body), slice_units, &sliced) == status);
   FUZZ_CHECK(slice_equal(slice_of_bytes(&at_once), slice_of_bytes(&sliced)));
@@ -183,6 +226,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
   FUZZ_CHECK(send(&one, slice_of_bytes(&body), slice_units, &again) == status);
   FUZZ_CHECK(state_hash_equal(hash_of(&one), after));
   if (status == 200) FUZZ_CHECK(strstr((char *)again.data, "Idempotency-Replayed: true") != NULL);
+  const bool has_replayed_body = status == 200 && strcmp(body_of(&again), "\r\n\r\n") != 0;
+  if (has_replayed_body) FUZZ_CHECK(strcmp(body_of(&again), body_of(&at_once)) == 0);
 
   node_close(&one);
   node_close(&other);

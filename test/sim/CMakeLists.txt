@@ -85,6 +85,7 @@ add_library(coracle_sim OBJECT
   slow_reads.c
   tables.c tables_draw.c tables_model.c
   tokens.c
+  upserts.c
   workload.c
   workload_answer.c
   workload_ask.c)
@@ -128,6 +129,7 @@ coracle_test(NAME sim_standby_long LABEL sim LONG COMMAND coracle-sim --seeds 20
 coracle_test(NAME sim_schemas LABEL sim COMMAND coracle-sim --workload schemas --first 3)
 coracle_test(NAME sim_references LABEL sim COMMAND coracle-sim --workload references --first 12)
 coracle_test(NAME sim_serial LABEL sim COMMAND coracle-sim --workload serial --first 6)
+coracle_test(NAME sim_upserts LABEL sim COMMAND coracle-sim --workload upserts --first 8)
 coracle_test(NAME sim_reads LABEL sim COMMAND coracle-sim --workload reads --first 20)
 coracle_test(NAME sim_machines LABEL sim COMMAND coracle-sim --workload machines --first 20)
 # In this seed, a standby meets the leaders of two histories in one term.

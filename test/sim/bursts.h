@@ -1,4 +1,5 @@
-/* The clients and faults of the workloads "references" (references.c) and "serial" (serial_ids.c).
+/* The clients and faults of the workloads "references" (references.c), "serial" (serial_ids.c) and "upserts"
+ * (upserts.c).
  *
  * Requests come in bursts, a few events apart, so they meet each other in the leader's queue and log. In the
  * middle of some bursts the leader dies, is cut off, or hands over. Some clients hang up before their

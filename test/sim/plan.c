@@ -294,6 +294,7 @@ enum workload workload_of_seed(uint64_t seed) {
   if (seed >= READS_SEED_MIN && seed % 7 < 2) return seed % 7 == 0 ? WORKLOAD_TABLES : WORKLOAD_MEMORY;
   if (seed >= READS_SEED_MIN && seed % 13 < 3) return seed % 13 == 0 ? WORKLOAD_SERIAL : WORKLOAD_REFERENCES;
   if (seed >= READS_SEED_MIN && seed % 11 == 1) return WORKLOAD_REPAIRS;
+  if (seed >= READS_SEED_MIN && seed % 13 == 3) return WORKLOAD_UPSERTS;
   if (one_in(&random, 2))
     return one_in(&random, 3) ? (enum workload)between(&random, WORKLOAD_BOOKINGS, WORKLOAD_SCHEMAS)
                               : WORKLOAD_MIXED;
@@ -306,7 +307,7 @@ const char *workload_name(enum workload workload) {
       [WORKLOAD_SIGNUPS] = "signups", [WORKLOAD_BOOKINGS] = "bookings", [WORKLOAD_SCHEMAS] = "schemas",
       [WORKLOAD_READS] = "reads",     [WORKLOAD_MACHINES] = "machines", [WORKLOAD_LINKS] = "links",
       [WORKLOAD_TABLES] = "tables",   [WORKLOAD_MEMORY] = "memory",     [WORKLOAD_REFERENCES] = "references",
-      [WORKLOAD_SERIAL] = "serial",   [WORKLOAD_REPAIRS] = "repairs"};
+      [WORKLOAD_SERIAL] = "serial",   [WORKLOAD_REPAIRS] = "repairs",   [WORKLOAD_UPSERTS] = "upserts"};
   return names[workload];
 }
 
@@ -335,7 +336,7 @@ void plan_draw(struct plan *plan, uint64_t seed, enum workload workload) {
     plan->follower_writes = API_FORWARD_WRITES;
     plan->disk_us = 300;
     if (workload == WORKLOAD_TABLES || workload == WORKLOAD_MEMORY) draw_tables(plan, &random);
-    if (workload == WORKLOAD_REFERENCES || workload == WORKLOAD_SERIAL) draw_bursts(plan, &random);
+    if (workload_has_bursts(workload)) draw_bursts(plan, &random);
     if (workload == WORKLOAD_REPAIRS) draw_repairs(plan, &random);
     return;
   }

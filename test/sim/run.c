@@ -44,7 +44,7 @@ static void begin(struct sim *s, uint64_t seed, enum workload workload) {
   current = s->plan;
   constants_set(&s->plan);
   const bool has_table = workload == WORKLOAD_TABLES || workload == WORKLOAD_MEMORY;
-  const bool has_bursts = workload == WORKLOAD_REFERENCES || workload == WORKLOAD_SERIAL;
+  const bool has_bursts = workload_has_bursts(workload);
   const bool has_repairs = workload == WORKLOAD_REPAIRS;
   const uint64_t scrub_interval_ms = seed % 3 == 0 ? 24 * 3600 * 1000 : 2000;
   s->world = world_new(&(struct world_options){
@@ -369,7 +369,8 @@ void sim_run(uint64_t seed, enum workload workload, struct sim_result *result) {
       [WORKLOAD_READS] = slow_reads_run,  [WORKLOAD_MACHINES] = machines_run,
       [WORKLOAD_LINKS] = links_run,       [WORKLOAD_TABLES] = tables_run,
       [WORKLOAD_MEMORY] = tables_run,     [WORKLOAD_REFERENCES] = references_run,
-      [WORKLOAD_SERIAL] = serial_ids_run, [WORKLOAD_REPAIRS] = repairs_run};
+      [WORKLOAD_SERIAL] = serial_ids_run, [WORKLOAD_REPAIRS] = repairs_run,
+      [WORKLOAD_UPSERTS] = upserts_run};
   struct sim *s = memory_alloc(sizeof *s);
   begin(s, seed, workload);
   if (own_runs[workload] != NULL) {
