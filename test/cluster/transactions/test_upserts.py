@@ -89,6 +89,10 @@ def test_a_kept_document_is_no_change(node, users):
     rows = json.loads(history(created["body"]["id"]))["changes"]
     assert max(row["revision"] for row in rows) == int(created["etag"].strip('"')), rows
 
+    change = answer.header("ETag").strip('"')
+    run(node.folder, "undo", "--change", change, "--yes", "--data-dir", node.data_dir, "--node", node.address, status=0)
+    assert users.stored() == [created["body"]]
+
 
 def test_values_match_as_in_the_index(users):
     users.change("PUT", "/indexes/team,place.city?unique=caseless")
