@@ -121,6 +121,12 @@ def test_single_requests_have_numbers(node):
     assert state_of(node) == before
 
 
+@pytest.mark.parametrize("path", ["people/p1", "customers/1", "notes"])
+def test_the_replay_of_a_delete_has_its_number(node, path):
+    first, replay = (node.request("DELETE", f"/v1/collections/{path}", None, {"Idempotency-Key": "k"}) for _ in "12")
+    assert replay.header("idempotency-replayed") == "true" and number_of(replay) == number_of(first)
+
+
 def test_the_undo_of_a_patch_is_a_new_version(node):
     db = Database(node)
     number = make(node, ["patch", "people", "--where=name:ne=N0", '{"phone": null}', "--yes"])[1]
