@@ -315,7 +315,7 @@ class _Collection(_Named[T]):
         `create` warns once. Pass `create={}` if the key is all that it needs.
 
         With a model, `create` is an instance, or a dict that gets the model's defaults. Name fields as they are stored,
-        so by their aliases. If the upsert would make the document unreadable for the model, nothing is written."""
+        so by their aliases. If the model cannot read the result, nothing is written."""
         return cast(T, await cast("_Client[Any, Any]", self._db)._upsert(self, key, create, update))
 
     @_call

@@ -1,31 +1,25 @@
 """upsert() of a collection, whose result and errors are those of a single write.
 
-With an update, it is one operation upsert, if the cluster has that. Otherwise, and if the node refuses the operation,
-it is a transaction with one tx.upsert(). That needs no unique index, and its errors are the ones that programs know."""
+With an update and without a model, it is one operation upsert, if the cluster has that. Otherwise, and if the node
+refuses the operation, it is a transaction with one tx.upsert(). That needs no unique index, and its errors are the ones
+that programs know."""
 
 from __future__ import annotations
 
-import functools
-import json
-import re
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
 from .arguments import _collection_name, _segment
-from .clock import _new_id
 from .cluster import _Cluster
-from .collection import _aliased_names, _prepare_patch
+from .collection import _prepare_patch
 from .commit import _send_commit
-from .documents import _document, _is_simple, _load_written, _try_read
+from .documents import _document
 from .errors import CoracleError, Document, _error_of_problem, _unavailable
-from .field_rules import _FieldRules, _rules_of
-from .layouts import _layout_of
+from .field_rules import _rules_of
 from .messages import Reply
-from .patch_values import _decimals_in, _unfit_field
 from .queries import _document_path, _load
-from .serial_ids import _PROVISIONAL_ID, _id_type
 from .transaction import _run_transaction, _Transaction
 from .upsert_keys import _UpsertKey, _warn_of_missing_create
 from .values import _stringify
@@ -33,62 +27,19 @@ from .values import _stringify
 _UPSERT_PROTOCOL = 16
 _MISSING_INDEX_SECONDS = 60
 _MISSING_INDEXES_MAX = 1000
-_CONSTRAINT = re.compile(r'"(?:(?:min|max|exclusiveM)\w+|multipleOf|pattern|uniqueItems|const|enum)":')
-
-
-@functools.lru_cache(maxsize=1024)
-def _checks_only_types(model: Any) -> bool:
-    """Tells whether the model reads every document whose fields have their types."""
-    layout = _layout_of(model)
-    if not _is_simple(layout) or layout.extra == "forbid":
-        return False
-    json_schema = getattr(model, "model_json_schema", None) or getattr(model, "schema", None)
-    if json_schema is None:  # The client reads a plain dataclass itself, and pydantic one of its own.
-        return not any(name.startswith("__pydantic") for name in dir(model))
-    with suppress(Exception):  # pydantic has no schema for some types.
-        return not _CONSTRAINT.search(json.dumps(json_schema(), default=str))
-    return False
-
-
-def _only_sets_or_counts(body: Any) -> bool:
-    """Tells whether a patch only gives top-level fields values, or adds integers to them."""
-    if not isinstance(body, list):
-        return not any(value is None or isinstance(value, Mapping) for value in body.values())
-    return all(
-        each["path"].count("/") == 1 and each.get("value") is not None
-        and (each["op"] in ("add", "replace") or (each["op"] == "increment" and isinstance(each["value"], int)))
-        for each in body
-    )
-
-
-def _model_needs_stored(db: _Cluster, collection: object, update: object, body: object) -> bool:
-    """Tells whether the model must see the patched document before it is written, since it might not read it."""
-    model = _rules_of(collection).model
-    if not isinstance(update, Mapping) or not _only_sets_or_counts(body) or _aliased_names(collection, update):
-        return True
-    return bool(_unfit_field(db, model, update)) or any(each.needs_number for each in _decimals_in(model, update))
-
-
-def _model_reads_new(db: _Cluster, name: str, rules: _FieldRules, new: Document) -> bool:
-    """An unreadable new document is a mistake only if no document has the key."""
-    id = new.get("id")
-    if id is None and _id_type(rules.model):
-        if name not in db._schema_kinds.serial:
-            return False
-        id = _PROVISIONAL_ID
-    return not isinstance(_try_read(db, rules.model, {**new, "id": _new_id() if id is None else id}), Exception)
 
 
 async def _upsert_at_node(db: _Cluster, collection: object, given_key: object, create: object, update: object) -> Any:
     """Returns the stored document. Returns None if the upsert needs a transaction; no copy of the operation can take
     effect then."""
     name, rules = _collection_name(collection), _rules_of(collection)
+    if rules.model:  # Nothing may be written that the model cannot read, and that depends on the stored document.
+        return None
+
     key = _UpsertKey(db, rules, given_key)
     index = (name, *key.names)
     # Beside other fields, a node takes 7 and "7" for two ids.
     if time.monotonic() < db._missing_indexes.get(index, 0) or (key.id is not None and len(key.names) > 1):
-        return None
-    if rules.model and (rules.derived or rules.masked or not _checks_only_types(rules.model)):
         return None
 
     new = await key.new_document(name, {} if create is None else create)
@@ -96,10 +47,6 @@ async def _upsert_at_node(db: _Cluster, collection: object, given_key: object, c
     key.check_patch(patch.body)
     _warn_of_missing_create(create)
     if patch.dotted:  # Only the stored document tells such a name from a path.
-        return None
-    if rules.model and (
-        _model_needs_stored(db, collection, update, patch.body) or not _model_reads_new(db, name, rules, new)
-    ):
         return None
 
     fields: Document = {"key": key.values, "create": _document(db, rules, new), "update": patch.body}
@@ -125,7 +72,7 @@ async def _upsert_at_node(db: _Cluster, collection: object, given_key: object, c
     if not replies[0].body:  # It is a replay, and that version is gone. Any other error would invite a second write.
         cause = ConnectionError("The document was stored, but cannot be read back.")
         raise _unavailable(f'upsert() in "{name}"', cause, outcome_unknown=True)
-    return _load_written(db, rules.model, replies[0].body["results"][0]["body"], new)
+    return replies[0].body["results"][0]["body"]
 
 
 async def _committed_document(db: _Cluster, path: str, reply: Reply) -> Any:

@@ -64,28 +64,21 @@ def test_pydantic_in_a_table(cluster, client, run, name, plain):
     assert list(plain.list()) == before
 
 
-def test_a_model_takes_one_request_unless_it_might_not_read_the_result(cluster, client, run, name, proxy):
+def test_with_a_unique_index_nothing_is_written_that_the_model_cannot_read(cluster, client, run, name):
+    """Goal: the operation upsert, which the index would allow, does not take the place of the model's check."""
     class Stock(BaseModel):
         email: str
         visits: int = Field(0, ge=0)
 
-    db = client(proxy.url)
-    users, stock = db.collection(name, model=User), db.collection(f"{name}-stock", model=Stock)
-    run(users.schema(User, table=True))
-    for each in (users, stock):
-        run(each.index("email", unique=True))
-        run(each.upsert(ADA, create={"name": "Ada"}))
+    db = client(cluster.leader.url)
+    documents, users, stock = db[name], db.collection(name, model=User), db.collection(name, model=Stock)
+    run(documents.index("email", unique=True))
+    run(documents.add({**ADA, "visits": 0, "name": ["no text"]}))
 
-    proxy.seen.clear()
-    for key, visits in ((ADA, 1), ({"email": "bob@example.org"}, 0)):
-        user = run(users.upsert(key, create={"name": "Bob"}, update={"visits": increment()}))
-        assert isinstance(user, User) and user.visits == visits
-    assert proxy.seen == ["POST /v1/transactions"] * 2
-
-    for update in ({"visits": increment(-1)}, {"visits": -1}):
-        with pytest.raises(ValueError, match="visits"):
-            run(stock.upsert(ADA, create={}, update=update))
-    assert run(stock.first(ADA)).visits == 0
+    for collection, update in ((stock, {"visits": increment(-1)}), (stock, {"visits": -1}), (users, {"visits": 1})):
+        with pytest.raises(ValueError, match="visits|name"):
+            run(collection.upsert(ADA, create={"name": "Ada"}, update=update))
+    assert run(documents.first(ADA))["visits"] == 0
 
 
 def test_the_text_of_a_serial_id(cluster, client, run, name):
