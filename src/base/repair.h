@@ -7,7 +7,7 @@
 
 struct repair_state {
   bool is_needed;         /* such a file is damaged, so memory may be the node's only sound copy */
-  bool lost_open_segment; /* one of them is a segment that was deleted while the log was written to it */
+  bool lost_open_segment; /* one of them is a segment that was deleted or resized while it was open */
   bool disk_fails;        /* writes wait because of an error, and not for space */
   uint64_t failures;      /* of the writes that the repair needs, since the damage was found */
 };

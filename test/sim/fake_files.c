@@ -540,16 +540,16 @@ static int fake_list(void *context, const char *name, int (*entry)(void *argumen
 }
 
 static int fake_identify(void *context, const char *name, struct files_identity *identity) {
-  const int node = fake_find(context, name, NULL, NULL);
+  const struct fake_files *f = context;
+  const int node = fake_find(f, name, NULL, NULL);
   if (node == NO_NODE) return -ENOENT;
-  *identity = (struct files_identity){.inode = (uint64_t)node};
+  *identity = (struct files_identity){.inode = (uint64_t)node, .bytes = f->nodes[node]->size};
   return 0;
 }
 
 static int fake_identify_open(void *context, int file, struct files_identity *identity) {
   const struct fake_files *f = context;
-  assert(node_of(f, file, false) != NULL);
-  *identity = (struct files_identity){.inode = (uint64_t)f->handles[file].node};
+  *identity = (struct files_identity){.inode = (uint64_t)f->handles[file].node, .bytes = node_of(f, file, false)->size};
   return 0;
 }
 

@@ -352,6 +352,8 @@ static int install(struct disk *disk, const struct batch_step *step, struct disk
   if (disk->writer != NULL) { /* NULL: this was done, and then there was no room for the rest */
     error = snapshot_writer_finish(disk->writer, fault);
     if (error != 0) return heed_image_error(disk, step, error, fault);
+    disk->scrub.snapshot_index = snapshot->index;
+    disk->scrub.snapshot_bytes = snapshot_writer_file_bytes(disk->writer);
     snapshot_writer_free(disk->writer);
     disk->writer = NULL;
   }

@@ -268,7 +268,7 @@ static int real_identify(void *context, const char *name, struct files_identity 
   bytes_printf(&path, "%s/%s", ((const struct real_directory *)context)->path, name);
   const int error = stat(bytes_text(&path), &about) == 0 ? 0 : -errno;
   bytes_close(&path);
-  if (error == 0) *identity = (struct files_identity){about.st_dev, about.st_ino};
+  if (error == 0) *identity = (struct files_identity){about.st_dev, about.st_ino, (uint64_t)about.st_size};
   return error;
 }
 
@@ -276,7 +276,7 @@ static int real_identify_open(void *context, int file, struct files_identity *id
   (void)context;
   struct stat about;
   if (fstat(file, &about) != 0) return -errno;
-  *identity = (struct files_identity){about.st_dev, about.st_ino};
+  *identity = (struct files_identity){about.st_dev, about.st_ino, (uint64_t)about.st_size};
   return 0;
 }
 

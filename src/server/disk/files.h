@@ -30,6 +30,7 @@ enum files_mode {
 /* Tells files and folders apart, whatever their names are. */
 struct files_identity {
   uint64_t device, inode;
+  uint64_t bytes; /* of a file, now; no part of its identity */
 };
 
 struct files {

@@ -231,6 +231,7 @@ struct log_segment {
   uint64_t last_index, last_term; /* of the log before it, as its header says */
   uint64_t checksum;              /* of its header: the seed of all checksums in it */
   uint64_t chain;                 /* as in its header */
+  uint64_t bytes;                 /* likewise: of the file */
   bool is_torn;                   /* the start has found a torn frame at its end */
 };
 
@@ -260,7 +261,7 @@ struct log {
   uint64_t dirty_bytes;    /* from `end` on may not be zero: a write found no room */
   uint64_t appended_bytes; /* of all frames that this process has written */
   bool roll;               /* the next frame goes to a new segment */
-  bool is_deleted;         /* its name is gone, or leads to another file; so it takes no more frames either */
+  bool is_deleted;         /* it was deleted, replaced or resized; so it takes no more frames either */
 
   int spare; /* -1: there is none */
   uint64_t spare_bytes;
@@ -398,6 +399,8 @@ struct snapshot_writer {
 MUST_CHECK int snapshot_writer_new(const struct files *, const struct stamp *,
                                    const struct coracle_raft_snapshot *, struct snapshot_writer **,
                                    struct disk_fault *);
+uint64_t snapshot_writer_file_bytes(const struct snapshot_writer *); /* when it is finished */
+uint64_t snapshot_reader_file_bytes(const struct snapshot_reader *);
 void snapshot_writer_free(
     struct snapshot_writer *); /* NULL is fine; the file stays, to be replaced or removed */
 /* Takes the next bytes of the image; whole blocks are written, and synced so that the last sync is not a long
@@ -558,7 +561,7 @@ struct scrub_damage {
   uint64_t appended_bytes; /* of the log, when the damage was found */
   bool is_rewritten;       /* a snapshot of the same index has replaced the file */
   bool has_failed;         /* a repair has failed, and that was logged */
-  bool was_open;           /* the segment was deleted while the log was written to it */
+  bool was_open;           /* the segment was deleted or resized while the log was written to it */
 };
 
 struct known_folder {
@@ -580,9 +583,12 @@ struct scrubber {
   struct disk_commit commit;
   struct coracle_raft_position acknowledged;
 
+  uint64_t snapshot_index, snapshot_bytes; /* of the snapshot file that was last read or written */
+
   /* look.c */
   struct known_folder directory, log_folder; /* as they were first found */
   unsigned misses;                           /* looks in a row at which something was missing */
+  bool awaits_folder;                        /* a deleted folder could not be made again */
 
   /* only_copy.c */
   uint64_t failures;               /* as in struct repair_state */
@@ -618,6 +624,10 @@ void repairs_fill_space(const struct disk *, struct disk_space *);
 
 /* Returns true if the name of the segment that is written now is gone, or leads to another file. */
 bool look_lacks_open_segment(const struct disk *);
+/* Returns true if the file is there, and its size is known to be wrong. */
+bool look_finds_wrong_size(const struct disk *, struct scrub_file);
+/* Returns true if somebody may be emptying the directory, which must then end up empty. */
+bool look_may_be_emptied(struct disk *);
 
 /* Returns true if a start needs such a file. */
 bool only_copy_depends_on(enum scrub_kind);

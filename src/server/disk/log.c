@@ -313,7 +313,8 @@ void log_add_segment(struct log *log, const struct segment_header *header) {
                            .last_index = header->last_index,
                            .last_term = header->last_term,
                            .checksum = header->checksum,
-                           .chain = header->chain};
+                           .chain = header->chain,
+                           .bytes = header->bytes};
 }
 
 /* ---- Segments to come ---- */

@@ -69,6 +69,10 @@ struct snapshot_reader {
   uint8_t *buffer; /* SNAPSHOT_STRIDE_BYTES */
 };
 
+uint64_t snapshot_reader_file_bytes(const struct snapshot_reader *reader) {
+  return file_bytes(reader->header_bytes, reader->snapshot.bytes);
+}
+
 static int damaged(const struct snapshot_reader *reader, uint64_t offset, const char *what,
                    struct disk_fault *fault) {
   disk_fault_set(fault, "%s is damaged: %s at offset %" PRIu64 ": " IO_REMEDY, reader->name, what, offset);
@@ -312,6 +316,10 @@ int snapshot_writer_finish(struct snapshot_writer *w, struct disk_fault *fault) 
   if (error == 0) error = io_sync_directory(w->files, SNAPSHOT_FOLDER, fault);
   w->finished = error == 0;
   return error;
+}
+
+uint64_t snapshot_writer_file_bytes(const struct snapshot_writer *w) {
+  return file_bytes(w->header_bytes, w->snapshot.bytes);
 }
 
 /* ---- The folder ---- */

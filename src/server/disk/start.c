@@ -104,6 +104,8 @@ static int read_snapshot(struct disk *disk, struct disk_found *found, struct unb
     do error = snapshot_reader_next(found->image, &block, fault);
     while (error == 0 && block.n > 0);
     snapshot_reader_rewind(found->image);
+    disk->scrub.snapshot_index = found->snapshot.index;
+    disk->scrub.snapshot_bytes = snapshot_reader_file_bytes(found->image);
   }
   disk->snapshot = found->snapshot.index;
   /* The snapshot must be at least as new as the one that the meta files name. */

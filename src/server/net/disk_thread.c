@@ -85,6 +85,7 @@ struct disk_thread {
   struct repair_state repair;      /* likewise */
   bool looks_for_stop;             /* the look that was asked for comes before a stop */
   bool has_looked_for_stop;        /* and it is done */
+  bool is_rebuilding;              /* a deleted lock or folder is about to be made again */
   struct data_dir *look_dir; /* the directory at that path, or NULL; the caller's */
   bool gone; /* the directory is */
   struct histogram writes;
@@ -218,8 +219,13 @@ static void set_full(struct disk_thread *t, bool full, const struct disk_fault *
 
 /* Somebody may be emptying the directory, which must then end up empty. So this waits until no file has gone
  * for a second. It counts its pauses, since the clock goes on while the whole machine stands still. */
-static void wait_for_end_of_deletions(const struct disk_thread *t) {
+static void wait_for_end_of_deletions(struct disk_thread *t) {
   enum { PAUSES_N = 10, STILL_MS = 100 };
+  uv_mutex_lock(&t->mutex);
+  t->is_rebuilding = true; /* a stop must not take this wait for a disk that hangs */
+  uv_mutex_unlock(&t->mutex);
+  uv_async_send(&t->news);
+
   size_t missing_n = SIZE_MAX;
   for (int pauses = 0; pauses < PAUSES_N; pauses++) {
     const size_t n = disk_count_missing_files(t->disk);
@@ -236,7 +242,11 @@ static bool report_rebuilt(struct disk_thread *t, const char *name, int error,
     log_printf(&t->log, NODE_LOG_WARN, "scrub: %s is missing, and cannot be repaired yet: %s", name,
                fault->text);
   t->has_failed_rebuild = error != 0;
-  if (error != 0) return false;
+  if (error != 0) {
+    disk_await_folders(t->disk, fault);
+    update_space(t);
+    return false;
+  }
   log_printf(&t->log, NODE_LOG_WARN,
              "scrub: repaired %s: it was missing, and was made again. Find out what has deleted it", name);
   const struct scrub_measures measures = disk_scrub_count_repair(t->disk, uv_hrtime() / 1000000);
@@ -308,15 +318,31 @@ static void maintain_history(struct disk_thread *t, const struct disk_sample *sa
   uv_mutex_unlock(&t->mutex);
 }
 
-/* A file that was deleted a moment ago must be repaired before the node stops. */
+/* A file or folder that was deleted a moment ago must be repaired before the node stops. And whatever has
+ * hindered a repair may have been mended a moment ago. */
 static void look_for_stop(struct disk_thread *t) {
+  t->next_rebuild_ns = 0;
+  rebuild_directory(t);
   if (!t->forgets) disk_look_at_once(t->disk);
   update_scrub(t);
+  measure_file_system(t);
   update_space(t);
   uv_mutex_lock(&t->mutex);
   t->has_looked_for_stop = true;
   uv_mutex_unlock(&t->mutex);
   uv_async_send(&t->news);
+}
+
+/* The process must not end in silence. Nothing can be repaired any more. */
+static void look_at_end(struct disk_thread *t) {
+  const bool is_gone = t->forgets || disk_look_at_once(t->disk) == DISK_LOOK_GONE;
+  update_scrub(t);
+  update_space(t);
+  if (is_gone && t->path != NULL)
+    log_printf(&t->log, NODE_LOG_ERROR,
+               "this node's data is gone: the data directory %s was deleted, moved or unmounted. Unless other "
+               "nodes have the documents, put the directory back before the next start, or restore a backup",
+               t->path);
 }
 
 /* Finds out how much room there is, and whether the directory is, if the loop has asked. */
@@ -337,6 +363,7 @@ static void look_at_room(struct disk_thread *t) {
   const enum disk_look look = t->forgets ? DISK_LOOK_GONE : disk_look(t->disk);
   uv_mutex_lock(&t->mutex);
   t->gone = look == DISK_LOOK_GONE;
+  if (!t->looks_for_stop) t->is_rebuilding = false;
   uv_mutex_unlock(&t->mutex);
   update_scrub(t);
 
@@ -613,7 +640,7 @@ static void run(void *argument) {
       break;
     }
   }
-  look_for_stop(t); /* once more, so that the process does not end in silence */
+  look_at_end(t);
   uv_mutex_lock(&t->mutex);
   t->ended = true;
   uv_mutex_unlock(&t->mutex);
@@ -643,6 +670,7 @@ static void on_news(uv_async_t *async) {
                                  .scrub = t->scrub,
                                  .repair = t->repair,
                                  .has_looked_for_stop = t->has_looked_for_stop,
+                                 .is_rebuilding = t->is_rebuilding,
                                  .has_loaded = t->has_loaded,
                                  .loaded = slice_of_bytes(&loaded),
                                  .gone = t->gone,

@@ -203,6 +203,7 @@ struct disk_news {
   struct scrub_measures scrub;            /* as of its last step */
   struct repair_state repair;             /* as of the same moment as `space` */
   bool has_looked_for_stop;               /* disk_thread_look_for_stop() is done */
+  bool is_rebuilding;                     /* a deleted folder or lock delays that look */
   bool has_loaded;                        /* disk_thread_load() is done; told once */
   struct slice loaded;                    /* then: for disk_loaded_entries(); valid during the call */
   bool gone;  /* the path that disk_thread_look() was given leads elsewhere now, or nowhere */
@@ -291,6 +292,7 @@ struct shell {
   uint64_t persisted;       /* the newest that the node was told of */
   bool disk_full;           /* as the node was told */
   bool folder_gone;         /* likewise */
+  bool is_rebuilding;       /* as in the last struct disk_news */
   bool needs_repair;        /* likewise: memory may be its only sound copy */
   uv_timer_t stop_look;     /* runs while a stop waits for the disk's look at its files */
   uv_timer_t sample;        /* for the history's notes of time */

@@ -70,6 +70,16 @@ static void tell_stop(uv_timer_t *stop_look) {
   shell_step(shell, (struct node_event){.type = NODE_STOP});
 }
 
+/* A disk that is busy with a deleted folder does not hang, and a stop without its look would lose the data. */
+static void on_slow_look(uv_timer_t *stop_look) {
+  enum { REBUILD_MS_MAX = 20000 };
+  const struct shell *shell = stop_look->data;
+  if (shell->is_rebuilding)
+    uv_timer_start(stop_look, tell_stop, REBUILD_MS_MAX, 0);
+  else
+    tell_stop(stop_look);
+}
+
 static void on_disk_news(void *argument, const struct disk_news *news) {
   struct shell *shell = argument;
   shell->measures.disk_writes = *news->writes;
@@ -82,6 +92,7 @@ static void on_disk_news(void *argument, const struct disk_news *news) {
   if (!shell->exiting) node_set_disk_space(shell->node, &news->space);
   if (!shell->exiting) node_set_repair_state(shell->node, &news->repair);
   shell->needs_repair = news->repair.is_needed;
+  shell->is_rebuilding = news->is_rebuilding;
 
   if (news->persisted != shell->persisted) {
     shell->persisted = news->persisted;
@@ -363,7 +374,7 @@ static void on_signal(uv_signal_t *signal, int number) {
 
   /* The node must know of every deleted file before it decides whether it may stop. */
   disk_thread_look_for_stop(shell->disk_thread, shell->data_dir);
-  uv_timer_start(&shell->stop_look, tell_stop, LOOK_MS_MAX, 0);
+  uv_timer_start(&shell->stop_look, on_slow_look, LOOK_MS_MAX, 0);
 }
 
 static bool has_terminal(void) {

@@ -265,6 +265,7 @@ struct repair {
   bool rejects_writes;         /* the open segment was deleted, and its repair cannot go on */
   bool delays_stop;            /* NODE_STOP has come, and node_stop() waits for the repair */
   uint64_t failures_before_stop;
+  uint64_t fresh_news_ms; /* by then the disk was tried again since the stop; 0: there is no stop */
 };
 
 struct node {

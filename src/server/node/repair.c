@@ -24,6 +24,7 @@ enum {
   RETRY_MS = 1000,           /* the disk skips a new segment that it cannot begin */
   COMMIT_PATIENCE_MS = 5000, /* beyond an election, for the entries that the snapshot must include */
   DISK_PATIENCE_MS = 60000,  /* for one chunk of the snapshot */
+  FRESH_TRY_MS = 2000,       /* a disk that is full or fails is measured and tried again within this time */
   LOG_INTERVAL_MS = 60000,   /* between two lines with the remedy */
 };
 
@@ -74,8 +75,11 @@ static bool lacks_space(const struct node *node) {
  */
 static const char *find_obstacle(const struct node *node, uint64_t former_failures) {
   const struct repair *r = &node->repair;
-  if (r->disk.failures > former_failures || r->disk.disk_fails)
-    return "a write has failed, or found no space";
+  if (r->disk.failures > former_failures) return "a write has failed, or found no space";
+
+  /* At a stop, the disk's last news may be older than the operator's remedy. */
+  if (node->outbox.now_ms < r->fresh_news_ms) return NULL;
+  if (r->disk.disk_fails) return "a write has failed, or found no space";
   if (lacks_space(node)) return "the disk has no space for a snapshot";
 
   /* With nothing on its way to the disk, only the consensus is missing. */
@@ -128,6 +132,7 @@ bool repair_delay_stop(struct node *node) {
   /* Whatever made earlier attempts fail may be mended by now, so the repair gets one more, at once. */
   r->delays_stop = true;
   r->failures_before_stop = r->disk.failures;
+  r->fresh_news_ms = node->outbox.now_ms + FRESH_TRY_MS;
   r->retry_ms = r->moved_ms = 0;
   if (node->member) replica_storage_has_room(node->replica);
   outbox_log(

@@ -1,5 +1,5 @@
-/* Looks for deleted files between the passes of the scrub (disk/scrub.h). Open files live on when they are
- * deleted, or when their directory is moved or unmounted, so no write fails. A look reads no file, and is
+/* Looks for deleted and truncated files between the passes of the scrub (disk/scrub.h). Open files live on
+ * then, and also when their directory is moved or unmounted, so no write fails. A look reads no file, and is
  * cheap enough for every second. */
 #include "disk/internal.h"
 
@@ -53,7 +53,75 @@ bool disk_may_rebuild(struct disk *disk) {
          meta_check(disk->files, &disk->meta, 1, &ignored) == 0;
 }
 
-/* ---- Files ---- */
+void disk_await_folders(struct disk *disk, const struct disk_fault *fault) {
+  struct scrubber *s = &disk->scrub;
+  if (!scrub_lacks_folder(disk->files)) return;
+  s->awaits_folder = true;
+  if (is_missing(disk->files, LOG_FOLDER)) s->log_folder.is_known = false; /* the operator may make it */
+  disk_look_at_once(disk);
+  only_copy_count_failure(disk, fault);
+}
+
+/* A halted disk makes no file in the folder, so it still needs its repair. */
+static void note_returned_folders(struct disk *disk) {
+  struct scrubber *s = &disk->scrub;
+  if (!s->awaits_folder || s->is_halted || scrub_lacks_folder(disk->files)) return;
+  s->awaits_folder = false;
+  if (!disk_repair_state(disk).is_needed) s->failures = 0;
+}
+
+bool look_may_be_emptied(struct disk *disk) {
+  if (!io_is_missing(disk->files, LOCK_NAME) && !scrub_lacks_folder(disk->files)) return false;
+
+  /* The disk's thread has seen the deletions end before it tried to make the folder. */
+  return !disk->scrub.awaits_folder || !disk_may_rebuild(disk);
+}
+
+/* ---- Sizes ---- */
+
+/* Returns 0 if the size is not known, or does not matter to a start. */
+static uint64_t expected_bytes(const struct disk *disk, struct scrub_file file) {
+  switch (file.kind) {
+  case SCRUB_META:
+    return META_FILE_BYTES;
+  case SCRUB_ACKNOWLEDGED:
+    return disk->scrub.acknowledged.index > 0 ? POSITION_FILE_BYTES : 0;
+  case SCRUB_SPARE:
+    return disk->log->spare >= 0 ? disk->log->spare_bytes : 0;
+  case SCRUB_SEGMENT:
+    return scrub_find_segment(disk, file.number)->bytes;
+  case SCRUB_SNAPSHOT:
+    return file.number > 0 && file.number == disk->scrub.snapshot_index ? disk->scrub.snapshot_bytes : 0;
+  default:
+    return 0;
+  }
+}
+
+bool look_finds_wrong_size(const struct disk *disk, struct scrub_file file) {
+  const uint64_t bytes = expected_bytes(disk, file);
+  char name[FILES_NAME_BYTES_MAX];
+  struct files_identity now;
+  if (bytes == 0) return false;
+  scrub_file_name(file, name);
+  if (disk->files->identify(disk->files->context, name, &now) != 0) return false;
+
+  /* An allocation that has found no room may have left the spare longer. */
+  return file.kind == SCRUB_SPARE ? now.bytes < bytes : now.bytes != bytes;
+}
+
+static bool has_wrong_size(const struct disk *disk) {
+  const struct log *log = disk->log;
+  const struct scrub_file others[] = {
+      {SCRUB_META, 0}, {SCRUB_META, 1}, {SCRUB_ACKNOWLEDGED, 0}, {SCRUB_SPARE, 0}, {SCRUB_SNAPSHOT, disk->snapshot}};
+  if (log->segments_n == 0) return false;
+  for (size_t i = 0; i < sizeof others / sizeof *others; i++)
+    if (look_finds_wrong_size(disk, others[i])) return true;
+  for (size_t i = 0; i < log->segments_n; i++)
+    if (look_finds_wrong_size(disk, (struct scrub_file){SCRUB_SEGMENT, log->segments[i].number})) return true;
+  return false;
+}
+
+/* ---- Missing files ---- */
 
 bool look_lacks_open_segment(const struct disk *disk) {
   const struct files *files = disk->files;
@@ -94,25 +162,33 @@ static bool lacks_other_file(const struct disk *disk) {
   return found_n < needed_n;
 }
 
-/* Hands the missing files to the repair. Returns false if it must not replace them. */
-static bool repair_missing_files(struct disk *disk) {
-  if (!has_own_folders(disk) || is_missing(disk->files, SNAPSHOT_FOLDER)) return false;
+/* ---- Looks ---- */
+
+static bool is_whole(struct disk *disk) {
+  return has_own_folders(disk) && !lacks_main_file(disk) && !lacks_other_file(disk) && !has_wrong_size(disk);
+}
+
+/* Hands the missing files, and those of a wrong size, to the repair. Returns false if it must not replace
+ * them. */
+static bool repair_files(struct disk *disk) {
+  if (!has_own_folders(disk)) return false;
   if (disk->options.scrub_interval_ms == 0 && lacks_main_file(disk)) return false;
   return disk_scrub_missing_files(disk);
 }
 
 enum disk_look disk_look(struct disk *disk) {
   struct scrubber *s = &disk->scrub;
-  const bool is_whole = has_own_folders(disk) && !lacks_main_file(disk) && !lacks_other_file(disk);
-  s->misses = is_whole ? 0 : s->misses + 1;
-  if (is_whole) return DISK_LOOK_IN_PLACE;
+  note_returned_folders(disk);
+  s->misses = is_whole(disk) ? 0 : s->misses + 1;
+  if (s->misses == 0) return DISK_LOOK_IN_PLACE;
   if (s->misses < MISSES_MIN) return DISK_LOOK_UNDECIDED;
-  if (!repair_missing_files(disk)) return DISK_LOOK_GONE;
+  if (!repair_files(disk)) return DISK_LOOK_GONE;
 
   s->misses = 0;
   return DISK_LOOK_IN_PLACE;
 }
 
-void disk_look_at_once(struct disk *disk) {
-  if (lacks_main_file(disk) || lacks_other_file(disk)) repair_missing_files(disk);
+enum disk_look disk_look_at_once(struct disk *disk) {
+  note_returned_folders(disk);
+  return is_whole(disk) || repair_files(disk) ? DISK_LOOK_IN_PLACE : DISK_LOOK_GONE;
 }

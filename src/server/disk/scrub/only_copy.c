@@ -10,7 +10,7 @@ bool only_copy_depends_on(enum scrub_kind kind) {
 
 struct repair_state disk_repair_state(const struct disk *disk) {
   const struct scrubber *s = &disk->scrub;
-  struct repair_state state = {.disk_fails = s->write_fails || s->tidying_fails, .failures = s->failures};
+  struct repair_state state = {.is_needed = s->awaits_folder, .disk_fails = s->write_fails || s->tidying_fails, .failures = s->failures};
   for (size_t i = 0; i < s->damage.n; i++) {
     const struct scrub_damage *damage = queue_at(&s->damage, i);
     if (only_copy_depends_on(damage->file.kind)) state.is_needed = true;
@@ -48,8 +48,8 @@ bool only_copy_outlives_failure(struct disk *disk) {
   if (disk->options.scrub_interval_ms > 0) disk_look_at_once(disk);
   if (!disk_repair_state(disk).is_needed) return false;
 
-  /* A directory without these is being emptied. The disk's thread gives it up, and the process stays. */
-  return !io_is_missing(disk->files, LOCK_NAME) && !scrub_lacks_folder(disk->files);
+  /* The disk's thread gives such a directory up, and the process stays. */
+  return !look_may_be_emptied(disk);
 }
 
 bool only_copy_absorb(struct disk *disk, int error, const struct disk_fault *fault) {

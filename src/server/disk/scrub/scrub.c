@@ -28,7 +28,7 @@ void scrub_forget_files(struct disk *disk) {
     if (((const struct scrub_damage *)queue_at(&s->damage, i))->file.kind != SCRUB_META)
       queue_remove(&s->damage, i);
   s->cursor = (struct scrub_cursor){0};
-  s->commit.index = s->acknowledged.index = 0;
+  s->commit.index = s->acknowledged.index = s->snapshot_index = 0;
   s->failures = 0;
 }
 
@@ -208,17 +208,23 @@ static bool is_open_segment(const struct disk *disk, struct scrub_file file) {
   return file.kind == SCRUB_SEGMENT && file.number == log_number(disk->log);
 }
 
-static void report_if_missing(struct disk *disk, struct scrub_file file, const char *name) {
+/* Reports a file that is missing, replaced or resized. */
+static void report_if_lost(struct disk *disk, struct scrub_file file, const char *name) {
   struct disk_fault problem;
   if (file.kind >= SCRUB_HISTORY_SEGMENT && is_history_deleted(disk)) return;
   const bool is_open = is_open_segment(disk, file);
   const bool is_missing = is_open ? look_lacks_open_segment(disk) : io_is_missing(disk->files, name);
 
-  /* A directory that somebody is emptying must end up empty. */
-  if (!is_missing || io_is_missing(disk->files, LOCK_NAME) || scrub_lacks_folder(disk->files)) return;
+  if ((!is_missing && !look_finds_wrong_size(disk, file)) || look_may_be_emptied(disk)) return;
 
-  disk_fault_set(&problem, io_is_missing(disk->files, name) ? "%s is missing" : "%s was replaced", name);
+  if (is_missing)
+    disk_fault_set(&problem, io_is_missing(disk->files, name) ? "%s is missing" : "%s was replaced", name);
+  else
+    disk_fault_set(&problem, "%s is damaged: its size has changed", name);
   repairs_add(disk, file, problem.text);
+
+  /* The repair of a segment may need the next one at once, and must not get a short file. */
+  if (file.kind == SCRUB_SPARE && !is_missing) log_give_up_spare(disk->log);
   if (!is_open) return;
   repairs_find(disk, file.kind, file.number)->was_open = true;
   disk->log->is_deleted = true;
@@ -236,7 +242,7 @@ static void report_failure(struct disk *disk, struct scrub_file file, const char
 
   /* A copy in the place of the open segment fails its check too, but the log must also leave that file. */
   if (handle == -ENOENT || (is_open_segment(disk, file) && look_lacks_open_segment(disk)))
-    report_if_missing(disk, file, name);
+    report_if_lost(disk, file, name);
   else
     repairs_add(disk, file, problem.text);
 }
@@ -298,14 +304,14 @@ bool disk_scrub_next_line(struct disk *disk, struct disk_fault *line) {
 }
 
 bool disk_scrub_missing_files(struct disk *disk) {
-  if (io_is_missing(disk->files, LOCK_NAME)) return false;
+  if (look_may_be_emptied(disk)) return false;
   struct queue files = QUEUE_OF(struct scrub_file);
   list_files(disk, &files);
   for (size_t i = 0; i < files.n; i++) {
     const struct scrub_file *file = queue_at(&files, i);
     char name[FILES_NAME_BYTES_MAX];
     scrub_file_name(*file, name);
-    report_if_missing(disk, *file, name);
+    report_if_lost(disk, *file, name);
   }
   queue_close(&files);
   return true;

@@ -132,8 +132,13 @@ enum disk_look disk_look(struct disk *disk) {
   return look;
 }
 
-void disk_look_at_once(struct disk *disk) {
+enum disk_look disk_look_at_once(struct disk *disk) {
+  return disk_look(disk);
+}
+
+void disk_await_folders(struct disk *disk, const struct disk_fault *fault) {
   (void)disk;
+  (void)fault;
 }
 
 struct repair_state disk_repair_state(const struct disk *disk) {
