@@ -42,6 +42,13 @@ enum storage_condition {
   STORAGE_UNKNOWN,          /* another node has not reported it */
 };
 
+/* Why a node's files store no writes, whatever space its disk has. A follower reports these numbers too. */
+enum files_condition {
+  FILES_USABLE = 0,
+  FILES_DAMAGED = 1, /* writes wait for a repair; the node also reports STORAGE_FULL */
+  FILES_GONE = 2,    /* the data directory is gone. The node still votes and replicates, but keeps nothing */
+};
+
 /* The space that a data directory takes, and has left. */
 struct disk_space {
   bool is_measured;          /* free_bytes and disposable_bytes are known */

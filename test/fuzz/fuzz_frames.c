@@ -14,6 +14,7 @@ static void decode_and_encode(const struct frame *frame, struct bytes *out) {
   struct marks_report marks;
   struct state_report state;
   enum storage_condition condition;
+  enum files_condition files;
   struct coracle_raft_message message;
   bool flag;
   switch (frame->type) {
@@ -32,6 +33,9 @@ static void decode_and_encode(const struct frame *frame, struct bytes *out) {
     break;
   case FRAME_STORAGE:
     if (storage_report_decode(frame, &condition) == 0) storage_report_encode(condition, out);
+    break;
+  case FRAME_FILES:
+    if (files_report_decode(frame, &files) == 0) files_report_encode(files, out);
     break;
   case FRAME_REACHED:
   case FRAME_WAITING:

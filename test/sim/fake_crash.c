@@ -329,6 +329,13 @@ void fake_files_flip(struct fake_files *f, const char *name, uint64_t offset, ui
   flip(node, offset, mask);
 }
 
+void fake_files_truncate(struct fake_files *f, const char *name, uint64_t bytes) {
+  struct fake_node *node = file_of(f, name);
+  assert(node != NULL && bytes < node->size);
+  node->is_taken = strncmp(name, "log/", 4) == 0; /* a meta file is repaired in place */
+  cut_size(node, bytes);
+}
+
 static uint8_t byte_at(const struct fake_node *node, uint64_t offset) {
   const size_t i = (size_t)(offset / FAKE_BLOCK_BYTES);
   return i < node->blocks_n && node->blocks[i] != NULL ? node->blocks[i]->data[offset % FAKE_BLOCK_BYTES] : 0;

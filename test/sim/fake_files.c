@@ -549,7 +549,8 @@ static int fake_identify(void *context, const char *name, struct files_identity 
 
 static int fake_identify_open(void *context, int file, struct files_identity *identity) {
   const struct fake_files *f = context;
-  *identity = (struct files_identity){.inode = (uint64_t)f->handles[file].node, .bytes = node_of(f, file, false)->size};
+  *identity = (struct files_identity){.inode = (uint64_t)f->handles[file].node,
+                                      .bytes = node_of(f, file, false)->size};
   return 0;
 }
 

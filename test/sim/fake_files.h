@@ -124,6 +124,9 @@ bool fake_files_is_durable(const struct fake_files *, const char *name);
 void fake_files_put(struct fake_files *, const char *name, const void *data, size_t n);
 /* Takes it away, durably. */
 void fake_files_take(struct fake_files *, const char *name);
+/* Cuts it to fewer bytes, durably, also for its open handles. A segment's syncs then count as those of a
+ * deleted file. */
+void fake_files_truncate(struct fake_files *, const char *name, uint64_t bytes);
 /* Exclusive or of one byte, in the file and beneath it. The file must have it. */
 void fake_files_flip(struct fake_files *, const char *name, uint64_t offset, uint8_t mask);
 /* Something in some file is not what was written: one bit, a few bytes, up to 4096 of them; or its end is

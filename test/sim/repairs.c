@@ -5,11 +5,11 @@
  *
  * world_scrub.c checks the rule of the only sound copy at every step. This file checks its consequences:
  *
- *   - A deleted file that a start needs is noticed within two looks.
+ *   - A deleted or truncated file that a start needs is noticed within two looks.
  *   - A node whose repair is stuck logs the remedy, and still serves every acknowledged order.
  *   - If its open segment is deleted too, it rejects writes, or hands leadership over.
  *   - Without the obstacle the repair ends, unless a sync has failed that must not be retried.
- *   - A stop finishes a repair that can go on.
+ *   - A stop finishes a repair that can go on, also if its obstacle has gone only a moment before.
  *   - After a repair, the node starts with all that it has acknowledged, even after a power cut. */
 #include "faults.h"
 
@@ -34,6 +34,8 @@ enum harm {
   DELETE_SNAPSHOT,
   DELETE_META,
   DELETE_MANY,
+  TRUNCATE_OPEN_SEGMENT,
+  TRUNCATE_OTHER_FILE,
   FLIP_SEGMENT, /* only a pass of the scrub finds this one and those after it */
   FLIP_SNAPSHOT,
   FLIP_META,
@@ -157,6 +159,16 @@ static bool change_file(struct story *t, const char *prefix, size_t before, bool
   return true;
 }
 
+static bool truncate_file(struct story *t, const char *prefix, size_t before) {
+  char name[FILES_NAME_BYTES_MAX];
+  struct bytes content = {0};
+  if (!name_file(t, prefix, before, name) || !fake_files_content(t->files, name, &content)) return false;
+  world_trace(t->world, t->node, "%s is truncated", name);
+  fake_files_truncate(t->files, name, happens(t->sim, 50) ? 0 : sim_dice(t->sim, content.n));
+  bytes_close(&content);
+  return true;
+}
+
 /* False: the node has no such file. */
 static bool do_harm(struct story *t) {
   switch (t->harm) {
@@ -175,6 +187,12 @@ static bool do_harm(struct story *t) {
     delete_file(t, "snapshot/0", 0);
     while (delete_file(t, "log/", 0)) continue;
     return true;
+  case TRUNCATE_OPEN_SEGMENT:
+    if (happens(t->sim, 50)) truncate_file(t, "log/spare", 0);
+    return truncate_file(t, "log/0", 0);
+  case TRUNCATE_OTHER_FILE:
+    if (happens(t->sim, 30)) return truncate_file(t, "log/0", 1);
+    return truncate_file(t, happens(t->sim, 50) ? "snapshot/0" : "meta-", 0);
   case FLIP_SEGMENT:
     return change_file(t, "log/0", sim_dice(t->sim, 2), true);
   case FLIP_SNAPSHOT:
@@ -187,7 +205,8 @@ static bool do_harm(struct story *t) {
 }
 
 static bool takes_open_segment(enum harm harm) {
-  return harm == DELETE_OPEN_SEGMENT || harm == REPLACE_OPEN_SEGMENT || harm == DELETE_MANY;
+  return harm == DELETE_OPEN_SEGMENT || harm == REPLACE_OPEN_SEGMENT || harm == DELETE_MANY ||
+         harm == TRUNCATE_OPEN_SEGMENT;
 }
 
 /* The log may have moved on to its next segment by now. */
@@ -237,7 +256,7 @@ static void check_stuck_node(struct story *t) {
   struct world *w = t->world;
   const bool is_alone = t->sim->plan.nodes == 1;
   t->sim->counts[COUNT_REPAIRS_STUCK]++;
-  WORLD_CHECK(w, world_has_logged(w, t->node, "coracle backup --stale FILE"));
+  WORLD_CHECK(w, world_has_logged(w, t->node, "coracle backup --stale --tokens FILE"));
   if (is_alone) check_orders(t, t->node);
 
   /* Random failures let the repair succeed at any moment. */
@@ -288,14 +307,18 @@ static bool end_round(struct story *t) {
   return true;
 }
 
-/* The stop comes before or during the repair, which nothing hinders. */
-static void stop_during_repair(struct story *t) {
-  if (t->harm >= FLIP_SEGMENT || happens(t->sim, 50)) await_notice(t);
-  world_run(t->world, sim_dice(t->sim, 3));
+static void stop_with_repair(struct story *t) {
   t->sim->counts[COUNT_REPAIRS_AT_STOPS]++;
   stop(t);
   if (world_has_abandoned_repair(t->world, t->node))
     world_fail(t->world, "%c stops, and abandons a repair that could go on", 'a' + t->node);
+}
+
+/* The stop comes before or during the repair, which nothing hinders. */
+static void stop_during_repair(struct story *t) {
+  if (t->harm >= FLIP_SEGMENT || happens(t->sim, 50)) await_notice(t);
+  world_run(t->world, sim_dice(t->sim, 3));
+  stop_with_repair(t);
 }
 
 static void hinder_repair(struct story *t) {
@@ -316,6 +339,10 @@ static void hinder_repair(struct story *t) {
 
   if (is_halted(t)) {
     stop(t);
+    return;
+  }
+  if (happens(t->sim, 25)) {
+    stop_with_repair(t);
     return;
   }
   WORLD_UNTIL(w, !world_needs_repair(w, t->node), STEP_MS);

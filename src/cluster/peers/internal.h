@@ -213,6 +213,7 @@ enum frame_type {
   FRAME_INDEXING = 17,      /* follower to leader */
   FRAME_SAMPLE = 18,        /* leader to follower */
   FRAME_MARKS = 19,         /* leader to follower */
+  FRAME_FILES = 20,         /* follower to leader */
 };
 
 /* Marks the time in a FRAME_BACKUP as that of a copied backup. Older nodes ignore it as far in the future. */
@@ -311,6 +312,10 @@ MUST_CHECK int hello_decode(const struct frame *, struct hello *); /* *hello is 
 void storage_report_encode(enum storage_condition, struct bytes *out);
 MUST_CHECK int storage_report_decode(const struct frame *, enum storage_condition *);
 
+/* FILES: u8 condition. */
+void files_report_encode(enum files_condition, struct bytes *out);
+MUST_CHECK int files_report_decode(const struct frame *, enum files_condition *);
+
 /* REACHED, WAITING and INDEXING: u8, 0 or 1. The follower reaches the leader's HTTP port; its clients wait
  * for commits; it is building indexes. */
 void flag_report_encode(enum frame_type, bool flag, struct bytes *out);
@@ -378,6 +383,7 @@ struct link {
   enum reach reach;                    /* to a follower: its report of this node's HTTP port */
   bool is_waiting;                     /* the follower's last report: its clients wait for commits */
   bool is_indexing;                    /* the follower's last report: it is building indexes */
+  enum files_condition files;          /* likewise */
   uint64_t waited_ms;                  /* from a leader: when a client of this node last waited for commits */
   struct backup_times backup_told;     /* as last sent to the peer */
   uint64_t writes_failed_ms; /* to a follower: when a stream for writes last could not be opened; 0: never */

@@ -333,6 +333,8 @@ static enum frame_verdict receive_frame(struct peers *p, struct link *link, cons
     return VERDICT_TAKEN;
   case FRAME_INDEXING:
     return flag_report_decode(frame, &link->is_indexing) == 0 ? VERDICT_TAKEN : VERDICT_REFUSED;
+  case FRAME_FILES:
+    return files_report_decode(frame, &link->files) == 0 ? VERDICT_TAKEN : VERDICT_REFUSED;
   case FRAME_BACKUP: {
     struct reader payload = reader_of(frame->payload.at, frame->payload.n);
     const uint64_t wall_ms = get_u64(&payload);

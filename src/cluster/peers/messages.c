@@ -279,6 +279,16 @@ void peers_tell_indexing(struct peers *p, bool is_indexing) {
   messages_send_frame(p, leader, &frame);
 }
 
+void peers_tell_files(struct peers *p, enum files_condition condition) {
+  struct link *leader = p->leader;
+  struct bytes frame = {0};
+  if (leader == NULL || leader->stream->closing || condition == leader->files) return;
+  if (leader->stream->peer_level < PROTOCOL_FILE_REPORTS) return;
+  leader->files = condition;
+  files_report_encode(condition, &frame);
+  messages_send_frame(p, leader, &frame);
+}
+
 static void send_backup_time(struct peers *p, struct link *link, uint64_t wall_ms) {
   struct bytes frame = {0};
   const size_t frame_offset = frame_begin(&frame, FRAME_BACKUP);

@@ -136,7 +136,7 @@ void peers_set_memory_limit(struct peers *p, uint64_t bytes, bool is_relevant) {
 
 void peers_note_storage(struct peers *p, struct link *link, enum storage_condition condition) {
   static const char *const texts[] = {[STORAGE_FINE] = "reports that its disk and memory are healthy again",
-                                      [STORAGE_FULL] = "reports that its disk is full",
+                                      [STORAGE_FULL] = "reports that its disk is full, or fails",
                                       [STORAGE_HANGS] = "reports that its disk hangs",
                                       [STORAGE_MEMORY_SHORT] = "reports low memory",
                                       [STORAGE_MEMORY_FULL] = "reports that its memory is exhausted"};
@@ -366,6 +366,11 @@ bool peers_is_waiting(struct peers *p, uint64_t follower) {
 bool peers_is_indexing(struct peers *p, uint64_t follower) {
   const struct link *link = link_find(p, follower, STREAM_FOLLOWER);
   return link != NULL && link->is_indexing;
+}
+
+enum files_condition peers_files_of(struct peers *p, uint64_t follower) {
+  const struct link *link = link_find(p, follower, STREAM_FOLLOWER);
+  return link != NULL ? link->files : FILES_USABLE;
 }
 
 enum reach peers_reach_of(struct peers *p, uint64_t follower) {

@@ -257,6 +257,9 @@ bool peers_is_waiting(struct peers *, uint64_t follower);
 void peers_tell_indexing(struct peers *, bool is_indexing);
 /* That follower has said that it is building indexes. One of an older version never says so. */
 bool peers_is_indexing(struct peers *, uint64_t follower);
+/* The same two for the condition of a node's files. */
+void peers_tell_files(struct peers *, enum files_condition);
+enum files_condition peers_files_of(struct peers *, uint64_t follower);
 /* The Unix times of the last backup, and of the last one that was copied to another host; 0: none. */
 struct backup_times {
   uint64_t made_ms, copied_ms;

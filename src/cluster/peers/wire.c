@@ -19,8 +19,8 @@
  *     XXH3-64 of an entry's first 64 KiB, seeded with the entry's length. Its lowest bit is always set.
  *   - MARKS: The leader sends it right after HELLO, even if it has no marks. The follower compares them
  *     with its own.
- *   - INDEXING and STORAGE: A follower sends these whenever their value changes, and STORAGE also when the
- *     stream opens. On a new stream, the leader assumes that INDEXING is false.
+ *   - INDEXING, FILES and STORAGE: A follower sends these whenever their value changes, and STORAGE also
+ *     when the stream opens. On a new stream, the leader assumes that the other two are 0.
  *   - STATE: When the stream opens, the leader sends the hash for the newest index that is a multiple of
  *     1024. It then sends the hash for each further multiple, and for its last index after a second
  *     without writes. A follower exits if its own hash differs. If the follower is already past the index,
@@ -34,7 +34,7 @@
  *     closed without a response does not count.
  *
  * A node sends REACHED only to a peer of protocol version 7 or later. WAITING and BACKUP need version 10,
- * INDEXING 11, SAMPLE 13, and MARKS 14.
+ * INDEXING 11, SAMPLE 13, MARKS 14, and FILES 16.
  *
  * If a follower's data directory is gone, the follower requests `GET /v1/cluster` in place of `/livez`,
  * with the leader's write token. It exits once the response's `may_fail` is above 0. In a closed cluster,
@@ -281,7 +281,7 @@ int frame_next(const void *data, size_t n, size_t *consumed, size_t *needed, str
   const uint8_t *tag = get_raw(&r, SEAL_TAG_BYTES);
   uint8_t type = get_u8(&r);
   if (payload_bytes > FRAME_BYTES_MAX) return CORACLE_ELIMIT;
-  if (type < FRAME_HELLO || type > FRAME_MARKS || memcmp(tag, zeros, SEAL_TAG_BYTES) != 0)
+  if (type < FRAME_HELLO || type > FRAME_FILES || memcmp(tag, zeros, SEAL_TAG_BYTES) != 0)
     return CORACLE_EMALFORMED;
   if (reader_left(&r) < payload_bytes) {
     *needed = FRAME_HEADER_BYTES + payload_bytes;
@@ -549,6 +549,18 @@ int storage_report_decode(const struct frame *frame, enum storage_condition *con
   const uint8_t value = get_u8(&r);
   if (!reader_done(&r) || value > STORAGE_MEMORY_FULL) return CORACLE_EMALFORMED;
   *condition = (enum storage_condition)value;
+  return 0;
+}
+
+void files_report_encode(enum files_condition condition, struct bytes *out) {
+  const size_t frame_offset = frame_begin(out, FRAME_FILES);
+  put_u8(out, (uint8_t)condition);
+  frame_end(out, frame_offset);
+}
+
+int files_report_decode(const struct frame *frame, enum files_condition *condition) {
+  if (frame->payload.n != 1 || (uint8_t)frame->payload.at[0] > FILES_GONE) return CORACLE_EMALFORMED;
+  *condition = (enum files_condition)frame->payload.at[0];
   return 0;
 }
 

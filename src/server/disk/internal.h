@@ -29,7 +29,7 @@
 /* The end of a fault: the remedy for damage. */
 #define IO_REMEDY                                                                                            \
   "if the other nodes are running, empty this data directory, so that this node rejoins as a new member "    \
-  "and copies their data. Otherwise restore the directory from a copy"
+  "and copies their data. Otherwise start them, or restore a backup to a node with an empty data directory"
 
 /* ---- files.c ----
  *

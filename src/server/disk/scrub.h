@@ -21,8 +21,8 @@
  * THE RULE. While a file that a start needs is damaged, memory is the node's only sound copy. The node then
  * acknowledges nothing that it cannot store, and neither exits without need nor in silence:
  *
- * 1. A segment that is known to be deleted or resized takes no more frames. If it was the open one, and its repair
- *    cannot go on, the node rejects writes as on a full disk, and a leader hands over.
+ * 1. A segment that is known to be deleted or resized takes no more frames. If it was the open one, and its
+ * repair cannot go on, the node rejects writes as on a full disk, and a leader hands over.
  * 2. A failed operation does not end the process (scrub/only_copy.c). A snapshot or a new segment is left
  *    out, and tried again. Any other write waits and is tried again, as on a full disk.
  * 3. A failed sync is never retried on the same file. A new file takes the place of a snapshot, a spare or a
@@ -63,7 +63,8 @@ enum disk_look {
   DISK_LOOK_UNDECIDED, /* something is missing, and the next look decides */
   DISK_LOOK_GONE,      /* the directory was deleted, moved, unmounted or emptied */
 };
-/* Looks for the directory, and for each file that a start needs, with its size. Call it about once a second. */
+/* Looks for the directory, and for each file that a start needs, with its size. Call it about once a second.
+ */
 enum disk_look disk_look(struct disk *);
 /* Begins to repair such files without waiting for a second look: before a stop, or after a failure. */
 enum disk_look disk_look_at_once(struct disk *);
@@ -86,8 +87,8 @@ bool disk_may_rebuild(struct disk *);
 size_t disk_count_missing_files(const struct disk *);
 /* Makes a deleted folder again, durably. CORACLE_EFULL, CORACLE_EIO. */
 MUST_CHECK int disk_make_folder_again(struct disk *, const char *name, struct disk_fault *);
-/* The lock or a folder could not be made again. A folder that is missing is damage from now on, and no sign of
- * a directory that is gone. */
+/* The lock or a folder could not be made again. A folder that is missing is damage from now on, and no sign
+ * of a directory that is gone. */
 void disk_await_folders(struct disk *, const struct disk_fault *);
 /* Counts a repair that the caller has made. */
 struct scrub_measures disk_scrub_count_repair(struct disk *, uint64_t now_ms);

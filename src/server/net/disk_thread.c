@@ -339,10 +339,11 @@ static void look_at_end(struct disk_thread *t) {
   update_scrub(t);
   update_space(t);
   if (is_gone && t->path != NULL)
-    log_printf(&t->log, NODE_LOG_ERROR,
-               "this node's data is gone: the data directory %s was deleted, moved or unmounted. Unless other "
-               "nodes have the documents, put the directory back before the next start, or restore a backup",
-               t->path);
+    log_printf(
+        &t->log, NODE_LOG_ERROR,
+        "this node's data is gone: the data directory %s was deleted, moved or unmounted. Unless other "
+        "nodes have the documents, put the directory back before the next start, or restore a backup",
+        t->path);
 }
 
 /* Finds out how much room there is, and whether the directory is, if the loop has asked. */

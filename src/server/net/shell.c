@@ -70,7 +70,8 @@ static void tell_stop(uv_timer_t *stop_look) {
   shell_step(shell, (struct node_event){.type = NODE_STOP});
 }
 
-/* A disk that is busy with a deleted folder does not hang, and a stop without its look would lose the data. */
+/* A disk that is busy with a deleted folder does not hang, and a stop without its look would lose the data.
+ */
 static void on_slow_look(uv_timer_t *stop_look) {
   enum { REBUILD_MS_MAX = 20000 };
   const struct shell *shell = stop_look->data;

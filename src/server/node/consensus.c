@@ -662,6 +662,8 @@ bool consensus_settle(struct node *node) {
   }
   peers_tell_waiting(node->peers, api_next_watcher_poll_ms(node->api) != UINT64_MAX);
   peers_tell_indexing(node->peers, store_count_index_builds(replica_store(node->replica)) > 0);
+  /* The successor of a leader that exits without its directory must not reject its first writes. */
+  if (node->stop_deadline_ms == 0) peers_tell_files(node->peers, integrity_files_condition(node));
   while (join_next_action(node->join, &action)) {
     any = true;
     carry_out_join(node, &action);

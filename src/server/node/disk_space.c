@@ -446,7 +446,7 @@ void disk_space_fill_view(struct node *node, const struct coracle_raft_status *s
   if (status->role == CORACLE_RAFT_LEADER) fill_reserve(node, status, view);
   if (node->directory_is_gone || node->repair.disk.disk_fails || !make_forecast(node, &f)) return;
   fill_own_advice(node, f, view);
-  if (view->disk_full == NULL) return;
+  if (view->disk_full == NULL || view->needs_files) return;
 
   bool others_are_full = false;
   for (const struct api_member *member = view->members; member < view->members + view->members_n; member++)

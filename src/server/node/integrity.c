@@ -12,7 +12,8 @@
  *
  * A node without a usable disk may hold the last copy of a write or a vote. It therefore keeps running until
  * the leader confirms that one voter may fail (node_is_spare()). If all data directories are deleted at once,
- * the nodes are replaced one at a time. */
+ * the nodes are replaced one at a time. So such a node still replicates, but the leader takes writes only
+ * while the other voters are a majority (view.c). */
 #include "node/internal.h"
 
 #include <inttypes.h>
@@ -82,15 +83,9 @@ void integrity_set_directory_gone(struct node *node, bool is_gone) {
   if (!is_gone) outbox_log(&node->outbox, NODE_LOG_INFO, "the missing data directory is back");
 }
 
-bool integrity_blocks_writes(const struct node *node) {
-  struct coracle_raft_status status;
-  size_t other_voters = 0;
-  if (!node->directory_is_gone) return false;
-  node_status(node, &status);
-  for (size_t i = 0; i < status.peers_n; i++)
-    other_voters +=
-        status.peers[i].voter && status.peers[i].link && status.peers[i].id != join_id(node->join);
-  return status.role == CORACLE_RAFT_LEADER && other_voters == 0;
+enum files_condition integrity_files_condition(const struct node *node) {
+  if (node->directory_is_gone) return FILES_GONE;
+  return repair_blocks_writes(node) ? FILES_DAMAGED : FILES_USABLE;
 }
 
 static void shut_down(struct node *node, int exit_status, enum node_log_level level, const char *reason) {
@@ -116,14 +111,15 @@ void integrity_exit_if_directory_gone(struct node *node) {
   if (!node->directory_is_gone || node->stop_deadline_ms != 0) return;
   if (node_is_spare(node)) {
     shut_down(node, EXIT_STATUS_DIRECTORY_GONE, NODE_LOG_ERROR,
-              "exiting: this node's data directory is gone. Start the node again to copy the documents from "
-              "the other nodes");
+              "exiting: this node's data directory is gone. Move away whatever is left of it, and start the "
+              "node again "
+              "to copy the documents from the other nodes");
   } else if (node->outbox.now_ms >= node->next_directory_log_ms) {
     node->next_directory_log_ms = node->outbox.now_ms + GONE_LOG_INTERVAL_MS;
     outbox_log(
         &node->outbox, NODE_LOG_ERROR,
         "this node's data directory is gone; the node keeps running only because the cluster needs its vote. "
         "Put the directory back, start the nodes that are down, or save the documents with "
-        "'coracle backup --stale FILE'");
+        "'coracle backup --stale --tokens FILE'");
   }
 }

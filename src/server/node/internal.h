@@ -510,8 +510,7 @@ struct api_shortage capacity_shortage(struct node *, const struct store_growth *
 bool integrity_check_hashes(struct node *);
 void integrity_on_follower_connected(struct node *, uint64_t follower);
 void integrity_set_directory_gone(struct node *, bool is_gone);
-/* Returns true if this leader's data directory is gone and no other voter would store a new write. */
-bool integrity_blocks_writes(const struct node *);
+enum files_condition integrity_files_condition(const struct node *);
 void integrity_restart_if_documents_dropped(struct node *);
 void integrity_exit_if_directory_gone(struct node *);
 

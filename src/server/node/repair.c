@@ -96,7 +96,7 @@ static void log_remedy(struct node *node, const char *obstacle) {
   node->repair.next_log_ms = node->outbox.now_ms + LOG_INTERVAL_MS;
   outbox_log(&node->outbox, NODE_LOG_ERROR,
              "the damaged files are not repaired yet: %s. This node may be unable to start again, so keep it "
-             "running, and save the documents with 'coracle backup --stale FILE'",
+             "running, and save the documents with 'coracle backup --stale --tokens FILE'",
              obstacle);
 }
 

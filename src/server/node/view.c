@@ -74,6 +74,7 @@ static void fill_member(struct node *node, const struct coracle_raft_status *sta
                         member->last_contact_ms < node->options.settings.election_timeout_ms);
   member->is_indexing = self ? store_count_index_builds(replica_store(node->replica)) > 0
                              : peers_is_indexing(node->peers, peer->id);
+  member->files = self ? node->view.files : peers_files_of(node->peers, peer->id);
   member->is_unreachable = peers_cannot_connect(node->peers, peer->id);
   member->voter_state = voters_judge(node, status, peer, member->up);
   member->level = self    ? node->options.level
@@ -98,6 +99,47 @@ static bool is_away(const struct node *node, const struct coracle_raft_status *s
          node->outbox.now_ms >= status->leader_since_ms + node->options.settings.election_timeout_ms;
 }
 
+static bool stores_writes(const struct node *node, const struct coracle_raft_status *status, size_t i,
+                          bool is_any_gone) {
+  const struct api_member *member = &node->members[i];
+  if (member->files != FILES_USABLE || member->storage == STORAGE_FULL) return false;
+
+  /* Without this voter, one whose directory is gone would complete the majority. So it must keep up. */
+  if (is_any_gone) return member->voter_state == API_VOTER_COUNTS;
+  return member->self || !is_away(node, status, &status->peers[i]);
+}
+
+/* A sentence for clients, if the files of some voters store nothing, and the other voters are no majority;
+ * else NULL. A voter whose directory is gone would help to commit writes all the same. node->members is
+ * filled. */
+static const char *shortage_of_files(struct node *node, const struct coracle_raft_status *status) {
+  char *text = node->disk_full;
+  const size_t size = sizeof node->disk_full;
+  size_t voters = 0, storing = 0, n = 0;
+  bool is_any_gone = false;
+  for (size_t i = 0; i < status->peers_n; i++) {
+    const struct api_member *member = &node->members[i];
+    if (!member->voter || member->files == FILES_USABLE) continue;
+    if (member->files == FILES_GONE) is_any_gone = true;
+    n += (size_t)snprintf(text + n, size - n, "%s%s",
+                          n == 0 ? "The data directory is gone or damaged on " : ", ", member->name);
+  }
+  if (n == 0) return NULL;
+
+  for (size_t i = 0; i < status->peers_n; i++) {
+    voters += node->members[i].voter;
+    storing += node->members[i].voter && stores_writes(node, status, i, is_any_gone);
+  }
+  if (storing > voters / 2) return NULL;
+  snprintf(
+      text + n, size - n,
+      ", so no majority can store writes. %s Start any nodes that are down. Before you stop a node, save "
+      "the documents with 'coracle backup --stale --tokens FILE'.",
+      is_any_gone ? "Move a missing directory back."
+                  : "The log of each node named says what prevents its repair.");
+  return text;
+}
+
 /* A sentence for clients, if there is no room on this leader's disk, or on so many that the other voters are
  * no majority; else NULL. A voter out of contact does not count as one with room once another is full: the
  * writes that were taken could not be committed. node->members is filled. */
@@ -105,18 +147,11 @@ static const char *shortage_of_disks(struct node *node, const struct coracle_raf
   size_t voters = 0, roomy = 0, full = 0, n = 0;
   bool self_full = false;
   node->disk_full[0] = '\0';
-  if (integrity_blocks_writes(node)) {
-    snprintf(node->disk_full, sizeof node->disk_full,
-             "The data directory of %s is gone, and no other node can store writes. Move the directory back, "
-             "or save the documents with 'coracle backup' before you restart the node.",
-             node->name);
-    return node->disk_full;
-  }
   if (repair_blocks_writes(node)) {
     snprintf(
         node->disk_full, sizeof node->disk_full,
         "Node %s cannot store writes until it has repaired its damaged files; its log says what prevents "
-        "that. Keep the node running, and save the documents with 'coracle backup --stale FILE'.",
+        "that. Keep the node running, and save the documents with 'coracle backup --stale --tokens FILE'.",
         node->name);
     return node->disk_full;
   }
@@ -207,9 +242,11 @@ static void fill_refusals(struct node *node, struct api_view *view, const struct
   view->node = node;
   if (view->is_transferring) return; /* writes wait: the next leader may have room */
   const enum storage_condition memory = shortage_of_memory(node, &situation->raft);
-  view->disk_full = shortage_of_disks(node, &situation->raft);
-  view->has_reserve = view->disk_full != NULL && !integrity_blocks_writes(node) &&
-                      !repair_blocks_writes(node) && view->writes_stopped == NULL && view->committed_own_term;
+  const char *lacks_files = view->files == FILES_DAMAGED ? NULL : shortage_of_files(node, &situation->raft);
+  view->disk_full = lacks_files != NULL ? lacks_files : shortage_of_disks(node, &situation->raft);
+  view->needs_files = lacks_files != NULL || repair_blocks_writes(node);
+  view->has_reserve = view->disk_full != NULL && !view->needs_files && view->writes_stopped == NULL &&
+                      view->committed_own_term;
   view->memory_short = memory >= STORAGE_MEMORY_SHORT ? node->memory_short : NULL;
   view->memory_full = memory >= STORAGE_MEMORY_FULL;
   view->memory_out = node->memory.condition == STORAGE_MEMORY_OUT;
@@ -271,6 +308,7 @@ const struct api_view *node_view(struct node *node) {
                         .report.is_temporary = node->options.settings.is_temporary,
                         .report.no_vote_reason = join_voteless_reason(node->join),
                         .storage = node->options.durable ? shortage_of_storage(node) : STORAGE_IN_MEMORY,
+                        .files = integrity_files_condition(node),
                         .memory_limit_bytes = node->measured.max_bytes,
                         .missing_memory_bytes = node->capacity.missing_bytes + node->snapshot_missing_bytes,
                         .snapshot_lacks_memory = node->snapshot_missing_bytes > 0,

@@ -233,7 +233,7 @@ uint32_t voters_may_fail(const struct api_view *view) {
 /* ---- In words ---- */
 
 static const char *const state_texts[] = {[API_VOTER_OUT_OF_CONTACT] = "is unreachable",
-                                          [API_VOTER_DISK_FULL] = "has a full disk",
+                                          [API_VOTER_DISK_FULL] = "has a full disk, or one that fails",
                                           [API_VOTER_DISK_HANGS] = "has a disk that hangs",
                                           [API_VOTER_MEMORY_SHORT] = "is short of memory",
                                           [API_VOTER_STANDS_STILL] = "makes no replication progress",

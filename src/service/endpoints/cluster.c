@@ -66,12 +66,16 @@ static void field_bool_or_null(struct bytes *out, const char *name, bool is_know
     bytes_append_string(out, "null");
 }
 
-static void append_storage_field(struct bytes *out, enum storage_condition storage) {
+static void append_storage_field(struct bytes *out, enum storage_condition storage,
+                                 enum files_condition files) {
   static const char *const texts[] = {
       [STORAGE_FINE] = "ok",         [STORAGE_FULL] = "full",      [STORAGE_HANGS] = "hangs",
       [STORAGE_MEMORY_SHORT] = "ok", [STORAGE_MEMORY_FULL] = "ok", [STORAGE_MEMORY_OUT] = "ok",
       [STORAGE_IN_MEMORY] = "memory"};
-  field_text(out, "storage", storage != STORAGE_UNKNOWN ? texts[storage] : NULL);
+  if (files != FILES_USABLE)
+    field_text(out, "storage", files == FILES_GONE ? "gone" : "damaged");
+  else
+    field_text(out, "storage", storage != STORAGE_UNKNOWN ? texts[storage] : NULL);
 }
 
 /* ---- GET /v1/cluster ---- */
@@ -93,7 +97,7 @@ static void append_member(struct bytes *out, const struct api_member *member, co
   field_u64_or_null(out, "match", member->match_known, member->match);
   field_u64_or_null(out, "last_contact_ms", member->contact_known, member->last_contact_ms);
   field_bool_or_null(out, "up", member->up_known, member->up);
-  append_storage_field(out, member->storage);
+  append_storage_field(out, member->storage, member->files);
   field_bool_or_null(out, "counts", state != API_VOTER_UNKNOWN, state == API_VOTER_COUNTS);
   if (state != API_VOTER_UNKNOWN && state != API_VOTER_COUNTS)
     field_text(out, "why_not", health_problem_code(state));
@@ -418,7 +422,7 @@ static enum api_action respond_ready(struct exchange *x) {
                              "This node is still building indexes. GET /v1/indexes shows which, and "
                              "GET /v1/collections/NAME/search/current shows the index of a search.");
   bytes_append_string(&body, "{\"status\":\"ok\"");
-  append_storage_field(&body, x->view->storage);
+  append_storage_field(&body, x->view->storage, x->view->files);
   bytes_append_string(&body, "}");
   return respond_json(&x->response, 200, &body);
 }

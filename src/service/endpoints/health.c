@@ -42,7 +42,7 @@ static const struct {
     [API_VOTER_OUT_OF_CONTACT] = {"out_of_contact", "silent",
                                   "is out of contact with the leader. Start the node. If it is running, "
                                   "check its log, its secret file, and the network (UDP and TCP)."},
-    [API_VOTER_DISK_FULL] = {"disk_full", "with a full disk",
+    [API_VOTER_DISK_FULL] = {"disk_full", "with a full or failing disk",
                              "has a full disk. Free some disk space on that node."},
     [API_VOTER_DISK_HANGS] = {"disk_hangs", "with a disk that hangs",
                               "has not completed a disk write for several seconds. Check its disk."},
@@ -160,10 +160,28 @@ static void add_link_finding(struct finding_list *out, const struct api_view *vi
   out->all[out->n - 1].peer = peer;
 }
 
+static void add_files_finding(struct finding_list *out, const struct api_member *member) {
+  if (member->files == FILES_GONE)
+    add_finding(
+        out, "directory_gone", WARNING, member->name,
+        "The data directory of node %s is gone, so that node stores nothing. Keep it running: it exits "
+        "once the others can do without it. Move the directory back, or start the nodes that are down.",
+        member->name);
+  else
+    add_finding(out, problems[API_VOTER_DISK_FULL].code, WARNING, member->name,
+                "Node %s stores no writes until it has repaired its files. Its log says whether its disk is "
+                "full, read-only or failing.",
+                member->name);
+}
+
 static void add_member_findings(struct finding_list *out, const struct api_view *view,
                                 const struct api_member *member, bool accepts_writes) {
   const char *name = member->name;
   if (member->refuses_leader) return; /* two_histories has the right advice */
+  if (member->files != FILES_USABLE) {
+    add_files_finding(out, member);
+    return;
+  }
   if (member->standby) {
     add_standby_finding(out, member);
     return;
@@ -301,7 +319,7 @@ static void add_scrub_findings(struct finding_list *out, const struct api_view *
     add_finding(out, "disk_damaged", WARNING, view->name,
                 "Node %s has %" PRIu64 " damaged file%s, and may be unable to start again. Keep it running: "
                 "it repairs its files once it has a leader, and disk space for a snapshot. If this lasts, "
-                "run 'coracle backup %sFILE'.",
+                "run 'coracle backup %s--tokens FILE'.",
                 view->name, scrub->damaged_n, plural_suffix(scrub->damaged_n),
                 view->leader == NULL ? "--stale " : "");
   if (scrub->repaired_n > 0 && view->now_ms < scrub->repaired_ms + REPAIR_NOTICE_MS)

@@ -83,7 +83,7 @@ static void transfer_release(struct job *job) {
 static const char *why_unfit_to_lead(const struct api_view *view, const struct api_member *member) {
   const bool is_short =
       member->voter_state == API_VOTER_MEMORY_SHORT || member->storage == STORAGE_MEMORY_SHORT;
-  if (member->voter_state == API_VOTER_DISK_FULL) return "has a full disk";
+  if (member->voter_state == API_VOTER_DISK_FULL) return "has a full disk, or one that fails";
   if (member->voter_state == API_VOTER_DISK_HANGS) return "has a disk that does not respond";
   if (is_short && view->memory_short == NULL) return "is short of memory";
   return member->voter_state == API_VOTER_STANDS_STILL ? "is behind and not catching up" : NULL;

@@ -42,6 +42,7 @@ struct api_member {
   bool refuses_leader; /* it has another history; only the leader knows that */
   bool is_indexing;    /* it is building indexes; only the node itself and the leader know that */
   enum storage_condition storage;
+  enum files_condition files; /* only the node itself and the leader know it */
   enum api_voter_state voter_state;
   uint64_t level; /* the protocol version used with the member (base/protocol.h); 0 if unknown */
 };
@@ -122,6 +123,7 @@ struct api_view {
   size_t connections_max;
   bool is_stopping; /* the node got SIGTERM, and only finishes running requests */
   enum storage_condition storage;
+  enum files_condition files;
   uint64_t memory_limit_bytes;     /* the most memory that this process can have; 0 if unknown */
   uint64_t missing_memory_bytes;   /* it applies no more of the log until it has so much more; or 0 */
   const struct measures *measures; /* memory, disk and timing figures of the process; may be NULL */
@@ -167,6 +169,7 @@ struct api_view {
   const char *writes_stopped; /* why the leader must not accept any write */
   bool writes_resume_soon;    /* `writes_stopped` is set, but is expected to clear shortly */
   const char *disk_full;      /* set if the leader's disk, or too many voters' disks, are full */
+  bool needs_files;           /* the cause of `disk_full` is damaged or missing files */
   bool has_reserve;           /* the disk is full, but reserved space still allows access token changes */
   bool has_drop_reserve;      /* it also allows drops of collections */
   bool has_delete_reserve;    /* it also allows deletes of documents */

@@ -19,7 +19,7 @@ from node import Node
 from process import kill_together, run
 
 LARGE = '{"pad":"%s"}' % ("x" * 900_000)
-REMEDY = "ERROR .*not repaired yet.*coracle backup --stale FILE"
+REMEDY = "ERROR .*not repaired yet.*coracle backup --stale --tokens FILE"
 POSTINST = Path(__file__).resolve().parents[3] / "packaging/debian/postinst"
 NO_MOUNTS, NO_STRACE = mounts.why_not(), strace.why_not()
 needs_mounts = pytest.mark.skipif(NO_MOUNTS is not None, reason=str(NO_MOUNTS))
@@ -163,6 +163,62 @@ def test_a_stop_repairs_a_file_that_was_deleted_a_moment_ago(make_cluster: Maker
     segments(node)[-1].unlink()
     assert node.stop() == 0 and node.logged("scrub: repaired log/0")
     assert ids_after_restart(node) == {"kept"}
+
+
+def test_a_stop_repairs_a_folder_that_was_deleted_a_moment_ago(make_cluster: Maker) -> None:
+    node = start_with_a_document(make_cluster)
+    shutil.rmtree(node.data_dir / "log")
+    assert node.stop() == 0 and node.logged("scrub: repaired log/0")
+    assert ids_after_restart(node) == {"kept"}
+
+
+@pytest.mark.long
+def test_a_truncated_open_segment_is_noticed(make_cluster: Maker) -> None:
+    node = start_with_a_document(make_cluster)
+    os.truncate(segments(node)[-1], 0)
+    assert node.put("later", "{}").status == 201
+    node.wait_logged("scrub: repaired log/0")
+    assert ids_after_restart(node) == {"kept", "later"}
+
+
+@pytest.mark.long
+@needs_mounts
+@pytest.mark.parametrize("is_mended", [True, False])
+def test_a_folder_that_cannot_be_made_again_is_damage(make_cluster: Maker, tmp_path: Path, is_mended: bool) -> None:
+    """Method: the file system has no inode for the folder."""
+    mounts.enter_namespace()
+    with mounts.Tmpfs(tmp_path / "disk", 64) as disk:
+        cluster = make_cluster(1)
+        node = cluster.nodes[0]
+        node.data_dir = disk.point / "data"
+        assert cluster.start().wait_leader().put("kept", "{}").status == 201
+        wait_until("it has a spare", (node.data_dir / "log/spare").exists)
+        node.pause()
+        (node.data_dir / "log").rename(disk.point / "moved")
+        usage = os.statvfs(disk.point)
+        mounts.command("mount", "-o", f"remount,nr_inodes={usage.f_files - usage.f_ffree}", disk.point)
+        node.resume()
+
+        node.wait_logged(REMEDY)
+        assert node.put("refused", "{}").status == 507 and saves_documents(node)
+        assert b'"storage":"damaged"' in node.get("/v1/cluster").body
+        if is_mended:
+            mounts.command("mount", "-o", "remount,nr_inodes=1000", disk.point)
+            assert node.stop() == 0 and ids_after_restart(node) == {"kept"}
+            node.stop()
+        else:
+            assert node.stop() == 1 and node.logged("will not start again")
+        assert not node.logged("was deleted, moved or unmounted")
+
+
+def test_a_stop_tells_that_the_directory_was_emptied(make_cluster: Maker) -> None:
+    node = start_with_a_document(make_cluster)
+    node.pause()
+    for path in node.data_dir.iterdir():
+        shutil.rmtree(path) if path.is_dir() else path.unlink()
+    node.resume()
+    assert node.stop() == 0 and node.logged("ERROR .*data is gone")
+    assert not any(node.data_dir.iterdir())
 
 
 @needs_mounts

@@ -111,8 +111,11 @@ bool look_finds_wrong_size(const struct disk *disk, struct scrub_file file) {
 
 static bool has_wrong_size(const struct disk *disk) {
   const struct log *log = disk->log;
-  const struct scrub_file others[] = {
-      {SCRUB_META, 0}, {SCRUB_META, 1}, {SCRUB_ACKNOWLEDGED, 0}, {SCRUB_SPARE, 0}, {SCRUB_SNAPSHOT, disk->snapshot}};
+  const struct scrub_file others[] = {{SCRUB_META, 0},
+                                      {SCRUB_META, 1},
+                                      {SCRUB_ACKNOWLEDGED, 0},
+                                      {SCRUB_SPARE, 0},
+                                      {SCRUB_SNAPSHOT, disk->snapshot}};
   if (log->segments_n == 0) return false;
   for (size_t i = 0; i < sizeof others / sizeof *others; i++)
     if (look_finds_wrong_size(disk, others[i])) return true;

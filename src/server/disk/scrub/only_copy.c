@@ -10,7 +10,9 @@ bool only_copy_depends_on(enum scrub_kind kind) {
 
 struct repair_state disk_repair_state(const struct disk *disk) {
   const struct scrubber *s = &disk->scrub;
-  struct repair_state state = {.is_needed = s->awaits_folder, .disk_fails = s->write_fails || s->tidying_fails, .failures = s->failures};
+  struct repair_state state = {.is_needed = s->awaits_folder,
+                               .disk_fails = s->write_fails || s->tidying_fails,
+                               .failures = s->failures};
   for (size_t i = 0; i < s->damage.n; i++) {
     const struct scrub_damage *damage = queue_at(&s->damage, i);
     if (only_copy_depends_on(damage->file.kind)) state.is_needed = true;

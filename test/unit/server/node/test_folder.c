@@ -52,9 +52,27 @@ TEST(it_stays_while_another_is_away) {
     lose_folder(w, node, true);
     world_run(w, LONG_MS);
     WORLD_CHECK(w, world_is_running(w, node) && world_has_logged(w, node, "the cluster needs its vote"));
-    assert_answer(w, leader, "PUT", TARGET, "{}", 200, NULL);
+    assert_answer(w, leader, "PUT", TARGET, "{}", 507, "no majority can store writes");
+    assert_answer(w, leader, "DELETE", TARGET, NULL, 507, "no majority can store writes");
+    assert_answer(w, leader, "GET", TARGET, NULL, 200, "\"x\"");
+    assert_answer(w, leader, "GET", "/v1/cluster", NULL, 200, "\"storage\":\"gone\"");
+    assert_answer(w, leader, "GET", "/v1/cluster", NULL, 200, "directory_gone");
     world_start(w, away);
     WORLD_UNTIL(w, !world_is_running(w, node), LEAVE_MS);
+    WORLD_UNTIL(w, world_leader(w) >= 0, 1000);
+    assert_answer(w, world_leader(w), "PUT", TARGET, "{}", 200, NULL);
+    world_free(w);
+  }
+}
+
+TEST(no_write_is_taken_while_all_are_gone) {
+  for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    struct world *w = formed(seed, 3);
+    for (int i = 0; i < 3; i++) lose_folder(w, i, true);
+    world_run(w, LONG_MS);
+    WORLD_CHECK(w, world_leader(w) >= 0);
+    assert_answer(w, world_leader(w), "PUT", TARGET, "{}", 507, "no majority can store writes");
+    assert_answer(w, world_leader(w), "GET", TARGET, NULL, 200, "\"x\"");
     world_free(w);
   }
 }
@@ -85,7 +103,8 @@ TEST(the_only_voter_refuses_writes) {
   struct world *w = formed(1, 1);
   lose_folder(w, 0, true);
   world_run(w, LONG_MS);
-  assert_answer(w, 0, "PUT", TARGET, "{}", 507, "save the documents with 'coracle backup'");
+  assert_answer(w, 0, "PUT", TARGET, "{}", 507,
+                "save the documents with 'coracle backup --stale --tokens FILE'");
   assert_answer(w, 0, "GET", TARGET, NULL, 200, "\"x\"");
   lose_folder(w, 0, false);
   assert_answer(w, 0, "PUT", TARGET, "{}", 200, NULL);
