@@ -332,7 +332,7 @@ void fake_files_flip(struct fake_files *f, const char *name, uint64_t offset, ui
 void fake_files_truncate(struct fake_files *f, const char *name, uint64_t bytes) {
   struct fake_node *node = file_of(f, name);
   assert(node != NULL && bytes < node->size);
-  node->is_taken = strncmp(name, "log/", 4) == 0; /* a meta file is repaired in place */
+  node->is_taken = strncmp(name, "log/0", 5) == 0; /* the others may become sound in place */
   cut_size(node, bytes);
 }
 

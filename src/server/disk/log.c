@@ -419,11 +419,23 @@ static int begin_segment(struct log *log, uint64_t frame, struct disk_fault *fau
 
 /* ---- Appending ---- */
 
+enum { ZEROS_AHEAD_BYTES = 256 * 1024 };
+
 static int write_zeros(struct log *log, uint64_t offset, size_t n, struct disk_fault *fault) {
   uint8_t *zeros = memory_zalloc(n);
   const int error = io_write(log->files, log->file, log->name, offset, zeros, n, fault);
   free(zeros);
   return error;
+}
+
+/* Returns true if the segment was truncated, and a frame up to that offset could give it its size again. No
+ * look would then find the damage (scrub/look.c). */
+static bool hides_truncation(const struct log *log, uint64_t end) {
+  const bool may_reach_end =
+      end == log->header.bytes || (end > log->zeroed && end + ZEROS_AHEAD_BYTES >= log->header.bytes);
+  if (!may_reach_end) return false;
+  const int64_t bytes = log->files->size(log->files->context, log->file);
+  return bytes >= 0 && (uint64_t)bytes < log->header.bytes;
 }
 
 /* Writes a frame at the end of the log, and returns its checksum in *chain. Most records of a large frame are
@@ -459,7 +471,6 @@ static int write_frame(struct log *log, const uint8_t *records, size_t n, uint64
 }
 
 static int append_frame(struct log *log, const void *records, size_t n, struct disk_fault *fault) {
-  enum { ZEROS_AHEAD_BYTES = 256 * 1024 };
   int error = 0;
 
   /* Nothing is written that could not be read again: a mistake of our own is found before it is durable. */
@@ -483,7 +494,8 @@ static int append_frame(struct log *log, const void *records, size_t n, struct d
     log->dirty_bytes = 0;
   }
   const uint64_t bytes = frame_bytes(n);
-  if (log->file < 0 || log->roll || log->is_deleted || log->end + bytes > log->header.bytes) {
+  if (log->file < 0 || log->roll || log->is_deleted || log->end + bytes > log->header.bytes ||
+      hides_truncation(log, log->end + bytes)) {
     error = begin_segment(log, bytes, fault);
     if (error != 0) return error;
   }
