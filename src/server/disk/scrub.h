@@ -22,7 +22,7 @@
  * acknowledges nothing that it cannot store, and neither exits without need nor in silence:
  *
  * 1. A segment that is known to be deleted or resized takes no more frames. If it was the open one, and its
- * repair cannot go on, the node rejects writes as on a full disk, and a leader hands over.
+ *    repair cannot go on, the node rejects writes as on a full disk, and a leader hands over.
  * 2. A failed operation does not end the process (scrub/only_copy.c). A snapshot or a new segment is left
  *    out, and tried again. Any other write waits and is tried again, as on a full disk.
  * 3. A failed sync is never retried on the same file. A new file takes the place of a snapshot, a spare or a

@@ -70,8 +70,13 @@ def test_with_a_unique_index_nothing_is_written_that_the_model_cannot_read(clust
         email: str
         visits: int = Field(0, ge=0)
 
+    class Named(BaseModel):
+        email: str
+        name: str
+        visits: int = 0
+
     db = client(cluster.leader.url)
-    documents, users, stock = db[name], db.collection(name, model=User), db.collection(name, model=Stock)
+    documents, users, stock = db[name], db.collection(name, model=Named), db.collection(name, model=Stock)
     run(documents.index("email", unique=True))
     run(documents.add({**ADA, "visits": 0, "name": ["no text"]}))
 
