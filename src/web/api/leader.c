@@ -105,6 +105,8 @@ bool require_protocol_version(const struct exchange *x, uint64_t version, struct
 }
 
 bool leader_may_have_version(const struct api_view *view, uint64_t version) {
+  /* The leader's level may be from before its upgrade, until its new stream opens. */
+  if (view->protocol >= version) return true;
   return view->leader == NULL || view->leader->level == 0 || view->leader->level >= version;
 }
 

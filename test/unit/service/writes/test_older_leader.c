@@ -64,3 +64,18 @@ TEST(kept_timestamps_need_a_leader_that_knows_them) {
   assert_problem(&c, 409, "cluster_too_old");
   client_close(&c);
 }
+
+TEST(a_finished_upgrade_overrules_the_level_that_the_leader_last_had) {
+  for (uint64_t protocol = PROTOCOL_JOINS; protocol <= PROTOCOL_UPSERTS; protocol++) {
+    struct client c;
+    client_open(&c, FOLLOWER, API_FORWARD_WRITES);
+    c.members[1].level = PROTOCOL_JOINS;
+    c.view.protocol = protocol;
+    ask(&c, "POST", "/v1/transactions", JSON, TRANSACTION("\"method\":\"upsert\""));
+    if (protocol < PROTOCOL_UPSERTS)
+      assert_problem(&c, 409, "cluster_too_old");
+    else
+      assert_int_equal(c.action, API_FORWARD);
+    client_close(&c);
+  }
+}
