@@ -20,6 +20,7 @@
 
 /* The note in the schemas that an undo declares on its way (cmd/undo/interim.h). It is their first field. */
 #define INTERIM_KEYWORD "x-undo"
+#define INTERIM_NUMBER "number" /* a field of that note */
 
 /* Each kind does all that the kinds before it do. */
 enum schema_kind { SCHEMA_PLAIN, SCHEMA_STRICT, SCHEMA_TABLE };

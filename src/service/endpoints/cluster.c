@@ -212,6 +212,17 @@ static bool is_interim(struct slice json) {
   return json.n >= strlen(note) && memcmp(json.at, note, strlen(note)) == 0;
 }
 
+/* Returns the number in the note of an interim schema, or 0. */
+static uint64_t number_of_undo(struct slice json) {
+  struct json_cursor keywords = json_open(json);
+  struct slice name, note, value;
+  uint64_t number;
+  if (!json_next_member(&keywords, &name, &note) || json_type(note) != JSON_OBJECT) return 0;
+  for (struct json_cursor fields = json_open(note); json_next_member(&fields, &name, &value);)
+    if (slice_is(name, "\"" INTERIM_NUMBER "\"") && slice_to_u64(value, &number)) return number;
+  return 0;
+}
+
 /* Finds the schemas whose filling or undo is running, or was interrupted. */
 static void find_unfinished_schemas(const struct exchange *x, bool hides,
                                     struct health_report_inputs *facts) {
@@ -230,7 +241,8 @@ static void find_unfinished_schemas(const struct exchange *x, bool hides,
     }
     if (is_interim(stored.json)) {
       if (facts->interim_schemas_n < HEALTH_INTERIM_SCHEMAS_MAX)
-        facts->interim_collections[facts->interim_schemas_n] = collection;
+        facts->interim_schemas[facts->interim_schemas_n] =
+            (struct health_interim_schema){collection, number_of_undo(stored.json)};
       facts->interim_schemas_n++;
     }
   }

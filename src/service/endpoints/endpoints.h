@@ -81,7 +81,10 @@ struct health_report_inputs {
   size_t unverified_references_n;          /* likewise */
   const struct reference *unverified_reference;
   size_t interim_schemas_n; /* likewise: those that an undo has declared, and has not replaced yet */
-  struct slice interim_collections[HEALTH_INTERIM_SCHEMAS_MAX]; /* of the first of them */
+  struct health_interim_schema {
+    struct slice collection;
+    uint64_t number;                             /* of the undo that finishes it, or 0 if its note has none */
+  } interim_schemas[HEALTH_INTERIM_SCHEMAS_MAX]; /* the first of them */
 };
 
 /* Gathers the inputs. With `hides`, it leaves out what the client's token may not see. They may point into

@@ -444,13 +444,15 @@ static void add_table_finding(struct finding_list *out, const struct health_repo
   bytes_close(&which);
 }
 
-/* A client that may not see the names gets one finding for all. The note in a schema does not tell the undo's
- * options, so the finding cannot print them. */
+/* A client that may not see the names gets one finding for all. The note in a schema tells an undo's number,
+ * but not the options of a long form. */
 static void add_undo_findings(struct finding_list *out, const struct health_report_inputs *facts) {
   const size_t listed_n =
       smaller_of(facts->interim_schemas_n, facts->sees_names ? HEALTH_INTERIM_SCHEMAS_MAX : 1);
   for (size_t i = 0; i < listed_n; i++) {
-    const struct slice name = facts->sees_names ? facts->interim_collections[i] : slice_of("COLLECTION");
+    const struct slice name =
+        facts->sees_names ? facts->interim_schemas[i].collection : slice_of("COLLECTION");
+    const uint64_t number = facts->sees_names ? facts->interim_schemas[i].number : 0;
     struct bytes which = {0};
     if (facts->sees_names)
       bytes_printf(&which, "The collection %.*s", (int)name.n, name.at);
@@ -458,11 +460,20 @@ static void add_undo_findings(struct finding_list *out, const struct health_repo
       bytes_append_string(&which, "A collection");
     if (i + 1 == listed_n && facts->interim_schemas_n > listed_n)
       bytes_printf(&which, ", like %zu more,", facts->interim_schemas_n - listed_n);
+
+    struct bytes remedy = {0};
+    if (number != 0)
+      bytes_printf(&remedy, "finish it with 'coracle undo %" PRIu64 "' on a node's host", number);
+    else
+      bytes_printf(&remedy,
+                   "repeat its 'coracle undo' command. 'coracle history %s%.*s' prints that command again, "
+                   "below the one that would take the undo back",
+                   name.at[0] == '-' ? "-- " : "", (int)name.n, name.at);
     add_finding(out, "undo_unfinished", WARNING, NULL,
                 "%s has the interim schema of an undo, so it may lack documents, rules and indexes. Unless "
-                "the undo is still running, repeat its 'coracle undo' command. 'coracle history %s%.*s' "
-                "prints that command again, below the one that would take the undo back.",
-                bytes_text(&which), name.at[0] == '-' ? "-- " : "", (int)name.n, name.at);
+                "the undo is still running, %s.",
+                bytes_text(&which), bytes_text(&remedy));
+    bytes_close(&remedy);
     bytes_close(&which);
   }
 }

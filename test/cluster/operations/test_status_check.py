@@ -206,8 +206,10 @@ def test_the_line_for_cron(make_cluster, fake_node, tmp_path):
 
 @pytest.mark.long
 @pytest.mark.deadlines
-def test_an_undo_has_stopped_halfway(make_cluster):
-    """Method: other documents take the room of a dropped table, so that only a part of it fits again."""
+@pytest.mark.parametrize("options", [[], ["--tables=members"]])
+def test_an_undo_has_stopped_halfway(make_cluster, options):
+    """Method: other documents take the room of a dropped table, so that only a part of it fits again. The number alone
+    might do more than an undo with options."""
     node = make_cluster(1, ["--max-data-bytes", "1M"]).start().wait_leader()
 
     def command(*words, status=0, **more):
@@ -218,7 +220,7 @@ def test_an_undo_has_stopped_halfway(make_cluster):
     command("import", "-", "--collection", "members", input=(json.dumps({"note": "x" * 150}) + "\n") * 3000)
     dropped = command("drop", "members", "--declarations", "--yes", "--output=text")
     printed = re.search(r"coracle (undo .*?)(?: --node|$)", dropped, re.M)[1]
-    undo = [*printed.split(), "--yes", "--data-dir", node.data_dir]
+    undo = [*printed.split(), *options, "--yes", "--data-dir", node.data_dir]
     for number in range(14):
         assert node.put(f"{number}", json.dumps({"text": "x" * 50000})).status == 201
     command(*undo, "--timeout", "1s", status=None)
@@ -226,8 +228,8 @@ def test_an_undo_has_stopped_halfway(make_cluster):
     assert 0 < int(command("count", "members")) < 3000
 
     (problem,) = [line for line in check(node) if "undo" in line]
-    assert problem.startswith("The collection members has the interim schema") and "'coracle undo'" in problem
-    assert "'coracle history members'" in problem
+    assert problem.startswith("The collection members has the interim schema")
+    assert ("'coracle history members'" if options else f"finish it with 'coracle {printed}'") in problem
     assert printed in run(node.folder, "history", "members", "--data-dir", node.data_dir, "--output=text").stdout
     command(*undo)
     assert int(command("count", "members")) == 3000

@@ -29,8 +29,10 @@ static void follow_schema(struct undo_declarations *d, const struct past_change 
   struct undo_reversal *reversal = undo_reversals_find(&d->reversals, change->collection);
   /* With chosen entries, the old schema may be one that somebody else has declared within the range. */
   const uint64_t since = chooses_entries(d) ? change->revision - 1 : d->since;
-  if (reversal == NULL && is_mistake)
+  if (reversal == NULL && is_mistake) {
     reversal = *ARRAY_PUSH(d->reversals) = undo_reversal_new(change->collection, since, change->previous);
+    reversal->number = d->number;
+  }
   if (reversal != NULL) undo_reversal_add(reversal, change->revision, change->record, is_mistake);
 }
 

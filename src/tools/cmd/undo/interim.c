@@ -225,8 +225,10 @@ static bool is_copied(const struct interim_schema *s, struct slice keyword) {
 void interim_schema_append(const struct interim_schema *s, struct bytes *out) {
   const struct undo_reversal *reversal = s->reversal;
   assert(reversal->schemas.n > 0); /* a reversal begins with the mistake's first schema */
-  bytes_printf(out, "{\"" INTERIM_KEYWORD "\":{\"first\":%" PRIu64 ",\"last\":%" PRIu64 "}",
+  bytes_printf(out, "{\"" INTERIM_KEYWORD "\":{\"first\":%" PRIu64 ",\"last\":%" PRIu64,
                reversal->schemas.at[0].revision, reversal->last_revision);
+  if (reversal->number != 0) bytes_printf(out, ",\"" INTERIM_NUMBER "\":%" PRIu64, reversal->number);
+  bytes_append_string(out, "}");
 
   const struct slice base = s->base != NULL ? slice_of_bytes(&s->base->json) : slice_of("{}");
   struct slice keyword, value;

@@ -4,7 +4,7 @@
  * Each has the note "x-undo", with the revisions of the first and the last schema that the undo takes back.
  * By that, a repeated undo tells its own schema from one that somebody else has declared since. A later undo
  * learns that those schemas no longer apply to old versions (tables.h), so the note is part of the history's
- * format. */
+ * format. If `coracle undo NUMBER` finishes the undo, the note has that number too, for `coracle status`. */
 #ifndef CORACLE_CMD_UNDO_INTERIM_H
 #define CORACLE_CMD_UNDO_INTERIM_H
 

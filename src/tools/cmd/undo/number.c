@@ -159,6 +159,13 @@ static enum outcome find_whole_change(struct undo *undo, struct past *past) {
   return OUTCOME_FAILED;
 }
 
+/* Without these options, the same number would take back more, or in another way. */
+static bool has_choices(const struct undo_options *options) {
+  const struct undo_rules *rules = &options->rules;
+  return options->tables != NULL || options->keep_writes || options->keep_new || rules->split_transactions ||
+         rules->include_expiring || rules->keep_timestamps || rules->keep_defaults;
+}
+
 enum outcome undo_resolve_number(struct undo *undo, struct past *past) {
   struct undo_options *options = undo->options;
   const struct past_request *request = &undo->request;
@@ -177,6 +184,8 @@ enum outcome undo_resolve_number(struct undo *undo, struct past *past) {
                   undo->client.error, request->first_write);
     return OUTCOME_INVALID;
   }
+
+  if (!has_choices(options)) undo->declarations.number = options->change;
 
   /* Deleted documents come back as they were, but the undo of a patch is a new version. The undo of an undo
    * that has put a table back does not make one either. */

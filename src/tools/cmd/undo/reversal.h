@@ -31,9 +31,10 @@ struct reversed_schema {
 /* The names live as long as the reversal. */
 struct undo_reversal {
   char collection[COLLECTION_BYTES_MAX + 1];
-  uint64_t since;                           /* the revision before the mistake */
-  uint64_t last_revision;                   /* of the mistake's last schema */
-  struct schema *old;                       /* a reference to it, compiled; NULL unless it is strict */
+  uint64_t since;         /* the revision before the mistake */
+  uint64_t last_revision; /* of the mistake's last schema */
+  uint64_t number;        /* `coracle undo NUMBER` repeats this undo; 0 if that needs options */
+  struct schema *old;     /* a reference to it, compiled; NULL unless it is strict */
   ARRAY_OF(struct reversed_schema) schemas; /* all after `since`, in order; at least one */
   field_names added;                        /* later schemas have them, and the old one refuses them */
   ARRAY_OF(struct bytes) added_rules;       /* for each of those: from the last schema that lists it */
