@@ -15,8 +15,9 @@ from commands.test_bulk_commands import Proxy
 from commands.test_table_commands import CONFLICT
 from process import BINARY, clean_environment
 from recovery.test_undo import ask_at_terminal, undo, words
-from related import Database, command, documents_of
+from related import Database, command, documents_of, indexes_of
 from shop import declarations_of, declare_table
+from shop_mistakes import is_short, printed_undos
 
 VIEW = [{"op": "increment", "path": "/views", "value": 1, "from": 0}]
 ORDER = {
@@ -260,21 +261,28 @@ def test_orders_keep_coming_while_their_table_returns(node):
 
 
 @pytest.mark.parametrize("mistake", ["PATCH", "DELETE"])
-def test_an_undo_names_the_values_that_stay_lost(node, mistake):
+@pytest.mark.parametrize("history", ["same schema", "other schema", "larger change"])
+def test_an_undo_names_the_values_that_stay_lost(node, mistake, history):
+    """Goal: the advice is a number only if that brings the values back, and does nothing else."""
     fields, db = {"room": {"type": "integer"}, "remarks": {"type": "string", "default": ""}}, Database(node)
     declare_table(node, "visits", fields)
     to = write(node, "PUT", "visits/v7", {"room": 4, "remarks": "ground floor only"})
     good = db.get("visits/v7")
-    declare_table(node, "visits", {"room": fields["room"]}, **{"x-removed": ["remarks"]})
-    declare_table(node, "visits", fields)
+    job, removal = db.having("Prefer", "change=job"), {"properties": {"room": fields["room"]}, "x-removed": ["remarks"]}
+    job.put("visits/schema/current?table=true&extended=auto&existing=fill", removal)
+    (job if history == "larger change" else db).put("guests/indexes/name")
+    declare_table(node, "visits", fields, **({"title": "Visits"} if history == "other schema" else {}))
     write(node, mistake, "visits/v7", {"room": 9} if mistake == "PATCH" else None)
 
     way_back = words(node, "visits", "v7", "--to", to, "--yes")
     (field,) = json.loads(command(node, *way_back, "--dry-run", "--output=json").stdout)["removed_fields"]
     shown = command(node, *way_back).stdout
-    assert "The field remarks of visits" in shown and field["undo"] in shown
+    (advice,) = printed_undos(shown)
+    assert "The field remarks of visits" in shown and field["undo"].startswith("coracle undo --declarations --to ")
+    assert is_short(advice) if history == "same schema" else field["undo"] in shown
     assert db.get("visits/v7") == good | {"remarks": ""}
 
-    paste(node, field["undo"] + " --yes")
+    command(node, *advice, "--yes")
+    assert indexes_of(node, "guests") == ["name"]
     assert "remarks" not in command(node, *way_back).stdout
     assert db.get("visits/v7") == good

@@ -3,6 +3,7 @@ shop_mistakes.py. A backup must then have the documents and declarations from be
 
 import json
 import re
+import shutil
 
 import pytest
 from client import wait_until
@@ -12,7 +13,7 @@ from recovery.test_history_command import changes, history
 from related import Database, command, indexes_of
 from shop import new_token
 
-FAILED, USAGE, DENIED = 1, 2, 6
+FAILED, USAGE, CONFLICT, DENIED = 1, 2, 4, 6
 
 
 @pytest.fixture
@@ -168,6 +169,28 @@ def test_at_a_follower(make_cluster, kind):
     assert is_short(printed)
     undo(follower, printed[1])
     assert state_of(leader) == before
+
+
+@pytest.mark.parametrize("copied_n", [1, 2, 3])
+def test_a_copy_that_ends_within_the_change(node, tmp_path, copied_n):
+    """Goal: the undo says that it may have taken back only a part, and the node's own history has the rest."""
+    before, job = state_of(node), Database(node).having("Prefer", "change=job")
+    single = number_of(Database(node).delete("notes/a"))
+    numbers = []
+    for path in ("customers/indexes/email", "people/p0", "people", "people/schema/current"):
+        numbers.append(number_of(job.delete(path)))
+        if len(numbers) == copied_n:
+            node.stop()
+            shutil.copytree(node.data_dir, tmp_path / "copy")
+            node.start().wait_ready()
+
+    at_copy = "--yes", "--data-dir", tmp_path / "copy"
+    assert "only a part" not in command(node, "undo", single, *at_copy).stdout
+    report = command(node, "undo", numbers[0], *at_copy, "--dry-run", "--output=json").stdout
+    assert json.loads(report)["may_miss_writes"]
+    assert "only a part of the mistake" in command(node, "undo", numbers[0], *at_copy, status=CONFLICT).stdout
+    undo(node, numbers[0])
+    assert state_of(node) == before
 
 
 def test_a_limited_token_takes_back_only_what_it_may_write(node):

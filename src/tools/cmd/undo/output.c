@@ -186,12 +186,15 @@ static void append_declarations(const struct undo *undo, struct bytes *out) {
     bytes_append_string(out, "No declaration is left to take back.\n");
 }
 
-/* Appends the command that takes back the removal of a field. */
+/* Appends the command that takes back the removal of a field. Without a number, it is the long form. */
 static void append_undo_of_removal(const struct undo *undo, const struct undo_removed_field *field,
-                                   struct bytes *out) {
-  bytes_printf(out,
-               "coracle undo --declarations --to %" PRIu64 " --until %" PRIu64 " --tables=%.*s --keep-writes",
-               field->since, field->until, (int)field->collection.n, field->collection.at);
+                                   uint64_t number, struct bytes *out) {
+  if (number != 0)
+    bytes_printf(out, "coracle undo %" PRIu64, number);
+  else
+    bytes_printf(
+        out, "coracle undo --declarations --to %" PRIu64 " --until %" PRIu64 " --tables=%.*s --keep-writes",
+        field->since, field->until, (int)field->collection.n, field->collection.at);
   append_connection_options(&undo->client, NULL, out);
   if (undo->options->local.data_dir == NULL) return;
   bytes_append_string(out, " --data-dir");
@@ -209,7 +212,7 @@ static void append_removed_fields(const struct undo *undo, struct bytes *out) {
         " of %.*s was removed and declared again since, so its old values stay lost. To bring them back "
         "in all documents, run this first, and then repeat the undo:\n  ",
         (int)field.collection.n, field.collection.at);
-    append_undo_of_removal(undo, &field, out);
+    append_undo_of_removal(undo, &field, field.number, out);
     bytes_append_string(out, "\n");
   }
 }
@@ -237,7 +240,7 @@ static void append_remarks(const struct undo *undo, struct bytes *out) {
         "The transactions of %s documents are too large to take back in one request. They are checked whole, "
         "and then written in parts, restorations first. Readers may see them half done.\n",
         GROUPED(undo->in_parts_n));
-  if (may_miss_writes(undo))
+  if (history_may_lack_writes(undo))
     bytes_append_string(out, "This may be only a part of the mistake: some revisions are missing in this "
                              "node's history, or do not name their request. Another node may have more.\n");
   /* `others_n` counts the chosen writes that are no part of a bulk change. Beside one, they may be good
@@ -254,6 +257,10 @@ static void append_remarks(const struct undo *undo, struct bytes *out) {
                  "The data directory ends at revision %" PRIu64 ", and the cluster is at %" PRIu64
                  ". Documents that were written in between stay as they are.\n",
                  undo->from, undo->cluster_revision);
+  if (undo->may_outlast_copy)
+    bytes_append_string(
+        out, "This is only a part of the mistake if it was still running at the data directory's last "
+             "revision. In that case, repeat the undo with a newer copy, or at a running node.\n");
 }
 
 /* Appends the lines above the plan's counts, with which the user can check that the right writes were
@@ -388,7 +395,7 @@ static void append_json_removed_fields(const struct undo *undo, struct bytes *ou
   field_open_nested(out, "removed_fields", "[");
   for (size_t i = 0; undo_tables_removed_field_at(undo->rules.tables, i, &field); i++) {
     command.n = 0;
-    append_undo_of_removal(undo, &field, &command);
+    append_undo_of_removal(undo, &field, 0, &command);
     array_begin_object(out);
     field_string(out, "collection", field.collection);
     field_string(out, "field", field.name);

@@ -14,6 +14,7 @@ enum { COMPLETED_BYTES_MAX = 4000000 }; /* the most that a node's --max-document
 struct schema_version {
   struct bytes collection; /* owned */
   uint64_t revision;
+  struct bytes json; /* owned */
   enum schema_kind kind;
   struct schema *schema;     /* a reference, which is compiled on first use; NULL for a removal */
   uint64_t noted_first;      /* of an interim schema: the first revision that its undo has taken back */
@@ -72,6 +73,7 @@ static void add_version(void *argument, struct slice collection, uint64_t revisi
   bytes_append_slice(&version.collection, collection);
   if (text.n > 0 && json_check(stored.json, tables->seed, &error)) {
     version.kind = stored.kind;
+    bytes_append_slice(&version.json, json_trim(stored.json));
     version.is_unfinished = stored.filling.n > 0;
     version.noted_first = interim_first_revision(json_trim(stored.json));
     if (stored.is_extended)
@@ -124,6 +126,7 @@ void undo_tables_free(struct undo_tables *tables) {
   for (size_t i = 0; i < tables->versions.n; i++) {
     struct schema_version *version = &tables->versions.at[i];
     bytes_close(&version->collection);
+    bytes_close(&version->json);
     bytes_close(&version->empty.text);
     schema_release(version->schema);
   }
@@ -310,7 +313,38 @@ static void note_removed_fields(struct undo_tables *tables, const struct schema_
     const struct schema_version *again = table;
     while (again < newest && (again->is_unfinished || !lists_field(again, old.name))) again++;
     *ARRAY_PUSH(tables->removed_fields) =
-        (struct undo_removed_field){collection, old.name, table->revision - 1, again->revision};
+        (struct undo_removed_field){collection, old.name, table->revision - 1, again->revision, 0};
+  }
+}
+
+/* The undo of a number leaves a schema that was changed again, unless it is the old one once more. */
+static bool has_old_schema_again(const struct undo_tables *tables, const struct undo_removed_field *field) {
+  const size_t removal = position_after(tables, field->collection, field->since);
+  if (removal == position_after(tables, field->collection, 0)) return false;
+  const struct schema_version *old = &tables->versions.at[removal - 1];
+  const struct schema_version *newest = newest_version(tables, field->collection);
+  return old->kind == SCHEMA_TABLE && newest->kind == SCHEMA_TABLE &&
+         schemas_are_equal(slice_of_bytes(&old->json), slice_of_bytes(&newest->json));
+}
+
+void undo_tables_number_removed_fields(struct undo_tables *tables, struct past *past) {
+  for (size_t i = 0; i < tables->removed_fields.n; i++) {
+    struct undo_removed_field *field = &tables->removed_fields.at[i];
+    if (!has_old_schema_again(tables, field)) continue;
+
+    /* The number would also take back all else that the same command has done. */
+    const uint64_t removal = field->since + 1;
+    const struct schema_version *table =
+        &tables->versions.at[position_after(tables, field->collection, field->since)];
+    if (table->is_unfinished) table++; /* the end of its filling belongs to the same change */
+    struct past_request request;
+    struct disk_fault ignored;
+    if (past_find_request(past, removal, PAST_WHOLE_CHANGE, &request, &ignored) == 0 &&
+        origin_names_whole_change(&request.origin) && !request.may_have_more && request.first == removal &&
+        request.last == table->revision && request.first_write == 0 &&
+        slice_equal(slice_of_bytes(&request.collections), field->collection))
+      field->number = removal;
+    past_request_close(&request);
   }
 }
 

@@ -67,7 +67,10 @@ struct bytes undo_tables_add_new_names(const struct undo_tables *, const struct 
 struct undo_removed_field {
   struct slice collection, name; /* they live as long as the tables */
   uint64_t since, until;         /* the revision before the removal, and the one of the field's return */
+  uint64_t number;               /* the undo of this number does the same as that of those revisions; or 0 */
 };
+/* Sets the numbers of the fields that are known so far. */
+void undo_tables_number_removed_fields(struct undo_tables *, struct past *);
 /* Returns false after the last of them. */
 bool undo_tables_removed_field_at(const struct undo_tables *, size_t number, struct undo_removed_field *);
 

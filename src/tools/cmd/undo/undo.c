@@ -452,7 +452,10 @@ static enum outcome plan_documents(struct undo *undo, struct past *past) {
       undo_tables_new(past, has_reversals ? smaller_of(undo->to, d->since) : undo->to,
                       has_reversals ? &d->reversals : &(undo_reversals){0}, undo->rules.seed);
   /* To keep other writes, the plan must follow each write. With --to alone, two states are enough. */
-  return keeps_other_writes(undo->options) ? plan_from_range(undo, past) : plan_from_states(undo, past);
+  const enum outcome outcome =
+      keeps_other_writes(undo->options) ? plan_from_range(undo, past) : plan_from_states(undo, past);
+  if (outcome == OUTCOME_DONE) undo_tables_number_removed_fields(undo->rules.tables, past);
+  return outcome;
 }
 
 /* Opens a data directory on this host, and makes the plan from its history. If the directory is a copy, it
@@ -466,6 +469,8 @@ static enum outcome plan_from_history(struct undo *undo, uint64_t copy_revision)
   if (!undo->is_confirmed) {
     undo_declarations_close(&undo->declarations);
     outcome = undo_find_mistake(undo, node.past);
+    undo->may_outlast_copy =
+        undo->request.origin.change != 0 && past_newest(node.past) < undo->cluster_revision;
     if (outcome == OUTCOME_DONE) outcome = plan_declarations(undo, node.past);
   }
   if (outcome == OUTCOME_DONE) outcome = plan_documents(undo, node.past);

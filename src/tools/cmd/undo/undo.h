@@ -34,6 +34,7 @@ struct undo {
   struct past_documents then, now; /* unless keeps_other_writes() */
   struct undo_range range;         /* otherwise */
   struct past_request request;     /* with --change or a number */
+  bool may_outlast_copy;           /* the request may have gone on after the data directory was copied */
   bool keeps_writes;               /* it takes back only declarations, and their fillings */
   struct past_series series;       /* with --change alone: the declarations that seem to belong to it */
   struct undo_declarations declarations; /* without --declarations, they are only listed */
@@ -73,8 +74,13 @@ static inline bool is_from_copy(const struct undo *undo) {
 }
 
 /* Returns true if the history cannot tell all writes of the change or the token. */
-static inline bool may_miss_writes(const struct undo *undo) {
+static inline bool history_may_lack_writes(const struct undo *undo) {
   return undo->request.may_have_more || (undo->rules.token != NULL && undo->range.unnamed_n > 0);
+}
+
+/* A number promises the whole change, and the log does not mark the end of one. */
+static inline bool may_miss_writes(const struct undo *undo) {
+  return history_may_lack_writes(undo) || (undo->options->number != NULL && undo->may_outlast_copy);
 }
 
 static inline bool replaces_timestamps(const struct undo *undo) {
