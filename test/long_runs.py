@@ -94,6 +94,9 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
         steps = (pytest(f"cluster/recovery/{file}", **{variable: span}) for span in spans(1, scaled(full), 250))
         return numbered(name, steps)
 
+    def mistakes(seeds: str) -> Step:
+        return pytest("cluster/recovery/test_undo_mistakes.py", "-k", "each_mistake", MISTAKE_SEEDS=seeds)
+
     def years(seeds: range) -> Step:
         sizes = {"YEAR_ROUNDS": 20, "YEAR_ORDERS": 3000, "YEAR_SURPRISES": 2}
         return pytest("clients/year/test_year.py", TORTURE_SEED=seeds[0], YEARS=len(seeds), **sizes)
@@ -202,6 +205,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
             *undo_model("series", "test_undo_series_model.py", "SERIES_SEEDS", 500),
             *undo_model("declarations", "test_undo_declarations_model.py", "DECLARATION_SEEDS", 350),
         ],
+        "mistakes": numbered("seeds", map(mistakes, spans(seed, scaled(100), 25))),
         "year": numbered("seeds", map(years, batches(seed, int(size("YEARS", scaled(10))), 5))),
         "sqlite": [
             pytest("cluster/commands/test_import_sqlite_values.py", SQLITE_SEEDS=f"{seed}..{seed + scaled(1000) - 1}"),

@@ -91,6 +91,7 @@ def test_the_parts_of_a_torture_have_all_its_seeds():
     runs = long_runs.all_runs(BUILD, 1, 7)
     assert seeds_in(step.command[-1] for step in runs["sim"]) == list(range(9_000_001, 9_006_001))
     assert seeds_in(values("undo", "CORACLE_CHANGE_SEEDS")) == list(range(1, 301))
+    assert seeds_in(values("mistakes", "CORACLE_MISTAKE_SEEDS")) == list(range(7, 107))
     assert (values("year", "CORACLE_TORTURE_SEED"), values("year", "CORACLE_YEARS")) == (["7", "12"], ["5", "5"])
 
 
