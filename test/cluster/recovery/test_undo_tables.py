@@ -2,6 +2,7 @@
 Method: real requests and commands; the stored documents are compared afterwards."""
 
 import json
+import re
 import shlex
 import subprocess
 from collections.abc import Callable
@@ -116,7 +117,7 @@ def test_a_mistake_from_before_the_table(node: Node, form: str) -> None:
 
 
 def test_a_filling_is_no_mistake_and_no_later_write(node: Node) -> None:
-    fill(node, {"b": 2})
+    write(node, "PUT", "/b", '{"n":2}')  # no import, which the history would propose instead
     write(node, "PUT", "/a", '{"paid":true}')
     mistake = write(node, "PUT", "/a", "{}")
     last = declare(node, paid=PAID)
@@ -126,7 +127,7 @@ def test_a_filling_is_no_mistake_and_no_later_write(node: Node) -> None:
     assert (filling["request"], filling["replaced"]) == ("fill", 2)
     for subject in ([], ["items"], ["items", "a"]):
         shown = history(node, *subject).stdout
-        assert f"--change {mistake} " in shown and "take back the fill" not in shown
+        assert re.search(rf"(coracle undo|--change) {mistake} ", shown) and "take back the fill" not in shown
     assert "table's defaults" in run(node.folder, *words(node, "--change", filling["revision"]), status=1).stderr
 
     # The filled values also stay once the table has ended.
