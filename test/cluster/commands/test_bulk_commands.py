@@ -98,7 +98,7 @@ class Proxy:
         if path == "/livez":  # a probe runs beside the command's request
             return 200, "{}", {}
         body = self.fake.asked[-1].removeprefix(f"{method} {path}").strip()
-        passed = ("Content-Type", "Prefer", "Idempotency-Key", "If-Match")
+        passed = ("Content-Type", "Prefer", "Idempotency-Key", "If-Match", "If-None-Match")
         headers = {k: v for k, v in self.fake.headers.items() if k in passed}
         answer = self.node.request(method, path, body.encode() or None, headers)
         if "Idempotency-Key" in headers:

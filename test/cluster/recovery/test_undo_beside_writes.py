@@ -108,6 +108,15 @@ def test_some_writes_need_the_whole_revision(node):
     assert documents_of(node) == written
 
 
+def test_a_single_restoration_keeps_a_new_document(node):
+    """Goal: one write is a plain request, which has its condition in a header."""
+    write(node, "PUT", "items/a", {"n": 1})
+    terminal = ask_at_terminal(node, write(node, "DELETE", "items/a"))
+    write(node, "PUT", "items/a", {"n": 2})
+    assert confirm(terminal) == CONFLICT
+    assert Database(node).get("items/a") == {"id": "a", "n": 2}
+
+
 def test_to_alone_leaves_a_busy_document(node):
     to = write(node, "PUT", "items/a", {"n": 1})
     write(node, "PATCH", "items/a", {"n": 2})
