@@ -243,3 +243,23 @@ def test_the_history_proposes_a_large_cascade_and_no_ordinary_write(node):
     assert "IN BULK: 33 deleted" in text and [words[1] for words in printed_undos(text)] == [str(cascade)]
     assert [row["kind"] for row in changes(node, "--limit=100") if row["revision"] == cascade] == ["writes"]
     assert printed_undos(history(node, "--since", cascade).stdout)[0][1] == str(node.view()["applied"])
+
+
+@pytest.mark.parametrize(
+    "kind, children, field", [("sqlite", "pets", "owner"), ("restore", "invoices", "customer")]
+)
+def test_the_undo_warns_of_later_children_that_lose_their_parent(node, kind, children, field):
+    """Goal: children that the undo deletes, or that have gone since, do not count."""
+    db = Database(node)
+    number = make(node, MISTAKES[kind](node))[1]
+    assert "orphan" not in undo(node, number, "--dry-run")
+    for n in (901, 902, 903):
+        db.put(f"{children}/{n}", {**db.list(children)[0], "id": n, field: 1})
+    db.delete(f"{children}/902")
+
+    orphans = json.loads(undo(node, number, "--dry-run", "--output=json"))["orphans"]
+    assert orphans == {"count": 2, "documents": [{"collection": children, "id": id} for id in ("901", "903")]}
+    unconfirmed = command(node, "undo", number, "--data-dir", node.data_dir, status=FAILED).stdout
+    assert "2 later documents refer to" in unconfirmed and f"  {children}/901\n  {children}/903\n" in unconfirmed
+    undo(node, number)
+    assert db.count(children) == 2

@@ -217,6 +217,26 @@ static void append_removed_fields(const struct undo *undo, struct bytes *out) {
   }
 }
 
+static size_t count_shown_orphans(const struct undo *undo) {
+  return undo->options->diff ? undo->orphans.n : smaller_of(undo->orphans.n, UNDO_FAILURES_MAX);
+}
+
+static void append_orphans(const struct undo *undo, struct bytes *out) {
+  const size_t n = undo->orphans.n, shown_n = count_shown_orphans(undo);
+  if (n == 0) return;
+  bytes_printf(out,
+               "Warning: %s later %s to documents that this undo deletes. It removes the references too, so "
+               "%s:\n",
+               GROUPED(n), n == 1 ? "document refers" : "documents refer",
+               n == 1 ? "this one stays as an orphan" : "these stay as orphans");
+  for (size_t i = 0; i < shown_n; i++) {
+    bytes_append_string(out, "  ");
+    append_name(undo, undo_name_of(undo->orphans.at[i]), SIZE_MAX, out);
+    bytes_append_string(out, "\n");
+  }
+  if (n > shown_n) bytes_printf(out, "  and %s more; --diff names all\n", GROUPED(n - shown_n));
+}
+
 /* Appends the warnings below the plan's counts: each is a way in which the undo may do more or less than the
  * user expects. */
 static void append_remarks(const struct undo *undo, struct bytes *out) {
@@ -228,6 +248,7 @@ static void append_remarks(const struct undo *undo, struct bytes *out) {
                         "This leaves out the defaults of a schema that has been removed. --keep-defaults "
                         "adds them.\n");
   append_removed_fields(undo, out);
+  append_orphans(undo, out);
   if (undo->plan.split_revision != 0)
     bytes_printf(out,
                  "This splits transactions, such as that of revision %" PRIu64
@@ -406,6 +427,20 @@ static void append_json_removed_fields(const struct undo *undo, struct bytes *ou
   bytes_close(&command);
 }
 
+/* Appends nothing if there are none. */
+static void append_json_orphans(const struct undo *undo, struct bytes *out) {
+  if (undo->orphans.n == 0) return;
+  field_open_nested(out, "orphans", "{");
+  field_u64(out, "count", undo->orphans.n);
+  field_open_nested(out, "documents", "[");
+  for (size_t i = 0; i < count_shown_orphans(undo); i++) {
+    array_begin_object(out);
+    append_json_name(undo, undo_name_of(undo->orphans.at[i]), out);
+    bytes_append_string(out, "}");
+  }
+  bytes_append_string(out, "]}");
+}
+
 static void append_json_version(const struct undo *undo, const char *name, struct undo_version version,
                                 struct bytes *out) {
   if (version.body.at == NULL) return;
@@ -479,6 +514,7 @@ void undo_print_json(const struct undo *undo) {
   field_bool(&out, "replaces_timestamps", replaces_timestamps(undo));
   if (undo->plan.omits_defaults) field_bool(&out, "omits_defaults", true);
   append_json_removed_fields(undo, &out);
+  append_json_orphans(undo, &out);
   const struct undo_declarations *d = &undo->declarations;
   append_json_lines(undo->options->declarations ? "declarations" : "left_declarations", &d->changes, &out);
   if (d->later_values_n > 0) field_u64(&out, "later_values", d->later_values_n);

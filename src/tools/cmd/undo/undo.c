@@ -474,6 +474,7 @@ static enum outcome plan_from_history(struct undo *undo, uint64_t copy_revision)
     if (outcome == OUTCOME_DONE) outcome = plan_declarations(undo, node.past);
   }
   if (outcome == OUTCOME_DONE) outcome = plan_documents(undo, node.past);
+  if (outcome == OUTCOME_DONE && !undo->is_confirmed) undo_find_orphans(undo, node.past);
   local_node_close(&node);
   return outcome;
 }
@@ -789,6 +790,8 @@ int undo_command(int argc, char **argv) {
   undo_report_close(&undo.report);
   bytes_close(&undo.ambiguity);
   bytes_close(&undo.first_changes);
+  for (size_t i = 0; i < undo.orphans.n; i++) store_record_unref(undo.orphans.at[i]);
+  ARRAY_CLOSE(undo.orphans);
   close_plan(&undo);
   undo_declarations_close(&undo.declarations);
   past_series_close(&undo.series);

@@ -41,6 +41,7 @@ struct undo {
   size_t in_parts_n;                     /* writes of transactions that are too large for one request */
   bool touches_timestamps; /* the plan puts documents into a table that has an `updated` field */
   struct undo_plan plan;
+  ARRAY_OF(struct store_record *) orphans; /* references to them, in the order of names; of the first count */
   bool is_confirmed;
   struct undo_report report;
 
@@ -117,6 +118,11 @@ void undo_list_recent(struct client *, const struct undo_options *);
 
 /* Sets the numbers of later values in the declarations, and in their reversals. */
 MUST_CHECK int undo_count_later_values(struct undo *, struct past *, struct disk_fault *);
+
+/* ---- orphans.c ---- */
+
+/* Sets undo->orphans, once the plan is made. They only make a warning, so an error leaves them empty. */
+void undo_find_orphans(struct undo *, struct past *);
 
 /* ---- output.c ---- */
 
