@@ -15,6 +15,7 @@
 #ifndef CORACLE_OFFLINE_PAST_H
 #define CORACLE_OFFLINE_PAST_H
 
+#include "base/array.h"
 #include "base/hash_table.h"
 #include "disk/files.h"
 #include "offline/moment.h"
@@ -262,6 +263,10 @@ void past_find_series(struct past *, uint64_t revision, struct past_series *);
 /* Finds the declarations around a restore, or an import that has declared its tables. */
 void past_find_series_of_load(struct past *, const struct past_request *, struct past_series *);
 void past_series_close(struct past_series *);
+typedef ARRAY_OF(uint64_t) past_revisions;
+/* Finds the declarations that directly surround a drop, an import or a restore, and have its token and
+ * collections, but other change ids. Appends one revision of each. */
+void past_find_neighbours(struct past *, const struct past_request *, past_revisions *);
 /* Returns true if an entry after `since` and up to `until` tries to change a declaration of the subject. */
 bool past_has_declarations(struct past *, const struct past_subject *, uint64_t since, uint64_t until);
 

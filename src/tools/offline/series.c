@@ -1,5 +1,6 @@
 /* Guesses which declarations belong to one command, by their neighbours and their times. This is only for
- * declarations without an origin, which clusters below PROTOCOL_WHOLE_CHANGES write. It applies no entry. */
+ * declarations without an origin, which clusters below PROTOCOL_WHOLE_CHANGES write, and for those of older
+ * commands, which send no common change id. It applies no entry. */
 #include "offline/internal.h"
 
 enum {
@@ -283,6 +284,74 @@ void past_find_series_of_load(struct past *past, const struct past_request *requ
 void past_series_close(struct past_series *series) {
   bytes_close(&series->collections);
   *series = (struct past_series){0};
+}
+
+/* ---- Declarations that are changes of their own ---- */
+
+struct neighbour_search {
+  const struct past *past;
+  const struct past_request *request;
+  past_revisions *found;
+  uint64_t previous; /* the last revision of the request, or of a declaration beside it */
+  uint64_t change;   /* the change id of the last declaration; it may have several entries */
+  bool is_ended;
+};
+
+/* Forgets the declarations before the request, or ends the search behind it. */
+static void interrupt(struct neighbour_search *s, uint64_t revision) {
+  if (revision <= s->request->first) s->found->n = 0;
+  if (revision > s->request->last) s->is_ended = true;
+}
+
+static bool may_share_command(const struct past_request *request, const struct command *command) {
+  const struct command_origin *origin = &command->origin;
+  return origin->names_declarations && origin->kind == ORIGIN_DECLARATION &&
+         slice_equal(origin->token, request->origin.token) &&
+         (request->origin.kind != ORIGIN_DROP || only_removes(command));
+}
+
+static void note_neighbour(void *argument, uint64_t revision, struct entry_writes writes) {
+  struct neighbour_search *s = argument;
+  const struct past_request *request = s->request;
+  const struct slice collections = slice_of_bytes(&request->collections);
+  const struct command *command = &writes.command;
+  if (s->is_ended) return;
+
+  /* Such an entry continues a request, however long that has taken. */
+  const bool continues_own =
+      revision > request->first && origin_is_same_change(&command->origin, &request->origin);
+  if (continues_own || command->origin.kind == ORIGIN_FILL || command->type == COMMAND_CHECK_UNIQUE ||
+      (command->origin.change != 0 && command->origin.change == s->change)) {
+    s->previous = revision;
+    return;
+  }
+
+  const bool is_declaration =
+      command_is_declaration(command->type) && past_list_has(collections, command->collection);
+  if (!is_declaration && revision != request->first) {
+    for (struct command write; entry_writes_next(&writes, &write);)
+      if (past_list_has(collections, write.collection)) interrupt(s, revision);
+    return;
+  }
+
+  const bool follows_load = request->origin.kind != ORIGIN_DROP && revision > request->last;
+  if (s->previous != 0 &&
+      !is_soon_after(s->past, s->previous, revision, follows_load ? LOAD_PAUSE_MS_MAX : PAUSE_MS_MAX))
+    interrupt(s, revision);
+  s->previous = revision;
+  if (!is_declaration) return;
+  s->change = command->origin.change;
+  if (!may_share_command(request, command))
+    interrupt(s, revision);
+  else if (!s->is_ended)
+    *ARRAY_PUSH(*s->found) = revision;
+}
+
+void past_find_neighbours(struct past *past, const struct past_request *request, past_revisions *found) {
+  const enum origin_kind kind = request->origin.kind;
+  if (kind != ORIGIN_DROP && kind != ORIGIN_IMPORT && kind != ORIGIN_RESTORE) return;
+  struct neighbour_search search = {.past = past, .request = request, .found = found};
+  visit_entries(past, 0, past->newest, note_neighbour, &search);
 }
 
 /* ---- Any declaration ---- */

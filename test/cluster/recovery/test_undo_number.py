@@ -263,3 +263,21 @@ def test_the_undo_warns_of_later_children_that_lose_their_parent(node, kind, chi
     assert "2 later documents refer to" in unconfirmed and f"  {children}/901\n  {children}/903\n" in unconfirmed
     undo(node, number)
     assert db.count(children) == 2
+
+
+@pytest.mark.deadlines  # a pause would part the declarations from the drop
+def test_declarations_around_a_drop_are_named_and_stay(node):
+    """Method: the requests have no common change id, like those of 0.9.0's `drop --declarations`."""
+    db = Database(node)
+    db.put("people/indexes/name")
+    db.put("people/indexes/phone")
+    before = number_of(db.delete("people/indexes/name"))
+    drop = number_of(db.delete("people"))
+    db.delete("customers/indexes/email")
+    after = number_of(db.delete("people/schema/current"))
+    db.put("people/later", {})
+    db.delete("people/indexes/phone")
+
+    assert json.loads(undo(node, drop, "--dry-run", "--output=json"))["nearby_declarations"] == [before, after]
+    assert f"undo their numbers too: {before}, {after}." in undo(node, drop)
+    assert db.count("people") == 4 and indexes_of(node, "people") == []

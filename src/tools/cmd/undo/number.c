@@ -185,6 +185,8 @@ enum outcome undo_resolve_number(struct undo *undo, struct past *past) {
     return OUTCOME_INVALID;
   }
 
+  /* A command of 0.9.0 makes each declaration a change of its own. The user decides about those. */
+  if (!options->declarations) past_find_neighbours(past, request, &undo->neighbours);
   if (!has_choices(options)) undo->declarations.number = options->change;
 
   /* Deleted documents come back as they were, but the undo of a patch is a new version. The undo of an undo

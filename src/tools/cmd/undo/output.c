@@ -237,6 +237,20 @@ static void append_orphans(const struct undo *undo, struct bytes *out) {
   if (n > shown_n) bytes_printf(out, "  and %s more; --diff names all\n", GROUPED(n - shown_n));
 }
 
+static void append_numbers(const past_revisions *numbers, const char *separator, struct bytes *out) {
+  for (size_t i = 0; i < numbers->n; i++)
+    bytes_printf(out, "%s%" PRIu64, i > 0 ? separator : "", numbers->at[i]);
+}
+
+static void append_neighbours(const struct undo *undo, struct bytes *out) {
+  if (undo->neighbours.n == 0) return;
+  bytes_append_string(
+      out, "The same token has changed declarations of these collections right before or after this change. "
+           "They stay. If they belong to the mistake, as with a command of 0.9.0, undo their numbers too: ");
+  append_numbers(&undo->neighbours, ", ", out);
+  bytes_append_string(out, ".\n");
+}
+
 /* Appends the warnings below the plan's counts: each is a way in which the undo may do more or less than the
  * user expects. */
 static void append_remarks(const struct undo *undo, struct bytes *out) {
@@ -249,6 +263,7 @@ static void append_remarks(const struct undo *undo, struct bytes *out) {
                         "adds them.\n");
   append_removed_fields(undo, out);
   append_orphans(undo, out);
+  append_neighbours(undo, out);
   if (undo->plan.split_revision != 0)
     bytes_printf(out,
                  "This splits transactions, such as that of revision %" PRIu64
@@ -515,6 +530,11 @@ void undo_print_json(const struct undo *undo) {
   if (undo->plan.omits_defaults) field_bool(&out, "omits_defaults", true);
   append_json_removed_fields(undo, &out);
   append_json_orphans(undo, &out);
+  if (undo->neighbours.n > 0) {
+    field_open_nested(&out, "nearby_declarations", "[");
+    append_numbers(&undo->neighbours, ",", &out);
+    bytes_append_string(&out, "]");
+  }
   const struct undo_declarations *d = &undo->declarations;
   append_json_lines(undo->options->declarations ? "declarations" : "left_declarations", &d->changes, &out);
   if (d->later_values_n > 0) field_u64(&out, "later_values", d->later_values_n);

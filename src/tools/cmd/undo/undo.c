@@ -795,6 +795,7 @@ int undo_command(int argc, char **argv) {
   close_plan(&undo);
   undo_declarations_close(&undo.declarations);
   past_series_close(&undo.series);
+  ARRAY_CLOSE(undo.neighbours);
   past_request_close(&undo.request);
   evaluator_close(&where);
   query_close(&query);

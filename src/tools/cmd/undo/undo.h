@@ -37,6 +37,7 @@ struct undo {
   bool may_outlast_copy;           /* the request may have gone on after the data directory was copied */
   bool keeps_writes;               /* it takes back only declarations, and their fillings */
   struct past_series series;       /* with --change alone: the declarations that seem to belong to it */
+  past_revisions neighbours;       /* with a number: declarations that stay, but may be its command's */
   struct undo_declarations declarations; /* without --declarations, they are only listed */
   size_t in_parts_n;                     /* writes of transactions that are too large for one request */
   bool touches_timestamps; /* the plan puts documents into a table that has an `updated` field */
