@@ -498,7 +498,7 @@ ALLOWED = [
     ),
     Allowed(
         "0.6.0 0.7.0 0.8.0 0.9.0", "A delete, a declaration or a bulk change names the number for its undo.",
-        "returned/headers/(access-control-expose-headers/)?coracle-change$", applies=is_addition,
+        "returned/headers/(access-control-expose-headers/)?coracle-(change|actions)$", applies=is_addition,
     ),
     Allowed(
         "0.6.0 0.7.0 0.8.0 0.9.0", "The history says who has made a declaration.",

@@ -88,6 +88,7 @@ enum api_action change_respond_error(struct exchange *x, const struct change_job
 
   if (document != NULL) field_string(&body, "id", store_record_id(document));
   field_u64(&body, "changed", changed_n);
+  x->response.is_half_done = has_effect;
   return respond_problem_body(&x->response, problem, &body);
 }
 

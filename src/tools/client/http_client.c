@@ -283,6 +283,7 @@ static void keep_fields(struct http_client_reply *reply, struct slice head) {
       reply->revision_before = 0;
     if (slice_is_caseless(name, "Coracle-Change") && !slice_to_u64(value, &reply->change_revision))
       reply->change_revision = 0;
+    if (slice_is_caseless(name, "Coracle-Actions")) reply->has_actions = true;
     head = (struct slice){end + 2, head.n - (size_t)(end + 2 - head.at)};
   }
 }

@@ -55,25 +55,26 @@ struct http_client_call {
 
 /* All zero to begin with; http_client_reply_close() releases the body. */
 struct http_client_reply {
-  int status;                          /* 0: there was no answer, and `error` says why */
-  bool unresolved;                     /* there was none because the host's name has no address here */
-  bool is_unsent;                      /* there was none, and the server has not got the request */
-  bool says_remedy;                    /* there was none, and `error` says what to do */
-  char reason[64];                     /* "Created" */
-  char etag[HTTP_CLIENT_TEXT_MAX];     /* empty when the reply has no such field */
+  int status;                              /* 0: there was no answer, and `error` says why */
+  bool unresolved;                         /* there was none because the host's name has no address here */
+  bool is_unsent;                          /* there was none, and the server has not got the request */
+  bool says_remedy;                        /* there was none, and `error` says what to do */
+  char reason[64];                         /* "Created" */
+  char etag[HTTP_CLIENT_TEXT_MAX];         /* empty when the reply has no such field */
   char location[HTTP_CLIENT_LOCATION_MAX]; /* as sent: a path or a whole URL */
-  char nonce[HTTP_CLIENT_NONCE_MAX];   /* of a 401, for a proof (http/authorization.h); empty without */
-  uint64_t revision;                   /* Coracle-Revision; 0 without */
-  uint64_t revision_before;            /* Coracle-Revision-Before; 0 without */
-  uint64_t change_revision;            /* Coracle-Change; 0 without */
-  int64_t date_s;                      /* Date, in seconds since 1970; 0 without */
-  bool is_extended_table; /* Coracle-Extended says so */
-  bool is_table, is_unfinished_table;            /* Coracle-Table says so */
-  bool has_serial_ids;                 /* Coracle-Extended says so */
+  char nonce[HTTP_CLIENT_NONCE_MAX];       /* of a 401, for a proof (http/authorization.h); empty without */
+  uint64_t revision;                       /* Coracle-Revision; 0 without */
+  uint64_t revision_before;                /* Coracle-Revision-Before; 0 without */
+  uint64_t change_revision;                /* Coracle-Change; 0 without */
+  bool has_actions;                        /* Coracle-Actions: references have added to the delete */
+  int64_t date_s;                          /* Date, in seconds since 1970; 0 without */
+  bool is_extended_table;                  /* Coracle-Extended says so */
+  bool is_table, is_unfinished_table;      /* Coracle-Table says so */
+  bool has_serial_ids;                     /* Coracle-Extended says so */
   char warnings[HTTP_CLIENT_WARNINGS_MAX]; /* Coracle-Warning; empty without */
   char declarations[HTTP_CLIENT_DECLARATIONS_MAX]; /* Coracle-Declarations; empty without */
-  struct bytes link;                   /* owned; the Link header */
-  struct bytes body;                   /* owned */
+  struct bytes link;                               /* owned; the Link header */
+  struct bytes body;                               /* owned */
   char error[HTTP_CLIENT_ERROR_MAX];
 };
 

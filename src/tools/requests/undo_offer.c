@@ -67,7 +67,7 @@ void undo_offer_print(struct client *client, uint64_t before, struct slice table
   bytes_close(&words);
 }
 
-void undo_offer_print_import(struct client *client, uint64_t revision) {
+void undo_offer_print_write(struct client *client, uint64_t revision) {
   struct cluster_view view = {0};
   struct bytes words = {0};
   if (has_history(client, &view) && view.protocol.n >= PROTOCOL_ORIGINS) {

@@ -28,8 +28,8 @@ uint64_t undo_offer_read_revision(struct client *);
 /* Prints to standard error, since programs read the other output. Prints nothing if there is no undo, if
  * `before` is 0, or if nothing has changed since then. `tables` has names with commas. */
 void undo_offer_print(struct client *, uint64_t before, struct slice tables, enum undo_scope);
-/* Likewise for an import that has declared nothing. `revision` is that of one of its writes. */
-void undo_offer_print_import(struct client *, uint64_t revision);
+/* Likewise for a delete, or an import that has declared nothing. `revision` is that of one of its writes. */
+void undo_offer_print_write(struct client *, uint64_t revision);
 
 /* Appends the long form's options that choose the revisions and the collections. */
 void undo_offer_append_options(uint64_t before, uint64_t after, struct slice tables, enum undo_scope,

@@ -144,6 +144,7 @@ struct api_call {
   struct command_origin declaration_origin; /* of the declarations and counters */
   bool is_whole_change;                     /* it has proposed an entry for Coracle-Change to name */
   uint64_t change_revision;                 /* of the first such entry, once that is applied; or 0 */
+  uint64_t actions_n; /* the cascades and nulls of one document's delete, as it was last proposed */
 
   /* Set by idempotency.c. */
   bool has_once;                            /* the endpoint has read the key, so `once` is complete */

@@ -264,9 +264,10 @@ void cors_write_headers(const struct cors_origin_list *origins, const char *gran
   http_response_header(out, "Access-Control-Allow-Origin", slice_of(granted));
   http_response_header(
       out, "Access-Control-Expose-Headers",
-      slice_of("Accept-Patch, Accept-Post, Allow, Coracle-Change, Coracle-Declarations, Coracle-Expires-In, "
-               "Coracle-Extended, Coracle-Node, Coracle-Predecessor, Coracle-Protocol, Coracle-Revision, "
-               "Coracle-Revision-Before, Coracle-Role, Coracle-Staleness-Ms, Coracle-Strict, "
+      slice_of("Accept-Patch, Accept-Post, Allow, Coracle-Actions, Coracle-Change, Coracle-Declarations, "
+               "Coracle-Expires-In, Coracle-Extended, Coracle-Node, Coracle-Predecessor, "
+               "Coracle-Protocol, Coracle-Revision, Coracle-Revision-Before, Coracle-Role, "
+               "Coracle-Staleness-Ms, Coracle-Strict, "
                "Coracle-Table, Coracle-Term, Coracle-Warning, Date, ETag, Idempotency-Replayed, Link, "
                "Location, Preference-Applied, Retry-After, Server, Server-Timing, X-Total-Count"));
 }

@@ -331,13 +331,17 @@ static void add_origin(const struct exchange *x, struct command *command) {
     *origin = (struct command_origin){0};
 }
 
+/* A request that has waited has only its call left. */
+static bool is_delete(const struct exchange *x) {
+  return x->call->route != NULL && x->call->route->method == HTTP_DELETE_;
+}
+
 /* Returns true if the response is to name the entry's revision, for `coracle undo`. The revision of an
  * ordinary put is its ETag. A filling belongs to the change that declared its schema, which may be an earlier
  * one. */
 static bool names_change(const struct exchange *x, const struct command_origin *origin) {
   if (origin->names_declarations) return origin->kind != ORIGIN_FILL;
-  const bool is_delete = x->call->route != NULL && x->call->route->method == HTTP_DELETE_;
-  return is_delete && origin->kind != ORIGIN_NONE &&
+  return is_delete(x) && origin->kind != ORIGIN_NONE &&
          replica_protocol_version(x->replica) >= PROTOCOL_WHOLE_CHANGES;
 }
 
@@ -364,6 +368,9 @@ bool writes_try_propose(struct exchange *x, const struct command *command, uint6
   replica_raise_protocol_version(x->replica, version);
   replica_propose(x->replica, entry, growth_bytes, x->waiter);
   if (names_change(x, &whole.origin)) x->call->is_whole_change = true;
+  /* The delete of one document becomes a transaction only if references add to it. */
+  const bool has_actions = whole.origin.kind == ORIGIN_WRITE && whole.operations_n > 1 && is_delete(x);
+  x->call->actions_n = has_actions ? whole.operations_n - 1 : 0;
   return true;
 }
 

@@ -120,6 +120,7 @@ struct response response_new(struct api *api, const struct api_view *view, const
                        .offers_basic = call->offers_basic,
                        .prefix = slice_of_bytes(&call->prefix),
                        .change_revision = call->change_revision,
+                       .actions_n = call->actions_n,
                        .warnings = &call->warnings};
   attachments_prepare_response(call, &r);
   return r;
@@ -173,8 +174,10 @@ void response_begin(const struct response *r, int status, enum cache_policy cach
   }
   if (r->revision_before != 0)
     http_response_header_u64(r->out, "Coracle-Revision-Before", r->revision_before);
-  if (r->change_revision != 0 && status < 300)
+  if (r->change_revision != 0 && (status < 300 || r->is_half_done))
     http_response_header_u64(r->out, "Coracle-Change", r->change_revision);
+  if (r->actions_n != 0 && r->change_revision != 0 && status < 300)
+    http_response_header_u64(r->out, "Coracle-Actions", r->actions_n);
   if (r->stale && r->view->freshness_known)
     http_response_header_u64(r->out, "Coracle-Staleness-Ms", r->view->staleness_ms);
   if (r->warnings != NULL && r->warnings->n > 0)

@@ -30,6 +30,8 @@ struct response {
   uint64_t clock_ms;        /* the cluster's replicated clock, by which documents expire */
   uint64_t revision_before; /* the revision that undoes a drop or a change by filter; 0 for other requests */
   uint64_t change_revision; /* the value of Coracle-Change for a success, or 0 */
+  bool is_half_done;        /* the error leaves a part of the change, so it has that header too */
+  uint64_t actions_n;       /* the value of Coracle-Actions for a success, or 0 */
   const struct bytes *warnings; /* the call's, which may grow until the response begins; not owned */
 };
 

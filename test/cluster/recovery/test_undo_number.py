@@ -254,7 +254,7 @@ def test_the_undo_warns_of_later_children_that_lose_their_parent(node, kind, chi
     number = make(node, MISTAKES[kind](node))[1]
     assert "orphan" not in undo(node, number, "--dry-run")
     for n in (901, 902, 903):
-        db.put(f"{children}/{n}", {**db.list(children)[0], "id": n, field: 1})
+        db.put(f"{children}/{n}", {**db.send("GET", children).json()[0], "id": n, field: 1})
     db.delete(f"{children}/902")
 
     orphans = json.loads(undo(node, number, "--dry-run", "--output=json"))["orphans"]
@@ -281,3 +281,28 @@ def test_declarations_around_a_drop_are_named_and_stay(node):
     assert json.loads(undo(node, drop, "--dry-run", "--output=json"))["nearby_declarations"] == [before, after]
     assert f"undo their numbers too: {before}, {after}." in undo(node, drop)
     assert db.count("people") == 4 and indexes_of(node, "people") == []
+
+
+def test_a_delete_that_cascades_and_an_undo_print_their_numbers(node):
+    assert command(node, "delete", "notes", "a", "--output=text").stderr == ""
+    before = state_of(node)
+    done = command(node, "delete", "customers", "1", "--output=text")
+    mistaken = state_of(node)
+    (printed,) = printed_undos(done.stderr)
+    assert done.stdout == "deleted\n" and is_short(printed)
+
+    assert "has the number" not in undo(node, printed[1], "--dry-run")
+    (number,) = re.findall(r"This undo has the number (\d+)", undo(node, printed[1]))
+    assert state_of(node) == before
+    undo(node, number)
+    assert state_of(node) == mistaken
+
+
+def test_a_half_done_bulk_change_has_a_number(node):
+    db = Database(node)
+    db.put("people/indexes/phone?unique=true")
+    before = state_of(node)
+    answer = db.send("PATCH", "people?id:exists=true&limit=all", {"phone": "0"})
+    assert answer.status == 409 and state_of(node) != before
+    undo(node, number_of(answer))
+    assert [db.get(f"people/p{n}")["phone"] for n in range(3)] == ["555-0", "555-1", "555-2"]

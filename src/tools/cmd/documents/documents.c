@@ -11,6 +11,7 @@
 #include "requests/command.h"
 #include "requests/hints.h"
 #include "requests/output.h"
+#include "requests/undo_offer.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
 
@@ -369,7 +370,9 @@ static enum outcome send_delete(struct client *client, const struct document_opt
   const enum outcome outcome = request_document(client, options, "DELETE", NULL);
   if (reply_has_error_code(&client->reply, "cascade_too_large")) return fail_on_large_cascade(client);
   if (outcome == OUTCOME_DONE && client->reply.status != 204) return fail_on_response(client);
-  if (outcome == OUTCOME_DONE && options->client.output == CLIENT_TEXT) puts("deleted");
+  if (outcome != OUTCOME_DONE || options->client.output != CLIENT_TEXT) return outcome;
+  puts("deleted");
+  if (client->reply.has_actions) undo_offer_print_write(client, client->reply.change_revision);
   return outcome;
 }
 

@@ -754,13 +754,12 @@ static int store_file(struct import *import) {
   /* The last line is the command that the user most likely needs: that for the refused documents, if any. */
   const bool offers_undo =
       is_whole && import->target.revision != 0 && import->options.client.output == CLIENT_TEXT;
-  if (offers_undo && import->refused.n > 0) undo_offer_print_import(&import->client, import->target.revision);
+  if (offers_undo && import->refused.n > 0) undo_offer_print_write(&import->client, import->target.revision);
   /* An unfinished import reports no refusals, since resuming it will refuse those documents again. */
   if (is_whole) import_report_refused(import);
   import_print_summary(import);
   if (!is_whole && !import->options.dry_run) import_print_resume_command(import);
-  if (offers_undo && import->refused.n == 0)
-    undo_offer_print_import(&import->client, import->target.revision);
+  if (offers_undo && import->refused.n == 0) undo_offer_print_write(&import->client, import->target.revision);
   const bool is_written = client_flush_stdout(&import->client);
   if (!is_written) client_print_error(&import->client);
   return is_written && is_whole && import->refused.n == 0 ? 0 : 1;

@@ -18,6 +18,7 @@
 #include <inttypes.h>
 #include <locale.h>
 #include <sodium.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -702,6 +703,14 @@ static enum outcome refuse_to_delete_values(struct undo *undo) {
   return OUTCOME_CONFLICT;
 }
 
+/* Like the undo that other commands print, it goes to standard error. An older cluster names no number. */
+static void print_own_number(const struct undo *undo) {
+  const uint64_t number = undo->client.change.revision;
+  if (number == 0 || undo->options->client.output != CLIENT_TEXT) return;
+  fflush(stdout); /* the result comes first */
+  fprintf(stderr, "This undo has the number %" PRIu64 ", which takes it back.\n", number);
+}
+
 /* Shows the plan, asks, writes, and prints the result. Returns the command's exit status. */
 static enum outcome confirm_and_write(struct undo *undo) {
   const bool has_changes = undo->plan.writes_n > 0 || changes_declarations(undo);
@@ -728,6 +737,7 @@ static enum outcome confirm_and_write(struct undo *undo) {
     client_print(&text);
   else
     undo_print_json(undo);
+  if (outcome == OUTCOME_DONE || outcome == OUTCOME_CONFLICT) print_own_number(undo);
   bytes_close(&text);
   return outcome;
 }

@@ -822,6 +822,8 @@ enum outcome undo_write_plan(struct client *client, const struct undo_target *ta
   progress_end(&writer.progress);
   report_patched_documents(plan, report);
   for (size_t i = 0; i < WORKERS_N; i++) {
+    /* Any revision of the change is its number. */
+    if (client->change.revision == 0) client->change.revision = workers[i].client.change.revision;
     client_close(&workers[i].client);
     bytes_close(&workers[i].body);
   }

@@ -5,8 +5,8 @@
 #define ALLOWED "https://app.example"
 #define FROM(origin) "Origin: " origin "\r\n"
 #define EXPOSED                                                                                              \
-  "Accept-Patch, Accept-Post, Allow, Coracle-Change, Coracle-Declarations, Coracle-Expires-In, "             \
-  "Coracle-Extended, "                                                                                       \
+  "Accept-Patch, Accept-Post, Allow, Coracle-Actions, Coracle-Change, Coracle-Declarations, "                \
+  "Coracle-Expires-In, Coracle-Extended, "                                                                   \
   "Coracle-Node, Coracle-Predecessor, Coracle-Protocol, "                                                    \
   "Coracle-Revision, Coracle-Revision-Before, Coracle-Role, Coracle-Staleness-Ms, "                          \
   "Coracle-Strict, Coracle-Table, Coracle-Term, "                                                            \
