@@ -1,4 +1,4 @@
-/* What the disk tells its node about damage in the files that a start needs. disk/scrub.h has the rule. */
+/* The disk's report to its node on damage in the files that a start needs. disk/scrub.h has the rule. */
 #ifndef CORACLE_BASE_REPAIR_H
 #define CORACLE_BASE_REPAIR_H
 

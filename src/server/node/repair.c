@@ -129,7 +129,7 @@ bool repair_delay_stop(struct node *node) {
   struct repair *r = &node->repair;
   if (!is_repairing(node) || node->stop_deadline_ms != 0) return false;
 
-  /* Whatever made earlier attempts fail may be mended by now, so the repair gets one more, at once. */
+  /* The cause of the earlier failures may be gone by now, so the repair gets one more, at once. */
   r->delays_stop = true;
   r->failures_before_stop = r->disk.failures;
   r->fresh_news_ms = node->outbox.now_ms + FRESH_TRY_MS;

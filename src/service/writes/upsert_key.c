@@ -110,6 +110,8 @@ bool upsert_key_parse(struct upsert_key *key, struct slice object, struct error 
   struct json_cursor cursor = {0};
   const bool is_object = object.at != NULL && json_type(object) == JSON_OBJECT;
   if (is_object) cursor = json_open(object);
+
+  /* Each field must be one that a unique index could have. */
   for (struct slice name, value; is_object && json_next_member(&cursor, &name, &value);) {
     if (key->fields_n == INDEX_FIELDS_MAX)
       return error_set(error, PROBLEM_UNIQUE_INDEX_NEEDED,
@@ -127,13 +129,17 @@ bool upsert_key_parse(struct upsert_key *key, struct slice object, struct error 
       return error_set(error, PROBLEM_INVALID_TRANSACTION, "The field %.*s of the key %s.",
                        quoted_bytes(field), name.at, wrong);
   }
+
+  /* The key is missing, empty or no object. It would match every document. */
   if (key->fields_n == 0)
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "An upsert operation needs a key: an object with at least one field, such as "
                      "{\"email\":\"ada@example.org\"}.");
 
+  /* The key `id` alone needs no index. It names the document itself, so it must be a valid id. */
   const struct json_path *first = &key->fields[0].path;
-  if (key->fields_n > 1 || first->n > 1 || !slice_is(first->steps[0].name, "id")) return true;
+  const bool is_id = key->fields_n == 1 && first->n == 1 && slice_is(first->steps[0].name, "id");
+  if (!is_id) return true;
   decode_id(key->fields[0].given, &key->id);
   return document_id_is_valid(slice_of_bytes(&key->id)) ||
          error_set(error, PROBLEM_INVALID_ID, "%s", invalid_id_detail);

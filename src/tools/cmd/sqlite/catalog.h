@@ -61,7 +61,7 @@ struct sql_column {
   enum { DEFAULT_IN_NO_ZONE, DEFAULT_IN_UTC, DEFAULT_IN_LOCAL_TIME } default_zone; /* if it writes text */
   sqlite3_value *default_value;                                                    /* owned; of a constant */
   struct value_summary seen;
-  /* What an earlier import has made of numbers that can be read in two ways. */
+  /* An earlier import's choice for numbers that can be read in two ways. */
   enum { STORED_UNKNOWN, STORED_AS_NUMBERS, STORED_AS_TIMES } stored;
   struct conversion conversion;
   char *field;         /* owned; its name in the documents */

@@ -119,7 +119,7 @@ static bool is_crowded(const struct spread_around_1970 *spread) {
   return excess > 0 && excess * excess > 16 * expected;
 }
 
-/* What the numbers of the greatest magnitude would be in the next coarser unit. */
+/* The meaning of the numbers of the greatest magnitude in the next coarser unit. */
 enum far_numbers {
   FAR_NO_NEVER,
   FAR_LAST_DAY,   /* the calendar's last day */
