@@ -11,8 +11,8 @@ struct store_record {
   uint32_t body_bytes; /* length of the document */
   uint32_t number;     /* the document's, if its collection has field indexes (index/number_table.h) */
   uint8_t collection_bytes;
-  bool expires : 1; /* the time when it expires follows the body */
-  bool is_new : 1;  /* the write of this version created the document; false after loading an image */
+  bool expires : 1;        /* the time when it expires follows the body */
+  bool is_new : 1;         /* the write of this version created the document; false after loading an image */
   bool is_replacement : 1; /* it replaced another version; likewise false after loading an image */
   uint16_t id_bytes;
   char data[]; /* collection, id, body: use the accessors */

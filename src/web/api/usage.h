@@ -34,9 +34,9 @@ struct usage {
   uint8_t collection_bytes;
   uint64_t units;
   uint64_t begun_us;
-  struct api *api;           /* not owned; NULL if the request was malformed */
-  struct list_link running;  /* in activity->running */
-  struct listed_shape *list; /* owned, or NULL */
+  struct api *api;               /* not owned; NULL if the request was malformed */
+  struct list_link running;      /* in activity->running */
+  struct listed_shape *list;     /* owned, or NULL */
   struct logged_request *logged; /* with --log-requests; owned, or NULL */
   char collection[COLLECTION_BYTES_MAX];
 };

@@ -203,7 +203,8 @@ def test_a_write_takes_effect_once(connect, cluster, proxy, name, fault):
     assert call("delete", "a") is True
 
     proxy.once("PATCH", lambda: cluster.leader.put("a", '{"n":7}', name))
-    assert call("patch", "a", {"n": increment(1)}, create=True) == {"id": "a", "n": 1}, "7 is the number of another client"
+    patched = call("patch", "a", {"n": increment(1)}, create=True)
+    assert patched == {"id": "a", "n": 1}, "7 is the number of another client"
 
 
 def test_a_change_by_filter_is_not_repeated(connect, cluster, proxy, name):

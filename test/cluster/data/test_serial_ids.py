@@ -3,11 +3,9 @@
 import json
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-import process
 import pytest
 from client import Answer, wait_until
 from cluster import Cluster, Maker

@@ -150,16 +150,16 @@ static void send_request(struct client *c, const struct slice_request *request, 
 
 /* ---- Comparing ---- */
 
-/* Returns the head without the headers that differ for a streamed body, and the body. */
+/* Returns the head without the headers that differ for a streamed body, and the body. An import that
+ * rejects a line may send its head before it has written anything, and so before its change has a number. */
 static struct bytes response_of(const struct client *c, bool has_revisions) {
-  static const char *const revisions[] = {
-      "\"revision\":",   "ETag: \"", "\"checksum\":\"", "Coracle-Revision: ", "Coracle-Revision-Before: ",
-      "Coracle-Change: "};
+  static const char *const revisions[] = {"\"revision\":", "ETag: \"", "\"checksum\":\"",
+                                          "Coracle-Revision: ", "Coracle-Revision-Before: "};
   struct bytes out = {0};
   for (const char *at = text_of(&c->answer), *end = c->body + c->body_bytes; at < end;) {
     if (at < c->body && at[0] == '\n' &&
         (skip_prefix(&at, "\nContent-Length:") || skip_prefix(&at, "\nTransfer-Encoding:") ||
-         skip_prefix(&at, "\nX-Accel-Buffering:"))) {
+         skip_prefix(&at, "\nX-Accel-Buffering:") || skip_prefix(&at, "\nCoracle-Change:"))) {
       at = strchr(at, '\n');
       continue;
     }
