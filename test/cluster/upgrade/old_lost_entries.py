@@ -2,14 +2,21 @@
 
 import pytest
 from documents import wait_same
-from old_nodes import OLD_BINARY, of_old_nodes
+from old_nodes import OLD_BINARY, of_old_nodes, restart_as
 from operations import test_status_check as checks
+from process import BINARY
 from storage.test_lost_entries import lose_paid_order, status_with
 
 
 @pytest.mark.elections
-def test_a_directory_with_a_lost_entry_goes_back(trio):
+def test_a_directory_with_a_lost_entry_goes_back(make_cluster):
     """Goal: the old release reads the file that today's start has installed, waits too, and catches up."""
+    trio = of_old_nodes(make_cluster(3)).start()
+    leader, _ = trio.wait_formed()
+    assert leader.put("old", "{}").status == 201  # gives the cluster the old release's protocol version
+    for node in trio.nodes:
+        restart_as(trio, node, BINARY)
+
     holder, loser, behind, _ = lose_paid_order(trio)
     behind.binary = holder.binary = OLD_BINARY
     loser.start()
