@@ -20,7 +20,7 @@
 
 enum { CLAIM_WAITS_MAX = 4 }; /* after so many waits for pending writes, a claim no longer skips documents */
 
-/* What the change has done so far. It is an attachment, because an interrupted change gets its response after
+/* The change's progress so far. It is an attachment, because an interrupted change gets its response after
  * the job has been released. */
 struct change_progress {
   struct attachment attachment;

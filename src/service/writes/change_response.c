@@ -1,4 +1,4 @@
-/* What a change by filter (change.h) has done so far, and its responses. Each of them says how many documents
+/* The progress of a change by filter (change.h), and its responses. Each of them says how many documents
  * were changed, since a change that fails halfway is not undone. */
 #include "writes/change.h"
 
@@ -8,7 +8,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* ---- What the change has done so far ---- */
+/* ---- The progress ---- */
 
 static struct change_progress *progress_of(struct attachment *attachment) {
   return CONTAINER_OF(attachment, struct change_progress, attachment);

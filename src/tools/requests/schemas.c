@@ -86,9 +86,12 @@ enum outcome read_input(struct client *client, const char *path, const char *wha
   const char *name = is_stdin ? "standard input" : path;
   FILE *file = is_stdin ? stdin : fopen(path, "rbe");
   enum outcome outcome = OUTCOME_INVALID;
+
+  /* Reading goes past the limit, to tell a file that just fits from one that is too large. */
   if (is_stdin && isatty(STDIN_FILENO)) fprintf(stderr, "Type the %s, then press Ctrl-D.\n", what);
   while (file != NULL && !feof(file) && !ferror(file) && text->n <= bytes_max)
     text->n += fread(bytes_reserve(text, BUFSIZ), 1, BUFSIZ, file);
+
   if (file == NULL || ferror(file)) {
     client_fail_on_file(client, name, "cannot be read", errno);
   } else if (text->n > bytes_max) {
@@ -212,6 +215,8 @@ static const char *choose_extended(struct client *client, const struct schema_re
 /* The node's own words are about parameters and requests, which the user has not written. */
 static void explain_failure(struct client *client, const struct schema_request *request,
                             bool has_extensions) {
+  /* An older node refuses a parameter that it does not know. The newest feature of the request is the likely
+   * cause. Only --fill without a table is refused by every release. */
   if (reply_has_error_code(&client->reply, "invalid_parameter")) {
     if (has_extensions && request->fill && !request->table)
       client_fail(client, "--fill needs a table, and this schema's keywords need 0.8.0 on every node; use "
@@ -228,10 +233,14 @@ static void explain_failure(struct client *client, const struct schema_request *
     else if (request->strict || request->no_strict)
       client_fail_node_too_old(client, "strict schemas, which need 0.6.0 on every node");
   }
+
+  /* The node's advice names parameters, which the command has as options. */
   if (reply_has_error_code(&client->reply, "write_conflict")) {
     reword_error(client, "existing=fill", "--fill");
     reword_error(client, "existing=keep", "--keep-existing");
   }
+
+  /* A filling may have stopped halfway. The node says so, unless an attempt got no response. */
   if (json_type(field_of(response_of(client, JSON_OBJECT), "unfinished")) == JSON_TRUE)
     reword_error(client, "The same request", "The same command");
   else if (request->was_interrupted && !request->dry_run)

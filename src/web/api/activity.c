@@ -153,7 +153,7 @@ bool activity_contains_token(struct slice text) {
   return false;
 }
 
-/* What the log says about one request. */
+/* The parts of one request's line in the log. */
 struct logged_request {
   struct bytes path;        /* with the method in front */
   bool has_collection;      /* the path names one */

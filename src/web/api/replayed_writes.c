@@ -65,7 +65,7 @@ static bool find_outcome(const struct store_result *first, size_t number, const 
     return true;
   }
 
-  /* So does an unchanged document, unless it has come from a snapshot. */
+  /* An unchanged document tells its status too, unless it has come from a snapshot. */
   const struct store_record *record = write->record;
   if (record == NULL || !(record->is_new || record->is_replacement)) return false;
   write->outcome = record->is_new ? STORE_CREATED : STORE_REPLACED;
