@@ -8,3 +8,6 @@ target_link_libraries(coracle_cmd PUBLIC Coracle::base Coracle::terminal Coracle
 # SQLite's headers alone: `coracle import` and `coracle export` load the library when they need it.
 target_include_directories(coracle_cmd SYSTEM PRIVATE ${sqlite3_INCLUDE_DIRS})
 target_link_libraries(coracle_cmd PRIVATE ${CMAKE_DL_LIBS})
+
+# `coracle demo` needs no file beside the program.
+coracle_embed(coracle_cmd ${PROJECT_SOURCE_DIR}/docs/examples/shop.ndjson sample_shop)

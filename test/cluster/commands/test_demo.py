@@ -1,5 +1,5 @@
-"""`coracle demo`: it works with no set-up, tells the eight steps in order, and leaves nothing behind,
-however it ends.
+"""`coracle demo`: it works with no set-up, tells the eight steps in order, undoes a delete, and leaves nothing
+behind, however it ends.
 
 By hand: CORACLE_BIN=BUILD/coracle python3 -m pytest -p no:cacheprovider test/cluster/commands/test_demo.py"""
 
@@ -156,6 +156,15 @@ def assert_whole_tour(text, nodes):
     summary = text[text.index("== Summary"):]
     assert len(re.findall(r"has 20 of 20 documents, byte for byte", summary)) == nodes
 
+    assert "elect a leader" in headings(text)[0]
+    shop = text[text.index("== A sample shop"):text.index("== Summary")]
+    assert "\n== " not in shop and len(shop.splitlines()) < 30
+    assert re.findall(r"^  \$ coracle (\w+)", shop, re.M) == ["list", "delete", "undo"]
+    assert re.search(r"1 +Ada +ada@example.org +Leeds +3$", shop, re.M)
+    printed, typed = re.findall(r"coracle undo (\d+)", shop)
+    assert printed == typed and "Written: 8 of 8." in shop
+    assert "one undo brought back" in summary
+
 
 def test_once(start_demo):
     """Goal: the whole tour goes well, in plain text where there is no terminal."""
@@ -201,6 +210,51 @@ def test_goes_on_until_stopped(start_demo, number):
     assert demo.process.poll() is None
     demo.process.send_signal(number)
     assert demo.status() == 0
+    demo.assert_nothing_left()
+
+
+def test_the_shop_stays(start_demo, tmp_path):
+    """Goal: the console's address has the whole shop, and the printed command undoes a mistake of the user."""
+    demo = start_demo().wait_for(GOES_ON)
+    port = int(re.search(r"See the shop in a browser: +http://127\.0\.0\.1:(\d+)/#/c/orders$", demo.text, re.M)[1])
+
+    def counts():
+        return {one["name"]: one["count"] for one in client.request(port, "GET", "/v1/collections").json()}
+
+    def type_line(line):
+        done = subprocess.run(line, shell=True, env=clean_environment(tmp_path), capture_output=True, text=True)
+        assert done.returncode == 0, done
+        return done.stdout + done.stderr
+
+    whole = counts()
+    assert whole.items() >= {"customers": 8, "products": 10, "orders": 24}.items()
+    options = f"--where city:eq=Cork --yes --output text --node 127.0.0.1:{port}"
+    deleted = type_line(f"'{BINARY}' delete customers {options}")
+    assert counts()["orders"] == 20
+
+    number = re.search(r"coracle undo (\d+)", deleted)[1]
+    undo = re.search(r"add its number to this:\n(.*)", demo.text)[1]
+    type_line(f"{undo} {number} --yes")
+    assert counts() == whole
+
+
+def test_a_command_that_fails_is_told(start_demo):
+    """Method: the restore refuses a table that has a document. A full pipe holds the tour until that is stored."""
+    demo = start_demo("--once", pipe_bytes=4096).wait_for("== A document is")
+    port = int(re.search(r":(\d+)/v1/collections/boats$", demo.wait_for("201 Created").text, re.M)[1])
+    assert client.request(port, "PUT", "/v1/collections/customers/1", "{}").status == 201
+    assert demo.status() == 1
+    assert re.search(r"!! seen: +coracle restore exited with status 1\n.*already has documents", demo.text, re.S)
+    assert "one undo brought back" not in demo.text
+    demo.assert_nothing_left()
+
+
+def test_stopped_in_the_shop(start_demo):
+    """Goal: Ctrl-C also ends the commands that the demo runs. On a fast machine, the tour may end first."""
+    demo = start_demo().wait_for("A sample shop")
+    demo.process.send_signal(signal.SIGINT)
+    assert demo.status() == (0 if GOES_ON in demo.text else 128 + signal.SIGINT)
+    assert "!!" not in demo.text
     demo.assert_nothing_left()
 
 
@@ -323,8 +377,8 @@ def test_ctrl_c_ends_a_pause(start_demo):
 def test_a_terminal_gets_pauses_between_the_parts(start_demo):
     """Method: the last part cannot appear before all pauses are over, however fast the machine is."""
     begun = time.monotonic()
-    demo = start_demo("--once", "--pause", "300ms", terminal=True, NO_COLOR="1").wait_for("== Summary")
-    assert time.monotonic() - begun >= 0.3 * (len(headings(demo.text)) - 1)
+    demo = start_demo("--once", "--pause", "200ms", terminal=True, NO_COLOR="1").wait_for("== Summary")
+    assert time.monotonic() - begun >= 0.2 * (len(headings(demo.text)) - 1)
     assert demo.status() == 0
 
 

@@ -2,6 +2,7 @@
  *
  *     demo.c      the command, and its cluster: `coracle serve` processes on free ports
  *     tour.c      the tour: a user sees what a cluster does, and each step is checked
+ *     shop.c      its last part: a join, a wrong delete and an undo on the sample shop
  *     narrator.c  the text on the screen, and the nodes' log lines in it
  *     process.c   child processes, and free ports for them */
 #ifndef CORACLE_CMD_DEMO_DEMO_H
@@ -154,6 +155,8 @@ __attribute__((format(printf, 3, 4))) void narrator_print(struct narrator *, enu
 void narrator_node_line(struct narrator *, const char *name, const struct demo_line *);
 /* Prints the call as a line for the shell, and the reply. */
 void narrator_exchange(struct narrator *, const struct http_client_call *, const struct http_client_reply *);
+/* Prints a line for the shell, and that command's output. */
+void narrator_command(struct narrator *, struct slice command, struct slice output);
 
 /* ---- The cluster (demo.c) ---- */
 
@@ -209,6 +212,17 @@ void demo_cluster_pause(struct demo_cluster *, int pause_ms);
 void demo_cluster_relay(struct demo_cluster *);
 /* Shows the nodes' news about one step (0: about none) up to now. Returns the number of lines. */
 size_t demo_cluster_show_step(struct demo_cluster *, int step);
+
+/* ---- The sample shop (shop.c) ---- */
+
+struct demo_failure {
+  const char *expected; /* a constant */
+  struct bytes seen;    /* owned by the caller */
+};
+
+/* Loads the shop through the node `leader`, and shows a join, a wrong delete and its undo, `pause_ms` apart.
+ * True if the shop is then as it was loaded. Otherwise the failure, which the caller has zeroed, says why. */
+bool demo_shop_show(struct demo_cluster *, size_t leader, int pause_ms, struct demo_failure *);
 
 /* ---- The tour (tour.c) ---- */
 

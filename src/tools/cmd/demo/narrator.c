@@ -272,3 +272,24 @@ void narrator_exchange(struct narrator *narrator, const struct http_client_call 
   bytes_close(&curl);
   bytes_close(&out);
 }
+
+void narrator_command(struct narrator *narrator, struct slice command, struct slice output) {
+  struct bytes out = {0};
+  bytes_append_string(&out, "  $ ");
+  append_coloured(&out, narrator, BOLD, command);
+  bytes_append_string(&out, "\n");
+
+  while (output.n > 0) {
+    const char *end = memchr(output.at, '\n', output.n);
+    const size_t n = end != NULL ? (size_t)(end - output.at) : output.n;
+    if (n > 0) {
+      bytes_append_string(&out, "     ");
+      terminal_show((struct slice){output.at, n}, SIZE_MAX, &out);
+      bytes_append_string(&out, "\n");
+    }
+    const size_t skipped = end != NULL ? n + 1 : n;
+    output = (struct slice){output.at + skipped, output.n - skipped};
+  }
+  write_all(narrator, &out);
+  bytes_close(&out);
+}

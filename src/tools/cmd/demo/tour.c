@@ -498,6 +498,17 @@ static void show_refusal(struct tour *tour) {
 
 /* ---- The tour ---- */
 
+static void show_shop(struct tour *tour) {
+  struct demo_failure failure = {0};
+  demo_cluster_relay(tour->cluster);
+  narrator_print(tour->narrator, NARRATOR_HEADING, "A sample shop: a join, a wrong delete, and its undo");
+  if (demo_shop_show(tour->cluster, tour->leader, tour->pause_ms, &failure))
+    achieved(tour, "one undo brought back the deleted customers and their orders, byte for byte");
+  else
+    (void)failed(tour, failure.expected, bytes_text(&failure.seen));
+  bytes_close(&failure.seen);
+}
+
 static void show_summary(struct tour *tour) {
   demo_cluster_relay(tour->cluster);
   if (tour->cluster->surprises > 0)
@@ -513,7 +524,8 @@ static void show_summary(struct tour *tour) {
 static void invite(struct tour *tour) {
   struct demo_cluster *cluster = tour->cluster;
   const struct demo_node *leader = &tour->nodes[tour->leader];
-  const char *url = tour->nodes[(tour->leader + 1) % tour->nodes_n].url;
+  const struct demo_node *follower = &tour->nodes[(tour->leader + 1) % tour->nodes_n];
+  const char *url = follower->url;
 
   narrator_print(tour->narrator, NARRATOR_HEADING, "The cluster keeps running");
   for (size_t i = 0; i < tour->nodes_n; i++)
@@ -540,15 +552,25 @@ static void invite(struct tour *tour) {
   bytes_append_string(&line, " --secret-file");
   shell_argument_append(&line, slice_of(cluster->secret_file));
   narrator_print(tour->narrator, NARRATOR_TEXT, "  %s", bytes_text(&line));
+
+  /* A printed undo lacks --data-dir, and would look for the demo's nodes in the default folders. */
+  line.n = 0;
+  shell_word_append(&line, slice_of(cluster->program));
+  bytes_printf(&line, " undo --node %s --data-dir", url + strlen("http://"));
+  shell_argument_append(&line, slice_of(follower->data_dir));
+  narrator_print(tour->narrator, NARRATOR_TEXT,
+                 "To undo a mistake of your own, add its number to this:\n  %s", bytes_text(&line));
   bytes_close(&line);
+
   narrator_print(tour->narrator, NARRATOR_TEXT, "Ctrl-C stops all nodes and removes %s.", cluster->directory);
   /* This is a follower's address, so the page stays there when the user kills the leader. */
+  narrator_print(tour->narrator, NARRATOR_TEXT, "See the shop in a browser:    %s/#/c/orders", url);
   narrator_print(tour->narrator, NARRATOR_TEXT, "See the cluster in a browser: %s/", url);
 }
 
 bool demo_tour(struct demo_cluster *cluster, bool goes_on, int pause_ms) {
-  static void (*const parts[])(struct tour *) = {show_document, show_redirect, show_failover,
-                                                 show_return,   show_refusal,  show_summary};
+  static void (*const parts[])(struct tour *) = {show_document, show_redirect, show_failover, show_return,
+                                                 show_refusal,  show_shop,     show_summary};
   struct tour tour = {.cluster = cluster,
                       .goes_on = goes_on,
                       .pause_ms = pause_ms,
