@@ -8,7 +8,8 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync } from 'node:fs';
 import { join, parse } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
+import { fileURLToPath } from 'node:url';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
 import { button, fillWith, health, label, open, pick, press, see, tab, type } from './browser.js';
@@ -16,6 +17,7 @@ import { fillHelpDesk } from './help_desk.js';
 import { fillOrders } from './orders.js';
 
 const SCREENS = [[1366, 768], [390, 844]]; // prettier-ignore
+const SHOP = fileURLToPath(new URL('../../../docs/examples/shop.ndjson', import.meta.url));
 const folder = process.env.SCREENSHOTS;
 const only = new RegExp(process.env.ONLY ?? '');
 const files = process.env.DATA ? readdirSync(process.env.DATA) : [];
@@ -213,11 +215,16 @@ function photograph(views, verdict) {
 
 photograph(VIEWS, 'healthy');
 
-test('console', { skip: !only.test('console') }, async (t) => {
-  const viewport = { width: 1280, height: 685 };
-  const page = await open(t, `${cluster.leader.url}/#/c/orders?total:gte=50&sort=-id`, { viewport });
-  await Promise.all([/^healthy/, /\d of 4,000 documents/, 'Mast & More'].map((text) => see(page, text)));
-  await page.screenshot({ path: join(folder, 'console.png') });
+// The sample shop gets a cluster of its own, since the other pictures have other orders.
+describe('console', { skip: !only.test('console') }, () => {
+  const shop = withCluster();
+  test('the sample shop', async (t) => {
+    execFileSync(process.env.CORACLE_BIN, ['restore', SHOP, '--node', shop.leader.url]);
+    const viewport = { width: 1180, height: 694 };
+    const page = await open(t, `${shop.leader.url}/#/c/orders?quantity:lte=5&sort=-id`, { viewport });
+    await Promise.all([/^healthy/, /\d of 24 documents/, 'Ada', 'Oar'].map((text) => see(page, text)));
+    await page.screenshot({ path: join(folder, 'console.png') });
+  });
 });
 
 test('the leader dies', () => cluster.tell('kill', cluster.leader.name));
