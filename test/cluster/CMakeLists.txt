@@ -4,7 +4,7 @@
 set(quick_files
   members/test_handshake.py members/test_failover.py members/test_restarts.py
   data/test_documents.py data/test_changes.py transactions/test_anomalies.py recovery/test_backup_safety.py
-  manual/test_manual_examples.py)
+  manual/test_manual_examples.py manual/test_readme_steps.py)
 
 file(GLOB files CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */test_*.py)
 foreach(file ${files})

@@ -102,14 +102,19 @@ class Terminal:
         os.close(reader)
         os.close(terminal)
 
-    def run(self, command, deadline_s=DEADLINE_S):
-        """(what it prints, its exit status). What the background says between two commands is left out."""
+    def run(self, command, deadline_s=DEADLINE_S, answer=None):
+        """(what it prints, its exit status). What the background says between two commands is left out. With an
+        `answer`, the command reads from the terminal, and each of its questions gets that answer."""
+        if answer is not None:
+            command = f"{{ {command}\n}} <&1"
         os.write(self.commands, command.encode() + b"\0")
         seen, end = "", time.monotonic() + deadline_s
         while END not in seen:
             ready = select.select([self.screen], [], [], max(0, end - time.monotonic()))[0]
             assert ready, f"{command}: no end in {deadline_s} s, after {seen!r}"
             seen += os.read(self.screen, 65536).decode(errors="replace")
+            if answer is not None and seen.endswith("[y/N] "):
+                os.write(self.screen, f"{answer}\n".encode())
         output, status = seen.partition(END)[0].rpartition(BEGIN)[2].split(MARK)
         return JOB_ENDED.sub("", ESCAPES.sub("", output.replace("\r", ""))), int(status)
 

@@ -1,11 +1,14 @@
-"""The README's table of the steps agrees with the source: each file defines the functions that its row names."""
+"""The README is short, and agrees with the manual and the source: each file of its table of steps defines the
+functions that its row names."""
 
 import pathlib
 import re
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-SECTION = (ROOT / "README.md").read_text().split("### The steps in the code\n")[1].split("\n#")[0]
+README = (ROOT / "README.md").read_text()
+WORDS_MAX = 1300
+SECTION = README.split("### The steps in the code\n")[1].split("\n#")[0]
 ROWS = [line.strip("| ").split(" | ") for line in SECTION.splitlines() if line.startswith("| ")][1:]
 # The action of each step. A function that keeps its name but loses that job must not pass.
 ACTIONS = {
@@ -42,6 +45,15 @@ class Steps(unittest.TestCase):
             with self.subTest(number):
                 for code in definitions(*numbered[number]):
                     self.assertIn(action, code)
+
+
+class Text(unittest.TestCase):
+    def test_it_is_short(self):
+        self.assertLessEqual(len(README.split()), WORDS_MAX)
+
+    def test_the_memory_is_that_of_the_linked_page(self):
+        (figure,) = re.findall(r"million documents of \d+ bytes need [\d.]+ GiB", README)
+        self.assertIn(figure, " ".join((ROOT / "docs/guarantees.md").read_text().split()))
 
 
 if __name__ == "__main__":

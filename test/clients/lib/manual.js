@@ -8,7 +8,7 @@ const FIRST_PROGRAMS = { js: 'docs/clients.md', python: 'docs/python.md' };
 /** The pages that have a program, by its language. */
 export const PROGRAMS = {
   js: [
-    'README.md', 'docs/clients.md', 'docs/relations.md', 'docs/transactions.md', 'docs/recipes.md',
+    'docs/clients.md', 'docs/relations.md', 'docs/transactions.md', 'docs/recipes.md',
     'docs/reference/transactions.md', 'docs/reference/frameworks.md',
   ],
   python: ['docs/python.md', 'docs/transactions.md', 'docs/reference/python.md'],

@@ -1,13 +1,12 @@
-"""The examples of the pages about the API and of the README: each command line is run, in order, on a cluster of
-three at the pages' ports, and prints what is shown."""
+"""The examples of the pages about the API: each command line is run, in order, on a cluster of three at
+the pages' ports, and prints what is shown."""
 
-import re
 import socket
 from pathlib import Path
 
 import pytest
 from client import LOOPBACK, wait_until
-from pages import ULID, commands_of, for_this_curl, open_terminal, run_page, taken
+from pages import commands_of, open_terminal, run_page, taken
 from process import free_port
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -49,48 +48,6 @@ def test_page(tmp_path, page, least):
         for command in START:
             terminal.run(command)
         run_page(terminal, shown)
-
-
-def prints(output, shown):
-    """What is shown, with any id for an id; no line: no output is shown."""
-    lines = "\n".join(ULID.sub("ID", line) for line in shown)
-    pattern = re.escape(lines).replace("…", ".*") + "\n?"
-    return not shown or re.fullmatch(pattern, ULID.sub("ID", output)) is not None
-
-
-def test_readme(tmp_path):
-    """Goal: the same of the README, whose nodes have no options: one alone, then three, then the last two."""
-    lines = (ROOT / "README.md").read_text().splitlines()
-    serve = next(line.strip() for line in lines if line.startswith("    ") and line.endswith("coracle serve"))
-    shown, three = commands_of(ROOT / "README.md"), lines.index("### Three nodes")
-    failover = lines.index("### Lose the leader")
-    ready = "curl -fs http://127.0.0.1:%d/readyz"
-    with open_terminal(tmp_path / "here") as terminal:
-        terminal.run('mkdir -p build/release && ln -s "$(command -v coracle)" build/release/')
-
-        def follow(ports, begin, end):
-            for port in ports:
-                terminal.run(f"{serve} 2>{port}.log &")
-                terminal.run(f"node{port}=$!")
-                wait_until(f"{port} is ready", lambda: terminal.run(ready % port)[1] == 0)
-            part = [one for one in shown if begin < one.number < end]
-            assert part
-            for one in part:
-                output, status = terminal.run(for_this_curl(one.command))
-                told = f"{one}\nprints\n{output}\nand the page has\n" + "\n".join(one.output)
-                assert status == 0 and prints(output, one.output), told
-
-        follow([8001], 0, three)
-        follow([8002, 8003], three, failover)
-        wait_until("all three vote", lambda: "3 voters" in terminal.run("coracle members")[0])
-        logs = re.sub(r"\S+(?=-800\d)", "pc", terminal.run("cat 8001.log 8002.log")[0])
-        steps = [re.sub("[0-9a-f]{32}", "[0-9a-f]+", re.escape(line)) for line in lines if ": step " in line]
-        assert len(steps) == 8 and [step for step in steps if not re.search(step + "\n", logs)] == []
-        terminal.run("kill $node8001; wait $node8001")
-        for port in 8002, 8003:
-            read = f"curl -fs http://127.0.0.1:{port}/v1/collections/items"  # only a live leader can confirm a read
-            wait_until(f"{port} has a new leader", lambda: terminal.run(read)[1] == 0)
-        follow([], failover, len(lines))
 
 
 def test_the_background_between_two_commands(tmp_path):
