@@ -151,7 +151,7 @@ def test_the_volumes_of_podman_compose_stay_in_use(operator: Operator) -> None:
     operator.type(start.replace("docker compose ", "podman-compose "), operator.home)
     operator.put_oar(12.5)
     ids = [operator.get(port, "/v1/cluster")["self"] for port in PORTS]
-    _, _, move = indented_blocks("install.md", "Podman")
+    (move,) = indented_blocks("reference/upgrading.md", "Leave podman-compose")
     operator.type(move)
     assert operator.check_cluster() == ids
     check_procedures(operator, "containers")

@@ -180,3 +180,31 @@ def test_beside_the_other_run(db):
         view = json.loads(here.run(f"curl -s {node}/v1/cluster")[0])
         assert (len(view["members"]), view["datagrams_unopened"]) == (1, 0)
         assert "learner" not in (tmp_path / "here/log").read_text()
+
+
+@pytest.mark.parametrize("rule, status", [({"type": "integer"}, 0), ({"type": "string"}, 4)])
+def test_the_recipe_for_a_migrations_trial(tmp_path, rule, status):
+    """Goal: the manual's script passes a migration that fits a closed cluster's backup, and fails one that does not.
+    Its node ends with it: the node shares the script's stderr, which we read to its end."""
+    with temporary(tmp_path) as (_, port):
+        ask(port, "PUT", "/v1/collections/orders/a", {"number": 1})
+        node = ["--node", f"127.0.0.1:{port}"]
+        environment = clean_environment(tmp_path)
+
+        def coracle(*words):
+            return subprocess.check_output([BINARY, *words, *node], cwd=tmp_path, env=environment, text=True)
+
+        environment["CORACLE_TOKEN"] = coracle("token", "add", "admin", "--may", "manage").strip()
+        coracle("token", "set", "anyone", "--may", "nothing")
+        coracle("backup", "--tokens", "last-night.ndjson")
+
+    table = {"table": True, "schema": {"properties": {"number": rule, "paid": {"default": False}}}}
+    (tmp_path / "coracle.json").write_text(json.dumps({"collections": {"orders": table}}))
+    script = re.search(r"^```bash\n(.*?)^```", RECIPES.read_text(), re.M | re.S)[1]
+    environment["PATH"] = f"{Path(BINARY).parent}:{environment['PATH']}"
+    done = subprocess.run(
+        ["bash", "-c", script], cwd=tmp_path, env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True,
+        timeout=DEADLINE_S,
+    )
+    assert done.returncode == status, done.stdout + done.stderr
+    assert ("Filled 1 document of orders: /paid" in done.stdout + done.stderr) == (status == 0)
