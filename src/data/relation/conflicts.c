@@ -2,7 +2,8 @@
  *
  * A version *concerns* a part if it may pass the part's filter, and relates to an id that the part has looked
  * up. A $has that has collected its ids has looked up all. If no write concerns a part, all its answers stay
- * true. So the filters of outer parts may use these answers, and assume that any other $has holds. */
+ * true. So the filters of outer parts may use these answers, and assume that any other $has holds.
+ * For a count or a $has, a write that keeps the tested fields is harmless. */
 #include "relation/internal.h"
 
 struct write_judge {

@@ -1,5 +1,6 @@
 /* Finds the result of a join for one document. Without an index, the first document starts a sweep for the
- * whole page. */
+ * whole page, which keeps only the children of the page's documents. A join also sweeps if its probes keep
+ * rereading documents that the index cannot tell apart, such as those with over 1,024 ids in an array. */
 #include "relation/internal.h"
 
 /* ---- Parents ---- */

@@ -2,7 +2,14 @@
  *
  * 1. It *probes* for the id of each candidate, which is best for few candidates or a page that fills soon.
  * 2. It *collects* all related ids in one sweep, and then only looks each candidate up among them.
- * 3. It *lists* those ids in its condition, so that the outer scan can start from them. */
+ *    It gives up if the ids need too much memory and it can probe.
+ * 3. It *lists* those ids in its condition, so that the outer scan can start again from them. That needs an
+ *    index for the ids, and at most 10,000 of them. An export cannot start again, so it never lists.
+ *
+ * Counts, groups and sweeps know their cost in advance, so they skip the phases that would not pay. A chain
+ * of $has then runs from its innermost filter outwards.
+ *
+ * For filter/, a $has is a condition that a callback decides (filter/id_test.h), after the plain ones. */
 #include <math.h>
 
 #include "relation/internal.h"

@@ -1,5 +1,6 @@
 /* A probe finds a part's documents for one id. Its candidates are the document with that id, some ranges of
- * an index, or the chain that a sweep has left. */
+ * an index, or the chain that a sweep has left. It counts a range by its ranks, and stops at the limit if the
+ * range is in order. */
 #include "relation/internal.h"
 
 static void charge_document(struct part *part, const struct store_record *record) {

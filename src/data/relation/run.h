@@ -6,8 +6,12 @@
  *     relations_write_row(all, &row, &out, &budget) ...         // for each
  *     relations_end(all);
  *
+ * A part finds its documents by a *probe* for one id (probe.c), or by one *sweep* for all matches (sweep.c).
+ * fetch.c chooses between them for a join, and has.c for a $has. In a transaction, the leader keeps a check's
+ * run until it has compared the later writes with it (conflicts.c).
+ *
  * Each part chooses its index once, and remembers its answers, so no work is quadratic. The results depend
- * neither on indexes nor on the size of the steps. docs/internals/joins.md explains the methods. */
+ * neither on indexes nor on the size of the steps. */
 #ifndef CORACLE_RELATION_RUN_H
 #define CORACLE_RELATION_RUN_H
 

@@ -7,8 +7,8 @@
  *     if (field_type_of_element(schema, lines, FIELD_TYPE_ANY_ELEMENT)->kinds & KIND_OBJECT) ...
  *
  * A path is allowed if any branch of the schema allows it. Documents and requests are checked with the same
- * graph, so no stored document has a path that a request may not name. docs/internals/schemas.md explains how
- * it is built. */
+ * graph, so no stored document has a path that a request may not name. For that, the node checks the field
+ * types even with `existing=keep` and in a restore. type_builder.c builds the graph. */
 #ifndef CORACLE_SCHEMA_FIELD_TYPES_H
 #define CORACLE_SCHEMA_FIELD_TYPES_H
 

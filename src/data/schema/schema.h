@@ -9,7 +9,13 @@
  *
  * Numbers are compared exactly. A document's top-level `id` is ignored unless the schema names it. A schema
  * with a keyword that we cannot check is refused, so an answer is never wrong. No result depends on the size
- * of the slices or on the seed. docs/internals/schemas.md explains the methods. */
+ * of the slices or on the seed.
+ *
+ * A strict schema also has field types (field_types.h), and completes documents (completion.h). An extended
+ * table first removes and renames the fields of a stored version (migration.h).
+ *
+ * fuzz_schema.c and fuzz_completion.c compare the validator with recursive models. patterns.test.js compares
+ * it with Node.js on random patterns, and zod.test.js with zod and ajv on random documents. */
 #ifndef CORACLE_SCHEMA_SCHEMA_H
 #define CORACLE_SCHEMA_SCHEMA_H
 

@@ -4,6 +4,10 @@
  * them. Following a field or an element turns a term into another term. Equal terms are stored once, so a
  * recursive schema comes back to a known term. Each term that a path leads to gets a field type.
  *
+ * `allOf`, `$ref` and sibling keywords count as "all", and `anyOf`, `oneOf`, `then` and `else` as "any". If a
+ * subschema does not mention a field, only the others decide what it may hold. So `"then":{"required":["a"]}`
+ * neither allows further fields nor turns a time field into a plain string.
+ *
  * A table tells more values apart: its terms keep `enum` and `const`, and one term gets a field type for each
  * list of certain subschemas (placement.h) that it comes with. */
 #include "schema/placement.h"

@@ -24,7 +24,8 @@ enum {
   FIRST_UNITS = 16 * 1024
 };
 
-/* A time or an id of the filter as the client wrote it. */
+/* A time or an id of the filter as the client wrote it. The schema may change while a claim or a feed is
+ * running, so each binding converts this original. Indexes and cursors see only the stored form. */
 struct original {
   struct condition *condition;
   size_t operand;
