@@ -13,12 +13,12 @@ enum { EXAMPLE_COLUMNS = 28, PRINT_BYTES = 64 * 1024 };
 static const struct {
   const char *field, *verb, *reason, *reason_in_range;
 } ACTIONS[UNDO_ACTIONS_N] = {
-    [UNDO_RESTORE] = {"restore", "restore", "deleted since", "deleted then"},
-    [UNDO_REVERT] = {"revert", "revert", "changed since", "changed then"},
-    [UNDO_DELETE] = {"delete", "delete", "created since", "created then"},
+    [UNDO_RESTORE] = {"restore", "restore", "deleted since", "deleted by mistake"},
+    [UNDO_REVERT] = {"revert", "revert", "changed since", "changed by mistake"},
+    [UNDO_DELETE] = {"delete", "delete", "created since", "created by mistake"},
     [UNDO_UNCHANGED] = {"unchanged", "keep", "unchanged", "nothing to take back"},
-    [UNDO_KEEP_CHANGED] = {"keep_changed", "keep", "changed since", "changed then"},
-    [UNDO_KEEP_NEW] = {"keep_new", "keep", "created since; see --delete-new", "created then"},
+    [UNDO_KEEP_CHANGED] = {"keep_changed", "keep", "changed since", "changed by mistake"},
+    [UNDO_KEEP_NEW] = {"keep_new", "keep", "created since; see --delete-new", "created by mistake"},
     [UNDO_KEEP_EXPIRING] = {"keep_expiring", "keep", "expiring; see --include-expiring",
                             "expiring; see --include-expiring"},
     [UNDO_EXPIRED] = {"expired", "skip", "expired since", "expired since"},
@@ -314,10 +314,10 @@ static void append_heading(const struct undo *undo, struct bytes *out) {
   if (undo->until_moment.is_time)
     bytes_printf(out, "%s is revision %" PRIu64 ".\n", TIME_TEXT(undo->until_moment.wall_ms), undo->until);
   if (origin->kind != ORIGIN_NONE) {
-    bytes_printf(out, "Revision %" PRIu64 " belongs to the %s by ", undo->options->change,
-                 origin_kind_name(origin->kind));
-    terminal_show(past_token_of(origin), SIZE_MAX, out);
-    bytes_append_string(out, ".\n");
+    const struct slice token = past_token_of(origin);
+    bytes_printf(out, "Revision %" PRIu64 " was written by ", undo->options->change);
+    terminal_show(token.n > 0 ? token : slice_of("the cluster"), SIZE_MAX, out);
+    bytes_printf(out, " (%s).\n", origin_kind_name(origin->kind));
   }
 
   /* Name the documents and the revisions. `to` is the last one before the mistake, and `from` the newest. */
