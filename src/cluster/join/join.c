@@ -90,7 +90,8 @@ static void tick(struct join *j, const struct join_situation *s, uint64_t now_ms
                  join_no_leader_reason(j, s, now_ms));
     else if (join_leads(s) && !j->options.is_temporary)
       join_event(j, EVENT_STEP_8, NODE_LOG_INFO, NULL,
-                 "step 8: HTTP open on %s already; a leader takes steps 4 to 7 whenever a follower arrives", http);
+                 "step 8: HTTP open on %s already; a leader takes steps 4 to 7 whenever a follower arrives",
+                 http);
     else
       join_event(j, EVENT_STEP_8, NODE_LOG_INFO, NULL, "step 8: HTTP open on %s", http);
   }
@@ -328,6 +329,45 @@ static void voters_reason(struct join *j, const struct join_situation *s) {
   bytes_close(&silent);
 }
 
+/* A learner or standby hears only from the leader, so it cannot tell which voters are down. It names them
+ * all. */
+static void learner_reason(struct join *j, const struct join_situation *s) {
+  unsigned voters = 0, on_disks = 0;
+  struct bytes names = {0}, advice = {0};
+  for (uint32_t i = 0; s->member && i < s->configuration->members_n; i++) {
+    struct join_member info;
+    if (!s->configuration->members[i].voter) continue;
+    if (join_member_decode(&s->configuration->members[i], &info) != 0)
+      info = (struct join_member){.name = "?"};
+    bytes_printf(&names, "%s%s", voters > 0 ? ", " : "", info.name);
+    voters++;
+    on_disks += !info.memory_storage;
+  }
+
+  char text[ADVICE_BYTES_MAX];
+  const char *about_secret = secret_advice(j, book_heard_ms(j, j->handshake_leader), text, sizeof text);
+  if (about_secret != NULL)
+    bytes_append_string(&advice, about_secret);
+  else if (voters == 1 && on_disks == 1)
+    bytes_printf(
+        &advice,
+        ". If the only voter, %s, is down, start it again (if its disk is lost, see 'coracle recover "
+        "--help')",
+        bytes_text(&names));
+  else if (on_disks > voters / 2)
+    bytes_printf(&advice,
+                 ". Start any of the voters %s that are down (if their disks are lost, see 'coracle recover "
+                 "--help')",
+                 bytes_text(&names));
+  else if (!j->options.memory_storage || j->options.is_standby) /* a restart brings no voter's data back */
+    bytes_append_string(&advice, ". If the voters are lost for good, see 'coracle recover --help'");
+
+  snprintf(j->reason, sizeof j->reason, "this node is a %s and has lost contact with the leader%s",
+           j->options.is_standby ? "standby" : "learner (non-voting member)", bytes_text(&advice));
+  bytes_close(&names);
+  bytes_close(&advice);
+}
+
 /* The leader lives, and has yet to open its stream to this node. */
 static void stream_reason(struct join *j, uint64_t leader) {
   char http[ADDRESS_TEXT_MAX];
@@ -348,9 +388,10 @@ const char *join_no_leader_reason(struct join *j, const struct join_situation *s
              "this node was removed from its cluster. To rejoin as a new member, stop the node, move its "
              "data directory away and start it again");
   } else if (j->removal_due_ms != 0) {
-    snprintf(j->reason, sizeof j->reason,
-             "a leader does not count this node as a member. That leader may have old data, so this node waits "
-             "ten election timeouts for another one");
+    snprintf(
+        j->reason, sizeof j->reason,
+        "a leader does not count this node as a member. That leader may have old data, so this node waits "
+        "ten election timeouts for another one");
   } else if (s->has_stream) { /* the list of members, with the leader, comes with the data */
     snprintf(j->reason, sizeof j->reason,
              "this node is still receiving the cluster's data from the leader. Wait, or use another node");
@@ -373,13 +414,7 @@ const char *join_no_leader_reason(struct join *j, const struct join_situation *s
              !join_elapsed(j, j->answered_ms, timeout_ms)) {
     stream_reason(j, j->handshake_leader);
   } else if (!join_is_fresh(j)) {
-    char text[ADVICE_BYTES_MAX];
-    const char *advice = secret_advice(j, book_heard_ms(j, j->handshake_leader), text, sizeof text);
-    snprintf(j->reason, sizeof j->reason, "this node is a %s and has lost contact with the leader%s",
-             j->options.is_standby ? "standby" : "learner (non-voting member)",
-             advice != NULL          ? advice
-             : j->options.is_standby ? ". If the voters are lost for good, see 'coracle recover --help'"
-                                     : "");
+    learner_reason(j, s);
   } else if (j->options.is_standby) {
     standby_reason(j);
   } else if (j->across_hosts) {

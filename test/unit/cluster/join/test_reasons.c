@@ -132,6 +132,25 @@ TEST(a_learner_says_it_is_one) {
   scene_close(&s);
 }
 
+TEST(a_learner_names_the_voters_to_start) {
+  static const char *const rows[][2] = {{"b", "If the only voter, b, is down, start it again"},
+                                        {"bcd", "Start any of the voters b, c, d that are down"}};
+  for (size_t row = 0; row < sizeof rows / sizeof *rows; row++) {
+    struct scene s;
+    open_member(&s, rows[row][0], "a");
+    s.situation.established = true;
+    for (uint32_t i = 0; i < s.configuration.members_n; i++) {
+      struct join_member info;
+      assert_int_equal(join_member_decode(&s.configuration.members[i], &info), 0);
+      info.memory_storage = false;
+      join_member_encode(&info, &s.configuration.members[i]);
+    }
+    scene_run(&s, 1100);
+    assert_reason_has(&s, rows[row][1]);
+    scene_close(&s);
+  }
+}
+
 /* Long names do not push out the remedy. */
 TEST(the_remedy_is_there_with_long_names_too) {
   struct scene s;
