@@ -9,6 +9,8 @@
 #include "api/preconditions.h"
 #include "api/proposals.h"
 #include "endpoints/endpoints.h"
+#include "endpoints/wrong_paths.h"
+#include "reads/foreign_filters.h"
 #include "references/integrity.h"
 #include "tables/conformance.h"
 #include "tables/document.h"
@@ -18,14 +20,21 @@
 #include "writes/serial_ids.h"
 #include "writes/transaction.h"
 
+static enum api_action respond_not_found(const struct exchange *x) {
+  struct bytes message = {0};
+  bytes_append_string(&message,
+                      "The collection has no document with this id; list the collection to see its ids.");
+  wrong_path_advise_for_document(x, x->collection, x->id, &message);
+  respond_problem(&x->response, PROBLEM_DOCUMENT_NOT_FOUND, "%s", bytes_text(&message));
+  bytes_close(&message);
+  return API_RESPONDED;
+}
+
 enum api_action document_get(struct exchange *x) {
   const struct response *a = &x->response;
   struct error error;
   const struct store_record *record = store_get(replica_store(x->replica), x->collection, x->id);
-  if (record == NULL)
-    return respond_problem(
-        a, PROBLEM_DOCUMENT_NOT_FOUND,
-        "The collection has no document with this id; list the collection to see its ids.");
+  if (record == NULL) return respond_not_found(x);
   /* Responses have Cache-Control: no-store, because a re-created cluster reuses revisions, so a browser could
    * mistake a cached document for a new one with the same ETag. Clients may still send If-None-Match. */
   switch (preconditions_evaluate_for_read(x, record->revision)) {
@@ -118,6 +127,7 @@ static enum api_action store_document(struct exchange *x, struct slice id) {
   struct error error;
   enum api_action action = API_RESPONDED;
   if (!body_require_json(x)) return API_RESPONDED;
+  if (!is_post) wrong_path_warn_of_put(x);
   if (!new_document_prepare(x, json_trim(x->body), x->body_id, x->collection, id, &document, &error)) {
     body_reject(x, &error);
   } else {
@@ -225,10 +235,14 @@ static bool deletes_by_filter(const struct exchange *x) {
 static bool reject_collection_delete_filter(struct exchange *x, struct slice name, struct slice value) {
   (void)value;
   if (deletes_by_filter(x) || slice_is(name, "wait_ms")) return true;
+
+  /* The document's path would lose any other condition, and id=eq.5 does not mean the id "eq.5". */
   const struct slice id = http_request_parameter(x->request, "id");
+  const bool has_only_id = id.n > 0 && x->request->parameters_n == 1U + parameter_is_given(x, "wait_ms");
+  const bool names_document = has_only_id && foreign_filter_kind(slice_of("id"), id) == FOREIGN_FILTER_NONE;
   struct bytes path = {0};
-  response_append_document_path(&x->response, x->collection, id.n > 0 ? id : slice_of("ID"), &path);
-  if (id.n > 0)
+  response_append_document_path(&x->response, x->collection, names_document ? id : slice_of("ID"), &path);
+  if (names_document)
     respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
                     "Nothing was deleted: this request would ignore its parameters and delete all documents "
                     "of %.*s. To delete one document, send DELETE to %.*s.",
@@ -238,9 +252,9 @@ static bool reject_collection_delete_filter(struct exchange *x, struct slice nam
         &x->response, PROBLEM_INVALID_PARAMETER,
         "Nothing was deleted: this request would delete all documents of %.*s, because it "
         "ignores %.*s. To delete the documents that match a filter, add a limit, as in DELETE "
-        "/v1/collections/%.*s?FIELD:eq=VALUE&limit=all. To delete one document, send DELETE to %.*s.",
-        (int)x->collection.n, x->collection.at, (int)name.n, name.at, (int)x->collection.n, x->collection.at,
-        (int)path.n, (const char *)path.data);
+        "%.*s/v1/collections/%.*s?FIELD:eq=VALUE&limit=all. To delete one document, send DELETE to %.*s.",
+        (int)x->collection.n, x->collection.at, (int)name.n, name.at, (int)x->response.prefix.n,
+        x->response.prefix.at, (int)x->collection.n, x->collection.at, (int)path.n, (const char *)path.data);
   bytes_close(&path);
   return false;
 }

@@ -6,6 +6,7 @@
 #include "declarations/counters.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/undo_forecast.h"
+#include "endpoints/wrong_paths.h"
 #include "references/integrity.h"
 #include "tables/conformance.h"
 #include "transfer/bulk.h"
@@ -156,32 +157,9 @@ static const struct route routes[] = {
      .flags = ROUTE_READS_FIRST | ROUTE_MAY_DELETE | ROUTE_TAKES_KEY, .check = transaction_check_leader},
 };
 
-/* Responds with 404. Other servers keep collections at /NAME, /api/NAME or /v1/NAME, so for such a path the
- * message suggests the right one. */
-static enum api_action respond_unknown_path(struct exchange *x) {
-  static const char *const prefixes[] = {"/v1/collections/", "/collections/", "/api/", "/v1/", "/"};
-  const struct slice path = x->request->path;
-  struct slice rest = path;
-  for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes && rest.n == path.n; i++) {
-    const size_t n = strlen(prefixes[i]);
-    if (path.n > n && memcmp(path.at, prefixes[i], n) == 0) rest = (struct slice){path.at + n, path.n - n};
-  }
-  const char *slash = rest.n < path.n ? memchr(rest.at, '/', rest.n) : NULL;
-  const struct slice name = {rest.at, slash != NULL ? (size_t)(slash - rest.at) : rest.n};
-  const bool is_document = slash == NULL || memchr(slash + 1, '/', rest.n - name.n - 1) == NULL;
-  if (rest.n < path.n && is_document && collection_name_is_valid(name) &&
-      memchr(name.at, '.', name.n) == NULL)
-    return respond_problem(
-        &x->response, PROBLEM_NOT_FOUND,
-        "There is nothing at %.*s; did you mean %.*s/v1/collections/%.*s? GET / lists the main endpoints.",
-        (int)path.n, path.at, (int)x->response.prefix.n, x->response.prefix.at, (int)rest.n, rest.at);
-  return respond_problem(&x->response, PROBLEM_NOT_FOUND,
-                         "There is nothing at %.*s; GET / lists the main endpoints.", (int)path.n, path.at);
-}
-
 static bool admit(const struct exchange *x, const struct command *command, struct error *error) {
   return integrity_admit(x, command, error) && conformance_admit(x, command, error);
 }
 
-const struct api_routes endpoint_routes = {routes, sizeof routes / sizeof *routes, respond_unknown_path,
-                                           admit};
+const struct api_routes endpoint_routes = {routes, sizeof routes / sizeof *routes, wrong_path_respond,
+                                           wrong_path_advise, admit};

@@ -12,11 +12,12 @@
 #include "base/memory.h"
 #include "reads/binding.h"
 #include "reads/expansion.h"
+#include "reads/foreign_filters.h"
+#include "reads/foreign_query.h"
 #include "reads/ranked_cursor.h"
 #include "reads/related.h"
 #include "reads/related_parts.h"
 
-enum { LIMIT_DEFAULT = 100, JSON_SERVER_LIMIT_DEFAULT = 10 };
 enum { CURSOR_BYTES_USUAL = 1024 }; /* space that a link leaves for its paging parameters, if it can */
 
 static void list_parameters_release(struct attachment *attachment) {
@@ -54,7 +55,7 @@ struct list_parameters *ensure_list_parameters(struct exchange *x) {
 }
 
 uint64_t list_max_documents(const struct exchange *x) {
-  return parameter_number(x, "limit", x->media & MEDIA_EXPORTS ? UINT64_MAX : LIMIT_DEFAULT);
+  return parameter_number(x, "limit", x->media & MEDIA_EXPORTS ? UINT64_MAX : LIST_LIMIT_DEFAULT);
 }
 
 /* ---- Parsing each parameter ---- */
@@ -75,8 +76,7 @@ static bool has_json_server_page(const struct exchange *x) {
          parameter_is_given(x, "_limit");
 }
 
-/* In a request with json-server's paging or sorting parameters, any field name is a filter. */
-static bool is_json_server_request(const struct exchange *x) {
+bool list_is_json_server_request(const struct exchange *x) {
   return has_json_server_page(x) || parameter_is_given(x, "_sort");
 }
 
@@ -89,7 +89,7 @@ static bool is_group_parameter(struct slice name) {
 
 static bool asks_for_groups(const struct exchange *x) {
   for (size_t i = 0; i < x->request->parameters_n; i++)
-    if (is_group_parameter(x->request->parameters[i].name)) return !is_json_server_request(x);
+    if (is_group_parameter(x->request->parameters[i].name)) return !list_is_json_server_request(x);
   return false;
 }
 
@@ -106,8 +106,11 @@ static bool read_limit(struct exchange *x, struct slice name, struct slice value
 static bool read_list_option(struct exchange *x, struct slice name, struct slice value) {
   struct query *query = &ensure_list_parameters(x)->selection.query;
   struct bytes message = {0};
-  if (slice_is(name, "sort") && !asks_for_groups(x))
-    return reject_unless_valid(x, query_set_order(query, value, &message), &message);
+  if (slice_is(name, "sort") && !asks_for_groups(x)) {
+    if (!reject_unless_valid(x, query_set_order(query, value, &message), &message)) return false;
+    foreign_query_warn_of_order(x, name, value);
+  }
+  if (slice_is(name, "_sort")) foreign_query_warn_of_order(x, name, value);
   if (slice_is(name, "fields"))
     return reject_unless_valid(x, query_set_fields(query, value, &message), &message);
   if (slice_is(name, "q")) return reject_unless_valid(x, query_set_search(query, value, &message), &message);
@@ -302,34 +305,26 @@ static bool accept_group_parameter(struct exchange *x, struct slice name) {
                                       (int)name.n, name.at);
 }
 
-/* Returns Coracle's form of a parameter that other systems have, or NULL. */
-static const char *advice_for_foreign_parameter(struct slice name) {
-  static const struct {
-    const char *names, *advice;
-  } forms[] = {
-      {"groupBy,group_by,group-by,groups,by,distinct,facet,facets,facet_by,countBy,aggregate,apply",
-       "For a count of each value, write group=FIELD. Totals are sum=FIELD, and likewise min, max and avg."},
-      {"average,mean,minimum,maximum",
-       "Totals are written as sum=FIELD, min=FIELD, max=FIELD and avg=FIELD."},
-      {"expand,embed,include,populate,lookup,join", "To add the documents that a field refers to, write "
-                                                    "expand=FIELD:COLLECTION, such as expand=user:users."},
-      {"bucket,boundaries,histogram,bins", "For a histogram, write group=FIELD&buckets=0,10,100."},
-      {"having", "Groups cannot be filtered, but sort=-count&limit=10 returns the ten largest."},
-      {"select", "To choose fields, write fields=a,b. For counts and totals, write group=FIELD&sum=FIELD."},
-      {"or", "For alternatives, add :or to each filter, as in assignee:eq:or=u1&requester:eq:or=u1."},
-      {"searchFields,search_fields,searchIn,query_by",
-       "To search only some fields, write q=WORDS&search=FIELD,FIELD."},
-  };
-  if (name.n > 0 && (name.at[0] == '$' || name.at[0] == '_')) name = (struct slice){name.at + 1, name.n - 1};
-  const char *bracket = name.n > 0 ? memchr(name.at, '[', name.n) : NULL;
-  if (bracket != NULL) name.n = (size_t)(bracket - name.at);
-  for (size_t i = 0; i < sizeof forms / sizeof *forms; i++)
-    if (header_has_item(slice_of(forms[i].names), name)) return forms[i].advice;
-  if (is_group_parameter(name)) return forms[0].advice;
-  return bracket != NULL
-             ? "A filter is written as FIELD:OPERATOR=VALUE, such as price:lt=5, status:notIn=a,b "
-               "or comments.*.by:eq=u1."
-             : NULL;
+bool list_has_option(struct slice name) {
+  static const char *const options[] = {"explain", "search", "match",     "words", "join",
+                                        "expand",  "filter", "collation", "where"};
+  for (size_t i = 0; i < sizeof options / sizeof *options; i++)
+    if (slice_is(name, options[i])) return true;
+  return is_group_parameter(name);
+}
+
+/* Reads a filter with an operator, such as price:lt=5. */
+static bool read_condition(struct exchange *x, struct slice name, struct slice value) {
+  struct bytes message = {0};
+  if (query_add_condition(&ensure_list_parameters(x)->selection.query, name, value, &message)) return true;
+
+  /* The colon of created>2026-03-01T10:30 belongs to the value. */
+  if (!filter_name_has_operator(name) && foreign_filter_kind(name, value) == FOREIGN_FILTER_TRANSLATED)
+    foreign_query_reject(x, name, value);
+  else
+    reject_parameter(x, bytes_text(&message));
+  bytes_close(&message);
+  return false;
 }
 
 /* Reads a parameter that no parameter table names. It is a filter if it has an operator, as in price:lt=5, or
@@ -337,12 +332,13 @@ static const char *advice_for_foreign_parameter(struct slice name) {
 static bool read_filter(struct exchange *x, struct slice name, struct slice value) {
   struct bytes message = {0};
   if (slice_is(name, "where")) parse_where_parameter(&name, &value);
-  if (name.n > 0 && memchr(name.at, ':', name.n) != NULL)
-    return reject_unless_valid(
-        x, query_add_condition(&ensure_list_parameters(x)->selection.query, name, value, &message), &message);
-  if (slice_is(name, "id") || (name.n > 0 && name.at[0] != '_' && is_json_server_request(x)))
+  if (name.n > 0 && memchr(name.at, ':', name.n) != NULL) return read_condition(x, name, value);
+  if (slice_is(name, "id") || (name.n > 0 && name.at[0] != '_' && list_is_json_server_request(x))) {
+    foreign_query_warn_of_filter(x, name, value);
     return reject_unless_valid(
         x, query_add_plain(&ensure_list_parameters(x)->selection.query, name, value, &message), &message);
+  }
+
   if (slice_is(name, "explain") && x->collection.at != NULL) return read_explain(x, name, value);
   if (slice_is(name, "search")) return read_search(x, value);
   if (slice_is(name, "match") || slice_is(name, "words")) return read_match(x, name, value);
@@ -350,21 +346,13 @@ static bool read_filter(struct exchange *x, struct slice name, struct slice valu
   if (slice_is(name, "expand")) return read_expand(x, value);
   if (is_group_parameter(name)) return accept_group_parameter(x, name);
   if (slice_is(name, "filter") || slice_is(name, "collation")) return read_filter_option(x, name, value);
-  /* The parameter is invalid. The rest only chooses the most helpful message. */
-  const char *advice = advice_for_foreign_parameter(name);
-  if (advice != NULL)
-    return reject_request(x, PROBLEM_INVALID_PARAMETER, "%.*s is not a parameter of this request. %s",
-                          (int)name.n, name.at, advice);
   if (slice_is(name, "where"))
     return reject_parameter(x, "The parameter where takes one filter, as in where=price:lt=5.");
-  if (x->collection.at == NULL)
-    return parameter_reject_unknown(x, name,
-                                    "The valid parameters are since, collection, wait_ms, fields, q, search, "
-                                    "filter, and filters such as price:lt=5.");
-  bytes_printf(&message, "To filter by a field of that name, write %.*s:eq=VALUE.", (int)name.n, name.at);
-  parameter_reject_unknown(x, name, bytes_text(&message));
-  bytes_close(&message);
-  return false;
+
+  /* The changes endpoint has no plans to explain. */
+  if (slice_is(name, "explain")) return parameter_reject_unknown(x, name, value, "Leave it out.");
+  assert(!list_has_option(name));
+  return foreign_query_reject(x, name, value);
 }
 
 const struct parameter paging_parameters[] = {

@@ -8,6 +8,7 @@
 
 enum { MEDIA_EXPORTS = MEDIA_NDJSON | MEDIA_CSV }; /* lists in these formats are streamed, not paged */
 
+enum { LIST_LIMIT_DEFAULT = 100, JSON_SERVER_LIMIT_DEFAULT = 10 };
 enum { LIST_LIMIT_MAX = 1000 };                             /* most documents in a page */
 enum { LINK_BYTES_MAX = HTTP_REQUEST_LINE_BYTES_MAX - 32 }; /* longest URL that a node accepts */
 
@@ -40,6 +41,10 @@ bool list_parse_parameters(struct exchange *);
 const struct list_parameters *list_parameters_of(const struct exchange *);
 /* Returns the struct for the request's parsed list parameters, and creates it on first use. */
 struct list_parameters *ensure_list_parameters(struct exchange *);
+/* Returns true if the request has json-server's paging or sorting. Any field name is then a filter. */
+bool list_is_json_server_request(const struct exchange *);
+/* Returns true for the options that no parameter table has, because json-server takes them for fields. */
+bool list_has_option(struct slice name);
 /* Returns true for ?filter=body, with which a change by filter has its filter in the request's body. */
 bool list_has_filter_in_body(const struct exchange *);
 /* Adds that filter, which is valid JSON, to the parsed parameters, or rejects the request. */

@@ -101,62 +101,6 @@ static bool fits_body(const struct exchange *x, const struct parameter *paramete
   return parameter->body_types == NULL || content_type_is_one_of(x->request, parameter->body_types);
 }
 
-/* Returns the route's parameter of which `name` is probably a misspelling, or NULL. */
-static const char *similar_name(const struct exchange *x, struct slice name) {
-  char word[24];
-  struct bytes names = {0}; /* an array of pointers */
-  /* Any single letter is one edit away from q, but is more likely the name of a field. */
-  if (name.n < 2 || name.n >= sizeof word || x->route->parameters == NULL) return NULL;
-  snprintf(word, sizeof word, "%.*s", (int)name.n, name.at);
-  for (const struct parameter *const *table = x->route->parameters; *table != NULL; table++)
-    for (const struct parameter *row = *table; row->name != NULL; row++)
-      if (row->name[0] != '*' && fits_body(x, row)) bytes_append(&names, &row->name, sizeof row->name);
-  const char *similar = nearest_word(word, (const void *)names.data, names.n / sizeof(char *));
-  bytes_close(&names);
-  return similar;
-}
-
-/* Returns advice for a parameter that other databases accept with a write, or NULL. */
-static const char *advice_for_foreign(struct slice name) {
-  if (header_has_item(slice_of("cas,rev,_rev,version,if_seq_no,prevIndex,prevValue"), name))
-    return "For a conditional write, send the header If-Match: \"REVISION\" with the document's ETag.";
-  if (slice_is(name, "prevExist"))
-    return "Send the header If-None-Match: * to write only if the document does not exist, or If-Match: * to "
-           "write only if it exists.";
-  if (header_has_item(slice_of("ttl,expires,lease"), name))
-    return "For a time to live, use expires_in=SECONDS.";
-  if (header_has_item(slice_of("unique,caseless"), name))
-    return "To keep values unique, PUT /v1/collections/NAME/indexes/FIELD?unique=true, or ?unique=caseless.";
-  return NULL;
-}
-
-bool parameter_reject_unknown(const struct exchange *x, struct slice name, const char *advice) {
-  const char *specific = x->route->responder == BY_WRITER ? advice_for_foreign(name) : NULL;
-  if (advice == NULL && slice_is(name, "expires_in"))
-    specific = "expires_in is only valid for writes of documents (PUT, PATCH, and POST to a collection). Its "
-               "value must be " EXPIRES_IN_ALLOWED ".";
-  if (x->route->method == HTTP_GET_ && x->id.at != NULL && slice_is(name, "join"))
-    specific = "To join to one document, use POST /v1/reads, or query its collection with id:eq=ID and join.";
-  const char *similar = specific == NULL ? similar_name(x, name) : NULL;
-  if (similar != NULL)
-    return reject_request(x, PROBLEM_INVALID_PARAMETER,
-                          "%.*s is not a parameter of this request; did you mean %s?", (int)name.n, name.at,
-                          similar);
-  return reject_request(x, PROBLEM_INVALID_PARAMETER, "%.*s is not a parameter of this request. %s",
-                        (int)name.n, name.at,
-                        specific != NULL ? specific
-                        : advice != NULL ? advice
-                                         : "Remove the parameter from the URL.");
-}
-
-/* ---- Validation ---- */
-
-const struct parameter *parameter_find(const struct parameter *table, struct slice name) {
-  for (const struct parameter *row = table; row->name != NULL; row++)
-    if (row->name[0] == '*' || slice_is(name, row->name)) return row;
-  return NULL;
-}
-
 static bool is_valid(const struct parameter *parameter, struct slice value) {
   struct slice choice;
   uint64_t number;
@@ -176,6 +120,120 @@ static bool is_valid(const struct parameter *parameter, struct slice value) {
   return true;
 }
 
+bool parameter_is_of_route(const struct exchange *x, struct slice name) {
+  for (const struct parameter *const *table = x->route->parameters; table != NULL && *table != NULL; table++)
+    for (const struct parameter *row = *table; row->name != NULL; row++)
+      if (row->name[0] != '*' && slice_is(name, row->name)) return true;
+  return false;
+}
+
+/* Returns true if the request would be valid with the row's name in the place of `name`. */
+static bool could_replace(const struct exchange *x, const struct parameter *row, struct slice name,
+                          struct slice value) {
+  /* One of json-server's names, such as _page, would turn all other unknown names into filters. */
+  if (row->name[0] == '*' || (row->name[0] == '_' && name.at[0] != '_')) return false;
+  return fits_body(x, row) && is_valid(row, value) && !parameter_is_given(x, row->name);
+}
+
+/* Returns the route's parameter of which `name` is probably a misspelling, or NULL. */
+static const char *similar_name(const struct exchange *x, struct slice name, struct slice value) {
+  char word[24];
+  struct bytes names = {0}; /* an array of pointers */
+  /* Any single letter is one edit away from q, but is more likely the name of a field. */
+  if (name.n < 2 || name.n >= sizeof word || x->route->parameters == NULL) return NULL;
+  snprintf(word, sizeof word, "%.*s", (int)name.n, name.at);
+  for (const struct parameter *const *table = x->route->parameters; *table != NULL; table++)
+    for (const struct parameter *row = *table; row->name != NULL; row++)
+      if (could_replace(x, row, name, value)) bytes_append(&names, &row->name, sizeof row->name);
+  const char *similar = nearest_word(word, (const void *)names.data, names.n / sizeof(char *));
+  bytes_close(&names);
+  return similar;
+}
+
+static bool is_one_of(struct slice name, const char *names) {
+  return header_has_item(slice_of(names), name);
+}
+
+/* Returns advice for a parameter that other databases accept with a write, or NULL. */
+static const char *advice_for_write(const struct exchange *x, struct slice name) {
+  const bool can_expire = parameter_is_of_route(x, slice_of("expires_in"));
+  if (is_one_of(name, "cas,rev,_rev,version,if_seq_no,prevIndex,prevValue"))
+    return "For a conditional write, send the header If-Match: \"REVISION\" with the document's ETag.";
+  if (is_one_of(name, "prevExist,overwrite"))
+    return "Send the header If-None-Match: * to write only if the document does not exist, or If-Match: * to "
+           "write only if it exists.";
+  if (is_one_of(name, "ttl,expires,lease") && can_expire)
+    return "For a time to live, use expires_in=SECONDS.";
+  if (slice_is(name, "caseless") && parameter_is_of_route(x, slice_of("collation")))
+    return "For an index that ignores case, write collation=caseless. To keep its values unique, write "
+           "unique=caseless.";
+  if (is_one_of(name, "unique,caseless"))
+    return "To keep values unique, PUT /v1/collections/NAME/indexes/FIELD?unique=true, or ?unique=caseless.";
+  if (is_one_of(name, "upsert,merge,on_conflict") && can_expire)
+    return "PUT creates or replaces the document with an id, and PATCH with create=true creates or changes "
+           "it. "
+           "For another unique key, use an upsert in POST /v1/transactions.";
+  if (is_one_of(name, "dry_run,dryRun,dry-run") && !parameter_is_of_route(x, slice_of("dry_run")))
+    return "This request has no dry run: without the parameter, it takes effect.";
+  return NULL;
+}
+
+/* Returns advice for a parameter of other requests, or of other databases; or NULL. */
+static const char *advice_for_foreign(const struct exchange *x, struct slice name) {
+  if (slice_is(name, "expires_in"))
+    return "expires_in is only valid for writes of documents (PUT, PATCH, and POST to a collection). Its "
+           "value must be " EXPIRES_IN_ALLOWED ".";
+  if (x->route->responder == BY_WRITER) return advice_for_write(x, name);
+  if (x->route->method != HTTP_GET_ || x->id.at == NULL) return NULL;
+  if (slice_is(name, "join"))
+    return "To join to one document, use POST /v1/reads, or query its collection with id:eq=ID and join.";
+  if (is_one_of(name, "fields,select,expand"))
+    return "To use fields or expand for one document, query its collection with id:eq=ID.";
+  return NULL;
+}
+
+/* The message does not advise removing the parameter, since it may be a condition of a write. */
+static void append_route_parameters(const struct exchange *x, struct bytes *message) {
+  size_t listed = 0;
+  for (const struct parameter *const *table = x->route->parameters; table != NULL && *table != NULL;
+       table++) {
+    for (const struct parameter *row = *table; row->name != NULL; row++) {
+      if (!fits_body(x, row)) continue;
+      bytes_printf(message, "%s%s", listed == 0 ? " It takes only " : ", ", row->name);
+      listed++;
+    }
+  }
+  bytes_append_string(message, listed == 0 ? " It takes no parameters." : ".");
+}
+
+bool parameter_reject_unknown(const struct exchange *x, struct slice name, struct slice value,
+                              const char *advice) {
+  struct bytes message = {0};
+  bytes_printf(&message, "%.*s is not a parameter of this request.", (int)name.n, name.at);
+
+  /* If the path is wrong, a corrected parameter would only make the wrong request succeed. */
+  if (!x->api->routes->advise_path(x, &message)) {
+    const char *specific = advice_for_foreign(x, name);
+    const char *similar = specific == NULL ? similar_name(x, name, value) : NULL;
+    if (similar != NULL) bytes_printf(&message, " Did you mean %s?", similar);
+    if (specific != NULL || advice != NULL)
+      bytes_printf(&message, " %s", specific != NULL ? specific : advice);
+    else if (similar == NULL)
+      append_route_parameters(x, &message);
+  }
+  reject_request(x, PROBLEM_INVALID_PARAMETER, "%s", bytes_text(&message));
+  bytes_close(&message);
+  return false;
+}
+
+/* ---- Validation ---- */
+
+const struct parameter *parameter_find(const struct parameter *table, struct slice name) {
+  for (const struct parameter *row = table; row->name != NULL; row++)
+    if (row->name[0] == '*' || slice_is(name, row->name)) return row;
+  return NULL;
+}
+
 /* Validates the request's i-th parameter. */
 static bool check_parameter(struct exchange *x, size_t i) {
   const struct http_field *given = x->request->parameters;
@@ -186,7 +244,7 @@ static bool check_parameter(struct exchange *x, size_t i) {
   for (const struct parameter *const *table = x->route->parameters;
        row == NULL && table != NULL && *table != NULL; table++)
     row = parameter_find(*table, name);
-  if (row == NULL) return parameter_reject_unknown(x, name, NULL);
+  if (row == NULL) return parameter_reject_unknown(x, name, value, NULL);
   if (!fits_body(x, row))
     return reject_request(x, PROBLEM_INVALID_PARAMETER, "The parameter %s %s", row->name, row->wrong_type);
   for (size_t earlier = 0; earlier < i && row->name[0] != '*'; earlier++) {

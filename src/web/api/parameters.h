@@ -15,6 +15,8 @@ extern const struct parameter staleness_parameters[], revision_parameters[], wai
 /* Validates all query parameters, and fills in x->consistency. */
 bool parameters_check(struct exchange *);
 const struct parameter *parameter_find(const struct parameter *table, struct slice name);
+/* Returns true if a table of the request's route has a row of exactly this name. */
+bool parameter_is_of_route(const struct exchange *, struct slice name);
 
 /* Returns a parameter's value; .at is NULL if the request does not have the parameter. */
 static inline struct slice parameter_text(const struct exchange *x, const char *name) {
@@ -40,7 +42,8 @@ const char *parse_expiry_fields(struct slice expires_in, struct slice renew, uin
 bool parameter_reject_value(const struct exchange *, struct slice name, struct slice value,
                             const char *allowed);
 /* Rejects the request for an unknown parameter. The message suggests a similar name if there is one, and
- * otherwise gives `advice`, which may be NULL. */
-bool parameter_reject_unknown(const struct exchange *, struct slice name, const char *advice);
+ * gives `advice`. If that is NULL, it lists the route's parameters. */
+bool parameter_reject_unknown(const struct exchange *, struct slice name, struct slice value,
+                              const char *advice);
 
 #endif

@@ -107,6 +107,9 @@ struct api_routes {
   const struct route *all;
   size_t n;
   endpoint *not_found; /* responds to a path that matches no route */
+  /* Appends advice, after a space, to the error of a request whose path has a route but is probably not
+   * meant. Returns false if it has none. */
+  bool (*advise_path)(const struct exchange *, struct bytes *message);
   /* Sees every command just before it is proposed, and returns false to refuse it. */
   bool (*admit)(const struct exchange *, const struct command *, struct error *);
 };

@@ -86,9 +86,13 @@ static void respond_options_or_405(struct exchange *x, const char *pattern) {
     cors_write_preflight_headers(x, slice_of_bytes(&allow));
     response_end_empty(&x->response);
   } else {
-    problem_begin_body(&body, PROBLEM_METHOD_NOT_ALLOWED,
-                       "The method %.*s is not allowed for this path; use one of %.*s.", (int)method.n,
-                       method.at, (int)allow.n, (char *)allow.data);
+    struct bytes message = {0};
+    bytes_printf(&message, "The method %.*s is not allowed for this path.", (int)method.n, method.at);
+    /* Another method on a wrong path would succeed, and do something else. */
+    if (!x->api->routes->advise_path(x, &message))
+      bytes_printf(&message, " Use one of %s.", bytes_text(&allow));
+    problem_begin_body(&body, PROBLEM_METHOD_NOT_ALLOWED, "%s", bytes_text(&message));
+    bytes_close(&message);
     response_begin_problem(&x->response, PROBLEM_METHOD_NOT_ALLOWED);
     http_response_header(x->response.out, "Allow", slice_of_bytes(&allow));
     response_end_problem(&x->response, &body);

@@ -38,7 +38,7 @@ TEST(paths_begin_with_it) {
   static const char *const others[][2] = {
       {"/", "\"collections\":\"/db/v1/collections\""},
       {"/openapi.json", "\"url\": \"/db\""},
-      {"/items", "did you mean /db" ITEMS "?"},
+      {"/items", "Send GET /db" ITEMS " instead"},
   };
   for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
     ask(&c, "GET", others[i][0], AT("/db"), NULL);

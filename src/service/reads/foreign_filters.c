@@ -1,0 +1,212 @@
+#include "reads/foreign_filters.h"
+
+#include <ctype.h>
+
+#include "api/advice.h"
+#include "api/content.h"
+
+struct spelling {
+  const char *foreign, *own;
+};
+
+/* ---- Text ---- */
+
+static bool take_prefix(struct slice *text, const char *prefix) {
+  const size_t n = strlen(prefix);
+  if (text->n < n || memcmp(text->at, prefix, n) != 0) return false;
+  *text = (struct slice){text->at + n, text->n - n};
+  return true;
+}
+
+static bool take_suffix(struct slice *text, const char *suffix) {
+  const size_t n = strlen(suffix);
+  if (text->n < n || memcmp(text->at + text->n - n, suffix, n) != 0) return false;
+  text->n -= n;
+  return true;
+}
+
+static struct slice without_spaces(struct slice text) {
+  while (take_prefix(&text, " ") || take_suffix(&text, " ")) continue;
+  return text;
+}
+
+/* Returns the position of the first byte that is one of `characters`, or text.n. */
+static size_t find_any(struct slice text, const char *characters) {
+  size_t i = 0;
+  while (i < text.n && (text.at[i] == '\0' || strchr(characters, text.at[i]) == NULL)) i++;
+  return i;
+}
+
+static bool has_any(struct slice text, const char *characters) {
+  return find_any(text, characters) < text.n;
+}
+
+/* ---- Coracle's form ---- */
+
+/* Returns Coracle's operator for the word of another system, or NULL. */
+static const char *operator_of_word(struct slice word) {
+  static const struct spelling operators[] = {
+      {"eq,equals,exact", "eq"},
+      {"ne,neq", "ne"},
+      {"gt", "gt"},
+      {"gte,ge", "gte"},
+      {"lt", "lt"},
+      {"lte,le", "lte"},
+      {"in", "in"},
+      {"nin,notIn,not_in", "notIn"},
+      {"contains,icontains,containsi", "contains"},
+      {"startswith", "prefix"},
+      {"istartswith", "startsWith"},
+      {"endswith,iendswith", "endsWith"},
+      {"iexact,eqi", "eqCaseless"},
+      {"isnull,null", "isNull"},
+      {"exists", "exists"},
+  };
+  for (size_t i = 0; i < sizeof operators / sizeof *operators; i++)
+    if (header_has_item(slice_of(operators[i].foreign), word)) return operators[i].own;
+  return NULL;
+}
+
+static enum foreign_filter append_filter(struct slice field, const char *op, struct slice value,
+                                         struct bytes *out) {
+  if (op == NULL || field.n == 0 || value.n == 0) return FOREIGN_FILTER_UNCLEAR;
+
+  /* Python writes True and False. */
+  const bool takes_boolean = strcmp(op, "isNull") == 0 || strcmp(op, "exists") == 0;
+  if (takes_boolean && slice_is(value, "True")) value = slice_of("true");
+  if (takes_boolean && slice_is(value, "False")) value = slice_of("false");
+
+  /* Coracle would take SQL's single quotes, or the brackets of a list, for a part of the value. */
+  struct slice inner = value;
+  const bool is_quoted = take_prefix(&inner, "'") && take_suffix(&inner, "'") && !has_any(inner, "'\"\\");
+  if (!is_quoted && find_any(value, "'([") == 0) return FOREIGN_FILTER_UNCLEAR;
+
+  advice_append_encoded(out, field);
+  bytes_printf(out, ":%s=", op);
+  if (is_quoted) bytes_append_string(out, "%22");
+  advice_append_encoded(out, is_quoted ? inner : value);
+  if (is_quoted) bytes_append_string(out, "%22");
+  return FOREIGN_FILTER_TRANSLATED;
+}
+
+/* ---- The forms of other systems ---- */
+
+/* Translates price>20. The URL's parser has split price>=20 at its equals sign, so this joins it again. */
+static enum foreign_filter translate_comparison(struct slice name, struct slice value, struct bytes *out) {
+  static const struct spelling signs[] = {{">=", "gte"}, {"<=", "lte"}, {"<>", "ne"}, {"!==", "ne"},
+                                          {"!=", "ne"},  {">", "gt"},   {"<", "lt"}};
+  const size_t field_bytes = find_any(name, "<>!");
+  struct bytes joined = {0};
+  bytes_append(&joined, name.at + field_bytes, name.n - field_bytes);
+  if (value.n > 0) bytes_append_string(&joined, "=");
+  bytes_append_slice(&joined, value);
+
+  struct slice operand = slice_of_bytes(&joined);
+  const char *op = NULL;
+  for (size_t i = 0; i < sizeof signs / sizeof *signs && op == NULL; i++)
+    if (take_prefix(&operand, signs[i].foreign)) op = signs[i].own;
+
+  /* A further sign belongs to a longer expression, such as 5<price<20. */
+  enum foreign_filter result = FOREIGN_FILTER_UNCLEAR;
+  if (!has_any(operand, "<>="))
+    result =
+        append_filter(without_spaces((struct slice){name.at, field_bytes}), op, without_spaces(operand), out);
+  bytes_close(&joined);
+  return result;
+}
+
+/* Translates price[gt], price[$gt], filter[price] and filter[price][_gt]. */
+static enum foreign_filter translate_brackets(struct slice name, struct slice value, struct bytes *out) {
+  const bool is_wrapped =
+      take_prefix(&name, "filter[") || take_prefix(&name, "filters[") || take_prefix(&name, "where[");
+  const struct slice field = {name.at, find_any(name, "[]")};
+  struct slice word = {name.at + field.n, name.n - field.n};
+  if (is_wrapped && !take_prefix(&word, "]")) return FOREIGN_FILTER_UNCLEAR;
+  if (is_wrapped && word.n == 0) {
+    /* LoopBack has its options in the filter, and JSON:API separates alternatives with commas. */
+    const bool is_option = header_has_item(slice_of("limit,skip,offset,order,include,fields,where"), field);
+    return is_option || has_any(value, ",") ? FOREIGN_FILTER_UNCLEAR : append_filter(field, "eq", value, out);
+  }
+
+  if (!take_prefix(&word, "[") || !take_suffix(&word, "]")) return FOREIGN_FILTER_UNCLEAR;
+  if (!take_prefix(&word, "$")) take_prefix(&word, "_");
+  return append_filter(field, operator_of_word(word), value, out);
+}
+
+/* Translates Django's price__gt and json-server's price_gt. Only few words count after a single underscore,
+ * because logged_in and is_null are names of fields. */
+static enum foreign_filter translate_suffix(struct slice name, struct slice value, struct bytes *out) {
+  const char *underscore = memrchr(name.at, '_', name.n);
+  if (underscore == NULL || underscore == name.at) return FOREIGN_FILTER_NONE;
+  struct slice field = {name.at, (size_t)(underscore - name.at)};
+  const struct slice word = {underscore + 1, name.n - field.n - 1};
+
+  const bool has_two_underscores = take_suffix(&field, "_");
+  if (slice_is(word, "like") && !has_two_underscores) return append_filter(field, "contains", value, out);
+  const bool may_be_operator = has_two_underscores || header_has_item(slice_of("gt,gte,lt,lte,ne"), word);
+  const char *op = may_be_operator ? operator_of_word(word) : NULL;
+  return op != NULL ? append_filter(field, op, value, out) : FOREIGN_FILTER_NONE;
+}
+
+/* Translates PostgREST's like.oar* and ilike.*oar*. Coracle has no filter for other patterns. */
+static enum foreign_filter translate_pattern(struct slice field, struct slice pattern, bool is_caseless,
+                                             struct bytes *out) {
+  const bool is_open_before = take_prefix(&pattern, "*");
+  const bool is_open_after = take_suffix(&pattern, "*");
+  if (has_any(pattern, "*%_") || (is_open_before && !is_caseless)) return FOREIGN_FILTER_UNCLEAR;
+  if (is_open_before) return append_filter(field, is_open_after ? "contains" : "endsWith", pattern, out);
+  if (is_open_after) return append_filter(field, is_caseless ? "startsWith" : "prefix", pattern, out);
+  return append_filter(field, is_caseless ? "eqCaseless" : "eq", pattern, out);
+}
+
+/* Translates a value that begins with its operator, as in PostgREST's price=gt.20. */
+static enum foreign_filter translate_value(struct slice field, struct slice value, struct bytes *out) {
+  static const struct spelling operators[] = {{"eq.", "eq"},   {"neq.", "ne"},  {"not.eq.", "ne"},
+                                              {"gt.", "gt"},   {"gte.", "gte"}, {"lt.", "lt"},
+                                              {"lte.", "lte"}, {"=", "eq"}};
+  /* Most values are ids or plain words, which should cost no time. */
+  if (value.n < 2 ||
+      (memchr(value.at, '.', value.n) == NULL && find_any((struct slice){value.at, 1}, "=<>") > 0))
+    return FOREIGN_FILTER_NONE;
+
+  for (size_t i = 0; i < sizeof operators / sizeof *operators; i++)
+    if (take_prefix(&value, operators[i].foreign)) return append_filter(field, operators[i].own, value, out);
+  if (slice_is(value, "is.null")) return append_filter(field, "isNull", slice_of("true"), out);
+  if (slice_is(value, "not.is.null")) return append_filter(field, "isNull", slice_of("false"), out);
+  if (slice_is(value, "is.true")) return append_filter(field, "eq", slice_of("true"), out);
+  if (slice_is(value, "is.false")) return append_filter(field, "eq", slice_of("false"), out);
+  if (take_prefix(&value, "like.")) return translate_pattern(field, value, false, out);
+  if (take_prefix(&value, "ilike.")) return translate_pattern(field, value, true, out);
+
+  const bool is_negated = take_prefix(&value, "not.");
+  if (take_prefix(&value, "in.(") && take_suffix(&value, ")"))
+    return append_filter(field, is_negated ? "notIn" : "in", value, out);
+  if (is_negated || take_prefix(&value, "cs.{") || take_prefix(&value, "ov.{")) return FOREIGN_FILTER_UNCLEAR;
+
+  /* price=>20 may mean "more than" or "at least". */
+  const bool has_sign = take_prefix(&value, ">") || take_prefix(&value, "<");
+  const bool is_comparison =
+      has_sign && value.n > 0 && (value.at[0] == '=' || isdigit((unsigned char)value.at[0]));
+  return is_comparison ? FOREIGN_FILTER_UNCLEAR : FOREIGN_FILTER_NONE;
+}
+
+enum foreign_filter foreign_filter_translate(struct slice name, struct slice value, struct bytes *out) {
+  if (name.n == 0) return FOREIGN_FILTER_NONE;
+  if (has_any(name, "<>!")) return translate_comparison(name, value, out);
+  if (has_any(name, "[")) return translate_brackets(name, value, out);
+  const enum foreign_filter by_suffix = translate_suffix(name, value, out);
+  return by_suffix != FOREIGN_FILTER_NONE ? by_suffix : translate_value(without_spaces(name), value, out);
+}
+
+enum foreign_filter foreign_filter_kind(struct slice name, struct slice value) {
+  struct bytes unused = {0};
+  const enum foreign_filter kind = foreign_filter_translate(name, value, &unused);
+  bytes_close(&unused);
+  return kind;
+}
+
+bool filter_name_has_operator(struct slice name) {
+  size_t end = name.n;
+  while (end > 0 && isalpha((unsigned char)name.at[end - 1])) end--;
+  return end > 0 && end < name.n && name.at[end - 1] == ':';
+}

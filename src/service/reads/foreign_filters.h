@@ -1,0 +1,20 @@
+/* Recognizes a filter that is written as for another system, such as price>20, price[gt]=20, price__gt=20 or
+ * price=gt.20. Coracle never runs such a filter; it only shows the client its own form (foreign_query.h). */
+#ifndef CORACLE_READS_FOREIGN_FILTERS_H
+#define CORACLE_READS_FOREIGN_FILTERS_H
+
+#include "base/bytes.h"
+
+enum foreign_filter {
+  FOREIGN_FILTER_NONE,       /* the parameter does not look like such a filter */
+  FOREIGN_FILTER_TRANSLATED, /* Coracle has a filter of the same meaning */
+  FOREIGN_FILTER_UNCLEAR,    /* it looks like one, but its meaning is not certain */
+};
+
+/* If the filter can be translated, appends FIELD:OPERATOR=VALUE, encoded for a URL. */
+enum foreign_filter foreign_filter_translate(struct slice name, struct slice value, struct bytes *out);
+enum foreign_filter foreign_filter_kind(struct slice name, struct slice value);
+/* Returns true for a name of Coracle's own form, such as price:gt, but not for time>10:30. */
+bool filter_name_has_operator(struct slice name);
+
+#endif
