@@ -18,7 +18,8 @@ static enum http_method method_of(const struct exchange *x) {
 
 /* A read that has waited for the store has its route, but no longer its method. */
 static struct slice method_name_of(const struct exchange *x) {
-  return x->route != NULL ? slice_of(route_method_name(x->route, false)) : x->request->method_name;
+  if (x->route != NULL) return slice_of(route_method_name(x->route, false));
+  return method_of(x) == HTTP_GET_ ? slice_of("GET") : x->request->method_name;
 }
 
 /* ---- Mistaken ids ---- */

@@ -205,6 +205,40 @@ enum foreign_filter foreign_filter_kind(struct slice name, struct slice value) {
   return kind;
 }
 
+/* Translates one comparison of an expression. An unquoted word is a field there, which no filter can compare.
+ */
+static bool translate_term(struct slice term, struct bytes *out) {
+  const size_t field_bytes = find_any(term, "<>!=");
+  const struct slice field = without_spaces((struct slice){term.at, field_bytes});
+  struct slice operand = {term.at + field_bytes, term.n - field_bytes};
+  const bool is_equality = take_prefix(&operand, "=");
+  while (!is_equality && operand.n > 0 && find_any(operand, "<>!=") == 0)
+    operand = (struct slice){operand.at + 1, operand.n - 1};
+  operand = without_spaces(operand);
+
+  const bool is_number = find_any(operand, "-0123456789") == 0 && !has_any(operand, " |()");
+  const bool is_string = find_any(operand, "'") == 0;
+  const bool is_constant = is_number || is_string || slice_is(operand, "true") || slice_is(operand, "false");
+  if (operand.n == 0 || !is_constant || has_any(field, " ()?~@:")) return false;
+  if (is_equality) return append_filter(field, "eq", operand, out) == FOREIGN_FILTER_TRANSLATED;
+  return translate_comparison(term, slice_of(""), out) == FOREIGN_FILTER_TRANSLATED;
+}
+
+bool foreign_filter_translate_expression(struct slice expression, struct bytes *out) {
+  struct slice inner = expression;
+  if (take_prefix(&inner, "(") && take_suffix(&inner, ")")) expression = inner;
+  if (expression.n == 0) return false;
+
+  for (;;) {
+    const char *conjunction = memmem(expression.at, expression.n, "&&", strlen("&&"));
+    if (conjunction == NULL) return translate_term(expression, out);
+    const size_t term_bytes = (size_t)(conjunction - expression.at);
+    if (!translate_term((struct slice){expression.at, term_bytes}, out)) return false;
+    bytes_append_string(out, "&");
+    expression = (struct slice){conjunction + strlen("&&"), expression.n - term_bytes - strlen("&&")};
+  }
+}
+
 bool filter_name_has_operator(struct slice name) {
   size_t end = name.n;
   while (end > 0 && isalpha((unsigned char)name.at[end - 1])) end--;

@@ -14,6 +14,9 @@ enum foreign_filter {
 /* If the filter can be translated, appends FIELD:OPERATOR=VALUE, encoded for a URL. */
 enum foreign_filter foreign_filter_translate(struct slice name, struct slice value, struct bytes *out);
 enum foreign_filter foreign_filter_kind(struct slice name, struct slice value);
+/* Appends the filters for PocketBase's filter=(price>20 && name='Oar'). Returns false if the expression is
+ * anything but comparisons with constants, joined by &&. It may then have appended a part. */
+bool foreign_filter_translate_expression(struct slice expression, struct bytes *out);
 /* Returns true for a name of Coracle's own form, such as price:gt, but not for time>10:30. */
 bool filter_name_has_operator(struct slice name);
 

@@ -118,6 +118,13 @@ static bool translate_filter(struct translation *t, struct slice name, struct sl
   const struct exchange *x = t->x;
   const bool is_id = slice_is(name, "id");
   const bool is_json_server = x->route->method == HTTP_GET_ && list_is_json_server_request(x);
+  const bool is_json_filter = value.n > 0 && memchr(value.at, '{', value.n) != NULL;
+  if (slice_is(name, "filter") && !is_json_server && !is_json_filter && !list_has_filter_in_body(x)) {
+    const bool is_translated = foreign_filter_translate_expression(value, &t->target);
+    bytes_append_string(&t->target, "&");
+    return is_translated;
+  }
+
   const bool is_own = filter_name_has_operator(name) || slice_is(name, "_") ||
                       parameter_is_of_route(x, name) || (!is_json_server && list_has_option(name));
   if (is_own) {
@@ -309,6 +316,20 @@ static bool has_url(const struct exchange *x) {
   return x->request->target.n > 0;
 }
 
+/* Returns false for a name that the request may have, although its value cannot be translated. */
+static bool is_refused(const struct exchange *x, struct slice name) {
+  return !slice_is(name, "id") && !list_has_option(name) && !list_is_json_server_request(x);
+}
+
+bool foreign_query_advise(const struct exchange *x, struct bytes *message) {
+  struct translation t = {.x = x};
+  const bool is_translated =
+      has_url(x) && translate_query(&t) &&
+      advice_append_request(x, x->request->method_name, slice_of_bytes(&t.target), message);
+  bytes_close(&t.target);
+  return is_translated;
+}
+
 bool foreign_query_reject(const struct exchange *x, struct slice name, struct slice value) {
   struct translation t = {.x = x};
   struct bytes message = {0};
@@ -323,7 +344,7 @@ bool foreign_query_reject(const struct exchange *x, struct slice name, struct sl
         foreign_filter_kind(name, value) == FOREIGN_FILTER_NONE && isalpha((unsigned char)name.at[0]);
     if (may_be_field) append_field_advice(x, name, &message);
     reject_request(x, PROBLEM_INVALID_PARAMETER, "%s", bytes_text(&message));
-  } else if (t.unknown != NULL && !slice_is(t.unknown->name, "id") && !list_is_json_server_request(x)) {
+  } else if (t.unknown != NULL && is_refused(x, t.unknown->name)) {
     /* Once the client has corrected this parameter, the others can be translated. */
     reject_one_parameter(x, t.unknown->name, t.unknown->value);
   } else {

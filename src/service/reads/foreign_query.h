@@ -11,6 +11,9 @@
 
 /* Rejects the request for a parameter that a list does not have. Returns false. */
 bool foreign_query_reject(const struct exchange *, struct slice name, struct slice value);
+/* Appends the request in Coracle's form to an error's message. Returns false if its meaning is not certain.
+ */
+bool foreign_query_advise(const struct exchange *, struct bytes *message);
 /* Warns if a filter of the form FIELD=VALUE is probably meant as something else. */
 void foreign_query_warn_of_filter(const struct exchange *, struct slice name, struct slice value);
 /* Warns if the value of sort or _sort has a direction that Coracle takes for the name of a field. */

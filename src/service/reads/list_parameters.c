@@ -257,6 +257,21 @@ static bool read_join(struct exchange *x, struct slice name, struct slice value)
   return reject_unless_valid(x, relations_add_joins(ensure_relations(x), value, &message), &message);
 }
 
+static bool reject_filter_syntax(const struct exchange *x, struct slice filter,
+                                 const struct json_error *syntax) {
+  struct bytes message = {0};
+  bytes_append_string(&message, "The parameter filter must be JSON, as in filter={\"price\":{\"lt\":5}}.");
+
+  /* A text without a brace is no broken JSON, but may be an expression of another system. */
+  const bool has_brace = filter.n > 0 && memchr(filter.at, '{', filter.n) != NULL;
+  if (has_brace || !foreign_query_advise(x, &message)) {
+    struct error error;
+    body_describe_syntax_error(syntax, &error);
+    bytes_printf(&message, " %s To filter by a field of that name, write filter:eq=VALUE.", error.detail);
+  }
+  return reject_unless_valid(x, false, &message);
+}
+
 /* Reads ?filter= or ?collation=. They too filter on fields in a json-server request. */
 static bool read_filter_option(struct exchange *x, struct slice name, struct slice value) {
   struct query *query = &ensure_list_parameters(x)->selection.query;
@@ -273,15 +288,8 @@ static bool read_filter_option(struct exchange *x, struct slice name, struct sli
     return true;
   }
   /* query_add_json() refuses a longer text without reading it. */
-  if (value.n <= FILTER_BYTES_MAX && !is_json(x, value, &syntax)) {
-    struct error error;
-    body_describe_syntax_error(&syntax, &error);
-    return reject_request(
-        x, PROBLEM_INVALID_PARAMETER,
-        "The parameter filter must be JSON, as in filter={\"price\":{\"lt\":5}}. %s To filter "
-        "by a field of that name, write filter:eq=VALUE.",
-        error.detail);
-  }
+  if (value.n <= FILTER_BYTES_MAX && !is_json(x, value, &syntax))
+    return reject_filter_syntax(x, value, &syntax);
   /* Most filters need no parts. An escape may hide the name, though. */
   const bool may_have_has =
       memmem(value.at, value.n, "$has", strlen("$has")) != NULL || memchr(value.at, '\\', value.n) != NULL;

@@ -42,7 +42,9 @@ struct import_csv {
 const struct parameter csv_parameters[] = {
     {"dry_run", PARAMETER_BOOLEAN, ONLY_FOR_CSV},
     {"rows", PARAMETER_NUMBER, 0, UINT64_MAX, .allowed = "a number from 0 on", ONLY_FOR_CSV},
-    {"id", ONLY_FOR_CSV},
+    {"id", .body_types = API_CSV_TYPE,
+     .wrong_type = "is only valid for a CSV import (Content-Type: text/csv). Nothing was stored. To choose "
+                   "a document's id, give the document a field \"id\"."},
     {"text", ONLY_FOR_CSV},
     {"numbers", ONLY_FOR_CSV},
     {"missing", ONLY_FOR_CSV},

@@ -5,6 +5,9 @@ bool advice_append_request(const struct exchange *x, struct slice method, struct
   enum { SENTENCE_BYTES = 32 }; /* the method, and the words around the request */
   const struct slice prefix = x->response.prefix;
   if (out->n + prefix.n + target.n + SENTENCE_BYTES > PROBLEM_DETAIL_BYTES_MAX) return false;
+
+  /* HEAD must announce the length of the body that GET gets. */
+  if (slice_is(method, "HEAD")) method = slice_of("GET");
   bytes_printf(out, " Send %.*s ", (int)method.n, method.at);
   bytes_append_slice(out, prefix);
   bytes_append_slice(out, target);

@@ -102,6 +102,9 @@ REFUSED_QUERIES = {
     "name=like.Oar*": DOCUMENTS[::4],
     "note=is.null": DOCUMENTS[::2],
     "note=not.is.null": DOCUMENTS[1::2],
+    "filter=price>20": DEAR,
+    "page=1&perPage=2&filter=" + quote("(price >= 20 && name='Oar')"): [d for d in FROM_20 if d["name"] == "Oar"][:2],
+    "page=1&filter=" + quote('{"price":{"gt":20}}'): DEAR,
     "page=1&perPage=20": DOCUMENTS[:20],
     "page=2&per_page=7": DOCUMENTS[7:14],
     "page=2&limit=7": DOCUMENTS[7:14],
@@ -173,6 +176,8 @@ def test_a_good_query_gets_no_warning(node, query):
     "price=>20", "5<price<20", "price>", "price[between]=1,2", "price[in]=1&price[in]=2", "name=like.*a*b",
     "name=eq.a&name=eq.b", "filter[limit]=5", "perPage=5000", "page=2&offset=3", "order=desc", "select=id,user(*)",
     "page=99999999999999999999&perPage=9", "logged_in=true", "page=1&format=csv",
+    "filter=price>page", "filter=" + quote("price>20||price<5"), "filter=" + quote("name='a' || name='b'"),
+    "filter=" + quote("name~'oar'"), "filter=" + quote("price>1 and price<5"), "filter=", "page=1&filter=oar",
 ])
 def test_an_unclear_query_is_not_translated(node, query):
     text = detail(node.get(f"{POSTS}?{query}"), 400)
@@ -203,6 +208,24 @@ def test_a_misspelt_parameter_and_a_direction_are_corrected(node):
     assert node.get(f"{POSTS}?sort=page,{key}").json() == sorted(DOCUMENTS, key=lambda d: (d["page"], -d["price"]))
 
 
+@pytest.mark.parametrize("query, example", [
+    ("where=price", r"as in (\S+)\."),
+    ("filter={price:5}", r"as in (\S+)\."),
+    ("search=oar", r"as in (\S+)\."),
+    ("_order=desc", r"as in (\S+)\."),
+    ("price:above=5", r"as in (\S+)\. For"),
+    ("price=>20", r"such as (\S+),"),
+    ("perPage=5000", r"write (limit=\d+)"),
+    ("sort=price&sort=name", r"commas: (\S+)\."),
+    ("sort=+price", r"example, (\S+)"),
+    ("collation=caseless", r"as in (\S+)\."),
+])
+def test_the_example_in_an_error_is_valid(node, query, example):
+    found = re.search(example, detail(node.get(f"{POSTS}?{query}"), 400))
+    answer = node.get(f"{POSTS}?{quote(found[1], safe='=&:,')}")
+    assert answer.status == 200 and not answer.header("coracle-warning")
+
+
 def test_a_bulk_delete_takes_only_what_was_meant(node):
     path = "/v1/collections/doomed"
     fill(node, path)
@@ -223,6 +246,13 @@ def test_a_bulk_delete_takes_only_what_was_meant(node):
 def test_a_write_is_not_told_to_drop_its_condition(node, query):
     for method, body in ("PUT", "{}"), ("DELETE", None):
         assert "Remove" not in detail(node.request(method, f"{POSTS}/p00?{query}", body), 400)
+
+
+def test_a_post_is_told_how_to_choose_its_id(node):
+    path = "/v1/collections/chosen"
+    field = re.search(r'a field "(\w+)"', detail(node.request("POST", path + "?id=ada", "{}"), 400))[1]
+    assert node.request("POST", path, json.dumps({field: "ada"})).status == 201
+    assert node.get(path + "/ada").status == 200
 
 
 # ---- Paths ----
@@ -358,7 +388,7 @@ def test_advice_has_the_prefix_of_a_proxy(node):
 
 def test_any_text_stays_text(node):
     pieces = ["price", "page", "sort", "_sort", "_limit", "id", "order", "filter", "desc", "gt", "in", "not", "like",
-              "1", "_", "__", "\r\nX-Added: 1", "\0", "\x1b", "\xff", "%s", *"<>![]().,:='\"*$&# -"]
+              "1", "_", "__", "\r\nX-Added: 1", "\0", "\x1b", "\xff", "%s", "&&", *"<>![]().,:='\"*$&# -"]
     seed = random.randrange(1 << 32)
     print("seed", seed)
     chance = random.Random(seed)
