@@ -9,7 +9,7 @@
 static bool is_one_of(struct slice word, const char *words) {
   /* Elasticsearch and CouchDB begin the names of their endpoints with an underscore. */
   if (word.n > 1 && word.at[0] == '_') word = (struct slice){word.at + 1, word.n - 1};
-  return header_has_item(slice_of(words), word);
+  return advice_list_has(words, word);
 }
 
 static enum http_method method_of(const struct exchange *x) {
@@ -55,6 +55,10 @@ static const struct mistaken_id mistaken_ids[] = {
 /* clang-format on */
 
 static const struct mistaken_id *find_mistaken_id(const struct exchange *x, struct slice id) {
+  /* A missing document is an everyday answer. Most ids have a digit, and no word of the table has one. */
+  for (size_t i = 0; i < id.n; i++)
+    if (isdigit((unsigned char)id.at[i])) return NULL;
+
   for (size_t i = 0; i < sizeof mistaken_ids / sizeof *mistaken_ids; i++) {
     const struct mistaken_id *row = &mistaken_ids[i];
     if (is_one_of(id, row->words) && is_one_of(method_name_of(x), row->methods)) return row;

@@ -3,7 +3,6 @@
 #include <ctype.h>
 
 #include "api/advice.h"
-#include "api/content.h"
 
 struct spelling {
   const char *foreign, *own;
@@ -63,7 +62,7 @@ static const char *operator_of_word(struct slice word) {
       {"exists", "exists"},
   };
   for (size_t i = 0; i < sizeof operators / sizeof *operators; i++)
-    if (header_has_item(slice_of(operators[i].foreign), word)) return operators[i].own;
+    if (advice_list_has(operators[i].foreign, word)) return operators[i].own;
   return NULL;
 }
 
@@ -124,7 +123,7 @@ static enum foreign_filter translate_brackets(struct slice name, struct slice va
   if (is_wrapped && !take_prefix(&word, "]")) return FOREIGN_FILTER_UNCLEAR;
   if (is_wrapped && word.n == 0) {
     /* LoopBack has its options in the filter, and JSON:API separates alternatives with commas. */
-    const bool is_option = header_has_item(slice_of("limit,skip,offset,order,include,fields,where"), field);
+    const bool is_option = advice_list_has("limit,skip,offset,order,include,fields,where", field);
     return is_option || has_any(value, ",") ? FOREIGN_FILTER_UNCLEAR : append_filter(field, "eq", value, out);
   }
 
@@ -143,7 +142,7 @@ static enum foreign_filter translate_suffix(struct slice name, struct slice valu
 
   const bool has_two_underscores = take_suffix(&field, "_");
   if (slice_is(word, "like") && !has_two_underscores) return append_filter(field, "contains", value, out);
-  const bool may_be_operator = has_two_underscores || header_has_item(slice_of("gt,gte,lt,lte,ne"), word);
+  const bool may_be_operator = has_two_underscores || advice_list_has("gt,gte,lt,lte,ne", word);
   const char *op = may_be_operator ? operator_of_word(word) : NULL;
   return op != NULL ? append_filter(field, op, value, out) : FOREIGN_FILTER_NONE;
 }

@@ -4,7 +4,6 @@
 #include <inttypes.h>
 
 #include "api/advice.h"
-#include "api/content.h"
 #include "api/parameters.h"
 #include "reads/foreign_filters.h"
 #include "reads/list_parameters.h"
@@ -39,7 +38,7 @@ static struct slice without_mark(struct slice name) {
 }
 
 static bool is_one_of(struct slice name, const char *names) {
-  return header_has_item(slice_of(names), without_mark(name));
+  return advice_list_has(names, without_mark(name));
 }
 
 static bool has_parameter_of(const struct exchange *x, const char *names) {
@@ -159,7 +158,8 @@ static struct slice take_direction(struct slice *key) {
   size_t end = key->n;
   while (end > 0 && isalpha((unsigned char)key->at[end - 1])) end--;
   const struct slice word = {key->at + end, key->n - end};
-  const bool has_separator = end > 1 && memchr(".: ", key->at[end - 1], strlen(".: ")) != NULL;
+  const bool has_separator =
+      end > 1 && (key->at[end - 1] == '.' || key->at[end - 1] == ':' || key->at[end - 1] == ' ');
   if (!has_separator || !is_direction(word)) return slice_of("");
   key->n = end - 1;
   return word;

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "api/advice.h"
 #include "api/content.h"
 #include "api/leader.h"
 
@@ -150,30 +151,26 @@ static const char *similar_name(const struct exchange *x, struct slice name, str
   return similar;
 }
 
-static bool is_one_of(struct slice name, const char *names) {
-  return header_has_item(slice_of(names), name);
-}
-
 /* Returns advice for a parameter that other databases accept with a write, or NULL. */
 static const char *advice_for_write(const struct exchange *x, struct slice name) {
   const bool can_expire = parameter_is_of_route(x, slice_of("expires_in"));
-  if (is_one_of(name, "cas,rev,_rev,version,if_seq_no,prevIndex,prevValue"))
+  if (advice_list_has("cas,rev,_rev,version,if_seq_no,prevIndex,prevValue", name))
     return "For a conditional write, send the header If-Match: \"REVISION\" with the document's ETag.";
-  if (is_one_of(name, "prevExist,overwrite"))
+  if (advice_list_has("prevExist,overwrite", name))
     return "Send the header If-None-Match: * to write only if the document does not exist, or If-Match: * to "
            "write only if it exists.";
-  if (is_one_of(name, "ttl,expires,lease") && can_expire)
+  if (advice_list_has("ttl,expires,lease", name) && can_expire)
     return "For a time to live, use expires_in=SECONDS.";
   if (slice_is(name, "caseless") && parameter_is_of_route(x, slice_of("collation")))
     return "For an index that ignores case, write collation=caseless. To keep its values unique, write "
            "unique=caseless.";
-  if (is_one_of(name, "unique,caseless"))
+  if (advice_list_has("unique,caseless", name))
     return "To keep values unique, PUT /v1/collections/NAME/indexes/FIELD?unique=true, or ?unique=caseless.";
-  if (is_one_of(name, "upsert,merge,on_conflict") && can_expire)
+  if (advice_list_has("upsert,merge,on_conflict", name) && can_expire)
     return "PUT creates or replaces the document with an id, and PATCH with create=true creates or changes "
            "it. "
            "For another unique key, use an upsert in POST /v1/transactions.";
-  if (is_one_of(name, "dry_run,dryRun,dry-run") && !parameter_is_of_route(x, slice_of("dry_run")))
+  if (advice_list_has("dry_run,dryRun,dry-run", name) && !parameter_is_of_route(x, slice_of("dry_run")))
     return "This request has no dry run: without the parameter, it takes effect.";
   return NULL;
 }
@@ -187,7 +184,7 @@ static const char *advice_for_foreign(const struct exchange *x, struct slice nam
   if (x->route->method != HTTP_GET_ || x->id.at == NULL) return NULL;
   if (slice_is(name, "join"))
     return "To join to one document, use POST /v1/reads, or query its collection with id:eq=ID and join.";
-  if (is_one_of(name, "fields,select,expand"))
+  if (advice_list_has("fields,select,expand", name))
     return "To use fields or expand for one document, query its collection with id:eq=ID.";
   return NULL;
 }
