@@ -81,16 +81,16 @@ static inline void receive(struct wire *wire, size_t piece_bytes, struct api_cal
   wire->taken += consumed;
 }
 
-/* Posts them, and appends the answer. */
-static inline void post_as(const char *type, struct node *node, const char *target, struct slice lines,
-                           size_t piece_bytes, size_t slice_units, struct bytes *out) {
+/* Sends a request with the lines as its body, and appends the answer. */
+static inline void send_as(const char *method, const char *type, struct node *node, const char *target,
+                           struct slice lines, size_t piece_bytes, size_t slice_units, struct bytes *out) {
   struct wire wire = {.parser = http_parser_new(node->document_bytes_max, API_STREAMED_TYPES)};
   struct http_request request;
   struct http_error error;
   struct api_call call;
   bytes_printf(&wire.text,
-               "POST %s HTTP/1.1\r\nHost: 127.0.0.1:1\r\nContent-Type: %s\r\nContent-Length: %zu\r\n\r\n",
-               target, type, lines.n);
+               "%s %s HTTP/1.1\r\nHost: 127.0.0.1:1\r\nContent-Type: %s\r\nContent-Length: %zu\r\n\r\n",
+               method, target, type, lines.n);
   bytes_append_slice(&wire.text, lines);
   FUZZ_CHECK(
       http_parser_execute(wire.parser, wire.text.data, wire.text.n, &wire.taken, &request, &error) ==
@@ -109,6 +109,11 @@ static inline void post_as(const char *type, struct node *node, const char *targ
   api_call_close(&call);
   http_parser_free(wire.parser);
   bytes_close(&wire.text);
+}
+
+static inline void post_as(const char *type, struct node *node, const char *target, struct slice lines,
+                           size_t piece_bytes, size_t slice_units, struct bytes *out) {
+  send_as("POST", type, node, target, lines, piece_bytes, slice_units, out);
 }
 
 static inline void post_lines(struct node *node, const char *target, struct slice lines, size_t piece_bytes,

@@ -292,8 +292,7 @@ bool query_set_order(struct query *q, struct slice members, struct bytes *fault)
       const char *minus = slice_is_caseless((struct slice){item.at + item.n - 4, 4}, "desc") ? "-" : "";
       bytes_printf(fault,
                    "In sort, %.*s would be the name of a field. Write %s%.*s in its place. (To sort by a "
-                   "field of that "
-                   "name, write the JSON pointer /%.*s.)",
+                   "field of that name, write the JSON pointer /%.*s.)",
                    (int)item.n, item.at, minus, n, item.at, (int)item.n, item.at);
       is_right = false;
       continue;

@@ -151,9 +151,7 @@ static bool translate_filter(struct translation *t, struct slice name, struct sl
   return true;
 }
 
-/* Takes the direction off price.desc, price:desc or "price desc", and returns it. It is empty if there is
- * none.
- */
+/* Takes the direction off price.desc, price:desc or "price desc", and returns it, or an empty slice. */
 static struct slice take_direction(struct slice *key) {
   size_t end = key->n;
   while (end > 0 && isalpha((unsigned char)key->at[end - 1])) end--;
@@ -360,8 +358,7 @@ bool foreign_query_reject(const struct exchange *x, struct slice name, struct sl
 /* Ends the warning with the translated request, adds it to the response, and releases it. */
 static void warn_with_translation(const struct exchange *x, struct bytes *warning) {
   struct translation t = {.x = x};
-  /* The header encodes each % once more, and clients print it as it is. Such a URL would mean something else.
-   */
+  /* The header encodes each % once more, and clients print it so. Such a URL would mean something else. */
   const bool is_translated =
       translate_query(&t) && memchr(t.target.data, '%', t.target.n) == NULL &&
       advice_append_request(x, x->request->method_name, slice_of_bytes(&t.target), warning);
