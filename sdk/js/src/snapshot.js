@@ -8,7 +8,6 @@
 // A read with an overlay is not repeated. The node names plain reads on which its result depends, and these count as
 // the transaction's reads. Reads of written documents that wait together, as those of inserts do, become one such list.
 
-import { clusterProtocols } from './cluster.js';
 import { collectionOfPath, idOfPath } from './combine.js';
 import { OverlayDependencies, ReadDependencies } from './dependencies.js';
 import { copyAsJson } from './encode.js';
@@ -123,8 +122,7 @@ export class Snapshot {
   checkedPaths = new Set();
   /** The collections of which the function has seen folded writes. @type {Set<string>} */
   folded = new Set();
-  /** Is set for a lone upsert, which depends only on which documents its lists have. The commit patches whatever
-   *  version is stored by then, and its response tells the result. */
+  /** The run depends only on which documents its lists have, so a lone upsert patches whatever version is stored. */
   checksOnlyIds = false;
   kinds;
   /** The turn's options for the next request. @type {object | undefined} */
@@ -168,13 +166,8 @@ export class Snapshot {
   async #readWithIds(read) {
     const ids = { ...read, fields: 'id', etag: 'content' };
     const [result] = await Promise.all([this.#enqueue(read), this.#enqueue(ids)]);
-    if (this.#dropsOtherChecks) this.seen.delete(keyOfRead(read));
+    this.seen.delete(keyOfRead(read));
     return result;
-  }
-
-  /** The replay of a node before version 0.10.0 has no body. Only the checked document tells the result then. */
-  get #dropsOtherChecks() {
-    return this.checksOnlyIds && clusterProtocols.has(this.#db);
   }
 
   /** @param {Read} read @returns {Promise<any>} */
@@ -419,7 +412,7 @@ export class Snapshot {
       throw clarifyOverlayError(error, given.path);
     });
     const added = new Map();
-    for (const { if_match: etag, ...read } of this.#dropsOtherChecks ? [] : result.checks) {
+    for (const { if_match: etag, ...read } of this.checksOnlyIds ? [] : result.checks) {
       delete read.method;
       if (!this.seen.has(keyOfRead(read))) added.set(keyOfRead(read), { read, etag });
     }

@@ -104,8 +104,8 @@ function requireNoWrites([step]) {
 
 /** Runs `build` and commits, again and again while its reads are outdated.
  *  @template R @param {Coracle} db @param {(tx: Transaction) => R} build
- *  @param {api.TransactionOptions & {work?: Function, checksOnlyIds?: boolean}} options
- *  `work` is the program's function, which `build` calls. For `checksOnlyIds`, see Snapshot.
+ *  @param {api.TransactionOptions & {work?: Function, checksOnlyIds?: () => boolean}} options
+ *  `work` is the program's function, which `build` calls. `checksOnlyIds` is asked before each run; see Snapshot.
  *  @param {(tx: Transaction) => Promise<unknown>} [commit] @returns {Promise<Awaited<R>>} */
 export async function runTransaction(db, build, options, commit = (tx) => tx.commit()) {
   const { signal, work = build } = options;
@@ -113,7 +113,7 @@ export async function runTransaction(db, build, options, commit = (tx) => tx.com
   try {
     for (;;) {
       const snapshot = new Snapshot(db, turn, signal);
-      snapshot.checksOnlyIds = Boolean(options.checksOnlyIds);
+      snapshot.checksOnlyIds = options.checksOnlyIds?.() ?? false;
       const tx = new Transaction(db, snapshot, turn, options);
       let isCommitting = false;
       try {
@@ -380,11 +380,15 @@ export class Transaction {
     return ids;
   }
 
+  /** @param {unknown} collection @param {unknown} key @param {{create?: unknown, update?: any}} [options] */
+  upsert(collection, key, options) {
+    return this.upsertParsed(collection, parseUpsert(key, options));
+  }
+
   /** An upsert waits for the earlier upserts and inserts, since one of them may add the document with its key.
-   *  @param {unknown} collection @param {unknown} givenKey @param {{create?: unknown, update?: any}} [options] */
-  upsert(collection, givenKey, options) {
+   *  @param {unknown} collection @param {ReturnType<typeof parseUpsert>} parsed */
+  upsertParsed(collection, { key, document, update, patch }) {
     const name = nameOf(collection);
-    const { key, document, update, patch } = parseUpsert(givenKey, options);
     const findAndWrite = async () => {
       const stored = await this.#findByKey(name, key);
       if (!stored) {

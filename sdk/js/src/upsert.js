@@ -2,6 +2,9 @@
 //
 // With an update, it is one operation upsert, if the cluster has that. Otherwise, and if the node refuses it, the
 // call is a transaction with one tx.upsert(). That needs no unique index, and has the errors that programs know.
+//
+// After a conflict, that transaction checks only which document has the key, so that patches cannot starve it. Only the
+// response then tells the result. So this needs a cluster whose replays have bodies.
 
 import { clusterProtocols } from './cluster.js';
 import { sendCommit } from './commit.js';
@@ -25,6 +28,8 @@ import { UPSERT, parseUpsert } from './upsert_key.js';
 const UPSERT_PROTOCOL = 16;
 const MISSING_INDEX_MS = 60_000;
 const MISSING_INDEXES_MAX = 1000;
+// With these statuses, no node has looked at the document. A transaction may succeed, or fail for another reason.
+const REFUSALS_OF_REQUEST = [400, 403, 413];
 
 /** For each client, until when it takes a collection's key to have no unique index.
  *  @type {WeakMap<Coracle, Map<string, number>>} */
@@ -37,13 +42,18 @@ function noteMissingIndex(db, index) {
   missingIndexes.set(db, known.set(index, now() + MISSING_INDEX_MS));
 }
 
+/** The response is a replay, and the node has that version no more. Any other error would invite a second write.
+ *  @param {Target} collection */
+const unknownResult = ({ name }) => unknownOutcome(`upsert() has written to "${name}", but cannot read the result back.`);
+
 /** Returns the new document with the model's defaults. Returns nothing if it has a mistake, which counts only if no
  *  document has the key. @param {Target} collection @param {object} document */
 function filledDocument(collection, document) {
   try {
     const filled = fillForAdd(collection, document);
     const body = copyAsJson(documentOf(filled));
-    return (body.id ?? null) === null || ID.test(body.id) ? body : undefined;
+    body.id ??= null; // The node puts its id there, which is where a transaction stores it too.
+    return body.id === null || ID.test(body.id) ? body : undefined;
   } catch {
     return undefined;
   }
@@ -66,8 +76,8 @@ function throwUnlessRefusal(error) {
   if (!(error instanceof CoracleError)) throw error;
   const ofWrite = error.code === 'transaction_failed' ? error.problem.problem : undefined;
   if (ofWrite && ['patch_test_failed', 'increment_out_of_range'].includes(ofWrite.code)) throw errorOfProblem(ofWrite);
-  const isMalformed = (error.status === 400 || error.status === 413) && !error.outcomeUnknown;
-  if (!ofWrite && !isMalformed) throw error;
+  const isRequestRefused = REFUSALS_OF_REQUEST.includes(error.status ?? 0) && !error.outcomeUnknown;
+  if (!ofWrite && !isRequestRefused) throw error;
 }
 
 /** Returns the stored document. Returns nothing if the upsert needs a transaction; no copy of the operation can take
@@ -90,8 +100,7 @@ async function upsertAtNode(db, collection, parsed, signal) {
   if (!reply) return undefined;
 
   const stored = reply.body?.results?.[0]?.body;
-  // The response is a replay, and the node has that version no more. Any other error would invite a second write.
-  if (!stored) throw unknownOutcome(`upsert() has written to "${collection.name}", but cannot read the result back.`);
+  if (!stored) throw unknownResult(collection);
   return reviveDocument(collection, stored);
 }
 
@@ -107,22 +116,32 @@ async function committedDocument(db, path, reply, signal) {
 
 /** @param {Coracle} db @param {Target} collection @param {unknown} key @param {any} given */
 export async function upsertAlone(db, collection, key, given) {
-  const { update, signal } = checkOptions(UPSERT, given);
-  const hasUpdate = update !== undefined && update !== null;
-  if (hasUpdate && (clusterProtocols.get(db) ?? 0) >= UPSERT_PROTOCOL) {
-    const document = await upsertAtNode(db, collection, parseUpsert(key, given), signal);
+  const { signal } = checkOptions(UPSERT, given);
+  const parsed = parseUpsert(key, given); // The program may change its objects once the call has begun.
+  const mayPatchAnyVersion = () => Boolean(parsed.patch) && (clusterProtocols.get(db) ?? 0) >= UPSERT_PROTOCOL;
+  if (mayPatchAnyVersion()) {
+    const document = await upsertAtNode(db, collection, parsed, signal);
     if (document) return document;
   }
 
   /** @type {api.Reply | undefined} */
   let reply;
-  const upsert = (/** @type {Transaction} */ tx) => withModels(tx).upsert(collection, key, given);
+  let hasRun = false;
+  let hasCheckedOnlyIds = false;
+  const checksOnlyIds = () => {
+    hasCheckedOnlyIds = hasRun && mayPatchAnyVersion();
+    hasRun = true;
+    return hasCheckedOnlyIds;
+  };
+  const upsert = (/** @type {Transaction} */ tx) => withModels(tx).upsertParsed(collection, parsed);
   const commit = (/** @type {Transaction} */ tx) => tx.commit((received) => (reply = received));
-  const expected = await runTransaction(db, upsert, { signal, checksOnlyIds: hasUpdate }, commit).catch((error) => {
+  const expected = await runTransaction(db, upsert, { signal, checksOnlyIds }, commit).catch((error) => {
     const ofWrite = hasCode(error, 'transaction_failed') && error.problem.problem;
     throw ofWrite ? errorOfProblem(ofWrite) : error;
   });
-  // The expected document lacks the commit's timestamps, and the patches of others since the read.
   const stored = reply && (await committedDocument(db, `${collection.path}/${segment(expected.id)}`, reply, signal));
-  return stored ? reviveDocument(collection, stored) : expected;
+  if (stored) return reviveDocument(collection, stored);
+  if (hasCheckedOnlyIds) throw unknownResult(collection);
+  // The commit has checked the read, so the stored document differs from the expected one at most in its timestamps.
+  return expected;
 }

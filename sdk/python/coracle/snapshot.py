@@ -106,7 +106,7 @@ class _Snapshot:
         self.changed = ""  # the key of the read that has caused the conflict
         self.needs_other_form = False  # The conflict only means that the reads must be made again in another form.
         self.folded: set[str] = set()  # The collections of which the program has seen folded writes.
-        # A lone upsert depends only on which documents its lists have. The commit patches whatever version is stored.
+        # The run depends only on which documents its lists have, so a lone upsert patches whatever version is stored.
         self.checks_only_ids = False
         self._has_old_node = self._has_old_guard = False
         self._has_content_etags = time.monotonic() >= db._old_form_ends_at
@@ -236,13 +236,9 @@ class _Snapshot:
         for key, read in wanted.items():
             if _is_long(read):  # This limit gives the same etag, and a check examines nothing behind the page.
                 read = {**read, "limit": max(len(results[key]["documents"]), _PAGE_MAX)}
-            if not (key in unchecked and self._drops_other_checks()):
+            if key not in unchecked:
                 self.reads[key], self.etags[key] = read, results[key]["etag"]
         return results
-
-    def _drops_other_checks(self) -> bool:
-        """The replay of a node before version 0.10.0 has no body. Only the checked document tells the result then."""
-        return self.checks_only_ids and self._db._protocol > 0
 
     async def _confirm_overlaid(self, read: Document) -> Document:
         self.require_open()
@@ -256,7 +252,7 @@ class _Snapshot:
             _raise_if_overlay_is_refused(error, read["path"])
             raise
         checks = [(_read_without(check, "method", "if_match"), check["if_match"]) for check in result.pop("checks")]
-        if self._drops_other_checks():
+        if self.checks_only_ids:
             checks = []
         added = {key: check for check in checks if (key := _key_of_read(check[0])) not in self.reads}
         _require_few_reads(len(self.reads) + len(added))

@@ -2,7 +2,10 @@
 
 With an update and without a model, it is one operation upsert, if the cluster has that. Otherwise, and if the node
 refuses the operation, it is a transaction with one tx.upsert(). That needs no unique index, and its errors are the ones
-that programs know."""
+that programs know.
+
+After a conflict, that transaction checks only which document has the key, so that patches cannot starve it. Only the
+response then tells the result. So this needs a cluster whose replays have bodies, and a collection without a model."""
 
 from __future__ import annotations
 
@@ -27,15 +30,20 @@ from .values import _stringify
 _UPSERT_PROTOCOL = 16
 _MISSING_INDEX_SECONDS = 60
 _MISSING_INDEXES_MAX = 1000
+# With these statuses, no node has looked at the document. A transaction may succeed, or fail for another reason.
+_REFUSALS_OF_REQUEST = (400, 403, 413)
+
+
+def _unknown_result(name: str) -> CoracleError:
+    """The response is a replay, and that version is gone. Any other error would invite a second write."""
+    cause = ConnectionError("The document was stored, but cannot be read back.")
+    return _unavailable(f'upsert() in "{name}"', cause, outcome_unknown=True)
 
 
 async def _upsert_at_node(db: _Cluster, collection: object, given_key: object, create: object, update: object) -> Any:
     """Returns the stored document. Returns None if the upsert needs a transaction; no copy of the operation can take
     effect then."""
     name, rules = _collection_name(collection), _rules_of(collection)
-    if rules.model:  # Nothing may be written that the model cannot read, and that depends on the stored document.
-        return None
-
     key = _UpsertKey(db, rules, given_key)
     index = (name, *key.names)
     # Beside other fields, a node takes 7 and "7" for two ids.
@@ -49,6 +57,8 @@ async def _upsert_at_node(db: _Cluster, collection: object, given_key: object, c
     if patch.dotted:  # Only the stored document tells such a name from a path.
         return None
 
+    if "id" in new:  # A transaction stores it as the first field too.
+        new = {"id": new["id"], **new}
     fields: Document = {"key": key.values, "create": _document(db, rules, new), "update": patch.body}
     operation = _stringify({"method": "upsert", "path": _segment(name), **fields}, db._time_format)
     replies: list[Reply] = []
@@ -59,7 +69,7 @@ async def _upsert_at_node(db: _Cluster, collection: object, given_key: object, c
         of_write = error.problem.get("problem") if error.code == "transaction_failed" else None
         if of_write and of_write.get("code") in ("patch_test_failed", "increment_out_of_range"):
             raise _error_of_problem(of_write) from None
-        if of_write or (error.status in (400, 413) and not error.outcome_unknown):
+        if of_write or (error.status in _REFUSALS_OF_REQUEST and not error.outcome_unknown):
             return None
         raise
     if refusal:
@@ -69,9 +79,8 @@ async def _upsert_at_node(db: _Cluster, collection: object, given_key: object, c
             db._missing_indexes[index] = time.monotonic() + _MISSING_INDEX_SECONDS
         return None
 
-    if not replies[0].body:  # It is a replay, and that version is gone. Any other error would invite a second write.
-        cause = ConnectionError("The document was stored, but cannot be read back.")
-        raise _unavailable(f'upsert() in "{name}"', cause, outcome_unknown=True)
+    if not replies[0].body:
+        raise _unknown_result(name)
     return replies[0].body["results"][0]["body"]
 
 
@@ -89,14 +98,20 @@ async def _committed_document(db: _Cluster, path: str, reply: Reply) -> Any:
 async def _upsert_alone(
     db: _Cluster, begin: Callable[[], _Transaction], collection: object, key: object, create: object, update: object
 ) -> Any:
-    may_use_node = update is not None and db._protocol >= _UPSERT_PROTOCOL
-    if may_use_node and (document := await _upsert_at_node(db, collection, key, create, update)) is not None:
+    def may_patch_any_version() -> bool:
+        """Nothing may be written that a model cannot read, and that depends on the stored document."""
+        return update is not None and db._protocol >= _UPSERT_PROTOCOL and not _rules_of(collection).model
+
+    if may_patch_any_version() and (document := await _upsert_at_node(db, collection, key, create, update)) is not None:
         return document
 
     commits: list[tuple[str, Reply]] = []
+    has_run = checks_only_ids = False
 
     def upsert(tx: Any) -> object:
-        tx._snapshot.checks_only_ids = update is not None
+        nonlocal has_run, checks_only_ids
+        checks_only_ids = tx._snapshot.checks_only_ids = has_run and may_patch_any_version()
+        has_run = True
         tx._receive = lambda reply: commits.append((tx._writes.step(0).path, reply))
         return tx.upsert(collection, key, create=create, update=update)
 
@@ -106,6 +121,8 @@ async def _upsert_alone(
         if error.code == "transaction_failed" and "problem" in error.problem:
             raise _error_of_problem(error.problem["problem"]) from None
         raise
-    # The expected document lacks the commit's timestamps, and the patches of others since the read.
     stored = await _committed_document(db, *commits[0]) if commits else None
+    if stored is None and checks_only_ids:
+        raise _unknown_result(_collection_name(collection))
+    # The commit has checked the read, so the stored document differs from the expected one at most in its timestamps.
     return expected if stored is None else _load(collection, stored)

@@ -111,22 +111,51 @@ def test_a_replay_gives_the_own_result_of_the_operation(connect, cluster, name, 
 
 
 @pytest.mark.parametrize("is_table", [False, True])
-def test_the_transaction_checks_only_which_document_has_the_key(connect, cluster, name, older_proxy, is_table):
-    call, _ = methods_of(connect([older_proxy]), name)
+def test_the_transaction_checks_only_which_document_has_the_key(connect, cluster, name, proxy, is_table):
+    call, _ = methods_of(connect([proxy]), name)
     if is_table:
         call("schema", USERS, table=True)
     call("put", 1, {**ADA, "n": 0})
 
     def after_each_read(change):
-        older_proxy.after = lambda seen: seen == "POST /v1/reads" and change()
+        proxy.after = lambda seen: seen == "POST /v1/reads" and change()
 
     def patch(body):
         return cluster.leader.request("PATCH", f"/v1/collections/{name}/1", json.dumps(body))
 
     after_each_read(lambda: patch([{"op": "increment", "path": "/n", "value": 10}]))
     patched = call("upsert", ADA, create={}, update=COUNT)
-    assert [patched] == stored(cluster, name) and patched["n"] > 10 and operations_sent(older_proxy) == ["patch"]
+    assert [patched] == stored(cluster, name) and patched["n"] > 10
 
     after_each_read(lambda: patch({"email": "bob@example.org"}))
     assert call("upsert", ADA, create={"n": 0}, update=COUNT)["id"] != patched["id"]
     assert call("get", 1)["n"] == patched["n"]
+
+
+@pytest.mark.parametrize("protocol, patches_n, outcome", [("16", 0, 1), ("15", 1, 11), ("16", 1, "outcome_unknown")])
+def test_the_transaction_does_not_guess_its_result(connect, cluster, name, proxy, protocol, patches_n, outcome):
+    """The commit's response is a replay without a body, and the document has changed since. The client knows its result
+    only if it has checked the whole document, as it does until a conflict, and always below protocol version 16."""
+    proxy.replaced_headers["coracle-protocol"] = protocol
+    client, path, commits = connect([proxy]), f"/v1/collections/{name}/1", []
+    assert cluster.leader.request("PUT", path, json.dumps({**ADA, "n": 0})).status == 201
+
+    def add(number):
+        return cluster.leader.request("PATCH", path, json.dumps([{"op": "increment", "path": "/n", "value": number}]))
+
+    def interfere(seen):
+        if seen == "POST /v1/reads" and len(commits) < patches_n:
+            add(10)
+        elif seen == COMMIT:
+            commits.append(seen)
+            if len(commits) == patches_n:  # This one has met a conflict.
+                proxy.once(COMMIT, b"")
+            elif len(commits) > patches_n:
+                add(100)
+
+    proxy.after = interfere
+    if not patches_n:
+        proxy.once(COMMIT, b"")
+    event = client.begin("collection", name, "upsert", ADA, create={}, update=COUNT).event()
+    assert (event["result"]["n"] if "result" in event else event["code"]) == outcome
+    assert stored(cluster, name)[0]["n"] == 10 * patches_n + 1 + 100
