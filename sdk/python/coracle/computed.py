@@ -101,6 +101,21 @@ def _computes_alike(model: Any, unread: tuple[str, ...]) -> bool:
     return not _has_own_setter(model) and all(_assigns_alike(method, _plain_fields(model)) for method in methods)
 
 
+def _may_share_instances(model: Any) -> bool:
+    """Tells whether the model's code can keep a new instance elsewhere, or give it a value that others have too."""
+    fields = _plain_fields(model)
+    is_frozen = hasattr(model, "__dataclass_params__") and model.__dataclass_params__.frozen  # Its setter only raises.
+    has_descriptors = len(fields) < len(_described_fields(model))
+    if has_descriptors or (_has_own_setter(model) and not is_frozen):
+        return True
+    return any(_may_assign(method, (), fields) for method in _instance_methods(model))
+
+
+def _option_of(model: Any, name: str) -> Any:
+    """Returns an option of pydantic 2. In another class, model_config may be an ordinary field."""
+    return model.model_config.get(name) if hasattr(model, "model_validate") else None
+
+
 def _instance_methods(model: Any) -> list[Any]:
     """Returns the program's methods that get each new instance."""
     methods = [*_validators_of(model).of_instance]
@@ -115,7 +130,7 @@ def _instance_methods(model: Any) -> list[Any]:
 def _has_own_setter(model: Any) -> bool:
     """With one, the assignment of any field can set others."""
     has_method = any("__setattr__" in vars(each) for each in model.__mro__[:-1] if not _is_of_pydantic(each))
-    return has_method or bool(getattr(model, "model_config", {}).get("validate_assignment"))
+    return has_method or bool(_option_of(model, "validate_assignment"))
 
 
 def _plain_fields(model: Any) -> list[str]:

@@ -14,7 +14,9 @@ import types
 from collections import deque
 from typing import Any, NamedTuple
 
-from .computed import _computed_fields, _computes_alike, _may_compute_from_input, _may_compute_later
+from .computed import (
+    _computed_fields, _computes_alike, _may_compute_from_input, _may_compute_later, _may_share_instances, _option_of,
+)
 from .errors import Document, _warn_once
 from .layouts import _Field, _Layout, _layout_of
 from .loading import _has_id_alias
@@ -107,8 +109,9 @@ class _Plan:
         layout = _layout_of(model)
         self.model, self.projection = model, projection
         self.is_sql_table, self.is_dataclass = _is_sql_table(model), dataclasses.is_dataclass(model)
-        self.builds_new_instances = _has_plain_constructor(model) and not _may_replace_value(layout)
-        self.revalidates = getattr(model, "model_config", {}).get("revalidate_instances", "never") != "never"
+        may_be_shared = _may_replace_value(layout) or _may_share_instances(model)
+        self.builds_new_instances = _has_plain_constructor(model) and not may_be_shared
+        self.revalidates = _option_of(model, "revalidate_instances") not in (None, "never")
 
         # pydantic remembers which fields the input has given a value.
         is_version_2 = hasattr(model, "model_dump")
@@ -123,7 +126,8 @@ class _Plan:
 
         self.may_compute_from_input = bool(self.unread) and _may_compute_from_input(model)
         self.may_compute_later = bool(self.unread) and _may_compute_later(model, self.unread)
-        self._computes_alike = self.may_compute_later and _computes_alike(model, self.unread)
+        # A validator may use an unread field of an inner instance, which only some rows have.
+        self._computes_alike = self.may_compute_later and not self.partly_read and _computes_alike(model, self.unread)
         self._lack_of_all: _Lack | None = None
 
         depends_on_row = self.partly_read or self.varying or self.may_compute_from_input or self.may_compute_later
@@ -234,13 +238,13 @@ def _without_unread(value: Any, projection: _Projection, source: Any, is_new: bo
     return value
 
 
-def _elements_without_unread(elements: Any, projection: _Projection, sources: list[Any], is_new: bool) -> Any:
+def _elements_without_unread(elements: Any, projection: _Projection, sources: list[Any], is_new: bool) -> list[Any]:
     # pydantic builds the many instances of a join so quickly that a few calls for each would double the time.
     classes = set(map(type, elements))
     plan = _plan_of(classes.pop(), projection) if len(classes) == 1 else None
     if plan and plan.only_unsets and plan.builds_new_instances and is_new and set(map(type, sources)) == {dict}:
         _unset_fields(elements, plan.usual_class)
-        return elements
+        return list(elements)  # A set must not keep the old hashes.
     return [_without_unread(each, projection, at, is_new) for each, at in zip(elements, sources)]
 
 

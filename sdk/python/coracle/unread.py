@@ -57,7 +57,7 @@ class _PartialInstance:
                 f'"{name}" of this {unread.model.__name__} was not read. Add it to the fields of the read or its join.'
             )
         if name == "__dataclass_fields__":
-            return _ReadFields(self, super().__getattribute__(name))
+            return _InstanceFields(self, super().__getattribute__(name))
         return super().__getattribute__(name)
 
     @property
@@ -88,24 +88,41 @@ class _PartialInstance:
         return _new_partial, (unread,), getattr(self, "__getstate__")()
 
 
-class _ReadFields(dict[str, Any]):
-    """The __dataclass_fields__ of a partly read instance. fields(), asdict(), astuple() and replace() of dataclasses
-    take them from values(), and so skip the unread ones. The class still has all fields."""
+class _InstanceFields(Mapping[str, Any], dict[str, Any]):  # type: ignore[misc]
+    """The __dataclass_fields__ of a partly read instance. A program sees all fields, also through fields(), since it
+    may want to assign the unread ones. Only dumps and replace() skip those:
+
+    - asdict(), astuple() and replace() take the fields from values().
+    - Serializers that are not written in Python, such as orjson, use the entries of the dict itself."""
 
     def __init__(self, instance: Any, declared: dict[str, Any]) -> None:
-        super().__init__(declared)
-        self._instance = instance
-        for name in _unset_names(instance):
-            del self[name]
+        unset = _unset_names(instance)
+        self._instance, self._declared = instance, declared
+        self._read = {name: field for name, field in declared.items() if name not in unset}
+        super().__init__(self._read)  # type: ignore[call-arg]
+
+    def __getitem__(self, name: str) -> Any:
+        return self._declared[name]
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._declared)
+
+    def __len__(self) -> int:
+        return len(self._declared)
 
     def values(self) -> Any:
-        """Only the caller tells a dump from a replace(). A program that asks by itself gets just the fields."""
+        """Only the callers tell a dump and a replace() from a program's own question."""
         caller = sys._getframe(1)
-        if caller.f_code is dataclasses.fields.__code__:
-            _warn_of_fields(self._instance)
-        elif caller.f_globals is vars(dataclasses):
-            return [*super().values(), _ORIGINAL_FIELD]
-        return super().values()
+        if caller.f_globals is not vars(dataclasses):
+            return self._declared.values()
+        if caller.f_code is not dataclasses.fields.__code__:
+            return [*self._read.values(), _ORIGINAL_FIELD]
+
+        is_for_dump = caller.f_back is not None and caller.f_back.f_globals is vars(dataclasses)
+        if not is_for_dump:
+            return self._declared.values()
+        _warn_of_fields(self._instance)
+        return self._read.values()
 
 
 def _replaced(original: Any, arguments: dict[str, Any]) -> Any:
@@ -244,7 +261,7 @@ def _warn_of_fields(instance: object) -> None:
     """Like a dump of pydantic, the result of asdict() is right for a response, and no write can recognize it."""
     if missing := [name for name in _missing_of(instance) if name != '"id"']:
         message = (
-            "asdict(), astuple() and fields() of this %s lack %s, which was not read. Storing their result would lose "
+            "asdict() and astuple() of this %s lack %s, which was not read. Storing their result would lose "
             "that value, also within an array of a patch. Use update(), or patch() with the changed fields."
         )
         _warn_once(message, type(instance).__name__, missing[0], key=type(instance).__name__)

@@ -7,10 +7,11 @@ import inspect
 import pickle
 import sys
 from dataclasses import InitVar, asdict, astuple, dataclass, field, fields, replace
-from typing import ClassVar, Optional
+from typing import Any, ClassVar, Optional
 
+import pydantic
 import pytest
-from test_model_faults import db, plain  # noqa: F401
+from test_model_faults import db, needs_pydantic_2, plain  # noqa: F401
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -64,13 +65,24 @@ def test_a_dump_has_the_fields_that_were_read(read, plain, model, caplog):
     user = read(model)
     for each in (user, copy.copy(user), copy.deepcopy(user), pickle.loads(pickle.dumps(user))):
         assert asdict(each) == READ and astuple(each) == ("Ada", "Kiel")
-        assert {one.name: getattr(each, one.name) for one in fields(each)} == READ
         assert each == user == model(**READ) and "'Kiel'" in repr(each) and "secret" not in repr(each)
         assert_lacks_secret(each, plain)
-    assert fields(type(user)) == fields(model)
-    assert [one.name for one in user.__dataclass_fields__.values()] == list(user.__dataclass_fields__)
     [warning] = caplog.messages
     assert f'{model.__name__} lack "secret"' in warning
+
+
+@pytest.mark.parametrize("model", USERS)
+def test_a_program_sees_all_declared_fields(read, model, caplog):
+    user, declared = read(model), model.__dataclass_fields__
+    assert fields(user) == fields(type(user)) == fields(model) and not caplog.messages
+    seen = user.__dataclass_fields__
+    assert "secret" in seen and seen.get("secret") is declared["secret"] and len(seen) == len(declared)
+    assert list(seen.items()) == list(zip(seen, seen.values())) == list(dict(seen).items()) == list(declared.items())
+
+
+@needs_pydantic_2
+def test_a_native_serializer_gets_the_fields_that_were_read(read):
+    assert pydantic.TypeAdapter(Any).dump_python(read(User)) == READ
 
 
 @pytest.mark.parametrize("model", USERS)

@@ -26,6 +26,12 @@ class Plain:
     town: str = ""
 
 
+@dataclasses.dataclass(frozen=True)
+class Frozen:
+    name: str
+    town: str = ""
+
+
 @dataclasses.dataclass
 class Checked(Plain):
     def __post_init__(self):
@@ -48,7 +54,7 @@ class Shape(TypedDict):
     name: str
 
 
-AUTHORS = [Plain, Checked, Computing, Model, Shape]
+AUTHORS = [Plain, Frozen, Checked, Computing, Model, Shape]
 if IS_NEW:
     class Validated(Model):
         _visits: int = 0
@@ -146,6 +152,22 @@ def test_only_some_rows_compute_a_field(plain, hook):
     assert list(found) == [{"name": "Bo", "town": ""}, {"name": "Ada"}, {"name": "Bo", "town": ""}]
 
 
+def test_only_some_rows_use_an_unread_field_of_an_element(plain):
+    @dataclasses.dataclass
+    class Team:
+        members: list[Plain]
+        towns: str = ""
+
+        def __post_init__(self):
+            self.towns = ",".join(member.town for member in self.members)
+
+    plain.add_all([{"id": "a", "members": []}, {"id": "b", "members": [{"name": "Ada", "town": "Kiel"}]}])
+    empty, staffed = plain.list(fields="members.*.name", into=Team)
+    assert empty.towns == ""
+    with pytest.raises(TypeError, match='"towns" of this Team was not read'):
+        staffed.towns
+
+
 def test_the_hook_of_a_base_computes_a_field(plain):
     @dataclasses.dataclass
     class Derived(Computing):
@@ -174,11 +196,18 @@ def test_an_instance_that_the_program_shares_stays_whole(plain):
             self.authors = [shared]
 
     @dataclasses.dataclass
+    class BySetter:
+        authors: list[Plain]
+
+        def __setattr__(self, name, value):
+            super().__setattr__(name, [shared])
+
+    @dataclasses.dataclass
     class ByDefault:
         editors: list[Plain] = dataclasses.field(default_factory=lambda: [shared])
 
     plain.add({"authors": [{"name": "Ada"}]})
-    for model in (ByHook, ByConstructor, ByDefault):
+    for model in (ByHook, ByConstructor, BySetter, ByDefault):
         post = plain.first({}, fields="authors.*.name,editors.*.name", into=model)
         assert dataclasses.astuple(post) == ([("Ada",)],)
         assert type(shared) is Plain and shared.town == "Kiel"
