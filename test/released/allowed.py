@@ -505,6 +505,10 @@ ALLOWED = [
         r"returned/stdout/changes/\d+/(token|request)$", "coracle history", is_addition,
     ),
     Allowed(
+        "0.9.0", "An upsert's error numbered a read that the program had not made. The upsert needs that read no more.",
+        "returned/result/problem/read$", r"\.upsert\(", lambda each: each.now == ABSENT,
+    ),
+    Allowed(
         "0.9.0", "An import prints its undo, but works without the cluster's answer.",
         "routes", "coracle import", new_route("GET /v1/cluster"),
     ),

@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 
 from generators import (
     adopted, calls, commands, files, harbour, loops, objects, pairs, plain_requests, related_calls, relations,
-    sql_tables, time_columns,
+    sql_tables, time_columns, upserts,
 )
 from generators.languages import JavaScript, Python
 from generators.models import Model
@@ -49,6 +49,8 @@ KINDS = {
     "relations": Kind(4, OF_RELATIONS, relations.STORIES, **HARBOUR),
     "python_relations": Kind(4, OF_RELATIONS, related_calls.STORIES, Python, **HARBOUR),
     "javascript_relations": Kind(4, OF_RELATIONS, related_calls.STORIES, JavaScript, **HARBOUR),
+    "python_upserts": Kind(5, OF_RELATIONS, upserts.PYTHON_STORIES, Python, **HARBOUR),
+    "javascript_upserts": Kind(5, OF_RELATIONS, upserts.JAVASCRIPT_STORIES, JavaScript, **HARBOUR),
     "pairs": Kind(3, ["balanced", "open", "balanced"], pairs.STORIES, **HARBOUR),
     "python_loops": Kind(3, OF_LOOPS, loops.STORIES, Python, **HARBOUR),
     "javascript_loops": Kind(3, OF_LOOPS, loops.STORIES, JavaScript, **HARBOUR),

@@ -7,7 +7,7 @@ from typing import Any
 from generators.languages import Code, Writer
 from generators.related_calls import step
 from generators.shop import Shop
-from programs import Step, Story
+from programs import Step, Story, request
 
 UNREAD = "unread"  # the default of each field that a read may leave out
 TRIP_ID = 1
@@ -23,6 +23,8 @@ DATACLASS_USES = [
     "dataclasses.asdict(trip)", "json.dumps(found, default=dataclasses.asdict)", "dataclasses.astuple(trip.vessel)[0]",
     "dataclasses.replace(trip, km=1)", "dataclasses.replace(trip.vessel, name='Tern')",
     "dataclasses.asdict(copy.deepcopy(trip))", "[dataclasses.is_dataclass(trip), dataclasses.fields(trip)[0].name]",
+    "[each.name for each in dataclasses.fields(trip.vessel)]",
+    "['seats' in trip.vessel.__dataclass_fields__, list(trip.__dataclass_fields__)]",
 ]
 PYDANTIC_USES = [
     "trip.dict()", "trip.json()", "trip.dict(exclude_unset=True)", "trip.copy(update={'km': 1})", "dict(trip.vessel)",
@@ -34,6 +36,15 @@ PYTHON_MODELS = {
     "@dataclasses.dataclass(slots=True)\nclass {}:": DATACLASS_USES,
     "class {}(pydantic.BaseModel):": PYDANTIC_USES,
 }
+# Unusual dataclasses for partly read boats: the decorator's options, further lines, and a use of the set `boats`.
+UNUSUAL_BOATS = [
+    ("frozen=True", ["model_config: Optional[str] = None"], "[each.name for each in boats]"),
+    ("frozen=True", ["mark: UUID = dataclasses.field(default_factory=uuid4)"], "[each in boats for each in boats]"),
+    ("frozen=True", ["seats: int = 0", "def __post_init__(self): built.append(self)"], "built[0].seats >= 0"),
+    ("unsafe_hash=True", [
+        "seats: int = 0", "def __setattr__(self, *pair): built.append(self); object.__setattr__(self, *pair)",
+    ], "built[0].seats >= 0"),
+]
 JAVASCRIPT_USES = [
     "JSON.stringify(found)", "structuredClone(found)", "({ ...trip })", "Object.entries(trip.vessel)", "inspect(found)",
     "isDeepStrictEqual(found, structuredClone(found))", "Object.getPrototypeOf(trip) === Object.prototype",
@@ -71,6 +82,19 @@ def python_model(shop: Shop, to: Writer) -> Story:
     return [classes, read(shop, to, parts, into=Code("Trip")), *steps_of(to, PYTHON_USES + MODEL_USES + uses)]
 
 
+def python_unusual_model(shop: Shop, to: Writer) -> Story:
+    options, lines, use = shop.in_turn(*UNUSUAL_BOATS)
+    classes = Step("python", "\n".join([
+        "from uuid import uuid4", "built = []",
+        f"@dataclasses.dataclass({options})", "class Boat:", *(f"    {line}" for line in ["name: str", *lines]),
+        "@dataclasses.dataclass", "class Fleet:", "    boats: frozenset[Boat]",
+    ]))
+    store = request("PUT", "fleets/north", body={"boats": [{"name": "Tern", "seats": 4}]})
+    fields = ["boats.*.name", "boats.*.model_config"]
+    found = to.awaited("db.collection('fleets').first", {}, fields=fields, into=Code("Fleet"))
+    return [classes, store, step(to, f"boats = ({found}).boats", f"result = {use}")]
+
+
 def python_dict(shop: Shop, to: Writer) -> Story:
     return [read(shop, to, shop.in_turn(*PARTS)), *steps_of(to, PYTHON_USES + DICT_USES)]
 
@@ -90,5 +114,8 @@ def javascript_object(shop: Shop, to: Writer) -> Story:
     return [read(shop, to, shop.in_turn(*PARTS)), *steps_of(to, JAVASCRIPT_USES)]
 
 
-PYTHON_STORIES = {python_model: len(PARTS) * len(PYTHON_MODELS), python_dict: len(PARTS), python_error: 1}
+PYTHON_STORIES = {
+    python_model: len(PARTS) * len(PYTHON_MODELS), python_unusual_model: len(UNUSUAL_BOATS), python_dict: len(PARTS),
+    python_error: 1,
+}
 JAVASCRIPT_STORIES = {javascript_object: 2 * len(PARTS)}
