@@ -12,7 +12,8 @@ static uint64_t mapping_limit_bytes; /* set by memory_detect_limits() */
 
 void memory_exhausted(void) {
   fputs("coracle: out of memory: add memory, or raise the memory limit of this process\n", stderr);
-  _exit(1); /* running out of memory is not a bug, so there is no core dump */
+  /* Running out of memory is not a bug, so there is no core dump. A command may have a file to remove. */
+  quick_exit(1);
 }
 
 static void *exit_if_null(void *p) {

@@ -6,22 +6,29 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+enum { DESCRIPTOR_PATH_BYTES = 32 };
+
 static const char *volatile unfinished; /* the temporary name, for the signal handler */
 
-static void remove_and_end(int number) {
+static void remove_unfinished(void) {
   if (unfinished != NULL) unlink(unfinished);
+}
+
+static void remove_and_end(int number) {
+  remove_unfinished();
   signals_die(number);
 }
 
 void whole_file_drop(struct whole_file *file) {
   if (file->fd >= 0) close(file->fd);
-  if (unfinished != NULL) unlink(unfinished);
+  remove_unfinished();
   unfinished = NULL;
   free(file->temporary);
   *file = (struct whole_file){.fd = -1};
@@ -40,6 +47,8 @@ bool whole_file_open(struct client *client, struct whole_file *file, const char 
     return client_fail_on_file(client, name, "already exists; choose another name, or pass --overwrite", 0);
   }
 
+  static bool has_exit_handler; /* for memory_exhausted() */
+  if (!has_exit_handler) has_exit_handler = at_quick_exit(remove_unfinished) == 0;
   signals_catch_interrupt_once(remove_and_end);
   if (asprintf(&file->temporary, "%s" TEMPORARY_MARK "XXXXXX", name) < 0) memory_exhausted();
   file->fd = mkostemp(file->temporary, O_CLOEXEC); /* mode 0600 */
@@ -48,6 +57,45 @@ bool whole_file_open(struct client *client, struct whole_file *file, const char 
     whole_file_drop(file);
     return false;
   }
+  unfinished = file->temporary;
+  return true;
+}
+
+/* A file without a name can get one only through this path. */
+static void name_descriptor(int fd, char path[DESCRIPTOR_PATH_BYTES]) {
+  snprintf(path, DESCRIPTOR_PATH_BYTES, "/proc/self/fd/%d", fd);
+}
+
+bool whole_file_open_nameless(struct client *client, struct whole_file *file, const char *name,
+                              bool overwrites) {
+  /* This checks the name and the folder, and finds a free temporary name for the end. */
+  if (!whole_file_open(client, file, name, overwrites)) return false;
+
+  char *copy = memory_strndup(name, strlen(name));
+  const int fd = open(dirname(copy), O_TMPFILE | O_RDWR | O_CLOEXEC, S_IRUSR | S_IWUSR);
+  free(copy);
+  if (fd < 0) return true;
+
+  char path[DESCRIPTOR_PATH_BYTES];
+  name_descriptor(fd, path);
+  if (access(path, F_OK) != 0) { /* /proc is not mounted */
+    close(fd);
+    return true;
+  }
+
+  close(file->fd);
+  remove_unfinished();
+  unfinished = NULL;
+  file->fd = fd;
+  file->is_nameless = true;
+  return true;
+}
+
+/* A link cannot replace a file, so a nameless file takes the temporary name for a moment. */
+static bool link_temporary(const struct whole_file *file) {
+  char path[DESCRIPTOR_PATH_BYTES];
+  name_descriptor(file->fd, path);
+  if (linkat(AT_FDCWD, path, AT_FDCWD, file->temporary, AT_SYMLINK_FOLLOW) != 0) return false;
   unfinished = file->temporary;
   return true;
 }
@@ -66,6 +114,7 @@ static bool rename_to_free(const char *from, const char *to) {
 
 bool whole_file_keep(struct client *client, struct whole_file *file) {
   bool is_kept = fsync(file->fd) == 0;
+  if (is_kept && file->is_nameless) is_kept = link_temporary(file);
   if (close(file->fd) != 0) is_kept = false;
   file->fd = -1;
   is_kept = is_kept && (file->overwrites ? rename(file->temporary, file->name) == 0

@@ -1,6 +1,6 @@
 /* The file of a backup or an export. It gets its name only when all of it is on the disk. Until then it has a
- * temporary name beside it, and is removed when the command fails or is ended by a signal. Only its owner may
- * read it. A process writes one such file at a time.
+ * temporary name beside it, and is removed when the command fails, runs out of memory, or is interrupted.
+ * Only its owner may read it. A process writes one such file at a time.
  *
  * A function that returns false has left a message in client->error, and has dropped the file. */
 #ifndef CORACLE_CMD_WHOLE_FILE_H
@@ -13,11 +13,15 @@
 struct whole_file {
   int fd; /* -1 if no file is open */
   bool overwrites;
+  bool is_nameless; /* it does not have the temporary name yet */
   const char *name; /* not owned */
   char *temporary;  /* owned */
 };
 
 bool whole_file_open(struct client *, struct whole_file *, const char *name, bool overwrites);
+/* Like whole_file_open(), but the unfinished file has no name, so not even SIGKILL or a crash leaves it
+ * behind. Where the file system has no such files, as with NFS, it has the temporary name. */
+bool whole_file_open_nameless(struct client *, struct whole_file *, const char *name, bool overwrites);
 /* Gives the complete file its name. */
 bool whole_file_keep(struct client *, struct whole_file *);
 /* Removes the temporary file, if there is one. */
