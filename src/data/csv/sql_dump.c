@@ -58,13 +58,21 @@ enum sql_dump sql_dump_recognise(struct slice file) {
   /* These programs sign their dumps in the first comments. The first table may come much later. */
   const struct slice statements = skip_comments(text);
   const struct slice comments = {text.at, statements.n > 0 ? (size_t)(statements.at - text.at) : text.n};
-  if (find(comments, "-- PostgreSQL database") != NULL) return SQL_DUMP_POSTGRESQL;
+  if (find(comments, "-- PostgreSQL database") != NULL || find(comments, SQL_DUMP_CORACLE_MARK) != NULL)
+    return SQL_DUMP_POSTGRESQL;
   if (find(comments, "-- MySQL dump") != NULL || find(comments, "-- MariaDB dump") != NULL ||
       find(comments, "-- phpMyAdmin SQL Dump") != NULL)
     return SQL_DUMP_MYSQL;
   if (!has_statements(text)) return SQL_DUMP_NONE;
+  if (begins_with(statements, "PRAGMA ")) return SQL_DUMP_SQLITE; /* its rows may have the words below */
   if (find(text, ") ENGINE=") != NULL) return SQL_DUMP_MYSQL;
-  return find(text, "CREATE TABLE public.") != NULL ? SQL_DUMP_POSTGRESQL : SQL_DUMP_SQLITE;
+
+  /* A script for psql may have lost its comments. */
+  const bool has_postgresql_setting =
+      begins_with(statements, "SET client_encoding") || begins_with(statements, "SET statement_timeout");
+  const bool has_postgresql_table =
+      find(text, "CREATE TABLE public.") != NULL || find(text, " FROM stdin;\n") != NULL;
+  return has_postgresql_setting || has_postgresql_table ? SQL_DUMP_POSTGRESQL : SQL_DUMP_SQLITE;
 }
 
 bool sql_dump_is_cut_off(struct slice file) {
@@ -73,6 +81,7 @@ bool sql_dump_is_cut_off(struct slice file) {
   const struct slice head = {file.at, n}, tail = {file.at + file.n - n, n};
   /* Users may have appended statements of their own. */
   if (find(head, "-- PostgreSQL database") != NULL) return find(file, " dump complete") == NULL;
+  if (find(head, SQL_DUMP_CORACLE_MARK) != NULL) return find(file, "\nCOMMIT;") == NULL;
   if (!begins_with(head, "PRAGMA foreign_keys=OFF;") || find(head, "BEGIN TRANSACTION;") == NULL)
     return false;
   return find(file, "COMMIT;") == NULL || find(tail, "\nROLLBACK; -- due to errors") != NULL;

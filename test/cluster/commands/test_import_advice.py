@@ -219,6 +219,9 @@ POSTGRESQL = "--\n-- PostgreSQL database dump\n--\n\n\\restrict x\nSET statement
     (POSTGRESQL + "CREATE TABLE t ();\n", "end is missing"),
     (DUMP.format("t").replace("COMMIT;", ""), "end is missing"),
     ("/*M!999999\\- enable the sandbox mode */\n-- MariaDB dump 10.19\n", "MySQL or MariaDB"),
+    ("SET client_encoding = 'UTF8';\nCREATE TABLE t ();\n", "psql"),
+    ("CREATE TABLE t (a text);\nCOPY t FROM stdin;\nx\n\\.\n", "psql"),
+    (DUMP.format("t").replace("Swallow", "COPY t FROM stdin;\n"), "sqlite3"),
     ("\ufeff/* x */ create table t (a);\r\n", "sqlite3"),
     ("BEGIN;\nINSERT INTO t VALUES (1);\n", "creates no tables"),
 ])
@@ -226,6 +229,14 @@ def test_other_dumps(table: Keyed, text: str, advice: str) -> None:
     assert advice in table.load(text)
     assert "dump of SQL" in json.dumps(table.post(text, {}))
     assert table.documents() == []
+
+
+def test_the_script_of_an_export(table: Keyed) -> None:
+    table.send("POST", v="Tern")
+    script = table.run("export", table.name, "--format=postgresql", status=0).stdout
+    advice = table.load(script)
+    assert "createdb dump && psql" in advice and "sqlite3" not in advice
+    assert "end is missing" in table.load(script.removesuffix("COMMIT;\n"))
 
 
 @pytest.mark.parametrize(("statement", "roles"), [
