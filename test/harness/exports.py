@@ -21,7 +21,7 @@ from process import run
 Document = dict[str, Any]
 TARGETS = ["sqlite", pytest.param("postgresql", marks=pytest.mark.long)]
 CHANGES_OF_IDS = "is text, since it has both", "has text, like the ids", "has integers, like the ids"
-MIXED = " has no type, since it has both strings and numbers"
+MIXED = " has no type, since "
 NUMBERS = itertools.count()  # of files and schemas
 
 
@@ -153,8 +153,8 @@ class Sqlite(Exported):
         types = self.types(table)
         # Only the report tells whether the text in a column without a type stands for strings or for numbers.
         for collection, _, note in (note.partition(": ") for note in self.report["converted"]):
-            if self.table_of(collection) == table and note.endswith(MIXED):
-                types[note.removesuffix(MIXED)] = "mixed"
+            if self.table_of(collection) == table and MIXED in note:
+                types[note.partition(MIXED)[0]] = "mixed"
         return [{name: readers[kind](value) if value is not None and kind in readers else value
                  for (name, kind), value in zip(types.items(), row)}
                 for row in self.sql(f"SELECT * FROM {quoted(table)}")]

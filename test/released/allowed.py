@@ -147,6 +147,10 @@ def keeps_numbers_for_outlier(difference: Difference) -> bool:
     return (is_outlier or has_second) and bool(says("mix units|holds other data")(difference))
 
 
+def only_gains_lines(pattern: str) -> Callable[[Difference], Any]:
+    return lambda difference: [line for line in difference.now if not re.search(pattern, line)] == difference.was
+
+
 def hid_rejected_line(difference: Difference) -> bool:
     """Tells whether the restore stores what it did, and fails for a line that the node has rejected."""
     old, new = difference.old, difference.new
@@ -507,6 +511,18 @@ ALLOWED = [
     Allowed(
         "0.9.0", "An upsert's error numbered a read that the program had not made. The upsert needs that read no more.",
         "returned/result/problem/read$", r"\.upsert\(", lambda each: each.now == ABSENT,
+    ),
+    Allowed(
+        "0.9.0", "The report of an export to SQL has two more lists.",
+        "returned/stdout/(other_forms|advice)$", "coracle export", is_addition,
+    ),
+    Allowed(
+        "0.9.0", "That report says that the database generates no ids.",
+        "returned/stdout/left_behind$", "coracle export", only_gains_lines(": generated ids: "),
+    ),
+    Allowed(
+        "0.9.0", "The script for psql lifts the session's time limits.",
+        "returned/stdout$", "coracle export .*postgresql", only_gains_lines(r"_timeouts?\b"),
     ),
     Allowed(
         "0.9.0", "An import prints its undo, but works without the cluster's answer.",

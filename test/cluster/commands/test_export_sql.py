@@ -14,7 +14,8 @@ from typing import Any
 import pytest
 from background import Background
 from cluster import Cluster, Maker
-from exports import Exported, Refused, Sqlite, backup_of, documents_in, dump
+from exports import Exported, Postgresql, Refused, Sqlite, backup_of, documents_in, dump
+from process import run
 from related import Database, command
 
 Export = Callable[..., Exported]
@@ -52,6 +53,16 @@ def export_and_compare(export: Export, backup: Path) -> Exported:
     return db
 
 
+def lost_rules(db: Exported) -> list[str]:
+    """Leaves out the lines that most exports have."""
+    return [note for note in db.report["left_behind"][:-1] if ": generated ids: " not in note]
+
+
+def advised_sql(db: Exported, column: str) -> str:
+    advice, = db.report["advice"]
+    return advice.rpartition("rite: ")[2].replace("COLUMN", column)
+
+
 def test_a_shop_continues(export: Export, make_cluster: Maker) -> None:
     node = make_cluster(1).start().wait_leader()
     shop = Database(node)
@@ -81,8 +92,9 @@ def test_a_shop_continues(export: Export, make_cluster: Maker) -> None:
     db.check_values(documents_in(backup_of(node)))
     assert (db.report["tables"], db.report["converted"]) == (4, [])
     assert db.report["left_behind"] == [
-        "notes: the ranked search", "orders: the index on tags: a column holds JSON",
-        "orders: the timestamp changed is no longer set by updates", "sessions: the time to live of 1 document",
+        "notes: generated ids: an INSERT must give the id", "notes: the ranked search",
+        "orders: the index on tags: a column holds JSON", "orders: the timestamp changed is no longer set by updates",
+        "sessions: generated ids: an INSERT must give the id", "sessions: the time to live of 1 document",
         "users: the schema's other rules for email", "the cluster's tokens and its history"]
     assert list(db.types("users")) == ["email", "id", "admin", "photo", "joined"]
     assert [*db.types("users").values(), *db.types("orders").values()][1:] == (
@@ -171,13 +183,12 @@ def test_the_rows_decide(export: Export, backup: Callable[..., Path]) -> None:
         "children: lost is JSON, since it has several types",
         "children: ok has integers, like the ids that it refers to",
         "children: the fields without a column are in the JSON column other_fields",
-        "kept: at is text, since some of its values lack the declared format",
-        "kept: blob is text, since some of its values lack the declared format",
-        "kept: n has no type, since it has both strings and numbers" if isinstance(db, Sqlite)
-        else "kept: n is JSON, since it has several types",
+        "kept: at is text, since some of its values lack the declared format, or spell it another way",
+        "kept: blob is text, since some of its values lack the declared format, or spell it another way",
+        f"kept: n {'has no type' if isinstance(db, Sqlite) else 'is JSON'}, since its schema allows another type",
         "mixed: id is text, since it has both strings and integers"]
     too_long = "children: the unique index on long: some values are too long for PostgreSQL's indexes"
-    assert db.report["left_behind"][:-1] == [
+    assert lost_rules(db) == [
         "children: the index on *: SQL has no index of words",
         "children: the reference from a.b to parents: the field is inside JSON",
         "children: the reference from lost to parents: 2 orphans",
@@ -215,7 +226,7 @@ def test_names_and_values_stay_text(export: Export, backup: Callable[..., Path],
     indexes = [{"collection": "t", "unique": "caseless", "index": "/" + text.replace("/", "~1")} for text in texts[-5:]]
     db = export_and_compare(export, backup(
         *indexes, table("t", fields), *rows("t", {text: text for text in texts}), *rows("ids", {"id": "\\."})))
-    assert list(db.types("t")) == ["id", *texts] and len(db.report["left_behind"]) == 1
+    assert list(db.types("t")) == ["id", *texts] and lost_rules(db) == []
     db.sql("DELETE FROM t")
     db.sql("INSERT INTO t (id) VALUES (2)")
     assert db.rows("t") == [{"id": 2} | {text: text for text in texts}]
@@ -253,6 +264,103 @@ def test_wide_rows(export: Export, backup: Callable[..., Path]) -> None:
     assert len(db.types("numbers")) == (2000 if isinstance(db, Sqlite) else 983)
     assert list(db.types("map")) == ["id", "other_fields"]
     assert db.has_note("numbers: a row has no room") and db.has_note("index on late", "left_behind")
+
+
+@pytest.mark.parametrize("schema", [[], [table("orders", {"placed": TIME})]], ids=["no schema", "table"])
+def test_the_advice_on_times(export: Export, backup: Callable[..., Path], schema: list[Line]) -> None:
+    assert export(backup(*rows("orders", {"placed": "2026-03-01"}))).report["advice"] == []
+    db = export(backup(*schema, *rows("orders", {"placed": "2026-03-01T09:00:00.000Z"}, {"placed": NOON})))
+    if not isinstance(db, Sqlite):
+        assert db.report["advice"] == []
+        return
+    before_noon = advised_sql(db, "placed").replace("'now'", "'2026-03-01 13:00:00'")
+    assert db.sql(f"SELECT id FROM orders WHERE {before_noon}") == [(1,)]
+
+
+def test_a_caseless_key_has_indexes_for_both_lookups(export: Export, backup: Callable[..., Path]) -> None:
+    db = export(backup({"collection": "users", "unique": "caseless", "index": "email"},
+                       *rows("users", {"email": "Text"}, {"email": "other"})))
+    for condition in "email = 'Text'", advised_sql(db, "email"):
+        query = f"SELECT id FROM users WHERE {condition}"
+        assert db.sql(query) == [(1,)]
+        if isinstance(db, Postgresql):
+            assert "Index Cond" in db.psql("-c", "SET enable_seqscan = off", "-c", f"EXPLAIN {query}")
+        else:
+            assert "SEARCH" in str(db.sql(f"EXPLAIN QUERY PLAN {query}"))
+
+    db.sql("INSERT INTO users VALUES (3, 'Text') ON CONFLICT (email) DO UPDATE SET id = 4")
+    with pytest.raises(Refused):
+        db.sql("INSERT INTO users VALUES (5, 'TEXT')")
+    assert db.sql("SELECT id FROM users ORDER BY id") == [(2,), (4,)]
+
+
+def test_a_caseless_key_returns_as_one_index(make_cluster: Maker, backup: Callable[..., Path], tmp_path: Path) -> None:
+    node = make_cluster(1).start().wait_leader()
+    file = backup({"collection": "users", "unique": "caseless", "index": "email"}, *rows("users", {"email": "Ada"}))
+    command(node, "export", "--from", file, "--file", tmp_path / "shop.db")
+    command(node, "import", tmp_path / "shop.db", "--yes")
+    indexes = [index for index in node.get("/v1/indexes").json() if index["member"] != "id"]
+    assert [(index["member"], index["unique"]) for index in indexes] == [("email", "caseless")]
+
+
+@pytest.mark.parametrize("serial_from", [0, 70, 120])
+def test_many_tables(export: Export, backup: Callable[..., Path], serial_from: int) -> None:
+    """Goal: SQLite gets its tables in batches, and none loses its index, reference or counter. The first two names
+    are also those of the writer's own tables."""
+    names = ["counters", "entries", *(f"t{n:03}" for n in range(118))]
+    lines = []
+    for n, name in enumerate(names):
+        lines += [table(name, {"id": SERIAL if n >= serial_from else {"type": "integer"}, "n": {"type": "integer"}}),
+                  {"collection": name, "counter": 100 + n}, {"collection": name, "unique": True, "index": "n"},
+                  {"collection": name, "references": {"n": {"to": names[n - 60], "on_delete": "refuse"}}},
+                  *rows(name, {"n": 1}, {})]
+    db = export(backup(*lines))
+
+    sums = " UNION ALL ".join(f"SELECT count(*) AS rows_n, sum(n) AS total FROM {name}" for name in names)
+    assert db.sql(sums) == [(2, 1)] * len(names)
+    for n in 0, 1, 49, 50, 70, 119:
+        for broken in 1, 99:
+            with pytest.raises(Refused):
+                db.sql(f"INSERT INTO {names[n]} VALUES (9, {broken})")
+        if n >= serial_from:
+            assert db.sql(f"INSERT INTO {names[n]} (n) VALUES (2) RETURNING id") == [(101 + n,)]
+
+
+def script_of(tmp_path: Path, backup: Path, environment: dict[str, str]) -> Postgresql:
+    """Returns a script that has not run yet."""
+    run(tmp_path, "export", "--format=postgresql", "--from", backup, "--file", tmp_path / "shop.sql", status=0)
+    db = Postgresql(tmp_path / "shop.sql", {})
+    db.environment = dict(environment)
+    return db
+
+
+@pytest.mark.long
+def test_the_script_lifts_time_limits(tmp_path: Path, backup: Callable[..., Path],
+                                      postgres_environment: dict[str, str]) -> None:
+    """Method: the script shows its limits before the commit, and the session's own ones after it."""
+    limits = ["statement_timeout", "lock_timeout", "idle_in_transaction_session_timeout"]
+    db = script_of(tmp_path, backup(*rows("limited", {})), postgres_environment)
+    db.environment["PGOPTIONS"] += "".join(f" -c {limit}=1h" for limit in limits)
+    show = "".join(f"SHOW {limit};\n" for limit in limits)
+    db.file.write_text(db.file.read_text().replace("COMMIT;\n", f"{show}COMMIT;\n{show}"))
+    assert db.psql("-f", db.file).split() == ["0"] * 3 + ["1h"] * 3
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("encoding", ["SQL_ASCII", "UTF8"])
+def test_escapes_load_in_a_database_without_a_locale(tmp_path: Path, backup: Callable[..., Path], encoding: str,
+                                                     postgres_environment: dict[str, str]) -> None:
+    text = 'Köln 🚣 \x85\u202e \\u00f6 " \n'
+    fields = {text: {"type": "string", "default": text}, "json": {"type": "object", "default": {text: text}}}
+    document = {"id": 1, text: text, "json": {text: text}, "unparsed": [text, "\0"]}
+    file = backup(table("t", fields), {"collection": "t", "document": "DOCUMENT"})
+    file.write_text(file.read_text("utf-8").replace('"DOCUMENT"', json.dumps(document)), "utf-8")
+
+    db = script_of(tmp_path, file, postgres_environment)
+    db.psql("-c", f"CREATE DATABASE \"{encoding}\" TEMPLATE template0 ENCODING '{encoding}' LOCALE 'C'")
+    db.environment |= {"PGDATABASE": encoding, "PGCLIENTENCODING": "UTF8"}
+    db.psql("-f", db.file, "-c", "INSERT INTO t (id) VALUES (2)")
+    assert db.objects("SELECT * FROM t ORDER BY id") == [document, document | {"id": 2, "unparsed": None}]
 
 
 def test_balances_add_up(export: Export, trio: Cluster) -> None:

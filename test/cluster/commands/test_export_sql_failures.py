@@ -11,7 +11,7 @@ from typing import Any
 import mounts
 import pytest
 from background import Background
-from client import LOOPBACK, wait_until
+from client import LOOPBACK
 from cluster import Cluster
 from exports import Sqlite
 from process import begin, free_port, is_sanitized, run
@@ -153,17 +153,49 @@ def test_a_lost_node(shared_trio: Cluster, tmp_path: Path) -> None:
     assert "nothing was saved" in fail(tmp_path, "--file=b.db", "--node", lost, "--timeout=1s", status=5)
 
 
-def test_an_interrupt(tmp_path: Path) -> None:
+def has_nameless_files(folder: Path) -> bool:
+    try:
+        os.close(os.open(folder, os.O_TMPFILE | os.O_RDWR))
+    except OSError:
+        return False
+    return True
+
+
+@pytest.mark.parametrize("format_", FORMATS)
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL], ids=["SIGTERM", "SIGKILL"])
+def test_a_signal(tmp_path: Path, format_: str, number: signal.Signals) -> None:
+    """The kernel ends a process by SIGKILL when memory runs out. The command opens its input after its output."""
     folder = tmp_path / "out"
     folder.mkdir()
+    if number == signal.SIGKILL and not has_nameless_files(folder):
+        pytest.skip("this file system has no files without a name")
     os.mkfifo(tmp_path / "pipe")
-    with begin(folder, "export", "--file=a.db", "--from", tmp_path / "pipe") as export:
+    with begin(folder, "export", "--format", format_, "--file", folder / "a", "--from", tmp_path / "pipe") as export:
         with open(tmp_path / "pipe", "w") as pipe:
             print(backup_with(3)[:100], file=pipe, flush=True)
-            wait_until("the temporary file", lambda: list(folder.iterdir()))
-            export.send_signal(signal.SIGTERM)
-            assert export.wait() == -signal.SIGTERM
+            export.send_signal(number)
+            assert export.wait() == -number
     assert list(folder.iterdir()) == []
+
+
+@pytest.mark.parametrize("format_", FORMATS)
+@pytest.mark.parametrize("is_named", [False, True], ids=["nameless", "named"])
+def test_too_little_memory(tmp_path: Path, format_: str, is_named: bool) -> None:
+    """Method: without /proc, the temporary file must have a name, as on NFS."""
+    if is_sanitized():
+        pytest.skip("the sanitizers need more memory than the limit")
+    wrapper = ["prlimit", f"--data={20 << 20}"]
+    if is_named:
+        if reason := mounts.why_not():
+            pytest.skip(reason)
+        wrapper = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs none /proc && exec "$@"', "sh", *wrapper]
+    lines = "".join(f'{{"collection":"c{n}","document":{{"id":1}}}}\n' for n in range(100_000))
+    backup = f'{{"coracle_backup":1}}\n{lines}{{"end":true,"documents":100000}}\n'
+    options = "--format", format_, "--file=a", "--from", "-"
+    assert "out of memory" in fail(tmp_path, *options, input=backup, wrapper=wrapper)
+
+    run(tmp_path, "export", *options, input=backup_with(1), wrapper=wrapper, cwd=tmp_path, status=0)
+    assert [file.name for file in tmp_path.iterdir()] == ["a"]
 
 
 def test_a_terminal(tmp_path: Path) -> None:

@@ -13,8 +13,7 @@ enum {
 
 /* ---- Types ---- */
 
-/* Returns the kinds that the schema allows, or none if it allows all. Each string counts as text. */
-static unsigned declared_kinds(const struct export_field *field) {
+unsigned export_declared_kinds(const struct export_field *field) {
   const unsigned all = KIND_BOOLEAN | KIND_NUMBER | KIND_TEXT | KIND_ARRAY | KIND_OBJECT;
   unsigned kinds = field->declared.kinds & all;
   if (field->declared.kinds & KIND_STRING) kinds |= KIND_TEXT;
@@ -23,14 +22,14 @@ static unsigned declared_kinds(const struct export_field *field) {
 }
 
 static enum column_type type_of_ids(const struct export_field *id) {
-  const unsigned kinds = id->values.kinds != 0 ? id->values.kinds : declared_kinds(id);
+  const unsigned kinds = id->values.kinds != 0 ? id->values.kinds : export_declared_kinds(id);
   if (kinds != KIND_NUMBER) return COLUMN_TEXT;
   return id->values.has_non_integer ? COLUMN_DECIMAL : COLUMN_INTEGER;
 }
 
 static enum column_type type_of_values(const struct export_plan *plan, const struct export_field *field) {
   const struct seen_values *seen = &field->values;
-  const unsigned declared = declared_kinds(field), kinds = declared | seen->kinds;
+  const unsigned declared = export_declared_kinds(field), kinds = declared | seen->kinds;
   if (kinds == 0 && !field->is_listed) return COLUMN_TEXT;
   if (kinds == KIND_TEXT) return seen->has_other_string ? COLUMN_TEXT : field->string_type;
   if (kinds == KIND_BOOLEAN) return COLUMN_BOOLEAN;
@@ -91,27 +90,6 @@ static void add_column(struct export_table *table, struct export_field *field) {
   *ARRAY_PUSH(table->columns) = field;
 }
 
-static void note_type(struct export_plan *plan, const struct export_table *table,
-                      const struct export_field *column) {
-  unsigned kinds = column->values.kinds;
-  if (kinds & ~declared_kinds(column)) kinds |= declared_kinds(column);
-  const bool has_several_kinds = kinds != KIND_BOOLEAN && (kinds & (kinds - 1)) != 0;
-  const char *change = NULL;
-  if (column->type == COLUMN_UNPARSED_JSON)
-    change = "is json, since jsonb and numeric cannot hold U+0000 or so large a number";
-  else if (column->type == COLUMN_JSON && has_several_kinds)
-    change = "is JSON, since it has several types";
-  else if (column->type == COLUMN_MIXED)
-    change = "has no type, since it has both strings and numbers";
-  else if (column->type == COLUMN_DECIMAL && plan->target == TARGET_SQLITE)
-    change = "has no type, and holds as text the numbers that SQLite would round";
-  else if (column->type == COLUMN_TEXT && column->values.kinds == (KIND_NUMBER | KIND_TEXT))
-    change = "is text, since it has both strings and integers";
-  else if (column->type == COLUMN_TEXT && column->values.has_other_string && column != table->id)
-    change = "is text, since some of its values lack the declared format";
-  if (change != NULL) export_note(&plan->converted, table, "%.*s %s", NAME_OF(column->name), change);
-}
-
 static void choose_not_null(struct export_plan *plan, const struct export_table *table,
                             struct export_field *column) {
   const struct field_summary *declared = &column->declared;
@@ -138,7 +116,6 @@ static void add_other_fields(struct export_plan *plan, struct export_table *tabl
   bytes_append_string(&column->name, "other_fields");
   column->type = is_unparsed ? COLUMN_UNPARSED_JSON : COLUMN_JSON;
   add_column(table, column);
-  export_note(&plan->converted, table, "the fields without a column are in the JSON column other_fields");
 }
 
 bool export_choose_columns(struct export_plan *plan, struct export_table *table) {
@@ -182,12 +159,4 @@ bool export_choose_columns(struct export_plan *plan, struct export_table *table)
     table->is_serial = false;
   }
   return true;
-}
-
-void export_note_types(struct export_plan *plan, const struct export_table *table) {
-  for (size_t i = 0; i < table->columns.n; i++) {
-    const struct export_field *column = table->columns.at[i];
-    const bool has_type_of_parent = column->parent != NULL && column != table->id;
-    if (!has_type_of_parent && column != &table->other_fields) note_type(plan, table, column);
-  }
 }

@@ -186,7 +186,7 @@ static enum outcome check_empty_export(struct client *client, const struct docum
 static enum outcome export_to_file(struct client *client, const struct document_options *options,
                                    const char *path) {
   struct whole_file file;
-  if (!whole_file_open(client, &file, options->file, options->overwrite)) return OUTCOME_FAILED;
+  if (!whole_file_open_nameless(client, &file, options->file, options->overwrite)) return OUTCOME_FAILED;
   struct sink sink = {.fd = file.fd, .is_csv = wants_csv(options)};
   enum outcome outcome = fetch(client, options, path, &sink);
   if (outcome == OUTCOME_DONE && count_documents(&sink) == 0 && !options->allow_empty)

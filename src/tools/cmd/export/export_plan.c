@@ -122,7 +122,9 @@ void export_plan_close(struct export_plan *plan) {
   hash_table_close(&plan->tables_by_name);
   reference_set_release(plan->references);
   close_notes(&plan->converted);
+  close_notes(&plan->other_forms);
   close_notes(&plan->left_behind);
+  close_notes(&plan->advice);
   spool_close(&plan->spool);
   bytes_close(&plan->scratch);
 }

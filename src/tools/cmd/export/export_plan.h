@@ -9,7 +9,8 @@
  *   sql_names.c         gives each table, column and index a name that the database accepts
  *
  * The rows decide: the plan has nothing that they would break. So sqlite_file.c and psql_script.c begin only
- * when no value can stop them. A function that returns false has left a message in client->error. */
+ * when no value can stop them. While they write, conversions.c sees what becomes of the values, for the
+ * report. A function that returns false has left a message in client->error. */
 #ifndef CORACLE_CMD_EXPORT_EXPORT_PLAN_H
 #define CORACLE_CMD_EXPORT_EXPORT_PLAN_H
 
@@ -35,6 +36,21 @@ enum column_type {
   COLUMN_BLOB,
   COLUMN_JSON,
   COLUMN_UNPARSED_JSON, /* PostgreSQL's jsonb and numeric cannot hold some of its values */
+};
+
+/* How a value in a column differs from the one in its document. */
+enum value_change {
+  CHANGE_NONE = 0,
+  CHANGE_NUMBER_TO_TEXT = 1 << 0,
+  CHANGE_STRING_TO_NUMBER = 1 << 1,
+  CHANGE_SPELLING = 1 << 2, /* of a number, as from 19.90 to 19.9 */
+  CHANGE_BOOLEAN = 1 << 3,  /* to 1 or 0 */
+  CHANGE_BYTES = 1 << 4,    /* from base64 */
+  CHANGE_TIME = 1 << 5,     /* from a string to PostgreSQL's type */
+  CHANGE_DATE = 1 << 6,     /* likewise */
+  CHANGE_JSON_TEXT = 1 << 7,
+  CHANGE_JSONB = 1 << 8,
+  CHANGE_NULL = 1 << 9, /* null can no longer be told from a missing field */
 };
 
 /* A summary of the values that the documents have in one field. */
@@ -73,6 +89,7 @@ struct export_field {
   bool holds_ids;                    /* so 7, 7.0 and "7" are one value */
   const struct export_table *parent; /* of its reference, or NULL */
   enum on_delete on_delete;
+  unsigned changes; /* each value_change of the rows that are written so far */
 };
 
 struct declared_index {
@@ -128,7 +145,11 @@ struct export_plan {
   ARRAY_OF(struct export_table *) tables; /* owned */
   struct hash_table tables_by_name;
   struct reference_set *references; /* owned */
-  struct export_notes converted, left_behind;
+  bool has_times;                   /* some column is for times, or has a string that looks like one */
+  struct export_notes converted;    /* types and names that users would not expect */
+  struct export_notes other_forms;  /* changes of values that come with a column's type */
+  struct export_notes left_behind;  /* rules and features that the database lacks */
+  struct export_notes advice;       /* on queries */
   struct bytes scratch;
 };
 
@@ -169,17 +190,17 @@ void export_see_value(struct export_plan *, struct export_field *, struct slice 
 
 /* Gives the fields of indexes and references a column, however rare they are. */
 void export_mark_keys(struct export_plan *, struct export_table *);
+/* Returns the kinds that the schema allows, or none if it allows all. Each string counts as text. */
+unsigned export_declared_kinds(const struct export_field *);
 bool export_choose_columns(struct export_plan *, struct export_table *);
 /* All tables have their columns. */
 void export_choose_keys(struct export_plan *);
 /* Appends the SQL that follows the parent's name in a foreign key. */
 void export_append_reference_rules(const struct export_field *column, struct bytes *sql);
-/* Reports the types that users would not expect. It follows the references, which change some. */
-void export_note_types(struct export_plan *, const struct export_table *);
 void export_choose_names(struct export_plan *);
 
-/* `path` names an empty file. */
-bool export_write_sqlite(struct export_plan *, const char *path);
+/* The file is empty, and open for reading too. */
+bool export_write_sqlite(struct export_plan *, int fd);
 bool export_write_script(struct export_plan *, int fd);
 
 /* ---- Rows and values: field_values.c ---- */
@@ -209,5 +230,12 @@ double export_read_double(struct slice number, struct bytes *buffer);
 bool export_fits_double(struct slice number, struct bytes *buffer);
 /* Returns true if a string in the JSON has U+0000. */
 bool export_has_nul(struct slice json);
+
+/* ---- The report: conversions.c ---- */
+
+/* The writers call this for each row. */
+void export_see_changes(const struct export_rows *);
+/* Follows the last row. */
+void export_note_conversions(struct export_plan *);
 
 #endif

@@ -1,9 +1,13 @@
 /* Writes the plan and its rows as a script for psql, in one transaction.
  *
  * psql acts on backslashes and :variables only outside quotes, and ends COPY at the line \. alone. So names
- * and defaults are quoted, and backslashes and control characters are escaped everywhere. */
+ * and defaults are quoted, and backslashes and ASCII's control characters are escaped everywhere.
+ *
+ * A database with the encoding SQL_ASCII refuses a Unicode escape beyond ASCII, but takes the character
+ * itself. So the script has such escapes only for a terminal, and in the type json, which keeps its text. */
 #include "base/utf8.h"
 #include "cmd/export/export_plan.h"
+#include "csv/sql_dump.h"
 #include "disk/files.h"
 
 #include <unistd.h>
@@ -42,12 +46,13 @@ static uint32_t first_character(const char *at, size_t bytes, size_t *n) {
 }
 
 /* Appends "name" or 'string'. With escapes, these become U&"a\000ab" and E'a\u000ab'. */
-static void append_quoted(struct bytes *out, char quote, struct slice text) {
-  struct bytes inner = {0};
+static void append_quoted(struct script *script, char quote, struct slice text) {
+  struct bytes *out = &script->out, inner = {0};
   bool has_escapes = false;
   for (size_t i = 0, n; i < text.n; i += n) {
     const uint32_t character = first_character(text.at + i, text.n - i, &n);
-    if (character == '\\' || utf8_is_control(character)) {
+    const bool may_escape = character < 0x80 || script->is_terminal;
+    if (character == '\\' || (may_escape && utf8_is_control(character))) {
       bytes_printf(&inner, "\\%s%04" PRIx32, quote == '"' ? "" : "u", character);
       has_escapes = true;
     } else {
@@ -62,7 +67,23 @@ static void append_quoted(struct bytes *out, char quote, struct slice text) {
 
 static void append_name(struct script *script, const char *before, const struct bytes *name) {
   bytes_append_string(&script->out, before);
-  append_quoted(&script->out, '"', slice_of_bytes(name));
+  append_quoted(script, '"', slice_of_bytes(name));
+}
+
+/* Appends the JSON with characters in place of their Unicode escapes, unless JSON demands the escape. */
+static void append_unescaped_json(struct slice json, struct bytes *out) {
+  struct bytes decoded = {0};
+  const char *copied = json.at, *end = json.at + json.n;
+  struct slice rest = json, string;
+  while (json_next_string(&rest, &string, &(bool){false})) {
+    decoded.n = 0;
+    json_decode(string, &decoded);
+    bytes_append(out, copied, (size_t)(string.at - copied));
+    name_quote(slice_of_bytes(&decoded), out);
+    copied = string.at + string.n;
+  }
+  bytes_append(out, copied, (size_t)(end - copied));
+  bytes_close(&decoded);
 }
 
 /* Returns the text that the column's type reads as this value. */
@@ -79,6 +100,8 @@ static struct slice input_text(struct script *script, const struct export_field 
   } else if ((column->type == COLUMN_TIME || column->type == COLUMN_DATE) &&
              memcmp(text.at, "0000", 4) == 0) {
     bytes_printf(converted, "0001%.*s BC", (int)text.n - 4, text.at + 4); /* PostgreSQL has no year 0 */
+  } else if (column->type == COLUMN_JSON && memmem(text.at, text.n, "\\u", 2) != NULL) {
+    append_unescaped_json(text, converted);
   }
   return converted->n > 0 ? slice_of_bytes(converted) : text;
 }
@@ -115,7 +138,7 @@ static void create_table(struct script *script, const struct export_table *table
       bytes_append_string(&script->out, " DEFAULT now()");
     } else if (column->default_json.n > 0) {
       bytes_append_string(&script->out, " DEFAULT ");
-      append_quoted(&script->out, '\'', input_text(script, column, slice_of_bytes(&column->default_json)));
+      append_quoted(script, '\'', input_text(script, column, slice_of_bytes(&column->default_json)));
     }
   }
   bytes_append_string(&script->out, "\n);\n");
@@ -133,6 +156,7 @@ static void copy_rows(struct script *script, struct export_table *table) {
         append_cell(script, input_text(script, table->columns.at[i], rows.values[i]));
       bytes_append(&script->out, i + 1 < table->columns.n ? "\t" : "\n", 1);
     }
+    export_see_changes(&rows);
     script->written_n++;
     if (script->out.n < FLUSH_BYTES) continue;
     flush(script);
@@ -179,11 +203,20 @@ static void create_references(struct script *script, const struct export_table *
 bool export_write_script(struct export_plan *plan, int fd) {
   struct script script = {.plan = plan, .fd = fd, .is_terminal = isatty(fd)};
   bytes_printf(&script.out,
-               "-- An export from Coracle, as of revision %" PRIu64 ". Run it with psql.\n"
+               "%s%" PRIu64 ". Run it with psql.\n"
                "\\set ON_ERROR_STOP on\n"
                "SET client_encoding = 'UTF8';\n"
                "BEGIN;\n",
-               plan->revision);
+               SQL_DUMP_CORACLE_MARK, plan->revision);
+
+  /* A role or a hosted server may limit the time of a load. Not every version has each of these settings.
+   * \gset keeps psql from printing the result. */
+  bytes_append_string(&script.out,
+                      "SET LOCAL statement_timeout = 0;\n"
+                      "SELECT count(set_config(name, '0', true)) AS lifted_timeouts FROM pg_settings\n"
+                      "  WHERE name IN ('lock_timeout', 'idle_in_transaction_session_timeout', "
+                      "'transaction_timeout') \\gset\n");
+
   /* PostgreSQL names keys, indexes and sequences itself, so they come when all tables have their names. */
   for (size_t i = 0; i < plan->tables.n; i++) create_table(&script, plan->tables.at[i]);
   for (size_t i = 0; i < plan->tables.n; i++) copy_rows(&script, plan->tables.at[i]);

@@ -153,7 +153,6 @@ static bool complete_plan(struct export_plan *plan) {
                   table->expiring_n == 1 ? "" : "s");
   }
   export_choose_keys(plan);
-  for (size_t i = 0; i < plan->tables.n; i++) export_note_types(plan, plan->tables.at[i]);
   export_choose_names(plan);
   return true;
 }
@@ -201,7 +200,9 @@ static void append_json_notes(const char *name, const struct export_notes *notes
 static void print_report(struct sql_export *e) {
   struct export_plan *plan = &e->plan;
   struct bytes out = {0};
+  export_note_conversions(plan);
   sort_notes(&plan->converted);
+  sort_notes(&plan->other_forms);
   sort_notes(&plan->left_behind);
   export_note(&plan->left_behind, NULL, "the cluster's tokens and its history");
   if (plan->is_partial)
@@ -211,14 +212,18 @@ static void print_report(struct sql_export *e) {
     bytes_printf(&out, "{\"documents\":%" PRIu64 ",\"tables\":%" PRIu32 ",\"revision\":%" PRIu64 "%s",
                  plan->rows_n, plan->tables.n, plan->revision, plan->is_partial ? ",\"partial\":true" : "");
     append_json_notes("converted", &plan->converted, &out);
+    append_json_notes("other_forms", &plan->other_forms, &out);
     append_json_notes("left_behind", &plan->left_behind, &out);
+    append_json_notes("advice", &plan->advice, &out);
     bytes_append_string(&out, "}\n");
   } else {
     bytes_printf(&out, "Exported %s document%s in %s table%s, as of revision %" PRIu64 ".\n",
                  GROUPED(plan->rows_n), plan->rows_n == 1 ? "" : "s", GROUPED(plan->tables.n),
                  plan->tables.n == 1 ? "" : "s", plan->revision);
     append_text_notes("Converted", &plan->converted, &out);
+    append_text_notes("In another form", &plan->other_forms, &out);
     append_text_notes("Left behind", &plan->left_behind, &out);
+    append_text_notes("For your queries", &plan->advice, &out);
   }
   fputs(bytes_text(&out), e->file != NULL ? stdout : stderr);
   bytes_close(&out);
@@ -229,7 +234,7 @@ static void print_report(struct sql_export *e) {
 static bool write_output(struct sql_export *e, const struct whole_file *file) {
   bool is_written;
   if (e->target == TARGET_SQLITE)
-    is_written = export_write_sqlite(&e->plan, file->temporary) && check_logs(e);
+    is_written = export_write_sqlite(&e->plan, file->fd) && check_logs(e);
   else
     is_written = export_write_script(&e->plan, e->file != NULL ? file->fd : STDOUT_FILENO);
   progress_end(&e->plan.progress);
@@ -249,7 +254,7 @@ enum outcome sql_export(struct client *client, const struct document_options *op
     return OUTCOME_FAILED;
   }
   if (e.file != NULL && !(check_not_the_backup(&e) && check_logs(&e) &&
-                          whole_file_open(client, &file, e.file, options->overwrite)))
+                          whole_file_open_nameless(client, &file, e.file, options->overwrite)))
     return OUTCOME_FAILED;
 
   signal(SIGXFSZ, SIG_IGN); /* a limit on the size of files must not leave the temporary one behind */

@@ -147,9 +147,6 @@ static bool default_fits_ids(struct export_plan *plan, const struct export_field
 /* A foreign key needs the type of its parent's id. That changes no id, since 7 and "7" are the same one. */
 static void take_type_of_ids(struct export_plan *plan, const struct child *child, enum column_type type) {
   struct export_field *column = child->column;
-  if (column->values.kinds & (type == COLUMN_TEXT ? KIND_NUMBER : KIND_TEXT))
-    export_note(&plan->converted, child->table, "%.*s has %s, like the ids that it refers to",
-                NAME_OF(column->name), type == COLUMN_TEXT ? "text" : "integers");
   column->type = type;
   column->holds_ids = true;
   column->defaults_to_now = false;
@@ -329,6 +326,18 @@ static void choose_index(struct export_plan *plan, struct export_table *table,
   add_index(table, index);
 }
 
+/* A plain = ignores no case, so it cannot use a caseless index, and neither can ON CONFLICT. Values that
+ * differ without their case also differ with it, so the plain index is unique if the caseless one is. */
+static void add_plain_indexes(struct export_table *table) {
+  const size_t declared_n = table->indexes.n;
+  for (size_t i = 0; i < declared_n; i++) {
+    struct export_index plain = table->indexes.at[i];
+    if (!plain.is_caseless) continue;
+    plain.is_caseless = false;
+    add_index(table, plain);
+  }
+}
+
 void export_choose_keys(struct export_plan *plan) {
   /* The references come first, since they change the types of columns. */
   leave_references_without_parent(plan);
@@ -337,5 +346,6 @@ void export_choose_keys(struct export_plan *plan) {
     struct export_table *table = plan->tables.at[i];
     for (size_t j = 0; j < table->declared_indexes.n; j++)
       choose_index(plan, table, &table->declared_indexes.at[j]);
+    add_plain_indexes(table);
   }
 }

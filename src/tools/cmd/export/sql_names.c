@@ -104,6 +104,8 @@ static void name_columns(struct export_plan *plan, struct export_table *table) {
     struct export_field *column = table->columns.at[i];
     if (column->sql_name.n > 0) continue;
     make_name(&scope, &column->name, &column->sql_name);
+    if (column == &table->other_fields) continue; /* it is no field, and its own note has its name */
+
     struct bytes shown = {0};
     printable_append_slice(&shown, slice_of_bytes(&column->name));
     export_note(&plan->converted, table, "the column for \"%s\" is named \"%.*s\"", bytes_text(&shown),

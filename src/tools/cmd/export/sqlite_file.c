@@ -1,6 +1,6 @@
 /* Writes the plan and its rows into a new SQLite database. Values are bound, and never become SQL. */
 #include "cmd/export/export_plan.h"
-#include "cmd/sqlite/library.h"
+#include "cmd/export/sqlite_vfs.h"
 
 /* The import knows these types too. A column of the type JSON alone would turn '1.10' into a number. */
 static const char *const TYPES[] = {
@@ -15,11 +15,14 @@ struct sqlite_writer {
   sqlite3 *connection;
   struct bytes sql;
   uint64_t written_n; /* rows */
+  bool has_counters;  /* a serial table has made SQLite create sqlite_sequence */
 };
 
 static bool fail(const struct sqlite_writer *writer) {
   const int code = sqlite.extended_errcode(writer->connection) & UINT8_MAX;
   const int error = code == SQLITE_IOERR ? sqlite.system_errno(writer->connection) : 0;
+  if (code == SQLITE_NOMEM) memory_exhausted();
+
   const char *advice = ". Free some space on its disk, and in TMPDIR or /var/tmp, where indexes are sorted";
   return client_fail(writer->plan->client, "SQLite cannot write the file: %s%s",
                      error != 0 ? strerror(error) : sqlite.errmsg(writer->connection),
@@ -109,6 +112,7 @@ static bool create_table(struct sqlite_writer *writer, const struct export_table
   }
   bytes_append_string(sql, "\n);");
   if (table->is_serial) {
+    writer->has_counters = true;
     bytes_append_string(sql, "INSERT INTO sqlite_sequence VALUES (");
     append_quoted(sql, '\'', slice_of_bytes(&table->sql_name));
     bytes_printf(sql, ", %" PRIu64 ");", table->last_id);
@@ -171,6 +175,7 @@ static bool insert_rows(struct sqlite_writer *writer, struct export_table *table
     for (size_t i = 0; result == SQLITE_OK && i < table->columns.n; i++)
       result = bind_value(writer, insert, table->columns.at[i], rows.values[i], &buffers[i]);
     if (result != SQLITE_OK) break;
+    export_see_changes(&rows);
     sqlite.step(insert);
     result = sqlite.reset(insert); /* which returns the step's error */
     if (++writer->written_n % ROWS_PER_PROGRESS == 0)
@@ -184,24 +189,73 @@ static bool insert_rows(struct sqlite_writer *writer, struct export_table *table
   return result == SQLITE_OK;
 }
 
-bool export_write_sqlite(struct export_plan *plan, const char *path) {
+/* ---- Many tables ---- */
+
+/* Each CREATE reads all of sqlite_schema, and each INSERT into a serial table all of sqlite_sequence. So the
+ * time would grow with the square of the tables. To prevent that, the entries of finished tables wait in a
+ * database in memory until the end. Their pages stay in the file, and the plan has made all names distinct.
+ */
+enum { TABLES_PER_BATCH = 50 };
+
+static bool set_entries_aside(struct sqlite_writer *writer) {
+  if (writer->has_counters)
+    bytes_append_string(&writer->sql, "INSERT INTO aside.counters SELECT * FROM main.sqlite_sequence;"
+                                      "DELETE FROM main.sqlite_sequence;");
+
+  /* RESET makes SQLite forget the tables that have lost their entries. */
+  bytes_append_string(&writer->sql, "INSERT INTO aside.entries SELECT * FROM main.sqlite_schema"
+                                    "  WHERE name != 'sqlite_sequence';"
+                                    "PRAGMA writable_schema = ON;"
+                                    "DELETE FROM main.sqlite_schema WHERE name != 'sqlite_sequence';"
+                                    "PRAGMA writable_schema = RESET;");
+  return execute(writer);
+}
+
+/* Only the commit may follow, since SQLite does not know these tables any more. */
+static bool put_entries_back(struct sqlite_writer *writer) {
+  if (writer->has_counters)
+    bytes_append_string(&writer->sql,
+                        "INSERT INTO main.sqlite_sequence SELECT * FROM aside.counters ORDER BY rowid;");
+  bytes_append_string(&writer->sql,
+                      "PRAGMA writable_schema = ON;"
+                      "INSERT INTO main.sqlite_schema SELECT * FROM aside.entries ORDER BY rowid;");
+  return execute(writer);
+}
+
+static bool write_tables(struct sqlite_writer *writer) {
+  const struct export_plan *plan = writer->plan;
+  for (size_t i = 0; i < plan->tables.n; i++) {
+    struct export_table *table = plan->tables.at[i];
+    const bool begins_batch = i > 0 && i % TABLES_PER_BATCH == 0;
+    if (begins_batch && !set_entries_aside(writer)) return false;
+    if (!create_table(writer, table) || !insert_rows(writer, table) || !create_indexes(writer, table))
+      return false;
+  }
+  if (plan->tables.n <= TABLES_PER_BATCH) return true;
+
+  /* The last batch goes the same way, so that the entries keep their order. */
+  return set_entries_aside(writer) && put_entries_back(writer);
+}
+
+/* ---- The database ---- */
+
+bool export_write_sqlite(struct export_plan *plan, int fd) {
   struct sqlite_writer writer = {.plan = plan};
-  /* Some builds of the library take a name that begins with "file:" for a URI. */
-  bytes_printf(&writer.sql, "%s%s", path[0] == '/' ? "" : "./", path);
-  const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX;
-  bool is_fine =
-      sqlite.open_v2(bytes_text(&writer.sql), &writer.connection, flags, NULL) == SQLITE_OK || fail(&writer);
-  writer.sql.n = 0;
-  /* The file is deleted after any failure, and synced by the caller, so it needs no journal. */
-  bytes_append_string(&writer.sql, "PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; "
-                                   "PRAGMA foreign_keys = OFF; PRAGMA cache_size = -16384; BEGIN;"
+  bool is_fine = sqlite_open_descriptor(fd, &writer.connection) == SQLITE_OK || fail(&writer);
+
+  /* The file is deleted after any failure, and synced by the caller, so it needs no journal. A vacuum would
+   * move the pages of tables whose entries are set aside. */
+  bytes_append_string(&writer.sql, "PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF;"
+                                   "PRAGMA auto_vacuum = NONE; PRAGMA foreign_keys = OFF;"
+                                   "PRAGMA cache_size = -16384;"
+                                   "ATTACH ':memory:' AS aside;"
+                                   "CREATE TABLE aside.entries (type, name, tbl_name, rootpage, sql);"
+                                   "CREATE TABLE aside.counters (name, seq);"
+                                   "BEGIN;"
                                    /* This writes the header even if there is no table. */
                                    "PRAGMA user_version = 0;");
-  is_fine = is_fine && execute(&writer);
-  for (size_t i = 0; is_fine && i < plan->tables.n; i++) {
-    struct export_table *table = plan->tables.at[i];
-    is_fine = create_table(&writer, table) && insert_rows(&writer, table) && create_indexes(&writer, table);
-  }
+  is_fine = is_fine && execute(&writer) && write_tables(&writer);
+
   bytes_append_string(&writer.sql, "COMMIT;");
   is_fine = is_fine && execute(&writer);
   sqlite.close(writer.connection);

@@ -8,7 +8,7 @@
 #define LIBSQLITE_FUNCTIONS(X) \
   X(bind_blob) X(bind_double) X(bind_int64) X(bind_null) X(bind_text) X(exec) X(reset) X(system_errno) \
   X(bind_pointer) X(busy_timeout) X(close) X(column_int64) X(column_text) X(column_value) X(create_function) \
-  X(collation_needed) X(create_collation) \
+  X(collation_needed) X(create_collation) X(vfs_find) X(vfs_register) \
   X(errmsg) X(extended_errcode) X(finalize) X(free) X(libversion_number) X(open_v2) X(prepare_v2) \
   X(result_text) X(step) X(value_blob) X(value_bytes) X(value_double) X(value_dup) \
   X(value_free) X(value_int64) X(value_numeric_type) X(value_pointer) X(value_text) X(value_type) X(vmprintf)
