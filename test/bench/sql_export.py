@@ -1,12 +1,17 @@
 #!/usr/bin/env python3
 """The time and memory of `coracle export --format sqlite`, against a backup and its import by the program sqlite3.
 
-    python3 -B test/bench/sql_export.py BUILD/coracle [--rows 1000000] [--rounds 3]
+    python3 -B test/bench/sql_export.py BUILD/coracle [--rows 1000000] [--rounds 3] [--collections 10000]
 
 The rows are a serial table with a reference and its index. sqlite3 reads the backup's lines into a temporary table, and
-takes them apart with its JSON operators. It fills the same tables as the export, and writes no journal either."""
+takes them apart with its JSON operators. It fills the same tables as the export, and writes no journal either.
+
+The second part exports that many collections and a tenth of them, in both formats: a node's plain collections, and a
+backup's serial tables with an index each. It compares the command's processor time. --rows 0 skips the first part."""
 
 import argparse
+import json
+import resource
 import sqlite3
 import time
 from contextlib import closing
@@ -45,7 +50,7 @@ def totals_of(file: Path) -> tuple:
         return db.execute("SELECT count(*), sum(customer), sum(length(note)), max(created) FROM orders").fetchone()
 
 
-def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
+def measure_rows(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
     source, exported, copied, backup, script = (
         make_cluster.folder / name for name in ("source.db", "exported.db", "copied.db", "backup", "import.sql"))
     with closing(sqlite3.connect(source)) as db, db:
@@ -74,5 +79,52 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
     print(f"The export takes {ratio:.2f} times as long as the backup and its import by sqlite3.")
 
 
+def write_backup(file: Path, collections_n: int, has_tables: bool) -> None:
+    schema = json.dumps({"properties": {"id": {"type": "integer", "x-serial": True}, "name": {"type": "string"}}})
+    declarations = [{"strict": True, "table": True, "extended": "serial", "schema": schema}, {"index": "name"}]
+    documents = [{"document": {"id": n, "name": f"boat {n}"}} for n in (1, 2, 3)]
+    lines = [{"collection": f"c{n:06}"} | line for n in range(collections_n)
+             for line in (declarations if has_tables else []) + documents]
+    end = {"end": True, "documents": len(documents) * collections_n}
+    file.write_text("".join(json.dumps(line, separators=(",", ":")) + "\n"
+                            for line in [{"coracle_backup": 10}, *lines, end]))
+
+
+def processor_seconds(*words: object) -> float:
+    before = resource.getrusage(resource.RUSAGE_CHILDREN)
+    run_measured(*words)
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
+
+
+def measure_collections(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
+    counts = [options.collections // 10, options.collections]
+    sources: dict[tuple[str, int], list[object]] = {}
+    for count in counts:
+        plain, tables = (make_cluster.folder / f"{name}{count}.backup" for name in ("plain", "tables"))
+        write_backup(plain, count, has_tables=False)
+        write_backup(tables, count, has_tables=True)
+        node = make_cluster(1, ["--expect", "1"]).start().wait_leader()
+        run_command(node, "restore", plain)
+        sources["collections", count] = ["--node", node.address]
+        sources["tables", count] = ["--from", tables]
+
+    export = [options.binary, "export", "--file", make_cluster.folder / "many", "--overwrite"]
+    for format_ in "sqlite", "postgresql":
+        for kind in "collections", "tables":
+            seconds: dict[int, list[float]] = {count: [] for count in counts}
+            for count in in_turns(counts, options.rounds):
+                seconds[count].append(processor_seconds(*export, "--format", format_, *sources[kind, count]))
+            few, many = (median(seconds[count]) for count in counts)
+            print(f"{format_:12}{counts[0]:,} {kind} take {few:.3f} s of CPU, and {counts[1]:,} take {many:.3f} s: "
+                  f"{many / few:.1f} times as long")
+
+
+def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
+    if options.rows > 0:
+        measure_rows(make_cluster, options)
+    measure_collections(make_cluster, options)
+
+
 if __name__ == "__main__":
-    run_benchmark(measure, parser_of(__doc__, rows=1_000_000, rounds=3).parse_args())
+    run_benchmark(measure, parser_of(__doc__, rows=1_000_000, rounds=3, collections=10_000).parse_args())

@@ -49,7 +49,7 @@ def settings_of(build: Path) -> dict[str, list[str]]:
         "search": [f"ARGS={BRIEFLY} --documents 500 --searches 5"],
         "serial_ids": ["ARGS=--rounds 1 --seconds 1 --connections 4 --documents 2000"],
         "small_host": ["ARGS=--writes 2000 --documents 1000"],
-        "sql_export": ["ARGS=--rows 2000 --rounds 1"],
+        "sql_export": ["ARGS=--rows 2000 --rounds 1 --collections 100"],
         "sqlite": ["ARGS=--rows 2000 --rounds 1"],
         "standby": [f"ARGS={BRIEFLY} --connections 4 --documents 2000 --link-ms 2"],
         "static": [f"ARGS={COMPARISON}", f"STATIC={build}/release", STEADY_LEADER],
