@@ -99,23 +99,35 @@ class Terminal:
             pass_fds=(reader,),
             start_new_session=True,
         )
+        self.command, self.answer, self.seen = "", None, ""
         os.close(reader)
         os.close(terminal)
 
     def run(self, command, deadline_s=DEADLINE_S, answer=None):
         """(what it prints, its exit status). What the background says between two commands is left out. With an
         `answer`, the command reads from the terminal, and each of its questions gets that answer."""
+        self.start(command, answer)
+        return self.finish(deadline_s)
+
+    def start(self, command, answer=None):
+        self.command, self.answer, self.seen = command, answer, ""
         if answer is not None:
             command = f"{{ {command}\n}} <&1"
         os.write(self.commands, command.encode() + b"\0")
-        seen, end = "", time.monotonic() + deadline_s
-        while END not in seen:
+
+    def read_until(self, pattern, deadline_s=DEADLINE_S):
+        """Reads the screen until it has that regular expression, or the command has ended."""
+        end = time.monotonic() + deadline_s
+        while END not in self.seen and not re.search(pattern, self.seen):
             ready = select.select([self.screen], [], [], max(0, end - time.monotonic()))[0]
-            assert ready, f"{command}: no end in {deadline_s} s, after {seen!r}"
-            seen += os.read(self.screen, 65536).decode(errors="replace")
-            if answer is not None and seen.endswith("[y/N] "):
-                os.write(self.screen, f"{answer}\n".encode())
-        output, status = seen.partition(END)[0].rpartition(BEGIN)[2].split(MARK)
+            assert ready, f"{self.command}: no end in {deadline_s} s, after {self.seen!r}"
+            self.seen += os.read(self.screen, 65536).decode(errors="replace")
+            if self.answer is not None and self.seen.endswith(("[y/N] ", "[Y/n] ")):
+                os.write(self.screen, f"{self.answer}\n".encode())
+
+    def finish(self, deadline_s=DEADLINE_S):
+        self.read_until(END, deadline_s)
+        output, status = self.seen.partition(END)[0].rpartition(BEGIN)[2].split(MARK)
         return JOB_ENDED.sub("", ESCAPES.sub("", output.replace("\r", ""))), int(status)
 
     def __enter__(self):

@@ -5,7 +5,7 @@
 SOURCE is the project's folder. openapi.json has every route of src/service/endpoints/routes.c, with its methods and query
 parameters, and no other. It says of each that needs a right that the answer can be 401. Every code of a problem, with its
 status, is in openapi.json and in the table of docs/reference/errors.md, and no other. The table of
-docs/reference/options.md has the options of "coracle serve --help", with their values and defaults, and no others; that
+docs/reference/options.md has the options of "coracle help serve", with their values and defaults, and no others; that
 is looked at when the binary is named as a second argument.
 Exit status: 0 all is well, 1 something is missing.
 """
@@ -142,7 +142,7 @@ def check(source, binary=None):
     yield from check_routes(source, document)
     yield from check_problems(source, document)
     if binary is not None:
-        shown = subprocess.run([binary, "serve", "--help"], capture_output=True, text=True, check=True).stdout
+        shown = subprocess.run([binary, "help", "serve"], capture_output=True, text=True, check=True).stdout
         yield from check_options(shown, (source / "docs/reference/options.md").read_text())
 
 

@@ -10,6 +10,7 @@
 #include "cmd/backup_text.h"
 #include "cmd/backup_then.h"
 #include "cmd/commands.h"
+#include "cmd/help/texts.h"
 #include "cmd/whole_file.h"
 #include "disk/files.h"
 #include "http/response.h"
@@ -231,6 +232,7 @@ static const struct option OPTIONS[] = {
 
 static const struct option_command COMMAND = {
     .name = "backup",
+    .help = &BACKUP_HELP,
     .summary = "Saves a consistent snapshot of all documents of a cluster to FILE, or by default to standard "
                "output. FILE appears only when the backup is complete. To restore the backup, use 'coracle "
                "restore'.",

@@ -1,4 +1,5 @@
-/* The subcommands of the program. To add one, write its file in this folder and add a row here.
+/* The subcommands of the program. To add one, write its file in this folder and its examples in help/, and
+ * add a row here.
  *
  * The row X(NAME, SUMMARY) declares `int NAME_command(int argc, char **argv)`, where argv[0] is NAME. The
  * function returns the exit status: 0 on success, 1 after an error message on standard error, 2 for a bad
@@ -18,16 +19,16 @@
   X(get, "print a document")                                                                                 \
   X(add, "add a document with a new id")                                                                     \
   X(put, "create or replace a document")                                                                     \
-  X(patch, "change a part of a document, or of all that match")                                              \
+  X(patch, "update a part of a document, or of all that match")                                              \
   X(delete, "delete a document, or all that match")                                                          \
-  X(list, "list documents, groups or collections")                                                           \
+  X(list, "query documents, or list the collections")                                                        \
   X(count, "count documents")                                                                                \
   X(watch, "print changes as they happen")                                                                   \
   X(lock, "run a command while holding a lock")                                                              \
   GROUP("Collections")                                                                                       \
   X(index, "list, add or remove indexes")                                                                    \
-  X(schema, "show, propose, set or remove a collection's schema")                                            \
-  X(reference, "list, declare or remove references between collections")                                     \
+  X(schema, "show or set a collection's schema, or declare a table")                                         \
+  X(reference, "list, declare or remove references (foreign keys)")                                          \
   X(declarations, "keep indexes, schemas, searches and references in a file")                                \
   X(import, "import CSV, JSON, NDJSON or a SQLite database")                                                 \
   X(export, "export to NDJSON, CSV, SQLite or PostgreSQL")                                                   \
@@ -42,7 +43,7 @@
   X(resize, "set the number of voting members")                                                              \
   X(lead, "transfer leadership to another node")                                                             \
   X(upgrade, "show how far an upgrade has come, or finish it")                                               \
-  X(token, "manage access tokens and their rights")                                                          \
+  X(token, "manage access tokens and their permissions")                                                     \
   X(secret, "generate a cluster secret")                                                                     \
   GROUP("Backups and history")                                                                               \
   X(backup, "save all documents of a cluster to a file")                                                     \

@@ -1,6 +1,7 @@
 /* `coracle csv`: prints the rows of a CSV file as JSON documents. */
 #include "cmd/commands.h"
 #include "cmd/csv_options.h"
+#include "cmd/help/texts.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -47,6 +48,7 @@ int csv_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "csv",
+      .help = &CSV_HELP,
       .summary = "Converts the rows of a CSV file to JSON documents, one per line, ready for import. If FILE "
                  "is -, standard input is read. If the file's format is ambiguous, nothing is printed, and a "
                  "message names the option that resolves the ambiguity.",

@@ -2,6 +2,7 @@
 #include "declare/declarations.h"
 
 #include "cmd/commands.h"
+#include "cmd/help/texts.h"
 #include "requests/hints.h"
 #include "requests/undo_offer.h"
 #include "store/field_index.h"
@@ -187,6 +188,7 @@ int declarations_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "declarations",
+      .help = &DECLARATIONS_HELP,
       .summary = "Keeps indexes, schemas, ranked searches and references in a file. Collections that the "
                  "file does not name are left alone. A FILE of '-' is standard input." EXIT_STATUSES_WITH(
                      "also in the file, 4 if the cluster is left different from the file, "),

@@ -2,6 +2,7 @@
 #include "client/retry.h"
 #include "client/survey.h"
 #include "cmd/commands.h"
+#include "cmd/help/texts.h"
 #include "terminal/clock.h"
 
 #include <inttypes.h>
@@ -235,6 +236,7 @@ int forget_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "forget",
+      .help = &FORGET_HELP,
       .summary =
           "Erases deleted documents and old versions from all nodes: each takes a snapshot, and deletes "
           "its older log and its history. No earlier change can be undone afterwards. A node that is "

@@ -6,6 +6,7 @@
 #include "base/shell_word.h"
 #include "client/client.h"
 #include "cmd/commands.h"
+#include "cmd/help/texts.h"
 #include "cmd/local_node.h"
 #include "declare/declarations.h"
 #include "requests/undo_offer.h"
@@ -702,6 +703,7 @@ int history_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "history",
+      .help = &HISTORY_HELP,
       .summary = "Shows the changes of all collections and tokens, those of one collection, or the versions "
                  "of one document, with their times, revisions, tokens and kinds of requests. "
                  "It reads the files of a node on this host, and changes nothing. Writes that "

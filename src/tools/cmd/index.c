@@ -1,5 +1,6 @@
 /* `coracle index` lists, adds and removes indexes and ranked searches. */
 #include "cmd/commands.h"
+#include "cmd/help/texts.h"
 #include "filter/query.h"
 #include "http/response.h"
 #include "requests/hints.h"
@@ -388,6 +389,7 @@ int index_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "index",
+      .help = &INDEX_HELP,
       .summary = "Manages indexes, which make filters, sorting and searches faster, and can keep values "
                  "unique." EXIT_STATUSES_WITH(
                      "3 for a missing index, 4 if documents keep an index from being unique, "),

@@ -3,6 +3,7 @@
 
 #include "base/printable.h"
 #include "cmd/commands.h"
+#include "cmd/help/texts.h"
 #include "join/join.h"
 #include "offline/past.h"
 #include "terminal/options.h"
@@ -774,6 +775,7 @@ int inspect_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "inspect",
+      .help = &INSPECT_HELP,
       .summary = "Shows the contents of a node's data directory, any damage in it, and what the node would "
                  "do at its next start. It changes nothing, and may be used while the node runs. Exit "
                  "status: 0 no damage, 1 damaged, 2 the directory could not be read.",

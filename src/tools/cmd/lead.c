@@ -2,6 +2,7 @@
 #include "cmd/lead.h"
 
 #include "cmd/commands.h"
+#include "cmd/help/texts.h"
 #include "terminal/clock.h"
 
 #include <inttypes.h>
@@ -127,6 +128,7 @@ int lead_command(int argc, char **argv) {
   static const struct option table[] = {CLIENT_OPTIONS(struct lead_options)};
   static const struct option_command command = {
       .name = "lead",
+      .help = &LEAD_HELP,
       .summary = "Transfers leadership to the member with the given name or id, or by default to the most "
                  "up-to-date follower, and waits until that member leads. Writes pause for a few "
                  "milliseconds. A leader that is shut down transfers leadership by itself.",

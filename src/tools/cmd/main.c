@@ -6,6 +6,7 @@
 #include "cmd/guess.h"
 #include "coracle/version.h"
 #include "terminal/clock.h"
+#include "terminal/help.h"
 #include "terminal/manual.h"
 #include "terminal/options.h"
 #include "terminal/signals.h"
@@ -25,7 +26,7 @@ static const struct subcommand {
     COMMANDS(HEADING, ROW) /* and: */
     {"", NULL, "This program"},
     {"version", NULL, "print the version"},
-    {"help", NULL, "print this text, or describe one command"},
+    {"help", NULL, "print this text, or the full help of one command"},
 };
 
 enum { SUBCOMMANDS_N = sizeof subcommands / sizeof subcommands[0] };
@@ -41,9 +42,15 @@ static void print_usage(FILE *out) {
       fprintf(out, "  %-12s  %s\n", subcommands[i].name, subcommands[i].help);
   }
   fputs("\n"
-        "'coracle help COMMAND' describes a command and its options.\n",
+        "'coracle COMMAND --help' shows examples and the common options, and\n"
+        "'coracle help COMMAND' the full text. The examples use the manual's sample\n"
+        "shop, docs/examples/shop.ndjson.\n",
         out);
 }
+
+static const char HELP_OF_HELP[] = "usage: coracle help [COMMAND]\n\n"
+                                   "Lists the commands, or prints the full help of one.\n"
+                                   "'coracle COMMAND --help' prints a short help.\n";
 
 /* Returns NULL, after an error message, if there is no such subcommand. */
 static const struct subcommand *find_subcommand(const char *name) {
@@ -51,7 +58,7 @@ static const struct subcommand *find_subcommand(const char *name) {
   size_t n = 0;
   struct bytes error = {0};
   if (strcmp(name, "--version") == 0) name = "version";
-  if (strcmp(name, "--help") == 0 || strcmp(name, "-h") == 0) name = "help";
+  if (options_asks_for_help(name)) name = "help";
   for (size_t i = 0; i < SUBCOMMANDS_N; i++) {
     if (subcommands[i].name[0] == '\0') continue;
     if (strcmp(name, subcommands[i].name) == 0) return &subcommands[i];
@@ -119,7 +126,10 @@ int main(int argc, char **argv) {
   }
   const struct subcommand *topic = argc > 2 ? find_subcommand(argv[2]) : subcommand;
   if (topic == NULL) return 2;
-  if (topic->run != NULL) return topic->run(2, (char *[]){argv[2], (char[]){"--help"}, NULL});
-  print_usage(stdout);
+  if (topic->run != NULL) return topic->run(2, (char *[]){argv[2], (char[]){HELP_FULL_ARGUMENT}, NULL});
+  if (argc > 2 && topic == subcommand)
+    fputs(HELP_OF_HELP, stdout);
+  else
+    print_usage(stdout);
   return 0;
 }

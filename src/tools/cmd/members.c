@@ -1,6 +1,7 @@
 /* The commands for the members of a cluster: `coracle members`, `remove` and `resize`. */
 #include "client/client.h"
 #include "cmd/commands.h"
+#include "cmd/help/texts.h"
 #include "cmd/lead.h"
 #include "http/response.h"
 #include "terminal/clock.h"
@@ -45,6 +46,7 @@ int members_command(int argc, char **argv) {
   static const struct option table[] = {CLIENT_OPTIONS(struct membership_options)};
   static const struct option_command command = {
       .name = "members",
+      .help = &MEMBERS_HELP,
       .summary =
           "Lists the members of a cluster: name, id, role, HTTP address, contact with the leader, and last "
           "log entry. A summary follows: the configured number of voters, the actual number, and how many "
@@ -292,6 +294,7 @@ static bool validate_names(const void *values, struct bytes *why) {
 int remove_command(int argc, char **argv) {
   static const struct option_command command = {
       .name = "remove",
+      .help = &REMOVE_HELP,
       .summary = "Removes a member, given by name or id, from the cluster, so that it no longer counts "
                  "towards the majority. A waiting learner is then promoted to voter. Asks for confirmation "
                  "if the member is running. Fails if the cluster would lose its majority. Several members "
@@ -349,6 +352,7 @@ static bool resize(struct client *client, const void *values) {
 int resize_command(int argc, char **argv) {
   static const struct option_command command = {
       .name = "resize",
+      .help = &RESIZE_HELP,
       .summary =
           "Sets the number of voting members, from 1 to 16. The cluster accepts writes while more than half "
           "of the voters are up: 3 or 4 voters tolerate one failure, and 5 voters tolerate two. Further "

@@ -6,6 +6,7 @@
 #include "base/shell_word.h"
 #include "client/client.h"
 #include "cmd/commands.h"
+#include "cmd/help/texts.h"
 #include "cmd/local_node.h"
 #include "disk/fence_file.h"
 #include "disk/history.h"
@@ -867,6 +868,7 @@ int recover_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "recover",
+      .help = &RECOVER_HELP,
       .summary =
           "Makes a node the only voter of a new cluster, after its cluster has permanently lost its "
           "majority. The new cluster has the node's documents, as they are now or at an earlier revision. "

@@ -1,6 +1,7 @@
 /* `coracle reference` lists, declares, verifies and removes references. */
 #include "client/reply.h"
 #include "cmd/commands.h"
+#include "cmd/help/texts.h"
 #include "declarations/declaration.h"
 #include "requests/command.h"
 #include "requests/hints.h"
@@ -203,6 +204,7 @@ int reference_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "reference",
+      .help = &REFERENCE_HELP,
       .summary =
           "Manages references, which are foreign keys: a field must hold the id of an existing document. "
           "Without options, it lists them." EXIT_STATUSES_WITH(

@@ -2,6 +2,8 @@
 #include "disk/secret.h"
 
 #include "cmd/commands.h"
+#include "cmd/help/texts.h"
+#include "terminal/help.h"
 #include "terminal/manual.h"
 
 #include <sodium.h>
@@ -12,6 +14,7 @@ int secret_command(int argc, char **argv) {
   static const char usage[] = "usage: coracle secret generate [PATH]\n";
   static const struct option_command command = {
       .name = "secret",
+      .help = &SECRET_HELP,
       .summary =
           "Generates a cluster secret. It is written to PATH, a new file with mode 0600, or by default to "
           "standard output. Give all nodes of a cluster the same secret with --secret-file.",
@@ -20,14 +23,12 @@ int secret_command(int argc, char **argv) {
   uint8_t secret[SECRET_FILE_BYTES];
   char text[SECRET_TEXT_BYTES], message[8 * 1024];
   int error = 0;
-  if (argc == 2 && manual_is_asked(argv[1])) {
-    manual_print_options(argv[1], &command);
-    return 0;
-  }
-  if (argc >= 2 && (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0)) {
-    printf("%s\n%s\n", usage, command.summary);
-    return 0;
-  }
+  /* The command has no options, so options_read() only prints its help. */
+  for (int i = 1; i < argc; i++)
+    if (options_asks_for_help(argv[i]) || manual_is_asked(argv[i]) ||
+        strcmp(argv[i], HELP_FULL_ARGUMENT) == 0)
+      return options_read(&command, 2, (char *[]){argv[0], argv[i], NULL}, NULL);
+
   const bool has_path = argc == 3 && argv[2][0] != '-' && argv[2][0] != '\0';
   if (argc < 2 || strcmp(argv[1], "generate") != 0 || (argc != 2 && !has_path)) {
     fputs(usage, stderr);

@@ -1,5 +1,6 @@
 /* `coracle serve`: its options and their validation, which `coracle doctor` also uses. */
 #include "cmd/commands.h"
+#include "cmd/help/texts.h"
 #include "net/net.h"
 #include "terminal/clock.h"
 #include "terminal/options.h"
@@ -166,8 +167,9 @@ static const struct option serve_table[] = {
     },
     {
         FLAG_OPTION("closed", FIELD(settings.is_closed)),
-        .help = "Reject requests without a token from the start, even while the node has no data. Rights "
-                "that were given with 'coracle token set anyone' still apply. Give it to all nodes.",
+        .help =
+            "Reject requests without a token from the start, even while the node has no data. Permissions "
+            "that were given with 'coracle token set anyone' still apply. Give it to all nodes.",
     },
     {
         PATH_OPTION("tls-authority", "PATH", FIELD(tls_authority)),
@@ -417,6 +419,7 @@ static void report_startup_error(int argc, char **argv, const char *why);
 
 static const struct option_command command = {
     .name = "serve",
+    .help = &SERVE_HELP,
     .summary = "Runs one node until SIGTERM or SIGINT. Nodes with the same --election address form one "
                "cluster, so running this command three times on one host, without options, gives a "
                "three-node cluster. Nodes on several hosts need the same --peers and the same --secret-file.",

@@ -3,6 +3,7 @@
 #include "client/client.h"
 #include "client/survey.h"
 #include "cmd/commands.h"
+#include "cmd/help/texts.h"
 #include "cmd/problems.h"
 #include "terminal/clock.h"
 
@@ -400,6 +401,7 @@ int status_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "status",
+      .help = &STATUS_HELP,
       .summary = "Shows a cluster's health: whether it accepts writes, the state of each node as seen from "
                  "this host and by the leader, and any problems with their fixes. The exit status is 0 if "
                  "the cluster accepts writes, otherwise 1. For ids and addresses, see 'coracle members'. "

@@ -2,6 +2,7 @@
  * more than their hashes: this command is the only place where one is seen. */
 #include "client/client.h"
 #include "cmd/commands.h"
+#include "cmd/help/texts.h"
 #include "http/response.h"
 #include "terminal/clock.h"
 
@@ -136,7 +137,7 @@ static const struct option OPTIONS[] = {
         CHOICE_OPTION("may", FIELD(may)),
         .choices = "nothing|watch|read|write|manage",
         .help =
-            "What the token is permitted to do. Each right in the list includes the earlier rights. 'watch' "
+            "What the token is permitted to do. Each permission includes those before it. 'watch' "
             "allows reading metrics and the cluster's state. 'manage' allows changing members and tokens.",
     },
     {
@@ -179,10 +180,10 @@ static const struct option OPTIONS[] = {
 };
 
 static const struct option_action ACTIONS[] = {
-    [LIST] = {"list", "", "Lists the names and rights of all tokens. The tokens themselves are not shown."},
-    [ADD] = {"add", "NAME --may RIGHT",
-             "Creates a token and prints it. The token cannot be shown again. Example: 'coracle token add "
-             "shop --may read >shop.token'."},
+    [LIST] = {"list", "",
+              "Lists the names and permissions of all tokens. The tokens themselves are not shown."},
+    [ADD] = {"add", "NAME --may PERMISSION",
+             "Creates a token and prints it. The token cannot be shown again."},
     [SET] =
         {"set", "NAME",
          "Changes a token's --may, --collections or --expires-in. The token itself stays the same. 'coracle "
@@ -191,15 +192,16 @@ static const struct option_action ACTIONS[] = {
                "Creates a new token to replace the token called NAME. The old and the new token are both "
                "valid until 'coracle token renew NAME --done' revokes the old one."},
     [REMOVE] = {"remove", "NAME",
-                "Revokes the token called NAME (during a renewal, both the old and the new token), and "
-                "aborts its running requests."},
+                "Revokes the token called NAME. Its running requests are aborted. During a renewal, "
+                "both the old and the new token are revoked."},
 };
 
 static const struct option_command COMMAND = {
     .name = "token",
-    .summary = "Manages access tokens and their rights. Requests without a token have the rights of the name "
-               "'anyone', which by default may do everything. Clients send a token as 'Authorization: Bearer "
-               "TOKEN'; commands read it from CORACLE_TOKEN or CORACLE_TOKEN_FILE.",
+    .help = &TOKEN_HELP,
+    .summary = "Manages access tokens and their permissions. Requests without a token have the permission of "
+               "the name 'anyone', which by default may do everything. Clients send a token as "
+               "'Authorization: Bearer TOKEN'; commands read it from CORACLE_TOKEN or CORACLE_TOKEN_FILE.",
     OPTION_TABLE(OPTIONS),
     .actions = ACTIONS,
     .actions_n = sizeof ACTIONS / sizeof *ACTIONS,

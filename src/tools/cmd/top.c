@@ -4,6 +4,7 @@
 #include "client/client.h"
 #include "client/survey.h"
 #include "cmd/commands.h"
+#include "cmd/help/texts.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -470,10 +471,11 @@ int top_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "top",
+      .help = &TOP_HELP,
       .summary =
           "Shows which requests cause the most work on all nodes, with their tokens and the indexes that "
           "would help. It also shows long requests that are running, the largest collections, and unused "
-          "indexes. It needs the right to manage.",
+          "indexes. It needs the permission 'manage'.",
       OPTION_TABLE(table),
   };
   setlocale(LC_CTYPE, "C.UTF-8"); /* for the width of letters in the tables */

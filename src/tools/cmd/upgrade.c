@@ -4,6 +4,7 @@
 #include "client/retry.h"
 #include "client/survey.h"
 #include "cmd/commands.h"
+#include "cmd/help/texts.h"
 #include "coracle/version.h"
 #include "requests/command.h"
 #include "requests/output.h"
@@ -183,6 +184,7 @@ int upgrade_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "upgrade",
+      .help = &UPGRADE_HELP,
       .summary =
           "Shows which nodes still run an older release; it installs nothing. An upgraded cluster keeps "
           "its log readable for the older release, so that you can go back. --finish is needed only if the "

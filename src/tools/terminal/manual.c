@@ -1,6 +1,8 @@
 #include "terminal/manual.h"
 
 #include "coracle/version.h"
+#include "terminal/help.h"
+#include "terminal/option_names.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -170,9 +172,18 @@ void manual_command_head(const struct manual_command *command, struct bytes *out
   bytes_append_string(out, "\n");
 }
 
-static const char *value_name(const struct option *option) {
-  if (option->kind == OPTION_FLAG) return NULL;
-  return option->kind == OPTION_CHOICE ? option->choices : option->value;
+static void append_examples(const struct command_help *help, struct bytes *out) {
+  struct bytes script = {0};
+  help_append_examples(help, 0, &script);
+  bytes_append_string(out, ".SH EXAMPLES\n.nf\n");
+  for (const char *line = bytes_text(&script); *line != '\0';) {
+    const size_t line_n = strcspn(line, "\n");
+    append_text(out, (struct slice){line, line_n});
+    bytes_append_string(out, "\n");
+    line += line_n + 1;
+  }
+  bytes_append_string(out, ".fi\n");
+  bytes_close(&script);
 }
 
 void manual_page(const struct option_command *command, struct bytes *out) {
@@ -185,8 +196,9 @@ void manual_page(const struct option_command *command, struct bytes *out) {
   if (words.n > 0) append_text(out, (struct slice){(const char *)words.data + 1, words.n - 1});
   if (words.n > 0) bytes_append_string(out, "\\fR");
   bytes_close(&words);
-  bytes_printf(out, "%s\n.SH DESCRIPTION\n",
-               command->options_n > 0 && !command->runs_program ? any_options : "");
+  bytes_printf(out, "%s\n", command->options_n > 0 && !command->runs_program ? any_options : "");
+  if (command->help != NULL) append_examples(command->help, out);
+  bytes_append_string(out, ".SH DESCRIPTION\n");
   append_prose(out, command->summary);
   if (command->terms != NULL) {
     bytes_printf(out, ".SS %s\n", command->terms_title);
@@ -207,7 +219,7 @@ void manual_page(const struct option_command *command, struct bytes *out) {
                              "Options on the command line override environment variables.\n");
   for (size_t i = 0; i < command->options_n; i++) {
     const struct option *option = &command->options[i];
-    const char *value = value_name(option);
+    const char *value = option_name_value((struct option_name){.text = option->name, .option = option});
     struct bytes text = {0};
     bytes_append_string(out, ".TP\n\\fB\\-\\-");
     append_text(out, slice_of(option->name));
@@ -218,7 +230,7 @@ void manual_page(const struct option_command *command, struct bytes *out) {
       bytes_append_string(out, "\\fR");
     }
     bytes_append_string(out, "\n");
-    options_describe(option, &text);
+    options_describe(command, option, &text);
     append_prose(out, bytes_text(&text));
     bytes_close(&text);
   }
@@ -243,11 +255,13 @@ static void append_word(struct bytes *out, struct slice word, const char *value,
 
 void manual_words(const struct option_command *command, struct bytes *out) {
   const char *argument = command->argument;
-  for (size_t i = 0; i < command->options_n; i++) {
-    const struct option *option = &command->options[i];
+  const struct option_names names = option_names_of(command);
+  for (size_t i = 0; i < names.n; i++) {
+    const struct option_name name = names.at[i];
     struct bytes word = {0};
-    bytes_printf(&word, "--%s", option->name);
-    append_word(out, slice_of_bytes(&word), value_name(option), option->help);
+    bytes_printf(&word, "--%s", name.text);
+    append_word(out, slice_of_bytes(&word), option_name_value(name),
+                name.alias_help != NULL ? name.alias_help : name.option->help);
     bytes_close(&word);
   }
   append_word(out, slice_of("--help"), NULL, "Describe the command and its options");

@@ -3,7 +3,9 @@
 #include "base/address.h"
 #include "base/memory.h"
 #include "base/printable.h"
+#include "terminal/help.h"
 #include "terminal/manual.h"
+#include "terminal/option_names.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -13,13 +15,9 @@
 #include <unistd.h>
 
 enum {
-  OPTIONS_MAX = 64,     /* in one table */
   NAME_BYTES_MAX = 40,  /* of an option */
   SHOWN_BYTES_MAX = 80, /* of a bad value in an error */
   PATH_BYTES_MAX = 4000,
-  HELP_COLUMNS = 80,
-  HELP_INDENT = 6,
-  HELP_TERM_COLUMNS = 24,
   ENVIRONMENT_BYTES_MAX = sizeof "CORACLE_" + NAME_BYTES_MAX,
 };
 
@@ -279,8 +277,9 @@ const char *options_refuse_fraction(const void *field) {
 
 /* Stores a value that the user has given, on the command line or in `variable` (else NULL). False: `error`
  * says what is wrong with it. */
-static bool options_set(const struct option *option, const char *value, const char *variable, void *values,
+static bool options_set(struct option_name name, const char *value, const char *variable, void *values,
                         struct bytes *error) {
+  const struct option *option = name.option;
   void *field = (char *)values + option->offset;
   struct bytes why = {0};
   const bool is_parsed = store_value(option, value, field, &why);
@@ -290,7 +289,7 @@ static bool options_set(const struct option *option, const char *value, const ch
   if (variable != NULL)
     bytes_printf(error, "%s=", variable);
   else
-    bytes_printf(error, "--%s ", option->name);
+    bytes_printf(error, "--%s ", name.text);
   options_show(value, error);
   if (is_parsed) {
     bytes_printf(error, " %s", refused);
@@ -306,26 +305,15 @@ static bool options_set(const struct option *option, const char *value, const ch
 
 /* ---- The command line ---- */
 
-/* Names the nearest known option. The value is not shown, since it may be a secret that was meant for a file.
- */
+/* The value is not shown, since it may be a secret that was meant for a file. */
 static void unknown_option(const struct option_command *command, struct slice name, const char *argument,
                            struct bytes *error) {
-  const char *words[OPTIONS_MAX];
-  char word[NAME_BYTES_MAX + 1];
   char *shown = memory_strndup(argument, strcspn(argument, "="));
-  const char *nearest = NULL;
-  for (size_t i = 0; i < command->options_n; i++) words[i] = command->options[i].name;
-  if (name.n < sizeof word) {
-    snprintf(word, sizeof word, "%.*s", (int)name.n, name.at);
-    nearest = nearest_word(word, words, command->options_n);
-  }
   bytes_append_string(error, "unknown option ");
   options_show(shown, error);
   free(shown);
-  if (nearest != NULL)
-    bytes_printf(error, "; did you mean --%s?", nearest);
-  else
-    bytes_printf(error, "; 'coracle %s --help' lists the options", command->name);
+  bytes_append_string(error, "; ");
+  option_names_append_advice(command, name, error);
 }
 
 /* Takes the first word of a command that has actions. */
@@ -387,50 +375,60 @@ static const char *extend_list(size_t option_index, const char *list, const char
   return bytes_text(&lists[option_index]);
 }
 
-/* Reads the option at argv[*at] and moves *at behind it and its value. */
-static bool read_option(const struct option_command *command, int argc, char **argv, int *at, bool *given,
-                        void *values, struct bytes *error) {
+/* Reads the option at argv[*at] and moves *at behind it and its value. `given` has, for each row of the
+ * table, the name by which it was given, or all zero. */
+static bool read_option(const struct option_command *command, int argc, char **argv, int *at,
+                        struct option_name *given, void *values, struct bytes *error) {
   const char *argument = argv[(*at)++];
   const size_t dashes = argument[1] == '-' ? 2 : 1;
-  const struct slice name = {argument + dashes, strcspn(argument + dashes, "=")};
-  const struct option *option = NULL;
-  for (size_t i = 0; i < command->options_n && dashes == 2; i++)
-    if (slice_is(name, command->options[i].name)) option = &command->options[i];
-  if (option == NULL) {
-    unknown_option(command, name, argument, error);
+  const struct slice typed = {argument + dashes, strcspn(argument + dashes, "=")};
+  const struct option_name name = option_names_find(command, typed);
+  const struct option *option = name.option;
+  if (option == NULL || dashes != 2) {
+    unknown_option(command, typed, argument, error);
     return false;
   }
-  const bool is_repeated = given[option - command->options];
-  if (is_repeated && option->kind != OPTION_TEXTS && !option->is_list && !option->last_counts) {
-    bytes_printf(error, "--%s is given twice", option->name);
-    return false;
-  }
-  given[option - command->options] = true;
 
-  const char *value = name.at[name.n] == '=' ? name.at + name.n + 1 : NULL;
-  if (option->kind == OPTION_FLAG) {
+  const struct option_name earlier = given[option - command->options];
+  const bool is_repeated = earlier.option != NULL;
+  if (is_repeated && option->kind != OPTION_TEXTS && !option->is_list && !option->last_counts) {
+    if (strcmp(earlier.text, name.text) == 0)
+      bytes_printf(error, "--%s is given twice", name.text);
+    else
+      bytes_printf(error, "--%s and --%s set the same option, so give only one", earlier.text, name.text);
+    return false;
+  }
+  given[option - command->options] = name;
+
+  const char *value = typed.at[typed.n] == '=' ? typed.at + typed.n + 1 : NULL;
+  if (option->kind == OPTION_FLAG || name.implied_value != NULL) {
     if (value != NULL) {
-      bytes_printf(error, "--%s takes no value", option->name);
+      bytes_printf(error, "--%s takes no value", name.text);
       return false;
     }
-    value = "1";
+    value = name.implied_value != NULL ? name.implied_value : "1";
   }
   /* A value that begins with two dashes must be written with '='. Otherwise they begin the next option. */
   if (value == NULL && *at < argc && strncmp(argv[*at], "--", 2) != 0) value = argv[(*at)++];
   if (value == NULL) {
-    bytes_printf(error, "--%s needs a value: ", option->name);
+    bytes_printf(error, "--%s needs a value: ", name.text);
     append_allowed(error, option);
     return false;
   }
   if (is_repeated && option->is_list && *value != '\0')
     value = extend_list((size_t)(option - command->options),
                         *(const char **)((char *)values + option->offset), value);
-  return options_set(option, value, NULL, values, error);
+  return options_set(name, value, NULL, values, error);
+}
+
+bool options_asks_for_help(const char *argument) {
+  return strcmp(argument, "--help") == 0 || strcmp(argument, "-h") == 0;
 }
 
 enum options_outcome options_parse(const struct option_command *command, int argc, char **argv, void *values,
                                    struct bytes *error) {
-  bool given[OPTIONS_MAX] = {false}, awaits_action = command->actions != NULL;
+  struct option_name given[OPTIONS_MAX] = {0};
+  bool awaits_action = command->actions != NULL;
   assert(command->options_n <= OPTIONS_MAX);
   bytes_printf(error, "coracle %s: ", command->name);
   for (size_t i = 0; i < command->options_n; i++) {
@@ -452,7 +450,7 @@ enum options_outcome options_parse(const struct option_command *command, int arg
         if (!add_argument(command, argv[at], arguments, error)) return OPTIONS_BAD;
       break;
     }
-    if (strcmp(argument, "--help") == 0 || strcmp(argument, "-h") == 0) {
+    if (options_asks_for_help(argument)) {
       error->n = 0;
       return OPTIONS_HELP;
     }
@@ -474,12 +472,14 @@ enum options_outcome options_parse(const struct option_command *command, int arg
   }
 
   for (size_t i = 0; i < command->options_n; i++) {
+    const struct option *option = &command->options[i];
     char variable[ENVIRONMENT_BYTES_MAX];
-    environment_name(&command->options[i], variable);
+    environment_name(option, variable);
     const char *value = getenv(variable);
-    if (command->options[i].has_no_variable) continue;
-    if (given[i] || value == NULL || *value == '\0') continue; /* an empty variable counts as not set */
-    if (!options_set(&command->options[i], value, variable, values, error)) return OPTIONS_BAD;
+    if (option->has_no_variable || given[i].option != NULL) continue;
+    if (value == NULL || *value == '\0') continue; /* an empty variable counts as not set */
+    const struct option_name name = {.text = option->name, .option = option};
+    if (!options_set(name, value, variable, values, error)) return OPTIONS_BAD;
   }
   if (command->check != NULL && !command->check(values, error)) return OPTIONS_BAD;
   error->n = 0;
@@ -586,11 +586,15 @@ int options_read(const struct option_command *command, int argc, char **argv, vo
     manual_print_options(argv[1], command);
     return 0;
   }
-  switch (options_parse(command, argc, argv, values, &text)) {
+  const bool wants_full_help = argc == 2 && strcmp(argv[1], HELP_FULL_ARGUMENT) == 0;
+  switch (wants_full_help ? OPTIONS_HELP : options_parse(command, argc, argv, values, &text)) {
   case OPTIONS_OK:
     break;
   case OPTIONS_HELP:
-    options_help(command, &text);
+    if (wants_full_help)
+      help_append_full(command, &text);
+    else
+      help_append_short(command, &text);
     fwrite(text.data, 1, text.n, stdout);
     status = 0;
     break;
@@ -608,23 +612,6 @@ int options_read(const struct option_command *command, int argc, char **argv, vo
 
 /* ---- Help ---- */
 
-/* Appends the text word by word, in lines of HELP_COLUMNS behind `indent` spaces. */
-static void append_wrapped(struct bytes *out, const char *text, int indent) {
-  size_t column = 0;
-  while (*text != '\0') {
-    size_t n = strcspn(text, " ");
-    if (column > 0 && column + 1 + n > HELP_COLUMNS) {
-      bytes_append(out, "\n", 1);
-      column = 0;
-    }
-    int spaces = column == 0 ? indent : 1;
-    bytes_printf(out, "%*s%.*s", spaces, "", (int)n, text);
-    column += (size_t)spaces + n;
-    text += n + strspn(text + n, " ");
-  }
-  bytes_append(out, "\n", 1);
-}
-
 /* The help leaves out limits that no ordinary value reaches. The error for such a value still names them. */
 static bool has_notable_limits(const struct option *option) {
   if (option->kind == OPTION_TEXT) return option->allowed != NULL || option->max < PATH_BYTES_MAX;
@@ -632,7 +619,7 @@ static bool has_notable_limits(const struct option *option) {
   return option->kind != OPTION_FLAG && option->kind != OPTION_CHOICE && option->kind != OPTION_PATH;
 }
 
-void options_describe(const struct option *option, struct bytes *text) {
+void options_describe(const struct option_command *command, const struct option *option, struct bytes *text) {
   char variable[ENVIRONMENT_BYTES_MAX];
   bytes_append_string(text, option->help);
   if (option->is_list) bytes_append_string(text, " May be repeated.");
@@ -645,6 +632,11 @@ void options_describe(const struct option *option, struct bytes *text) {
   }
   environment_name(option, variable);
   if (!option->has_no_variable) bytes_printf(text, " Environment: %s.", variable);
+
+  const struct option_names names = option_names_of(command);
+  for (size_t i = 0; i < names.n; i++)
+    if (names.at[i].option == option && names.at[i].alias_help != NULL)
+      bytes_printf(text, " %s", names.at[i].alias_help);
 }
 
 void options_words(const struct option_command *command, struct bytes *out) {
@@ -652,40 +644,4 @@ void options_words(const struct option_command *command, struct bytes *out) {
     bytes_printf(out, "%s%s", i == 0 ? " [" : "|", command->actions[i].name);
   if (command->actions_n > 0) bytes_append_string(out, "]");
   if (command->argument != NULL) bytes_printf(out, " %s", command->argument);
-}
-
-void options_help(const struct option_command *command, struct bytes *out) {
-  bytes_printf(out, "usage: coracle %s", command->name);
-  if (!command->runs_program) options_words(command, out);
-  bytes_append_string(out, " [--OPTION VALUE]...");
-  if (command->runs_program) options_words(command, out);
-  bytes_append_string(out, "\n\n");
-  append_wrapped(out, command->summary, 0);
-  if (command->terms != NULL) {
-    bytes_printf(out, "\n%s:\n", command->terms_title);
-    for (const struct option_term *term = command->terms; term->name != NULL; term++)
-      bytes_printf(out, "  %-*s%s\n", HELP_TERM_COLUMNS, term->name, term->meaning);
-    bytes_append_string(out, "\nOptions:\n");
-  }
-  for (size_t i = 0; i < command->actions_n; i++) {
-    const struct option_action *action = &command->actions[i];
-    bytes_printf(out, "\n  %s%s%s\n", action->name, action->rest[0] != '\0' ? " " : "", action->rest);
-    append_wrapped(out, action->help, HELP_INDENT);
-  }
-  for (size_t i = 0; i < command->options_n; i++) {
-    const struct option *option = &command->options[i];
-    struct bytes text = {0};
-    bytes_printf(out, "\n  --%s", option->name);
-    if (option->kind != OPTION_FLAG)
-      bytes_printf(out, " %s", option->kind == OPTION_CHOICE ? option->choices : option->value);
-    bytes_append(out, "\n", 1);
-    options_describe(option, &text);
-    append_wrapped(out, bytes_text(&text), HELP_INDENT);
-    bytes_close(&text);
-  }
-  bytes_append_string(out, "\n  --help\n      Print this text.\n");
-  for (size_t i = 0; command->notes != NULL && command->notes[i] != NULL; i++) {
-    bytes_append_string(out, i == 0 ? "\nNotes:\n\n" : "\n");
-    append_wrapped(out, command->notes[i], 2);
-  }
 }

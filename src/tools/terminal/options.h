@@ -75,16 +75,19 @@ const char *options_refuse_fraction(const void *field);
 /* A word that tells a command what to do. */
 struct option_action {
   const char *name; /* "add" */
-  const char *rest; /* what the help shows behind it: "NAME --may RIGHT" */
-  const char *help; /* one or two sentences */
+  const char *rest; /* what the help shows behind it: "NAME --may PERMISSION" */
+  const char *help; /* one or two sentences; the short help shows the first */
 };
 
-/* A row of a table in the help, which must fit one line. */
+/* A row of a table in the help. */
 struct option_term {
   const char *name, *meaning;
 };
 
-enum { OPTION_ARGUMENTS_MAX = 64 };
+enum {
+  OPTIONS_MAX = 64, /* in one table */
+  OPTION_ARGUMENTS_MAX = 64,
+};
 
 /* The arguments of a command that takes several. None is empty. */
 struct option_arguments {
@@ -93,9 +96,12 @@ struct option_arguments {
   char **program; /* with `runs_program`: the words after "--", ending with NULL; NULL without "--" */
 };
 
+struct command_help;
+
 struct option_command {
-  const char *name;    /* "serve" */
-  const char *summary; /* one or two sentences */
+  const char *name;                /* "serve" */
+  const char *summary;             /* a paragraph */
+  const struct command_help *help; /* the examples and the common options (terminal/help.h) */
   /* A table below the summary, or NULL. It ends with a row whose name is NULL. */
   const struct option_term *terms;
   const char *terms_title;
@@ -132,15 +138,14 @@ enum options_outcome {
 enum options_outcome options_parse(const struct option_command *, int argc, char **argv, void *values,
                                    struct bytes *error);
 
-/* Appends the help text: what the command does and, for each option, its meaning, default, range and
- * environment variable. */
-void options_help(const struct option_command *, struct bytes *out);
-
 /* Appends what follows the command's name: " [add|remove] [NAME]". */
 void options_words(const struct option_command *, struct bytes *out);
 
-/* Appends the help text's paragraph on one option. */
-void options_describe(const struct option *, struct bytes *out);
+/* Appends the full help's paragraph on one option: its meaning, default, range, variable and alias. */
+void options_describe(const struct option_command *, const struct option *, struct bytes *out);
+
+/* True for --help and -h. */
+bool options_asks_for_help(const char *argument);
 
 enum { OPTIONS_GO_ON = -1 };
 

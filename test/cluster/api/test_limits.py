@@ -1,5 +1,5 @@
 """Each row of the tables in docs/reference/limits.md is tried on a running node, at the limit and one beyond it;
-where that would take long, its number is held against the constant in the source, or `coracle serve --help`."""
+where that would take long, its number is held against the constant in the source, or `coracle help serve`."""
 
 import json
 import re
@@ -211,7 +211,7 @@ def constant(name):
 
 
 def help_of(option):
-    text = subprocess.run([BINARY, "serve", "--help"], capture_output=True, text=True, check=True).stdout
+    text = subprocess.run([BINARY, "help", "serve"], capture_output=True, text=True, check=True).stdout
     return " ".join(re.search(rf"^  {option} .*\n((?:      .*\n)+)", text, re.M)[1].split())
 
 

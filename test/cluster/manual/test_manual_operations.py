@@ -109,7 +109,7 @@ def test_the_number_of_commands():
 
 @functools.cache
 def help_of(*command):
-    return subprocess.run([BINARY, *command, "--help"], capture_output=True, text=True, check=True).stdout
+    return subprocess.run([BINARY, "help", *command], capture_output=True, text=True, check=True).stdout
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))

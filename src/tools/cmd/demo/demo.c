@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/shell_word.h"
 #include "cmd/commands.h"
+#include "cmd/help/texts.h"
 #include "cmd/local_node.h"
 #include "terminal/clock.h"
 #include "terminal/options.h"
@@ -352,9 +353,11 @@ static const struct option OPTIONS[] = {
 
 static const struct option_command COMMAND = {
     .name = "demo",
+    .help = &DEMO_HELP,
     .summary = "Starts a cluster on free ports of this machine, and shows how it elects a leader, replicates "
-               "documents and survives the loss of its leader. The cluster then keeps running for you to "
-               "try. Ctrl-C stops it and removes its data. A second Ctrl-C kills the nodes at once.",
+               "documents and survives the loss of its leader. It ends with a join and an undo in the sample "
+               "shop. The cluster then keeps running for you to try. Ctrl-C stops it and removes its data. A "
+               "second Ctrl-C kills the nodes at once.",
     OPTION_TABLE(OPTIONS),
 };
 

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "client/client.h"
 #include "cmd/commands.h"
+#include "cmd/help/texts.h"
 #include "disk/files.h"
 
 #include <inttypes.h>
@@ -277,6 +278,7 @@ static const struct option OPTIONS[] = {
 
 static const struct option_command COMMAND = {
     .name = "doctor",
+    .help = &DOCTOR_HELP,
     .summary = "Checks for problems that would stop a node, and suggests fixes. It checks names, ports, the "
                "secret, the certificate, the data directory, the disk, and the cluster if it is running. "
                "Give it the options or environment of 'coracle serve', and run it as the node's user or as "

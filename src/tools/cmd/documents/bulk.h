@@ -14,7 +14,7 @@
                "repeated. 'coracle help list' has the operators."),                                          \
       SEARCH_OPTION, CONFIRMATION_OPTIONS
 #define BULK_SUMMARY                                                                                         \
-  " With --where or --search, it counts the matches, asks for confirmation, and prints the command that "    \
+  " With --where or --search, it works in bulk: it counts the matches, asks, and prints the command that "   \
   "undoes the change. Only the counted documents are written, and only if they still match."
 
 /* Returns true if options select the documents. An argument is always an id, even if it looks like a filter.

@@ -7,6 +7,7 @@
 #include "cmd/documents/patch_checks.h"
 #include "cmd/documents/repeats.h"
 #include "cmd/documents/undo_outlook.h"
+#include "cmd/help/texts.h"
 #include "http/response.h"
 #include "requests/command.h"
 #include "requests/hints.h"
@@ -127,6 +128,7 @@ int get_command(int argc, char **argv) {
   static const struct option table[] = {WITH_REVISION_OPTION, COMMON_OPTIONS};
   static const struct option_command command = {
       .name = "get",
+      .help = &GET_HELP,
       .summary = "Prints a document. JSON output has the bytes that were stored." EXIT_STATUSES,
       OPTION_TABLE(table),
       .argument = "COLLECTION ID",
@@ -230,6 +232,7 @@ int add_command(int argc, char **argv) {
   static const struct option table[] = {EXPIRES_IN_OPTION("the document is permanent"), COMMON_OPTIONS};
   static const struct option_command command = {
       .name = "add",
+      .help = &ADD_HELP,
       .summary = "Adds a document, and prints its id and revision. The document is a JSON object, given as "
                  "an argument or on standard input. The node chooses the id, unless the document has "
                  "one." EXIT_STATUSES_WITH(
@@ -280,6 +283,7 @@ int put_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "put",
+      .help = &PUT_HELP,
       .summary = "Creates or replaces a document, and prints its revision. The document is a JSON object, "
                  "given as an argument or on standard input." EXIT_STATUSES,
       OPTION_TABLE(table),
@@ -339,6 +343,7 @@ int patch_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "patch",
+      .help = &PATCH_HELP,
       .summary =
           "Changes a part of one document, and prints its revision. The patch is given as an argument "
           "or on standard input. An object sets fields, and null removes one: "
@@ -407,6 +412,7 @@ int delete_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "delete",
+      .help = &DELETE_HELP,
       .summary = "Deletes one document, or all that match filters." BULK_SUMMARY
                  " The count includes what references delete too; for that, a terminal also asks before it "
                  "deletes one document. To delete a whole collection, use 'coracle drop'." EXIT_STATUSES,
@@ -620,9 +626,10 @@ int list_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "list",
+      .help = &LIST_HELP,
       .summary =
-          "Lists the documents that match all filters, or without arguments the collections. A filter "
-          "is FIELD:OPERATOR=VALUE, such as price:lt=20 or address.city:eq=Ulm. One filter may be "
+          "Queries a collection, or without arguments lists the collections. All filters must match. "
+          "A filter is FIELD:OPERATOR=VALUE, such as price:lt=20 or address.city:eq=Ulm. One filter may be "
           "JSON, such as '{\"price\":{\"lt\":20}}'. JSON output has one object on each line." EXIT_STATUSES,
       .notes = notes,
       OPTION_TABLE(table),
@@ -650,6 +657,7 @@ int count_command(int argc, char **argv) {
   static const struct option table[] = {FILTER_OPTIONS, MATCH_OPTIONS, COMMON_OPTIONS};
   static const struct option_command command = {
       .name = "count",
+      .help = &COUNT_HELP,
       .summary = "Prints the number of documents that match all filters, and nothing else. Filters are as "
                  "for 'coracle list'." EXIT_STATUSES_WITH(""),
       OPTION_TABLE(table),
@@ -767,6 +775,7 @@ int watch_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "watch",
+      .help = &WATCH_HELP,
       .summary =
           "Prints the changes of these collections, or of all, until it is interrupted. Filters are as "
           "for 'coracle list'. If a node fails or is silent for 20 seconds, it continues at another, and may "

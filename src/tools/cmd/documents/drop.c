@@ -8,6 +8,7 @@
 #include "cmd/commands.h"
 #include "cmd/documents/bulk.h"
 #include "cmd/documents/undo_outlook.h"
+#include "cmd/help/texts.h"
 #include "declare/declarations.h"
 #include "filter/query.h"
 #include "requests/references.h"
@@ -315,6 +316,7 @@ int drop_command(int argc, char **argv) {
       CONFIRMATION_OPTIONS, COMMON_OPTIONS};
   static const struct option_command command = {
       .name = "drop",
+      .help = &DROP_HELP,
       .summary = "Deletes all documents of a collection in one step. It counts them, asks for confirmation, "
                  "and prints the command that brings them back. Without --declarations, the collection's "
                  "indexes, schema, search and references stay declared." EXIT_STATUSES_WITH(

@@ -6,6 +6,7 @@
  * exit status. */
 #include "cmd/commands.h"
 #include "cmd/export/sql_export.h"
+#include "cmd/help/texts.h"
 #include "cmd/whole_file.h"
 #include "disk/files.h"
 #include "filter/query.h"
@@ -340,6 +341,7 @@ int export_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "export",
+      .help = &EXPORT_HELP,
       .summary =
           "Exports the documents that match all filters, as they were at one moment. Filters are as for "
           "'coracle list'. 'coracle import' reads the result, a CSV file with --exported. For SQLite and "

@@ -3,6 +3,7 @@
 
 #include "cmd/commands.h"
 #include "cmd/csv_options.h"
+#include "cmd/help/texts.h"
 #include "cmd/sqlite/sqlite.h"
 #include "csv/id_copy.h"
 #include "requests/undo_offer.h"
@@ -214,6 +215,7 @@ static const struct option OPTIONS[] = {
 
 const struct option_command IMPORT_COMMAND = {
     .name = "import",
+    .help = &IMPORT_HELP,
     .summary = "Imports the documents of a file into a collection. FILE is CSV or TSV, JSON (an array of "
                "documents, or one document) or NDJSON (one document per line); - is standard input. Existing "
                "documents stay unchanged by default, so an interrupted import can be repeated. Rejected "

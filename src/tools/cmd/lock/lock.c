@@ -4,6 +4,7 @@
 #include "client/reply.h"
 #include "client/retry.h"
 #include "cmd/commands.h"
+#include "cmd/help/texts.h"
 #include "cmd/lock/guard.h"
 #include "http/response.h"
 #include "requests/timeout_option.h"
@@ -246,6 +247,7 @@ int lock_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "lock",
+      .help = &LOCK_HELP,
       .summary = "Takes the lock NAME, runs the command, and releases the lock. The command gets the fencing "
                  "token in CORACLE_FENCING_TOKEN. If the lock cannot be renewed, the command's processes "
                  "get SIGTERM and then SIGKILL before the lock expires. The exit status is the command's, or "

@@ -5,6 +5,7 @@
 #include "cmd/backup_text.h"
 #include "cmd/commands.h"
 #include "cmd/documents/bulk.h"
+#include "cmd/help/texts.h"
 #include "cmd/restore/preview.h"
 #include "cmd/restore/reused_ids.h"
 #include "requests/undo_offer.h"
@@ -91,6 +92,7 @@ static bool check_options(const void *values, struct bytes *why) {
 
 static const struct option_command COMMAND = {
     .name = "restore",
+    .help = &RESTORE_HELP,
     .summary = "Restores a backup into a cluster, which must be empty without --existing. It reads FILE, or "
                "standard input "
                "if FILE is -. A truncated or changed file is rejected before anything is stored. A pipe is "

@@ -2,6 +2,7 @@
  * outcome. */
 #include "client/reply.h"
 #include "cmd/commands.h"
+#include "cmd/help/texts.h"
 #include "cmd/local_node.h"
 #include "cmd/schema/proposal.h"
 #include "requests/command.h"
@@ -396,6 +397,7 @@ int schema_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "schema",
+      .help = &SCHEMA_HELP,
       .summary = "Prints the JSON Schema that a collection's documents must fit, or proposes, sets or "
                  "removes it. The exit status is 2 for a wrong argument or an invalid schema, 3 if there is "
                  "no schema to print or no document to propose one from, 4 if documents violate the schema "

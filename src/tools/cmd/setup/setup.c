@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "cmd/commands.h"
 #include "cmd/doctor/doctor.h"
+#include "cmd/help/texts.h"
 #include "disk/secret.h"
 
 #include <errno.h>
@@ -96,6 +97,7 @@ static const struct option OPTIONS[] = {
 
 static const struct option_command COMMAND = {
     .name = "setup",
+    .help = &SETUP_HELP,
     .summary =
         "Makes this host a node of a cluster with tokens, TLS and nightly backups. On the first host, name "
         "all hosts: 'sudo coracle setup db1 db2 db3' prints the first token. Then add each other host: 'sudo "

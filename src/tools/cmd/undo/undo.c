@@ -5,6 +5,7 @@
 
 #include "base/shell_word.h"
 #include "cmd/commands.h"
+#include "cmd/help/texts.h"
 #include "cmd/undo/sequence.h"
 #include "filter/overreach.h"
 #include "filter/stars.h"
@@ -40,7 +41,7 @@ static const struct option OPTIONS[] = {
     {
         MOMENT_OPTION("to", offsetof(struct undo_options, to)),
         .has_no_variable = true,
-        .help = "Instead of --change: the moment to go back to.",
+        .help = "Instead of NUMBER or --change: the moment to go back to.",
     },
     {
         MOMENT_OPTION("until", offsetof(struct undo_options, until)),
@@ -92,7 +93,8 @@ static const struct option OPTIONS[] = {
     },
     {
         UNDO_FLAG("only-bulk", rules.only_bulk),
-        .help = "With --until: take back only imports, changes by filter and drops, and keep the writes that "
+        .help = "With --until: take back only imports, bulk updates, bulk deletes and drops, and keep the "
+                "writes that "
                 "came in between. For writes from before 'coracle upgrade --finish' this is a guess; check "
                 "with --diff.",
     },
@@ -248,6 +250,7 @@ static bool check_options(const void *values, struct bytes *why) {
 
 static const struct option_command COMMAND = {
     .name = "undo",
+    .help = &UNDO_HELP,
     .summary =
         "Takes back the whole change that has written the revision NUMBER, with its declarations, and keeps "
         "all other writes. Without arguments, it lists the last changes and their numbers. With --to and "

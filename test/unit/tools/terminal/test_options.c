@@ -4,6 +4,7 @@
 #include "terminal/options.h"
 
 #include "base/address.h"
+#include "terminal/help.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -429,7 +430,7 @@ TEST(test_help) {
   char line[] = "--beat-ms 5 --help";
   assert_int_equal(parse(line, &values, &text), OPTIONS_HELP);
   assert_int_equal(text.n, 0);
-  options_help(&command, &text);
+  help_append_full(&command, &text);
   bytes_append(&text, "", 1);
   const char *help = (const char *)text.data;
   assert_non_null(strstr(help, "usage: coracle try"));
@@ -485,7 +486,7 @@ TEST(test_an_argument) {
     bytes_close(&error);
   }
   struct bytes help = {0};
-  options_help(&with, &help);
+  help_append_full(&with, &help);
   assert_memory_equal(help.data, "usage: coracle look DATA [--OPTION VALUE]...\n", 45);
   bytes_close(&help);
 }
@@ -539,7 +540,7 @@ TEST(test_an_action) {
     bytes_close(&error);
   }
   struct bytes help = {0};
-  options_help(&with, &help);
+  help_append_full(&with, &help);
   bytes_append(&help, "", 1);
   assert_non_null(
       strstr((const char *)help.data, "usage: coracle try [look|add] [NAME] [--OPTION VALUE]...\n"));
