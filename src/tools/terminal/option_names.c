@@ -63,8 +63,7 @@ static const struct {
     /* Running a node */
     {"port p host bind bind_ip listen address addr", "http",
      "--http takes the address with its port, as in --http 127.0.0.1:8002. Nodes on one host form one "
-     "cluster, "
-     "unless their --election addresses differ"},
+     "cluster, unless their --election addresses differ"},
     {"dir data datadir dbpath path D", "data-dir", "--data-dir PATH names the node's data directory"},
     {"join cluster initial-cluster replicaof replSet seeds", "peers",
      "nodes on one host find each other without an option. On several hosts, --peers lists the --election "

@@ -28,6 +28,7 @@ GUESSES = [
      """coracle put notes 1 '{"text": "a"}' && coracle schema notes --propose""", '"text"'),
     (["-v", "-V", "-version"], "'coracle version'", "coracle version", r"^coracle \d"),
     (["explain"], "'coracle list COLLECTION --explain'", "coracle list orders customerId:eq=1 --explain", "index"),
+    (["undo NUMBER"], "run: coracle undo\n", "coracle undo 2>&1 | cat", "NUMBER +TIME"),
     (["aggregate"], "'coracle list COLLECTION --group FIELD'", "coracle list orders --group status", "shipped"),
     (["ttl", "expire"], "--expires-in", "coracle put notes 2 {} --expires-in 1h", "created"),
     (["snapshot save", ".dump", "bgsave"], "'coracle backup'", "coracle backup | cat", "OAR-1"),

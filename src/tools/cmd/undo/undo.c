@@ -177,6 +177,14 @@ static bool read_filter(const char *text, const struct undo_rules *rules, struct
 }
 
 static void point_to_history(const struct option_arguments *arguments, struct bytes *why) {
+  /* The manual and the list of changes write this placeholder, and readers paste it. */
+  if (arguments->n == 1 && strcmp(arguments->at[0], "NUMBER") == 0) {
+    bytes_append_string(why,
+                        "replace NUMBER by the number that the mistaken command has printed. To list the "
+                        "last changes with their numbers, run: coracle undo");
+    return;
+  }
+
   bytes_append_string(why, "--change or --to is missing. For --to, give " MOMENT_FORMS
                            ". To see the changes and their revisions, run: coracle history");
   /* The advised command repeats COLLECTION and ID. After "--", one that begins with a hyphen is no option. */
