@@ -112,7 +112,7 @@ static bool match_page(struct destination *d, struct sql_table *table) {
       const struct slice id = field_of(document, "id");
       client_fail(d->client,
                   "the collection %s holds other data: the database lacks its document %.*s, or has other "
-                  "values for it. Use the options of any earlier import, drop the collection" OR_CHOOSE,
+                  "values for it. Use the options of any earlier import" OR_CHOOSE,
                   table->collection, (int)id.n, id.at);
       note_in_the_way(d, table->collection);
       return false;
@@ -226,7 +226,8 @@ static void plan_around_reference(struct destination *d, const struct declared *
     if (sides[i] == NULL || sides[i]->stored_n == 0) continue;
     client_fail(d->client,
                 "an earlier import has finished, but %s has only %s of the %s rows. The others were deleted "
-                "there, or are new in the database. Drop the collection" OR_CHOOSE,
+                "there, or are new in the database. To keep the collection, choose other tables with "
+                "--tables",
                 sides[i]->collection, GROUPED(sides[i]->stored_n), GROUPED(sides[i]->rows_n));
     note_in_the_way(d, sides[i]->collection);
   }
