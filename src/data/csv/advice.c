@@ -1,5 +1,6 @@
 /* Advice that stops no import. An optional question names the option that would save rows which the schema
  * refuses. A warning is about values that are stored, but perhaps not as the user expects. */
+#include "base/calendar.h"
 #include "csv/dates.h"
 #include "csv/internal.h"
 
@@ -126,20 +127,43 @@ void csv_ask_about_unknown_column(struct csv *csv, size_t i, size_t *budget) {
   bytes_printf(value, "=%.*s", (int)field.n, field.at);
 }
 
-void csv_ask_about_unix_time(struct csv *csv, size_t i) {
+/* Spreadsheets count the days since 30 December 1899. Returns true, and sets *day_ms to the day's beginning,
+ * for a count from 1902 to 2173. As a Unix time, it would lie in the first two days of 1970. */
+static bool read_day_count(struct slice number, int64_t *day_ms) {
+  enum { DAYS_MIN = 1000, DAYS_MAX = 99999 };
+  const char *point = memchr(number.at, '.', number.n);
+  if (point != NULL) number.n = (size_t)(point - number.at);
+  uint64_t days;
+  if (!slice_to_u64(number, &days) || days < DAYS_MIN || days > DAYS_MAX) return false;
+  *day_ms = (calendar_days(1899, 12, 30) + (int64_t)days) * DAY_S * 1000;
+  return true;
+}
+
+bool csv_ask_about_unix_time(struct csv *csv, size_t i) {
   static const char *const names[] = {
       [CSV_UNIX_SECONDS] = "seconds", [CSV_UNIX_MILLISECONDS] = "milliseconds"};
-  const struct csv_example example = csv->columns.all[i].unix_time;
+  const struct csv_column *column = &csv->columns.all[i];
+  const struct csv_example example = column->unix_time;
   struct csv_question *question = csv_ask_about(csv, i, example);
-  bytes_append_string(
-      &question->sentence,
-      ", which may be a Unix time. If it is a spreadsheet's count of days, format the column as dates there");
+
+  const bool has_likely_unix_time = (column->unix_units & ~(1U << CSV_UNIX_AUTO)) != 0;
+  int64_t day_ms;
+  if (!has_likely_unix_time && read_day_count(example.text, &day_ms)) {
+    bytes_printf(&question->sentence,
+                 ", which looks like a spreadsheet's count of days for %s. Format the column as dates in the "
+                 "spreadsheet, and save the file again",
+                 UTC_TEXT(day_ms, "YYYY-MM-DD"));
+    return false;
+  }
+
+  bytes_append_string(&question->sentence, ", which may be a Unix time");
   for (enum csv_unix_unit unit = CSV_UNIX_SECONDS; unit <= CSV_UNIX_MILLISECONDS; unit++) {
     csv->cell.n = 0;
     if (csv_unix_append(unit, CSV_TIMES, example.text, &csv->cell))
       csv_offer(question, "unix", CSV_SETS, slice_of(names[unit]), "this number means %s",
                 bytes_text(&csv->cell));
   }
+  return true;
 }
 
 void csv_advise(struct csv *csv, size_t *budget) {
@@ -153,10 +177,8 @@ void csv_advise(struct csv *csv, size_t *budget) {
       asked_words |= bit_of_null_word(column->refused_word.text);
       ask_about_null_word(csv, i);
     }
-    if (column->unix_time.line > 0 && csv_unix_unit_of(csv, column) == CSV_UNIX_AUTO && !has_asked_unit) {
-      has_asked_unit = true;
-      csv_ask_about_unix_time(csv, i);
-    }
+    if (column->unix_time.line > 0 && csv_unix_unit_of(csv, column) == CSV_UNIX_AUTO && !has_asked_unit)
+      has_asked_unit = csv_ask_about_unix_time(csv, i);
   }
   csv->optional_questions_n = csv->questions_n;
   csv->questions_n = 0;

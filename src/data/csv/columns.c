@@ -350,12 +350,20 @@ static void offer_columns(const struct csv *csv, struct csv_question *question, 
   for (size_t i = 0; i < csv->columns.n; i++)
     if (csv->check->stats[i].is_chosen && csv->columns.all[i].is_declared && csv->columns.all[i].kind != kind)
       return;
-  struct bytes *list = &csv_offer(question, option, CSV_ADDS, (struct slice){0}, "%s", effect)->value;
+  struct bytes list = {0};
   for (size_t i = 0; i < csv->columns.n; i++) {
-    if (!csv->check->stats[i].is_chosen) continue;
-    if (list->n > 0) bytes_append(list, ",", 1);
-    csv_append_column_name(csv, i, list);
+    if (!csv->check->stats[i].is_chosen || csv->columns.all[i].stored_keys != CSV_NO_KEYS) continue;
+    if (list.n > 0) bytes_append(&list, ",", 1);
+    csv_append_column_name(csv, i, &list);
   }
+  if (list.n > 0) csv_offer(question, option, CSV_ADDS, slice_of_bytes(&list), "%s", effect);
+  bytes_close(&list);
+}
+
+/* True if the stored keys decide the column's type, and are of this sort. */
+static bool follows_keys(const struct csv_column *column, enum csv_stored_keys keys) {
+  return column->stored_keys == keys && !column->is_declared && !column->is_id &&
+         !csv_has_type_option(column);
 }
 
 /* True if the column has numbers and no code, and most cells are numbers or all others are the same word. */
@@ -365,6 +373,9 @@ static bool is_numeric(const struct csv *csv, size_t i, enum csv_decimal decimal
   const uint64_t numbers = stats->numbers[decimal];
   if (column->has_numbers) return column->filled > 0;
   if (column->is_declared) return column->kind == CSV_NUMBERS && column->filled > 0;
+  if (follows_keys(column, CSV_TEXT_KEYS)) return false;
+  /* A key such as 419B raises no question there, since each cell gets its own type. */
+  if (follows_keys(column, CSV_NUMBER_KEYS)) return numbers > 0 && numbers == column->filled;
   return stats->codes == 0 && numbers > 0 &&
          (numbers * 2 > column->filled ||
           (stats->distinct_n == 1 && numbers + stats->words == column->filled));
@@ -612,6 +623,11 @@ void csv_columns_decide(struct csv *csv) {
     stats->needs_question =
         is_numeric(csv, i, decimal) && stats->no_number[decimal].line > 0 && !refuses_odd_cells(csv, i);
     if (column->is_declared) continue;
+    if (follows_keys(column, CSV_TEXT_KEYS)) {
+      column->has_numeric_text = stats->numbers[CSV_DECIMAL_COMMA] == column->filled ||
+                                 stats->numbers[CSV_DECIMAL_POINT] == column->filled;
+      continue;
+    }
     /* A column stays text unless all its values have another type. */
     if (stats->booleans == column->filled) column->kind = CSV_BOOLEANS;
     if (stats->numbers[columns->decimal] == column->filled) column->kind = CSV_NUMBERS;
@@ -626,8 +642,11 @@ void csv_columns_decide(struct csv *csv) {
     const struct csv_stats *stats = &check->stats[i];
     if (column->kind != CSV_TEXT || column->filled == 0 || column->stays_text || column->is_id) continue;
     const uint64_t numbers = stats->numbers[CSV_DECIMAL_COMMA] + stats->numbers[CSV_DECIMAL_POINT];
-    column->has_signs = !column->is_declared && !column->has_numbers && !stats->has_other && numbers == 0 &&
-                        stats->words * 2 < column->filled;
+    column->could_be_numbers = !column->is_declared && !column->has_numbers && !stats->has_other;
+    /* The advice to read them as numbers would make keys such as +4930123 miss their documents. */
+    const bool may_be_converted = column->could_be_numbers && !follows_keys(column, CSV_TEXT_KEYS);
+    column->has_signs = may_be_converted && numbers == 0 && stats->words * 2 < column->filled;
+    column->has_integer_keys = follows_keys(column, CSV_NUMBER_KEYS);
     column->could_be_values = numbers + stats->booleans + stats->missing > 0 || column->has_json;
     /* In a column of text, the words of the option `missing` are ordinary values. */
     column->filled += stats->missing;

@@ -50,6 +50,16 @@ enum { CSV_CENTURY_MIN = 1000, CSV_CENTURY_MAX = 9900, CSV_TIMEZONE_BYTES_MAX = 
 /* Limits for a sheet in an HTTP request. They bound the work of one step. */
 enum { CSV_COLUMNS_MAX = 1000, CSV_ROW_BYTES_MAX = 1024 * 1024, CSV_NAMES_BYTES_MAX = 64 * 1024 };
 
+enum csv_stored_keys { CSV_NO_KEYS, CSV_TEXT_KEYS, CSV_NUMBER_KEYS };
+
+/* A column by whose cells the rows find stored documents. Unless the schema or an option decides its type, it
+ * follows the stored keys: beside text it is text, and beside numbers each integer is a number. No question
+ * offers the option `text` or `numbers` for it, since those would make the rows miss their documents. */
+struct csv_key_column {
+  size_t column; /* its index */
+  enum csv_stored_keys stored_keys;
+};
+
 /* All zero selects the defaults. The strings are not owned, and must live until csv_close(). Lists are
  * comma-separated. In a list of columns, #3 means the third column. */
 struct csv_options {
@@ -74,6 +84,8 @@ struct csv_options {
 
   const struct schema *schema; /* the collection's, compiled; lives like the strings; may be NULL */
   bool is_merge; /* the documents are merged into stored ones, so an empty cell must change nothing */
+  const struct csv_key_column *keys; /* lives like the strings */
+  size_t keys_n;
   /* These four apply to the dates and times of a strict schema, and to the columns in `times`. */
   enum csv_unix_unit unix_unit; /* the option `unix`: the unit of times that are numbers */
   const char *timezone;         /* of times without one: UTC, an offset, or a name such as Europe/Berlin */
@@ -186,7 +198,12 @@ struct csv_column {
   bool has_codes;            /* in an exported sheet: a cell is a postcode, a phone number or the like */
   bool has_signs;            /* a text column that the option `numbers` would make numeric */
   bool could_be_values;      /* a text column in which some cells look like numbers or booleans */
+  bool could_be_numbers;     /* a text column in which each cell is a word, or a number with any symbols */
   struct slice missing_word; /* the first unquoted cell that the option `missing` lists; may be empty */
+
+  enum csv_stored_keys stored_keys; /* see struct csv_key_column */
+  bool has_numeric_text;            /* all cells are numbers, but stay text like the stored keys */
+  bool has_integer_keys;            /* a text column whose integers become numbers, like the stored keys */
 
   struct field_summary field; /* all zero without a schema */
   bool is_declared;     /* the schema has decided `kind`; only then is it CSV_DATES, CSV_TIMES or CSV_JSON */
@@ -223,6 +240,11 @@ struct csv_column {
   bool has_json;    /* a cell of such a column is JSON, and no number */
   struct csv_example container, not_json; /* its first array or object, and its first cell that is not JSON */
 };
+
+/* True if the option `text` or `numbers` lists the column. */
+static inline bool csv_has_type_option(const struct csv_column *column) {
+  return column->stays_text || column->has_numbers || column->wants_integers;
+}
 
 struct csv_columns {
   struct csv_column *all; /* owned */
@@ -319,6 +341,21 @@ bool csv_is_field_of_serial_table(const struct schema *, struct slice name);
 uint64_t csv_times_cut(const struct csv *);
 /* Returns "comma", "semicolon", "tab" or "bar"; "other" if the file has named another with sep=. */
 const char *csv_separator_name(const struct csv *);
+
+/* ---- Texts of cells ---- */
+
+/* A key without the characters that a spreadsheet or an export may add or drop. */
+struct csv_bare_key {
+  struct slice text;             /* also lacks the spaces around the key */
+  size_t apostrophes_n, zeros_n; /* in front of it */
+  size_t formatting_n;           /* bytes of thousands separators, or of a fraction's last zeros */
+};
+
+/* The column is the one that has this key, or that is compared with it. The result lives in `key`, which
+ * may be overwritten. */
+struct csv_bare_key csv_bare_key(const struct csv_column *, struct bytes *key);
+/* Returns 2 for the JSON number 2.0, and any number with another fraction or an exponent as it is. */
+struct slice csv_without_zero_fraction(struct slice number);
 
 /* ---- A file of rejected rows ----
  *

@@ -249,6 +249,7 @@ static void decide_date_order(struct csv *csv) {
 }
 
 static void offer_text(const struct csv *csv, struct csv_question *question, struct csv_example example) {
+  if (csv->columns.all[example.column].stored_keys != CSV_NO_KEYS) return;
   struct csv_answer *answer =
       csv_offer(question, "text", CSV_ADDS, (struct slice){0}, "keep this column's text as it is");
   csv_append_column_name(csv, example.column, &answer->value);

@@ -3,6 +3,7 @@
  *     encoding.c          converts the file to UTF-8
  *     csv.c               splits the text into rows, and turns them into documents
  *     cells.c             parses a cell as a number or a boolean
+ *     bare_keys.c         undoes what a spreadsheet may have done to a key
  *     dates.c             parses a cell as a date or a time, with timezone.c
  *     names.c             names the columns, and finds their fields
  *     columns.c           decides the types of the columns
@@ -174,7 +175,8 @@ void csv_inspect_uuid(struct csv_column *, struct slice text);
 /* Adds the optional questions, after a check that has raised no other. */
 void csv_advise(struct csv *, size_t *budget);
 void csv_ask_about_unknown_column(struct csv *, size_t i, size_t *budget);
-void csv_ask_about_unix_time(struct csv *, size_t i);
+/* Returns false if the number is a spreadsheet's date instead, for which no unit is offered. */
+bool csv_ask_about_unix_time(struct csv *, size_t i);
 /* Appends a sentence in lower case if the column's values may not be stored as the user expects. */
 void csv_append_warning(const struct csv *, const struct csv_column *, struct bytes *out);
 
@@ -251,8 +253,6 @@ bool csv_is_checkbox(const struct csv *, const struct csv_column *);
 /* Appends the value that the text has in that column. Returns false if the text, which is not empty, stays as
  * it is. A part may be appended then. */
 bool csv_append_converted(const struct csv *, const struct csv_column *, struct slice, struct bytes *out);
-/* Returns 2 for the JSON number 2.0, and any number with another fraction or an exponent as it is. */
-struct slice csv_without_zero_fraction(struct slice number);
 /* Appends csv->row as a JSON object. */
 void csv_append_document(struct csv *, struct bytes *out);
 

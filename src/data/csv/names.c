@@ -265,5 +265,9 @@ bool csv_mark_columns(struct csv *csv) {
   mark_listed(csv, "text", mark_text);
   mark_listed(csv, "numbers", mark_numbers);
   mark_listed(csv, "times", mark_times);
+  for (size_t i = 0; i < csv->options.keys_n; i++) {
+    const struct csv_key_column *key = &csv->options.keys[i];
+    if (key->column < csv->columns.n) csv->columns.all[key->column].stored_keys = key->stored_keys;
+  }
   return true;
 }

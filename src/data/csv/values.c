@@ -113,6 +113,7 @@ bool csv_append_converted(const struct csv *csv, const struct csv_column *column
                           struct bytes *out) {
   switch (column->kind) {
   case CSV_TEXT:
+    if (column->has_integer_keys) return csv_is_integer(text) && append_json(csv, text, out);
     return column->enum_type != NULL &&
            append_trimmed_enum(csv->options.schema, column->enum_type, text, out);
   case CSV_NUMBERS:
