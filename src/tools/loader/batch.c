@@ -3,8 +3,10 @@
 #include "base/array.h"
 #include "client/reply.h"
 #include "http/response.h"
+#include "loader/dry_run.h"
 #include "requests/command.h"
 #include "schema/completion.h"
+#include "store/command.h"
 #include "terminal/clock.h"
 #include "terminal/signals.h"
 
@@ -85,6 +87,12 @@ void import_refuse_item(struct import_target *target, struct import_item *item, 
 
 /* ---- The cluster ---- */
 
+static size_t find_document_limit(const struct cluster_view *view) {
+  uint64_t bytes;
+  const struct slice options = field_of(json_or_null(slice_of_bytes(&view->body)), "options");
+  return find_number(options, "max_document_bytes", &bytes) ? bytes : INT32_MAX;
+}
+
 /* Finds the leader through the address in use. The first look learns the cluster's id and its members.
  * Another cluster may answer at a member's address: behind a tunnel, 127.0.0.1 is another host. */
 static bool find_leader(struct import_target *target, bool is_first) {
@@ -95,6 +103,7 @@ static bool find_leader(struct import_target *target, bool is_first) {
   bool is_found = client_find_leader(client, &view);
   if (is_found && is_first) {
     snprintf(target->cluster_id, sizeof target->cluster_id, "%s", view.cluster_id);
+    target->document_bytes_max = find_document_limit(&view);
     client_use_members(client, &view);
   } else if (is_found && strcmp(view.cluster_id, target->cluster_id) != 0) {
     is_found = client_fail(client, "%s belongs to another cluster", client->node);
@@ -146,6 +155,27 @@ bool import_request(struct import_target *target, struct http_client_call call) 
   return true;
 }
 
+struct slice import_read_list(struct import_target *target, struct slice fields) {
+  struct bytes body = {0};
+  bytes_printf(&body, "{\"reads\":[{\"path\":\"%s\",\"count\":false,", target->collection);
+  bytes_append_slice(&body, fields);
+  bytes_append_string(&body, "}]}");
+  const struct http_client_call call = {.method = "POST",
+                                        .url = "/v1/reads",
+                                        .json = bytes_text(&body),
+                                        .timeout_ms = clock_stretch_ms(IMPORT_STEP_TIMEOUT_MS)};
+  const bool is_answered = import_request(target, call);
+  bytes_close(&body);
+  if (!is_answered) return slice_of("null");
+
+  struct json_cursor results = elements_of(reply_json(&target->client->reply), "results");
+  struct slice result;
+  const bool has_result = json_next_element(&results, &result);
+  if (has_result && json_type(field_of(result, "documents")) == JSON_ARRAY) return result;
+  client_fail_on_response(target->client);
+  return slice_of("null");
+}
+
 /* ---- Answers in lines ---- */
 
 /* Splits a piece of a streamed response into lines, and calls `take` for each that is a JSON object. An
@@ -177,11 +207,12 @@ static void read_text(struct slice object, const char *name, struct bytes *out) 
 
 /* Tells whether it matters what the cluster has with this id. */
 static bool needs_comparison(const struct import_target *target, const struct import_item *item) {
-  return item->outcome == IMPORT_WAITS && (item->exists || target->existing == IMPORT_REPLACE);
+  if (item->outcome != IMPORT_WAITS) return false;
+  if (target->dry_run != NULL) return !item->lacks_number;
+  return item->exists || target->existing == IMPORT_REPLACE;
 }
 
-/* Settles an item whose id exists, unless it has to replace a different document. */
-static void take_comparison(struct import_target *target, struct import_item *item, bool is_equal) {
+void import_take_comparison(struct import_target *target, struct import_item *item, bool is_equal) {
   if (is_equal && item->may_be_stored) {
     /* An earlier attempt may have stored it, and its answer was lost. */
     import_set_outcome(target, item, item->differs_from_stored ? IMPORT_REPLACED : IMPORT_CREATED);
@@ -207,13 +238,19 @@ static void compare_stored_document(struct import_target *target, struct slice s
     struct import_item *item = &batch->items[i];
     if (!needs_comparison(target, item) || !slice_equal(import_slice(batch, item->id), slice_of_bytes(&id)))
       continue;
+    /* A merge may have several items with one id, so the search goes on. */
+    if (target->dry_run != NULL) {
+      dry_run_take_item(target->dry_run, target, item, stored);
+      continue;
+    }
     /* A replacement stores its own spelling. Otherwise the node's comparison applies, in which 2 equals 2.0.
      */
     const struct completed_document sent = {
         .text = {.data = batch->text.data + item->text.at, .n = item->text.n}};
-    take_comparison(target, item,
-                    target->existing == IMPORT_REPLACE ? slice_equal(import_slice(batch, item->text), stored)
-                                                       : completed_document_equals(&sent, stored));
+    import_take_comparison(target, item,
+                           target->existing == IMPORT_REPLACE
+                               ? slice_equal(import_slice(batch, item->text), stored)
+                               : completed_document_equals(&sent, stored));
     break;
   }
   bytes_close(&id);
@@ -306,7 +343,7 @@ void import_take_failure(struct import_target *target, struct import_item *item,
     /* That is no error if both documents are equal. If the schema has completed the line, the node has
      * compared them. Otherwise the item is marked, and the stored document is fetched later. */
     if (json_member(result, "equal", &equal))
-      take_comparison(target, item, json_type(equal) == JSON_TRUE);
+      import_take_comparison(target, item, json_type(equal) == JSON_TRUE);
     else
       item->exists = true;
   } else if (status >= 500 || slice_is(slice_of_bytes(&code), "write_conflict")) {
@@ -398,9 +435,31 @@ bool import_send_documents(struct import_target *target) {
   return is_answered;
 }
 
+/* Gives each item the outcome that storing it would have. Returns false if a request has failed. */
+static bool foresee_outcomes(struct import_target *target) {
+  struct import_batch *batch = target->batch;
+  /* An invalid id could make the whole look-up fail. */
+  for (size_t i = 0; i < batch->n; i++) {
+    struct import_item *item = &batch->items[i];
+    if (item->outcome != IMPORT_WAITS || document_id_is_valid(import_slice(batch, item->id))) continue;
+    struct bytes why = {0};
+    bytes_printf(&why, "an id must have 1 to %d bytes and no control characters, and cannot be . or ..",
+                 DOCUMENT_ID_BYTES_MAX);
+    import_refuse_item(target, item, slice_of_bytes(&why));
+    bytes_close(&why);
+  }
+
+  if (!compare_with_stored(target)) return false;
+  for (size_t i = 0; i < batch->n; i++)
+    if (batch->items[i].outcome == IMPORT_WAITS)
+      dry_run_take_item(target->dry_run, target, &batch->items[i], (struct slice){0});
+  return true;
+}
+
 /* Makes one attempt for the items that wait. Returns false if a request has failed. */
 static bool try_batch(struct import_target *target) {
   if (target->key != NULL) return import_try_by_key(target);
+  if (target->dry_run != NULL) return foresee_outcomes(target);
   /* A replacement compares first, so that equal documents are not written again. */
   if (target->existing == IMPORT_REPLACE) return compare_with_stored(target) && import_send_documents(target);
   /* A creation compares afterwards, and only where an id exists, to tell "unchanged" from "refused". */

@@ -95,6 +95,35 @@ struct digest import_key_digest(const struct import_key *key, const struct slice
   return unique_values_digest(stored, key->paths.n, key->uniqueness, key->seed);
 }
 
+bool import_key_value_is_usable(struct slice value) {
+  const enum json_type type = json_type(value);
+  return type != JSON_NULL && type != JSON_ARRAY && type != JSON_OBJECT && !slice_is(value, "\"\"");
+}
+
+void import_key_show(const struct import_key *key, const struct slice values[], struct bytes *out) {
+  for (size_t i = 0; i < key->paths.n; i++) {
+    if (i > 0) bytes_append_string(out, ", ");
+    terminal_show(values[i], SHOWN_COLUMNS_MAX, out);
+  }
+}
+
+void import_key_replace_values(const struct import_key *key, struct slice document,
+                               const struct slice values[], struct bytes *out) {
+  struct slice own[INDEX_FIELDS_MAX];
+  const char *at = document.at;
+  import_key_find_values(key, document, own);
+  for (;;) {
+    size_t next = SIZE_MAX; /* the field that comes next in the text */
+    for (size_t i = 0; i < key->paths.n; i++)
+      if (own[i].at >= at && (next == SIZE_MAX || own[i].at < own[next].at)) next = i;
+    if (next == SIZE_MAX) break;
+    bytes_append(out, at, (size_t)(own[next].at - at));
+    bytes_append_slice(out, values[next]);
+    at = own[next].at + own[next].n;
+  }
+  bytes_append(out, at, (size_t)(document.at + document.n - at));
+}
+
 /* ---- The keys of the file ---- */
 
 struct __attribute__((packed)) seen_key {
@@ -121,9 +150,8 @@ bool import_key_take(struct import_key *key, struct slice document, uint64_t lin
   struct slice values[INDEX_FIELDS_MAX];
   import_key_find_values(key, document, values);
   for (size_t i = 0; i < key->paths.n; i++) {
-    const enum json_type type = json_type(values[i]);
-    const bool is_empty = type == JSON_NULL || slice_is(values[i], "\"\"");
-    if (!is_empty && type != JSON_ARRAY && type != JSON_OBJECT) continue;
+    if (import_key_value_is_usable(values[i])) continue;
+    const bool is_empty = json_type(values[i]) != JSON_ARRAY && json_type(values[i]) != JSON_OBJECT;
     bytes_printf(why, "the key %s is %s, so --by cannot find a document", bytes_text(&key->fields[i].quoted),
                  is_empty ? "empty" : "an array or object");
     return false;
@@ -132,10 +160,7 @@ bool import_key_take(struct import_key *key, struct slice document, uint64_t lin
   const uint64_t earlier_line = remember(key, *digest, line);
   if (earlier_line == 0) return true;
   bytes_append_string(why, "the key ");
-  for (size_t i = 0; i < key->paths.n; i++) {
-    if (i > 0) bytes_append_string(why, ", ");
-    terminal_show(values[i], SHOWN_COLUMNS_MAX, why);
-  }
+  import_key_show(key, values, why);
   bytes_printf(why, " is already used in line %" PRIu64 "%s", earlier_line,
                key->uniqueness == UNIQUE_CASELESS ? "; the index ignores case" : "");
   return false;

@@ -1,6 +1,7 @@
 /* The key of --by: the fields of a unique index, by which each row finds its document.
  *
  *     key.c         reads a row's key, and refuses one that is empty or repeated
+ *     near_keys.h   compares a new row's key with the stored ones
  *     upsert.c      stores a batch by its keys */
 #ifndef CORACLE_LOADER_KEY_H
 #define CORACLE_LOADER_KEY_H
@@ -42,6 +43,13 @@ void import_key_close(struct import_key *);
 /* Sets a value for each field. One that the document lacks is null. */
 void import_key_find_values(const struct import_key *, struct slice document, struct slice values[]);
 struct digest import_key_digest(const struct import_key *, const struct slice values[]);
+/* Returns false for an empty value, an array or an object. */
+bool import_key_value_is_usable(struct slice);
+/* Appends the values for a message. */
+void import_key_show(const struct import_key *, const struct slice values[], struct bytes *out);
+/* Appends the document with these values in place of its own. It has all fields of the key. */
+void import_key_replace_values(const struct import_key *, struct slice document, const struct slice values[],
+                               struct bytes *out);
 /* Sets the digest of a row's key, and remembers it. Returns false, with the reason in `why`, if the key is
  * empty, or is that of an earlier row. */
 bool import_key_take(struct import_key *, struct slice document, uint64_t line, struct digest *,

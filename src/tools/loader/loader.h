@@ -9,6 +9,7 @@
  *     target_schema.c  fetches the collection's schema, by which the file is read
  *     batch.c      stores them, a batch at a time, also when a node dies meanwhile
  *     key.h        the files that find documents by the key of --by, in place of their ids
+ *     dry_run.h    foresees the outcomes, and stores nothing
  *     postponed.c  repeats the documents that refer to later ones
  *     refused.c    writes the documents that were not taken to a file
  *     questions.c  shows the documents at a terminal, and asks what the file leaves open
@@ -191,6 +192,7 @@ struct import_item {
   enum import_outcome outcome;
   bool lacks_usable_id;     /* its id or key is missing, invalid, or used earlier in the file */
   bool lacks_parent;        /* it was refused, since it refers to a missing document of its own collection */
+  bool lacks_number;        /* in a dry run: its id only stands for one that a real run would reserve */
   bool is_answered;         /* the last request with it has told what became of it */
   bool may_be_stored;       /* an earlier request with it has not */
   bool exists;              /* FAIL: a document with its id is there; or one with its key */
@@ -200,6 +202,7 @@ struct import_item {
   struct digest key;
   struct import_span operation; /* of target->operations, if it `exists` */
   unsigned conflicts_n;         /* times that another document had its id, or one of its unique values */
+  bool is_checked_for_near_keys;
 };
 
 /* All zero: empty. */
@@ -229,7 +232,10 @@ struct import_target {
 
   uint64_t done; /* documents that have an outcome */
   struct progress progress;
-  bool is_serial; /* the collection is a table with serial ids */
+  bool is_serial;              /* the collection is a table with serial ids */
+  size_t document_bytes_max;   /* the nodes' limit */
+  const struct schema *schema; /* not owned; the collection's; may be NULL */
+  struct dry_run *dry_run;     /* not owned; NULL: documents are stored */
   char cluster_id[40];
   uint64_t revision;          /* of one of its writes, for `coracle undo`; or 0 */
   uint64_t fields_since;      /* the revision when the input began; see FIELDS_SINCE_FORMAT */
@@ -243,12 +249,12 @@ struct import_target {
   size_t body_at;                      /* bytes of it that have left */
   struct bytes line;                   /* owned; the line of the answer that is coming */
 
-  struct import_key *key;  /* not owned; NULL: documents are found by their ids */
-  bool is_dry_run;         /* documents are only looked up */
-  bool has_lost_race;      /* another writer has come between a row's look-up and its write */
-  bool cannot_continue;    /* the last failure would come again at any node */
-  struct bytes operations; /* owned; for the rows that have found their documents */
-  struct bytes id_advice;  /* owned; for a row whose id contradicts its key */
+  struct import_key *key;      /* not owned; NULL: documents are found by their ids */
+  struct near_keys *near_keys; /* not owned; NULL: keys are exact, as those of JSON are */
+  bool has_lost_race;          /* another writer has come between a row's look-up and its write */
+  bool cannot_continue;        /* the last failure would come again at any node */
+  struct bytes operations;     /* owned; for the rows that have found their documents */
+  struct bytes id_advice;      /* owned; for a row whose id contradicts its key */
 };
 
 /* Looks for the cluster and its leader. False: client->error has the reason. */
@@ -259,11 +265,17 @@ bool import_find_cluster(struct import_target *);
 bool import_store(struct import_target *, struct import_batch *);
 /* Sends a write with an idempotency key in the same way. The response is in client->reply. */
 bool import_request(struct import_target *, struct http_client_call);
+/* Reads one page of the collection in the same way. `fields` are the read's, without braces and path. Returns
+ * the result, which has an array "documents", and lives until the next request. Null: client->error has the
+ * reason. */
+struct slice import_read_list(struct import_target *, struct slice fields);
 void import_target_close(struct import_target *);
 
-/* For upsert.c. */
+/* For upsert.c, near_keys.c and dry_run.c. */
 void import_set_outcome(struct import_target *, struct import_item *, enum import_outcome);
 void import_refuse_item(struct import_target *, struct import_item *, struct slice why);
+/* Settles an item whose id exists, unless it has to replace a different document. */
+void import_take_comparison(struct import_target *, struct import_item *, bool is_equal);
 /* Handles the node's problem for one document. The item is refused, or keeps waiting for a comparison or a
  * retry. */
 void import_take_failure(struct import_target *, struct import_item *, uint64_t status, struct slice problem);
@@ -286,8 +298,8 @@ bool import_try_by_key(struct import_target *);
 
 /* ---- Serial ids: numbers.c ---- */
 
-/* Reserves ids->missing_n numbers, and sets ids->next_number unless --first-id has. False: client->error has
- * the reason. */
+/* Reserves ids->missing_n numbers, and sets ids->next_number unless --first-id has. A dry run reserves
+ * nothing. False: client->error has the reason. */
 bool import_reserve_numbers(struct import_target *, struct import_ids *);
 
 /* ---- Documents that refer to later ones: postponed.c ---- */

@@ -18,6 +18,12 @@ bool import_reserve_numbers(struct import_target *target, struct import_ids *ids
                        "--first-id must be greater than all ids in the file, and leave room for the other "
                        "documents. Pass the id that the interrupted import printed, or leave the option out");
 
+  /* A dry run needs ids only to check the documents, so any that the file lacks will do. */
+  if (target->dry_run != NULL) {
+    if (!resumes) ids->next_number = ids->greatest_given + 1;
+    return true;
+  }
+
   /* A resumed import has its numbers, but the cluster may have been restored from an earlier backup since. */
   const uint64_t after = resumes ? ids->next_number + ids->missing_n - 1 : ids->greatest_given;
   struct bytes path = {0}, headers = {0};

@@ -78,7 +78,7 @@ static bool ask_question(const struct csv_question *question, struct import_read
 bool import_ask_reading(const struct csv *csv, struct import_reading *reading) {
   const size_t n = csv_count_all_questions(csv);
   /* A question without answers is a mistake in the file, which the user has to correct first. */
-  for (size_t i = 0; i < n; i++)
+  for (size_t i = 0; i < csv->questions_n; i++)
     if (csv->questions[i].answers_n == 0) return false;
   if (csv->optional_questions_n > 0)
     fputs("Without an answer, only the rows that fit the schema as they are will be stored.\n", stderr);
@@ -86,7 +86,10 @@ bool import_ask_reading(const struct csv *csv, struct import_reading *reading) {
   bool has_any_answer = false;
   for (size_t i = 0; i < n; i++) {
     if (n > 1) fprintf(stderr, "Question %zu of %zu: ", i + 1, n);
-    if (ask_question(&csv->questions[i], reading)) has_any_answer = true;
+    if (csv->questions[i].answers_n == 0)
+      fprintf(stderr, "%.*s\n", (int)csv->questions[i].sentence.n, csv->questions[i].sentence.data);
+    else if (ask_question(&csv->questions[i], reading))
+      has_any_answer = true;
   }
   return has_any_answer;
 }

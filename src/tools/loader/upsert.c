@@ -1,6 +1,6 @@
 /* Stores a batch by the key of --by, in three steps:
  *
- *     1. A read finds the documents that have the rows' keys.
+ *     1. A read finds the documents that have the rows' keys. near_keys.h judges the rows that find none.
  *     2. Transactions change these documents. Each operation first tests that its document still has the key.
  *     3. An import adds the other rows. The unique index refuses one whose key has appeared meanwhile.
  *
@@ -11,7 +11,10 @@
 
 #include "base/array.h"
 #include "http/response.h"
+#include "loader/dry_run.h"
+#include "loader/near_keys.h"
 #include "requests/indexes.h"
+#include "schema/completion.h"
 #include "terminal/clock.h"
 
 enum {
@@ -20,18 +23,23 @@ enum {
   ALTERNATIVES_MAX = 32,    /* the keys of one read, if they have several fields */
   REQUEST_BYTES = 512 * 1024,
   ROUNDS_MAX = 8,
-  /* A refused row costs its whole transaction, so transactions shrink to this size while rows are refused. */
-  CAUTIOUS_OPERATIONS = 32,
+  OPERATIONS_MIN = 4, /* transactions shrink to this size while rows are refused */
 };
+
+/* The rows are independent, so an undo may take some back and keep others. */
+static const char BATCH_PREFERENCES[] = "return=minimal, change-kind=batch, ";
 
 /* One step's way through the rows that it concerns. Each request takes some from the front. */
 struct step {
   struct import_target *target;
   ARRAY_OF(struct import_item *) rows;
-  size_t first;           /* the rows before it are done */
-  size_t size, size_max;  /* the rows of the next request, at most */
-  struct hash_table keys; /* of a look-up: links to its rows */
-  struct bytes body;      /* owned */
+  size_t first;                           /* the rows before it are done, or put off */
+  ARRAY_OF(struct import_item *) put_off; /* rows whose transaction has failed for a later row */
+  size_t size, size_max;                  /* the rows of the next request, at most */
+  bool has_checked_rows;                  /* keep_only_suspects() has run */
+  size_t suspects_end;                    /* the rows before it are sent alone */
+  struct hash_table keys;                 /* of a look-up: links to its rows */
+  struct bytes body;                      /* owned */
 };
 
 static struct slice text_of_row(const struct import_target *target, const struct import_item *row) {
@@ -71,30 +79,13 @@ static bool split_or_refuse(struct step *step, size_t n) {
 
 /* ---- The operation for a row that has found its document ---- */
 
-/* Appends the row with the stored spelling of its key, which differs if the index ignores case. */
-static void append_with_stored_key(const struct import_key *key, struct slice row,
-                                   const struct slice stored[], struct bytes *out) {
-  struct slice own[INDEX_FIELDS_MAX];
-  const char *at = row.at;
-  import_key_find_values(key, row, own);
-  for (;;) {
-    size_t next = SIZE_MAX; /* the field that comes next in the text */
-    for (size_t i = 0; i < key->paths.n; i++)
-      if (own[i].at >= at && (next == SIZE_MAX || own[i].at < own[next].at)) next = i;
-    if (next == SIZE_MAX) break;
-    bytes_append(out, at, (size_t)(own[next].at - at));
-    bytes_append_slice(out, stored[next]);
-    at = own[next].at + own[next].n;
-  }
-  bytes_append(out, at, (size_t)(row.at + row.n - at));
-}
-
-/* Appends what the row writes into the stored document. A replacement keeps the id, with its type. */
+/* Appends what the row writes into the stored document. A merge keeps the stored spelling of the key, and a
+ * replacement the id, with its type. */
 static void append_write(const struct import_target *target, const struct import_item *row,
                          struct slice stored, const struct slice stored_key[], struct bytes *out) {
   const struct slice text = text_of_row(target, row);
   if (target->existing == IMPORT_MERGE && target->key->uniqueness == UNIQUE_CASELESS) {
-    append_with_stored_key(target->key, text, stored_key, out);
+    import_key_replace_values(target->key, text, stored_key, out);
   } else if (target->existing == IMPORT_REPLACE && row->id.n == 0) {
     bytes_append_string(out, "{\"id\":");
     bytes_append_slice(out, field_of(stored, "id"));
@@ -155,12 +146,13 @@ static void take_match(struct import_target *target, struct import_item *row, st
     append_write(target, row, stored, stored_key, operations);
     const struct slice body = {(const char *)operations->data + body_at, operations->n - body_at};
     const bool is_equal = target->existing == IMPORT_REPLACE && slice_equal(body, stored);
+    if (target->dry_run != NULL && !is_equal) dry_run_check_row(target->dry_run, target, row, body, stored);
     bytes_append_string(operations, "}]}");
     row->operation = (struct import_span){begin, operations->n - begin};
     row->exists = true;
     if (is_equal && !row->may_be_stored && !row->differs_from_stored)
       import_set_outcome(target, row, IMPORT_UNCHANGED);
-    else if (is_equal || target->is_dry_run)
+    else if (is_equal || target->dry_run != NULL)
       import_set_outcome(target, row, outcome_of_change(row));
     else
       row->differs_from_stored = true;
@@ -179,12 +171,13 @@ static void append_item(struct bytes *list, struct slice item) {
   bytes_append_slice(list, item);
 }
 
-/* Appends a read up to its filter. A replacement needs whole documents, to skip those that are equal. */
+/* Appends a read up to its filter. A replacement needs whole documents, to skip those that are equal, and a
+ * dry run to check the results. */
 static void begin_read(const struct import_target *target, struct slice after, struct bytes *out) {
   bytes_printf(out, "{\"path\":\"%s\",\"count\":false,\"limit\":%d,", target->collection,
                LISTED_KEYS_MAX + 1);
   if (after.n > 0) bytes_printf(out, "\"after\":%.*s,", (int)after.n, after.at);
-  if (target->existing == IMPORT_MERGE) {
+  if (target->existing == IMPORT_MERGE && target->dry_run == NULL) {
     bytes_append_string(out, "\"fields\":[\"id\"");
     for (size_t i = 0; i < target->key->paths.n; i++)
       if (!slice_is(slice_of_bytes(&target->key->fields[i].pointer), "\"/id\""))
@@ -308,12 +301,49 @@ static bool find_next_documents(struct step *step) {
 
 /* ---- Step 2: changing them ---- */
 
-/* Settles the row whose operation has failed, and takes it out of the step. */
+/* True if the row's own values break the schema. The stored document may have the fields that it lacks. */
+static bool looks_invalid(const struct import_target *target, struct schema_validator *validator,
+                          struct slice row) {
+  if (!json_check(row, target->seed, &(struct json_error){0})) return true;
+  const struct completion completion = {.bytes_max = target->document_bytes_max};
+  schema_validator_begin_completing(validator, target->schema, row, &completion);
+  enum schema_result result = SCHEMA_MORE;
+  while (result == SCHEMA_MORE) result = schema_validator_step(validator, &(size_t){SIZE_MAX});
+  return result == SCHEMA_INVALID && strcmp(schema_violation(validator).rule, "required") != 0;
+}
+
+/* Puts off all remaining rows but those that the schema will probably refuse. The node still judges them. */
+static void keep_only_suspects(struct step *step) {
+  const struct import_target *target = step->target;
+  struct schema_validator *validator = schema_validator_new(target->seed);
+  size_t kept_end = step->first;
+  for (size_t i = step->first; i < step->rows.n; i++) {
+    struct import_item *row = step->rows.at[i];
+    if (looks_invalid(target, validator, text_of_row(target, row)))
+      step->rows.at[kept_end++] = row;
+    else
+      *ARRAY_PUSH(step->put_off) = row;
+  }
+  schema_validator_free(validator);
+  step->rows.n = (uint32_t)kept_end;
+  step->suspects_end = kept_end;
+  step->has_checked_rows = true;
+}
+
+/* Settles the row whose operation has failed, and takes it out of the step.
+ *
+ * The node works through a whole transaction before it refuses one row. So after a violation of the schema,
+ * the rows that look invalid too are sent alone. For refusals that cannot be foreseen, the next transaction
+ * has about the size that has just passed. The rows before the failed one are probably valid, so they are
+ * put off, and written together later. */
 static void take_failed_operation(struct step *step, size_t operation, struct slice problem) {
   struct import_item **rows = step->rows.at + step->first, *failed = rows[operation];
-  for (size_t i = operation; i > 0; i--) rows[i] = rows[i - 1];
-  step->first++;
-  if (step->size >= 2 * (size_t)CAUTIOUS_OPERATIONS) step->size /= 2;
+  for (size_t i = 0; i < operation; i++) *ARRAY_PUSH(step->put_off) = rows[i];
+  step->first += operation + 1;
+  step->size = smaller_of(OPERATIONS_MIN + 2 * operation, step->size_max);
+  const bool can_check_rows = step->target->schema != NULL && !step->has_checked_rows;
+  if (can_check_rows && field_is(problem, "code", "schema_violated")) keep_only_suspects(step);
+
   /* The first write of an operation is the test of the key. */
   const bool has_lost_key = slice_is(field_of(problem, "code"), "\"document_not_found\"") ||
                             slice_is(field_of(problem, "write"), "0");
@@ -323,10 +353,72 @@ static void take_failed_operation(struct step *step, size_t operation, struct sl
     import_take_failure(step->target, failed, number_of(problem, "status"), problem);
 }
 
+/* Sends the last write of the row's operation by itself, if the document still has the revision of the last
+ * response. */
+static bool send_write_alone(struct import_target *target, struct slice operation, const char *path) {
+  struct slice write = slice_of("null");
+  for (struct json_cursor rest = elements_of(operation, "writes"); json_next_element(&rest, &write);)
+    continue;
+  struct bytes body = {0}, headers = {0};
+  bytes_append_slice(&body, field_of(write, "body"));
+  import_append_preferences(target, BATCH_PREFERENCES, &headers);
+  bytes_printf(&headers, "If-Match: %s\r\n", target->client->reply.etag);
+
+  const struct http_client_call call = {.method = target->existing == IMPORT_MERGE ? "PATCH" : "PUT",
+                                        .url = path,
+                                        .json = bytes_text(&body),
+                                        .headers = bytes_text(&headers),
+                                        .timeout_ms = clock_stretch_ms(IMPORT_STEP_TIMEOUT_MS)};
+  const bool is_stored = client_send(target->client, call);
+  if (!is_stored && reply_leaves_doubt(&target->client->reply)) target->has_abandoned_attempt = true;
+  bytes_close(&body);
+  bytes_close(&headers);
+  return is_stored;
+}
+
+/* A transaction's own levels count toward the limit of depth. So a row near that limit is written without
+ * one, and a read takes the place of the test of its key. */
+static bool change_deep_document(struct step *step) {
+  struct import_target *target = step->target;
+  struct client *client = target->client;
+  struct import_item *row = step->rows.at[step->first];
+  const struct slice operation = {(const char *)target->operations.data + row->operation.at,
+                                  row->operation.n};
+  struct bytes name = {0}, path = {0};
+  bytes_printf(&path, "/v1/collections/%s", string_of(operation, "path", &name));
+
+  const bool is_found = client_request(client, "GET", bytes_text(&path), NULL);
+  const struct slice stored = response_of(client, JSON_OBJECT);
+  bool has_key = false;
+  if (is_found && json_type(stored) == JSON_OBJECT) {
+    struct slice values[INDEX_FIELDS_MAX];
+    import_key_find_values(target->key, stored, values);
+    has_key = import_key_digest(target->key, values).high == row->key.high;
+  }
+  const bool is_stored = has_key && send_write_alone(target, operation, bytes_text(&path));
+  bytes_close(&name);
+  bytes_close(&path);
+
+  const int status = client->reply.status;
+  if (is_stored) {
+    if (target->revision == 0) target->revision = reply_etag_revision(&client->reply);
+    import_set_outcome(target, row, outcome_of_change(row));
+  } else if ((is_found && !has_key) || status == 404 || status == 412) {
+    target->has_lost_race = true;
+  } else if (has_key && status / 100 == 4 && reply_is_problem_of_node(&client->reply)) {
+    import_take_failure(target, row, (uint64_t)status, response_of(client, JSON_OBJECT));
+  } else {
+    return false;
+  }
+  advance(step, 1);
+  return true;
+}
+
 static bool change_next_documents(struct step *step) {
   struct import_target *target = step->target;
   struct import_item **rows = step->rows.at + step->first;
   struct bytes headers = {0};
+  if (step->first < step->suspects_end) step->size = 1;
   size_t n = 0;
   step->body.n = 0;
   bytes_append_string(&step->body, "{\"operations\":[");
@@ -335,8 +427,7 @@ static bool change_next_documents(struct step *step) {
     bytes_append(&step->body, target->operations.data + rows[n]->operation.at, rows[n]->operation.n);
   }
   bytes_append_string(&step->body, "]}");
-  /* The rows are independent, so an undo may take some back and keep others. */
-  import_append_preferences(target, "return=minimal, change-kind=batch, ", &headers);
+  import_append_preferences(target, BATCH_PREFERENCES, &headers);
   const bool is_stored = post(step, "/v1/transactions", bytes_text(&headers));
   bytes_close(&headers);
   const struct http_client_reply *reply = &target->client->reply;
@@ -345,6 +436,8 @@ static bool change_next_documents(struct step *step) {
     if (target->revision == 0) target->revision = reply_etag_revision(reply);
     for (size_t i = 0; i < n; i++) import_set_outcome(target, rows[i], outcome_of_change(rows[i]));
     advance(step, n);
+    /* If a suspect is valid, the others may be too, and each would cost a write to the disks. */
+    step->suspects_end = 0;
     return true;
   }
 
@@ -355,6 +448,7 @@ static bool change_next_documents(struct step *step) {
     take_failed_operation(step, operation, field_of(response, "problem"));
     return true;
   }
+  if (n == 1 && reply_has_error_code(reply, "too_deep")) return change_deep_document(step);
   if (!reply_has_error_code(reply, "write_conflict")) return split_or_refuse(step, n);
   step->first += n; /* these rows still wait */
   target->has_lost_race = true;
@@ -374,8 +468,15 @@ static bool run_step(struct import_target *target, bool (*send_next)(struct step
     if (!have_found) hash_table_link(&step.keys, row->key.low, row);
   }
   bool is_answered = true;
-  while (is_answered && step.first < step.rows.n) is_answered = send_next(&step);
+  while (is_answered && step.first < step.rows.n) {
+    is_answered = send_next(&step);
+    if (step.first < step.rows.n || step.put_off.n == 0) continue;
+    for (size_t i = 0; i < step.put_off.n; i++) *ARRAY_PUSH(step.rows) = step.put_off.at[i];
+    step.put_off.n = 0;
+    step.size = size_max;
+  }
   ARRAY_CLOSE(step.rows);
+  ARRAY_CLOSE(step.put_off);
   hash_table_close(&step.keys);
   bytes_close(&step.body);
   return is_answered;
@@ -397,6 +498,15 @@ static bool check_index(struct import_target *target) {
                      bytes_text(&target->key->index));
 }
 
+static void foresee_new_documents(struct import_target *target) {
+  for (size_t i = 0; i < target->batch->n; i++) {
+    struct import_item *row = &target->batch->items[i];
+    if (row->outcome != IMPORT_WAITS) continue;
+    dry_run_check_row(target->dry_run, target, row, text_of_row(target, row), (struct slice){0});
+    import_set_outcome(target, row, IMPORT_CREATED);
+  }
+}
+
 bool import_try_by_key(struct import_target *target) {
   struct import_batch *batch = target->batch;
   const size_t keys_max = target->key->paths.n == 1 ? LISTED_KEYS_MAX : REQUEST_ITEMS_MAX;
@@ -406,10 +516,10 @@ bool import_try_by_key(struct import_target *target) {
     target->operations.n = 0;
     for (size_t i = 0; i < batch->n; i++) batch->items[i].exists = false;
     if (!run_step(target, find_next_documents, false, keys_max)) return false;
-    if (target->is_dry_run) {
-      for (size_t i = 0; i < batch->n; i++)
-        if (batch->items[i].outcome == IMPORT_WAITS)
-          import_set_outcome(target, &batch->items[i], IMPORT_CREATED);
+    const bool has_new_keys = target->near_keys != NULL && near_keys_check_batch(target->near_keys, target);
+    if (has_new_keys && !run_step(target, find_next_documents, false, keys_max)) return false;
+    if (target->dry_run != NULL) {
+      foresee_new_documents(target);
       return true;
     }
     if (!run_step(target, change_next_documents, true, REQUEST_ITEMS_MAX)) return false;

@@ -107,8 +107,7 @@ def test_advice_on_the_index_and_the_type_of_a_key(table: Keyed, name: str) -> N
     table.send("POST", **{name: "7"})
     command = save(table, "csv", [{name: 7, "v": 1}]) + " --existing=merge --by='#1'"
     assert shell(table, commands(shell(table, command).stderr)[0]).returncode == 0
-    as_text, _ = offers(shell(table, command).stderr)
-    assert shell(table, f"{command} {as_text}").returncode == 0 and table.values() == [1]
+    assert shell(table, command).returncode == 0 and table.rows(name, "v") == [("7", 1)]
 
 
 def test_a_key_that_no_index_can_have(table: Keyed) -> None:

@@ -153,10 +153,7 @@ def test_mistakes_change_nothing(table: Keyed) -> None:
     assert "needs --existing=merge" in table.upsert("code\n7\n", "code", existing="fail", status=2).stderr
     assert "no such column" in table.upsert("code\n7\n", "cod", status=1).stderr
     assert "needs a unique index" in table.upsert("code,v\n7,1\n", "code,v", status=1).stderr
-    assert "--text=code" in table.upsert("code,v\n7,1\n", "code", status=1).stderr
     assert table.values() == [None]
-    table.upsert("code,v\n7,1\n", "code", "--text=code", status=0)
-    assert table.values() == [1]
 
 
 def test_references(table: Keyed) -> None:

@@ -279,7 +279,7 @@ def test_other_files_are_told_apart(move: Move) -> None:
     move.file.write_bytes(random.Random(1).randbytes(8192))
     assert "encrypted" in move.run_without_change()
     move.file.write_text('{"id":1}'.ljust(1024))
-    assert "only to a SQLite database" in move.run_without_change("--collection=text", "--dry-run")
+    assert "only to a SQLite database" in move.run_without_change("--collection=text", "--tables=a")
     assert "1 created" in move.run("--collection=text")
     piped = run(move.node.folder, "import", "-", "--node", move.node.address, input=whole, text=False, status=1)
     assert b"from a pipe" in piped.stderr
@@ -316,7 +316,9 @@ def test_a_repeat_neither_overwrites_nor_doubles(move: Move) -> None:
     move.run()
     assert "0 created, 2 unchanged" in move.run_without_change(status=0)
     move.send("POST", "again", {})
-    assert "holds other data: the database lacks its document 3" in move.run_without_change()
+    errors = move.run_without_change()
+    assert "holds other data: the database lacks its document 3" in errors
+    assert "drop the collection" not in errors.lower() and "coracle drop --declarations" in errors
     move.send("DELETE", "again/3")
     move.sql("UPDATE again SET up = 2 WHERE id = 2")
     assert "its document 2" in move.run_without_change()

@@ -3,13 +3,16 @@
  *
  *     import.c       the command
  *     key_choice.c   finds the index that --by names, or proposes one
+ *     stored_types.c compares the columns of such an import with the stored values
  *     dump_advice.c  says how to load a dump of SQL statements
  *     report.c       prints the result */
 #ifndef CORACLE_CMD_IMPORT_COMMAND_H
 #define CORACLE_CMD_IMPORT_COMMAND_H
 
+#include "loader/dry_run.h"
 #include "loader/loader.h"
 #include "loader/merged_ids.h"
+#include "loader/near_keys.h"
 #include "terminal/options.h"
 
 enum { IMPORT_REASONS_SHOWN = 10 };
@@ -43,6 +46,9 @@ struct import {
   struct import_backslashes backslashes;
   struct import_ids ids;
   struct import_key key;
+  struct csv_key_column key_columns[INDEX_FIELDS_MAX]; /* for reading.csv.keys */
+  struct near_keys near_keys;
+  struct dry_run dry_run;
   struct bytes field_names; /* owned; see import_list_field_names(); only for a file without ids */
   struct import_target target;
   struct schema *schema; /* owned; the collection's; may be NULL */
@@ -65,10 +71,29 @@ struct import {
 
 /* Finds the key of --by, and gives it to the target. False: `why` has the reason, or else client->error. */
 bool import_choose_key(struct import *, struct bytes *why);
+/* Finds the columns of a CSV file that --by names, and returns their number. It needs no index. */
+size_t import_find_key_columns(const struct import *, const struct csv_column *columns[INDEX_FIELDS_MAX]);
+/* True if the column fills a field of the chosen key. */
+bool import_is_key_column(const struct import *, const struct csv_column *);
+/* True if the names differ at most in spaces, _, - and the case of ASCII letters. */
+bool import_names_are_similar(struct slice, struct slice);
+/* Appends the option that stores the column in this field. */
+void import_append_renaming(const struct import *, const struct csv_column *, struct slice field,
+                            struct bytes *out);
+/* Appends the remedy for a file in which most keys are empty or repeated. */
+void import_advise_on_unusable_keys(const struct import *, struct bytes *out);
 /* Sets the target's advice on ignoring the file's ids. JSON reveals their field only while it is read. */
 void import_update_id_advice(struct import *);
 /* Tells the user which --by would find the documents. At a terminal, the user may set that option so. */
 void import_propose_key(struct import *);
+
+/* ---- stored_types.c ---- */
+
+/* Sets reading.csv.keys for a CSV file that was checked without them. Returns true if the file must be
+ * checked again with them. */
+bool import_follow_stored_keys(struct import *);
+/* Prints a warning for each column whose type, or the spelling of whose name, differs from the stored. */
+void import_warn_of_changed_fields(struct import *);
 
 /* ---- dump_advice.c ---- */
 
@@ -88,6 +113,8 @@ void import_print_resume_command(const struct import *);
 void import_print_summary(const struct import *);
 /* Warns of values that may not be stored as the user expects. */
 void import_print_warnings(const struct import *);
+/* Warns of rows that were added beside near keys, or that the counts of a dry run leave out. */
+void import_warn_of_rows(const struct import *);
 void import_warn_of_extended_json(const struct import *);
 void import_warn_of_doubled_backslashes(const struct import *);
 /* --documents may name an object such as {"key": {...}}. Appends a warning if a key would be stored nowhere,

@@ -202,9 +202,7 @@ static const struct option OPTIONS[] = {
     {
         FLAG_OPTION("dry-run", offsetof(struct import_options, dry_run)),
         .has_no_variable = true,
-        .help =
-            "Show and check the plan for a SQLite database, and change nothing. With --by, count the rows "
-            "that would change or add a document, without checking them against the schema.",
+        .help = "Say what the import would do, and change nothing.",
     },
     {
         FLAG_OPTION("yes", offsetof(struct import_options, yes)),
@@ -284,6 +282,17 @@ static bool open_file(struct import *import) {
   return is_open;
 }
 
+/* The columns of --by are only known after a first check, so they may need a second. */
+static bool check_csv_and_keys(struct import *import, struct bytes *why) {
+  import->reading.csv.keys_n = 0;
+  const bool is_clear = import_check_csv(&import->source, why);
+  if (import->options.by == NULL) return is_clear;
+  const bool must_read_again = import_follow_stored_keys(import);
+  if (!must_read_again) return is_clear;
+  why->n = 0;
+  return import_check_csv(&import->source, why);
+}
+
 /* Checks a CSV file. At a terminal it asks the file's questions, and checks again with the answers. Returns
  * false, and prints the questions, if any but optional ones stay open. */
 static bool check_csv(struct import *import) {
@@ -291,7 +300,7 @@ static bool check_csv(struct import *import) {
   bool is_clear;
   do {
     why.n = 0;
-    is_clear = import_check_csv(&import->source, &why);
+    is_clear = check_csv_and_keys(import, &why);
   } while (import->is_interactive && import_ask_reading(&import->source.csv, &import->reading));
   if (!is_clear) refuse_file(import, bytes_text(&why));
   bytes_close(&why);
@@ -316,10 +325,9 @@ static bool has_csv_options(const struct csv_options *csv) {
 
 /* Refuses options for the other file format, since they would silently do nothing. */
 static bool check_options_fit_form(const struct import *import) {
-  if (import->options.tables != NULL || import->options.booleans != NULL || import->options.uuid_hyphens ||
-      (import->options.dry_run && import->options.by == NULL))
-    return refuse_file(import, "--tables, --booleans, --uuid-hyphens and --dry-run apply only to a SQLite "
-                               "database, and this file is none. --dry-run also works with --by");
+  if (import->options.tables != NULL || import->options.booleans != NULL || import->options.uuid_hyphens)
+    return refuse_file(import, "--tables, --booleans and --uuid-hyphens apply only to a SQLite database, and "
+                               "this file is none");
   if (import->options.csv.timezone != NULL && strchr(import->options.csv.timezone, '=') != NULL)
     return refuse_file(import,
                        "--timezone takes TABLE.COLUMN=ZONE only for a SQLite database. Pass one zone");
@@ -444,7 +452,7 @@ static bool find_target(struct import *import) {
     is_found = !needs_schema && import_find_cluster(&import->target);
   }
   if (!is_found) client_print_error(&import->client);
-  import->reading.csv.schema = import->schema;
+  import->reading.csv.schema = import->target.schema = import->schema;
   return is_found;
 }
 
@@ -482,8 +490,18 @@ static bool choose_key(struct import *import) {
   import->client.error[0] = '\0';
   import->ids.are_optional = true;
   import->ids.are_serial = import->target.is_serial;
-  import->target.is_dry_run = import->options.dry_run;
   return is_chosen;
+}
+
+/* A CSV file was checked without the key that the user has accepted since. No question is repeated. */
+static bool check_accepted_key(struct import *import) {
+  const bool must_read_again = import_follow_stored_keys(import);
+  if (!must_read_again) return true;
+  struct bytes why = {0};
+  const bool is_clear = import_check_csv(&import->source, &why);
+  if (!is_clear) refuse_file(import, bytes_text(&why));
+  bytes_close(&why);
+  return is_clear;
 }
 
 /* `id` is the column or field that has the ids, or NULL for the usual one. */
@@ -507,7 +525,11 @@ static bool choose_ids(struct import *import, bool has_id) {
                                    : "--first-id is a number, but the collection has no serial ids. Pass "
                                      "the 26-character id that the earlier import printed");
   const bool lacks_ids = !import->source.is_empty && id == NULL && !has_id && !generates_ids;
-  if (lacks_ids && options->existing != IMPORT_FAIL && options->by == NULL) import_propose_key(import);
+  if (lacks_ids && options->existing != IMPORT_FAIL && options->by == NULL) {
+    import_propose_key(import);
+    const bool has_key_columns = options->by != NULL && import->source.form == IMPORT_CSV;
+    if (has_key_columns && !check_accepted_key(import)) return false;
+  }
   if (options->by != NULL) {
     open_ids(import, id);
     return choose_key(import);
@@ -541,6 +563,7 @@ static bool reserve_numbers(struct import *import) {
     client_print_error(&import->client);
     return false;
   }
+  if (import->options.dry_run) return true;
   snprintf(import->first_id, sizeof import->first_id, "%" PRIu64, import->ids.next_number);
   fprintf(stderr, "The first generated id is %s\n", import->first_id);
   return true;
@@ -581,6 +604,8 @@ static bool announce_and_confirm(struct import *import) {
   import_warn_of_lost_keys(source, &text);
   bytes_printf(&text, "Importing into the collection %s at %s\n", import->target.collection,
                import->client.current);
+  if (import->options.dry_run)
+    bytes_append_string(&text, "This is a dry run. It does not check unique indexes and references\n");
   import_describe_matching(import, &text);
   if (import->options.existing == IMPORT_MERGE && id_copy_field(import).n > 0) {
     bytes_append_string(&text, "Only new documents also get their id in the field ");
@@ -589,10 +614,11 @@ static bool announce_and_confirm(struct import *import) {
   }
   if (import->ids.missing_n > 0)
     bytes_append_string(&text, "Documents without an id get the table's next numbers\n");
-  else if (import->ids.generates_ids)
+  else if (import->ids.generates_ids && !import->options.dry_run)
     bytes_printf(&text, "The first generated id is %s\n", import->first_id);
   fwrite(text.data, 1, text.n, stderr);
   bytes_close(&text);
+  import_warn_of_changed_fields(import);
   if (!import->is_interactive) return true;
   import_preview(source);
   import_warn_of_extended_json(import);
@@ -626,12 +652,15 @@ static void read_batch(struct import *import) {
   struct import_batch *batch = &import->batch;
   struct import_document document;
   struct bytes why = {0}, id = {0}, json = {0};
+  const bool invents_numbers = import->options.dry_run && import->options.first_id == NULL;
   batch->n = batch->text.n = import->merged_ids.items.n = 0;
   while (!import_batch_is_full(batch) && next_document(import, &document, &why)) {
     struct import_item *item = import_batch_add(batch);
     const bool is_object = document.object.n > 0;
     item->line = document.line;
+    const uint64_t missing_before = import->ids.missing_n;
     item->lacks_usable_id = is_object && !import_identify(&import->ids, &document, &id, &json, &why);
+    item->lacks_number = invents_numbers && import->ids.missing_n < missing_before;
     if (is_object && !item->lacks_usable_id && import->target.key != NULL)
       item->lacks_usable_id =
           !import_key_take(&import->key, slice_of_bytes(&json), item->line, &item->key, &why);
@@ -711,6 +740,7 @@ static bool check_first_batch(const struct import *import) {
   struct bytes why = {0};
   bytes_printf(&why, "nothing was stored. Line %" PRIu64 ": ", first_refused->line);
   terminal_show(import_slice(batch, first_refused->why), SIZE_MAX, &why);
+  if (has_wrong_id_field && import->target.key != NULL) import_advise_on_unusable_keys(import, &why);
   refuse_file(import, bytes_text(&why));
   bytes_close(&why);
   return false;
@@ -752,6 +782,7 @@ static int store_file(struct import *import) {
   }
   if (is_whole && (!import->is_interactive || import->source.form == IMPORT_CSV))
     import_print_warnings(import);
+  import_warn_of_rows(import);
 
   /* The last line is the command that the user most likely needs: that for the refused documents, if any. */
   const bool offers_undo =
@@ -836,6 +867,7 @@ int import_command(int argc, char **argv) {
   import.target.existing = import.options.existing;
   memcpy(import.target.seed, import.source.seed, sizeof import.target.seed);
   if (!check_file_and_find_target(&import, &has_id)) goto done;
+  if (import.options.dry_run) import.target.dry_run = &import.dry_run;
   if (choose_ids(&import, has_id) && announce_and_confirm(&import) && reserve_numbers(&import))
     status = store_file(&import);
 done:
@@ -843,6 +875,8 @@ done:
   schema_release(import.schema);
   import_ids_close(&import.ids);
   import_key_close(&import.key);
+  near_keys_close(&import.near_keys);
+  dry_run_close(&import.dry_run);
   bytes_close(&import.field_names);
   import_batch_close(&import.batch);
   ARRAY_CLOSE(import.merged_ids.items);

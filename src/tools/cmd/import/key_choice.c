@@ -58,6 +58,120 @@ static void append_index_command(const struct import *import, struct slice index
   shell_argument_append(out, index);
 }
 
+/* ---- Names that nearly match ---- */
+
+static bool separates_words(char c) {
+  return c == ' ' || c == '_' || c == '-';
+}
+
+bool import_names_are_similar(struct slice a, struct slice b) {
+  for (size_t i = 0, j = 0;; i++, j++) {
+    while (i < a.n && separates_words(a.at[i])) i++;
+    while (j < b.n && separates_words(b.at[j])) j++;
+    if (i == a.n || j == b.n) return i == a.n && j == b.n;
+    if (tolower((uint8_t)a.at[i]) != tolower((uint8_t)b.at[j])) return false;
+  }
+}
+
+static const struct csv_column *find_similar_column(const struct import *import, struct slice name) {
+  const struct csv_columns *columns = &import->source.csv.columns;
+  for (size_t i = 0; i < columns->n; i++) {
+    const struct csv_column *column = &columns->all[i];
+    const bool is_imported = column->member.n > 0 && !column->is_left_out && !column->is_id;
+    if (is_imported && import_names_are_similar(slice_of_bytes(&column->name), name)) return column;
+  }
+  return NULL;
+}
+
+/* Reverses append_indexed_field(). Returns false for a path that leads below the top level. */
+static bool decode_indexed_field(struct slice indexed, struct bytes *field) {
+  struct json_paths paths = {0};
+  const bool is_top_level = json_paths_add(&paths, indexed) == NULL && paths.paths[0].n == 1;
+  if (is_top_level) bytes_append_slice(field, paths.paths[0].steps[0].name);
+  json_paths_close(&paths);
+  return is_top_level;
+}
+
+/* Sets `similar` to the field of the collection's indexes that has this name, or else a similar one. Returns
+ * false if there is none. The last response lists the indexes. */
+static bool find_indexed_field(const struct import *import, struct slice name, struct bytes *similar) {
+  const struct slice list = response_of(&import->client, JSON_ARRAY);
+  struct json_cursor indexes = json_open(json_type(list) == JSON_ARRAY ? list : slice_of("[]"));
+  struct bytes indexed = {0}, field = {0};
+  for (struct slice index, quoted; json_next_element(&indexes, &index);) {
+    if (!field_is(index, "collection", import->target.collection)) continue;
+    for (struct json_cursor rest = elements_of(index, "fields"); json_next_element(&rest, &quoted);) {
+      indexed.n = field.n = 0;
+      if (json_type(quoted) == JSON_STRING) json_decode(quoted, &indexed);
+      if (!decode_indexed_field(slice_of_bytes(&indexed), &field)) continue;
+      const bool is_better = similar->n == 0 || slice_equal(slice_of_bytes(&field), name);
+      if (!is_better || !import_names_are_similar(slice_of_bytes(&field), name)) continue;
+      similar->n = 0;
+      bytes_append_slice(similar, slice_of_bytes(&field));
+    }
+  }
+  bytes_close(&indexed);
+  bytes_close(&field);
+  return similar->n > 0;
+}
+
+static void append_rename_option(struct slice name, struct slice field, struct bytes *out) {
+  struct bytes renaming = {0};
+  bytes_append_slice(&renaming, name);
+  bytes_append_string(&renaming, "=");
+  bytes_append_slice(&renaming, field);
+  bytes_append_string(out, "--rename=");
+  shell_word_append(out, slice_of_bytes(&renaming));
+  bytes_close(&renaming);
+}
+
+void import_append_renaming(const struct import *import, const struct csv_column *column, struct slice field,
+                            struct bytes *out) {
+  const struct csv *csv = &import->source.csv;
+  struct bytes name = {0};
+  csv_append_column_name(csv, (size_t)(column - csv->columns.all), &name);
+  append_rename_option(slice_of_bytes(&name), field, out);
+  bytes_close(&name);
+}
+
+static void advise_renaming(const struct import *import, const struct csv_column *column, struct slice field,
+                            struct bytes *out) {
+  bytes_append_string(out, "If the column “");
+  terminal_show(slice_of_bytes(&column->name), SIZE_MAX, out);
+  bytes_append_string(out, "” has the keys, add ");
+  import_append_renaming(import, column, field, out);
+}
+
+/* Returns true, and appends the remedy, if a name of --by, its column and its index are not spelled alike.
+ * An index on the column's own spelling would find no stored document, so every row would be added again. */
+static bool explain_spelling(const struct import *import, struct slice name, struct bytes *why) {
+  const struct csv_column *named = csv_find_column(&import->source.csv.columns, name);
+  const struct csv_column *column = named != NULL ? named : find_similar_column(import, name);
+  if (column == NULL || column->member.n == 0) return false;
+
+  struct bytes field = {0}, indexed = {0};
+  json_decode(slice_of_bytes(&column->member), &field);
+  const bool has_index = find_indexed_field(import, slice_of_bytes(&field), &indexed);
+  const bool needs_renaming = has_index && !slice_equal(slice_of_bytes(&field), slice_of_bytes(&indexed));
+  if (named == NULL || needs_renaming) {
+    bytes_append_string(why, "--by names “");
+    terminal_show(name, SIZE_MAX, why);
+    bytes_append_string(why,
+                        named == NULL ? "”, but the file calls that column “" : "”, but the index has “");
+    terminal_show(slice_of_bytes(named == NULL ? &column->name : &indexed), SIZE_MAX, why);
+    bytes_append_string(why, "”. ");
+    if (needs_renaming)
+      advise_renaming(import, column, slice_of_bytes(&indexed), why);
+    else if (!has_index && import->schema == NULL)
+      advise_renaming(import, column, name, why);
+    else
+      bytes_append_string(why, "Spell it so in --by");
+  }
+  bytes_close(&field);
+  bytes_close(&indexed);
+  return named == NULL || needs_renaming;
+}
+
 /* ---- The index of --by ---- */
 
 /* Appends the top-level field that the column of this name fills. Returns false if a CSV file has none. */
@@ -120,8 +234,11 @@ static bool is_unknown_to_schema(const struct import *import, struct slice field
 
 static void explain_missing_index(const struct import *import, struct slice others, struct bytes *why) {
   struct slice names[NAMED_MAX];
-  struct bytes index = {0}, field = {0};
   const size_t n = split_option(import, names);
+  for (size_t i = 0; i < n; i++)
+    if (explain_spelling(import, names[i], why)) return;
+
+  struct bytes index = {0}, field = {0};
   size_t i = 0;
   for (; i < n; i++, field.n = 0) {
     if (!append_field_of(import, names[i], &field) || !can_be_indexed(slice_of_bytes(&field))) break;
@@ -165,57 +282,21 @@ static void explain_missing_index(const struct import *import, struct slice othe
   bytes_close(&field);
 }
 
-/* Sets *is_stored if a document has a string in that field of the key, or else if one has a number. */
-static bool has_stored_type(struct import *import, size_t i, bool wants_string, bool *is_stored) {
-  struct bytes body = {0};
-  bytes_printf(&body, "{\"reads\":[{\"path\":\"%s\",\"limit\":0,\"filter\":{%s:{\"gte\":%s}}}]}",
-               import->target.collection, bytes_text(&import->key.fields[i].quoted),
-               wants_string ? "\"\"" : "-1e300");
-  const struct http_client_call call = {
-      .method = "POST", .url = "/v1/reads", .json = bytes_text(&body), .timeout_ms = IMPORT_STEP_TIMEOUT_MS};
-  const bool is_answered = import_request(&import->target, call);
-  bytes_close(&body);
-  *is_stored = false;
-  if (!is_answered) return import->client.reply.status == 400; /* a strict schema refuses the other type */
-
-  struct json_cursor results = elements_of(reply_json(&import->client.reply), "results");
-  struct slice result;
-  if (!json_next_element(&results, &result)) return client_fail_on_response(&import->client);
-  *is_stored = number_of(result, "count") > 0;
-  return true;
-}
-
-/* Without a schema, a column's type is a guess. The number 7 does not find "7", so a wrong guess would add
- * every row anew. Returns false, with the reason in `why`, if the stored keys contradict the guess. */
-static bool check_key_column(struct import *import, size_t i, struct bytes *why) {
-  const struct csv *csv = &import->source.csv;
+/* Finds the column for field i of the key. Returns false, with the reason in `why`, if there is none. */
+static bool find_key_column(struct import *import, size_t i, struct bytes *why) {
   const struct json_path *path = &import->key.paths.paths[i];
-  const struct csv_column *column = path->n == 1 ? csv_find_field(&csv->columns, path->steps[0].name) : NULL;
-  if (column == NULL) {
-    bytes_append_string(why, "no column fills the field ");
-    terminal_show(slice_of_bytes(&import->key.fields[i].quoted), SIZE_MAX, why);
-    bytes_append_string(why, ", which --by names. If a column has another name for it, add --rename");
-    return false;
-  }
-  const bool is_numeric = column->kind == CSV_NUMBERS;
-  if (column->is_declared || column->stays_text || column->has_numbers || csv->options.exported) return true;
-  if (!is_numeric && !column->could_be_values) return true;
-  bool has_other_type;
-  if (!has_stored_type(import, i, is_numeric, &has_other_type)) return false;
-  if (!has_other_type) return true;
+  if (path->n == 1)
+    import->near_keys.columns[i] = csv_find_field(&import->source.csv.columns, path->steps[0].name);
+  if (import->near_keys.columns[i] != NULL) return true;
 
-  struct bytes name = {0}, word = {0};
-  csv_append_column_name(csv, (size_t)(column - csv->columns.all), &name);
-  shell_word_append(&word, slice_of_bytes(&name));
-  bytes_append_string(why, "the column “");
-  terminal_show(slice_of_bytes(&column->name), SIZE_MAX, why);
-  bytes_printf(
-      why,
-      "” is read as %s, but stored documents have %s there, and 7 does not match \"7\". Pass one of:\n"
-      "  --text=%s  the keys are text\n  --numbers=%s  the keys are numbers",
-      is_numeric ? "numbers" : "text", is_numeric ? "text" : "numbers", bytes_text(&word), bytes_text(&word));
-  bytes_close(&name);
-  bytes_close(&word);
+  const struct csv_column *similar = find_similar_column(import, slice_of_bytes(&import->key.fields[i].name));
+  bytes_append_string(why, "no column fills the field ");
+  terminal_show(slice_of_bytes(&import->key.fields[i].quoted), SIZE_MAX, why);
+  bytes_append_string(why, ", which --by names. ");
+  if (similar != NULL && path->n == 1)
+    advise_renaming(import, similar, path->steps[0].name, why);
+  else
+    bytes_append_string(why, "If a column has another name for it, add --rename");
   return false;
 }
 
@@ -230,9 +311,63 @@ bool import_choose_key(struct import *import, struct bytes *why) {
   }
   bool is_chosen = import->key.paths.n > 0;
   for (size_t i = 0; is_chosen && import->source.form == IMPORT_CSV && i < import->key.paths.n; i++)
-    is_chosen = check_key_column(import, i, why);
-  if (is_chosen) import->target.key = &import->key;
-  return is_chosen;
+    is_chosen = find_key_column(import, i, why);
+  if (!is_chosen) return false;
+
+  import->target.key = &import->key;
+  if (import->source.form == IMPORT_CSV) {
+    import->near_keys.csv = &import->source.csv;
+    import->target.near_keys = &import->near_keys;
+  }
+  return true;
+}
+
+size_t import_find_key_columns(const struct import *import,
+                               const struct csv_column *columns[INDEX_FIELDS_MAX]) {
+  struct slice names[NAMED_MAX];
+  const size_t names_n = smaller_of(split_option(import, names), INDEX_FIELDS_MAX);
+  size_t n = 0;
+  for (size_t i = 0; i < names_n; i++) {
+    const struct csv_column *column = csv_find_column(&import->source.csv.columns, names[i]);
+    /* The name may also be as an index spells it. */
+    struct bytes field = {0};
+    if (column == NULL && decode_indexed_field(names[i], &field))
+      column = csv_find_field(&import->source.csv.columns, slice_of_bytes(&field));
+    bytes_close(&field);
+    if (column != NULL && column->member.n > 0) columns[n++] = column;
+  }
+  return n;
+}
+
+bool import_is_key_column(const struct import *import, const struct csv_column *column) {
+  for (size_t i = 0; i < import->key.paths.n; i++)
+    if (import->near_keys.columns[i] == column) return true;
+  return false;
+}
+
+void import_advise_on_unusable_keys(const struct import *import, struct bytes *out) {
+  bytes_append_string(out, "\nMost rows have an empty or repeated key. ");
+  /* A CSV file is known to have the key's columns, but JSON may spell the fields differently. */
+  const struct slice names = slice_of_bytes(&import->field_names);
+  const struct slice wanted = import->key.paths.paths[0].steps[0].name;
+  const bool may_be_misspelt = import->source.form != IMPORT_CSV && import->schema == NULL;
+  struct bytes field = {0};
+  bool is_misspelt = false;
+  for (size_t at = 0; may_be_misspelt && !is_misspelt && at < names.n; at += strlen(names.at + at) + 1) {
+    field.n = 0;
+    json_decode(slice_of(names.at + at), &field);
+    is_misspelt = !slice_equal(slice_of_bytes(&field), wanted) &&
+                  import_names_are_similar(slice_of_bytes(&field), wanted);
+  }
+
+  if (is_misspelt) {
+    bytes_append_string(out, "The file spells that field differently, so add ");
+    append_rename_option(slice_of_bytes(&field), wanted, out);
+  } else {
+    bytes_append_string(out, "Fill in their keys, or remove those rows. If another column or field has the "
+                             "keys, name that in --by");
+  }
+  bytes_close(&field);
 }
 
 void import_update_id_advice(struct import *import) {

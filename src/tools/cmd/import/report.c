@@ -90,13 +90,6 @@ static void append_renaming(const struct csv_columns *columns, const struct csv_
   bytes_append(list, "", 1);
 }
 
-static bool is_key_column(const struct import *import, const struct csv_column *column) {
-  const struct json_paths *paths = &import->key.paths;
-  for (size_t i = 0; i < paths->n; i++)
-    if (csv_find_field(&import->source.csv.columns, paths->paths[i].steps[0].name) == column) return true;
-  return false;
-}
-
 /* Appends the command that imports the file of refused documents. Its few rows prove less than the whole file
  * did, so options must state what was detected there. */
 static void append_command_for_refused(const struct import *import, struct bytes *out) {
@@ -135,8 +128,11 @@ static void append_command_for_refused(const struct import *import, struct bytes
     if (column->is_id && reading->id != NULL) append_column(column, place, &id);
     if (column->has_numbers || (column->is_id && column->kind == CSV_NUMBERS))
       append_column(column, place, &numbers);
-    if (column->stays_text || column->could_be_values) append_column(column, place, &text);
-    if (is_key_column(import, column)) append_column(column, place, &by);
+    /* A key follows the stored keys by itself. The option would make it exact, and so add the refused rows.
+     */
+    const bool is_key = import_is_key_column(import, column);
+    if (column->stays_text || (column->could_be_values && !is_key)) append_column(column, place, &text);
+    if (is_key) append_column(column, place, &by);
     if (column->is_skipped) append_column(column, place, &skip);
     if (column->has_times) append_column(column, place, &times);
     if (column->is_renamed) append_renaming(columns, column, place, &renamings);
@@ -177,14 +173,15 @@ void import_report_refused(struct import *import) {
   struct import_refused *refused = &import->refused;
   struct bytes text = {0};
   if (refused->n == 0) return;
-  bytes_printf(&text, "coracle import: %s document%s refused:\n", GROUPED(refused->n),
-               refused->n == 1 ? " was" : "s were");
+  const char *verb = refused->n == 1 ? "was" : "were";
+  bytes_printf(&text, "coracle import: %s document%s %s refused:\n", GROUPED(refused->n),
+               refused->n == 1 ? "" : "s", import->options.dry_run ? "would be" : verb);
   bytes_append_slice(&text, slice_of_bytes(&import->reasons));
   if (refused->n > IMPORT_REASONS_SHOWN) bytes_append_string(&text, "  …\n");
   const struct csv *csv = import->source.converts_json ? &import->source.json_rows.csv : &import->source.csv;
   if (csv->optional_questions_n > 0) {
     bytes_append_string(&text, csv->is_fallback ? "No cells were converted for the schema, because "
-                                                : "An option may help:\n");
+                                                : "This may help:\n");
     csv_explain(csv, &text);
     bytes_append_string(&text, "\n");
     if (import->source.form == IMPORT_CSV && advises_moved_position(csv))
@@ -255,12 +252,24 @@ void import_print_summary(const struct import *import) {
   bytes_close(&line);
 }
 
+static void print_warning_lines(struct bytes *lines) {
+  for (const char *line = bytes_text(lines); *line != '\0'; line = strchr(line, '\n') + 1)
+    fprintf(stderr, "coracle import: warning: %.*s\n", (int)strcspn(line, "\n"), line);
+}
+
 void import_print_warnings(const struct import *import) {
   struct bytes lines = {0};
   csv_append_warnings(&import->source.csv, &lines);
   json_rows_append_warnings(&import->source.json_rows, &lines);
-  for (const char *line = bytes_text(&lines); *line != '\0'; line = strchr(line, '\n') + 1)
-    fprintf(stderr, "coracle import: warning: %.*s\n", (int)strcspn(line, "\n"), line);
+  print_warning_lines(&lines);
+  bytes_close(&lines);
+}
+
+void import_warn_of_rows(const struct import *import) {
+  struct bytes lines = {0};
+  near_keys_append_warning(&import->near_keys, &lines);
+  dry_run_append_warning(&import->dry_run, &lines);
+  print_warning_lines(&lines);
   bytes_close(&lines);
 }
 
