@@ -15,6 +15,7 @@ import statistics
 import subprocess
 import time
 from pathlib import Path
+from typing import NamedTuple
 
 from measure import ClusterMaker, Failure, ask, import_documents, in_turns, parser_of, run_benchmark
 
@@ -32,8 +33,13 @@ def write_rows(path: Path, key: str, numbers: list[int], points: int) -> Path:
     return path
 
 
-def merge(node: Node, file: Path, key: str) -> tuple[float, float, int]:
-    """Returns the seconds, the processor seconds of command and node, and the command's peak of memory in bytes."""
+class Cost(NamedTuple):
+    seconds: float
+    processor_s: float  # of command and node
+    peak_bytes: int  # of the command
+
+
+def merge(node: Node, file: Path, key: str, exit_status: int = 0) -> Cost:
     words = [node.binary, "import", file, "--collection=users", "--existing=merge", "--node", node.address]
     began_s, node_before_s, peak_bytes = time.monotonic(), node.processor_s(), 0
     with subprocess.Popen(words + ([f"--by={key}"] if key != "id" else []), stdin=subprocess.DEVNULL,
@@ -44,10 +50,10 @@ def merge(node: Node, file: Path, key: str) -> tuple[float, float, int]:
             peak_bytes = int(status.split()[0]) * 1024 if status else peak_bytes
             time.sleep(0.005)
         command.returncode = os.waitstatus_to_exitcode(ended[1])
-    if command.returncode != 0:
+    if command.returncode != exit_status:
         raise Failure(f"the merge by {key} has failed")
     processor_s = ended[2].ru_utime + ended[2].ru_stime + node.processor_s() - node_before_s
-    return time.monotonic() - began_s, processor_s, peak_bytes
+    return Cost(time.monotonic() - began_s, processor_s, peak_bytes)
 
 
 def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
@@ -58,7 +64,7 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
     import_documents(node, write_rows(file, options.by, numbers, 0), "users")
     random.Random(1).shuffle(numbers)
 
-    results: dict[str, list[tuple[float, float, int]]] = {key: [] for key in ("id", options.by)}
+    results: dict[str, list[Cost]] = {key: [] for key in ("id", options.by)}
     for points, key in enumerate(in_turns(list(results), options.rounds), 1):
         results[key].append(merge(node, write_rows(file, key, numbers, points), key))
         if int(node.get(f"/v1/collections/users?points:eq={points}").header("x-total-count")) != options.rows:

@@ -31,6 +31,7 @@ def settings_of(build: Path) -> dict[str, list[str]]:
         "groups": ["ARGS=--documents 2000 --rounds 1"],
         "history_cost": ["ARGS=--rounds 1 --seconds 1 --connections 4"],
         "import_by": ["ARGS=--rows 2000"],
+        "import_by_csv": [f"ARGS=--rows 2000 --beside {build}/release/coracle"],
         "index_build": ["ARGS=--documents 2000 --restarts 1"],
         "joins": ["ARGS=--rounds 1 --scale 0.01"],
         "lists": [f"ARGS={BRIEFLY} --documents 2000"],
