@@ -327,7 +327,7 @@ static bool has_csv_options(const struct csv_options *csv) {
 static bool check_options_fit_form(const struct import *import) {
   if (import->options.tables != NULL || import->options.booleans != NULL || import->options.uuid_hyphens)
     return refuse_file(import, "--tables, --booleans and --uuid-hyphens apply only to a SQLite database, and "
-                               "this file is none");
+                               "this file is none. To name the collection, use --collection");
   if (import->options.csv.timezone != NULL && strchr(import->options.csv.timezone, '=') != NULL)
     return refuse_file(import,
                        "--timezone takes TABLE.COLUMN=ZONE only for a SQLite database. Pass one zone");
