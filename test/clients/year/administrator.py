@@ -9,7 +9,7 @@ import shlex
 import signal
 import subprocess
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 from client import DEADLINE_S, wait_until
@@ -17,6 +17,7 @@ from cluster import Cluster
 from disks import Disks
 from node import Node
 from process import begin, kill_together, run
+from terminal import Terminal
 
 INTERRUPTED, INCOMPLETE = (1, 5, -signal.SIGKILL), 4  # exit statuses
 UNDOS_MAX = 50
@@ -24,7 +25,7 @@ FAULTS = {"dead leader": 4, "dead leader and command": 3, "dead cluster": 2, "fr
 # A fault comes after up to so many changes of progress().
 CHANGES_MAX = {
     "import": 12, "merge": 1, "restore": 6, "undo": 3, "declarations": 2, "delete": 1, "backup": 0, "forget": 0,
-    "export": 0, "schema": 1, "drop": 3, "index": 0, "reference": 0,
+    "export": 0, "patch": 1, "schema": 1, "drop": 3, "index": 0, "reference": 0,
 }
 BAD_DISK_SHARE = 0.1  # of the faults, which come just after some damage
 
@@ -34,6 +35,19 @@ class Undo(NamedTuple):
     is_printed: bool
     since: int  # the revisions around the mistake
     until: int
+
+
+def has_number(undo: Sequence[str]) -> bool:
+    return len(undo) > 1 and undo[1].isdigit()
+
+
+def printed_undo(output: str, was_calm: bool) -> list[str]:
+    """Returns the arguments of the undo that a command has printed. Only a fault excuses one without a number: the
+    response that names the change may be lost."""
+    printed = re.search(r"^ +coracle (undo .*)", output, re.MULTILINE)
+    words = shlex.split(printed[1]) if printed else []
+    assert has_number(words) or not was_calm, output
+    return words
 
 
 class Administrator:
@@ -52,6 +66,12 @@ class Administrator:
     def calmly(self, *words: Any, status: int | None = 0) -> subprocess.CompletedProcess[str]:
         return run(self.cluster.folder, *self.connected(words), status=status)
 
+    def show_calmly(self, *words: Any) -> str:
+        """Prints and returns the command's output."""
+        done = self.calmly(*words)
+        print("$ coracle", *words, f"\n{done.stdout}{done.stderr}")
+        return done.stdout + done.stderr
+
     def declarations(self) -> str:
         return self.calmly("declarations", "dump").stdout
 
@@ -61,7 +81,8 @@ class Administrator:
             node.get(f"/v1/{name}?consistency=stale").json()
             for name in ("collections", "collections/articles/1", "schemas", "references", "indexes")
         )
-        return 8 * sum(each["count"] for each in counts) // self.documents, first_article.get("cents"), declared
+        size = 8 * sum(each["count"] for each in counts) // self.documents
+        return size, first_article.get("cents"), first_article.get("unit"), declared
 
     def strike(self, leader: Node, kind: str, command: subprocess.Popen[str]) -> None:
         """Takes the leader away in one of several ways, and waits until the cluster is whole again."""
@@ -91,6 +112,7 @@ class Administrator:
         print("$ coracle", *words)
         leader, kind = self.cluster.wait_leader(), "merge" if "--by" in words else words[0]
         seen, changes_left = self.progress(leader), self.dice.randint(0, CHANGES_MAX[kind])
+        self.counts["undos by number under fire"] += kind == "undo" and has_number(words)
         with begin(self.cluster.folder, *self.connected(words)) as command:
             try:
                 while changes_left and command.poll() is None:
@@ -134,15 +156,43 @@ class Administrator:
                 return node, rows
         raise AssertionError(f"no node has the whole history: {history}")
 
-    def undo_bulk_changes(self, since: int, until: int) -> None:
-        """A repeated command has made two changes. The newest is undone first."""
-        node, rows = wait_until("a history", lambda: self.find_history(since, until))
-        for revision in reversed([row["revision"] for row in rows if row["kind"] == "bulk"]):
-            undo = ["undo", f"--change={revision}", f"--data-dir={node.data_dir}", "--yes"]
-            undo += self.dice.choice([[], ["--keep-timestamps"]])
-            # A clerk may write or delete a customer whom the mistake has changed.
+    def in_bulk_by_mistake(self, *words: Any, is_calm: bool = False) -> Undo:
+        """Runs a bulk update or delete to its end. A repeated command has made two changes, and its printed undo
+        would take back only the second."""
+        since, words = self.revision(), (*words, "--yes", "--output=text")
+        repetitions = self.counts[f"repeated {words[0]}"]
+        output = self.show_calmly(*words) if is_calm else self.under_fire(*words)
+        printed = printed_undo(output, is_calm) if self.counts[f"repeated {words[0]}"] == repetitions else []
+        return Undo(printed, bool(printed), since, self.revision())
+
+    def undo_at_terminal(self, undo: Undo, hesitate: Callable[[], None]) -> None:
+        """The undo counts the documents and asks. They are written again while the administrator hesitates."""
+        node, _ = wait_until("a history", lambda: self.find_history(undo.since, undo.until))
+        terminal = Terminal(self.cluster.folder, *undo.words, f"--data-dir={node.data_dir}")
+        answer = b"n\n"
+        try:
+            wait_until("the undo asks", lambda: "Continue?" in terminal.read())
+            hesitate()
+            answer = b"y\n"
+        finally:
+            status, _ = terminal.end(answer)
+            print("$ coracle", *undo.words, f"\n{terminal.text}")
+        assert status == 0 and "it was written again since" in terminal.text, terminal.text
+
+    def undo_bulk_changes(self, undo: Undo, may_conflict: bool) -> None:
+        """Without a printed undo, the history names the changes. The newest is undone first."""
+        node, rows = wait_until("a history", lambda: self.find_history(undo.since, undo.until))
+        commands = [undo.words] if undo.is_printed else [
+            ["undo", f"--change={row['revision']}", *self.dice.choice([[], ["--keep-timestamps"]])]
+            for row in reversed(rows) if row["kind"] == "bulk"
+        ]
+        for words in commands:
+            if not may_conflict:
+                self.undo_completely(words, node)
+                continue
             for _ in range(UNDOS_MAX):
-                if "after the count" not in self.under_fire(*undo, accepted=(0, INCOMPLETE)):
+                output = self.under_fire(*words, f"--data-dir={node.data_dir}", "--yes", accepted=(0, INCOMPLETE))
+                if "after the count" not in output:
                     break
 
     def by_mistake(self, table: str, *words: Any) -> Undo:
@@ -150,15 +200,12 @@ class Administrator:
         may keep the command from printing one. The undo is then written as in the manual."""
         since, words = self.revision(), (*words, "--output=text")
         if is_calm := self.dice.random() < 0.5:
-            done = self.calmly(*words)
-            output = done.stdout + done.stderr
-            print("$ coracle", *words, f"\n{output}")
+            output = self.show_calmly(*words)
         else:
             status, output = self.attempt(*words)
             assert status in (0, *INTERRUPTED), output
-        if printed := re.search(r"^ +coracle (undo .*)", output, re.MULTILINE):
-            return Undo(shlex.split(printed[1]), True, since, self.revision())
-        assert not is_calm, output
+        if printed := printed_undo(output, is_calm):
+            return Undo(printed, True, since, self.revision())
         self.next_id("shops")  # so the range is never empty
         until = self.revision()
         revisions = ["--to", str(since), "--until", str(until)]
@@ -166,14 +213,20 @@ class Administrator:
         return Undo(["undo", "--declarations", *revisions, f"--tables={table}", scope], False, since, until)
 
     def undo_declarations(self, undo: Undo) -> None:
-        """Adds only what stands for a node's host, and for the answer to the question."""
         node, _ = wait_until("a history", lambda: self.find_history(undo.since, undo.until))
-        words = [*undo.words, f"--data-dir={node.data_dir}", "--yes"]
+        self.undo_completely(undo.words, node)
+
+    def undo_completely(self, words: list[str], node: Node) -> None:
+        """Adds only what stands for the node's host, and for the answer to the question."""
+        words = [*words, f"--data-dir={node.data_dir}", "--yes"]
         status, output = self.attempt(*words)
         # The directory of a dead node lacks the clerks' newest writes, and the undo then asks for a repetition.
-        if status in INTERRUPTED or (status == INCOMPLETE and "take a new copy" in output):
+        wants_newer_copy = "take a new copy" in output or "with a newer copy" in output
+        if status in INTERRUPTED or (status == INCOMPLETE and wants_newer_copy):
             self.counts["repeated undo"] += 1
             print(f"$ again\n{self.calmly(*words).stdout}")
+        else:
+            assert status == 0, output
 
     def replace_disks(self, nodes: list[Node]) -> None:
         kill_together(nodes)

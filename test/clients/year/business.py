@@ -1,5 +1,5 @@
-"""The daily business. In each round, clerks of both languages get a task each, and carry them out at the same time.
-SQLite must then give the same results and refusals for these tasks in some order.
+"""The daily business. In each round, five clerks get a task each, and carry them out at the same time. Four use the
+clients, and one uses plain HTTP. SQLite must then give the same results and refusals for these tasks in some order.
 
 A task is a list of steps, and a transaction if it has several. It reads each value that it overwrites, so all orders
 that explain a round leave the same rows."""
@@ -18,13 +18,15 @@ from typing import Any, NamedTuple
 
 from books import HIGH_STREET, KEYS, TEXTS, TIMESTAMPS, Books, Row, article
 from cluster import Cluster
+from network import Network
 from process import die_with_parent
 
 HERE = Path(__file__).resolve().parent
-CLERKS = [["node", "clerk.mjs"], [sys.executable, "-B", "clerk.py"]] * 2
+CLERKS = [["node", "clerk.mjs"], [sys.executable, "-B", "clerk.py"]] * 2  # with a client
+LANGUAGES = ["JavaScript", "Python", "JavaScript", "Python", "HTTP"]  # of all clerks
 NEW = "$new"  # stands for the id of the task's first insert or upsert
 REFUSALS = {"reference_missing", "still_referenced", "not_unique", "document_not_found"}
-REFUSALS_IN_MIGRATIONS = {"field_being_filled", "invalid_field", "schema_violated"}
+REFUSALS_IN_MIGRATIONS = {"field_being_filled", "invalid_field", "schema_violated", "unique_index_needed"}
 
 
 class Step(NamedTuple):
@@ -37,7 +39,8 @@ class Step(NamedTuple):
 
 
 Task = list[Step]
-Outcome = dict[str, Any]  # "results" has one for each step; an error has "code" and "message"
+# "results" has one for each step, and so has "statuses" for upserts over HTTP. An error has "code" and "message".
+Outcome = dict[str, Any]
 
 
 def account(customer: int, by: str) -> Step:
@@ -87,6 +90,23 @@ def upsert(table: str, key: Row, counter: str, **create: Any) -> Step:
     return Step("upsert", table, values=key, options={"create": create | {counter: 1}, "counter": counter})
 
 
+def needs_no_client(task: Task) -> bool:
+    return all(step.call == "upsert" for step in task) or [step.call for step in task] == ["insert"]
+
+
+def upserted_rows(task: Task, outcome: Outcome, table: str) -> list[Row]:
+    steps = zip(task, outcome.get("results", []))
+    return [result for step, result in steps if (step.call, step.table) == ("upsert", table)]
+
+
+def name_deleted_lines(tasks: list[Task], outcomes: list[Outcome]) -> None:
+    """After a replay without a body, the HTTP clerk cannot find a line that was deleted with its order. All upserts
+    of a round have the same line, so another clerk may know its id."""
+    lines = [line for task, outcome in zip(tasks, outcomes) for line in upserted_rows(task, outcome, "lines")]
+    for line in lines:
+        line["id"] = line["id"] or next((other["id"] for other in lines if other["id"]), None)
+
+
 def agrees_where_named(found: Any, expected: Any) -> bool:
     """Compares only the fields that both have."""
     if isinstance(found, dict) and isinstance(expected, dict):
@@ -97,23 +117,28 @@ def agrees_where_named(found: Any, expected: Any) -> bool:
 
 
 class Business:
-    def __init__(self, books: Books, dice: random.Random) -> None:
-        self.books, self.dice = books, dice
+    def __init__(self, books: Books, cluster: Cluster, dice: random.Random) -> None:
+        self.books, self.cluster, self.dice = books, cluster, dice
         self.clerks: list[subprocess.Popen[str]] = []
         self.customer_field = "cust"  # of orders, in the deployed version of the application
         self.is_migrating = False
+        self.lacks_index = False  # of the articles' suppliers and numbers
+        self.wrong_unit = ""  # that a mistaken patch gives to the articles, until its undo has ended
         self.is_suspended: Callable[[Task], bool] = lambda task: False
         self.in_round = threading.Lock()
         self.month = 0
         self.articles_n = len(books.column("SELECT id FROM articles"))  # later numbers are new
         self.price_list: dict[str, Row] = {}  # by code, while it is being merged
         self.counts: collections.Counter[str] = collections.Counter()
+        self.network = Network(cluster, random.Random(dice.random()), self.counts)
 
-    def open(self, cluster: Cluster) -> None:
-        for program in CLERKS:
+    def open(self) -> None:
+        commands = [[*program, *(node.url for node in self.dice.sample(self.cluster.nodes, 3))] for program in CLERKS]
+        commands.append([sys.executable, "-B", "http_clerk.py", *self.network.addresses])
+        variables = {"PYTHONPATH": str(HERE.parents[2] / "sdk/python"), "CORACLE_TOKEN": ""}
+        for command in commands:
             self.clerks.append(subprocess.Popen(
-                [*program, *(node.url for node in self.dice.sample(cluster.nodes, 3))], cwd=HERE, text=True,
-                env=os.environ | {"PYTHONPATH": str(HERE.parents[2] / "sdk/python"), "CORACLE_TOKEN": ""},
+                command, cwd=HERE, text=True, env=os.environ | variables,
                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, preexec_fn=die_with_parent,
             ))
 
@@ -121,6 +146,7 @@ class Business:
         while self.clerks:
             with self.clerks.pop() as clerk:
                 clerk.kill()
+        self.network.close()
 
     def suspend(self, is_suspended: Callable[[Task], bool]) -> None:
         """Returns when no clerk has such a task any more."""
@@ -136,12 +162,14 @@ class Business:
             upsert("customers", {"email": spelling}, "visits", shop_id=HIGH_STREET)
             for spelling in (email, email.upper(), email.title())
         ]
-        keys = article(dice.choice([dice.randrange(self.articles_n), self.articles_n + dice.randrange(15)]))
+        # The undo of a wrong patch must meet documents that are written all the time.
+        popular_n = 2 if self.wrong_unit else self.articles_n
+        keys = article(dice.choice([dice.randrange(popular_n), self.articles_n + dice.randrange(15)]))
         code, pair = {"code": keys["code"]}, {"supplier": keys["supplier"], "number": keys["number"]}
         wishes = [upsert("articles", code, "wanted", **pair), upsert("articles", pair, "wanted", **code)]
         line = upsert("lines", {"order_id": order, "product": product}, "quantity")
         order_of_visitor = Step("insert", "orders", values={by: NEW, "number": -20_000 - self.counts["rounds"]})
-        if self.price_list:
+        if self.price_list or self.wrong_unit:
             return [[wish] for wish in wishes] + [[wishes[0], line], [visits[0], wishes[1]]]
         return dice.choice([
             [[visit] for visit in visits] + [[visit, order_of_visitor] for visit in visits],
@@ -176,9 +204,9 @@ class Business:
             Step("insert", "orders", values={by: NEW, "number": -10_000 - number}),
         ]
         move = [owner(order, by), Step("patch", "orders", order, {by: other})]
+        invite = [Step("insert", "customers", values={"shop_id": HIGH_STREET, "email": email, "invited_by": customer})]
         tasks = [
-            sale, sale, sale, first_sale, move,
-            [Step("insert", "customers", values={"shop_id": HIGH_STREET, "email": email, "invited_by": customer})],
+            sale, sale, sale, first_sale, move, invite,
             [Step("insert", "lines", values={"order_id": order, "product": product})],
             [waiting_for(product, by), Step("patch", "orders", order, {"status": "sent"})],
             [Step("delete", "orders", order)],
@@ -188,28 +216,35 @@ class Business:
         if dice.random() < 0.25:  # or the shop would soon be empty
             tasks += [[Step("delete", "customers", customer)], [*move, Step("delete", "customers", customer)]] * 2
         upserts = self.draw_upserts(order, product)
-        tasks = dice.choice([upserts if self.price_list else tasks, tasks + upserts * 2, upserts])
+        tasks = dice.choice([upserts if self.price_list or self.wrong_unit else tasks, tasks + upserts * 2, upserts])
         tasks = [task for task in tasks if not self.is_suspended(task)] or [first_sale, move]
-        return dice.choices(tasks, k=len(CLERKS))
+        return [*dice.choices(tasks, k=len(CLERKS)), dice.choice([*filter(needs_no_client, tasks)] or [invite])]
 
     def serve_round(self) -> None:
         with self.in_round:
             tasks = self.draw_tasks()
+            self.network.others_are_done.clear()
             for clerk, task in zip(self.clerks, tasks):
                 print(json.dumps([step._asdict() for step in task]), file=clerk.stdin, flush=True)
-            outcomes = [json.loads(clerk.stdout.readline()) for clerk in self.clerks]
+            outcomes = [json.loads(clerk.stdout.readline()) for clerk in self.clerks[:-1]]
+            self.network.others_are_done.set()
+            outcomes.append(json.loads(self.clerks[-1].stdout.readline()))
+            self.network.judge(outcomes[-1])
+
+        name_deleted_lines(tasks, outcomes)
         done, upserted = [], collections.Counter()
-        for clerk, task, outcome in zip(self.clerks, tasks, outcomes):
+        for language, task, outcome in zip(LANGUAGES, tasks, outcomes):
             self.counts[outcome.get("code", "done")] += 1
             if self.is_migrating and outcome.get("code") in REFUSALS_IN_MIGRATIONS:
                 continue
-            assert "results" in outcome or outcome["code"] in REFUSALS, (clerk.args, outcome, task)
+            if self.lacks_index and language == "HTTP" and outcome.get("code") == "unique_index_needed":
+                continue
+            assert "results" in outcome or outcome["code"] in REFUSALS, (language, outcome, task)
             for step, result in zip(task, outcome.get("results", [])):
                 if step.call == "insert":
                     assert (step.table, result) not in self.books.used_ids, f"{step.table}/{result} came twice"
                     self.books.used_ids.add((step.table, result))
-                elif step.call == "upsert":
-                    language = "JavaScript" if clerk.args[0] == "node" else "Python"
+                elif step.call == "upsert" and result["id"] is not None:
                     self.counts[f"upserts in {language} {'transactions' if task[1:] else 'alone'}"] += 1
                     upserted[step.table, result["id"]] += 1
             done.append((task, outcome))
@@ -219,6 +254,8 @@ class Business:
         self.books.used_ids |= {*upserted}
         self.counts["upserts that shared their key"] += sum(n for n in upserted.values() if n > 1)
         self.counts["upserts during a merge"] += bool(self.price_list) * sum(key[0] == "articles" for key in upserted)
+        units = [row.get("unit") for task, outcome in done for row in upserted_rows(task, outcome, "articles")]
+        self.counts["rounds in wrongly patched articles"] += self.wrong_unit in units
         self.counts["rounds"] += 1
 
     def replay_in_some_order(self, done: list[tuple[Task, Outcome]]) -> bool:
@@ -237,27 +274,34 @@ class Business:
         """Until a migration has finished, a read shows each document with the names that it has."""
         return agrees_where_named(found, expected) if self.is_migrating else bool(found == expected)
 
-    def replay_upsert(self, step: Step, result: Row | None) -> Row | None:
+    def replay_upsert(self, step: Step, result: Row | None, status: int | None) -> Row | None:
         """Returns SQLite's row, or None if Coracle has returned another."""
         books, counter, new_id = self.books, step.options["counter"], result and result["id"]
         # Each list has new prices, so the result tells whether the merge has reached its row.
         price = self.price_list.get(result.get("code")) if result else None
         is_stored = books.column(f"SELECT 1 FROM {step.table} WHERE {KEYS[step.table]} = {new_id or 0}")
-        if price and price["cents"] == result["cents"]:
+        if is_merged := price is not None and price["cents"] == result["cents"]:
             books.merge(price, new_id)
         create = step.options["create"] | {KEYS[step.table]: new_id}
         row = books.upsert(step.table, step.values, create, f"{counter} = {counter} + 1")
         if result is None:
             return row
         is_reused = not is_stored and (step.table, new_id) in books.used_ids
+        if is_reused or status not in (None, 200 if is_stored or is_merged else 201):
+            return None
+        if result.keys() == {"id"}:  # the replay had no body
+            return row
+
         found, expected = ({name: each[name] for name in each.keys() - TIMESTAMPS} for each in (result, row))
-        return row if self.agrees(found, expected) and not is_reused else None
+        if self.wrong_unit and found.get("unit") == self.wrong_unit:
+            expected["unit"] = self.wrong_unit
+        return row if self.agrees(found, expected) else None
 
     def replay(self, task: Task, outcome: Outcome) -> bool:
         """Runs a task in SQLite, with the ids that Coracle has given. Tells whether it has the same outcome."""
-        books, first_id = self.books, None
+        books, first_id, unknown = self.books, None, [None] * len(task)
         try:
-            for step, result in zip(task, outcome.get("results", [None] * len(task))):
+            for step, result, status in zip(task, outcome.get("results", unknown), outcome.get("statuses", unknown)):
                 row = {name: first_id if value == NEW else value for name, value in step.values.items()}
                 if step.call == "list":
                     expected = [json.loads(found) for found in books.column(step.sql)]
@@ -267,7 +311,7 @@ class Business:
                     new_id = books.insert(step.table, {KEYS[step.table]: result} | row)
                     first_id = first_id or new_id
                 elif step.call == "upsert":
-                    if (stored := self.replay_upsert(step, result)) is None:
+                    if (stored := self.replay_upsert(step, result, status)) is None:
                         return False
                     first_id = first_id or stored["id"]
                 elif step.call == "delete":

@@ -1,8 +1,11 @@
 """One node at a time has a bad disk, which flips bytes and loses files. A running node must repair that. A starting
-node must repair it too, or refuse to start, and is then emptied as the manual says."""
+node must repair it too, or refuse to start, and is then emptied as the manual says. A stopping node must
+first finish its repair."""
 
 import collections
 import contextlib
+import itertools
+import json
 import os
 import random
 import re
@@ -18,6 +21,7 @@ from process import run
 # A pattern is drawn first, or nearly all harm would go to the history's many files.
 PATTERNS = ["meta-?", "commit", "log/spare", "log/0*", "log/0*", "snapshot/0*", "history/*.log", "history/*.snapshot",
             "history/*.times"]
+NEEDED = ["log/0*", "snapshot/0*"]  # by a start
 SCRUB_DEADLINE_S = 300  # a scrub slows down with the machine
 NEIGHBOURS = 64  # the bytes on each side of a flipped one, by which it is recognised
 
@@ -68,6 +72,47 @@ class Disks:
             # The node may lack such a file, or be replacing it, or not have written to it yet.
             with contextlib.suppress(IndexError, FileNotFoundError, ValueError):
                 harm(self.dice.choice(paths))
+
+    def stop_during_repair(self) -> None:
+        """Damages a file that a start needs, and sends SIGTERM as soon as the node can know that. The node must then
+        start from its own directory, with every entry that it had."""
+        node, harm = self.victim, self.dice.choice([self.flip, self.delete])
+        applied, logged_n = node.view()["applied"], len(node.log())
+        passes, looks = metric(node, "coracle_scrubs_total") + 2, itertools.count(1)
+        with contextlib.suppress(IndexError, FileNotFoundError, ValueError):  # as in harm()
+            harm(self.dice.choice(sorted(node.data_dir.glob(self.dice.choice(NEEDED)))))
+
+        # A stop looks for deleted files by itself, but only the scrub finds a flipped byte. Its repair takes
+        # milliseconds, so most looks read only the log.
+        def has_looked() -> bool:
+            has_found = "scrub: " in node.log()[logged_n:]
+            return has_found or (next(looks) % 200 == 0 and metric(node, "coracle_scrubs_total") >= passes)
+
+        if self.flips:
+            wait_until(f"{node} has looked at its files", has_looked, SCRUB_DEADLINE_S, every_s=0.001)
+        status = node.stop()
+        print(f"(stopped {node} with status {status})")
+
+        # The other nodes of a starved machine may elect no leader for longer than a stop waits.
+        if node.logged("giving up the repair of the damaged files: the snapshot has to wait for a leader"):
+            assert status == (1 if node.logged("will not start again") else 0), node.log()
+            self.counts["abandoned repairs"] += 1
+            self.harmed_start = node.starts
+            node.start()
+            self.wait_repaired()
+            return
+
+        assert status == 0, node.log()
+        found = json.loads(run(node.folder, "inspect", "--json", node.data_dir).stdout)
+        assert (found["next_start"]["last_index"] or 0) >= applied, (applied, found, node.log())
+        if node.logged("stops when it has repaired"):
+            self.counts["stops during repairs"] += 1
+            self.counts["stops during repairs of flipped bytes"] += bool(self.flips)
+        node.start()
+        self.cluster.wait_formed()
+        if self.flips:  # a snapshot may have moved the file into the history
+            self.harmed_start = node.starts
+            self.wait_repaired()
 
     def empty_if_refused(self) -> None:
         node = self.victim

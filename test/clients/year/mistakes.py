@@ -41,9 +41,10 @@ def change_schema(admin: Administrator, business: Business) -> Undo:
     return admin.by_mistake(table, "schema", table, "--set", file, "--fill")
 
 
-def drop_index(admin: Administrator, _: Business) -> Undo:
-    """Upserts must keep their key unique without the index too."""
+def drop_index(admin: Administrator, business: Business) -> Undo:
+    """The clients' upserts must keep their key unique without the index too. The node refuses its own."""
     table, index = admin.dice.choice([("orders", "status"), ("articles", "supplier,number")])
+    business.lacks_index = table == "articles"
     return admin.by_mistake(table, "index", "remove", table, index)
 
 

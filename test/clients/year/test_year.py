@@ -20,10 +20,10 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import pytest
-from administrator import Administrator
+from administrator import Administrator, Undo, has_number
 from background import Background
 from books import KEYS, KIOSK, TIMESTAMPS, WHOLESALE, Books, article
-from business import Business
+from business import LANGUAGES, Business
 from client import wait_until
 from cluster import Maker
 from comparison import compare
@@ -38,14 +38,14 @@ ROUNDS = int(os.environ.get("CORACLE_YEAR_ROUNDS", "2"))
 ORDERS = int(os.environ.get("CORACLE_YEAR_ORDERS", "150"))
 SURPRISES = int(os.environ.get("CORACLE_YEAR_SURPRISES", "1"))
 REFERENCES = 7
-UPSERTS = [
-    *(f"upserts in {language} {way}" for language in ("JavaScript", "Python") for way in ("alone", "transactions")),
-    "upserts that shared their key",
+DAILY_EVENTS = [
+    *(f"upserts in {language} {way}" for language in sorted({*LANGUAGES}) for way in ("alone", "transactions")),
+    "upserts that shared their key", "replays of lost responses",
 ]
 EVENTS = [
-    *UPSERTS, *MISTAKES, "merges", "faults during merge", "upserts during a merge",
+    *DAILY_EVENTS, *MISTAKES, "merges", "faults during merge", "upserts during a merge",
     "damaged running nodes", "damaged stopped nodes", "flipped bytes", "deleted files", "repairs by the scrub",
-    "refused starts", "exported rows",
+    "refused starts", "stops during repairs", "undos by number beside writers", "exported rows",
 ]
 
 
@@ -56,7 +56,7 @@ def live_through(year: "Year") -> None:
         year.cluster.start().wait_formed()
         books.save(year.folder / "shop.db")
         admin.under_fire("import", year.folder / "shop.db", "--timezone=UTC")
-        business.open(year.cluster)
+        business.open()
 
     with year.month("February: a backup"):
         admin.under_fire("backup", year.folder / "february", again_with=["--overwrite"])
@@ -115,7 +115,7 @@ def live_through(year: "Year") -> None:
         admin.under_fire("restore", year.folder / "december", again_with=["--existing=replace"])
         admin.calmly("declarations", "diff", year.folder / "coracle.json")
 
-    while not all(business.counts[kind] for kind in UPSERTS):
+    while not all(business.counts[event] for event in DAILY_EVENTS):
         business.serve_round()
     for node in year.cluster.nodes:
         year.audit(node)
@@ -135,8 +135,7 @@ def documents_of(node: Node, table: str) -> list[dict[str, Any]]:
 class Mistake(NamedTuple):
     shop: int
     books_before: Books
-    since: int  # revisions
-    until: int
+    undo: Undo
 
 
 class Year:
@@ -145,12 +144,13 @@ class Year:
         self.books = Books()
         self.books.invent(self.dice, ORDERS)
         self.copies: list[Books] = []
-        self.business = Business(self.books, random.Random(self.dice.random()))
         writes = self.dice.choice(["forward", "redirect"])
         self.cluster = self.maker(3, [f"--follower-writes={writes}", "--compact-bytes=65536", "--scrub-interval=1s"])
+        self.business = Business(self.books, self.cluster, random.Random(self.dice.random()))
         self.admin = Administrator(self.cluster, self.dice, len(self.books.rows()))
         self.awaits_undo = False
-        kinds = [self.merge_prices, self.damage_running_node, self.damage_stopped_node]
+        kinds = [self.merge_prices, self.damage_running_node, self.damage_stopped_node, self.stop_during_repair]
+        kinds += [self.patch_and_undo]
         kinds += [functools.partial(self.make_and_undo, kind) for kind in MISTAKES]
         self.surprises: list[tuple[int, Callable[[], None]]] = [
             (self.dice.randint(1, 12), kind) for kind in self.dice.sample(kinds * SURPRISES, len(kinds) * SURPRISES)
@@ -161,9 +161,9 @@ class Year:
         self.copies.append(self.books.copy())
         return self.copies[-1]
 
-    def serving(self) -> Background:
+    def serving(self, pause_s: float = 0.05) -> Background:
         """The clerks work during this block, and only they may use the books."""
-        return Background([self.business.serve_round], pause_s=0.05)
+        return Background([self.business.serve_round], pause_s)
 
     @contextlib.contextmanager
     def month(self, title: str) -> Iterator[None]:
@@ -181,16 +181,17 @@ class Year:
         self.audit(self.dice.choice(self.cluster.nodes))
 
     def delete_shop(self, shop: int, *options: str) -> Mistake:
-        books_before, since = self.copy_books(), self.admin.revision()
+        books_before = self.copy_books()
         with self.serving():
-            self.admin.under_fire("delete", "shops", f"--where=id:eq={shop}", "--yes", *options)
+            undo = self.admin.in_bulk_by_mistake("delete", "shops", f"--where=id:eq={shop}", *options)
         self.books.delete("shops", shop)
         self.audit(self.cluster.wait_leader())
-        return Mistake(shop, books_before, since, self.admin.revision())
+        return Mistake(shop, books_before, undo)
 
     def undo(self, mistake: Mistake) -> None:
+        """A clerk may write or delete a customer whom the mistake has changed. The undo is then repeated."""
         with self.serving():
-            self.admin.undo_bulk_changes(mistake.since, mistake.until)
+            self.admin.undo_bulk_changes(mistake.undo, may_conflict=True)
         self.books.undo_delete(mistake.shop, mistake.books_before)
 
     @contextlib.contextmanager
@@ -252,10 +253,41 @@ class Year:
                 clerks.wait_for(2, lambda: business.counts["rounds"])
                 self.admin.undo_declarations(undo)
             business.suspend(lambda task: False)
-            business.is_migrating = False
+            business.is_migrating = business.lacks_index = False
             assert json.loads(self.admin.declarations()) == declarations
             self.audit(self.dice.choice(self.cluster.nodes))
             self.admin.counts[kind if undo.is_printed else "undos that no command printed"] += 1
+
+    def patch_and_undo(self) -> None:
+        """The books never hear of the patch. The clerks keep counting in the same documents, and lose no count."""
+        admin, business = self.admin, self.business
+        patch = ["patch", "articles", "--where=unit:ne=crate", '{"unit": "crate"}']
+        clerks = self.serving(pause_s=0)
+
+        def let_clerks_write() -> None:
+            # The first round may have begun earlier.
+            clerks.wait_for(2, lambda: business.counts["rounds in wrongly patched articles"])
+
+        for _ in self.until_counted("undos by number beside writers"):
+            business.wrong_unit = "crate"
+            with clerks:
+                undo = admin.in_bulk_by_mistake(*patch, is_calm=self.dice.random() < 0.5)
+                if has_number(undo.words) and not admin.counts["undos by number beside writers"]:
+                    admin.undo_at_terminal(undo, let_clerks_write)
+                    admin.counts["undos by number beside writers"] += 1
+                else:
+                    let_clerks_write()
+                    admin.undo_bulk_changes(undo, may_conflict=False)
+            business.wrong_unit = ""
+            self.audit(self.dice.choice(self.cluster.nodes))
+
+    def stop_during_repair(self) -> None:
+        disks = self.admin.disks
+        for _ in self.until_counted("stops during repairs"):
+            with self.serving():
+                self.cluster.make_leader(self.dice.choice([disks.victim, self.dice.choice(self.cluster.nodes)]))
+                disks.stop_during_repair()
+            self.audit(disks.victim)
 
     def damage_running_node(self) -> None:
         disks = self.admin.disks
