@@ -12,7 +12,8 @@ class Background:
     def __init__(self, steps, pause_s=0):
         self.stopping = threading.Event()
         self.failures = []
-        self.threads = [threading.Thread(target=self._repeat, args=(step, pause_s), daemon=True) for step in steps]
+        self.steps, self.pause_s = steps, pause_s
+        self.threads = []
 
     def _repeat(self, step, pause_s):
         try:
@@ -22,6 +23,8 @@ class Background:
             self.failures.append(error)
 
     def __enter__(self):
+        self.stopping.clear()
+        self.threads = [threading.Thread(target=self._repeat, args=(s, self.pause_s), daemon=True) for s in self.steps]
         for thread in self.threads:
             thread.start()
         return self

@@ -62,36 +62,49 @@ def check_turned_away(cluster, node, measured):
     restart_as(cluster, node, BINARY)
 
 
-def test_under_load_the_way_back_is_open_until_the_upgrade_is_finished(make_cluster, monkeypatch, measured):
-    """Goal: in every mixture of versions, and under leaders of both, no serial id comes twice, no write is lost, and no
-    cascade leaves an orphan. After a second upgrade has been finished, the old release is turned away."""
-    monkeypatch.syspath_prepend(SDK / "python")
-    import coracle
+class Orders(Background):
+    """Two clients place orders in serial tables, and delete every second one with a cascade."""
 
-    cluster = of_old_nodes(make_cluster(3, [*PATIENT, *COMPACT, "--follower-writes=forward"])).start()
-    cluster.wait_formed()
-    db = coracle.Coracle([node.url for node in cluster.nodes], retry_seconds=DEADLINE_S)
-    db["orders"].schema({"properties": {"id": SERIAL}}, table=True)
-    db["lines"].schema({"properties": {"id": SERIAL, "order": {"type": "integer"}}}, table=True)
-    db["lines"].reference("order", "orders", on_delete="cascade")
-    kept = []
+    def __init__(self, cluster, monkeypatch):
+        monkeypatch.syspath_prepend(SDK / "python")
+        import coracle
 
-    def place_order():
-        with db.transaction() as tx:
+        super().__init__([self.keep_one_of_two] * 2, pause_s=0.01)
+        self.db = db = coracle.Coracle([node.url for node in cluster.nodes], retry_seconds=DEADLINE_S)
+        db["orders"].schema({"properties": {"id": SERIAL}}, table=True)
+        db["lines"].schema({"properties": {"id": SERIAL, "order": {"type": "integer"}}}, table=True)
+        db["lines"].reference("order", "orders", on_delete="cascade")
+        self.kept = []
+
+    def place_order(self):
+        with self.db.transaction() as tx:
             order = tx.insert("orders", {})
             return tx.insert("lines", {"order": order["id"]})
 
-    def keep_one_of_two():
-        kept.append(place_order())
-        assert db["orders"].delete(place_order()["order"])
+    def keep_one_of_two(self):
+        self.kept.append(self.place_order())
+        assert self.db["orders"].delete(self.place_order()["order"])
 
-    with Background([keep_one_of_two] * 2, pause_s=0.01) as load:
+    def wait_more(self):
+        self.wait_for(5, lambda: len(self.kept))
+
+    def check(self):
+        assert list(self.db["lines"].list()) == sorted(self.kept, key=lambda line: line["id"])
+        assert [order["id"] for order in self.db["orders"].list()] == sorted(line["order"] for line in self.kept)
+
+
+def test_under_load_the_way_back_is_open_until_the_upgrade_is_finished(make_cluster, monkeypatch, measured):
+    """Goal: in every mixture of versions, and under leaders of both, no serial id comes twice, no write is lost, and no
+    cascade leaves an orphan. After a second upgrade has been finished, the old release is turned away."""
+    cluster = of_old_nodes(make_cluster(3, [*PATIENT, *COMPACT, "--follower-writes=forward"])).start()
+    cluster.wait_formed()
+    with Orders(cluster, monkeypatch) as load:
         for binary in (BINARY, OLD_BINARY):
             for node in cluster.nodes:
                 restart_as(cluster, node, binary)
-                load.wait_for(5, lambda: len(kept))
+                load.wait_more()
                 cluster.make_leader(node)
-                load.wait_for(5, lambda: len(kept))
+                load.wait_more()
                 assert version(node) == 15
 
         for node in cluster.nodes:
@@ -100,11 +113,10 @@ def test_under_load_the_way_back_is_open_until_the_upgrade_is_finished(make_clus
         wait_until("the upgrade is finished", lambda: command(node, "upgrade", "--finish").returncode == 0)
         wait_until("all know it", lambda: {version(node) for node in cluster.nodes} == {protocol_of(BINARY)})
         check_turned_away(cluster, cluster.wait_formed()[1][0], measured)
-        load.wait_for(5, lambda: len(kept))
+        load.wait_more()
 
     wait_same(cluster.nodes)
-    assert list(db["lines"].list()) == sorted(kept, key=lambda line: line["id"])
-    assert [order["id"] for order in db["orders"].list()] == sorted(line["order"] for line in kept)
+    load.check()
 
 
 def test_relations_go_back(make_cluster, monkeypatch, tmp_path):
