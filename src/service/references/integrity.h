@@ -16,7 +16,8 @@
  *  6. A parent that the same transaction writes exists, and one that it deletes does not. In a batch, the
  *     child waits for an earlier write of its parent that may fail.
  *  7. A put on condition of a version with the same value needs no stored parent, and does not wait for one.
- *     So an orphan can be patched.
+ *     So an orphan can be patched. Nor does a put whose base is outdated: it fails in the log, and its
+ *     request repeats it with the new version.
  *  8. A document of a referenced collection gets no time to live.
  *  9. A restore obeys only rules 1 and 8. It verifies its references at its end.
  *

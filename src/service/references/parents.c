@@ -77,6 +77,13 @@ static bool keeps_value(const struct exchange *x, const struct command *put,
          reference_has_value(reference, base.body, value);
 }
 
+/* Rule 7: returns true if the put is based on a version that has been replaced or deleted. The parent's
+ * delete may have done that, and a refusal would then blame a value that the document no longer has. */
+static bool has_lost_its_base(const struct exchange *x, const struct command *put) {
+  if (put->condition != COMMAND_IF_BASE || put->revision > replica_applied(x->replica)) return false;
+  return !store_condition_holds(put, store_get(replica_store(x->replica), put->collection, put->id));
+}
+
 /* Rules 4 and 5, for a parent that the request itself does not write. */
 static enum integrity_verdict find_parent(const struct exchange *x, struct slice collection,
                                           struct slice id) {
@@ -127,6 +134,7 @@ enum integrity_verdict parents_check_value(const struct exchange *x, const struc
   }
   const enum integrity_verdict verdict = find_parent(x, reference->to, id);
   if (verdict == INTEGRITY_HOLDS || keeps_value(x, put, reference, value)) return INTEGRITY_HOLDS;
+  if (has_lost_its_base(x, put)) return INTEGRITY_HOLDS;
   if (verdict == INTEGRITY_WAITS) return verdict;
   return refuse_missing(reference, id, "does not exist. Create that document first, or use another id.",
                         error);

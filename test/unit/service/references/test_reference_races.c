@@ -358,3 +358,74 @@ TEST(a_filling_completes_a_document_that_has_got_a_null_meanwhile) {
     close_crowd();
   }
 }
+
+/* ---- A null that overtakes a write ---- */
+
+/* Gives the note so many fields that a request takes several slices to change it. */
+static void enlarge_note(void) {
+  struct bytes note = {0};
+  bytes_append_string(&note, "{\"list\":1,\"lines\":[0");
+  for (int i = 0; i < 2000; i++) bytes_append_string(&note, ",0");
+  bytes_append_string(&note, "]}");
+  ask(&first, "PUT", NOTES "/n", JSON, bytes_text(&note));
+  assert_int_equal(first.status, 200);
+  bytes_close(&note);
+}
+
+static void apply_oldest_proposal(void) {
+  struct replica_result result;
+  assert_true(fake_replica_finish(first.replica, REPLICA_APPLIED, &result));
+  deliver(&result);
+}
+
+/* Applies the pending delete after so many slices of a request that gives the note its pages. Returns false
+ * if the request has fewer slices before its proposal. */
+static bool overtake_after(struct client *c, int slices_n, int status) {
+  c->budget = 500;
+  for (int i = 0; i < slices_n && c->next == API_WORKING; i++) ask_on(c);
+  const bool was_working = c->next == API_WORKING;
+  apply_oldest_proposal();
+  finish_all();
+
+  assert_int_equal(c->status, status);
+  const struct slice note = store_record_body(stored("notes", "n"));
+  assert_non_null(memmem(note.at, note.n, "\"list\":null", strlen("\"list\":null")));
+  assert_non_null(memmem(note.at, note.n, "\"pages\":3", strlen("\"pages\":3")));
+  close_crowd();
+  return was_working;
+}
+
+/* The filling has read the note with its old list, which is gone when the filling checks its parents. */
+TEST(a_filling_survives_a_null_between_any_of_its_slices) {
+  int slices_n = 0;
+  for (bool has_more = true; has_more; slices_n++) {
+    open_lists();
+    enlarge_note();
+    struct client *declaration = start(
+        "PUT", NOTES "/schema/current?table=true&existing=fill",
+        "{\"properties\":{\"list\":{},\"lines\":{\"items\":{\"minimum\":0}},\"pages\":{\"default\":3}}}");
+    while (finish_reads(REPLICA_READABLE) > 0) continue;
+    start("DELETE", LISTS "/1", NULL);
+    assert_int_equal(pending(), 2);
+    apply_oldest_proposal();
+    has_more = overtake_after(declaration, slices_n, 201);
+  }
+  assert_true(slices_n > 2);
+}
+
+TEST(a_patch_survives_a_null_between_any_of_its_slices) {
+  static const char *const targets[] = {NOTES "/n", NOTES "?id:eq=n&limit=all"};
+  for (size_t i = 0; i < sizeof targets / sizeof *targets; i++) {
+    int slices_n = 0;
+    for (bool has_more = true; has_more; slices_n++) {
+      open_lists();
+      enlarge_note();
+      start("DELETE", LISTS "/1", NULL);
+      struct client *patch = arrive("PATCH", targets[i], JSON, "{\"pages\":3}");
+      for (struct replica_result read; fake_replica_finish_read(first.replica, REPLICA_READABLE, &read);)
+        deliver(&read);
+      has_more = overtake_after(patch, slices_n, 200);
+    }
+    assert_true(slices_n > 2);
+  }
+}
