@@ -6,7 +6,9 @@ foreign keys, indexes and the next ids. The comparison leaves out only the follo
 - The spaces in the JSON of `details`, which the import removes.
 - The spelling of the SQL: declared types, the order of columns, the names of indexes, and when keys are checked.
 - The collation of a column, as opposed to that of its index, and the view. The import says that they stay behind.
-- Further plain indexes in the export, since each reference adds one."""
+- Further plain indexes in the export, since each reference adds one.
+
+Beside each unique index that ignores case, the export must have one that does not."""
 
 import sqlite3
 from pathlib import Path
@@ -71,7 +73,9 @@ def compare(books: Books, export: Path) -> int:
         assert found.pragma("name", "table_info", table, "pk") == [("id",)], table
         assert found.columns(table) == expected.columns(table), table
         assert found.foreign_keys(table) == expected.foreign_keys(table), table
-        assert found.indexes(table, is_unique=True) == expected.indexes(table, is_unique=True), table
+        unique = expected.indexes(table, is_unique=True)
+        with_case = {tuple((name, "BINARY") for name, _ in index) for index in unique}
+        assert found.indexes(table, is_unique=True) == unique | with_case, table
         assert found.indexes(table, is_unique=False) >= expected.indexes(table, is_unique=False), table
 
         columns = sorted(name for name, _, _ in expected.columns(table) if name not in TIMESTAMPS)
