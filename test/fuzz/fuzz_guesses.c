@@ -30,8 +30,8 @@ static void append_parameter(struct fuzz_input *in, struct bytes *out) {
       "_start", "_end",     "size",    "from",    "sort",    "_sort", "_order",    "order",
       "filter", "filter[n", "where[n", "select",  "fields",  "$top",  "skipTotal", "explain",
       "where",  "group",    "table",   "dry_run", "n:eq",    "q",     ""};
-  static const char *const suffixes[] = {"",    "",     "",  "",       "",     "",     ">",     ">1",  "!",
-                                         "<>1", "[gt]", "]", "][_gt]", "__in", "_gte", "_like", ">1:2"};
+  static const char *const suffixes[] = {"",    "",     "",  "",       "",     "",     ">",     ">1",   "!",
+                                         "<>1", "[gt]", "]", "][_gt]", "__in", "_gte", "_like", ">1:2", ":>"};
   static const char *const values[] = {"1",
                                        "0",
                                        "20",

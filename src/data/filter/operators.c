@@ -58,6 +58,13 @@ void operator_suggest(struct slice given, bool is_in_json, struct bytes *fault) 
     if (is_meant) bytes_printf(fault, "Did you mean %s? ", row->name);
     bytes_printf(&names, "%s, ", row->name);
   }
+
+  const size_t like_bytes = strlen("like");
+  if (given.n >= like_bytes &&
+      slice_is_caseless((struct slice){given.at + given.n - like_bytes, like_bytes}, "like"))
+    bytes_append_string(fault,
+                        "No operator has wildcards, so leave out each % or *. For the beginning or the end "
+                        "of a text, use startsWith or endsWith. ");
   bytes_printf(fault, "The operators are %s", bytes_text(&names));
   bytes_close(&names);
 }

@@ -216,7 +216,8 @@ static const char *append_invalid_value(struct bytes *out, const struct violatio
     const struct slice nearest = field_type_nearest_field(schema, &schema->field_types.at[v->numbers[1]],
                                                           tape_text(document, v->value - 1));
     if (nearest.n > 0)
-      bytes_printf(out, " Did you mean \"%.*s\"?", (int)nearest.n, nearest.at);
+      bytes_printf(out, " Did you mean \"%.*s\"? If not, add the field to the schema.", (int)nearest.n,
+                   nearest.at);
     else
       bytes_append_string(out, " Leave it out, or add it to the schema.");
     return keyword_name(KEYWORD_ADDITIONAL_PROPERTIES);

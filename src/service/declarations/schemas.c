@@ -398,18 +398,32 @@ static enum api_action respond_incomplete(const struct exchange *x, const struct
   return respond_problem_body(&x->response, PROBLEM_DOCUMENTS_NEED_FILLING, &body);
 }
 
-static enum api_action respond_violated(const struct exchange *x, const struct schema_change *c) {
+/* PUT /v1/collections/NAME/schema stores a document, which then violates the schema that was meant. */
+static bool rejects_stray_schema(const struct schema_change *c) {
+  const struct slice listed = slice_of_bytes(&c->inspection.violations),
+                     item = slice_of("{\"id\":\"schema\",");
+  return memmem(listed.at, listed.n, item.at, item.n) != NULL;
+}
+
+static enum api_action respond_violated(const struct exchange *x, struct schema_change *c) {
   const char *const alternatives[] = {
       [SCHEMA_PLAIN] = ", or use existing=keep to check only new writes",
       [SCHEMA_STRICT] = ". With existing=keep, a strict schema checks only their names, types and times",
       [SCHEMA_TABLE] = table_change_advice(slice_of(c->inspection.first_rule)),
   };
+
+  /* The commands show the warnings, but not the detail. */
+  const char *stray = "A rejected document has the id \"schema\". If a PUT to /schema, without /current, has "
+                      "stored it by mistake, delete it.";
+  const bool has_stray = rejects_stray_schema(c);
+  if (has_stray) append_item(&c->warnings, slice_of(stray));
+
   struct bytes body = {0};
   problem_begin_body(&body, PROBLEM_DOCUMENTS_VIOLATE_SCHEMA,
                      "The schema was not declared, because %" PRIu64 " stored document%s it; the field "
-                     "\"documents\" has the first. Correct the documents and repeat the request%s.",
+                     "\"documents\" has the first. Correct the documents and repeat the request%s.%s%s",
                      c->inspection.violations_n, c->inspection.violations_n == 1 ? " violates" : "s violate",
-                     alternatives[c->kind]);
+                     alternatives[c->kind], has_stray ? " " : "", has_stray ? stray : "");
   append_report(c, &body);
   return respond_problem_body(&x->response, PROBLEM_DOCUMENTS_VIOLATE_SCHEMA, &body);
 }

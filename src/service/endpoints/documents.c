@@ -10,7 +10,7 @@
 #include "api/proposals.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/wrong_paths.h"
-#include "reads/foreign_filters.h"
+#include "filter/foreign_filters.h"
 #include "references/integrity.h"
 #include "tables/conformance.h"
 #include "tables/document.h"

@@ -36,21 +36,27 @@ struct mistaken_id {
   const char *method;  /* of the advised request; NULL: that of the client's request */
   const char *path;    /* it follows the collection's path, unless it begins with /v1 */
   bool keeps_query;
+  const char *remark; /* follows the advised request, if that may lack something that the client's had */
 };
 
 /* clang-format off */
 static const struct mistaken_id mistaken_ids[] = {
-    {SCHEMA_WORDS, "GET,DELETE", "the collection's schema", NULL, "/schema/current", true},
-    {SCHEMA_WORDS, "PUT,POST", "to declare a schema or a table", "PUT", "/schema/current", true},
-    {"search", "PUT,DELETE", "the declaration of a search", NULL, "/search/current", true},
-    {"search,query,find", "GET", "a query of the collection", NULL, "", true},
-    {"search,query,find", "POST", "a query of the collection", "GET", "?q=WORDS", false},
-    {INDEX_WORDS, "GET", "the list of indexes", NULL, "/v1/indexes", false},
-    {INDEX_WORDS, "PUT,POST", "to declare an index", "PUT", "/indexes/FIELD", false},
-    {REFERENCE_WORDS, "GET", "the list of references", NULL, "/v1/references", false},
-    {REFERENCE_WORDS, "PUT,POST", "to declare a reference", "PUT", "/references/FIELD?to=COLLECTION", false},
-    {DOCUMENTS_WORDS, "GET,POST", "the collection's documents", NULL, "", true},
-    {"count", "GET", "the number of documents, which the header X-Total-Count has", NULL, "", true},
+    {SCHEMA_WORDS, "GET,DELETE", "the collection's schema", NULL, "/schema/current", true, ""},
+    {SCHEMA_WORDS, "PUT,POST", "to declare a schema or a table", "PUT", "/schema/current", true, ""},
+    {"search", "PUT,DELETE", "the declaration of a search", NULL, "/search/current", true, ""},
+    {"search,query,find", "GET", "a query of the collection", NULL, "", true, ""},
+    {"search", "POST", "to search for words", "GET", "?q=WORDS", false,
+     " To compare a field, write FIELD:eq=VALUE in place of q."},
+    {"query,find", "POST", "a query of the collection", "GET", "?FIELD:eq=VALUE", false,
+     " Write such a filter for each condition, with & between them. To search for words, write q=WORDS."},
+    {INDEX_WORDS, "GET", "the list of indexes", NULL, "/v1/indexes", false, ""},
+    {INDEX_WORDS, "PUT,POST", "to declare an index", "PUT", "/indexes/FIELD", false,
+     " It takes no body. For a unique index, add ?unique=true."},
+    {REFERENCE_WORDS, "GET", "the list of references", NULL, "/v1/references", false, ""},
+    {REFERENCE_WORDS, "PUT,POST", "to declare a reference", "PUT", "/references/FIELD?to=COLLECTION", false,
+     " It takes no body. Its other options are parameters too, such as on_delete=cascade."},
+    {DOCUMENTS_WORDS, "GET,POST", "the collection's documents", NULL, "", true, ""},
+    {"count", "GET", "the number of documents, which the header X-Total-Count has", NULL, "", true, ""},
 };
 /* clang-format on */
 
@@ -79,6 +85,7 @@ static void advise_for_id(const struct exchange *x, const struct mistaken_id *ro
   bytes_printf(message, " Do you want %s?", row->purpose);
   if (!advice_append_request(x, method, slice_of_bytes(&target), message))
     bytes_printf(message, " Send the same query to %.*s.", path_bytes, bytes_text(&target));
+  bytes_append_string(message, row->remark);
   bytes_close(&target);
 }
 
@@ -141,7 +148,7 @@ void wrong_path_warn_of_put(const struct exchange *x) {
   struct bytes warning = {0};
   bytes_append_string(&warning, "This request declares nothing.");
   wrong_path_advise_for_document(x, x->collection, x->id, &warning);
-  bytes_append_string(&warning, " Then delete the document.");
+  bytes_append_string(&warning, " Then delete the document if it was stored.");
   response_add_warning(x->call, slice_of_bytes(&warning));
   bytes_close(&warning);
 }

@@ -5,7 +5,7 @@
 
 #include "api/advice.h"
 #include "api/parameters.h"
-#include "reads/foreign_filters.h"
+#include "filter/foreign_filters.h"
 #include "reads/list_parameters.h"
 
 #define PAGE_NAMES "page,pageNumber,page_number,pageNo,page[number],pagination[page]"
@@ -103,6 +103,7 @@ struct translation {
   struct bytes target;              /* the path and the query so far; each parameter ends with &. Owned */
   struct slice values[FOR_OTHER];   /* the value that was given for each purpose; .at is NULL if none was */
   const struct http_field *unknown; /* a parameter whose meaning is not known, or NULL */
+  struct slice field;               /* the name of a parameter that is taken for a field; may be empty */
 };
 
 static void append_parameter(struct translation *t, struct slice name, const char *op, struct slice value) {
@@ -112,14 +113,19 @@ static void append_parameter(struct translation *t, struct slice name, const cha
   bytes_append_string(&t->target, "&");
 }
 
+static bool has_comma(struct slice value) {
+  return value.n > 0 && memchr(value.at, ',', value.n) != NULL;
+}
+
 /* Translates or copies a parameter that is not for paging or sorting. Returns false if it cannot. */
 static bool translate_filter(struct translation *t, struct slice name, struct slice value) {
   const struct exchange *x = t->x;
+  const struct filter_output output = {&t->target, advice_append_encoded};
   const bool is_id = slice_is(name, "id");
   const bool is_json_server = x->route->method == HTTP_GET_ && list_is_json_server_request(x);
   const bool is_json_filter = value.n > 0 && memchr(value.at, '{', value.n) != NULL;
   if (slice_is(name, "filter") && !is_json_server && !is_json_filter && !list_has_filter_in_body(x)) {
-    const bool is_translated = foreign_filter_translate_expression(value, &t->target);
+    const bool is_translated = foreign_filter_translate_expression(value, output);
     bytes_append_string(&t->target, "&");
     return is_translated;
   }
@@ -132,7 +138,7 @@ static bool translate_filter(struct translation *t, struct slice name, struct sl
   }
 
   /* Other systems take a repeated name for alternatives, whereas all of Coracle's filters must match. */
-  const enum foreign_filter filter = foreign_filter_translate(name, value, &t->target);
+  const enum foreign_filter filter = foreign_filter_translate(name, value, output);
   if (filter == FOREIGN_FILTER_UNCLEAR) return false;
   if (filter == FOREIGN_FILTER_TRANSLATED) {
     bytes_append_string(&t->target, "&");
@@ -145,7 +151,9 @@ static bool translate_filter(struct translation *t, struct slice name, struct sl
   }
 
   /* The translation is no json-server request, so FIELD=VALUE needs an operator, which reads quotes. */
-  const bool is_plain_filter = is_json_server && name.n > 0 && name.at[0] != '_';
+  const bool may_be_field =
+      is_json_server || (slice_equal(name, t->field) && value.n > 0 && !has_comma(value));
+  const bool is_plain_filter = may_be_field && name.n > 0 && name.at[0] != '_';
   if (!is_plain_filter || is_repeated(x, name) || (value.n > 0 && value.at[0] == '"')) return false;
   append_parameter(t, name, ":eq", value);
   return true;
@@ -240,6 +248,17 @@ static bool translate_query(struct translation *t) {
 
 /* ---- Errors ---- */
 
+/* Returns true for min_price, maxPrice and price_min. */
+static bool is_name_of_bound(struct slice name) {
+  const size_t n = strlen("min");
+  if (name.n <= n + 1 || is_one_of(name, LIMIT_NAMES)) return false;
+  const char *last = name.at + name.n - n;
+  const bool has_first_word = name.at[n] == '_' || isupper((unsigned char)name.at[n]);
+  const bool has_last_word = last[-1] == '_' || isupper((unsigned char)last[0]);
+  return (has_first_word && is_one_of((struct slice){name.at, n}, "min,max")) ||
+         (has_last_word && is_one_of((struct slice){last, n}, "min,max"));
+}
+
 /* Returns Coracle's form of what other systems do with a parameter of this name, or NULL. */
 static const char *advice_for_name(const struct exchange *x, struct slice name) {
   static const struct {
@@ -265,6 +284,8 @@ static const char *advice_for_name(const struct exchange *x, struct slice name) 
   if (bracket != NULL) name.n = (size_t)(bracket - name.at);
   for (size_t i = 0; i < sizeof forms / sizeof *forms; i++)
     if (is_one_of(name, forms[i].names)) return forms[i].advice;
+  if (is_name_of_bound(name))
+    return "For a lower or an upper bound, write FIELD:gte=VALUE or FIELD:lte=VALUE, such as price:gte=100.";
 
   if (x->collection.at == NULL) return NULL;
   if (is_one_of(name, ORDER_NAMES "," DIRECTION_NAMES))
@@ -278,10 +299,34 @@ static const char *advice_for_name(const struct exchange *x, struct slice name) 
   return NULL;
 }
 
-static void append_field_advice(const struct exchange *x, struct slice name, struct bytes *out) {
+static void append_field_advice(const struct exchange *x, struct slice name, struct slice value,
+                                struct bytes *out) {
   bytes_append_string(out, " To filter by a field of that name, write ");
   advice_append_encoded(out, name);
-  bytes_append_string(out, is_repeated(x, name) ? ":in=VALUE,VALUE." : ":eq=VALUE.");
+  bytes_append_string(out, is_repeated(x, name) || has_comma(value) ? ":in=VALUE,VALUE." : ":eq=VALUE.");
+  if (has_comma(value))
+    bytes_append_string(out, " If the comma is a part of one value, write eq in place of in.");
+}
+
+/* A read of POST /v1/reads has no URL to correct. */
+static bool has_url(const struct exchange *x) {
+  return x->request->target.n > 0;
+}
+
+/* Appends the whole request for the case that the name is a field. A write gets no such guess. */
+static void append_request_with_field(const struct exchange *x, struct slice name, struct bytes *advice) {
+  enum { OPENING_BYTES = 160 }; /* of the error's other words, which must not cut off the request */
+  if (!has_url(x) || x->collection.at == NULL || x->route->method != HTTP_GET_) return;
+
+  struct translation t = {.x = x, .field = name};
+  const bool is_whole =
+      translate_query(&t) &&
+      OPENING_BYTES + name.n + advice->n + x->response.prefix.n + t.target.n <= PROBLEM_DETAIL_BYTES_MAX;
+  if (is_whole) {
+    bytes_append_string(advice, " Is that meant?");
+    advice_append_request(x, x->request->method_name, slice_of_bytes(&t.target), advice);
+  }
+  bytes_close(&t.target);
 }
 
 /* Gives advice for one parameter, since the whole request cannot be translated. */
@@ -299,19 +344,17 @@ static void reject_one_parameter(const struct exchange *x, struct slice name, st
                                  "filter, and filters such as price:lt=5.");
   }
   const bool may_be_field = !is_filter && name.n > 0 && slice_equal(without_mark(name), name);
-  if (advice.n == 0 || (may_be_field && x->collection.at != NULL)) append_field_advice(x, name, &advice);
+  if (advice.n == 0 || (may_be_field && x->collection.at != NULL))
+    append_field_advice(x, name, value, &advice);
 
-  if (specific == NULL && !is_filter)
+  if (specific == NULL && !is_filter) {
+    if (may_be_field) append_request_with_field(x, name, &advice);
     parameter_reject_unknown(x, name, value, bytes_text(&advice) + 1);
-  else
+  } else {
     reject_request(x, PROBLEM_INVALID_PARAMETER, "%.*s is not a parameter of this request.%s", (int)name.n,
                    name.at, bytes_text(&advice));
+  }
   bytes_close(&advice);
-}
-
-/* A read of POST /v1/reads has no URL to correct. */
-static bool has_url(const struct exchange *x) {
-  return x->request->target.n > 0;
 }
 
 /* Returns false for a name that the request may have, although its value cannot be translated. */
@@ -340,7 +383,7 @@ bool foreign_query_reject(const struct exchange *x, struct slice name, struct sl
     if (t.values[FOR_PAGE].n > 0) bytes_append_string(&message, " That takes page 1 for the first page.");
     const bool may_be_field =
         foreign_filter_kind(name, value) == FOREIGN_FILTER_NONE && isalpha((unsigned char)name.at[0]);
-    if (may_be_field) append_field_advice(x, name, &message);
+    if (may_be_field) append_field_advice(x, name, value, &message);
     reject_request(x, PROBLEM_INVALID_PARAMETER, "%s", bytes_text(&message));
   } else if (t.unknown != NULL && is_refused(x, t.unknown->name)) {
     /* Once the client has corrected this parameter, the others can be translated. */

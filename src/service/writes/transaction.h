@@ -183,6 +183,8 @@ enum serial_result transaction_number_posts(struct exchange *, struct transactio
 void transaction_name_operation(const struct transaction *, size_t operation, struct error *);
 enum api_action transaction_reject_operation(struct exchange *, const struct transaction *, size_t operation,
                                              struct error *);
+/* Adds the path of the schema to the violation of a single write, if its document has the id "schema". */
+void transaction_advise_schema_path(const struct exchange *, const struct operation *, struct error *);
 /* Reports a failure. Unless `operation` is REFUSAL_NO_OPERATION, that is a 409 whose body includes the
  * operation's own error. */
 enum api_action transaction_respond_failure(struct exchange *, size_t operation, const struct error *);

@@ -1,10 +1,12 @@
 /* Writes the response to a transaction, or to a single write that has run as one. */
+#include "api/advice.h"
 #include "api/idempotency.h"
 #include "api/outcomes.h"
 #include "base/memory.h"
 #include "tables/body_path.h"
 #include "writes/transaction.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 void transaction_name_operation(const struct transaction *t, size_t operation, struct error *error) {
@@ -17,6 +19,23 @@ enum api_action transaction_reject_operation(struct exchange *x, const struct tr
                                              size_t operation, struct error *error) {
   transaction_name_operation(t, operation, error);
   return respond_error(&x->response, error);
+}
+
+void transaction_advise_schema_path(const struct exchange *x, const struct operation *op,
+                                    struct error *error) {
+  const struct slice collection = op->command.collection;
+  if (error->problem != PROBLEM_SCHEMA_VIOLATED || op->is_patch || !slice_is(op->command.id, "schema"))
+    return;
+
+  struct bytes detail = {0}, target = {0};
+  bytes_printf(&detail,
+               "%s This request writes a document with the id \"schema\". Do you want to change the schema?",
+               error->detail);
+  bytes_printf(&target, "/v1/collections/%.*s/schema/current", (int)collection.n, collection.at);
+  if (advice_append_request(x, slice_of("PUT"), slice_of_bytes(&target), &detail))
+    snprintf(error->detail, sizeof error->detail, "%s", bytes_text(&detail));
+  bytes_close(&detail);
+  bytes_close(&target);
 }
 
 enum api_action transaction_respond_failure(struct exchange *x, size_t operation, const struct error *error) {

@@ -203,6 +203,7 @@ static enum api_action refuse_operation(struct exchange *x, struct transaction *
   const bool is_malformed =
       problem_status(error->problem) == 400 || error->problem == PROBLEM_UNIQUE_INDEX_NEEDED;
   if (is_malformed) transaction_name_operation(t, operation, error);
+  if (!t->is_transaction) transaction_advise_schema_path(x, &t->operations[0], error);
   return refuse(x, t, t->is_transaction && !is_malformed ? operation : REFUSAL_NO_OPERATION, error);
 }
 

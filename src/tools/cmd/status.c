@@ -408,7 +408,8 @@ int status_command(int argc, char **argv) {
                  "In the first line, 'writes are taken, a leads' means that the cluster accepts writes, and "
                  "that the node named a is its leader. 'size 3, 3 voters' means that the cluster should have "
                  "three voting nodes, and has three. '1 may fail' is the number of voters that it can lose "
-                 "and still accept writes.",
+                 "and still accept writes. A voter that does not lead has the role 'follower' at a terminal, "
+                 "and 'voter' in a pipe or a file.",
       OPTION_TABLE(table),
       .check = check_options,
   };

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/shell_word.h"
+#include "filter/foreign_filters.h"
 #include "filter/query.h"
 #include "http/response.h"
 #include "requests/hints.h"
@@ -48,6 +49,8 @@ static enum outcome explain_rejection(struct client *client, const struct docume
     client_fail_node_too_old(client, "--join; use --expand");
     return OUTCOME_FAILED;
   }
+  reword_error(client, "The parameter where takes one filter, as in where=",
+               "A filter is FIELD:OPERATOR=VALUE, as in ");
   if (options->match == NULL) return OUTCOME_INVALID;
   if (strstr(client->error, "match is not a") != NULL ||
       strstr(client->error, "unknown field \"match\"") != NULL) {
@@ -158,6 +161,24 @@ const char *words_parameter(const struct document_options *options) {
   return values[options->match_words];
 }
 
+/* Returns false for a filter that is written as for another system, such as price>100, and gives its
+ * translation. */
+static bool check_not_foreign(const char *filter, struct bytes *why) {
+  const struct slice name = {filter, strcspn(filter, "=")};
+  const struct slice value = slice_of(filter[name.n] == '=' ? filter + name.n + 1 : "");
+  if (filter[0] == '{' || filter_name_has_operator(name)) return true;
+
+  struct bytes own = {0};
+  const struct filter_output output = {&own, bytes_append_slice};
+  const bool is_translated = foreign_filter_translate(name, value, output) == FOREIGN_FILTER_TRANSLATED;
+  if (is_translated) {
+    reject_argument(filter, "is not a filter of the form FIELD:OPERATOR=VALUE: write", why);
+    shell_argument_append(why, slice_of_bytes(&own));
+  }
+  bytes_close(&own);
+  return !is_translated;
+}
+
 bool check_filters(const void *values, struct bytes *why) {
   const char *filter;
   size_t json_n = 0;
@@ -166,6 +187,8 @@ bool check_filters(const void *values, struct bytes *why) {
     if (is_json_filter(filter)) {
       if (++json_n > 1)
         return reject_argument(filter, "is a second filter as JSON: join the two with \"$and\"", why);
+    } else if (!check_not_foreign(filter, why)) {
+      return false;
     } else if (equals == NULL || memchr(filter, ':', (size_t)(equals - filter)) == NULL) {
       /* Without an operator, the argument would be another parameter of the request. */
       return reject_argument(

@@ -69,12 +69,17 @@ bool hint_about_collection(struct client *client, const struct document_options 
   return true;
 }
 
+/* A script gets this hint too, since it follows an error. */
 void hint_about_id(const struct client *client, const struct document_options *options) {
-  const bool takes_filters = strcmp(client->command, "patch") == 0 || strcmp(client->command, "delete") == 0;
-  if (!takes_filters || !is_read_by_person(options) || options->arguments.n < 2) return;
+  if (options->arguments.n < 2) return;
   const char *id = options->arguments.at[1], *colon = strchr(id, ':');
-  if (is_json_filter(id) || (colon != NULL && strchr(colon, '=') != NULL))
+  const bool has_operator = (colon != NULL && strchr(colon, '=') != NULL) || strpbrk(id, "<>") != NULL;
+  if (!has_operator && !is_json_filter(id)) return;
+
+  if (strcmp(client->command, "patch") == 0 || strcmp(client->command, "delete") == 0)
     fputs("hint: if that is a filter, put --where before it\n", stderr);
+  else if (strcmp(client->command, "get") == 0)
+    fputs("hint: if that is a filter, use 'coracle list' in place of 'coracle get'\n", stderr);
 }
 
 bool schema_lacks_field(struct slice text, struct slice field) {

@@ -244,9 +244,17 @@ void request_append_url(const struct exchange *x, struct bytes *out) {
   bytes_close(&url);
 }
 
+/* A client that has sent a token needs it again. The command names it, since errors end up in logs. */
+static void append_curl(const struct exchange *x, struct bytes *out) {
+  bytes_append_string(out, "curl -L ");
+  if (http_request_header_count(x->request, HTTP_AUTHORIZATION) > 0)
+    bytes_append_string(out, "-H \"Authorization: Bearer $CORACLE_TOKEN\" ");
+}
+
 void request_append_curl_command(const struct exchange *x, const char *type, struct bytes *out) {
+  append_curl(x, out);
   /* The command uses --data-binary because -d would remove the line breaks. */
-  bytes_printf(out, "curl -L --data-binary @FILE -H 'Content-Type: %s' ", type);
+  bytes_printf(out, "--data-binary @FILE -H 'Content-Type: %s' ", type);
   request_append_url(x, out);
 }
 
@@ -281,8 +289,9 @@ static void append_upload_advice(const struct exchange *x, struct bytes *out) {
     bytes_append_string(out, "To import many documents, one per line, run: ");
     request_append_curl_command(x, API_STREAMED_TYPE, out);
   } else {
-    bytes_append_string(out, "Send Content-Type: application/json. For example: curl -L -H 'Content-Type: "
-                             "application/json' -d '{\"name\": \"value\"}' ");
+    bytes_append_string(out, "Send Content-Type: application/json. For example: ");
+    append_curl(x, out);
+    bytes_append_string(out, "-H 'Content-Type: application/json' -d '{\"name\": \"value\"}' ");
     if (request->method != HTTP_POST_) bytes_printf(out, "-X %.*s ", (int)method.n, method.at);
     request_append_url(x, out);
   }

@@ -5,8 +5,10 @@ does what the guess meant. The expected documents are computed here, without Cor
 """
 
 import json
+import os
 import random
 import re
+import subprocess
 from urllib.parse import quote, unquote
 
 import pytest
@@ -72,6 +74,9 @@ REFUSED_QUERIES = {
     "price>20": DEAR,
     "price%20>%2020": DEAR,
     "price>=20": FROM_20,
+    "price:>=20": FROM_20,
+    "price:>20": DEAR,
+    "name=Oar&limit=2": DOCUMENTS[::4][:2],
     "price<20": CHEAP,
     "price<=19": CHEAP,
     "price!=20": NOT_20,
@@ -175,7 +180,8 @@ def test_a_good_query_gets_no_warning(node, query):
 @pytest.mark.parametrize("query", [
     "price=>20", "5<price<20", "price>", "price[between]=1,2", "price[in]=1&price[in]=2", "name=like.*a*b",
     "name=eq.a&name=eq.b", "filter[limit]=5", "perPage=5000", "page=2&offset=3", "order=desc", "select=id,user(*)",
-    "page=99999999999999999999&perPage=9", "logged_in=true", "page=1&format=csv",
+    "page=99999999999999999999&perPage=9", "page=1&format=csv",
+    "price:gt>20", "name_like=oar%25", "min_price=20", "priceMax=20", "name=Oar,oarlock", "name=Oar&ofset=2",
     "filter=price>page", "filter=" + quote("price>20||price<5"), "filter=" + quote("name='a' || name='b'"),
     "filter=" + quote("name~'oar'"), "filter=" + quote("price>1 and price<5"), "filter=", "page=1&filter=oar",
 ])
@@ -199,6 +205,25 @@ def test_a_plain_filter_is_corrected_before_the_pages(node):
     text = detail(node.get(f"{POSTS}?page=2&perPage=3&name:eq=Oar"), 400)
     assert obey(node, text).json() == DOCUMENTS[::4][3:6]
     assert "name:in=VALUE,VALUE" in detail(node.get(f"{POSTS}?name=Oar&name=oarlock"), 400)
+
+
+def test_a_list_of_values_and_a_bound_get_their_operators(node):
+    name = re.search(r"write (\S+)=VALUE", detail(node.get(f"{POSTS}?name=Oar,oarlock"), 400))[1]
+    assert node.get(f"{POSTS}?{name}=Oar,oarlock").json() == where(lambda d: d["name"] in ("Oar", "oarlock"))
+    name = re.search(r"write (\S+)=VALUE", detail(node.get(f"{POSTS}?min_price=20"), 400))[1]
+    assert node.get(f"{POSTS}?{name.replace('FIELD', 'price')}=20").json() == FROM_20
+
+
+def test_a_pattern_is_told_to_lose_its_wildcards(node):
+    for query in "name:like=oar%25", "filter=" + quote('{"name":{"ilike":"oar%"}}'):
+        assert re.search("leave out each %.*startsWith", detail(node.get(f"{POSTS}?{query}"), 400))
+    assert node.get(f"{POSTS}?name:startsWith=oar").json() == where(lambda d: d["name"] in ("Oar", "oarlock"))
+
+
+def test_only_a_read_takes_an_unknown_name_for_a_field(node):
+    text = detail(node.get(advised(detail(node.get("/posts?name=Oar"), 404))[1]), 400)
+    assert obey(node, text).json() == DOCUMENTS[::4]
+    assert "instead" not in detail(node.request("DELETE", f"{POSTS}?name=Oar&limit=all"), 400)
 
 
 def test_a_misspelt_parameter_and_a_direction_are_corrected(node):
@@ -305,6 +330,8 @@ def test_other_reads_lead_to_their_answers(node):
 
     method, target = advised(detail(node.request("POST", POSTS + "/search", '{"q":"oar"}'), 405))
     assert node.request(method, target.replace("WORDS", "oar")).json() == OARS
+    method, target = advised(detail(node.request("POST", POSTS + "/query", '{"name":"Oar"}'), 405))
+    assert node.request(method, target.replace("FIELD", "name").replace("VALUE", "Oar")).json() == DOCUMENTS[::4]
 
 
 def test_a_wrong_path_keeps_the_query_of_a_delete(node):
@@ -364,6 +391,46 @@ def test_a_declaration_that_is_stored_as_a_document_warns(node, word, body):
 
     answer = node.request("PUT", path, '{"name":"an ordinary document"}')
     assert answer.status == 200 and not answer.header("coracle-warning")
+
+
+def test_an_index_stays_unique(node):
+    path = "/v1/collections/users"
+    text = detail(node.request("POST", path + "/indexes", '{"field":"email","unique":true}'), 405)
+    method, target = advised(text)
+    assert node.request(method, target.replace("FIELD", "email") + re.search(r"add (\S+)\.", text)[1]).status < 300
+    assert [node.request("POST", path, '{"email":"a"}').status for _ in range(2)] == [201, 409]
+
+
+def test_a_table_that_refuses_its_schema_as_a_document_names_the_path(node):
+    path = "/v1/collections/memos"
+    assert node.request("PUT", path + "/schema/current?table=true", SCHEMA).status == 201
+    wider = json.dumps({"type": "object", "properties": {"name": {"type": "string"}, "text": {"type": "string"}}})
+    obey(node, detail(node.request("PUT", path + "/schema", wider), 422), wider)
+    assert [node.request("POST", path, body).status for body in ('{"text":"a"}', '{"other":1}')] == [201, 422]
+    assert "instead" not in detail(node.request("PUT", path + "/other", wider), 422)
+
+
+def test_a_refused_schema_names_its_stray_copy(node):
+    path = "/v1/collections/strays"
+    assert node.request("PUT", path + "/schema", SCHEMA).status == 201
+    answer = node.request("PUT", path + "/schema/current?table=true", SCHEMA)
+    assert 'the id "schema"' in detail(answer, 409) and 'the id "schema"' in answer.json()["warnings"][-1]
+    assert node.request("DELETE", path + "/schema").status == 204
+    assert node.request("PUT", path + "/schema/current?table=true", SCHEMA).status == 201
+
+
+def test_the_curl_example_works_in_a_closed_cluster(make_cluster):
+    node = make_cluster(1).start().wait_leader()
+    token = node.request("POST", "/v1/tokens", '{"name":"admin","may":"manage"}').json()["token"]
+    assert node.request("PUT", "/v1/tokens/anyone", '{"may":"nothing"}').status == 200
+
+    headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/x-www-form-urlencoded",
+               "Host": node.address}
+    text = detail(node.request("POST", POSTS, "{}", headers), 415)
+    assert token not in text
+    printed = subprocess.check_output(text[text.index("curl -L"):], shell=True, timeout=60,
+                                      env=os.environ | {"CORACLE_TOKEN": token})
+    assert json.loads(printed)["name"] == "value"
 
 
 def test_a_follower_passes_the_warning_on(make_cluster):

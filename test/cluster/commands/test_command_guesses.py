@@ -45,6 +45,13 @@ GUESSES = [
     (["list products --order-by price"], "--sort -price", "coracle list products --sort -price --limit 1", "Coracle"),
     (["list products --select name"], "--fields id,name", "coracle list products --fields id,name --json", '"Oar"}'),
     (["list orders --group-by status"], "--group FIELD", "coracle list orders --group status", "shipped"),
+    (["list orders --offset 5", "list orders --skip 5"], "--limit 25 --json | tail -n +6",
+     "coracle list orders --limit 25 --json | tail -n +6", '^{"id":6,'),
+    (["count products 'price>=100'", "count products 'price:>=100'", "list products price=gte.100",
+      "delete products --where 'price[gte]=100'"], "write price:gte=100\n",
+     "coracle list products price:gte=100", "Coracle"),
+    (["count orders 'status!=open'"], "write status:ne=open\n", "coracle count orders status:ne=open", "^19\n"),
+    (["count orders status:not_in=open"], "as in price:lt=5", "coracle count products price:lt=5", r"^\d+\n"),
     (["list orders --count"], "'coracle count'", "coracle count orders", "^24\n"),
     (["get pages a/ --prefix"], "'coracle list COLLECTION id:prefix=TEXT'",
      "for id in a1 b1; do coracle put pages $id {} >/dev/null; done; coracle list pages id:prefix=a --json",
@@ -83,6 +90,32 @@ def test_a_guess(session: Session, guesses: list[str], advice: str, obeyed: str,
     for guess in guesses:
         assert advice in session.type(f"coracle {guess}", status=2), guess
     assert re.search(shows, session.type(obeyed), re.S)
+
+
+def test_a_filter_in_the_place_of_an_id(session: Session) -> None:
+    """A script gets the hint too."""
+    for guess, hint in ("delete orders {}", "--where"), ("patch orders {} {{}}", "--where"), ("get orders {}", "list"):
+        for word in "quantity:gt=3", "'quantity>3'":
+            assert hint in session.type(f"coracle {guess.format(word)} 2>&1 | cat")
+    assert "hint" not in session.type("coracle delete orders 999", status=3)
+
+
+def test_a_collection_becomes_a_table_and_gets_a_field(session: Session) -> None:
+    session.type("""coracle put kites 1 '{"name": "a"}' && coracle put sails 1 '{"name": "a"}'""")
+    session.type("""echo '{"properties": {"name": {"maxLength": 7}}}' | coracle schema sails --set -""")
+    for name, choice in ("kites", 0), ("sails", 1):
+        commands = re.findall(r"^  (coracle .*)", session.type(f"coracle schema {name} --table", status=2), re.M)
+        assert f"Set the table {name}" in session.type(commands[choice])
+    assert "maxLength" in session.type("coracle schema sails")
+
+    patch = """coracle patch kites --where name:eq=a '{"same": true}'"""
+    assert "add the field to the schema" in session.type(patch + " --yes", status=4)
+    advice = session.type(patch, status=4)
+    assert "did you mean name?" in advice
+    save, declare = re.findall(r"'(coracle [^']*)'", advice)
+    session.type(f"""{save} | sed 's/"properties": *{{/&"same": {{"default": false}},/' >FILE && {declare}""")
+    session.type(patch)
+    assert '"same":true' in session.type("coracle get kites 1 --json")
 
 
 def test_guesses_for_a_second_node(session: Session) -> None:

@@ -158,12 +158,18 @@ bool check_patch_fields(struct client *client, const struct document_options *op
   if (!is_valid) {
     struct bytes advice = {0};
     struct old_name old;
-    if (schema_find_old_name(schema, slice_of_bytes(&walk.path), &old) && old.is_renamed)
+    const bool is_renamed = schema_find_old_name(schema, slice_of_bytes(&walk.path), &old) && old.is_renamed;
+    if (is_renamed)
       bytes_printf(&advice, "it was renamed to %.*s", (int)old.new_name.n, old.new_name.at);
     else if (walk.similar.n > 0)
       bytes_printf(&advice, "did you mean %.*s?", (int)walk.similar.n, walk.similar.at);
     else
-      bytes_append_string(&advice, "check its spelling, or add it to the schema");
+      bytes_append_string(&advice, "check its spelling.");
+    if (!is_renamed)
+      bytes_printf(&advice,
+                   " To add the field, save the output of 'coracle schema %s' in a file, add it to "
+                   "\"properties\", and run 'coracle schema %s --set FILE%s'",
+                   collection, collection, client->reply.is_table ? " --fill" : "");
     client_fail(client,
                 "nothing was changed: the patch names the field %s, which the schema of %s does not list; %s",
                 bytes_text(&walk.path), collection, bytes_text(&advice));

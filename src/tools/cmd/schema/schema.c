@@ -1,5 +1,6 @@
 /* `coracle schema`: shows, sets, removes and proposes a collection's schema. The exit status is an enum
  * outcome. */
+#include "base/shell_word.h"
 #include "client/reply.h"
 #include "cmd/commands.h"
 #include "cmd/help/texts.h"
@@ -17,6 +18,7 @@
 #include <errno.h>
 #include <sodium.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 enum {
@@ -297,6 +299,22 @@ static enum outcome propose_schema(struct client *client, const struct schema_op
 
 /* ---- The command ---- */
 
+static bool lacks_schema_for_table(const struct schema_options *options) {
+  return options->request.table && options->file == NULL && !options->propose;
+}
+
+/* A proposal must not replace a schema that the collection has, so there are two commands. */
+static void append_table_advice(const char *collection, struct bytes *why) {
+  char *name = shell_word_copy(collection);
+  bytes_printf(why,
+               ". To turn a collection without a schema into a table, run:\n"
+               "  coracle schema %s --propose --table | coracle schema %s --set - --table --fill\n"
+               "If it has a schema, run:\n"
+               "  coracle schema %s | coracle schema %s --set - --table --fill",
+               name, name, name, name);
+  free(name);
+}
+
 /* Returns NULL if the options fit together. */
 static const char *find_wrong_options(const struct schema_options *options) {
   const struct schema_request *request = &options->request;
@@ -310,8 +328,7 @@ static const char *find_wrong_options(const struct schema_options *options) {
       return "--dry-run and --keep-existing need --set";
     if (request->nullable) return "--nullable needs --set";
     if (request->strict || request->no_strict) return "--strict and --no-strict need --set";
-    if ((request->table && !options->propose) || request->no_table)
-      return "--table and --no-table need --set";
+    if (lacks_schema_for_table(options) || request->no_table) return "--table and --no-table need --set";
   }
 
   /* Some contradict each other. */
@@ -331,6 +348,9 @@ static bool check_options(const void *values, struct bytes *why) {
   const char *fault = options->arguments.n == 0 ? "COLLECTION is missing" : find_wrong_options(options);
   if (fault == NULL) return local_node_read_subject(&options->arguments, &subject, why);
   bytes_append_string(why, fault);
+  const bool wants_table = options->arguments.n > 0 && lacks_schema_for_table(options) && !options->remove &&
+                           !options->request.no_table && !options->request.dry_run;
+  if (wants_table) append_table_advice(options->arguments.at[0], why);
   return false;
 }
 

@@ -1,8 +1,8 @@
-#include "reads/foreign_filters.h"
+#include "filter/foreign_filters.h"
 
 #include <ctype.h>
 
-#include "api/advice.h"
+#include "filter/query.h"
 
 struct spelling {
   const char *foreign, *own;
@@ -40,6 +40,13 @@ static bool has_any(struct slice text, const char *characters) {
   return find_any(text, characters) < text.n;
 }
 
+/* Returns true if the comma-separated list has the word, in any case. */
+static bool list_has(const char *list, struct slice word) {
+  for (struct slice rest = slice_of(list), item; query_next_item(&rest, &item);)
+    if (slice_equal_caseless(item, word)) return true;
+  return false;
+}
+
 /* ---- Coracle's form ---- */
 
 /* Returns Coracle's operator for the word of another system, or NULL. */
@@ -62,13 +69,15 @@ static const char *operator_of_word(struct slice word) {
       {"exists", "exists"},
   };
   for (size_t i = 0; i < sizeof operators / sizeof *operators; i++)
-    if (advice_list_has(operators[i].foreign, word)) return operators[i].own;
+    if (list_has(operators[i].foreign, word)) return operators[i].own;
   return NULL;
 }
 
 static enum foreign_filter append_filter(struct slice field, const char *op, struct slice value,
-                                         struct bytes *out) {
-  if (op == NULL || field.n == 0 || value.n == 0) return FOREIGN_FILTER_UNCLEAR;
+                                         struct filter_output out) {
+  /* The colon of price:>=20 is not a part of the field. Another colon may begin a second operator. */
+  take_suffix(&field, ":");
+  if (op == NULL || field.n == 0 || value.n == 0 || has_any(field, ":")) return FOREIGN_FILTER_UNCLEAR;
 
   /* Python writes True and False. */
   const bool takes_boolean = strcmp(op, "isNull") == 0 || strcmp(op, "exists") == 0;
@@ -80,18 +89,19 @@ static enum foreign_filter append_filter(struct slice field, const char *op, str
   const bool is_quoted = take_prefix(&inner, "'") && take_suffix(&inner, "'") && !has_any(inner, "'\"\\");
   if (!is_quoted && find_any(value, "'([") == 0) return FOREIGN_FILTER_UNCLEAR;
 
-  advice_append_encoded(out, field);
-  bytes_printf(out, ":%s=", op);
-  if (is_quoted) bytes_append_string(out, "%22");
-  advice_append_encoded(out, is_quoted ? inner : value);
-  if (is_quoted) bytes_append_string(out, "%22");
+  out.append(out.text, field);
+  bytes_printf(out.text, ":%s=", op);
+  if (is_quoted) out.append(out.text, slice_of("\""));
+  out.append(out.text, is_quoted ? inner : value);
+  if (is_quoted) out.append(out.text, slice_of("\""));
   return FOREIGN_FILTER_TRANSLATED;
 }
 
 /* ---- The forms of other systems ---- */
 
 /* Translates price>20. The URL's parser has split price>=20 at its equals sign, so this joins it again. */
-static enum foreign_filter translate_comparison(struct slice name, struct slice value, struct bytes *out) {
+static enum foreign_filter translate_comparison(struct slice name, struct slice value,
+                                                struct filter_output out) {
   static const struct spelling signs[] = {{">=", "gte"}, {"<=", "lte"}, {"<>", "ne"}, {"!==", "ne"},
                                           {"!=", "ne"},  {">", "gt"},   {"<", "lt"}};
   const size_t field_bytes = find_any(name, "<>!");
@@ -115,7 +125,8 @@ static enum foreign_filter translate_comparison(struct slice name, struct slice 
 }
 
 /* Translates price[gt], price[$gt], filter[price] and filter[price][_gt]. */
-static enum foreign_filter translate_brackets(struct slice name, struct slice value, struct bytes *out) {
+static enum foreign_filter translate_brackets(struct slice name, struct slice value,
+                                              struct filter_output out) {
   const bool is_wrapped =
       take_prefix(&name, "filter[") || take_prefix(&name, "filters[") || take_prefix(&name, "where[");
   const struct slice field = {name.at, find_any(name, "[]")};
@@ -123,7 +134,7 @@ static enum foreign_filter translate_brackets(struct slice name, struct slice va
   if (is_wrapped && !take_prefix(&word, "]")) return FOREIGN_FILTER_UNCLEAR;
   if (is_wrapped && word.n == 0) {
     /* LoopBack has its options in the filter, and JSON:API separates alternatives with commas. */
-    const bool is_option = advice_list_has("limit,skip,offset,order,include,fields,where", field);
+    const bool is_option = list_has("limit,skip,offset,order,include,fields,where", field);
     return is_option || has_any(value, ",") ? FOREIGN_FILTER_UNCLEAR : append_filter(field, "eq", value, out);
   }
 
@@ -134,22 +145,25 @@ static enum foreign_filter translate_brackets(struct slice name, struct slice va
 
 /* Translates Django's price__gt and json-server's price_gt. Only few words count after a single underscore,
  * because logged_in and is_null are names of fields. */
-static enum foreign_filter translate_suffix(struct slice name, struct slice value, struct bytes *out) {
+static enum foreign_filter translate_suffix(struct slice name, struct slice value, struct filter_output out) {
   const char *underscore = memrchr(name.at, '_', name.n);
   if (underscore == NULL || underscore == name.at) return FOREIGN_FILTER_NONE;
   struct slice field = {name.at, (size_t)(underscore - name.at)};
   const struct slice word = {underscore + 1, name.n - field.n - 1};
 
   const bool has_two_underscores = take_suffix(&field, "_");
-  if (slice_is(word, "like") && !has_two_underscores) return append_filter(field, "contains", value, out);
-  const bool may_be_operator = has_two_underscores || advice_list_has("gt,gte,lt,lte,ne", word);
+  if (slice_is(word, "like") && !has_two_underscores) {
+    const bool is_pattern = has_any(value, "%*^$|");
+    return is_pattern ? FOREIGN_FILTER_UNCLEAR : append_filter(field, "contains", value, out);
+  }
+  const bool may_be_operator = has_two_underscores || list_has("gt,gte,lt,lte,ne", word);
   const char *op = may_be_operator ? operator_of_word(word) : NULL;
   return op != NULL ? append_filter(field, op, value, out) : FOREIGN_FILTER_NONE;
 }
 
 /* Translates PostgREST's like.oar* and ilike.*oar*. Coracle has no filter for other patterns. */
 static enum foreign_filter translate_pattern(struct slice field, struct slice pattern, bool is_caseless,
-                                             struct bytes *out) {
+                                             struct filter_output out) {
   const bool is_open_before = take_prefix(&pattern, "*");
   const bool is_open_after = take_suffix(&pattern, "*");
   if (has_any(pattern, "*%_") || (is_open_before && !is_caseless)) return FOREIGN_FILTER_UNCLEAR;
@@ -159,7 +173,7 @@ static enum foreign_filter translate_pattern(struct slice field, struct slice pa
 }
 
 /* Translates a value that begins with its operator, as in PostgREST's price=gt.20. */
-static enum foreign_filter translate_value(struct slice field, struct slice value, struct bytes *out) {
+static enum foreign_filter translate_value(struct slice field, struct slice value, struct filter_output out) {
   static const struct spelling operators[] = {{"eq.", "eq"},   {"neq.", "ne"},  {"not.eq.", "ne"},
                                               {"gt.", "gt"},   {"gte.", "gte"}, {"lt.", "lt"},
                                               {"lte.", "lte"}, {"=", "eq"}};
@@ -189,7 +203,8 @@ static enum foreign_filter translate_value(struct slice field, struct slice valu
   return is_comparison ? FOREIGN_FILTER_UNCLEAR : FOREIGN_FILTER_NONE;
 }
 
-enum foreign_filter foreign_filter_translate(struct slice name, struct slice value, struct bytes *out) {
+enum foreign_filter foreign_filter_translate(struct slice name, struct slice value,
+                                             struct filter_output out) {
   if (name.n == 0) return FOREIGN_FILTER_NONE;
   if (has_any(name, "<>!")) return translate_comparison(name, value, out);
   if (has_any(name, "[")) return translate_brackets(name, value, out);
@@ -199,14 +214,15 @@ enum foreign_filter foreign_filter_translate(struct slice name, struct slice val
 
 enum foreign_filter foreign_filter_kind(struct slice name, struct slice value) {
   struct bytes unused = {0};
-  const enum foreign_filter kind = foreign_filter_translate(name, value, &unused);
+  const enum foreign_filter kind =
+      foreign_filter_translate(name, value, (struct filter_output){&unused, bytes_append_slice});
   bytes_close(&unused);
   return kind;
 }
 
 /* Translates one comparison of an expression. An unquoted word is a field there, which no filter can compare.
  */
-static bool translate_term(struct slice term, struct bytes *out) {
+static bool translate_term(struct slice term, struct filter_output out) {
   const size_t field_bytes = find_any(term, "<>!=");
   const struct slice field = without_spaces((struct slice){term.at, field_bytes});
   struct slice operand = {term.at + field_bytes, term.n - field_bytes};
@@ -223,7 +239,7 @@ static bool translate_term(struct slice term, struct bytes *out) {
   return translate_comparison(term, slice_of(""), out) == FOREIGN_FILTER_TRANSLATED;
 }
 
-bool foreign_filter_translate_expression(struct slice expression, struct bytes *out) {
+bool foreign_filter_translate_expression(struct slice expression, struct filter_output out) {
   struct slice inner = expression;
   if (take_prefix(&inner, "(") && take_suffix(&inner, ")")) expression = inner;
   if (expression.n == 0) return false;
@@ -233,7 +249,7 @@ bool foreign_filter_translate_expression(struct slice expression, struct bytes *
     if (conjunction == NULL) return translate_term(expression, out);
     const size_t term_bytes = (size_t)(conjunction - expression.at);
     if (!translate_term((struct slice){expression.at, term_bytes}, out)) return false;
-    bytes_append_string(out, "&");
+    bytes_append_string(out.text, "&");
     expression = (struct slice){conjunction + strlen("&&"), expression.n - term_bytes - strlen("&&")};
   }
 }
