@@ -348,7 +348,8 @@ static void reject_one_parameter(const struct exchange *x, struct slice name, st
     append_field_advice(x, name, value, &advice);
 
   if (specific == NULL && !is_filter) {
-    if (may_be_field) append_request_with_field(x, name, &advice);
+    const bool is_misspelt = parameter_similar_name(x, name, value) != NULL;
+    if (may_be_field && !is_misspelt) append_request_with_field(x, name, &advice);
     parameter_reject_unknown(x, name, value, bytes_text(&advice) + 1);
   } else {
     reject_request(x, PROBLEM_INVALID_PARAMETER, "%.*s is not a parameter of this request.%s", (int)name.n,

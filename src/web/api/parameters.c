@@ -136,8 +136,7 @@ static bool could_replace(const struct exchange *x, const struct parameter *row,
   return fits_body(x, row) && is_valid(row, value) && !parameter_is_given(x, row->name);
 }
 
-/* Returns the route's parameter of which `name` is probably a misspelling, or NULL. */
-static const char *similar_name(const struct exchange *x, struct slice name, struct slice value) {
+const char *parameter_similar_name(const struct exchange *x, struct slice name, struct slice value) {
   char word[24];
   struct bytes names = {0}; /* an array of pointers */
   /* Any single letter is one edit away from q, but is more likely the name of a field. */
@@ -211,7 +210,7 @@ bool parameter_reject_unknown(const struct exchange *x, struct slice name, struc
   /* If the path is wrong, a corrected parameter would only make the wrong request succeed. */
   if (!x->api->routes->advise_path(x, &message)) {
     const char *specific = advice_for_foreign(x, name);
-    const char *similar = specific == NULL ? similar_name(x, name, value) : NULL;
+    const char *similar = specific == NULL ? parameter_similar_name(x, name, value) : NULL;
     if (similar != NULL) bytes_printf(&message, " Did you mean %s?", similar);
     if (specific != NULL || advice != NULL)
       bytes_printf(&message, " %s", specific != NULL ? specific : advice);

@@ -41,6 +41,8 @@ const char *parse_expiry_fields(struct slice expires_in, struct slice renew, uin
 /* Rejects the request because a parameter has an invalid value. `allowed` describes the valid values. */
 bool parameter_reject_value(const struct exchange *, struct slice name, struct slice value,
                             const char *allowed);
+/* Returns the route's parameter of which `name` is probably a misspelling, or NULL. */
+const char *parameter_similar_name(const struct exchange *, struct slice name, struct slice value);
 /* Rejects the request for an unknown parameter. The message suggests a similar name if there is one, and
  * gives `advice`. If that is NULL, it lists the route's parameters. */
 bool parameter_reject_unknown(const struct exchange *, struct slice name, struct slice value,

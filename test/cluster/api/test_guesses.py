@@ -182,6 +182,7 @@ def test_a_good_query_gets_no_warning(node, query):
     "name=eq.a&name=eq.b", "filter[limit]=5", "perPage=5000", "page=2&offset=3", "order=desc", "select=id,user(*)",
     "page=99999999999999999999&perPage=9", "page=1&format=csv",
     "price:gt>20", "name_like=oar%25", "min_price=20", "priceMax=20", "name=Oar,oarlock", "name=Oar&ofset=2",
+    "ofset=2",
     "filter=price>page", "filter=" + quote("price>20||price<5"), "filter=" + quote("name='a' || name='b'"),
     "filter=" + quote("name~'oar'"), "filter=" + quote("price>1 and price<5"), "filter=", "page=1&filter=oar",
 ])
