@@ -256,7 +256,7 @@ TEST(wrong_requests_are_told_the_right_form) {
       {"team:or=x", ":eq:or="},
       {"team:nin=x", "Did you mean notIn?"},
       {"team:$nin:or=x", "Did you mean notIn?"},
-      {"team[$nin]=x", "status:notIn="},
+      {"team[$nin]=x", "team:notIn=x"},
       {"search=printer", "q=printer"},
       {"with=ttl", "expires_in"},
       {"group", "empty field name"},
