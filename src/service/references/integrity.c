@@ -170,6 +170,13 @@ static enum integrity_verdict begin_attempt(struct integrity *k, const struct ex
     k->failed = c->parents.at[i];
     if (fails_by_itself(x, &c->writes[k->failed], error)) return INTEGRITY_REFUSES;
   }
+
+  /* A delete in parts reads its document, which is no parent if the references were removed meanwhile. */
+  if (k->is_in_parts) {
+    k->failed = 0;
+    if (fails_by_itself(x, &c->writes[0], error)) return INTEGRITY_REFUSES;
+    assert(c->targets.at[0].record != NULL);
+  }
   return INTEGRITY_HOLDS;
 }
 

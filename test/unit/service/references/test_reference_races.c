@@ -262,6 +262,30 @@ TEST(a_cascade_that_does_not_fit_into_memory_goes_in_parts) {
   close_crowd();
 }
 
+TEST(a_delete_in_parts_outlives_its_references_and_its_document) {
+  const struct measures measures = {.memory_max_bytes = UINT32_MAX, .memory_left_bytes = 1024 * 1024};
+  open_lists();
+  add_cards("x", 4000);
+  first.view.measures = &measures;
+  struct client *in_parts = start("DELETE", LISTS "?id:eq=x&limit=all&atomic=false", NULL);
+  finish_reads(REPLICA_READABLE);
+  struct replica_result first_part;
+  assert_true(fake_replica_finish(first.replica, REPLICA_APPLIED, &first_part));
+
+  /* These writes are applied before the first part's result reaches the request. */
+  const struct command removals[] = {
+      {.type = COMMAND_REMOVE_REFERENCES, .collection = slice_of("cards")},
+      {.type = COMMAND_REMOVE_REFERENCES, .collection = slice_of("notes")},
+      {.type = COMMAND_DELETE, .collection = slice_of("lists"), .id = slice_of("x")}};
+  for (size_t i = 0; i < sizeof removals / sizeof *removals; i++)
+    fake_replica_write(first.replica, &removals[i]);
+  deliver(&first_part);
+  finish_all();
+  assert_int_equal(in_parts->status, 200);
+  assert_non_null(strstr(in_parts->body, "\"changed\":0"));
+  close_crowd();
+}
+
 TEST(a_delete_that_a_follower_cannot_copy_is_advised_to_go_in_parts) {
   static char body[50 * 1024];
   open_lists();
