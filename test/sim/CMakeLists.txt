@@ -160,6 +160,15 @@ coracle_test(NAME sim_wipe_due_at_restarts LABEL sim LONG
 # In this seed, an acknowledgement arrives after its disk has lost the entry.
 coracle_test(NAME sim_acknowledgement_of_lost_entry LABEL sim LONG
   COMMAND coracle-sim --workload stock --seeds 1799500200936..1799500200936)
+# In this seed, a delete in parts loses both its reference and its document between two parts.
+coracle_test(NAME sim_parts_without_document LABEL sim LONG
+  COMMAND coracle-sim --workload references --seeds 1799067613002480..1799067613002480)
+# In this seed, a field is renamed while a bulk update of it runs.
+coracle_test(NAME sim_rename_during_bulk_update LABEL sim LONG
+  COMMAND coracle-sim --workload references --seeds 1799067938003754..1799067938003754)
+# In this seed, an idle sole voter keeps space for a drop until it measures its healed disk.
+coracle_test(NAME sim_idle_full_disk LABEL sim LONG
+  COMMAND coracle-sim --workload signups --seeds 1799065727001262..1799065727001262)
 # In this seed, indexes are evicted while their collection is empty.
 coracle_test(NAME sim_memory_empty_collection LABEL sim LONG
   COMMAND coracle-sim --workload memory --seeds 1798766343067..1798766343067)

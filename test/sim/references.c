@@ -268,24 +268,16 @@ static void draw_call(void *related, struct burst_call *call) {
 }
 
 void references_run(struct sim *s) {
-  enum { RENAMING_REFUSALS = 5 }; /* the first ones */
-  static const char *const refusals[] = {"schema_violated",
-                                         "field_being_filled",
-                                         "field_in_use",
-                                         "invalid_field",
-                                         "documents_violate_schema",
-                                         "reference_missing",
-                                         "still_referenced",
-                                         "parent_cannot_expire",
-                                         "documents_violate_reference",
-                                         "reference_conflict",
-                                         "reference_not_found",
-                                         "write_conflict",
-                                         "not_unique",
-                                         "document_exists",
-                                         "document_not_found",
-                                         "precondition_failed",
-                                         NULL};
+  enum { RENAMING_REFUSALS = 6 }; /* the first ones */
+  static const char *const refusals[] = {"schema_violated",      "schema_replaced",
+                                         "field_being_filled",   "field_in_use",
+                                         "invalid_field",        "documents_violate_schema",
+                                         "reference_missing",    "still_referenced",
+                                         "parent_cannot_expire", "documents_violate_reference",
+                                         "reference_conflict",   "reference_not_found",
+                                         "write_conflict",       "not_unique",
+                                         "document_exists",      "document_not_found",
+                                         "precondition_failed",  NULL};
   struct world *w = s->world;
   struct related related = {.sim = s}, *r = &related;
   r->bursts = (struct bursts){

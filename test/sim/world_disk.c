@@ -290,6 +290,12 @@ void world_heal_disks(struct world *w) {
     directory_heal(&w->processes[i].disk.directory);
     if (w->processes[i].disk.writing_n > 0) finish_after(w, i, w->options.disk_us);
     if (w->processes[i].disk.load.first.index != 0) load_after(w, i, w->options.disk_us);
+
+    /* A real node measures its free space regularly, also while it writes nothing. */
+    if (w->options.durable && world_is_running(w, i)) {
+      w->processes[i].disk.has_news = true;
+      process_poke(w, i);
+    }
   }
 }
 
