@@ -123,6 +123,12 @@ void bind_tick(struct join *j, const struct join_situation *s) {
   join_act(j, JOIN_DO_BIND);
 }
 
+/* A learner without a leader never holds the address. A fresh node beside it therefore binds the address,
+ * hears the learner and releases the address, several times a second. It logs only the first round. */
+static bool waits_for_foreign_cluster(const struct join *j) {
+  return j->foreign_heard_ms != 0 && !join_elapsed(j, j->foreign_heard_ms, RIVAL_MS);
+}
+
 void join_bound(struct join *j, const struct join_situation *s, uint64_t now_ms) {
   char address[ADDRESS_TEXT_MAX];
   j->now_ms = now_ms;
@@ -138,6 +144,7 @@ void join_bound(struct join *j, const struct join_situation *s, uint64_t now_ms)
   if (!wants_address(j, s)) {
     bind_release(j);
   } else if (join_is_fresh(j)) {
+    if (waits_for_foreign_cluster(j)) return;
     join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL,
                "step 2: bound the election address %s; waiting %u ms to see whether a cluster already exists",
                address, (unsigned)(LISTEN_HEARTBEATS * j->options.heartbeat_ms));
@@ -227,14 +234,19 @@ void bind_hear_card(struct join *j, const struct join_situation *s, const struct
      * it may be the founder, about to lead again, or wait for it. (Across hosts no node founds beside it
      * anyway, see probes.c.) */
     if (!card->established && !card->leader && (card->memory_storage || j->across_hosts)) return;
-    const bool is_news = !bind_hears_foreign_cluster(j);
+    const bool is_news = card->leader ? !bind_hears_foreign_cluster(j) : !waits_for_foreign_cluster(j);
     j->foreign_heard_ms = j->now_ms;
     cluster_id_to_hex(datagram->cluster, other);
     if (card->leader)
       snprintf(j->foreign, sizeof j->foreign, "joining cluster %s, whose leader is %s", other, card->name);
     else if (card->established)
-      snprintf(j->foreign, sizeof j->foreign,
-               "waiting for the leader of the existing cluster %s, of which %s is a member", other, card->name);
+      snprintf(
+          j->foreign, sizeof j->foreign,
+          "waiting for the leader of the existing cluster %s, of which %s is a member. If this lasts, "
+          "start that cluster's other nodes (if their disks are lost, see 'coracle recover --help'). For "
+          "a new, empty cluster instead, stop that member, and move away the data directory that its log "
+          "names",
+          other, card->name);
     else
       snprintf(j->foreign, sizeof j->foreign, "waiting until the new cluster %s of %s is ready", other,
                card->name);

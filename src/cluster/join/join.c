@@ -90,7 +90,8 @@ static void tick(struct join *j, const struct join_situation *s, uint64_t now_ms
                  join_no_leader_reason(j, s, now_ms));
     else if (join_leads(s) && !j->options.is_temporary)
       join_event(j, EVENT_STEP_8, NODE_LOG_INFO, NULL,
-                 "step 8: HTTP open on %s already; a leader takes steps 4 to 7 whenever a follower arrives",
+                 "step 8: HTTP open on %s; a leader serves at once, and takes steps 4 to 7 later, with each "
+                 "follower",
                  http);
     else
       join_event(j, EVENT_STEP_8, NODE_LOG_INFO, NULL, "step 8: HTTP open on %s", http);

@@ -54,7 +54,7 @@ def test_three_processes_take_the_eight_steps(make_cluster):
         places = [position(leader, step) for step in leaders_steps]
         assert places == sorted(places), f"{leader} took the steps with {node} out of order"
     # 8: a founder accepts at once, before it has heard of anybody.
-    opened = position(leader, rf"step 8: HTTP open on {re.escape(leader.address)}")
+    opened = position(leader, rf"step 8: HTTP open on {re.escape(leader.address)}; a leader serves at once")
     assert opened < position(leader, "step 4: received ACCEPT from")
     leader.wait_logged("step 8: 3 nodes serve HTTP")
     assert re.findall(r": step (\d)", leader.log())[-1] == "8"

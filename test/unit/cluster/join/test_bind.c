@@ -71,6 +71,33 @@ TEST(a_fresh_winner_that_hears_a_leader_joins_it) {
   scene_close(&s);
 }
 
+/* A learner never holds the address, so the fresh node binds it again and again. */
+TEST(a_fresh_node_logs_once_that_it_waits_beside_a_learner) {
+  static const struct voice learner = {.node = 'b', .cluster = 'x', .established = true};
+  struct scene s;
+  scene_open(&s);
+  s.address = ADDRESS_TAKEN;
+  scene_run(&s, 2 * ELECTION_TIMEOUT_MS); /* until step 8, which would repeat the reason */
+  s.address = ADDRESS_FREE;
+  scene_run(&s, HEARTBEAT_MS);
+  scene_hear(&s, JOIN_ACCEPT, learner);
+  assert_logged(&s, "step 2: bound the election address");
+  assert_logged(&s, "existing cluster 7878");
+
+  for (int round = 0; round < 100; round++) {
+    scene_mark(&s);
+    scene_run(&s, 6 * HEARTBEAT_MS);
+    scene_hear(&s, JOIN_ACCEPT, learner);
+    assert_non_null(strstr((const char *)s.script.data, "bind: won\n"));
+    assert_not_logged(&s, "step 2");
+    assert_not_logged(&s, "existing cluster");
+  }
+
+  scene_run(&s, 600);
+  assert_logged(&s, "step 2: created the new cluster");
+  scene_close(&s);
+}
+
 /* A cluster that nobody leads just now will come back to life. */
 TEST(a_fresh_winner_founds_nothing_beside_an_established_cluster) {
   static const struct voice voter = {.node = 'b', .cluster = 'x', .established = true};

@@ -50,7 +50,9 @@ TEST(a_cluster_without_a_leader_is_waited_for) {
   scene_run(&s, 100);
   scene_hear(&s, JOIN_NOT_YET, (struct voice){.node = 'b', .cluster = 'x', .established = true});
   assert_reason(&s, "waiting for the leader of the existing cluster 78787878787878787878787878787878, of "
-                    "which b is a member");
+                    "which b is a member. If this lasts, start that cluster's other nodes (if their disks "
+                    "are lost, see 'coracle recover --help'). For a new, empty cluster instead, stop that "
+                    "member, and move away the data directory that its log names");
   scene_close(&s);
 }
 
