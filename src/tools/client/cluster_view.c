@@ -403,21 +403,25 @@ void cluster_text_awaited(const struct cluster_view *view, struct bytes *out) {
     bytes_printf(out, "waiting for %" PRIu64 " voter%s to be demoted\n", surplus, surplus == 1 ? "" : "s");
     return;
   }
-  /* "waiting for 3 more voters (d, e); start 1 more node" */
+
+  /* The line has one count: of the nodes that the user must start, or else of the votes that are to come. */
   const uint64_t missing = view->size.n - view->voters_n;
   uint64_t learners = 0;
   for (size_t i = 0; i < view->members_n; i++)
     learners += !view->members[i].votes && !view->members[i].standby;
-  size_t candidates = 0;
-  bytes_printf(out, "waiting for %" PRIu64 " more voter%s", missing, missing == 1 ? "" : "s");
-  for (size_t i = 0; i < view->members_n; i++)
-    if (is_candidate(&view->members[i]))
-      bytes_printf(out, "%s%s", candidates++ == 0 ? " (" : ", ", view->members[i].name);
-  if (candidates > 0) bytes_append_string(out, ")");
-  if (missing > learners)
-    bytes_printf(out, "; start %" PRIu64 " more node%s", missing - learners,
-                 missing - learners == 1 ? "" : "s");
+  if (missing > learners) {
+    bytes_printf(out, "start %" PRIu64 " more node%s, so that the cluster can have %" PRIu64 " voters",
+                 missing - learners, missing - learners == 1 ? "" : "s", view->size.n);
+  } else {
+    size_t candidates = 0;
+    bytes_printf(out, "waiting for %" PRIu64 " more voter%s", missing, missing == 1 ? "" : "s");
+    for (size_t i = 0; i < view->members_n; i++)
+      if (is_candidate(&view->members[i]))
+        bytes_printf(out, "%s%s", candidates++ == 0 ? " (" : ", ", view->members[i].name);
+    if (candidates > 0) bytes_append_string(out, ")");
+  }
   bytes_append_string(out, "\n");
+
   for (size_t i = 0; i < view->members_n; i++) {
     const struct cluster_member *member = &view->members[i];
     if (member->votes || member->standby || is_candidate(member)) continue;

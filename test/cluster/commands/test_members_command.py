@@ -140,7 +140,7 @@ def test_who_stops_waiting_knows_for_what(a, tmp_path):
         done,
         0,
         "size 3, was 1\n"
-        "waiting for 2 more voters (b); start 1 more node\n"
+        "start 1 more node, so that the cluster can have 3 voters\n"
         "The change continues in the background; check it with 'coracle members'.\n",
     )
 

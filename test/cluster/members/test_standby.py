@@ -49,7 +49,7 @@ def test_it_is_shown_with_its_lag_and_never_gets_a_vote(trio):
     assert b'coracle_standby_lag_seconds{peer="s"} ' in standby.get("/metrics").body
 
     removal = command(trio, leader, "remove", follower.name, "--yes", "--wait-ms", 0).stdout
-    assert "waiting for 1 more voter; start 1 more node\n" in removal, removal
+    assert "start 1 more node, so that the cluster can have 3 voters\n" in removal, removal
     assert follower.stop() == 0 and standby.stop() == 0
     assert leader.put("late", "{}").status == 201
     wait_until("the lag grows", lambda: shown(leader)["lag_ms"] > 0)

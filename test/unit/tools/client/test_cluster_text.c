@@ -194,8 +194,8 @@ static void assert_awaited(const char *body, bool under_way, const char *expecte
 TEST(what_is_awaited_is_told) {
   assert_awaited(CLUSTER("2", A "," B), false, "");
   assert_awaited(CLUSTER("4", A "," B "," D "," E), true, "waiting for 2 more voters (d, e)\n");
-  assert_awaited(CLUSTER("3", A "," D), true, "waiting for 2 more voters (d); start 1 more node\n");
-  assert_awaited(CLUSTER("3", A), false, "waiting for 2 more voters; start 2 more nodes\n");
+  assert_awaited(CLUSTER("3", A "," D), true, "start 1 more node, so that the cluster can have 3 voters\n");
+  assert_awaited(CLUSTER("3", A), false, "start 2 more nodes, so that the cluster can have 3 voters\n");
   assert_awaited(CLUSTER("2", A "," D_SILENT), false,
                  "waiting for 1 more voter\nd: out of contact with the leader\n");
   assert_awaited(CLUSTER("2", A "," D_WAITS), false,
