@@ -3,6 +3,7 @@ shop_mistakes.py. A backup must then have the documents and declarations from be
 
 import json
 import re
+import shlex
 import shutil
 
 import pytest
@@ -155,8 +156,15 @@ def test_a_number_that_could_be_a_collection_is_refused(node):
 
     undo(node, number, "--to", emptied - 1)
     assert db.get(f"{number}/a") and db.count("people") == 0
-    assert "is not in this node's history" in undo(node, 1_000_000, status=FAILED)
-    assert "neither a document nor a declaration" in undo(node, 1, status=FAILED)
+
+
+@pytest.mark.parametrize("wrong, cause", [(1_000_000, "is not in this node's history"), (1, "neither a document nor")])
+def test_a_wrong_number_leads_to_the_list(node, wrong, cause):
+    number = number_of(Database(node).delete("people"))
+    refusal = undo(node, wrong, status=FAILED)
+    advised = shlex.split(refusal.partition("To list the last changes with their numbers, run: ")[2])
+    assert cause in refusal and advised[:2] == ["coracle", "undo"]
+    assert re.search(rf"^ *{number} .* people ", command(node, *advised[1:], status=USAGE).stdout, re.MULTILINE)
 
 
 @pytest.mark.parametrize("kind", ["removal", "field", "restore"])
@@ -292,7 +300,7 @@ def test_a_delete_that_cascades_and_an_undo_print_their_numbers(node):
     assert done.stdout == "deleted\n" and is_short(printed)
 
     assert "has the number" not in undo(node, printed[1], "--dry-run")
-    (number,) = re.findall(r"This undo has the number (\d+)", undo(node, printed[1]))
+    (number,) = re.findall(r"This undo has the number (\d+), in case you want to undo it", undo(node, printed[1]))
     assert state_of(node) == before
     undo(node, number)
     assert state_of(node) == mistaken

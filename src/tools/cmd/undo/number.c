@@ -155,7 +155,15 @@ static enum outcome find_whole_change(struct undo *undo, struct past *past) {
   else
     past_find_series(past, undo->options->change, series);
   if (error == 0 || series->has_declaration) return refuse_to_guess(undo, series);
-  client_fail(&undo->client, "%s", fault.text);
+
+  /* The user may have mistyped the number, or copied it from the manual. */
+  struct bytes advice = {0};
+  if (error == CORACLE_ENOTFOUND) {
+    bytes_append_string(&advice, ". To list the last changes with their numbers, run: coracle undo");
+    undo_append_place(undo, &advice);
+  }
+  client_fail(&undo->client, "%s%s", fault.text, bytes_text(&advice));
+  bytes_close(&advice);
   return OUTCOME_FAILED;
 }
 

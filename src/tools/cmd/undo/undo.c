@@ -178,7 +178,7 @@ static bool read_filter(const char *text, const struct undo_rules *rules, struct
 
 static void point_to_history(const struct option_arguments *arguments, struct bytes *why) {
   /* The manual and the list of changes write this placeholder, and readers paste it. */
-  if (arguments->n == 1 && strcmp(arguments->at[0], "NUMBER") == 0) {
+  if (arguments->n > 0 && strcmp(arguments->at[0], "NUMBER") == 0) {
     bytes_append_string(why,
                         "replace NUMBER by the number that the mistaken command has printed. To list the "
                         "last changes with their numbers, run: coracle undo");
@@ -719,7 +719,7 @@ static void print_own_number(const struct undo *undo) {
   const uint64_t number = undo->client.change.revision;
   if (number == 0 || undo->options->client.output != CLIENT_TEXT) return;
   fflush(stdout); /* the result comes first */
-  fprintf(stderr, "This undo has the number %" PRIu64 ", which takes it back.\n", number);
+  fprintf(stderr, "This undo has the number %" PRIu64 ", in case you want to undo it too.\n", number);
 }
 
 /* Shows the plan, asks, writes, and prints the result. Returns the command's exit status. */
