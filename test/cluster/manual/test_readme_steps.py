@@ -1,12 +1,13 @@
 """The README as a newcomer follows it: every line runs in order, and prints what the README shows."""
 
 import json
+import os
 import re
 from pathlib import Path
 
 import pytest
 from client import wait_until
-from pages import commands_of, for_this_curl, open_terminal
+from pages import commands_of, for_this_curl, open_terminal, own_network
 from recovery.test_moments import can_fake_time, faketime
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -90,10 +91,10 @@ class Reader:
         if output and not output.endswith("\n"):
             output += "\n"
 
-        # The README says that the number of the undo differs.
+        # The README has a placeholder for the number of the undo.
         if printed := re.search(r"coracle undo (\d+)", output):
             self.undo_number = printed[1]
-        shown.output = [re.sub(r"(?<=coracle undo )\d+", str(self.undo_number), line) for line in shown.output]
+        shown.output = [line.replace("NUMBER", str(self.undo_number)) for line in shown.output]
         told = f"{shown}\nprints\n{output}\nand the README has\n" + "\n".join(shown.output)
         assert status == 0 and shown.pattern().fullmatch(output), told
 
@@ -106,9 +107,9 @@ class Reader:
             "Stop the first node": self.lose_the_leader,
             "Start the first node again": lambda: self.start(8001),
             "You mean to delete": self.remember_the_shop,
-            "Your number may differ": self.check_the_loss,
+            "you need the delete's": self.check_the_loss,
             "### Start over": self.check_the_shop,
-            "Stop all nodes": lambda: self.stop(8001, 8002, 8003),
+            "stop every node": lambda: self.stop(8001, 8002, 8003),
         }
         steps = {line_of(words): action for words, action in (actions | more_actions).items()}
         commands = {shown.number: shown for shown in commands_of(README)}
@@ -144,6 +145,46 @@ def test_a_reader_who_waits_eleven_minutes(tmp_path):
             wait_until("the size is one", lambda: "size 1, 1 voter" in reader.run("build/release/coracle members"))
 
         reader.follow({"### Three nodes": wait_eleven_minutes})
+
+
+def test_starting_over_after_a_fourth_node(tmp_path):
+    """Goal: the README's line deletes the folders of all this host's nodes, and no others. A reader who has missed
+    one gets advice that works."""
+    if own_network() is None:
+        pytest.skip("port 8004 needs a network of our own")
+    place = "~/.local/share/coracle"
+    (delete,) = [shown for shown in commands_of(README) if shown.command.startswith("rm ")]
+    with open_terminal(tmp_path / "here") as terminal:
+        reader = Reader(terminal)
+        reader.start(8001, 8002, 8003, 8004)
+        reader.run("build/release/coracle resize 3")
+        reader.run("curl -fsL --json '{}' http://127.0.0.1:8001/v1/collections/items")
+        reader.wait_for("8004 has the write", 8004, "/v1/collections/items")
+        reader.stop(8004, 8003, 8002, 8001)
+
+        reader.run(f"rm -r {place}/*-800[123]")
+        reader.run(f"{SERVE} 2>old.log & node8001=$!")
+        wait_until("the old learner runs", lambda: "step 4" in reader.run("cat old.log"))
+        reader.run(f"{SERVE} 2>new.log & node8002=$!")
+        wait_until("the new node advises", lambda: "-8001 is a member. If this lasts" in reader.run("cat new.log"))
+        reader.stop(8001)
+        reader.wait_for("the new node leads a new cluster", 8002, "/readyz")
+        reader.stop(8002)
+        assert re.search(r"data directory \S+-8004 ", reader.run("cat old.log"))
+
+        others = ["a", "another-host-8001", f"{os.uname().nodename}-2-8001", f"{os.uname().nodename}-8001.saved"]
+        reader.run(f"(cd {place} && mkdir {' '.join(others)})")
+        reader.type(delete)
+        assert sorted(reader.run(f"ls -1 {place}").split()) == sorted(others)
+
+
+def test_the_shown_undo_is_harmless_to_paste(tmp_path):
+    with open_terminal(tmp_path / "here") as terminal:
+        lines = [line.strip(" $") for line in LINES if "coracle undo" in line]
+        assert len(lines) == 2
+        for line in lines:
+            output, status = terminal.run(line)
+            assert status == 2 and "replace NUMBER by the number" in output, output
 
 
 def test_no_line_is_left_out():
