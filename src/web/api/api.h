@@ -121,6 +121,7 @@ struct api_call {
   bool http_1_0;
   uint64_t fields_since; /* of Prefer: fields-since=REVISION, or 0 */
   bool minimal;          /* the client sent Prefer: return=minimal */
+  bool is_forwarded;     /* by a follower */
   bool is_shared;        /* the request came over a follower's shared connection, which must stay open */
   bool lacks_token;      /* the request was allowed without a token, although tokens exist */
 

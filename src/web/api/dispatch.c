@@ -182,6 +182,7 @@ static struct exchange exchange_start(struct api *api, const struct api_view *vi
       (struct api_call){.keep_alive = request->keep_alive && !request->streams,
                         .head_only = request->method == HTTP_HEAD_,
                         .http_1_0 = request->http_1_0,
+                        .is_forwarded = request_is_forwarded(request),
                         .client = arrival->client,
                         .reservable_bytes = SIZE_MAX,
                         .by_https = arrival->is_encrypted || (api->has_tls && request_is_forwarded(request))};

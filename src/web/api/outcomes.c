@@ -134,10 +134,10 @@ enum api_action respond_stored_document(const struct exchange *x, const struct s
 enum api_action respond_write_unconfirmed(const struct response *a, enum replica_verdict verdict) {
   if (verdict == REPLICA_UNKNOWN) return respond_outcome_unknown(a);
   if (verdict == REPLICA_NOT_LEADER) return respond_not_leader(a);
-  /* After this code, a follower sends the write to the next leader itself. */
+  /* After not_ready, a follower sends the write to the next leader itself. Clients have always got busy. */
   if (a->view->is_transferring)
     return respond_problem(
-        a, PROBLEM_NOT_READY,
+        a, a->is_for_follower ? PROBLEM_NOT_READY : PROBLEM_BUSY,
         "The leader is handing over to another node, so this write was rejected; try again.");
   return respond_problem(
       a, PROBLEM_BUSY, "Too many writes are waiting to be committed, so this write was rejected; try again.");
@@ -162,7 +162,9 @@ static void replay_success_response(const struct response *a, const struct api_c
     response_write_document_headers(a, write->record);
   else if (status != 204)
     response_write_etag(a, first->revision);
-  if (call->schema_kind != SCHEMA_PLAIN) http_response_header(a->out, "Coracle-Strict", slice_of(call->schema_kind == SCHEMA_TABLE ? "table" : "true"));
+  if (call->schema_kind != SCHEMA_PLAIN)
+    http_response_header(a->out, "Coracle-Strict",
+                         slice_of(call->schema_kind == SCHEMA_TABLE ? "table" : "true"));
   if (status == 201 && call->location.n > 0) {
     struct bytes location = {0};
     idempotency_append_location(call, first->note, &location);

@@ -114,6 +114,7 @@ struct response response_new(struct api *api, const struct api_view *view, const
                        .keep_alive = call->keep_alive,
                        .head_only = call->head_only,
                        .http_1_0 = call->http_1_0,
+                       .is_for_follower = call->is_forwarded,
                        .out = out,
                        .origin = call->origin,
                        .hides_node_details = call->grant != NULL && call->grant->may == RIGHT_NOTHING,

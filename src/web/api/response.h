@@ -22,6 +22,7 @@ struct response {
   bool keep_alive;
   bool head_only;           /* the request is HEAD, so the body is left out */
   bool http_1_0;            /* the client does not understand chunked encoding */
+  bool is_for_follower;     /* a follower has forwarded the request */
   bool stale;               /* the read has ?consistency=stale, so the response reports the data's age */
   bool hides_node_details;  /* the client has no access rights, so it gets no Coracle-* headers */
   bool offers_basic;        /* a 401 also offers Basic authentication */

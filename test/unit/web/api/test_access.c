@@ -415,6 +415,21 @@ TEST(a_proposal_can_end_without_being_applied) {
   client_close(&c);
 }
 
+/* A transfer of leadership has begun between the proposal and the result. */
+TEST(only_a_follower_learns_of_a_transfer_by_not_ready) {
+  for (int is_forwarded = 0; is_forwarded <= 1; is_forwarded++) {
+    struct client c;
+    struct replica_result result = {.verdict = REPLICA_BUSY};
+    struct api_call call = {.keep_alive = true, .is_forwarded = is_forwarded};
+    client_open(&c, LEADER, API_REDIRECT);
+    c.view.is_transferring = true;
+    api_complete(c.api, &c.view, c.replica, &call, &call, &result, &c.answer);
+    read_answer(&c);
+    assert_problem(&c, 503, is_forwarded ? "not_ready" : "busy");
+    client_close(&c);
+  }
+}
+
 /* Leadership was lost between the proposal and the result, and nobody has taken over yet. */
 TEST(a_refused_proposal_tells_of_the_missing_leader) {
   struct client c;
