@@ -66,16 +66,15 @@ static void field_bool_or_null(struct bytes *out, const char *name, bool is_know
     bytes_append_string(out, "null");
 }
 
-static void append_storage_field(struct bytes *out, enum storage_condition storage,
-                                 enum files_condition files) {
+static void append_storage_fields(struct bytes *out, enum storage_condition storage,
+                                  enum files_condition files) {
   static const char *const texts[] = {
       [STORAGE_FINE] = "ok",         [STORAGE_FULL] = "full",      [STORAGE_HANGS] = "hangs",
       [STORAGE_MEMORY_SHORT] = "ok", [STORAGE_MEMORY_FULL] = "ok", [STORAGE_MEMORY_OUT] = "ok",
       [STORAGE_IN_MEMORY] = "memory"};
-  if (files != FILES_USABLE)
-    field_text(out, "storage", files == FILES_GONE ? "gone" : "damaged");
-  else
-    field_text(out, "storage", storage != STORAGE_UNKNOWN ? texts[storage] : NULL);
+  field_text(out, "storage", storage != STORAGE_UNKNOWN ? texts[storage] : NULL);
+  /* Programs know the values of `storage`, so these two have a field of their own. */
+  if (files != FILES_USABLE) field_text(out, "files", files == FILES_GONE ? "gone" : "damaged");
 }
 
 /* ---- GET /v1/cluster ---- */
@@ -97,7 +96,7 @@ static void append_member(struct bytes *out, const struct api_member *member, co
   field_u64_or_null(out, "match", member->match_known, member->match);
   field_u64_or_null(out, "last_contact_ms", member->contact_known, member->last_contact_ms);
   field_bool_or_null(out, "up", member->up_known, member->up);
-  append_storage_field(out, member->storage, member->files);
+  append_storage_fields(out, member->storage, member->files);
   field_bool_or_null(out, "counts", state != API_VOTER_UNKNOWN, state == API_VOTER_COUNTS);
   if (state != API_VOTER_UNKNOWN && state != API_VOTER_COUNTS)
     field_text(out, "why_not", health_problem_code(state));
@@ -434,7 +433,7 @@ static enum api_action respond_ready(struct exchange *x) {
                              "This node is still building indexes. GET /v1/indexes shows which, and "
                              "GET /v1/collections/NAME/search/current shows the index of a search.");
   bytes_append_string(&body, "{\"status\":\"ok\"");
-  append_storage_field(&body, x->view->storage, x->view->files);
+  append_storage_fields(&body, x->view->storage, x->view->files);
   bytes_append_string(&body, "}");
   return respond_json(&x->response, 200, &body);
 }

@@ -51,6 +51,7 @@ static void read_member(const json_t *json, struct cluster_view *view) {
       .match = number_of(json, "match"),
       .protocol = number_of(json, "protocol_version"),
       .storage = text_of(json, "storage"),
+      .files = text_of(json, "files"),
       .waits_for = text_of(json, "waits_for"),
       .why_not = text_of(json, "why_not"),
   };
@@ -193,8 +194,8 @@ int cluster_view_parse(struct cluster_view *view, struct slice body) {
 void cluster_view_close(struct cluster_view *view) {
   for (size_t i = 0; i < view->members_n; i++) {
     struct cluster_member *member = &view->members[i];
-    char *const texts[] = {member->id,      member->name,      member->http,
-                           member->storage, member->waits_for, member->why_not};
+    char *const texts[] = {member->id,    member->name,      member->http,   member->storage,
+                           member->files, member->waits_for, member->why_not};
     for (size_t t = 0; t < sizeof texts / sizeof *texts; t++) free(texts[t]);
   }
   for (size_t i = 0; i < view->options_n; i++) {

@@ -38,7 +38,8 @@ struct cluster_member {
   enum cluster_contact contact;
   struct cluster_number silent_ms; /* since it was last heard */
   struct cluster_number match;     /* the last log entry known to be in its log */
-  char *storage;                   /* "ok", "full", "hangs", "damaged", "gone" or "memory" */
+  char *storage;                   /* "ok", "full", "hangs" or "memory" */
+  char *files;                     /* "damaged" or "gone"; empty if they are usable */
   char *waits_for;                 /* why it gets no vote, a sentence */
   struct cluster_number protocol;  /* the version that the node speaks with it */
   bool counts;                     /* as a working voter, for `may_fail` */

@@ -29,6 +29,7 @@ struct standing {
   struct cluster_number log;      /* its last entry */
   struct cluster_number behind; /* committed entries that its log lacks, or its documents, if that is more */
   const char *storage;          /* empty: not known */
+  const char *files;            /* empty: they are usable, or not known */
   struct cluster_number lag_ms; /* of a standby */
 };
 
@@ -38,11 +39,13 @@ static struct standing standing_of(const struct survey *survey, const struct clu
                               .node = survey_find(survey, member->id),
                               .log = member->match,
                               .storage = member->storage,
+                              .files = member->files,
                               .lag_ms = member->lag_ms};
   if (standing.node != NULL) {
     const struct cluster_member *self = cluster_view_member(&standing.node->view, member->id);
     if (!standing.log.known) standing.log = standing.node->view.applied;
     if (self != NULL && standing.storage[0] == '\0') standing.storage = self->storage;
+    if (self != NULL && standing.files[0] == '\0') standing.files = self->files;
     if (self != NULL && !standing.lag_ms.known) standing.lag_ms = self->lag_ms;
   }
   /* A new leader does not know yet which nodes are silent. */
@@ -136,7 +139,8 @@ void status_text(const struct survey *survey, const struct health *health, bool 
     cluster_text_contact(standing.member, &table);
     cluster_text_number(standing.log, &table);
     cluster_text_number(standing.behind, &table);
-    table_cell(&table, "%s", standing.storage[0] != '\0' ? standing.storage : "?");
+    const char *disk = standing.files[0] != '\0' ? standing.files : standing.storage;
+    table_cell(&table, "%s", disk[0] != '\0' ? disk : "?");
     cluster_text_number(node != NULL ? node->documents : (struct cluster_number){0}, &table);
     table_cell(&table, "%s", uptime);
     table_cell(&table, "%s", node != NULL ? survey_version(survey, node, version) : "?");
@@ -183,6 +187,7 @@ static json_t *json_standing(const struct survey *survey, const struct standing 
   json_object_set_new(object, "behind", json_number(standing->behind));
   if (member->standby) json_object_set_new(object, "lag_ms", json_number(standing->lag_ms));
   json_object_set_new(object, "storage", json_text(standing->storage));
+  if (standing->files[0] != '\0') json_object_set_new(object, "files", json_text(standing->files));
   json_object_set_new(object, "counts", member->votes ? json_boolean(member->counts) : json_null());
   json_object_set_new(object, "why_not", json_text(member->why_not));
   json_object_set_new(object, "documents", json_number(node != NULL ? node->documents : none));

@@ -201,7 +201,7 @@ def test_a_folder_that_cannot_be_made_again_is_damage(make_cluster: Maker, tmp_p
 
         node.wait_logged(REMEDY)
         assert node.put("refused", "{}").status == 507 and saves_documents(node)
-        assert b'"storage":"damaged"' in node.get("/v1/cluster").body
+        assert b'"storage":"full","files":"damaged"' in node.get("/v1/cluster").body
         if is_mended:
             mounts.command("mount", "-o", "remount,nr_inodes=1000", disk.point)
             assert node.stop() == 0 and ids_after_restart(node) == {"kept"}

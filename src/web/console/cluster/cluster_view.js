@@ -7,7 +7,14 @@ import { entriesShown, logCells } from './log_cells.js';
 import { byName, MINUTE, SECOND, sizeOf, spanOf, timeOf, written } from '../shared/written.js';
 
 const MEMORY_SHORT = 0.75; // documents cannot grow any more soon after this share
-const DISKS = { ok: 'disk ok', full: 'disk full', hangs: 'disk not responding', memory: 'in memory only' };
+const DISKS = {
+  ok: 'disk ok',
+  full: 'disk full',
+  hangs: 'disk not responding',
+  damaged: 'files damaged',
+  gone: 'data directory gone',
+  memory: 'in memory only',
+};
 
 /** @param {number} since by this machine's clock */
 function silence(since) {
@@ -63,7 +70,7 @@ function logState({ log, storage, up }, commit) {
   if (log === null) return make('small', {}, 'unknown');
   const behind = log >= commit ? 'up to date' : `${written(commit - log)} behind`;
   const disk = (up && /** @type {Record<string, string>} */ (DISKS)[storage ?? '']) || '';
-  const isWrong = storage === 'full' || storage === 'hangs';
+  const isWrong = storage !== 'ok' && storage !== 'memory';
   return make('small', {}, behind, disk && ', ', make('span', { class: isWrong && 'wrong' }, disk));
 }
 

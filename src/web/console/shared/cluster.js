@@ -111,7 +111,7 @@ function memberOf(told, own) {
     up,
     silent_since: up || !isKnown ? 0 : (heard.get(told.id) ?? 0),
     log: isKnown ? logOf(told, own) : null,
-    storage: self?.storage ?? told.storage,
+    storage: self?.files ?? told.files ?? self?.storage ?? told.storage,
     waits_for: told.waits_for,
     own,
   };

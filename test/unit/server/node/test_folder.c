@@ -55,7 +55,7 @@ TEST(it_stays_while_another_is_away) {
     assert_answer(w, leader, "PUT", TARGET, "{}", 507, "no majority can store writes");
     assert_answer(w, leader, "DELETE", TARGET, NULL, 507, "no majority can store writes");
     assert_answer(w, leader, "GET", TARGET, NULL, 200, "\"x\"");
-    assert_answer(w, leader, "GET", "/v1/cluster", NULL, 200, "\"storage\":\"gone\"");
+    assert_answer(w, leader, "GET", "/v1/cluster", NULL, 200, "\"storage\":\"ok\",\"files\":\"gone\"");
     assert_answer(w, leader, "GET", "/v1/cluster", NULL, 200, "directory_gone");
     world_start(w, away);
     WORLD_UNTIL(w, !world_is_running(w, node), LEAVE_MS);
