@@ -71,6 +71,10 @@ bool origin_names_whole_change(const struct command_origin *origin) {
          origin->kind != ORIGIN_UNDO && origin->kind != ORIGIN_UNDO_TRANSACTION;
 }
 
+bool origin_is_lone_declaration(const struct command_origin *origin) {
+  return origin->names_declarations && (origin->change & CHANGE_ID_USUAL_BIT) == 0;
+}
+
 bool command_is_declaration(unsigned type) {
   assert(type <= UINT8_MAX);
   const enum layout layout = types[type].layout;

@@ -269,6 +269,11 @@ static inline bool origin_is_same_change(const struct command_origin *a, const s
 /* Returns true if the origins in the log name all that the entry's command has done. Otherwise the command
  * may have made declarations that have none, and `coracle undo` needs more than a revision. */
 bool origin_names_whole_change(const struct command_origin *);
+/* Returns true for a request that has declared something without a change id from its client. It may be one
+ * of several that a program has sent for one purpose. Its id is the only kind that lacks CHANGE_ID_USUAL_BIT.
+ */
+bool origin_is_lone_declaration(const struct command_origin *);
+#define CHANGE_ID_USUAL_BIT (UINT64_C(1) << 63)
 
 struct command {
   enum command_type type;           /* never a prefix, except for a CLOCK by itself */

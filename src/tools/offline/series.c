@@ -1,6 +1,6 @@
 /* Guesses which declarations belong to one command, by their neighbours and their times. This is only for
  * declarations without an origin, which clusters below PROTOCOL_WHOLE_CHANGES write, and for those of older
- * commands, which send no common change id. It applies no entry. */
+ * commands and other programs, which send no common change id. It applies no entry. */
 #include "offline/internal.h"
 
 enum {
@@ -71,7 +71,9 @@ struct series_search {
   uint64_t pause_ms_max;
   bool follows_load; /* the series continues a restore or import */
   bool only_adds;    /* it continues an import, which has only indexes and references left to declare */
-  bool is_ended;     /* no further entry joins the series */
+  /* If it continues a restore: the collections that had documents before that, with commas. Else NULL. */
+  const struct bytes *written;
+  bool is_ended; /* no further entry joins the series */
   bool has_addition;
   struct bytes keys;
   struct bytes unfinished; /* the collection whose filling or verification is under way, or empty */
@@ -200,18 +202,29 @@ static void take_writes(struct series_search *s, uint64_t revision, struct entry
     s->is_ended = past_list_has(collections, write.collection);
 }
 
+/* Returns true if the declaration may be the load's own. In any other collection it is somebody else's. */
+static bool may_be_of_load(const struct series_search *s, const struct command *command) {
+  if (past_list_has(slice_of_bytes(&s->series->collections), command->collection)) return true;
+
+  /* A restore declares all but unique indexes after its documents, also in the collections that have none. */
+  if (s->written == NULL || command->type == COMMAND_DECLARE_UNIQUE) return false;
+  const bool is_addition = !only_removes(command) || command->type == COMMAND_DECLARE_REFERENCES;
+  return is_addition && !past_list_has(slice_of_bytes(s->written), command->collection);
+}
+
 static void take_entry(void *argument, uint64_t revision, struct entry_writes writes) {
   struct series_search *s = argument;
   const struct command *command = &writes.command;
   if (revision > s->given && s->is_ended) return;
-  if (command->origin.names_declarations && !command_writes_documents(command)) return;
-  const bool is_unnamed_drop = command->type == COMMAND_DROP && !command->origin.names_declarations;
-  if (!command_is_declaration(command->type) && !is_unnamed_drop) {
+  /* A declaration with a client's change id belongs to that change, and so to no series. */
+  const bool has_own_change =
+      command->origin.names_declarations && !origin_is_lone_declaration(&command->origin);
+  if (has_own_change && !command_writes_documents(command)) return;
+  if (!command_is_declaration(command->type) && command->type != COMMAND_DROP) {
     take_writes(s, revision, writes);
     return;
   }
-  /* Somebody else has declared in a collection that the load has not touched. */
-  if (s->follows_load && !past_list_has(slice_of_bytes(&s->series->collections), command->collection)) return;
+  if (s->follows_load && !may_be_of_load(s, command)) return;
 
   struct bytes key = {0};
   append_key(command, &key);
@@ -258,6 +271,14 @@ static void add_declared_collection(void *collections, uint64_t revision, struct
   if (command_is_declaration(writes.command.type)) past_list_add(collections, writes.command.collection);
 }
 
+static void add_written_collections(void *collections, uint64_t revision, struct entry_writes writes) {
+  (void)revision;
+  struct slice previous = {0};
+  for (struct command write; entry_writes_next(&writes, &write); previous = write.collection)
+    if (write.type == COMMAND_PUT && !slice_equal(write.collection, previous))
+      past_list_add(collections, write.collection);
+}
+
 void past_find_series_of_load(struct past *past, const struct past_request *request,
                               struct past_series *series) {
   /* A restore makes its first declarations itself, after the leader has noted `since`. */
@@ -266,17 +287,24 @@ void past_find_series_of_load(struct past *past, const struct past_request *requ
                              : find_start_of_import(past, request);
   *series = (struct past_series){0};
   if (since == UINT64_MAX) return;
-  /* A load declares its tables before its last document, so it touches empty ones only in that way. */
+  /* An import declares its tables before its last document, so it touches empty ones only in that way. */
   *series = (struct past_series){.since = since, .until = request->last, .is_load = true};
   bytes_append_slice(&series->collections, slice_of_bytes(&request->collections));
   visit_entries(past, since, request->last, add_declared_collection, &series->collections);
+
+  const bool is_restore = request->origin.kind == ORIGIN_RESTORE;
+  struct bytes written = {0};
+  if (is_restore) visit_entries(past, 0, request->last, add_written_collections, &written);
 
   struct series_search search = {.past = past,
                                  .series = series,
                                  .pause_ms_max = LOAD_PAUSE_MS_MAX,
                                  .follows_load = true,
-                                 .only_adds = request->origin.kind == ORIGIN_IMPORT};
+                                 .only_adds = !is_restore,
+                                 .written = is_restore ? &written : NULL};
   run_search(past, &search, request->last, past->newest);
+  bytes_close(&written);
+
   const struct past_subject touched = {.tables = slice_of_bytes(&series->collections)};
   series->has_declaration = past_has_declarations(past, &touched, series->since, series->until);
 }

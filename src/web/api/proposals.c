@@ -269,7 +269,7 @@ uint64_t write_hash_change_id(struct slice text) {
   uint8_t digest[crypto_generichash_BYTES_MIN];
   crypto_generichash(digest, sizeof digest, (const uint8_t *)text.at, text.n, NULL, 0);
   struct reader reader = reader_of(digest, sizeof digest);
-  return get_u64(&reader) | UINT64_C(1) << 63;
+  return get_u64(&reader) | CHANGE_ID_USUAL_BIT;
 }
 
 static struct command_origin origin_of_request(const struct exchange *x) {
@@ -284,7 +284,9 @@ static struct command_origin origin_of_request(const struct exchange *x) {
   struct change_ids *ids = api_endpoint_state(x->api, &type);
   if (given.n == 0) {
     const uint64_t unique[] = {x->view->term, ids->made_n++};
-    const uint64_t made = write_hash_change_id((struct slice){(const char *)unique, sizeof unique});
+    uint64_t made = write_hash_change_id((struct slice){(const char *)unique, sizeof unique});
+    /* The shift moves the usual bit down, so the id is still not 0. See origin_is_lone_declaration(). */
+    if (kind == ORIGIN_DECLARATION) made >>= 1;
     return (struct command_origin){.kind = kind, .change = made, .since = x->view->applied};
   }
 

@@ -115,3 +115,26 @@ def test_the_guess_around_a_restore_spares_other_collections(cluster, uses_propo
     assert indexes_of(node, "users") == ["email"]
     Database(node).delete("users/indexes/email")
     assert state_of(node) == before
+
+
+@pytest.mark.deadlines  # a pause would part the declarations from the restore
+def test_the_guess_around_a_restore_includes_its_empty_collections(cluster):
+    """Goal: as in 0.9.0. But somebody's index in a collection that has documents stays."""
+    (node,) = cluster.nodes
+    db, backup = Database(node), node.folder / "backup.ndjson"
+    db.put("boats/a", {})
+    db.put("trips/references/boat?to=boats")
+    db.put("drafts/schema/current", {"required": ["text"]})
+    db.put("tags/indexes/name")
+    restored = ["trips", "boats", "drafts", "tags"]
+    command(node, "backup", backup)
+    command(node, "drop", *restored, "--declarations", "--yes")
+    restart_as(cluster, node, BINARY)
+    before = state_of(node)
+
+    command(node, "restore", backup, "--tables", ",".join(restored), "--existing=replace", "--yes")
+    db.put("notes/indexes/text")
+    undo(node, "--change", node.get("/v1/collections/boats/a").header("etag").strip('"'), "--declarations")
+    assert indexes_of(node, "notes") == ["text"]
+    db.delete("notes/indexes/text")
+    assert state_of(node) == before

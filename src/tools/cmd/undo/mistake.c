@@ -49,15 +49,23 @@ static void take_series(struct undo *undo) {
     undo->keeps_writes = true;
 }
 
-/* An older cluster's log does not say which declarations belong to a request, so this is a guess. Returns
- * true if they have taken the request's place. */
-static bool guess_declarations(struct undo *undo, struct past *past, bool has_request) {
+/* Returns true if the log has all declarations of the request's command under its change id. Commands before
+ * 0.10.0 and most other programs send none with their declarations, not even beside a drop or an import. */
+static bool knows_declarations(const struct past_request *request) {
+  const struct command_origin *origin = &request->origin;
+  if (!origin->names_declarations || origin_is_lone_declaration(origin)) return false;
+  return request->first_declaration != 0 || (origin->kind != ORIGIN_DROP && origin->kind != ORIGIN_IMPORT);
+}
+
+/* The log does not say which declarations belong to the request, so this is a guess. Returns true if they
+ * have taken the request's place. */
+static bool guess_declarations(struct undo *undo, struct past *past, bool has_writes) {
   const enum origin_kind kind = undo->request.origin.kind;
   const struct past_series *series = &undo->series;
   past_series_close(&undo->series);
-  if (has_request && (kind == ORIGIN_RESTORE || kind == ORIGIN_IMPORT))
+  if (has_writes && (kind == ORIGIN_RESTORE || kind == ORIGIN_IMPORT))
     past_find_series_of_load(past, &undo->request, &undo->series);
-  else if (!has_request || kind == ORIGIN_DROP)
+  else if (!has_writes || kind == ORIGIN_DROP)
     past_find_series(past, undo->options->change, &undo->series);
   if (!series->has_declaration) return false;
 
@@ -84,11 +92,12 @@ static enum outcome find_request(struct undo *undo, struct past *past) {
   if (options->to != NULL)
     return error != 0 ? fail(undo, &fault)
                       : find_range(undo, past, &undo->declarations.since, &undo->declarations.until);
-  if (error == 0 && undo->request.origin.names_declarations) {
+  if (error == 0 && knows_declarations(&undo->request)) {
     take_named_request(undo);
     return OUTCOME_DONE;
   }
-  if (guess_declarations(undo, past, error == 0)) return OUTCOME_DONE;
+  const bool has_writes = error == 0 && !origin_is_lone_declaration(&undo->request.origin);
+  if (guess_declarations(undo, past, has_writes)) return OUTCOME_DONE;
   return error != 0 ? fail(undo, &fault) : OUTCOME_DONE;
 }
 

@@ -67,8 +67,7 @@ static const struct option OPTIONS[] = {
             "Also take back the schemas, indexes, searches and references of these revisions, unless they "
             "were changed again. A removed field gets its values back, and a renamed one its name. With "
             "--change, --to and --until choose only the declarations; without them, it takes the change's "
-            "own, "
-            "which is a guess before 'coracle upgrade --finish'.",
+            "own. That is a guess before 'coracle upgrade --finish', and for requests without a change id.",
     },
     {
         TEXT_OPTION("revisions", "LIST", offsetof(struct undo_options, revisions)),
@@ -714,12 +713,12 @@ static enum outcome refuse_to_delete_values(struct undo *undo) {
   return OUTCOME_CONFLICT;
 }
 
-/* Like the undo that other commands print, it goes to standard error. An older cluster names no number. */
-static void print_own_number(const struct undo *undo) {
+/* It is a part of the report, since older scripts expect silence on standard error. An older cluster names no
+ * number. */
+static void append_own_number(const struct undo *undo, struct bytes *out) {
   const uint64_t number = undo->client.change.revision;
-  if (number == 0 || undo->options->client.output != CLIENT_TEXT) return;
-  fflush(stdout); /* the result comes first */
-  fprintf(stderr, "This undo has the number %" PRIu64 ", in case you want to undo it too.\n", number);
+  if (number == 0) return;
+  bytes_printf(out, "This undo has the number %" PRIu64 ", in case you want to undo it too.\n", number);
 }
 
 /* Shows the plan, asks, writes, and prints the result. Returns the command's exit status. */
@@ -743,12 +742,12 @@ static enum outcome confirm_and_write(struct undo *undo) {
   /* A script must learn that a part of the mistake stays, even if all planned writes have succeeded. */
   if (outcome == OUTCOME_DONE && !undo->options->dry_run && plan_leaves_part_of_mistake(undo))
     outcome = OUTCOME_CONFLICT;
+  if (outcome == OUTCOME_DONE || outcome == OUTCOME_CONFLICT) append_own_number(undo, &text);
 
   if (undo->options->client.output == CLIENT_TEXT)
     client_print(&text);
   else
     undo_print_json(undo);
-  if (outcome == OUTCOME_DONE || outcome == OUTCOME_CONFLICT) print_own_number(undo);
   bytes_close(&text);
   return outcome;
 }
