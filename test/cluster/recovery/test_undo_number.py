@@ -13,6 +13,7 @@ from process import run
 from recovery.test_history_command import changes, history
 from related import Database, command, indexes_of
 from shop import new_token
+from terminal import Terminal
 
 FAILED, USAGE, CONFLICT, DENIED = 1, 2, 4, 6
 
@@ -291,13 +292,50 @@ def test_declarations_around_a_drop_are_named_and_stay(node):
     assert db.count("people") == 4 and indexes_of(node, "people") == []
 
 
-def test_a_delete_that_cascades_and_an_undo_print_their_numbers(node):
-    assert command(node, "delete", "notes", "a", "--output=text").stderr == ""
+def migrate_by_hand(db):
+    db.put("people/indexes/name")
+    db.put("people/indexes/phone?unique=true")
+    db.put("others/schema/current", {"required": ["name"]})
+    return db.node.view()["applied"]
+
+
+def drop_by_hand(db):
+    number = number_of(db.having("Prefer", "change=drop").delete("people"))
+    db.delete("people/schema/current")
+    return number
+
+
+def import_by_hand(db):
+    db.put("others/schema/current", {"required": ["name"]})
+    headers = {"Content-Type": "application/x-ndjson", "Prefer": "change=import"}
+    number = number_of(db.node.request("POST", "/v1/collections/others", '{"name":"Ada"}\n', headers))
+    db.put("others/indexes/name")
+    return number
+
+
+@pytest.mark.deadlines  # a pause would part the requests
+@pytest.mark.parametrize("program", [migrate_by_hand, drop_by_hand, import_by_hand])
+def test_the_long_form_still_groups_declarations_without_a_change_id(node, program):
+    """Goal: scripts for 0.9.0 keep their result. Method: the requests are like those of its commands."""
+    command(node, "index", "add", "notes", "title")  # It has a change id, so it stays.
     before = state_of(node)
-    done = command(node, "delete", "customers", "1", "--output=text")
+    number = program(Database(node))
+    undo(node, "--change", number, "--declarations", "--keep-timestamps")
+    assert state_of(node) == before
+
+
+def delete_at_terminal(node, *words):
+    terminal = Terminal(node.folder, "delete", *words, "--yes", "--node", node.address)
+    assert terminal.end(b"")[0] == 0 and terminal.text.startswith("deleted\r\n")
+    return printed_undos(terminal.text.replace("\r", ""))
+
+
+def test_a_delete_that_cascades_and_an_undo_print_their_numbers(node):
+    assert delete_at_terminal(node, "notes", "a") == []
+    before = state_of(node)
+    (printed,) = delete_at_terminal(node, "customers", "1")
     mistaken = state_of(node)
-    (printed,) = printed_undos(done.stderr)
-    assert done.stdout == "deleted\n" and is_short(printed)
+    assert is_short(printed)
 
     assert "has the number" not in undo(node, printed[1], "--dry-run")
     (number,) = re.findall(r"This undo has the number (\d+), in case you want to undo it", undo(node, printed[1]))

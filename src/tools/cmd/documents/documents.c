@@ -377,7 +377,9 @@ static enum outcome send_delete(struct client *client, const struct document_opt
   if (outcome == OUTCOME_DONE && client->reply.status != 204) return fail_on_response(client);
   if (outcome != OUTCOME_DONE || options->client.output != CLIENT_TEXT) return outcome;
   puts("deleted");
-  if (client->reply.has_actions) undo_offer_print_write(client, client->reply.change_revision);
+  /* Older scripts expect that word alone, and silence on standard error. */
+  if (client->reply.has_actions && isatty(STDERR_FILENO))
+    undo_offer_print_write(client, client->reply.change_revision);
   return outcome;
 }
 
