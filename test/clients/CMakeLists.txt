@@ -152,6 +152,11 @@ set_tests_properties(clients_released_with_oldest PROPERTIES FIXTURES_REQUIRED "
 coracle_suite(released_pairs_and_loops
   COMMAND ${compare} pairs python_loops javascript_loops python_objects javascript_objects times)
 set_tests_properties(clients_released_pairs_and_loops PROPERTIES FIXTURES_REQUIRED "${compared_releases}" COST 200 TIMEOUT 2400)
+foreach(mixture old-commands old-nodes unfinished)
+  string(REPLACE - _ name released_${mixture})
+  coracle_suite(${name} COMMAND ${compare} --last 1 --mixed ${mixture} commands files relations catalogue-silence)
+  set_tests_properties(clients_${name} PROPERTIES FIXTURES_REQUIRED ${last_release} TIMEOUT 1200)
+endforeach()
 set(last_folder ${PROJECT_BINARY_DIR}/old-${commit_${last_release}})
 coracle_suite(released_completeness MEDIUM OLD ${last_release}
   COMMAND ${CORACLE_PYTHON} ../released/completeness.py ${last_folder}/source ${last_folder}/build/coracle)

@@ -551,6 +551,9 @@ def parts_that_differ(step: Step, old: Outcome, new: Outcome) -> Iterator[tuple[
     yield from differences("stored", old.stored, new.stored)
     if old.status != new.status:
         return
+    # cron mails such output, and some shells and build servers take it for a failure.
+    if new.status == "ok" and new.has_stderr and not old.has_stderr:
+        yield "stderr", ABSENT, new.message
     if step.compared == "values":
         yield from differences("returned", old.returned, new.returned)
     elif step.compared == "fields":

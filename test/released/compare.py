@@ -31,11 +31,17 @@ OLDEST_RELEASE = "0.6.0"  # The programs need its features.
 STORIES_BETWEEN_RESETS = 12  # More would leave few documents and declarations.
 DIFFERENCES_SHOWN = 4  # of one step
 MISTAKES_OF_GENERATORS = {"SyntaxError", "NameError", "ReferenceError", "ModuleNotFoundError"}
+# Users upgrade nodes and commands at different times. Each mixture has a pattern for the steps that it cannot run.
+MIXTURES = {
+    "old-commands": r"(coracle (history|undo)|@undo) .*\$DATA",  # They cannot read a newer log.
+    "old-nodes": "coracle upgrade --finish",
+    "unfinished": "coracle upgrade --finish",
+}
 
 
 class Comparison:
-    def __init__(self, sides: list[Side], is_verbose: bool) -> None:
-        self.is_verbose = is_verbose
+    def __init__(self, sides: list[Side], mixture: str | None, is_verbose: bool) -> None:
+        self.mixture, self.is_verbose = mixture, is_verbose
         self.steps_n = self.failures_n = 0
         self.reasons: Counter[str] = Counter()
         # A release gets 403 for a hidden route, since 0.7.0 asks for half a minute if it gets a page.
@@ -60,6 +66,8 @@ class Comparison:
                 last_reset = None
                 for step in story:
                     if last_reset == (step, sides[0].lines):
+                        continue
+                    if self.mixture and re.match(MIXTURES[self.mixture], step.text):
                         continue
                     if all(side.can_fill(step) for side in sides):
                         try:
@@ -86,7 +94,9 @@ class Comparison:
         if self.is_verbose:
             print(f"{step}\n  => {new}\n")
 
-        complaints = list(faults_of_pair(step, sides[-1], new))
+        # A release's protocol version keeps the order of its reads, in which some pairs differ.
+        has_old_protocol = self.mixture in ("old-nodes", "unfinished")
+        complaints = [] if has_old_protocol else list(faults_of_pair(step, sides[-1], new))
         for position, (side, old) in enumerate(zip(sides, olds)):
             released = [part for later in olds[position + 1:] for part in parts_that_differ(step, old, later)]
             parts = list(parts_that_differ(step, old, new))
@@ -147,6 +157,18 @@ def built_releases(build: Path, last_n: int) -> list[tuple[Path, Path]]:
     return trees
 
 
+def mix(sides: list[Side], mixture: str | None) -> None:
+    *_, release, new = sides
+    if mixture == "old-commands":
+        new.commands = release.binary
+    elif mixture == "old-nodes":
+        new.binary = release.binary
+    elif mixture == "unfinished":
+        for side in sides:
+            side.founder = side.binary  # All sides restart, so that their terms agree.
+        new.founder = release.binary
+
+
 def version_of(binary: Path) -> str:
     return re.search(r"\d+\.\d+\.\d+", subprocess.check_output([binary, "version"], text=True))[0]
 
@@ -159,6 +181,7 @@ def main() -> int:
     parser.add_argument("--old", action="append", help="in place of releases.txt; repeat it, the oldest first", **tree)
     parser.add_argument("--last", type=int, default=0, metavar="N", help="only the last N releases of releases.txt")
     parser.add_argument("--new", help="in place of this tree", **tree)
+    parser.add_argument("--mixed", choices=MIXTURES, help="puts a part of the last release into the new side")
     parser.add_argument("--build", type=Path, default=ROOT / "build/release", help="this tree's build folder")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--scale", type=float, default=1, help="multiplies the number of programs")
@@ -184,7 +207,8 @@ def main() -> int:
     trees.append(("new", *(options.new or (ROOT, options.build.resolve() / "coracle"))))
     with tempfile.TemporaryDirectory(prefix="coracle-released-") as folder:
         sides = [Side(*each, Path(folder, str(number))) for number, each in enumerate(trees)]
-        comparison = Comparison(sides, options.verbose)
+        mix(sides, options.mixed)
+        comparison = Comparison(sides, options.mixed, options.verbose)
         for name in names:
             if name in CATALOGUES:
                 comparison.run_program(catalogue(name), sides[-2:])  # They follow the last release's manual.

@@ -43,6 +43,7 @@ class Outcome:
     stored: dict[str, str] = field(default_factory=dict)  # the lines of a backup that the step has changed
     routes: set[str] = field(default_factory=set)
     message: str = ""  # only shown
+    has_stderr: bool = False  # of a command
 
     def documents(self) -> list[dict[str, Any]]:
         """Returns what a read has returned as JSON, NDJSON or CSV."""

@@ -42,6 +42,8 @@ DOCUMENT_LINE = re.compile(r'\{"collection":"([^"]+)",.*?"(?:document|text)":.*?
 class Side:
     def __init__(self, name: str, source: Path, binary: Path, folder: Path) -> None:
         self.name, self.source, self.binary, self.folder = name, source, binary, folder
+        self.commands = binary  # the program that shells run
+        self.founder: Path | None = None  # The nodes begin with this program, and are then restarted with `binary`.
         self.proxy = Proxy()
         self.down = socket.socket()  # holds a port, but never listens
         self.down.bind((LOOPBACK, 0))
@@ -55,15 +57,16 @@ class Side:
         """Each program gets new nodes, so that it can be repeated alone."""
         self.admin_token = self.token = ""
         (self.folder / "files").mkdir(parents=True)
-        (self.folder / "coracle").symlink_to(self.binary)
+        (self.folder / "coracle").symlink_to(self.commands)
         needs_disk = any("$DATA" in step.text or step.meanwhile for story in program.stories for step in story)
+        needs_disk = needs_disk or self.founder is not None
         options = ["--cors-origin=http://shop.test", "--storage=" + ("disk" if needs_disk else "memory")]
         self.is_balanced = program.access == "balanced"
         if self.is_balanced:
             options.append("--follower-writes=forward")  # A redirect would lead a client past the balancer.
         self.cluster = Cluster(self.folder, 3 if program.access in ("follower", "balanced") else 1, options)
         for node in self.cluster.nodes:
-            node.binary = str(self.binary)
+            node.binary = str(self.founder or self.binary)
         self.cluster.nodes[0].start()
 
     def set_up(self, program: Program) -> bool:
@@ -74,6 +77,8 @@ class Side:
             node.start().wait_ready()
         if followers:
             self.cluster.wait_formed()
+        if self.founder:
+            self.upgrade_nodes()
         self.node = self.cluster.nodes[-1]
         self.connect()
         if any(self.send(step).status >= 300 for step in program.setup):
@@ -87,6 +92,13 @@ class Side:
             self.manage(request("PUT", "/v1/tokens/anyone", body={"may": "nothing"}))
         self.read_state()
         return True
+
+    def upgrade_nodes(self) -> None:
+        for node in self.cluster.nodes:
+            node.stop()
+            node.binary = str(self.binary)
+            node.start().wait_ready()
+        self.cluster.make_leader(self.leader)
 
     def connect(self) -> None:
         self.proxy.node = Balancer([node.port for node in (self.cluster.nodes if self.is_balanced else [self.node])])
@@ -249,7 +261,7 @@ class Side:
             if file.is_file() and file.read_bytes() != step.files.get(file.name):
                 returned[file.name] = text_of(file)
         status = f"exit {done.returncode}" if done.returncode else "ok"
-        return Outcome(status, returned, message=done.stderr.decode(errors="replace"))
+        return Outcome(status, returned, message=done.stderr.decode(errors="replace"), has_stderr=done.stderr != b"")
 
     def run_call(self, step: Step) -> Outcome:
         if step.language not in self.drivers:

@@ -10,7 +10,7 @@ CATALOGUES = {f"catalogue-{each.__name__}": each for each in [
     writes.documents, writes.patches, writes.conditions, writes.transactions, writes.permissions,
     schemas.keywords, schemas.tables, schemas.unique_indexes,
     relations.serial_ids, relations.references, relations.joins, relations.old_names,
-    exit_statuses.commands, exit_statuses.closed_node, clients.python, clients.javascript,
+    exit_statuses.commands, exit_statuses.closed_node, exit_statuses.silence, clients.python, clients.javascript,
 ]}
 
 

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from catalogues.notation import Steps, cases, reset, send, shell
-from generators.commands import BUILD_PATHS
+from generators.commands import BUILD_PATHS, LOCAL
 from generators.shop import NDJSON
 
 SCHEMA = {"properties": {"n": {"type": "number"}, "u": True, "v": True}}
@@ -33,6 +33,11 @@ ARGUMENTS = cases("""
     schema no --propose  schema c --set no.json  token remove no --yes  token renew no  token add t  token add t --may x
     restore no.ndjson  backup no/file  lock job  lock job -- ./no  lock job -- /  lock job -- sh -c 'kill $$'
     lock job --seconds 0 -- true  help no  undo  resize 0 --yes  lead no  declarations diff no.json  csv no.csv
+""")
+SILENT_JOBS = cases(f"""
+    delete c a  delete children x  put c b {{}}  patch c a {{}}  delete c --where n:eq=1 --yes  drop children --yes
+    undo children --to @start --delete-new --yes{LOCAL}  undo --change @revision(children/x) --yes{LOCAL}
+    history{LOCAL}  upgrade  status  backup all --overwrite  export c --file c.csv --overwrite
 """)
 NEED_PERMISSION = cases("""
     get c a  put c a {}  add c {}  patch c a {}  delete c a  list c  count c  export c  drop c --yes  index add c n
@@ -65,6 +70,15 @@ def commands() -> Steps:
 
     for line in cases("get c a  put c a {}  list c  export c  drop c --yes  index list  schema c"):
         yield shell(f"coracle {line} --node @down --timeout 100ms")
+
+
+def silence() -> Steps:
+    """Jobs of cron discard the text for people, and send a mail if standard error has any."""
+    yield send("PUT", "children/references/parent?to=c&on_delete=cascade")
+    for line in SILENT_JOBS:
+        yield send("PUT", "c/a", {"n": 1})
+        yield send("PUT", "children/x", {"parent": "a"})
+        yield shell(f"coracle {line} --output text >/dev/null")
 
 
 def closed_node() -> Steps:
