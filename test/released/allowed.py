@@ -469,6 +469,15 @@ ALLOWED = [
         "returned/headers/coracle-warning$", SERIAL_NDJSON,
         lambda each: "in the order of text" in each.was and each.now == ABSENT,
     ),
+    Allowed("0.6.0 0.7.0 0.8.0", "0.9.0 decides which commands are silent on standard error.", "stderr"),
+    Allowed(
+        "0.9.0", "Before `upgrade --finish`, that warning has one more sentence.",
+        "returned/headers/coracle-warning$", SERIAL_NDJSON, lambda each: each.now.startswith(each.was),
+    ),
+    Allowed(
+        "0.9.0", "An unfinished upgrade names the serial tables, but works without an answer.",
+        "routes", "^coracle upgrade", new_route("GET /v1/schemas"),
+    ),
     Allowed(
         "0.9.0", "A SQLite column of times stayed numbers if one was in January 1970. It is converted, as in 0.8.0.",
         r"stored/(schema \w+/schema/properties/|\w+/\d+/document/)seen(_at)?(/|$)", NUMBER_OF_TWO_UNITS,
