@@ -469,6 +469,11 @@ ALLOWED = [
         "returned/headers/coracle-warning$", SERIAL_NDJSON,
         lambda each: "in the order of text" in each.was and each.now == ABSENT,
     ),
+    Allowed(
+        "0.6.0 0.7.0 0.8.0 0.9.0", "Both choices for a spreadsheet's count of days gave a time in January 1970.",
+        r"returned/body/(\d+/)?(optional_)?questions/\d+/choices$", IMPORT,
+        lambda each: each.now == [] and all('"1970-01-0' in choice["label"] for choice in each.was),
+    ),
     Allowed("0.6.0 0.7.0 0.8.0", "0.9.0 decides which commands are silent on standard error.", "stderr"),
     Allowed(
         "0.9.0", "Before `upgrade --finish`, that warning has one more sentence.",
