@@ -270,8 +270,7 @@ static inline bool origin_is_same_change(const struct command_origin *a, const s
  * may have made declarations that have none, and `coracle undo` needs more than a revision. */
 bool origin_names_whole_change(const struct command_origin *);
 /* Returns true for a request that has declared something without a change id from its client. It may be one
- * of several that a program has sent for one purpose. Its id is the only kind that lacks CHANGE_ID_USUAL_BIT.
- */
+ * of several that a program has sent for one purpose. Only its id lacks CHANGE_ID_USUAL_BIT. */
 bool origin_is_lone_declaration(const struct command_origin *);
 #define CHANGE_ID_USUAL_BIT (UINT64_C(1) << 63)
 
