@@ -183,7 +183,9 @@ static void draw_eviction(struct plan *plan) {
 /* Likewise. A snapshot is on its way for a moment only, so that fault is tried often. */
 static void draw_store(struct plan *plan) {
   struct random random = {.state = plan->seed * 0x94d049bb133111ebu + 1};
-  if (plan->seed % 5 == 0) plan->every_ms[FAULT_FORGET] = 300 << plan->seed / 5 % 5;
+  /* A forget compacts the log too, and so can hide an entry from the model: see draw_expiry(). */
+  const bool may_forget = plan->durable || (plan->expiring_percent == 0 && !plan->tokens);
+  if (may_forget && plan->seed % 5 == 0) plan->every_ms[FAULT_FORGET] = 300 << plan->seed / 5 % 5;
   if (!one_in(&random, 3)) return;
   plan->every_ms[FAULT_INDEX] = draw_rate(&random, 500, 5000);
   plan->every_ms[FAULT_DROP] = draw_rate(&random, 500, 5000);
