@@ -60,6 +60,7 @@ KINDS: dict[str, tuple[str, dict[str, str], list[Any]]] = {
     "integer": ("integer", {}, numbers(f"0 -1 42 {2**53 + 1} {2**63 - 1} {-2**63}")),
     "odd integer": ("integer", {}, numbers(f"-0 2.0 1e3 1E+2 7 {2**63} {10**30} 1e30")),
     "double": ("number", {}, numbers("0.5 19.9 5.0 -2.25 0.0 0.30000000000000004 0.0000001 1000000.0")),
+    "double near an exponent": ("number", {}, numbers(f"0.0001 -0.00001 {10**15 - 1}.0 {10**15}.0 {10**20}.0")),
     "odd double": ("number", {}, numbers("19.90 5 -0.0 -0 0.00 1e22 1.5e-7 5e-324 1.7976931348623157e308 100.10")),
     "exact": ("number", {}, numbers(f"0.10000000000000001 12345678901234567890.10 {2**53 + 1} 1e400 1e-400 0.5 -0.0")),
     "huge": ("number", {}, numbers("1e131072 0e-16384 1.5")),
@@ -182,8 +183,9 @@ def change_in_sqlite(stored: Any, cell: Any, column_type: str) -> str | None:
         assert base64.b64encode(cell).decode() == stored
         return "bytes"
     if isinstance(cell, float):
-        digits = format(Decimal(repr(cell)), "f")
-        return change_of_number(stored, digits if "." in digits else digits + ".0")
+        change = change_of_number(stored, repr(cell))
+        # sqlite3 shows 15 digits, where Python shows up to 17.
+        return change or (None if f"{cell:.15g}" == repr(cell).removesuffix(".0") else "spelling")
     return change_of_number(stored, str(cell)) if isinstance(cell, int) else change_to_text(stored, cell)
 
 

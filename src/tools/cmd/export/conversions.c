@@ -14,10 +14,21 @@ static bool has_exponent(struct slice number) {
   return memchr(number.at, 'e', number.n) != NULL || memchr(number.at, 'E', number.n) != NULL;
 }
 
-/* A double has no spelling, and is read with its shortest digits: 19.9 for 19.90, and 5.0 for 5. */
+/* A double has no spelling. SQLite shows 19.9 for 19.90, and 5.0 for 5. It shows at most 15 digits, and an
+ * exponent below 0.0001 and from 10^15 on. */
 static bool is_spelled_as_double(struct slice number) {
+  enum { SHOWN_DIGITS_MAX = 15 };
   if (json_is_integer(number) || has_exponent(number)) return false;
-  return number.at[number.n - 1] != '0' || number.at[number.n - 2] == '.';
+  if (number.at[0] == '-') number = (struct slice){number.at + 1, number.n - 1};
+
+  const bool is_whole = number.at[number.n - 1] == '0' && number.at[number.n - 2] == '.';
+  if (is_whole) return number.n - strlen(".0") <= SHOWN_DIGITS_MAX;
+  if (number.at[number.n - 1] == '0') return false;
+  if (number.at[0] != '0') return number.n - strlen(".") <= SHOWN_DIGITS_MAX;
+
+  size_t first_digit = strlen("0.");
+  while (number.at[first_digit] == '0') first_digit++;
+  return first_digit <= strlen("0.000") && number.n - first_digit <= SHOWN_DIGITS_MAX;
 }
 
 /* For a column of numbers. If it holds ids, a document may have them as strings. */
