@@ -202,7 +202,6 @@ struct csv_column {
   struct slice missing_word; /* the first unquoted cell that the option `missing` lists; may be empty */
 
   enum csv_stored_keys stored_keys; /* see struct csv_key_column */
-  bool has_numeric_text;            /* all cells are numbers, but stay text like the stored keys */
   bool has_integer_keys;            /* a text column whose integers become numbers, like the stored keys */
 
   struct field_summary field; /* all zero without a schema */
@@ -346,14 +345,16 @@ const char *csv_separator_name(const struct csv *);
 
 /* A key without the characters that a spreadsheet or an export may add or drop. */
 struct csv_bare_key {
-  struct slice text;             /* also lacks the spaces around the key */
+  struct slice text;             /* a number is spelled as in JSON */
+  bool is_padded;                /* the key has spaces around it, or an apostrophe */
+  bool has_plus;                 /* in front of a digit */
   size_t apostrophes_n, zeros_n; /* in front of it */
-  size_t formatting_n;           /* bytes of thousands separators, or of a fraction's last zeros */
+  size_t last_zeros_n;           /* behind the other digits of a fraction, as in 1.10 */
 };
 
-/* The column is the one that has this key, or that is compared with it. The result lives in `key`, which
- * may be overwritten. */
-struct csv_bare_key csv_bare_key(const struct csv_column *, struct bytes *key);
+/* The key 1.500 becomes 1500 with `prefers_thousands`, and otherwise 1.5. The result lives in `out`, whose
+ * contents it replaces. */
+struct csv_bare_key csv_bare_key(struct slice key, bool prefers_thousands, struct bytes *out);
 /* Returns 2 for the JSON number 2.0, and any number with another fraction or an exponent as it is. */
 struct slice csv_without_zero_fraction(struct slice number);
 

@@ -1,8 +1,9 @@
 /* The key of --by: the fields of a unique index, by which each row finds its document.
  *
- *     key.c         reads a row's key, and refuses one that is empty or repeated
- *     near_keys.h   compares a new row's key with the stored ones
- *     upsert.c      stores a batch by its keys */
+ *     key.c           reads a row's key, and refuses one that is empty or repeated
+ *     near_keys.h     compares a new row's key with the stored ones
+ *     type_changes.h  compares a row's other values with those of its document
+ *     upsert.c        stores a batch by its keys */
 #ifndef CORACLE_LOADER_KEY_H
 #define CORACLE_LOADER_KEY_H
 

@@ -249,12 +249,13 @@ struct import_target {
   size_t body_at;                      /* bytes of it that have left */
   struct bytes line;                   /* owned; the line of the answer that is coming */
 
-  struct import_key *key;      /* not owned; NULL: documents are found by their ids */
-  struct near_keys *near_keys; /* not owned; NULL: keys are exact, as those of JSON are */
-  bool has_lost_race;          /* another writer has come between a row's look-up and its write */
-  bool cannot_continue;        /* the last failure would come again at any node */
-  struct bytes operations;     /* owned; for the rows that have found their documents */
-  struct bytes id_advice;      /* owned; for a row whose id contradicts its key */
+  struct import_key *key;            /* not owned; NULL: documents are found by their ids */
+  struct near_keys *near_keys;       /* not owned; NULL: keys are exact, as those of JSON are */
+  struct type_changes *type_changes; /* not owned; NULL: no field is watched */
+  bool has_lost_race;                /* another writer has come between a row's look-up and its write */
+  bool cannot_continue;              /* the last failure would come again at any node */
+  struct bytes operations;           /* owned; for the rows that have found their documents */
+  struct bytes id_advice;            /* owned; for a row whose id contradicts its key */
 };
 
 /* Looks for the cluster and its leader. False: client->error has the reason. */

@@ -1,6 +1,6 @@
 /* A value has three forms here. The *value* is compared as the index does. Its *text* has no type: 417 and
- * "417" have the same. Its *bare text* also lacks spaces, apostrophes and leading zeros. Two keys are near if
- * their bare texts are equal. */
+ * "417" have the same. Its *bare text* is that of csv_bare_key(). Only keys whose bare texts are equal can be
+ * near. A cell such as 1.500 has two, since it may be a spreadsheet's spelling of 1.5 or of 1500. */
 #include "loader/near_keys.h"
 
 #include "client/reply.h"
@@ -8,20 +8,20 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { PAGE_KEYS = 10000 };
+enum { PAGE_KEYS = 10000, WARNINGS_MAX = 10 };
 
 /* ---- The forms of a key ---- */
 
-enum form { FORM_TEXT, FORM_BARE_TEXT };
+enum form { FORM_TEXT, FORM_BARE_TEXT, FORM_BARE_THOUSANDS };
 
-/* Returns near->text, with the value's text. */
-static struct bytes *text_of_value(struct near_keys *near, struct slice value) {
+/* The result lives in near->text. */
+static struct slice text_of_value(struct near_keys *near, struct slice value) {
   near->text.n = 0;
   if (json_type(value) == JSON_STRING)
     json_decode(value, &near->text);
   else
     bytes_append_slice(&near->text, csv_without_zero_fraction(value));
-  return &near->text;
+  return slice_of_bytes(&near->text);
 }
 
 /* The hash ignores case if the index does. */
@@ -31,9 +31,10 @@ static uint64_t hash_key(struct near_keys *near, const struct import_key *key, c
   near->quoted.n = 0;
   for (size_t i = 0; i < key->paths.n; i++) {
     const size_t begin = near->quoted.n;
-    struct bytes *text = text_of_value(near, values[i]);
-    const bool is_bare = form == FORM_BARE_TEXT && !key->fields[i].is_time;
-    name_quote(is_bare ? csv_bare_key(near->columns[i], text).text : slice_of_bytes(text), &near->quoted);
+    struct slice text = text_of_value(near, values[i]);
+    if (form != FORM_TEXT && !key->fields[i].is_time)
+      text = csv_bare_key(text, form == FORM_BARE_THOUSANDS, &near->bare).text;
+    name_quote(text, &near->quoted);
     forms[i].n = near->quoted.n - begin;
   }
 
@@ -44,6 +45,23 @@ static uint64_t hash_key(struct near_keys *near, const struct import_key *key, c
     at += forms[i].n;
   }
   return import_key_digest(key, forms).low;
+}
+
+/* Sets the hashes of a row's bare texts, and returns their number. */
+static size_t hash_bare_texts(struct near_keys *near, const struct import_key *key,
+                              const struct slice values[], uint64_t hashes[2]) {
+  hashes[0] = hash_key(near, key, values, FORM_BARE_TEXT);
+  /* Most keys cannot have a second one, which saves them the work. */
+  bool has_zero = false;
+  for (size_t i = 0; i < key->paths.n; i++) {
+    const char *point = memchr(values[i].at, '.', values[i].n);
+    if (point != NULL && memchr(point, '0', (size_t)(values[i].at + values[i].n - point)) != NULL)
+      has_zero = true;
+  }
+  if (!has_zero) return 1;
+
+  hashes[1] = hash_key(near, key, values, FORM_BARE_THOUSANDS);
+  return hashes[1] == hashes[0] ? 1 : 2;
 }
 
 /* Returns false if --by cannot find this document. */
@@ -93,7 +111,10 @@ static void collect_file_keys(struct near_keys *near, const struct import_key *k
   for (; csv_next(csv, &document, &(size_t){SIZE_MAX}) == CSV_DOCUMENT; document.n = 0) {
     struct slice values[INDEX_FIELDS_MAX];
     if (!find_usable_key(key, json_trim(slice_of_bytes(&document)), values)) continue;
-    add_file_key(file_keys, make_file_key(near, key, values, hash_key(near, key, values, FORM_BARE_TEXT)));
+    uint64_t hashes[2];
+    const size_t hashes_n = hash_bare_texts(near, key, values, hashes);
+    for (size_t i = 0; i < hashes_n; i++)
+      add_file_key(file_keys, make_file_key(near, key, values, hashes[i]));
   }
   csv->reader = position;
   bytes_close(&document);
@@ -102,9 +123,10 @@ static void collect_file_keys(struct near_keys *near, const struct import_key *k
 /* ---- The stored keys ---- */
 
 struct __attribute__((packed)) stored_key {
-  uint64_t hash; /* of the bare text */
-  size_t at;     /* of its array in near->values */
-  bool has_text; /* the file has its text, so it belongs to that row */
+  uint64_t hash;  /* of the bare text */
+  size_t at;      /* of its array in near->values */
+  bool has_text;  /* the file has its text, so it belongs to that row */
+  bool has_value; /* the file even has it with its type */
 };
 
 static void keep_if_near(struct near_keys *near, const struct import_key *key,
@@ -115,15 +137,20 @@ static void keep_if_near(struct near_keys *near, const struct import_key *key,
   if (hash_table_find(file_keys, bare_hash, HASH_LAYOUT(struct file_key)) == NULL) return;
 
   const struct file_key own = make_file_key(near, key, values, bare_hash);
-  bool has_text = false;
+  bool has_text = false, has_value = false, has_other_key = false;
   HASH_FOR_EACH (struct file_key, entry, file_keys, bare_hash) {
-    if (entry->value_hash == own.value_hash) return;
     if (entry->text_hash == own.text_hash) has_text = true;
+    if (entry->value_hash == own.value_hash)
+      has_value = true;
+    else
+      has_other_key = true;
   }
+  if (!has_other_key) return;
 
   struct stored_key *kept = hash_table_add(&near->stored, bare_hash, HASH_LAYOUT(struct stored_key));
   kept->at = near->values.n;
-  kept->has_text = has_text;
+  kept->has_text = has_text || has_value;
+  kept->has_value = has_value;
   for (size_t i = 0; i < key->paths.n; i++) {
     bytes_append_string(&near->values, i == 0 ? "[" : ",");
     bytes_append_slice(&near->values, values[i]);
@@ -190,15 +217,51 @@ static void read_stored_keys(struct near_keys *near, struct import_target *targe
 
 /* ---- A row and a stored key ---- */
 
+/* If a row has several matches, the last of these counts. */
+enum verdict { VERDICT_ADD, VERDICT_WARN, VERDICT_REFUSE, VERDICT_TAKE_KEY };
+
 /* Two keys with the same bare texts. */
 struct match {
   struct slice own[INDEX_FIELDS_MAX], stored[INDEX_FIELDS_MAX];
   bool differs[INDEX_FIELDS_MAX]; /* the field's values do */
-  bool is_tolerated;              /* a field that differs has the option --text or --numbers */
+  enum verdict verdict;
+  const char *reason; /* static; why the row is refused, or why it is added with a warning */
+
+  /* Each of these is true of some field that differs. */
+  bool are_numbers;        /* both values are, so they have no other spelling */
+  bool has_option;         /* its column has --text or --numbers */
+  bool may_be_versions;    /* such as 1.1 and 1.10 */
+  bool is_padded;          /* a value has spaces around it, or an apostrophe */
+  bool may_be_from_export; /* --exported would remove an apostrophe that only the row has */
 };
 
-static struct match make_match(const struct near_keys *near, const struct import_key *key,
-                               const struct slice own[], const struct stored_key *stored) {
+static void compare_field(struct near_keys *near, size_t field, struct match *match) {
+  const struct csv_bare_key own = csv_bare_key(text_of_value(near, match->own[field]), false, &near->bare);
+  const struct csv_bare_key stored =
+      csv_bare_key(text_of_value(near, match->stored[field]), false, &near->bare);
+  const bool is_padded = own.is_padded || stored.is_padded;
+  const bool is_stored_number = json_type(match->stored[field]) == JSON_NUMBER;
+
+  if (own.apostrophes_n != stored.apostrophes_n) {
+    match->reason = "one has an apostrophe in front";
+  } else if (own.zeros_n != stored.zeros_n) {
+    match->reason = "their leading zeros differ";
+  } else if (own.has_plus != stored.has_plus) {
+    match->reason = "one has a plus in front";
+  } else {
+    match->reason = is_padded ? "the spaces around them differ" : "they spell the same number differently";
+    if (own.last_zeros_n != stored.last_zeros_n && !is_stored_number) match->may_be_versions = true;
+  }
+
+  if (is_stored_number && json_type(match->own[field]) == JSON_NUMBER) match->are_numbers = true;
+  if (csv_has_type_option(near->columns[field])) match->has_option = true;
+  if (is_padded) match->is_padded = true;
+  if (own.apostrophes_n > stored.apostrophes_n && !near->csv->options.exported)
+    match->may_be_from_export = true;
+}
+
+static struct match make_match(struct near_keys *near, const struct import_key *key, const struct slice own[],
+                               const struct stored_key *stored) {
   struct match match = {0};
   memcpy(match.own, own, key->paths.n * sizeof *own);
   find_stored_values(near, stored, match.stored);
@@ -210,7 +273,25 @@ static struct match make_match(const struct near_keys *near, const struct import
     memcpy(mixed, own, key->paths.n * sizeof *own);
     mixed[i] = match.stored[i];
     match.differs[i] = import_key_digest(key, mixed).low != own_hash;
-    if (match.differs[i] && csv_has_type_option(near->columns[i])) match.is_tolerated = true;
+    if (match.differs[i]) compare_field(near, i, &match);
+  }
+  /* No field differs if the document has appeared since the look-up. The unique index then stops the row. */
+  if (match.reason == NULL || match.are_numbers) return match;
+
+  const bool has_same_text =
+      hash_key(near, key, match.stored, FORM_TEXT) == hash_key(near, key, own, FORM_TEXT);
+  const bool belongs_to_other_row = stored->has_value || (stored->has_text && !has_same_text);
+  if (belongs_to_other_row) {
+    match.verdict = match.is_padded ? VERDICT_WARN : VERDICT_ADD;
+    match.reason = "the file also has the stored key";
+  } else if (match.has_option) {
+    match.verdict = VERDICT_WARN;
+    match.reason = "--text or --numbers makes keys exact";
+  } else if (match.may_be_versions) {
+    match.verdict = VERDICT_WARN;
+    match.reason = "such texts may differ on purpose, as versions do";
+  } else {
+    match.verdict = has_same_text ? VERDICT_TAKE_KEY : VERDICT_REFUSE;
   }
   return match;
 }
@@ -222,24 +303,24 @@ static void describe_match(const struct import_key *key, const struct match *mat
   import_key_show(key, match->stored, out);
 }
 
-static void refuse_row(struct near_keys *near, struct import_target *target, struct import_item *row,
-                       const struct match *match) {
-  const char *cause = "the spaces around them differ";
-  const char *remedy = "Write the stored key";
-  for (size_t i = 0; i < target->key->paths.n; i++) {
-    if (!match->differs[i]) continue;
-    const struct csv_bare_key own = csv_bare_key(near->columns[i], text_of_value(near, match->own[i]));
-    const struct csv_bare_key stored = csv_bare_key(near->columns[i], text_of_value(near, match->stored[i]));
-    if (own.formatting_n != stored.formatting_n) cause = "they spell the same number differently";
-    if (own.zeros_n != stored.zeros_n) cause = "their leading zeros differ";
-    if (own.apostrophes_n != stored.apostrophes_n) cause = "one has an apostrophe in front";
-    if (own.apostrophes_n > stored.apostrophes_n && !near->csv->options.exported)
-      remedy = "Pass --exported if Coracle has exported the file, or write the stored key";
-  }
+static void warn_of_row(struct near_keys *near, const struct import_key *key, const struct import_item *row,
+                        const struct match *match) {
+  near->tolerated_n++;
+  if (near->tolerated_n > WARNINGS_MAX) return;
+  bytes_printf(&near->warnings, "line %" PRIu64 ": ", row->line);
+  describe_match(key, match, &near->warnings);
+  bytes_printf(&near->warnings, ". The row counts as a new document, since %s\n", match->reason);
+}
 
+static void refuse_row(struct import_target *target, struct import_item *row, const struct match *match) {
   struct bytes why = {0};
   describe_match(target->key, match, &why);
-  bytes_printf(&why, ": %s. %s. If it is another document, use 'coracle add'", cause, remedy);
+  bytes_printf(&why, ": %s. Write the stored key. ", match->reason);
+  /* The option changes how all other cells are read, which is wrong for a file in another format. */
+  if (match->may_be_from_export)
+    bytes_append_string(&why, "If Coracle has exported the file, pass --exported instead, at first with "
+                              "--dry-run, which warns of changed types. ");
+  bytes_append_string(&why, "If it is another document, use 'coracle add'");
   import_refuse_item(target, row, slice_of_bytes(&why));
   bytes_close(&why);
 }
@@ -260,44 +341,24 @@ static void take_stored_key(struct import_target *target, struct import_item *ro
   bytes_close(&why);
 }
 
-/* Returns the stored key with the row's text, or else a near one that belongs to no other row, or NULL. */
-static const struct stored_key *find_nearest(struct near_keys *near, const struct import_key *key,
-                                             const struct slice own[]) {
-  const uint64_t bare_hash = hash_key(near, key, own, FORM_BARE_TEXT);
-  const struct stored_key *nearest = NULL;
-  HASH_FOR_EACH (struct stored_key, stored, &near->stored, bare_hash) {
-    if (!stored->has_text) {
-      nearest = stored;
-      continue;
-    }
-    struct slice values[INDEX_FIELDS_MAX];
-    find_stored_values(near, stored, values);
-    if (hash_key(near, key, values, FORM_TEXT) == hash_key(near, key, own, FORM_TEXT)) return stored;
-  }
-  return nearest;
-}
-
 /* Returns true if the row has taken a stored key. */
 static bool check_row(struct near_keys *near, struct import_target *target, struct import_item *row) {
   struct slice own[INDEX_FIELDS_MAX];
   import_key_find_values(target->key, import_slice(target->batch, row->text), own);
-  const struct stored_key *stored = find_nearest(near, target->key, own);
-  if (stored == NULL) return false;
-
-  const struct match match = make_match(near, target->key, own, stored);
-  if (match.is_tolerated) {
-    if (near->tolerated_n == 0) {
-      bytes_printf(&near->first_tolerated, "line %" PRIu64 ": ", row->line);
-      describe_match(target->key, &match, &near->first_tolerated);
+  uint64_t hashes[2];
+  const size_t hashes_n = hash_bare_texts(near, target->key, own, hashes);
+  struct match nearest = {.verdict = VERDICT_ADD};
+  for (size_t i = 0; i < hashes_n; i++) {
+    HASH_FOR_EACH (struct stored_key, stored, &near->stored, hashes[i]) {
+      const struct match match = make_match(near, target->key, own, stored);
+      if (match.verdict > nearest.verdict) nearest = match;
     }
-    near->tolerated_n++;
-    return false;
   }
-  if (stored->has_text)
-    take_stored_key(target, row, &match);
-  else
-    refuse_row(near, target, row, &match);
-  return stored->has_text;
+
+  if (nearest.verdict == VERDICT_WARN) warn_of_row(near, target->key, row, &nearest);
+  if (nearest.verdict == VERDICT_REFUSE) refuse_row(target, row, &nearest);
+  if (nearest.verdict == VERDICT_TAKE_KEY) take_stored_key(target, row, &nearest);
+  return nearest.verdict == VERDICT_TAKE_KEY;
 }
 
 bool near_keys_check_batch(struct near_keys *near, struct import_target *target) {
@@ -315,18 +376,17 @@ bool near_keys_check_batch(struct near_keys *near, struct import_target *target)
 }
 
 void near_keys_append_warning(const struct near_keys *near, struct bytes *out) {
-  if (near->tolerated_n == 0) return;
-  bytes_append_slice(out, slice_of_bytes(&near->first_tolerated));
-  if (near->tolerated_n > 1) bytes_printf(out, ", and so it is for %s more", GROUPED(near->tolerated_n - 1));
-  bytes_append_string(out,
-                      ". Such a row counts as a new document, since --text or --numbers makes keys exact. "
-                      "Without that option for the key, it would find its document or be refused\n");
+  bytes_append_slice(out, slice_of_bytes(&near->warnings));
+  if (near->tolerated_n > WARNINGS_MAX)
+    bytes_printf(out, "in all, %s rows count as new documents although their keys nearly match stored ones\n",
+                 GROUPED(near->tolerated_n));
 }
 
 void near_keys_close(struct near_keys *near) {
   hash_table_close(&near->stored);
   bytes_close(&near->values);
   bytes_close(&near->text);
+  bytes_close(&near->bare);
   bytes_close(&near->quoted);
-  bytes_close(&near->first_tolerated);
+  bytes_close(&near->warnings);
 }

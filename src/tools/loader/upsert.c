@@ -13,6 +13,7 @@
 #include "http/response.h"
 #include "loader/dry_run.h"
 #include "loader/near_keys.h"
+#include "loader/type_changes.h"
 #include "requests/indexes.h"
 #include "schema/completion.h"
 #include "terminal/clock.h"
@@ -140,6 +141,9 @@ static void take_match(struct import_target *target, struct import_item *row, st
   if (row->id.n > 0 && !slice_equal(import_slice(target->batch, row->id), id)) {
     refuse_other_id(target, row, field_of(stored, "id"));
   } else {
+    if (target->type_changes != NULL)
+      type_changes_check_row(target->type_changes, row->line, text_of_row(target, row), stored);
+
     const size_t begin = operations->n;
     begin_operation(target, id, stored_key, operations);
     const size_t body_at = operations->n;
@@ -171,13 +175,13 @@ static void append_item(struct bytes *list, struct slice item) {
   bytes_append_slice(list, item);
 }
 
-/* Appends a read up to its filter. A replacement needs whole documents, to skip those that are equal, and a
- * dry run to check the results. */
+/* Appends a read up to its filter. A replacement needs whole documents, to skip those that are equal, a dry
+ * run to check the results, and watched fields to compare their types. */
 static void begin_read(const struct import_target *target, struct slice after, struct bytes *out) {
   bytes_printf(out, "{\"path\":\"%s\",\"count\":false,\"limit\":%d,", target->collection,
                LISTED_KEYS_MAX + 1);
   if (after.n > 0) bytes_printf(out, "\"after\":%.*s,", (int)after.n, after.at);
-  if (target->existing == IMPORT_MERGE && target->dry_run == NULL) {
+  if (target->existing == IMPORT_MERGE && target->dry_run == NULL && target->type_changes == NULL) {
     bytes_append_string(out, "\"fields\":[\"id\"");
     for (size_t i = 0; i < target->key->paths.n; i++)
       if (!slice_is(slice_of_bytes(&target->key->fields[i].pointer), "\"/id\""))

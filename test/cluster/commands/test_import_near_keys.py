@@ -49,14 +49,15 @@ def paste_command(table: Keyed, errors: str, *more: str, status: int) -> Any:
 @pytest.mark.parametrize("stored, cell, cause", [
     ("A1", '"A1 "', "spaces"), ("A1", '"\u00a0A1"', "spaces"), ("A1", '"A1\t"', "spaces"), (" A1", "A1", "spaces"),
     ("00417", "417", "leading zeros"), ("417", "00417", "leading zeros"), ("0417", '" 00417"', "leading zeros"),
-    ("'0417", "0417", "apostrophe"),
+    ("'0417", "0417", "apostrophe"), ("-007", "-7", "leading zeros"), ("+4930123", "4930123", "plus"),
+    ("007", "7.00", "leading zeros"), ("1418", '"1,418"', "same number"),
 ])
 def test_a_near_key_is_refused(table: Keyed, is_table: bool, stored: str, cell: str, cause: str) -> None:
     stock(table, stored, "5", is_table=is_table)
     text = f"sku,v\n5,1\n{cell},2\n6,3\n"
     assert table.upsert(text, "sku", "--dry-run", status=1).stdout.startswith("1 created, 1 merged, 0 unchanged, 1 ref")
     errors = table.upsert(text, "sku", status=1).stderr
-    assert re.search(f'line 3: the key ".*" nearly matches the stored key "{stored}": .*{cause}', errors), errors
+    assert re.search(f'line 3: the key ".*" nearly matches the stored key "{re.escape(stored)}": .*{cause}', errors)
     wanted = {f'"{stored}"': 0, '"5"': 1, '"6"': 3}
     assert prices(table) == wanted and options_in(errors) == []
 
@@ -70,9 +71,9 @@ def test_a_near_key_is_refused(table: Keyed, is_table: bool, stored: str, cell: 
 
 
 @pytest.mark.parametrize("stored, cell", [("A1", "A01"), ("0.5", ".5"), ("s-Bosch", "'s-Bosch"), ("A 1", "A1"),
-                                          ("a1", "A1"), ("10", "100"), ("1.10", "1.1")])
+                                          ("a1", "A1"), ("10", "100"), ("-7", "7"), ("+A", "A"), ("1.05", "1.5")])
 def test_other_keys_are_not_near(table: Keyed, stored: str, cell: str) -> None:
-    stock(table, stored).upsert(f"sku,v\n{cell},1\nX,1\nY,1\n", "sku", status=0)
+    assert "nearly" not in stock(table, stored).upsert(f"sku,v\n{cell},1\nX,1\nY,1\n", "sku", status=0).stderr
     assert prices(table) == {f'"{stored}"': 0, f'"{cell}"': 1, '"X"': 1, '"Y"': 1}
 
 
@@ -95,14 +96,44 @@ def test_a_key_of_another_type_finds_its_document(
     assert options_in(errors) == []
 
 
-@pytest.mark.parametrize("stored, cell", [
-    ("1.10", "1.1"), ("417", "417.0"), ("1418", "1,418"), (417, "0417"), (417, "417.0"), (1500, "1.500"),
-    (1418, "1,418"), (1418, "1\u00a0418"), (4006381, "4.006.381"), (1418, "1'418"),
+@pytest.mark.parametrize("stored, cell, other", [
+    *((stored, cell, other) for other in ("9", "9B") for stored, cell in [
+        ("417", "417.0"), ("417", "417,00"), ("1418", "1,418"), ("1000", "1.000"), ("-1418", "-1,418.00"), ("2.5", "2,5")]),
+    (417, "0417", "9B"), (417, "417.0", "9B"), (1500, "1.500", "9B"), (1418, "1,418", "9B"), (-7, "-007", "9B"),
+    (1418, "1\u00a0418", "9B"), (4006381, "4.006.381", "9B"), (1418, "1'418", "9B"), (1.5, "1.50", "9B"),
 ])
-def test_another_spelling_of_a_number_is_refused(table: Keyed, stored: Any, cell: str) -> None:
-    other = "9" if isinstance(stored, str) else "9B"
+def test_another_spelling_of_a_number_is_refused(table: Keyed, stored: Any, cell: str, other: str) -> None:
     assert "nearly matches" in stock(table, stored).upsert(f"sku;v\n{cell};1\n{other};1\n", "sku", status=1).stderr
     assert prices(table) == {json.dumps(stored): 0, f'"{other}"': 1}
+
+
+@in_both_kinds
+@pytest.mark.parametrize("other", ["9", "9B"])
+@pytest.mark.parametrize("stored, cell", [("1.10", "1.1"), ("1.1", "1.10"), ("1.5", "1.500"), ("1500", "1.500")])
+def test_versions_get_a_warning(table: Keyed, is_table: bool, stored: str, cell: str, other: str) -> None:
+    errors = stock(table, stored, is_table=is_table).upsert(f"sku,v\n{cell},1\n{other},1\n", "sku", status=0).stderr
+    assert f'warning: line 2: the key "{cell}" nearly matches the stored key "{stored}"' in errors
+    assert prices(table) == {f'"{stored}"': 0, f'"{cell}"': 1, f'"{other}"': 1}
+
+
+def test_different_numbers_are_not_near(table: Keyed) -> None:
+    assert "nearly" not in stock(table, 1.125).upsert("sku,v\n1125,1\n", "sku", status=0).stderr
+    assert prices(table) == {"1.125": 0, "1125": 1}
+
+
+@pytest.mark.parametrize("is_table, variant", [(True, "0417 "), (False, "0417 "), (False, "'0417")])
+def test_padded_variants_of_a_key_of_the_file_get_a_warning(table: Keyed, is_table: bool, variant: str) -> None:
+    text = f'sku,v\n" 0417",1\n0417,2\n"{variant}",3\n417,4\n'
+    errors = stock(table, "0417", is_table=is_table).upsert(text, "sku", status=0).stderr
+    warned = re.findall(r'warning: line \d: the key "(.*)" nearly matches the stored key "0417"', errors)
+    assert warned == [" 0417", variant]
+    assert prices(table) == {'" 0417"': 1, '"0417"': 2, f'"{variant}"': 3, '"417"': 4}
+
+
+def test_many_warnings_are_counted(table: Keyed) -> None:
+    text = "sku,v\nA,1\n" + "".join(f'"A{" " * n}",1\n' for n in range(1, 13))
+    errors = stock(table, "A").upsert(text, "sku", status=0).stderr
+    assert errors.count("warning: line") == 10 and "in all, 12 rows count as new documents" in errors
 
 
 @pytest.mark.parametrize("is_table, stored, cell", [
@@ -260,6 +291,42 @@ def test_a_changed_type_gets_a_warning(table: Keyed, stored: Any, cell: str, opt
 def test_a_type_that_an_option_changes_gets_a_warning(table: Keyed) -> None:
     errors = stock(table, "A").upsert("sku,v\nA,n/a\n", "sku", "--text=v", status=0).stderr
     assert "warning: the column “v” is read as text" in errors and "leave the column out of --text" in errors
+
+
+@pytest.mark.parametrize("existing", ["merge", "replace"])
+@pytest.mark.parametrize("stored, cell, given, change, advised, corrected", [
+    ("80331", "80331", ["--exported"], '"80331" becomes 80331', ["--text=new v"], "80331"),
+    (2.5, '"2.5"', ["--exported"], '2.5 becomes "2.5"', [], "2.5"),
+    (1200.5, '"1,200.50"', ["--exported", "--decimal=point"], '1200.5 becomes "1,200.50"', [], "1200.5"),
+    (["x"], '"[""x""]"', [], r'["x"] becomes "[\"x\"]"', ["--exported"], '"[""x""]"'),
+    ({}, "{}", [], '{} becomes "{}"', ["--exported"], "{}"),
+])
+def test_a_changed_value_gets_a_warning(table: Keyed, existing: str, stored: Any, cell: str, given: list[str],
+                                        change: str, advised: list[str], corrected: str) -> None:
+    stock(table).upsert(as_json([{"sku": "A", "new v": None}, {"sku": "B", "new v": stored}]), "sku", status=0)
+    for more in (["--dry-run"], []):
+        done = table.upsert(f"sku,new v\nA,{cell}\nB,{cell}\n", "sku", *given, *more, existing=existing, status=0)
+        warning, = re.findall("warning: .*", done.stderr)
+        assert f"“new v” changes the type of stored values, first in line 3: {change}. " in warning
+        assert ("undo this import first" in warning) == (more == [])
+    assert advised == (options_in(warning) or re.findall(r"with (--exported)", warning))
+
+    paste_undo(table.node, done.stdout + done.stderr, CORACLE_NODE=table.node.address)
+    done = table.upsert(f"sku,new v\nB,{corrected}\n", "sku", *given, *advised, existing=existing, status=0)
+    assert "warning" not in done.stderr and table.rows("new v") == [(None,), (stored,)]
+
+
+@pytest.mark.parametrize("stored", [[1, "2"], ["1", 2], [1, "2", "3"]])
+def test_a_field_of_several_types_gets_no_option(table: Keyed, stored: list[Any]) -> None:
+    stock(table).upsert(as_json([{"sku": f"k{value}", "v": value} for value in stored]), "sku", status=0)
+    errors = table.upsert("sku,v\n" + "".join(f"k{value},{value}\n" for value in stored), "sku", status=0).stderr
+    assert re.search(r'"(\d)" becomes \1. The field has several types', errors) and options_in(errors) == []
+
+
+def test_a_dry_run_says_that_it_does_not_check_new_ids(table: Keyed) -> None:
+    stock(table).send("POST", id="5", sku="E")
+    assert "whether another document has a new row's id" in table.upsert("id,sku\n5,G\n", "sku", "--dry-run").stderr
+    assert "1 refused" in table.upsert("id,sku\n5,G\n", "sku", status=1).stdout
 
 
 def test_a_column_beside_a_similar_field_gets_a_warning(table: Keyed) -> None:

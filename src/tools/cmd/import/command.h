@@ -13,6 +13,7 @@
 #include "loader/loader.h"
 #include "loader/merged_ids.h"
 #include "loader/near_keys.h"
+#include "loader/type_changes.h"
 #include "terminal/options.h"
 
 enum { IMPORT_REASONS_SHOWN = 10 };
@@ -48,6 +49,7 @@ struct import {
   struct import_key key;
   struct csv_key_column key_columns[INDEX_FIELDS_MAX]; /* for reading.csv.keys */
   struct near_keys near_keys;
+  struct type_changes type_changes;
   struct dry_run dry_run;
   struct bytes field_names; /* owned; see import_list_field_names(); only for a file without ids */
   struct import_target target;
@@ -92,8 +94,11 @@ void import_propose_key(struct import *);
 /* Sets reading.csv.keys for a CSV file that was checked without them. Returns true if the file must be
  * checked again with them. */
 bool import_follow_stored_keys(struct import *);
-/* Prints a warning for each column whose type, or the spelling of whose name, differs from the stored. */
+/* Prints a warning for each column whose type, or the spelling of whose name, differs from the stored.
+ * Lets the target watch the other columns without a declared type. */
 void import_warn_of_changed_fields(struct import *);
+/* After the rows: prints a warning for each watched column that has changed the type of a stored value. */
+void import_warn_of_changed_values(const struct import *);
 
 /* ---- dump_advice.c ---- */
 

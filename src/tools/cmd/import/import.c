@@ -605,7 +605,8 @@ static bool announce_and_confirm(struct import *import) {
   bytes_printf(&text, "Importing into the collection %s at %s\n", import->target.collection,
                import->client.current);
   if (import->options.dry_run)
-    bytes_append_string(&text, "This is a dry run. It does not check unique indexes and references\n");
+    bytes_printf(&text, "This is a dry run. It does not check unique indexes and references%s\n",
+                 import->target.key != NULL ? ", or whether another document has a new row's id" : "");
   import_describe_matching(import, &text);
   if (import->options.existing == IMPORT_MERGE && id_copy_field(import).n > 0) {
     bytes_append_string(&text, "Only new documents also get their id in the field ");
@@ -783,6 +784,7 @@ static int store_file(struct import *import) {
   if (is_whole && (!import->is_interactive || import->source.form == IMPORT_CSV))
     import_print_warnings(import);
   import_warn_of_rows(import);
+  import_warn_of_changed_values(import);
 
   /* The last line is the command that the user most likely needs: that for the refused documents, if any. */
   const bool offers_undo =
@@ -876,6 +878,7 @@ done:
   import_ids_close(&import.ids);
   import_key_close(&import.key);
   near_keys_close(&import.near_keys);
+  type_changes_close(&import.type_changes);
   dry_run_close(&import.dry_run);
   bytes_close(&import.field_names);
   import_batch_close(&import.batch);

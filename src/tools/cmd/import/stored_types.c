@@ -3,13 +3,18 @@
  * column.
  *
  * A column of the key is then read like the stored keys. Any other keeps its type, with a warning. So does a
- * column whose name is another spelling of a stored field's. */
+ * column whose name is another spelling of a stored field's. These warnings come before anything is stored,
+ * and cover new documents too.
+ *
+ * A sample says nothing about a field with several types, or about the cells of --exported, which have a type
+ * each. So the remaining columns are watched while the rows are stored, and get their warning afterwards. */
 #include "cmd/import/command.h"
 
 #include "base/shell_word.h"
 #include "client/reply.h"
 #include "schema/times.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 enum { SAMPLE_VALUES = 100, SHOWN_COLUMNS_MAX = 40 };
@@ -21,7 +26,8 @@ static const char *const KIND_NAMES[] = {
 struct sample {
   enum csv_kind kind;
   struct slice example; /* lives until the next request; empty if no value has such a type */
-  bool is_unavailable;  /* the cluster does not answer */
+  bool has_several_kinds;
+  bool is_unavailable; /* the cluster does not answer */
 };
 
 static struct sample take_sample(struct import *import, const struct csv_column *column) {
@@ -55,6 +61,7 @@ static struct sample take_sample(struct import *import, const struct csv_column 
     if (type == JSON_STRING) kind = CSV_TEXT;
     if (type == JSON_NUMBER) kind = CSV_NUMBERS;
     counts[kind]++;
+    if (sample.example.n > 0 && kind != sample.kind) sample.has_several_kinds = true;
     if (sample.example.n == 0 || counts[kind] > counts[sample.kind]) {
       sample.kind = kind;
       sample.example = value;
@@ -63,10 +70,10 @@ static struct sample take_sample(struct import *import, const struct csv_column 
   return sample;
 }
 
-/* True if the column has values of one type, and no schema has decided that. */
-static bool is_undeclared(const struct csv *csv, const struct csv_column *column) {
+/* True if the column has values, and neither a schema nor --times has decided their type. */
+static bool is_undeclared(const struct csv_column *column) {
   if (column->filled == 0 || column->member.n == 0 || column->is_left_out || column->is_id) return false;
-  return !column->is_declared && !column->has_times && !csv->options.exported;
+  return !column->is_declared && !column->has_times;
 }
 
 /* ---- The key ---- */
@@ -84,7 +91,7 @@ bool import_follow_stored_keys(struct import *import) {
   reading->keys_n = 0;
   for (size_t i = 0; i < columns_n; i++) {
     const struct csv_column *column = columns[i];
-    const bool is_guessed = is_undeclared(csv, column) && !csv_has_type_option(column);
+    const bool is_guessed = is_undeclared(column) && !csv->options.exported && !csv_has_type_option(column);
     if (!has_questions && !is_guessed) continue;
 
     const struct sample sample = take_sample(import, column);
@@ -121,27 +128,36 @@ static bool is_date_or_time(struct slice value) {
   return time_is_date(text) || time_is_stored(text);
 }
 
-static void append_remedy(const struct import *import, const struct csv_column *column, struct sample sample,
+/* Says how the column's cells get the type of a stored value. */
+static void append_remedy(const struct import *import, const struct csv_column *column, struct slice stored,
                           struct bytes *out) {
   const struct csv *csv = &import->source.csv;
-  const enum csv_kind stored = sample.kind;
+  const enum json_type type = json_type(stored);
   /* An option would make the keys exact, and so double the documents. */
   if (import_is_key_column(import, column)) {
     bytes_append_string(out, "Stored keys stay as they are, and a new key is text unless it is an integer");
-  } else if (csv_has_type_option(column)) {
+  } else if (column->stays_text || (csv_has_type_option(column) && !csv->options.exported)) {
     bytes_printf(out, "To keep their type, leave the column out of --%s",
                  column->stays_text ? "text" : "numbers");
-  } else if (column->kind == CSV_NUMBERS && is_date_or_time(sample.example)) {
+  } else if (column->kind == CSV_NUMBERS && is_date_or_time(stored)) {
     bytes_append_string(
         out, "If the numbers are a spreadsheet's counts of days, format the column as dates there");
-  } else if (stored == CSV_TEXT) {
+  } else if (type == JSON_STRING) {
     bytes_append_string(out, "To store text, import the file with ");
     append_option(csv, column, "text", out);
-  } else if (stored == CSV_NUMBERS && column->could_be_numbers) {
+  } else if (type == JSON_ARRAY || type == JSON_OBJECT) {
+    bytes_printf(out, "To store arrays and objects, write them as JSON%s",
+                 csv->options.exported ? "" : ", and import the file with --exported");
+  } else if (csv->options.exported) {
+    /* --numbers has no effect on such a file. */
+    bytes_printf(out, "With --exported, write %s, without quotes",
+                 type == JSON_NUMBER ? "numbers like 1200.5" : "true or false");
+  } else if (type == JSON_NUMBER && column->could_be_numbers) {
     bytes_append_string(out, "To store numbers, and drop symbols and words, import the file with ");
     append_option(csv, column, "numbers", out);
   } else {
-    bytes_printf(out, "To keep their type, write only %s in this column", KIND_NAMES[stored]);
+    bytes_printf(out, "To keep their type, write only %s in this column",
+                 KIND_NAMES[type == JSON_NUMBER ? CSV_NUMBERS : CSV_BOOLEANS]);
   }
 }
 
@@ -153,7 +169,7 @@ static void warn_of_other_type(const struct import *import, const struct csv_col
                KIND_NAMES[sample.kind]);
   terminal_show(sample.example, SHOWN_COLUMNS_MAX, &text);
   bytes_append_string(&text, ". ");
-  append_remedy(import, column, sample, &text);
+  append_remedy(import, column, sample.example, &text);
   warn_of_column(column, &text);
   bytes_close(&text);
 }
@@ -199,21 +215,52 @@ void import_warn_of_changed_fields(struct import *import) {
   if (import->target.key == NULL || csv->is_fallback) return;
 
   struct bytes page = {0}; /* fetched for the first column that is new */
+  bool takes_samples = !csv->options.exported;
   for (size_t i = 0; i < csv->columns.n; i++) {
     const struct csv_column *column = &csv->columns.all[i];
+    const bool is_key = import_is_key_column(import, column);
     /* Exact keys have a warning of their own. */
-    const bool is_exact_key = import_is_key_column(import, column) && csv_has_type_option(column);
-    if (!is_undeclared(csv, column) || is_exact_key) continue;
+    if (!is_undeclared(column) || (is_key && csv_has_type_option(column))) continue;
 
-    const struct sample sample = take_sample(import, column);
-    if (sample.is_unavailable) break;
-    if (sample.example.n > 0) {
-      if (sample.kind != column->kind) warn_of_other_type(import, column, sample);
-      continue;
-    }
+    const struct sample sample = takes_samples ? take_sample(import, column) : (struct sample){0};
+    if (sample.is_unavailable) takes_samples = false;
+    const bool has_other_type =
+        sample.example.n > 0 && sample.kind != column->kind && (is_key || !sample.has_several_kinds);
+    if (has_other_type)
+      warn_of_other_type(import, column, sample);
+    else if (!is_key)
+      type_changes_watch(&import->type_changes, column);
+    if (!takes_samples || sample.example.n > 0) continue;
+
     if (page.n == 0) bytes_append_slice(&page, import_read_list(&import->target, slice_of("\"limit\":10")));
     import->client.error[0] = '\0';
     warn_of_other_spelling(import, column, slice_of_bytes(&page));
   }
   bytes_close(&page);
+  if (import->type_changes.fields.n > 0) import->target.type_changes = &import->type_changes;
+}
+
+void import_warn_of_changed_values(const struct import *import) {
+  struct bytes text = {0};
+  for (size_t i = 0; i < import->type_changes.fields.n; i++) {
+    const struct watched_field *field = &import->type_changes.fields.at[i];
+    if (field->line == 0) continue;
+
+    text.n = 0;
+    bytes_printf(&text, "changes the type of stored values, first in line %" PRIu64 ": ", field->line);
+    terminal_show(slice_of_bytes(&field->before), SHOWN_COLUMNS_MAX, &text);
+    bytes_append_string(&text, " becomes ");
+    terminal_show(slice_of_bytes(&field->after), SHOWN_COLUMNS_MAX, &text);
+    bytes_append_string(&text, ". ");
+
+    /* An option for the whole column would change the other values instead. */
+    if (field->has_several_types)
+      bytes_append_string(&text, "The field has several types. To give each value its own, import JSON");
+    else
+      append_remedy(import, field->column, slice_of_bytes(&field->before), &text);
+    /* A second import would otherwise warn of the change back. */
+    if (!import->options.dry_run) bytes_append_string(&text, " (undo this import first)");
+    warn_of_column(field->column, &text);
+  }
+  bytes_close(&text);
 }
