@@ -175,19 +175,24 @@ static void append_item(struct bytes *list, struct slice item) {
   bytes_append_slice(list, item);
 }
 
-/* Appends a read up to its filter. A replacement needs whole documents, to skip those that are equal, a dry
- * run to check the results, and watched fields to compare their types. */
+/* Appends a read up to its filter. A replacement needs whole documents, to skip those that are equal, and a
+ * dry run to check the results. */
 static void begin_read(const struct import_target *target, struct slice after, struct bytes *out) {
   bytes_printf(out, "{\"path\":\"%s\",\"count\":false,\"limit\":%d,", target->collection,
                LISTED_KEYS_MAX + 1);
   if (after.n > 0) bytes_printf(out, "\"after\":%.*s,", (int)after.n, after.at);
-  if (target->existing == IMPORT_MERGE && target->dry_run == NULL && target->type_changes == NULL) {
+
+  struct bytes watched = {0};
+  const bool can_list_fields =
+      target->type_changes == NULL || type_changes_append_fields(target->type_changes, &watched);
+  if (target->existing == IMPORT_MERGE && target->dry_run == NULL && can_list_fields) {
     bytes_append_string(out, "\"fields\":[\"id\"");
     for (size_t i = 0; i < target->key->paths.n; i++)
       if (!slice_is(slice_of_bytes(&target->key->fields[i].pointer), "\"/id\""))
         append_item(out, slice_of_bytes(&target->key->fields[i].quoted));
-    bytes_append_string(out, "],");
+    bytes_printf(out, "%s],", bytes_text(&watched));
   }
+  bytes_close(&watched);
   bytes_append_string(out, "\"filter\":");
 }
 

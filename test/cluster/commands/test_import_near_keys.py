@@ -98,7 +98,8 @@ def test_a_key_of_another_type_finds_its_document(
 
 @pytest.mark.parametrize("stored, cell, other", [
     *((stored, cell, other) for other in ("9", "9B") for stored, cell in [
-        ("417", "417.0"), ("417", "417,00"), ("1418", "1,418"), ("1000", "1.000"), ("-1418", "-1,418.00"), ("2.5", "2,5")]),
+        ("417", "417.0"), ("417", "417,00"), ("1418", "1,418"), ("1000", "1.000"),
+        ("-1418", "-1,418.00"), ("2.5", "2,5")]),
     (417, "0417", "9B"), (417, "417.0", "9B"), (1500, "1.500", "9B"), (1418, "1,418", "9B"), (-7, "-007", "9B"),
     (1418, "1\u00a0418", "9B"), (4006381, "4.006.381", "9B"), (1418, "1'418", "9B"), (1.5, "1.50", "9B"),
 ])
@@ -321,6 +322,19 @@ def test_a_field_of_several_types_gets_no_option(table: Keyed, stored: list[Any]
     stock(table).upsert(as_json([{"sku": f"k{value}", "v": value} for value in stored]), "sku", status=0)
     errors = table.upsert("sku,v\n" + "".join(f"k{value},{value}\n" for value in stored), "sku", status=0).stderr
     assert re.search(r'"(\d)" becomes \1. The field has several types', errors) and options_in(errors) == []
+
+
+@pytest.mark.parametrize("names", [["a.b", "a", "a/b~", "0", "-c", "Größe", "x[0]", "/" * 100], ["*"], ["n" * 2000],
+                                   *([f"c{i}" for i in range(n)] for n in (59, 60, 70))])
+def test_any_field_is_watched(table: Keyed, names: list[str]) -> None:
+    """Method: the longest key, rows for several reads, and as many columns as a read can list, or more."""
+    key = [f"k{i}" for i in range(4)]
+    rows = [dict.fromkeys(key, n) | dict.fromkeys(names, [1]) for n in range(70)]
+    table.index(",".join(key)).upsert(as_json(rows), ",".join(key), status=0)
+    lines = [key + names] + [[str(n)] * len(key) + ["x"] * len(names) for n in range(70)]
+    done = table.upsert("".join(",".join(line) + "\n" for line in lines), ",".join(key), "--header=1", status=0)
+    assert done.stderr.count('line 2: [1] becomes "x"') == len(names)
+    assert table.rows(*names) == [("x",) * len(names)] * 70
 
 
 def test_a_dry_run_says_that_it_does_not_check_new_ids(table: Keyed) -> None:
