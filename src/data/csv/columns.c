@@ -622,7 +622,11 @@ void csv_columns_decide(struct csv *csv) {
       column->doubtful_thousands = stats->thousands.text;
     stats->needs_question =
         is_numeric(csv, i, decimal) && stats->no_number[decimal].line > 0 && !refuses_odd_cells(csv, i);
-    if (column->is_declared || follows_keys(column, CSV_TEXT_KEYS)) continue;
+    if (column->is_declared) continue;
+    if (follows_keys(column, CSV_TEXT_KEYS)) {
+      column->has_numeric_text = stats->numbers[columns->decimal] == column->filled;
+      continue;
+    }
     /* A column stays text unless all its values have another type. */
     if (stats->booleans == column->filled) column->kind = CSV_BOOLEANS;
     if (stats->numbers[columns->decimal] == column->filled) column->kind = CSV_NUMBERS;

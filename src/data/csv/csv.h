@@ -202,6 +202,7 @@ struct csv_column {
   struct slice missing_word; /* the first unquoted cell that the option `missing` lists; may be empty */
 
   enum csv_stored_keys stored_keys; /* see struct csv_key_column */
+  bool has_numeric_text;            /* all cells are numbers, but stay text like the stored keys */
   bool has_integer_keys;            /* a text column whose integers become numbers, like the stored keys */
 
   struct field_summary field; /* all zero without a schema */

@@ -250,7 +250,9 @@ static void compare_field(struct near_keys *near, size_t field, struct match *ma
     match->reason = "one has a plus in front";
   } else {
     match->reason = is_padded ? "the spaces around them differ" : "they spell the same number differently";
-    if (own.last_zeros_n != stored.last_zeros_n && !is_stored_number) match->may_be_versions = true;
+    /* A spreadsheet reformats a column that has only numbers, and no schema says that these are text. */
+    const bool are_texts = !is_stored_number && !near->columns[field]->has_numeric_text;
+    if (own.last_zeros_n != stored.last_zeros_n && are_texts) match->may_be_versions = true;
   }
 
   if (is_stored_number && json_type(match->own[field]) == JSON_NUMBER) match->are_numbers = true;

@@ -10,7 +10,7 @@
  * Where the keys may well differ on purpose, the row is added, and a warning names both:
  *
  *     the column has --text or --numbers       the user has said what its cells mean
- *     the keys are texts such as 1.1 and 1.10  they may be versions
+ *     the keys are texts such as 1.1 and 1.10  they may be versions, if a schema or another cell is text
  *     the file also has the stored key         only spaces or an apostrophe are worth the warning then
  *
  * The stored keys are read once, when the first row is about to be added. Only those that are near to a key

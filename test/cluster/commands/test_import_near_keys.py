@@ -112,7 +112,14 @@ def test_another_spelling_of_a_number_is_refused(table: Keyed, stored: Any, cell
 @pytest.mark.parametrize("other", ["9", "9B"])
 @pytest.mark.parametrize("stored, cell", [("1.10", "1.1"), ("1.1", "1.10"), ("1.5", "1.500"), ("1500", "1.500")])
 def test_versions_get_a_warning(table: Keyed, is_table: bool, stored: str, cell: str, other: str) -> None:
-    errors = stock(table, stored, is_table=is_table).upsert(f"sku,v\n{cell},1\n{other},1\n", "sku", status=0).stderr
+    """Without a schema, a column of mere numbers has more likely been reformatted, so its row is refused."""
+    is_refused = other == "9" and not is_table
+    stock(table, stored, is_table=is_table)
+    errors = table.upsert(f"sku,v\n{cell},1\n{other},1\n", "sku", status=1 if is_refused else 0).stderr
+    if is_refused:
+        assert f'the key "{cell}" nearly matches the stored key "{stored}": they spell' in errors
+        assert prices(table) == {f'"{stored}"': 0, f'"{other}"': 1}
+        return
     assert f'warning: line 2: the key "{cell}" nearly matches the stored key "{stored}"' in errors
     assert prices(table) == {f'"{stored}"': 0, f'"{cell}"': 1, f'"{other}"': 1}
 
