@@ -4,9 +4,9 @@
 #     newcomer.sh BUILD RELEASE [all]
 #
 # An ordinary user of a minimal Debian (bookworm or trixie) with git, make and sudo clones the last commit, and types
-# `make demo` and `make test`. With `all`, the user then runs the medium tests and those of Python's models, installs the
-# program, with sudo and without, and makes its package. The system is made in BUILD/debian. The package stays there for
-# debian_package.sh.
+# `make demo` and `make test`. With `all`, the user then runs the medium tests and those of Python's models, builds and
+# tests with plain CMake, installs the program, with sudo and without, and makes its package. The system is made in
+# BUILD/debian. The package stays there for debian_package.sh.
 # Takes root, through sudo where one is not.
 set -eu
 
@@ -42,6 +42,8 @@ types 'make demo'
 types 'make test'
 if [ "${3:-}" = all ]; then
   types 'make test-medium'
+  types 'cmake -S . -B build/plain && cmake --build build/plain -j2'
+  types 'ctest --test-dir build/plain -j6'
   pydantic=2
   if [ "$release" = bookworm ]; then pydantic=1; fi
   types "CORACLE_PYDANTIC=$pydantic ctest --test-dir build/release -C clients -R '^clients_py_sdk_.*model' -j4 \

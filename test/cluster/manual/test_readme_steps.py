@@ -15,7 +15,7 @@ README = ROOT / "README.md"
 LINES = README.read_text().splitlines()
 SHOP = ROOT / "docs/examples/shop.ndjson"
 SERVE = "build/release/coracle serve"
-# These lines build the program and run its tests, so no test of the program can run them.
+# These lines build the program and run its tests, so test/debian/newcomer.sh types them.
 BUILD_LINES = [
     "make demo",
     "make test",
@@ -192,6 +192,8 @@ def test_no_line_is_left_out():
     blocks = re.findall(r"(?<=\n\n)(?:    .*\n)+", README.read_text())
     others = [line for block in blocks if not block.startswith("    $ ") for line in block.splitlines()]
     assert sorted(line.partition("#")[0].strip() for line in others) == sorted([SERVE, *BUILD_LINES])
+    newcomer = (ROOT / "test/debian/newcomer.sh").read_text()
+    assert [line for line in BUILD_LINES if f"types '{line}'" not in newcomer] == []
     assert {line for line in LINES if line.startswith("```")} == {"```text", "```"}
 
 
