@@ -93,6 +93,11 @@ function logOf(told, own) {
   return log ?? null;
 }
 
+/** Damaged or missing files matter more than the state of their disk. @param {any} told @param {any} self */
+function storageOf(told, self) {
+  return self?.files ?? told.files ?? self?.storage ?? told.storage;
+}
+
 /** @param {any} told what the best informed node says of it
  * @param {Answer | undefined} own what it says itself @returns {Member} */
 function memberOf(told, own) {
@@ -111,7 +116,7 @@ function memberOf(told, own) {
     up,
     silent_since: up || !isKnown ? 0 : (heard.get(told.id) ?? 0),
     log: isKnown ? logOf(told, own) : null,
-    storage: self?.files ?? told.files ?? self?.storage ?? told.storage,
+    storage: storageOf(told, self),
     waits_for: told.waits_for,
     own,
   };
