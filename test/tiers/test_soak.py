@@ -21,8 +21,8 @@ BUILD = Path(os.environ["BUILD"]).resolve()
 
 
 @pytest.fixture(scope="module")
-def jobs():
-    return soak_jobs.jobs_of(BUILD.parent)
+def jobs(builds):
+    return soak_jobs.jobs_of(builds)
 
 
 def settings(jobs, prefix, variable):
@@ -58,8 +58,8 @@ def test_each_test_is_in_one_part(label, configuration, parts, whole):
     assert sorted(names) == sorted(names_chosen_by(f"-L {label} {whole}", configuration))
 
 
-def test_each_suite_of_the_tier_is_a_job():
-    parts = settings(soak_jobs.client_jobs(BUILD.parent), "", "ARGS")
+def test_each_suite_of_the_tier_is_a_job(builds):
+    parts = settings(soak_jobs.client_jobs(builds), "", "ARGS")
     names = [name for part in parts for name in names_chosen_by(part, "clients")]
     assert names and names == [name for name in names_chosen_by("-L soak", "clients") if "_build_" not in name]
 
@@ -75,9 +75,9 @@ def test_each_fuzz_target_is_a_job(jobs):
     assert sorted(f"fuzz_{name}" for name in settings(jobs, "fuzz-", "NAME")) == sorted(targets)
 
 
-def test_each_benchmark_has_a_tiny_size():
-    usage = subprocess.check_output([*release_check.make(BUILD.parent), "help-all"], cwd=ROOT, text=True)
-    refusal = subprocess.run([sys.executable, ROOT / "test/bench/tiny.py", BUILD.parent, "none"], capture_output=True)
+def test_each_benchmark_has_a_tiny_size(builds):
+    usage = subprocess.check_output([*release_check.make(builds), "help-all"], cwd=ROOT, text=True)
+    refusal = subprocess.run([sys.executable, ROOT / "test/bench/tiny.py", builds, "none"], capture_output=True)
     assert refusal.stderr.decode().split("are: ")[1].split() == re.search(r"  bench: (.*)", usage)[1].split()
 
 

@@ -31,9 +31,9 @@ def tier_of(test):
     return tier
 
 
-def test_each_test_has_one_tier_that_something_runs(tests):
+def test_each_test_has_one_tier_that_something_runs(tests, builds):
     """.ci/run runs the quick and medium tests, and the soak runs those suites of clients that have its label."""
-    suites = [step for step in release_check.steps_of(BUILD.parent) if isinstance(step, Suite)]
+    suites = [step for step in release_check.steps_of(builds) if isinstance(step, Suite)]
     in_release_check = {
         test.name for suite in suites if suite.name in ("long", "clients")
         for test in list_tests(BUILD, suite.configuration)
@@ -52,16 +52,16 @@ def test_no_test_needs_one_of_a_later_tier(tests):
         assert [name for name in needed if ranks[name] > ranks[test.name]] == [], test.name
 
 
-def test_each_torture_of_the_makefile_is_in_both_later_tiers():
+def test_each_torture_of_the_makefile_is_in_both_later_tiers(builds):
     names = re.search(r"^TORTURES = (.*)", (ROOT / "cmake/development.mk").read_text(), re.MULTILINE)[1].split()
-    steps = release_check.steps_of(BUILD.parent)
+    steps = release_check.steps_of(builds)
     assert {step.name.split()[1] for step in steps if step.name.startswith("torture")} == set(names)
-    assert {job.torture for job in soak_jobs.jobs_of(BUILD.parent) if job.torture} == set(names)
+    assert {job.torture for job in soak_jobs.jobs_of(builds) if job.torture} == set(names)
 
 
-def test_each_file_with_cases_is_run(tests):
+def test_each_file_with_cases_is_run(tests, builds):
     tree = Tree(ROOT)
-    commands = [step for step in release_check.steps_of(BUILD.parent) if isinstance(step, Command)]
+    commands = [step for step in release_check.steps_of(builds) if isinstance(step, Command)]
     run = {Path(name) for step in commands for name in step.own_files or ()}
     run = run.union(*(test.own_files(tree) for test in tests))
     with_cases = {
