@@ -80,6 +80,8 @@ static enum purpose purpose_of_number(const struct exchange *x, struct slice nam
 static enum purpose purpose_of(const struct exchange *x, struct slice name, struct slice value) {
   uint64_t number;
   if (value.n == 0 || x->collection.at == NULL) return FOR_OTHER;
+
+  /* The value decides first, since one name has several meanings: order=desc, order=price and order=7. */
   const bool has_pages = x->route->method == HTTP_GET_;
   if (has_pages && slice_is(name, "skipTotal") && is_one_of(value, "1,true")) return FOR_NO_COUNT;
   if (slice_to_u64(value, &number)) return has_pages ? purpose_of_number(x, name) : FOR_OTHER;
@@ -347,6 +349,7 @@ static void reject_one_parameter(const struct exchange *x, struct slice name, st
   if (advice.n == 0 || (may_be_field && x->collection.at != NULL))
     append_field_advice(x, name, value, &advice);
 
+  /* Only a name that no other system explains may be a typo for one of our own parameters. */
   if (specific == NULL && !is_filter) {
     const bool is_misspelt = parameter_similar_name(x, name, value) != NULL;
     if (may_be_field && !is_misspelt) append_request_with_field(x, name, &advice);

@@ -408,6 +408,7 @@ static bool change_deep_document(struct step *step) {
   bytes_close(&name);
   bytes_close(&path);
 
+  /* If another writer has changed or deleted the document, the row is looked up again. */
   const int status = client->reply.status;
   if (is_stored) {
     if (target->revision == 0) target->revision = reply_etag_revision(&client->reply);

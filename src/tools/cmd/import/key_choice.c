@@ -160,6 +160,8 @@ static bool explain_spelling(const struct import *import, struct slice name, str
                         named == NULL ? "”, but the file calls that column “" : "”, but the index has “");
     terminal_show(slice_of_bytes(named == NULL ? &column->name : &indexed), SIZE_MAX, why);
     bytes_append_string(why, "”. ");
+
+    /* The index's spelling wins. Without an index or a schema, that of --by is the user's best guess. */
     if (needs_renaming)
       advise_renaming(import, column, slice_of_bytes(&indexed), why);
     else if (!has_index && import->schema == NULL)
