@@ -81,6 +81,15 @@ bool slice_equal_caseless(struct slice a, struct slice b) {
   return true;
 }
 
+bool word_list_has(const char *list, struct slice word) {
+  for (;;) {
+    const size_t n = strcspn(list, ",");
+    if (slice_equal_caseless((struct slice){list, n}, word)) return true;
+    if (list[n] == '\0') return false;
+    list += n + 1;
+  }
+}
+
 bool slice_to_u64(struct slice s, uint64_t *value) {
   uint64_t v = 0;
   if (s.n == 0 || s.n > 20) return false;

@@ -88,6 +88,8 @@ static inline bool slice_is_caseless(struct slice a, const char *s) {
   if (a.n > 0 && ((a.at[0] ^ s[0]) & ~('a' ^ 'A')) != 0) return false; /* most names differ there already */
   return slice_equal_caseless(a, slice_of(s));
 }
+/* Returns true if the comma-separated list has the word, in any case. */
+bool word_list_has(const char *list, struct slice word);
 /* Parses a decimal of digits only (no sign, no space, 1 to 20 digits, no overflow). */
 bool slice_to_u64(struct slice, uint64_t *value);
 

@@ -40,13 +40,6 @@ static bool has_any(struct slice text, const char *characters) {
   return find_any(text, characters) < text.n;
 }
 
-/* Returns true if the comma-separated list has the word, in any case. */
-static bool list_has(const char *list, struct slice word) {
-  for (struct slice rest = slice_of(list), item; query_next_item(&rest, &item);)
-    if (slice_equal_caseless(item, word)) return true;
-  return false;
-}
-
 /* ---- Coracle's form ---- */
 
 /* Returns Coracle's operator for the word of another system, or NULL. */
@@ -69,7 +62,7 @@ static const char *operator_of_word(struct slice word) {
       {"exists", "exists"},
   };
   for (size_t i = 0; i < sizeof operators / sizeof *operators; i++)
-    if (list_has(operators[i].foreign, word)) return operators[i].own;
+    if (word_list_has(operators[i].foreign, word)) return operators[i].own;
   return NULL;
 }
 
@@ -134,7 +127,7 @@ static enum foreign_filter translate_brackets(struct slice name, struct slice va
   if (is_wrapped && !take_prefix(&word, "]")) return FOREIGN_FILTER_UNCLEAR;
   if (is_wrapped && word.n == 0) {
     /* LoopBack has its options in the filter, and JSON:API separates alternatives with commas. */
-    const bool is_option = list_has("limit,skip,offset,order,include,fields,where", field);
+    const bool is_option = word_list_has("limit,skip,offset,order,include,fields,where", field);
     return is_option || has_any(value, ",") ? FOREIGN_FILTER_UNCLEAR : append_filter(field, "eq", value, out);
   }
 
@@ -156,7 +149,7 @@ static enum foreign_filter translate_suffix(struct slice name, struct slice valu
     const bool is_pattern = has_any(value, "%*^$|");
     return is_pattern ? FOREIGN_FILTER_UNCLEAR : append_filter(field, "contains", value, out);
   }
-  const bool may_be_operator = has_two_underscores || list_has("gt,gte,lt,lte,ne", word);
+  const bool may_be_operator = has_two_underscores || word_list_has("gt,gte,lt,lte,ne", word);
   const char *op = may_be_operator ? operator_of_word(word) : NULL;
   return op != NULL ? append_filter(field, op, value, out) : FOREIGN_FILTER_NONE;
 }

@@ -9,7 +9,7 @@
 static bool is_one_of(struct slice word, const char *words) {
   /* Elasticsearch and CouchDB begin the names of their endpoints with an underscore. */
   if (word.n > 1 && word.at[0] == '_') word = (struct slice){word.at + 1, word.n - 1};
-  return advice_list_has(words, word);
+  return word_list_has(words, word);
 }
 
 static enum http_method method_of(const struct exchange *x) {

@@ -38,7 +38,7 @@ static struct slice without_mark(struct slice name) {
 }
 
 static bool is_one_of(struct slice name, const char *names) {
-  return advice_list_has(names, without_mark(name));
+  return word_list_has(names, without_mark(name));
 }
 
 static bool has_parameter_of(const struct exchange *x, const char *names) {

@@ -14,7 +14,7 @@ void type_changes_watch(struct type_changes *changes, const struct csv_column *c
 }
 
 static bool can_be_listed(struct slice name) {
-  enum { NAME_BYTES_MAX = 100 };
+  enum { NAME_BYTES_MAX = 100 }; /* a rough choice; a longer name only makes the read fetch more */
   for (size_t i = 0; i < name.n; i++)
     if (name.at[i] == '*' || name.at[i] == ',' || iscntrl((uint8_t)name.at[i])) return false;
   return name.n > 0 && name.n <= NAME_BYTES_MAX;

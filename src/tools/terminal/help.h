@@ -20,7 +20,7 @@ struct help_example {
   const char *command; /* for a shell; it may have several lines */
 };
 
-/* What a command's help has beside its table of options. Each array ends with a row of NULLs. */
+/* The texts of a command's help that its table of options lacks. Each array ends with a row of NULLs. */
 struct command_help {
   const char *about; /* what the command does, in a few lines; NULL: its summary is short enough */
   struct help_example examples[HELP_EXAMPLES_MAX + 1];

@@ -35,13 +35,3 @@ void advice_append_query(struct bytes *out, const struct http_request *request) 
     advice_append_encoded(out, request->parameters[i].value);
   }
 }
-
-bool advice_list_has(const char *list, struct slice word) {
-  for (;;) {
-    const char *end = strchrnul(list, ',');
-    const struct slice item = {list, (size_t)(end - list)};
-    if (item.n == word.n && slice_equal_caseless(item, word)) return true;
-    if (*end == '\0') return false;
-    list = end + 1;
-  }
-}

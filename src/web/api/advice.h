@@ -15,7 +15,4 @@ void advice_append_encoded(struct bytes *out, struct slice text);
 /* Appends the request's query with its question mark, if it has one. */
 void advice_append_query(struct bytes *out, const struct http_request *);
 
-/* Returns true if the comma-separated list has the word, in any case. */
-bool advice_list_has(const char *list, struct slice word);
-
 #endif

@@ -153,23 +153,23 @@ const char *parameter_similar_name(const struct exchange *x, struct slice name, 
 /* Returns advice for a parameter that other databases accept with a write, or NULL. */
 static const char *advice_for_write(const struct exchange *x, struct slice name) {
   const bool can_expire = parameter_is_of_route(x, slice_of("expires_in"));
-  if (advice_list_has("cas,rev,_rev,version,if_seq_no,prevIndex,prevValue", name))
+  if (word_list_has("cas,rev,_rev,version,if_seq_no,prevIndex,prevValue", name))
     return "For a conditional write, send the header If-Match: \"REVISION\" with the document's ETag.";
-  if (advice_list_has("prevExist,overwrite", name))
+  if (word_list_has("prevExist,overwrite", name))
     return "Send the header If-None-Match: * to write only if the document does not exist, or If-Match: * to "
            "write only if it exists.";
-  if (advice_list_has("ttl,expires,lease", name) && can_expire)
+  if (word_list_has("ttl,expires,lease", name) && can_expire)
     return "For a time to live, use expires_in=SECONDS.";
   if (slice_is(name, "caseless") && parameter_is_of_route(x, slice_of("collation")))
     return "For an index that ignores case, write collation=caseless. To keep its values unique, write "
            "unique=caseless.";
-  if (advice_list_has("unique,caseless", name))
+  if (word_list_has("unique,caseless", name))
     return "To keep values unique, PUT /v1/collections/NAME/indexes/FIELD?unique=true, or ?unique=caseless.";
-  if (advice_list_has("upsert,merge,on_conflict", name) && can_expire)
+  if (word_list_has("upsert,merge,on_conflict", name) && can_expire)
     return "PUT creates or replaces the document with an id, and PATCH with create=true creates or changes "
            "it. "
            "For another unique key, use an upsert in POST /v1/transactions.";
-  if (advice_list_has("dry_run,dryRun,dry-run", name) && !parameter_is_of_route(x, slice_of("dry_run")))
+  if (word_list_has("dry_run,dryRun,dry-run", name) && !parameter_is_of_route(x, slice_of("dry_run")))
     return "This request has no dry run: without the parameter, it takes effect.";
   return NULL;
 }
@@ -183,7 +183,7 @@ static const char *advice_for_foreign(const struct exchange *x, struct slice nam
   if (x->route->method != HTTP_GET_ || x->id.at == NULL) return NULL;
   if (slice_is(name, "join"))
     return "To join to one document, use POST /v1/reads, or query its collection with id:eq=ID and join.";
-  if (advice_list_has("fields,select,expand", name))
+  if (word_list_has("fields,select,expand", name))
     return "To use fields or expand for one document, query its collection with id:eq=ID.";
   return NULL;
 }
