@@ -408,7 +408,8 @@ struct coracle_raft_options {
   uint32_t chunk_bytes_max;       /* of an image in one message; 0: 256 KiB */
   uint32_t stall_timeout_ms; /* leader: its disk, or what a majority of the voters has, has not moved for so
                                 long with entries pending: it steps down, and rests for ten election timeouts
-                                (a sole voter: until its disk is done); 0: 5000 */
+                                (a sole voter: until its disk is done; with five voters or more that did not
+                                acknowledge: also until the rest of a minority could stall); 0: 5000 */
 };
 
 /* Why a server last ceased to lead. */
@@ -540,9 +541,9 @@ struct coracle_raft_status {
       blocked_by; /* leader only: the voter out of contact that keeps a learner from promotion; 0: none */
   uint64_t transferring_to; /* leader only: a transfer is under way; 0: none */
   enum coracle_raft_step_down stepped_down;
-  uint64_t resting_until_ms;  /* it campaigns no earlier than that; 0: it does not rest */
-  uint64_t uncommitted_bytes; /* payload of the entries not known to be committed */
-  uint64_t log_bytes;         /* payload of the entries in the log */
+  uint64_t resting_until_ms;                 /* it campaigns no earlier than that; 0: it does not rest */
+  uint64_t uncommitted_bytes;                /* payload of the entries not known to be committed */
+  uint64_t log_bytes;                        /* payload of the entries in the log */
   struct coracle_raft_position acknowledged; /* as in struct coracle_raft_persist; 0, 0: the log has all */
   struct coracle_raft_counters counters;
   size_t peers_n;

@@ -141,6 +141,9 @@ coracle_test(NAME sim_repairs_long LABEL sim LONG COMMAND coracle-sim --workload
 coracle_test(NAME sim_repairs_replaced_segment LABEL sim LONG
   COMMAND coracle-sim --workload repairs --seeds 1799100001870..1799100001870)
 coracle_test(NAME sim_links LABEL sim LONG COMMAND coracle-sim --workload links --first 6)
+# In this seed, two of five nodes win elections, but have no streams to a majority.
+coracle_test(NAME sim_links_leaders_in_turns LABEL sim LONG
+  COMMAND coracle-sim --workload links --seeds 1799070255004021..1799070255004021)
 coracle_test(NAME sim_tables LABEL sim COMMAND coracle-sim --workload tables --first 1)
 # In this seed, a follower loses its streams and returns within one millisecond.
 coracle_test(NAME sim_bookings_quick_return LABEL sim LONG

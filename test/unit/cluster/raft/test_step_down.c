@@ -282,6 +282,22 @@ TEST(it_campaigns_by_itself_when_it_has_rested) {
   cluster_free(c);
 }
 
+/* Every voter of a minority may stall in its turn. The first must still rest when the last steps down, and
+ * for long enough to let the majority hold its election. */
+TEST(a_rest_outlasts_the_stalls_of_a_whole_minority) {
+  for (uint64_t voters = 3; voters <= 7; voters++) {
+    struct cluster *c = cluster_of(voters, 1);
+    for (uint64_t id = 2; id <= voters; id++) cluster_hold_disk(c, id, true);
+    run_with_proposals(c, 1, STALL_TIMEOUT_MS + 2 * HEARTBEAT_MS);
+    assert_int_equal(status_of(c, 1)->stepped_down, CORACLE_RAFT_COMMIT_STALLED);
+
+    const uint64_t others = (voters - 1) / 2 - 1;
+    const uint64_t rest_ms = status_of(c, 1)->resting_until_ms - c->now_ms;
+    assert_int_equal(rest_ms, REST_MS + others * (STALL_TIMEOUT_MS + 2 * ELECTION_TIMEOUT_MS));
+    cluster_free(c);
+  }
+}
+
 /* It votes for others, also when they ask it to lead, or for pre-votes that it could win itself. */
 TEST(whoever_rests_votes) {
   struct cluster *c = cluster_of(2, 1);
