@@ -15,7 +15,7 @@ import sqlite3
 import uuid
 from contextlib import closing, suppress
 from datetime import datetime, timedelta, timezone
-from decimal import Decimal, InvalidOperation
+from decimal import ROUND_HALF_UP, Decimal, InvalidOperation
 from pathlib import Path
 from typing import Any
 from zoneinfo import ZoneInfo
@@ -171,7 +171,9 @@ def time_of_number(value: float, unit: str) -> datetime:
     if unit == "Julian days":
         return EPOCH + timedelta(milliseconds=round((Decimal(value) - Decimal("2440587.5")) * 86_400_000))
     ms = Decimal(value) * ms_in[unit]
-    return EPOCH + timedelta(milliseconds=math.floor(ms) if isinstance(value, int) else round(ms))
+    # SQLite's own strftime() rounds a half up, and Python's round() would round it to an even number.
+    whole_ms = math.floor(ms) if isinstance(value, int) else int(ms.to_integral_value(ROUND_HALF_UP))
+    return EPOCH + timedelta(milliseconds=whole_ms)
 
 
 class Plan:
