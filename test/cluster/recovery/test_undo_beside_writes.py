@@ -161,6 +161,33 @@ def test_a_table_keeps_the_timestamps_of_a_busy_document(node, fake_node):
     assert db.get("items/a") == versions[-1] | {"n": 1}
 
 
+@pytest.mark.parametrize("output", ["json", "text"])
+def test_every_count_lists_its_documents_that_were_written_again(node, fake_node, output):
+    """Method: before the undo's first write, a proxy writes two documents. The undo cannot patch the one that expires,
+    so it counts again. By then `early` is reverted."""
+    db, fake, names = Database(node), fake_node("p"), ["busy", "early", "expiring"]
+    for name in names:
+        to = write(node, "PUT", f"items/{name}" + "?expires_in=9999" * (name == "expiring"), {"n": 1})
+    until = write(node, "PATCH", "items?id:exists=true&limit=all", {"n": 2})
+    write(node, "PATCH", "items/early", VIEW)
+    races = ["busy", "expiring"]
+
+    class Racer(Proxy):
+        def get(self, request, default):
+            while request[0] != "GET" and races:
+                write(node, "PATCH", f"items/{races.pop()}", VIEW)
+            return super().get(request, default)
+
+    Racer(fake, node, lambda _: False)
+    shown = command(node, "undo", "--to", to, "--until", until, "--declarations", "--include-expiring", "--yes",
+                    f"--output={output}", "--data-dir", node.data_dir, "--node", fake.address).stdout
+    assert db.get("items") == [{"id": name, "n": 1, "views": 1} for name in names]
+    if output == "json":
+        assert sorted(document["id"] for document in json.loads(shown)["written_again"]) == names
+    else:
+        assert re.findall(r"items/(\w+): it was written again", shown.partition("Written: ")[2]) == names
+
+
 def test_counters_that_never_rest(node):
     db, views = Database(node), dict.fromkeys(["g0", "g777", "g1999"], 0)
     db.load("goods", [{"id": f"g{n}", "price": 10, "views": 0} for n in range(2000)])

@@ -87,6 +87,11 @@ class Judge:
         fields = self.mistaken_fields(path)
         return [w for w in self.later if w.path == path and fields and ({w.field, WHOLE} & fields or w.field == WHOLE)]
 
+    def may_repeat_mistake(self, path):
+        """The writer's PUT sets `views` to 0, as a restore does. The undo then reverts that field, and says so."""
+        has_put = any(write.field == WHOLE and write.value for write in self.obstacles(path))
+        return has_put and path in self.right and bool({"views", WHOLE} & self.mistaken_fields(path))
+
     def check_reasons(self, report):
         """Returns the documents that the undo has left, wholly or in part, with the lists that name them."""
         left = {name: {f"{note['collection']}/{note['id']}": note["reason"] for note in report[name]}
@@ -120,12 +125,16 @@ class Judge:
             held = {write.field for write in self.obstacles(path)} & {"views"}
             assert all(document.get(k) == right.get(k) for k in {*document, *right} - held), (path, right)
 
-    def check(self, status, report, documents):
+    def check(self, status, report, documents, is_repeated):
+        """The report of a repeated undo lacks what the interrupted one has reverted."""
         left = self.check_reasons(report)
+        written_again = {f"{note['collection']}/{note['id']}" for note in report["written_again"]}
         assert status == (CONFLICT if left or report.get("refused_declarations") else 0)
         for path in sorted({*documents, *self.right}):
             if path in left:
                 self.check_left_document(path, documents.get(path), left[path] == "failures")
+            elif self.may_repeat_mistake(path) and (path in written_again or is_repeated):
+                assert documents[path] | {"views": 0} == self.right[path] | {"views": 0}, path
             else:
                 assert documents.get(path) == self.right.get(path), path
 
@@ -252,7 +261,7 @@ class Story:
         documents, (own, foreign) = read_documents(self.leader), read_declarations(self.leader)
         judge = Judge(mistake, before, writer.writes, since, until)
         try:
-            judge.check(status, report, documents)
+            judge.check(status, report, documents, is_repeated=trouble == "interruption")
         except AssertionError:
             print(f"after revision {since}:", *writer.writes, sep="\n  ")
             raise

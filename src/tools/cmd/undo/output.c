@@ -146,21 +146,20 @@ static void append_list(const struct undo *undo, enum undo_list list, struct byt
   append_notes(undo, list, &undo->plan.lists[list], out);
 }
 
-static int compare_notes(const void *a, const void *b) {
-  return undo_compare_names(&((const struct undo_note *)a)->name, &((const struct undo_note *)b)->name);
-}
-
-/* Returns the busy documents that the undo has reverted, and that the plan does not list as written again.
- * The caller frees `all`. */
-static struct undo_notes list_busy_documents(const struct undo *undo) {
+/* Returns the reverted documents that were written again, and that the present plan does not list: the busy
+ * ones, and those of earlier counts. `with_planned` adds the plan's own. The caller frees `all`. */
+static struct undo_notes list_written_again(const struct undo *undo, bool with_planned) {
   const struct undo_notes *planned = &undo->plan.lists[UNDO_WRITTEN_AGAIN];
   struct undo_notes notes = {0};
-  for (size_t i = 0; i < undo->report.busy.n; i++) {
-    const struct undo_note note = {undo_name_of(undo->report.busy.at[i]), "it was written again since"};
-    if (planned->n == 0 || bsearch(&note, planned->all, planned->n, sizeof note, compare_notes) == NULL)
-      *ARRAY_APPEND(notes.all, notes.n, notes.capacity) = note;
+  for (size_t i = 0; with_planned && i < planned->n; i++)
+    *ARRAY_APPEND(notes.all, notes.n, notes.capacity) = planned->all[i];
+  for (size_t i = 0; i < undo->report.written_again.n; i++) {
+    const struct undo_name name = undo_name_of(undo->report.written_again.at[i]);
+    if (!undo_plan_lists(&undo->plan, UNDO_WRITTEN_AGAIN, name))
+      *ARRAY_APPEND(notes.all, notes.n, notes.capacity) =
+          (struct undo_note){name, "it was written again since"};
   }
-  if (notes.n > 0) qsort(notes.all, notes.n, sizeof *notes.all, compare_notes);
+  if (notes.n > 0) qsort(notes.all, notes.n, sizeof *notes.all, undo_compare_notes);
   return notes;
 }
 
@@ -369,9 +368,9 @@ void undo_append_report(const struct undo *undo, struct bytes *out) {
                GROUPED(undo->written_before_n + undo->plan.writes_n));
   if (undo->is_recounted && undo->plan.counts[UNDO_KEEP_LATER] > undo->first_counts[UNDO_KEEP_LATER])
     append_list(undo, UNDO_LATER_WRITES, out);
-  const struct undo_notes busy = list_busy_documents(undo);
-  append_notes(undo, UNDO_WRITTEN_AGAIN, &busy, out);
-  free(busy.all);
+  const struct undo_notes written_again = list_written_again(undo, !undo->is_plan_shown);
+  append_notes(undo, UNDO_WRITTEN_AGAIN, &written_again, out);
+  free(written_again.all);
   if (counts[UNDO_TOO_LATE] > 0)
     bytes_printf(out, "Expired meanwhile: %s.\n", GROUPED(counts[UNDO_TOO_LATE]));
   if (failures_n > 0) bytes_printf(out, "Left as they are: %s.\n", GROUPED(failures_n));
@@ -515,14 +514,14 @@ void undo_print_json(const struct undo *undo) {
   for (size_t i = 0; i < undo->report.failures_n; i++)
     append_json_reason(undo, undo->report.failures[i].name, undo->report.failures[i].reason, &out);
   bytes_append_string(&out, "]");
-  const struct undo_notes busy = list_busy_documents(undo);
+  const struct undo_notes unplanned = list_written_again(undo, false);
   for (size_t list = 0; list < UNDO_LISTS_N; list++) {
     field_open_nested(&out, LISTS[list].field, "[");
     append_json_notes(undo, &undo->plan.lists[list], &out);
-    if (list == UNDO_WRITTEN_AGAIN) append_json_notes(undo, &busy, &out);
+    if (list == UNDO_WRITTEN_AGAIN) append_json_notes(undo, &unplanned, &out);
     bytes_append_string(&out, "]");
   }
-  free(busy.all);
+  free(unplanned.all);
   field_bool(&out, "splits_transactions", undo->plan.split_revision != 0);
   field_bool(&out, "in_parts", undo->in_parts_n > 0);
   field_bool(&out, "may_miss_writes", may_miss_writes(undo));

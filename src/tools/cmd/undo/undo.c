@@ -493,6 +493,7 @@ static enum outcome plan_from_history(struct undo *undo, uint64_t copy_revision)
 static void close_plan(struct undo *undo) {
   undo_plan_close(&undo->plan);
   undo->plan = (struct undo_plan){0};
+  undo->is_plan_shown = false;
   undo->in_parts_n = 0;
   undo_range_close(&undo->range);
   past_documents_close(&undo->then);
@@ -611,6 +612,7 @@ static bool show_and_confirm(struct undo *undo, bool will_write) {
   if (is_text && undo->options->diff) undo_print_differences(undo);
   undo_append_plan(undo, &plan);
   if (is_text) client_print(&plan);
+  undo->is_plan_shown = true;
   /* The question includes the plan if the user has not just seen it. */
   const bool was_seen = is_text && isatty(STDOUT_FILENO);
   const bool may_continue = !will_write || confirm(undo, was_seen ? "" : bytes_text(&plan));
@@ -643,7 +645,7 @@ static bool can_count_again(struct undo *undo) {
 static enum outcome write_again(struct undo *undo) {
   undo_keep_first_count(undo);
   undo->written_before_n = undo->report.counts[UNDO_WRITTEN];
-  undo_report_continue(&undo->report);
+  undo_report_continue(&undo->report, &undo->plan);
   close_plan(undo);
   const enum outcome outcome = make_plan(undo);
   if (outcome != OUTCOME_DONE || undo->plan.writes_n == 0) return outcome;

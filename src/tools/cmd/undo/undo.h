@@ -43,6 +43,7 @@ struct undo {
   bool touches_timestamps; /* the plan puts documents into a table that has an `updated` field */
   struct undo_plan plan;
   ARRAY_OF(struct store_record *) orphans; /* references to them, in the order of names; of the first count */
+  bool is_plan_shown;                      /* false for a plan that was made after the confirmation */
   bool is_confirmed;
   struct undo_report report;
 

@@ -83,7 +83,18 @@ uint64_t undo_target_clock_ms(const struct undo_target *target) {
   return target->clock_ms + (clock_now_ms() - target->clock_read_ms);
 }
 
-void undo_report_continue(struct undo_report *report) {
+/* The report may outlive the plan, so it gets a copy. Only the main thread may make records. */
+static void report_written_again(struct undo_report *report, const struct undo_write *write) {
+  *ARRAY_PUSH(report->written_again) = store_record_with_body(write->now, slice_of("{}"));
+}
+
+void undo_report_continue(struct undo_report *report, const struct undo_plan *plan) {
+  /* The next plan finds the reverted documents unchanged, so it no longer lists them. The report has the busy
+   * ones already. */
+  for (const struct undo_write *write = plan->writes; write < plan->writes + plan->writes_n; write++)
+    if (write->is_written && !write->is_busy && undo_plan_lists(plan, UNDO_WRITTEN_AGAIN, write->name))
+      report_written_again(report, write);
+
   for (size_t i = 0; i < report->failures_n; i++) free(report->failures[i].reason);
   report->failures_n = report->rejecting_schemas.n = 0;
   for (enum undo_result result = 0; result < UNDO_RESULTS_N; result++)
@@ -93,8 +104,8 @@ void undo_report_continue(struct undo_report *report) {
 void undo_report_close(struct undo_report *report) {
   for (size_t i = 0; i < report->failures_n; i++) free(report->failures[i].reason);
   free(report->failures);
-  for (size_t i = 0; i < report->busy.n; i++) store_record_unref(report->busy.at[i]);
-  ARRAY_CLOSE(report->busy);
+  for (size_t i = 0; i < report->written_again.n; i++) store_record_unref(report->written_again.at[i]);
+  ARRAY_CLOSE(report->written_again);
   ARRAY_CLOSE(report->rejecting_schemas);
 }
 
@@ -189,11 +200,9 @@ static bool patch_fits(const struct writer *writer, const struct undo_write *wri
   return fits;
 }
 
-/* The report may outlive the plan, so it gets copies. Only the main thread may make records. */
 static void report_patched_documents(const struct undo_plan *plan, struct undo_report *report) {
   for (const struct undo_write *write = plan->writes; write < plan->writes + plan->writes_n; write++)
-    if (write->is_busy && write->is_written && !write->has_lost_values)
-      *ARRAY_PUSH(report->busy) = store_record_with_body(write->now, slice_of("{}"));
+    if (write->is_busy && write->is_written && !write->has_lost_values) report_written_again(report, write);
 }
 
 /* ---- Units ---- */

@@ -50,11 +50,12 @@ struct undo_report {
     char *reason; /* owned; it may contain a user's text */
   } * failures;   /* the first documents that were left; owned */
   size_t failures_n, failures_capacity;
-  ARRAY_OF(struct slice) rejecting_schemas; /* the collections whose schemas have rejected a document */
-  ARRAY_OF(struct store_record *) busy; /* owned; they name the patched documents to list as written again */
+  ARRAY_OF(struct slice) rejecting_schemas;      /* the collections whose schemas have rejected a document */
+  ARRAY_OF(struct store_record *) written_again; /* owned; they name reverted documents to list as such */
 };
-/* Prepares the report for another plan. It keeps only the results of the documents that were written. */
-void undo_report_continue(struct undo_report *);
+/* Prepares the report for the plan after this one. It keeps only the results of the documents that were
+ * written. */
+void undo_report_continue(struct undo_report *, const struct undo_plan *);
 void undo_report_close(struct undo_report *);
 
 bool undo_fits_one_request(const struct undo_target *, const struct undo_group *);
