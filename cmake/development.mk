@@ -265,17 +265,13 @@ model: setup-all
 	@sh test/model/run.sh
 
 # Findings stay in $(BUILD)/fuzz/found. The next run continues with the corpus in $(BUILD)/fuzz/corpus.
-# JOBS processes share a target's minutes and its corpus.
 FUZZ_TARGETS = $(patsubst test/fuzz/fuzz_%.c,%,$(sort $(wildcard test/fuzz/fuzz_*.c)))
 FUZZED = $(addprefix fuzz_,$(call chosen,$(FUZZ_TARGETS),$(FUZZ_TARGETS)))
 fuzz: MINUTES := 10
 fuzz: $(BUILD)/fuzz/CTestTestfile.cmake
 	cmake --build $(BUILD)/fuzz --target $(FUZZED)
 	@for name in $(FUZZED); do \
-	  mkdir -p $(BUILD)/fuzz/corpus/$$name $(BUILD)/fuzz/found; echo "$$name, $(MINUTES) minutes of processor time"; \
-	  seq $(JOBS) | xargs -P $(JOBS) -I {} $(BUILD)/fuzz/test/fuzz/$$name \
-	    -max_total_time=$$((($(MINUTES) * 60 + $(JOBS) - 1) / $(JOBS))) -timeout=10 -max_len=4096 -print_final_stats=1 \
-	    -verbosity=0 -artifact_prefix=$(BUILD)/fuzz/found/$$name- $(BUILD)/fuzz/corpus/$$name || exit 1; \
+	  python3 -B test/fuzz/run.py $(BUILD)/fuzz/test/fuzz/$$name $(BUILD)/fuzz $(MINUTES) $(JOBS) || exit 1; \
 	done
 
 $(BUILD)/fuzz/CTestTestfile.cmake: | setup-fuzz

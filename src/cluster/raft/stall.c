@@ -42,8 +42,7 @@ static void rest(struct coracle_raft *raft, enum coracle_raft_step_down reason) 
   raft_step_down(raft, reason);
   raft->resting_until_ms = raft->now_ms + REST_TIMEOUTS * (uint64_t)raft->options.election_timeout_ms;
 
-  /* Otherwise two such voters would lead in turns for ever. One whose disk hangs cannot store its own vote.
-   */
+  /* Otherwise two such voters would lead in turns for ever. One whose disk hangs wins no election. */
   if (reason == CORACLE_RAFT_COMMIT_STALLED) raft->resting_until_ms += vain_terms_ms(raft);
 }
 
