@@ -57,7 +57,7 @@ void memory_note_loss(struct store *store, struct memory_need *need, struct buil
   const unsigned failures = has_lasted ? 1 : (unsigned)smaller_of(need->failures + 1, FAILURES_MAX);
   *need = (struct memory_need){.size = size,
                                .scale = scale,
-                               .retry_at = memory->measurements + (RETRY_MEASUREMENTS << failures),
+                               .retry_at = memory->measurements + ((uint64_t)RETRY_MEASUREMENTS << failures),
                                .failures = failures};
   memory->given_bytes += freed_bytes;
   memory->is_unmeasured = true;

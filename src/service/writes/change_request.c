@@ -82,7 +82,7 @@ static bool read_filter_of_body(struct exchange *x, bool patches, struct slice *
 }
 
 bool change_read_body(struct exchange *x, struct slice *patch, enum json_patch_kind *kind, bool *is_plain) {
-  static const struct json_error checked = {JSON_FINE};
+  static const struct json_error checked = {.fault = JSON_FINE};
   const bool patches = x->route->method == HTTP_PATCH_;
   struct exchange of_patch = *x;
   if (list_has_filter_in_body(x)) {
