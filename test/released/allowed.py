@@ -77,10 +77,32 @@ def is_id(difference: Difference, value: Any) -> bool:
     return str(value) == difference.path.split("/")[2]
 
 
+def is_stored_value(difference: Difference) -> bool:
+    """Tells whether the call has stored one document, and returns its value at the path that differs."""
+    if len(difference.new.stored) != 1:
+        return False
+    (line,) = difference.new.stored.values()
+    value = json.loads(line)["document"]
+    try:
+        for name in difference.path.split("/")[2:]:
+            value = value[int(name) if isinstance(value, list) else name]
+    except (LookupError, TypeError, ValueError):
+        return False
+    return value == json.loads(json.dumps(difference.now, default=lambda number: json.loads(number.text)))
+
+
 def is_new_document(difference: Difference) -> bool:
     """Tells whether an import by a field adds or replaces the document."""
     new_ids = [str(new) for _, _, new, _ in KEYS]
     return "merge" not in difference.step.text or difference.path.split("/")[2] in new_ids
+
+
+def taken_ids(outcome: Outcome) -> list[int]:
+    """A patch may take a document that it does not change. Only its response shows that."""
+    ids = {int(id) for id in outcome.written_ids()}
+    if '"documents":' in (body := outcome.returned.get("body", "")):
+        ids |= {document["id"] for document in json.loads(body)["documents"]}
+    return sorted(ids)
 
 
 def takes_lower_ids(difference: Difference) -> bool:
@@ -88,7 +110,7 @@ def takes_lower_ids(difference: Difference) -> bool:
     if "sort" in difference.step.text:
         return False
     outcomes = difference.old, difference.new
-    old, new = (sorted(int(key.split("/")[1]) for key in each.stored) for each in outcomes)
+    old, new = map(taken_ids, outcomes)
     if old == new and difference.path.startswith("returned/body/documents/"):
         was, now = (json.loads(each.returned["body"])["documents"] for each in outcomes)
         return now == sorted(was, key=lambda document: document["id"])
@@ -255,6 +277,11 @@ ALLOWED = [
         lambda each: each.program.schema != "none" and each.now == "POST /v1/reads",
     ),
     Allowed(
+        "0.6.0 0.7.0 0.8.0", "If a proxy hides the tables, a transaction asks by a read, but works without an answer.",
+        "routes", r"tx\.(put|patch|add)\(",
+        lambda each: each.program.access == "narrow" and each.now == "POST /v1/reads" and is_released(each),
+    ),
+    Allowed(
         "0.7.0", "A bulk command asks whether its undo has room and its patch fits, but works without an answer.",
         "routes", "^coracle (drop|delete|patch)", new_route(r"GET .*/(undo/forecast|schema/current).*"),
     ),
@@ -333,6 +360,10 @@ ALLOWED = [
         "0.7.0", "The releases contradict each other on whether the id fills a new document's required field.",
         r"stored/orders/[^/]+/document/key$", ID_FROM_FIELD,
         lambda each: each.was in (None, "-") and is_id(each, each.now) and is_new_document(each),
+    ),
+    Allowed(
+        "0.7.0", "A table then adds nothing to the row, so the client can compare it with the existing one by itself.",
+        r"returned/body/\d+/equal$", ID_FROM_FIELD, lambda each: each.now == ABSENT and is_released(each),
     ),
     Allowed(
         "0.8.0", "A merge replaced a stored field with the id.",
@@ -531,6 +562,11 @@ ALLOWED = [
         "returned/stdout/(other_forms|advice)$", "coracle export", is_addition,
     ),
     Allowed(
+        "0.9.0", "That report blamed a column's values where only its schema allows a second type.",
+        r"returned/stdout/converted/\d+$", "coracle export",
+        lambda each: each.now == each.was.partition(", since")[0] + ", since its schema allows another type",
+    ),
+    Allowed(
         "0.9.0", "That report says that the database generates no ids.",
         "returned/stdout/left_behind$", "coracle export", only_gains_lines(": generated ids: "),
     ),
@@ -550,12 +586,12 @@ ALLOWED = [
     Allowed(
         "0.6.0 0.7.0 0.8.0 0.9.0", "A replay has its body, so a plain request returns that after a lost response.",
         "returned/result$", r"db\.request\(",
-        lambda each: each.program.access == "lossy" and each.was in ("undefined undefined", None),
+        lambda each: each.program.access == "lossy" and each.was in ("undefined undefined", "null", None),
     ),
     Allowed(
-        "0.6.0 0.7.0 0.8.0 0.9.0", "So a write returns the stored value of an enum, as without a loss.",
-        "returned/result/", r"items\.(add|put)\(.*enum\.Enum",
-        lambda each: each.program.access == "lossy" and str(each.was).endswith(f": {each.now!r}>"),
+        "0.6.0 0.7.0 0.8.0 0.9.0", "So a write returns stored values for Python's own, as without a loss.",
+        "returned/result/", r"items\.(add|put)\(",
+        lambda each: each.program.access == "lossy" and is_stored_value(each),
     ),
 ]
 
