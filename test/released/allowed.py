@@ -151,22 +151,33 @@ def column_of_times(outcome: Outcome) -> dict[str, Any]:
 
 def converts_column_with_january(difference: Difference) -> bool:
     """Tells whether the numbers have become their times in the unit that the source meant, with one in January 1970."""
-    (unit, odd, _), millisecond = column_in(difference.step), timedelta(milliseconds=1)
+    column, millisecond = column_in(difference.step), timedelta(milliseconds=1)
     old, new = column_of_times(difference.old), column_of_times(difference.new)
-    has_january = 0 < odd < timedelta(31) / unit
-    if not has_january or old.keys() != new.keys() or not all(isinstance(each, str) for each in new.values()):
+    if not any(each > 0 for each in column.near_1970()) or old.keys() != new.keys():
         return False
-    times = {key: datetime.fromisoformat(each.removesuffix("Z")) for key, each in new.items()}
-    return all(not isinstance(old[key], str) and abs(EPOCH + old[key] * unit - times[key]) < millisecond for key in old)
+
+    def is_converted(number: Any, time: Any) -> bool:
+        if isinstance(number, str | None) or not isinstance(time, str):
+            return time is None and not number
+        return abs(EPOCH + number * column.unit - datetime.fromisoformat(time.removesuffix("Z"))) < millisecond
+
+    return all(is_converted(old[key], new[key]) for key in old)
+
+
+def may_have_two_units(difference: Difference) -> bool:
+    return bool(re.search(NUMBER_OF_TWO_UNITS, str(difference.step)) or column_in(difference.step).near_1970())
 
 
 def keeps_numbers_for_outlier(difference: Difference) -> bool:
     """A value that lies among the column's others proves no second unit, so it is no reason to keep the numbers.
     But these columns are short, so a second value within a month of 1970 is a reason."""
-    unit, odd, others = column_in(difference.step)
-    is_outlier = all(abs(each - odd) > timedelta(3600) / unit for each in others)
-    has_second = any(abs(each) < timedelta(31) / unit for each in others)
-    return (is_outlier or has_second) and bool(says("mix units|holds other data")(difference))
+    column = column_in(difference.step)
+    if re.search(NUMBER_OF_TWO_UNITS, str(difference.step)):
+        is_outlier = all(abs(each - column.odd) > timedelta(3600) / column.unit for each in column.others)
+        has_reason = is_outlier or any(each != column.odd for each in column.near_1970())
+    else:
+        has_reason = len(column.near_1970()) >= 2
+    return has_reason and bool(says("mix units|holds other data")(difference))
 
 
 def only_gains_lines(pattern: str) -> Callable[[Difference], Any]:
@@ -185,6 +196,7 @@ ID_FROM_FIELD = r"^(coracle import orders\S* --yes --id |POST \S*/orders\?id=)[K
 IMPORT = r"coracle import|text/csv|^POST .*x-ndjson|add_all|addAll"
 SERIAL_NDJSON = r"^GET \S*/(boats|trips)\b.*Accept: application/x-ndjson|^coracle export trips .*--format ndjson"
 LIMITED_WRITE = r"^(DELETE|PATCH) \S*/trips\?.*limit=\d|trips\.claim\(|\.(delete|patch)_?[aA]ll\(.*limit"
+COLUMN_OF_TIMES = r"^coracle import old\.db .*old\.sql: b.-- \w+ in [\w ]+, with "
 NUMBER_OF_TWO_UNITS = "with (another unit|a day early in 1970|the first hour of 1970):|Julian days, with .*: -1"
 ALLOWED = [
     Allowed(
@@ -476,7 +488,7 @@ ALLOWED = [
     ),
     Allowed(
         "0.8.0", "An import took one unit for a column with a lone value that fits another. 0.9.0 keeps the numbers.",
-        "status|stored", NUMBER_OF_TWO_UNITS, keeps_numbers_for_outlier,
+        "status|stored", COLUMN_OF_TIMES, keeps_numbers_for_outlier,
     ),
     Allowed(
         "0.8.0", "One far value for “never” decided a column's unit, and moved all other times to 1970.",
@@ -516,12 +528,12 @@ ALLOWED = [
     ),
     Allowed(
         "0.9.0", "A SQLite column of times stayed numbers if one was in January 1970. It is converted, as in 0.8.0.",
-        r"stored/(schema \w+/schema/properties/|\w+/\d+/document/)seen(_at)?(/|$)", NUMBER_OF_TWO_UNITS,
+        r"stored/(schema \w+/schema/properties/|\w+/\d+/document/)seen(_at)?(/|$)", COLUMN_OF_TIMES,
         converts_column_with_january,
     ),
     Allowed(
         "0.8.0 0.9.0", "An import asks how an earlier one has stored such a column, but works without an answer.",
-        "routes", NUMBER_OF_TWO_UNITS, new_route("GET .*/schema/current"),
+        "routes", COLUMN_OF_TIMES, lambda each: new_route("GET .*/schema/current")(each) and may_have_two_units(each),
     ),
     Allowed(
         "0.9.0", "A restore that keeps rows looks for reused serial ids, but works without an answer.",

@@ -56,17 +56,22 @@ COLUMNS = list(product(SPANS, UNITS, ODD_VALUES))
 
 class Column(NamedTuple):
     unit: timedelta
-    odd: float
+    odd: float | None  # None for '' and NULL
     others: list[float]
+
+    def near_1970(self) -> list[float]:
+        """Returns the values within a month of that year's start. Some of the ordinary births lie there by chance."""
+        values = self.others if self.odd is None else [self.odd, *self.others]
+        return [each for each in values if abs(each) < timedelta(31) / self.unit]
 
 
 def column_in(step: Step) -> Column:
-    """Reads a story's column back from its script. The odd value must be a number."""
+    """Reads a story's column back from its script."""
     script = step.files["old.sql"].decode()
     unit, odd = re.match(r"-- \w+ in ([\w ]+), with .*: (.*)", script).groups()
     others = re.findall(r"\((.*?)\)", script.partition("VALUES")[2])
     others.remove(odd)
-    return Column(UNITS[unit], float(odd), [float(each) for each in others])
+    return Column(UNITS[unit], None if odd in ("''", "NULL") else float(odd), [float(each) for each in others])
 
 
 def story(shop: Shop) -> Story:
