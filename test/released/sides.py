@@ -17,6 +17,7 @@ from urllib.parse import quote, urlsplit
 
 from client import DEADLINE_S, LOOPBACK, wait_until
 from cluster import Cluster
+from node import Node
 from outcomes import GENERATED_ID, Outcome, mask, round_times_to_live, times_in
 from process import clean_environment, die_with_parent
 from programs import RESTART, SNAPSHOT, Program, Step, request
@@ -139,6 +140,15 @@ class Side:
         first, *lines, _ = round_times_to_live(self.backup).rstrip("\n").split("\n")
         self.revision, self.lines = json.loads(first)["revision"], set(lines)
 
+    def wait_for_indexes(self) -> None:
+        """Each node builds its indexes in the background. Until then, its queries scan, and their headers say so."""
+        headers = {"Authorization": f"Bearer {self.admin_token}"} if self.admin_token else {}
+
+        def has_built(node: Node) -> bool:
+            return all(index["state"] == "ready" for index in node.request("GET", "/v1/indexes", None, headers).json())
+
+        wait_until(f"{self.name} has built its indexes", lambda: all(map(has_built, self.cluster.nodes)))
+
     def restore(self, backup: str) -> None:
         """Replaces all documents and declarations. The counters of serial ids never go back."""
         for line in map(json.loads, re.findall(r'^\{"collection":"[^"]+","references":.*', self.backup, re.M)):
@@ -152,6 +162,7 @@ class Side:
                 self.manage(request("DELETE", path.format(**each)))
         self.manage(request("POST", "/v1/collections", {"tokens": False}, backup.encode(), {"Content-Type": NDJSON}))
         self.read_state()
+        self.wait_for_indexes()
         self.remembered = {}
 
     def counters(self) -> dict[str, int]:
@@ -211,6 +222,8 @@ class Side:
         self.has_new_ids = any(GENERATED_ID.search(key_of(line)) for line in self.lines - lines)
         for number, line in enumerate(sorted(mask(each, self.earlier_times, written) for each in self.lines - lines)):
             outcome.stored[key_of(line).replace("<id>", f"<id {number}>")] = line
+        if any(key.startswith("index ") for key in outcome.stored):
+            self.wait_for_indexes()
         if step.pair == "read":
             self.note_rows(outcome)
         return outcome
