@@ -15,7 +15,13 @@ trap 'rm -rf "$folder"' EXIT
 
 # The cases find their clients in the folder sdk of the tree that they are in.
 mkdir "$folder/old-clients" "$folder/new-clients"
-git -C "$source" archive --output="$folder/old.tar" "$commit" docs sdk test/clients test/harness
+set -- docs sdk test/clients test/harness
+case $version in
+0.[2-6].0) ;;
+# Since 0.7.0, a hook gives the cases of elections the default timeout. With the long one, split votes can take a minute.
+*) set -- "$@" test/conftest.py test/pytest.ini ;;
+esac
+git -C "$source" archive --output="$folder/old.tar" "$commit" "$@"
 tar -x -f "$folder/old.tar" -C "$folder/old-clients"
 tar -x -f "$folder/old.tar" -C "$folder/new-clients" docs test
 cp -R "$source/sdk" "$folder/new-clients/sdk"
