@@ -88,6 +88,8 @@ def is_stored_value(difference: Difference) -> bool:
             value = value[int(name) if isinstance(value, list) else name]
     except (LookupError, TypeError, ValueError):
         return False
+    if isinstance(value, float) and "parse_float=Decimal" in difference.step.text:
+        return difference.now == f"Decimal('{value}')"
     return value == json.loads(json.dumps(difference.now, default=lambda number: json.loads(number.text)))
 
 
@@ -601,7 +603,7 @@ ALLOWED = [
         lambda each: each.program.access == "lossy" and each.was in ("undefined undefined", "null", None),
     ),
     Allowed(
-        "0.6.0 0.7.0 0.8.0 0.9.0", "So a write returns stored values for Python's own, as without a loss.",
+        "0.6.0 0.7.0 0.8.0 0.9.0", "So a write returns the values of the response, as without a loss.",
         "returned/result/", r"items\.(add|put)\(",
         lambda each: each.program.access == "lossy" and is_stored_value(each),
     ),

@@ -27,7 +27,10 @@ from process import run
 MOMENTS = int(os.environ.get("CORACLE_MOMENTS", "0"))
 SEED = int(os.environ.get("CORACLE_TORTURE_SEED", "1"))
 STALE_S = 3.5  # a second between two notes, and as long as a node may stall or lag before it notes a gap
-REFUSAL = re.compile(r"does not know the revision at|is ambiguous|(before|not in) this node's history")
+# A clock that has jumped back can show a time before the cluster's creation.
+REFUSAL = re.compile(
+    r"does not know the revision at|is ambiguous|(before|not in) this node's history|before the cluster was created"
+)
 OPTIONS = ["--compact-bytes", "1048576"]
 C = "/v1/collections"
 
