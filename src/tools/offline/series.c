@@ -75,6 +75,7 @@ struct series_search {
   const struct bytes *written;
   bool is_ended; /* no further entry joins the series */
   bool has_addition;
+  bool has_foreign_addition; /* another change has declared something since the series began */
   struct bytes keys;
   struct bytes unfinished; /* the collection whose filling or verification is under way, or empty */
   bool is_filling;
@@ -116,7 +117,8 @@ static bool may_join(struct series_search *s, uint64_t revision, const struct co
     return true;
   if (s->only_adds && (only_removes(command) || command_changes_schema(command->type))) return false;
   if (s->is_ended || !is_soon_after(s->past, s->series->until, revision, s->pause_ms_max)) return false;
-  if (command->type == COMMAND_DROP && (s->has_addition || s->follows_load || s->series->is_undo))
+  const bool follows_addition = s->has_addition || s->has_foreign_addition;
+  if (command->type == COMMAND_DROP && (follows_addition || s->follows_load || s->series->is_undo))
     return false;
   const bool has_deleted = s->series->has_drop || (s->series->has_undo_writes && !s->has_addition);
   if (has_deleted && !only_removes(command)) return false;
@@ -153,7 +155,7 @@ static void join(struct series_search *s, uint64_t revision, const struct comman
 static void begin_series(struct series_search *s, uint64_t revision) {
   past_series_close(s->series);
   s->series->since = revision - 1;
-  s->is_ended = s->has_addition = s->is_filling = false;
+  s->is_ended = s->has_addition = s->has_foreign_addition = s->is_filling = false;
   s->keys.n = s->unfinished.n = s->interims.n = 0;
 }
 
@@ -219,7 +221,11 @@ static void take_entry(void *argument, uint64_t revision, struct entry_writes wr
   /* A declaration with a client's change id belongs to that change, and so to no series. */
   const bool has_own_change =
       command->origin.names_declarations && !origin_is_lone_declaration(&command->origin);
-  if (has_own_change && !command_writes_documents(command)) return;
+  if (has_own_change && !command_writes_documents(command)) {
+    /* A later drop would otherwise take the declarations before that change for its own. */
+    s->has_foreign_addition |= command_is_declaration(command->type) && !only_removes(command);
+    return;
+  }
   if (!command_is_declaration(command->type) && command->type != COMMAND_DROP) {
     take_writes(s, revision, writes);
     return;

@@ -324,6 +324,20 @@ def test_the_long_form_still_groups_declarations_without_a_change_id(node, progr
     assert state_of(node) == before
 
 
+def test_a_drop_takes_no_declaration_from_before_another_command(node):
+    db = Database(node)
+    db.put("people/indexes/name")
+    db.put("people/later", {})  # It parts the index from its removal.
+    db.delete("people/indexes/name")
+    command(node, "index", "add", "notes", "title")
+    before = state_of(node)
+    number = number_of(db.having("Prefer", "change=drop").delete("people"))
+
+    assert "left_declarations" not in json.loads(undo(node, "--change", number, "--dry-run", "--output=json"))
+    undo(node, "--change", number, "--declarations", "--keep-timestamps")
+    assert state_of(node) == before
+
+
 def delete_at_terminal(node, *words):
     terminal = Terminal(node.folder, "delete", *words, "--yes", "--node", node.address)
     assert terminal.end(b"")[0] == 0 and terminal.text.startswith("deleted\r\n")
