@@ -148,6 +148,9 @@ coracle_test(NAME sim_tables LABEL sim COMMAND coracle-sim --workload tables --f
 # In this seed, a follower loses its streams and returns within one millisecond.
 coracle_test(NAME sim_bookings_quick_return LABEL sim LONG
   COMMAND coracle-sim --workload bookings --seeds 1798766843170..1798766843170)
+# In this seed, the first frames of a stream arrive after a later stream has brought more entries.
+coracle_test(NAME sim_overtaken_stream LABEL sim LONG
+  COMMAND coracle-sim --workload jobs --seeds 1799084105003089..1799084105003089)
 # In this seed, the older node is one of two voters without disks, so it cannot be upgraded.
 coracle_test(NAME sim_older_voter_in_memory LABEL sim LONG
   COMMAND coracle-sim --workload mixed --seeds 1798873662163..1798873662163)

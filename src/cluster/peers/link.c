@@ -267,6 +267,15 @@ static enum frame_verdict receive_follower_hello(struct peers *p, struct link *l
   return VERDICT_EVENT;
 }
 
+/* A leader closes its other streams to a follower when it opens one. But a partition may have held up the
+ * HELLO of an earlier stream. That stream would replace this one, and its outdated marks would seem to prove
+ * a fork. If another leader has begun it, that leader connects again. */
+static void close_earlier_attempts(struct peers *p, const struct link *opened) {
+  for (struct link *link = NULL; (link = link_next(&p->links, link)) != opened;)
+    if (link->stream->kind == STREAM_LEADER && link->state != LINK_OPEN)
+      outbox_stream_close(p->outbox, link->stream);
+}
+
 /* The same as for an APPEND of section 3.4: an older term than this node's has no leader. */
 static enum frame_verdict receive_leader_hello(struct peers *p, struct link *link, const struct frame *frame,
                                                struct peers_event *event) {
@@ -291,6 +300,7 @@ static enum frame_verdict receive_leader_hello(struct peers *p, struct link *lin
   event->is_follower = false;
   event->is_again = older != NULL && older->peer == hello.from;
   if (older != NULL) outbox_stream_close(p->outbox, older->stream);
+  close_earlier_attempts(p, link);
   p->leader = link;
   p->leader_id = hello.from;
   p->leader_level = link->stream->peer_level;
