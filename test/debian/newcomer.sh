@@ -31,7 +31,8 @@ types() {
   outcome=ok
   # If this script runs under nohup, the demo must not inherit that: it would keep running.
   run_in "$system" env --default-signal=HUP \
-    su --login newcomer --command "export YES=1 CORACLE_WERROR=ON; mkdir -p coracle && cd coracle && $1" \
+    su --login newcomer \
+    --command "export YES=1 CORACLE_WERROR=ON CTEST_OUTPUT_ON_FAILURE=1; mkdir -p coracle && cd coracle && $1" \
     </dev/null || { outcome=FAILED && status=1; }
   times="$times
 $outcome after $(($(date +%s) - begun)) s: $1"

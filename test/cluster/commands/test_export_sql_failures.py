@@ -172,7 +172,7 @@ def test_a_signal(tmp_path: Path, format_: str, number: signal.Signals) -> None:
     os.mkfifo(tmp_path / "pipe")
     with begin(folder, "export", "--format", format_, "--file", folder / "a", "--from", tmp_path / "pipe") as export:
         with open(tmp_path / "pipe", "w") as pipe:
-            print(backup_with(3)[:100], file=pipe, flush=True)
+            print(backup_with(3)[:100], end="", file=pipe, flush=True)  # a newline would make it a bad line
             export.send_signal(number)
             assert export.wait() == -number
     assert list(folder.iterdir()) == []
