@@ -408,8 +408,9 @@ struct coracle_raft_options {
   uint32_t chunk_bytes_max;       /* of an image in one message; 0: 256 KiB */
   uint32_t stall_timeout_ms; /* leader: its disk, or what a majority of the voters has, has not moved for so
                                 long with entries pending: it steps down, and rests for ten election timeouts
-                                (a sole voter: until its disk is done; with five voters or more that did not
-                                acknowledge: also until the rest of a minority could stall); 0: 5000 */
+                                (a sole voter: until its disk is done). If the voters have stalled, it rests
+                                longer: by this time and two election timeouts for each other voter that a
+                                minority can have. 0: 5000 */
 };
 
 /* Why a server last ceased to lead. */

@@ -88,8 +88,10 @@ def is_stored_value(difference: Difference) -> bool:
             value = value[int(name) if isinstance(value, list) else name]
     except (LookupError, TypeError, ValueError):
         return False
+
     if isinstance(value, float) and "parse_float=Decimal" in difference.step.text:
         return difference.now == f"Decimal('{value}')"
+    # A difference keeps the spelling of its numbers, at any depth. Here only their values count.
     return value == json.loads(json.dumps(difference.now, default=lambda number: json.loads(number.text)))
 
 

@@ -30,9 +30,10 @@ static bool disk_hangs(const struct coracle_raft *raft) {
   return raft->persisting_n > 0 && raft_elapsed(raft, raft->disk_moved_ms, raft->options.stall_timeout_ms);
 }
 
-/* With five voters or more, the minority can have several that win elections and reach no majority with their
- * entries. Returns how long the others among them can lead, if each is elected once. */
-static uint64_t vain_terms_ms(const struct coracle_raft *raft) {
+/* With five voters or more, several voters of a minority may win elections, and then commit nothing. Returns
+ * how long the others among them can hold up the cluster, if each leads once. Such a term lasts until its
+ * stall, and the election before it takes up to two timeouts (raft_reset_election_deadline()). */
+static uint64_t other_stalled_terms_ms(const struct coracle_raft *raft) {
   const uint32_t minority = coracle_raft_configuration_voters(&raft->latest.value) - raft_quorum(raft);
   const uint64_t term_ms = raft->options.stall_timeout_ms + 2 * (uint64_t)raft->options.election_timeout_ms;
   return minority > 1 ? (minority - 1) * term_ms : 0;
@@ -43,7 +44,7 @@ static void rest(struct coracle_raft *raft, enum coracle_raft_step_down reason) 
   raft->resting_until_ms = raft->now_ms + REST_TIMEOUTS * (uint64_t)raft->options.election_timeout_ms;
 
   /* Otherwise two such voters would lead in turns for ever. One whose disk hangs wins no election. */
-  if (reason == CORACLE_RAFT_COMMIT_STALLED) raft->resting_until_ms += vain_terms_ms(raft);
+  if (reason == CORACLE_RAFT_COMMIT_STALLED) raft->resting_until_ms += other_stalled_terms_ms(raft);
 }
 
 bool raft_is_resting(const struct coracle_raft *raft) {

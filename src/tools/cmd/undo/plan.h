@@ -165,11 +165,13 @@ enum undo_action undo_choose_action(const struct undo_write *, const struct undo
 /* These are the steps of making a plan. Documents come in the order of their names. */
 void undo_plan_add(struct undo_plan *, struct undo_write, enum undo_action);
 void undo_plan_note(struct undo_plan *, enum undo_list, struct undo_note);
-int undo_compare_notes(const void *, const void *);
-bool undo_plan_lists(const struct undo_plan *, enum undo_list, struct undo_name);
 void undo_plan_order(struct undo_plan *);
 
 /* Returns the write of a document, or NULL if the plan leaves the document alone. */
 struct undo_write *undo_plan_find(const struct undo_plan *, struct undo_name);
+/* Returns true if that list of the plan has the document. */
+bool undo_plan_lists(const struct undo_plan *, enum undo_list, struct undo_name);
+/* Compares two notes by their names, for qsort() and bsearch(). */
+int undo_compare_notes(const void *, const void *);
 
 #endif
