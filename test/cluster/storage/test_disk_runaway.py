@@ -65,8 +65,20 @@ def fill(cluster: Cluster, collection: str, count_max: int = 400) -> int:
     return count_max
 
 
-def wait_for_hint(nodes: list[Node]) -> None:
-    wait_until("they name the collection", lambda: all(HINT in advice(node) for node in nodes))
+def storage_states(cluster: Cluster) -> set[str]:
+    return {member["storage"] for member in cluster.wait_leader().view()["members"]}
+
+
+def wait_for_hint(cluster: Cluster, nodes: list[Node]) -> None:
+    """Fills the disks again if they have space. A node may have overestimated its queued writes, or it was writing a
+    snapshot when it refused a write."""
+
+    def have_hint() -> bool:
+        if storage_states(cluster) == {"ok"}:
+            fill(cluster, "logs")
+        return all(HINT in advice(node) for node in nodes)
+
+    wait_until("they name the collection", have_hint)
 
 
 def drop_and_check(cluster: Cluster) -> None:
@@ -76,7 +88,7 @@ def drop_and_check(cluster: Cluster) -> None:
 
 def check_recovered(cluster: Cluster) -> None:
     put_until_accepted(cluster.nodes, "order", "{}")
-    wait_until("none is full", lambda: {one["storage"] for one in cluster.wait_leader().view()["members"]} == {"ok"})
+    wait_until("none is full", lambda: storage_states(cluster) == {"ok"})
     for node in cluster.nodes:
         assert len(node.get("/v1/collections/keep?fields=id").json()) == KEPT
 
@@ -87,7 +99,7 @@ def test_a_drop_brings_writes_back(make_cluster: Maker, tmp_path: Path, size: in
     with started(make_cluster, tmp_path, [DISK_MIB] * size) as cluster:
         assert fill(cluster, "keep", KEPT) == KEPT
         assert fill(cluster, "logs") > 40
-        wait_for_hint(cluster.nodes)
+        wait_for_hint(cluster, cluster.nodes)
         assert HINT in cluster.wait_leader().put("refused", "{}").json()["detail"]
         token = cluster.wait_leader().request("POST", "/v1/tokens", '{"name":"w","may":"watch"}').json()["token"]
         watched = cluster.wait_leader().get("/v1/cluster", headers={"Authorization": f"Bearer {token}"}).body
@@ -97,7 +109,7 @@ def test_a_drop_brings_writes_back(make_cluster: Maker, tmp_path: Path, size: in
         assert fill(cluster, "logs") > KEPT
         cluster.kill_all()
         cluster.start().wait_formed()
-        wait_for_hint(cluster.nodes)
+        wait_for_hint(cluster, cluster.nodes)
         drop_and_check(cluster)
 
 
@@ -128,8 +140,7 @@ def test_many_writers_and_collections_and_a_crash_after_the_drop(make_cluster: M
         fill(cluster, "keep", KEPT)
         with ThreadPoolExecutor(8) as pool:
             assert not all(list(pool.map(lambda number: store(node, "logs", number), range(100))))
-        fill(cluster, "logs")  # in case the node had overestimated its queued writes
-        wait_for_hint([node])
+        wait_for_hint(cluster, [node])
         assert node.request("DELETE", "/v1/collections/logs").status == 204
         node.kill()
         cluster.start().wait_formed()
@@ -144,7 +155,7 @@ def test_followers_that_are_fuller_than_their_leader(make_cluster: Maker, tmp_pa
         cluster.make_leader(roomy)
         fill(cluster, "keep", KEPT)
         fill(cluster, "logs")
-        wait_for_hint(small)
+        wait_for_hint(cluster, small)
         drop_and_check(cluster)
 
 
