@@ -210,6 +210,27 @@ TEST(a_changed_document_is_evaluated_again) {
   }
 }
 
+/* A new leader may not have applied every acknowledged write yet, and a deposed one never will. */
+TEST(a_change_begins_with_a_linearizable_read) {
+  for (int is_delete = 0; is_delete < 2; is_delete++) {
+    const char *method = is_delete ? "DELETE" : "PATCH", *patch = is_delete ? "" : RUN;
+    const char *target = READY "&limit=all";
+    struct client c;
+    open_with_jobs(&c, 0);
+    c.read_verdict = REPLICA_TOO_LATE;
+    ask(&c, method, target, JSON, patch);
+    assert_int_equal(c.status, 504);
+
+    c.read_verdict = REPLICA_READABLE;
+    ask_begin(&c, method, target, JSON, slice_of(patch));
+    assert_non_null(fake_replica_read(c.replica));
+    put(&c, "late", "{\"id\":\"late\",\"state\":\"ready\"}");
+    run_to_end(&c);
+    assert_string_equal(c.body, "{\"changed\":1}");
+    client_close(&c);
+  }
+}
+
 TEST(a_failure_names_the_document_and_the_count) {
   struct client c;
   open_with_jobs(&c, 300);
