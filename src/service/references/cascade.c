@@ -64,6 +64,7 @@ static uint32_t add_target(struct cascade *c, uint64_t hash, const struct store_
 
 static void delete_target(struct cascade *c, uint32_t target) {
   c->targets.at[target].fate = TARGET_DELETED;
+  c->deleted_n++;
   if (references_to(c->references, collection_of(c, target)).n > 0) *ARRAY_PUSH(c->parents) = target;
 }
 
@@ -301,6 +302,12 @@ static bool begin_scan(struct cascade *c, const struct exchange *x) {
   return false;
 }
 
+/* A delete in parts keeps its targets for long, and a full node needs the unused memory for the parts. */
+static void shrink_targets(struct cascade *c) {
+  c->targets.capacity = c->targets.n;
+  c->targets.at = memory_realloc(c->targets.at, ARRAY_BYTES(c->targets));
+}
+
 enum integrity_verdict cascade_search(struct cascade *c, const struct exchange *x, size_t *budget,
                                       struct error *error) {
   enum integrity_verdict verdict = INTEGRITY_HOLDS;
@@ -316,7 +323,9 @@ enum integrity_verdict cascade_search(struct cascade *c, const struct exchange *
     } else if (!begin_scan(c, x)) {
       c->pass++;
       c->parents_at = 0;
-      if (c->pass == sizeof passes / sizeof *passes) end_search(c, x->replica);
+      if (c->pass < sizeof passes / sizeof *passes) continue;
+      end_search(c, x->replica);
+      shrink_targets(c);
     }
   }
   return verdict;

@@ -53,6 +53,7 @@ struct cascade {
   const struct api *api;
   struct reference_set *references; /* retained; NULL if the cascade is closed */
   ARRAY_OF(struct target) targets;
+  uint32_t deleted_n;         /* number of targets with TARGET_DELETED */
   struct hash_table slots;    /* of struct target_slot */
   ARRAY_OF(uint32_t) parents; /* the deleted targets whose collections are referenced */
   struct bytes id;            /* scratch space */

@@ -48,7 +48,7 @@ static void follow_next_reference(struct delete_order *o, struct cascade *c, siz
 bool delete_order_step(struct delete_order *o, struct cascade *c, size_t *budget) {
   enum { STEP_UNITS = 8 };
   if (o->heights.at == NULL) {
-    ARRAY_RESERVE(o->sorted, c->targets.n);
+    ARRAY_RESERVE(o->sorted, c->deleted_n);
     o->heights.at = memory_zalloc(c->targets.n * sizeof *o->heights.at);
     o->heights.n = o->heights.capacity = c->targets.n;
   }

@@ -31,7 +31,8 @@ def send(cluster: Cluster, method: str, path: str, body: object = None, may_be_t
         answer = Database(cluster.wait_leader()).send(method, path, body)
         if may_be_too_large and b"too little free memory for this read" in answer.body:
             return answer
-        return answer.status not in (307, 503, 504) and answer.code != "change_incomplete" and answer
+        assert answer.status not in (307, 503, 504) and answer.code != "change_incomplete", answer.body
+        return answer
 
     return wait_until(f"an answer to {method} {path}", attempt, PATIENCE_S, 0.1)
 

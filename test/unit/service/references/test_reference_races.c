@@ -262,6 +262,26 @@ TEST(a_cascade_that_does_not_fit_into_memory_goes_in_parts) {
   close_crowd();
 }
 
+/* The array of targets has just grown at this number of children, so a third of it is unused. */
+TEST(a_delete_in_parts_keeps_less_than_50_bytes_for_each_null) {
+  enum { NOTES_N = 35100 };
+  const struct measures measures = {.memory_max_bytes = UINT32_MAX, .memory_left_bytes = 50 * NOTES_N};
+  open_lists();
+  for (int i = 0; i < NOTES_N; i++) {
+    char id[16];
+    snprintf(id, sizeof id, "%d", i);
+    fake_replica_write(first.replica, &(struct command){.type = COMMAND_PUT,
+                                                        .collection = slice_of("notes"),
+                                                        .id = slice_of(id),
+                                                        .body = slice_of("{\"list\":2}")});
+  }
+
+  first.view.measures = &measures;
+  ask(&first, "DELETE", LISTS "?id:eq=2&limit=all&atomic=false", NULL, NULL);
+  assert_string_equal(first.body, "{\"changed\":1,\"nulled\":{\"notes\":35100}}");
+  close_crowd();
+}
+
 TEST(a_delete_in_parts_outlives_its_references_and_its_document) {
   const struct measures measures = {.memory_max_bytes = UINT32_MAX, .memory_left_bytes = 1024 * 1024};
   open_lists();
