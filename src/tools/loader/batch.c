@@ -234,6 +234,8 @@ static void compare_stored_document(struct import_target *target, struct slice s
   const struct import_batch *batch = target->batch;
   struct bytes id = {0};
   read_text(stored, "id", &id);
+  if (id.data == NULL) return; /* a line without an id is no document */
+
   for (size_t i = target->asked_first; i < target->asked_end; i++) {
     struct import_item *item = &batch->items[i];
     if (!needs_comparison(target, item) || !slice_equal(import_slice(batch, item->id), slice_of_bytes(&id)))
