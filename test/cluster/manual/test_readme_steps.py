@@ -158,7 +158,7 @@ def test_starting_over_after_a_fourth_node(tmp_path):
         reader = Reader(terminal)
         reader.start(8001, 8002, 8003, 8004)
         reader.run("build/release/coracle resize 3")
-        reader.run("curl -fsL --json '{}' http://127.0.0.1:8001/v1/collections/items")
+        reader.run(for_this_curl("curl -fsL --json '{}' http://127.0.0.1:8001/v1/collections/items"))
         reader.wait_for("8004 has the write", 8004, "/v1/collections/items")
         reader.stop(8004, 8003, 8002, 8001)
 
