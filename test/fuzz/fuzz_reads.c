@@ -152,12 +152,20 @@ static bool checks_hold(struct node *node, const struct reply *reply) {
   return slice_is(checks, "[]") || commit(node, checks) == 200;
 }
 
+/* A short cursor refers to a stored document, so a read with an overlay keeps the long form. */
+static bool cursors_agree(struct slice overlaid, struct slice other) {
+  enum { LONG_CURSOR_BYTES = 2048 };
+  const bool is_short = other.n > 2 && other.at[1] == '~';
+  return is_short ? overlaid.n > LONG_CURSOR_BYTES : slice_equal(overlaid, other);
+}
+
+/* The first read has an overlay. */
 static bool results_equal(const struct reply *a, const struct reply *b) {
-  static const char *const names[] = {"status", "document", "documents", "expanded", "count", "next"};
+  static const char *const names[] = {"status", "document", "documents", "expanded", "count"};
   if (a->status != 200 || b->status != 200) return a->status == b->status;
   for (size_t i = 0; i < sizeof names / sizeof *names; i++)
     if (!slice_equal(result_field(a, names[i]), result_field(b, names[i]))) return false;
-  return true;
+  return cursors_agree(result_field(a, "next"), result_field(b, "next"));
 }
 
 static void fuzz_overlay(struct fuzz_input *in, struct node *node, size_t slice_units) {
