@@ -1,5 +1,7 @@
 """The databases that `coracle export` writes, and a comparison of their rows with the documents of a backup."""
 
+from __future__ import annotations  # the tests of pydantic 1.8 load this file with Python 3.9
+
 import base64
 import contextlib
 import itertools
