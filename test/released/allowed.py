@@ -176,7 +176,9 @@ def keeps_numbers_for_outlier(difference: Difference) -> bool:
     """A value that lies among the column's others proves no second unit, so it is no reason to keep the numbers.
     But these columns are short, so a second value within a month of 1970 is a reason."""
     column = column_in(difference.step)
-    if re.search(NUMBER_OF_TWO_UNITS, str(difference.step)):
+    # A day in the 1970s may fall into their first month.
+    is_in_january = any(each == column.odd and each > 0 for each in column.near_1970())
+    if is_in_january or re.search(NUMBER_OF_TWO_UNITS, str(difference.step)):
         is_outlier = all(abs(each - column.odd) > timedelta(3600) / column.unit for each in column.others)
         has_reason = is_outlier or any(each != column.odd for each in column.near_1970())
     else:
