@@ -5,11 +5,12 @@ test/clients it sees to it that each status of openapi.json is seen (test/client
 import contextlib
 import functools
 import itertools
+import select
 
 import pytest
 from api_rows import WITH_UNFINISHED, Place
 from background import Background
-from client import NETWORK_ERRORS, observe, request_bytes, wait_until
+from client import DEADLINE_S, NETWORK_ERRORS, observe, request_bytes, wait_until
 
 COLLECTION, DOCUMENT = "/v1/collections/statuses", "/v1/collections/statuses/d"
 TRANSACTIONS = "/v1/transactions"
@@ -263,8 +264,13 @@ def test_a_key_under_way(make_cluster, write):
     method, path, body = WRITES[write]()
     key = {"Idempotency-Key": "under-way"}
     with leader.connect() as first, leader.connect() as second:
-        first.send(request_bytes(method, path, body, key))
-        wait_until("it has begun", lambda: (a := second.request(method, path, body, key)).status == 409 and a)
+        for connection in first, second:
+            connection.send(request_bytes(method, path, body, key))
+        # The node may read either request first. That one stays without a response.
+        answered, _, _ = select.select([first.socket, second.socket], [], [], DEADLINE_S)
+        status = (first if first.socket in answered else second).answer().status
+        assert status == 409
+        observe(method, path, status)
     for follower in followers:
         follower.resume()
 
