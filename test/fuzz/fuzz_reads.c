@@ -154,8 +154,8 @@ static bool checks_hold(struct node *node, const struct reply *reply) {
 
 /* A short cursor refers to a stored document, so a read with an overlay keeps the long form. */
 static bool cursors_agree(struct slice overlaid, struct slice other) {
-  enum { LONG_CURSOR_BYTES = 2048 };
-  const bool is_short = other.n > 2 && other.at[1] == '~';
+  enum { LONG_CURSOR_BYTES = 2048 }; /* as in append_next_cursor() */
+  const bool is_short = other.n > 2 && memcmp(other.at, "\"~", 2) == 0;
   return is_short ? overlaid.n > LONG_CURSOR_BYTES : slice_equal(overlaid, other);
 }
 

@@ -69,16 +69,20 @@ def storage_states(cluster: Cluster) -> set[str]:
     return {member["storage"] for member in cluster.wait_leader().view()["members"]}
 
 
-def wait_for_hint(cluster: Cluster, nodes: list[Node]) -> None:
+def have_hint(nodes: list[Node]) -> bool:
+    return all(HINT in advice(node) for node in nodes)
+
+
+def fill_until_hint(cluster: Cluster, nodes: list[Node]) -> None:
     """Fills the disks again if they have space. A node may have overestimated its queued writes, or it was writing a
     snapshot when it refused a write."""
 
-    def have_hint() -> bool:
+    def attempt() -> bool:
         if storage_states(cluster) == {"ok"}:
             fill(cluster, "logs")
-        return all(HINT in advice(node) for node in nodes)
+        return have_hint(nodes)
 
-    wait_until("they name the collection", have_hint)
+    wait_until("they name the collection", attempt)
 
 
 def drop_and_check(cluster: Cluster) -> None:
@@ -99,7 +103,7 @@ def test_a_drop_brings_writes_back(make_cluster: Maker, tmp_path: Path, size: in
     with started(make_cluster, tmp_path, [DISK_MIB] * size) as cluster:
         assert fill(cluster, "keep", KEPT) == KEPT
         assert fill(cluster, "logs") > 40
-        wait_for_hint(cluster, cluster.nodes)
+        fill_until_hint(cluster, cluster.nodes)
         assert HINT in cluster.wait_leader().put("refused", "{}").json()["detail"]
         token = cluster.wait_leader().request("POST", "/v1/tokens", '{"name":"w","may":"watch"}').json()["token"]
         watched = cluster.wait_leader().get("/v1/cluster", headers={"Authorization": f"Bearer {token}"}).body
@@ -107,9 +111,10 @@ def test_a_drop_brings_writes_back(make_cluster: Maker, tmp_path: Path, size: in
         drop_and_check(cluster)
 
         assert fill(cluster, "logs") > KEPT
+        fill_until_hint(cluster, cluster.nodes)
         cluster.kill_all()
         cluster.start().wait_formed()
-        wait_for_hint(cluster, cluster.nodes)
+        wait_until("they name the collection again", lambda: have_hint(cluster.nodes))
         drop_and_check(cluster)
 
 
@@ -140,7 +145,7 @@ def test_many_writers_and_collections_and_a_crash_after_the_drop(make_cluster: M
         fill(cluster, "keep", KEPT)
         with ThreadPoolExecutor(8) as pool:
             assert not all(list(pool.map(lambda number: store(node, "logs", number), range(100))))
-        wait_for_hint(cluster, [node])
+        fill_until_hint(cluster, [node])
         assert node.request("DELETE", "/v1/collections/logs").status == 204
         node.kill()
         cluster.start().wait_formed()
@@ -155,7 +160,7 @@ def test_followers_that_are_fuller_than_their_leader(make_cluster: Maker, tmp_pa
         cluster.make_leader(roomy)
         fill(cluster, "keep", KEPT)
         fill(cluster, "logs")
-        wait_for_hint(cluster, small)
+        fill_until_hint(cluster, small)
         drop_and_check(cluster)
 
 
