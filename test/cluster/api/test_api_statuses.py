@@ -262,17 +262,23 @@ def test_a_key_under_way(make_cluster, write):
     for follower in followers:
         follower.pause()
     method, path, body = WRITES[write]()
-    key = {"Idempotency-Key": "under-way"}
+    # The retry must not wait. Its default wait ends just when the stalled leader steps down and ends the first attempt.
+    path += "&wait_ms=0" if "?" in path else "?wait_ms=0"
     with leader.connect() as first, leader.connect() as second:
+        leader.pause()  # so that it finds both requests at once
         for connection in first, second:
-            connection.send(request_bytes(method, path, body, key))
-        # The node may read either request first. That one stays without a response.
-        answered, _, _ = select.select([first.socket, second.socket], [], [], DEADLINE_S)
-        status = (first if first.socket in answered else second).answer().status
-        assert status == 409
-        observe(method, path, status)
-    for follower in followers:
-        follower.resume()
+            connection.send(request_bytes(method, path, body, {"Idempotency-Key": "under-way"}))
+        leader.resume()
+
+        # The node may read either request first. That one stays without a response until the followers run.
+        select.select([first.socket, second.socket], [], [], DEADLINE_S)
+        for follower in followers:
+            follower.resume()
+        answers = [first.answer(), second.answer()]
+
+    refused = [answer for answer in answers if answer.status == 409]
+    assert [answer.code for answer in refused] == ["idempotency_key_in_flight"], answers
+    observe(method, path, refused[0].status)
 
 
 def test_leadership_is_refused(shared_trio):
