@@ -196,6 +196,10 @@ static enum integrity_verdict visit(struct cascade *c, const struct exchange *x,
 
   /* The child is a target already if the request puts it, or another reference sets a null in it. */
   if (child == NO_TARGET) {
+    if (passes[c->pass] == ON_DELETE_NULL && c->targets.n - c->deleted_n >= c->nulls_max) {
+      c->has_more_nulls = true;
+      return INTEGRITY_HOLDS;
+    }
     if (c->targets.n >= c->targets_max) return cascade_refuse_too_large(c->targets_max, "documents", error);
     child = add_target(c, hash, record);
   }
@@ -302,12 +306,6 @@ static bool begin_scan(struct cascade *c, const struct exchange *x) {
   return false;
 }
 
-/* A delete in parts keeps its targets for long, and a full node needs the unused memory for the parts. */
-static void shrink_targets(struct cascade *c) {
-  c->targets.capacity = c->targets.n;
-  c->targets.at = memory_realloc(c->targets.at, ARRAY_BYTES(c->targets));
-}
-
 enum integrity_verdict cascade_search(struct cascade *c, const struct exchange *x, size_t *budget,
                                       struct error *error) {
   enum integrity_verdict verdict = INTEGRITY_HOLDS;
@@ -323,9 +321,7 @@ enum integrity_verdict cascade_search(struct cascade *c, const struct exchange *
     } else if (!begin_scan(c, x)) {
       c->pass++;
       c->parents_at = 0;
-      if (c->pass < sizeof passes / sizeof *passes) continue;
-      end_search(c, x->replica);
-      shrink_targets(c);
+      if (c->pass == sizeof passes / sizeof *passes) end_search(c, x->replica);
     }
   }
   return verdict;

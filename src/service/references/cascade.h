@@ -46,6 +46,7 @@ struct cascade {
   const struct command *writes;
   size_t writes_n;
   size_t targets_max;
+  size_t nulls_max;        /* further children that need a null are checked, but become no targets */
   struct barrier *barrier; /* gets each target */
   /* of struct ignored_document: documents that a dry run has deleted; or NULL */
   const struct hash_table *ignored;
@@ -54,6 +55,7 @@ struct cascade {
   struct reference_set *references; /* retained; NULL if the cascade is closed */
   ARRAY_OF(struct target) targets;
   uint32_t deleted_n;         /* number of targets with TARGET_DELETED */
+  bool has_more_nulls;        /* the search has left out a child because of nulls_max */
   struct hash_table slots;    /* of struct target_slot */
   ARRAY_OF(uint32_t) parents; /* the deleted targets whose collections are referenced */
   struct bytes id;            /* scratch space */

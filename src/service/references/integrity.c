@@ -18,6 +18,7 @@ enum {
 /* Only a cycle makes a part larger than this, or than PART_BYTES. */
 TUNABLE(PART_OPERATIONS, 1000, 1, 3);
 TUNABLE(SMALL_ENTRY_TARGETS_MAX, COMMAND_CASCADE_MAX, 1, 4);
+TUNABLE(ATTEMPT_NULLS_MAX, UINT32_MAX, 1, 5);
 
 /* ---- Memory ---- */
 
@@ -31,6 +32,15 @@ size_t integrity_memory_bytes(const struct integrity *k) {
 static uint64_t free_memory_bytes(const struct exchange *x) {
   const struct measures *measures = x->view->measures;
   return measures != NULL && measures->memory_max_bytes > 0 ? measures->memory_left_bytes : UINT64_MAX;
+}
+
+/* Returns how many nulls one attempt keeps track of. All of them could fill the memory, and a full node sets
+ * no nulls. So a delete in parts searches again for the rest. A dry run cannot, since it writes nothing. */
+static size_t nulls_max(const struct integrity *k) {
+  enum { FREE_MEMORY_SHARE = 4 };
+  if (!k->is_in_parts || k->dry_run != NULL) return SIZE_MAX;
+  const uint64_t fitting_n = k->free_bytes / FREE_MEMORY_SHARE / TARGET_BYTES;
+  return smaller_of(fitting_n > PART_OPERATIONS ? fitting_n : PART_OPERATIONS, ATTEMPT_NULLS_MAX);
 }
 
 /* An attempt is large if its actions take much memory, or if it keeps its view beyond one step. */
@@ -95,7 +105,7 @@ static void end_entry(struct integrity *k) {
   k->has_actions = false;
 }
 
-void integrity_end_part(struct integrity *k) {
+void integrity_end_part(struct integrity *k, struct replica *replica) {
   assert(k->is_in_parts && !k->has_writes);
   for (size_t i = 0; i < k->actions.all.n; i++) {
     struct target *target = &k->cascade.targets.at[k->actions.all.at[i].target];
@@ -104,6 +114,9 @@ void integrity_end_part(struct integrity *k) {
   }
   end_entry(k);
   k->restarts = 0;
+
+  /* The next attempt finds the nulls that this one has left out. */
+  if (k->cascade.has_more_nulls && k->targets_at == k->cascade.targets.n) integrity_end_attempt(k, replica);
 }
 
 void integrity_end_attempt(struct integrity *k, struct replica *replica) {
@@ -163,6 +176,7 @@ static enum integrity_verdict begin_attempt(struct integrity *k, const struct ex
   c->barrier = &k->barrier;
   c->ignored = k->dry_run;
   k->free_bytes = free_memory_bytes(x);
+  c->nulls_max = nulls_max(k);
   cascade_open(c, x);
   x->call->units += c->writes_n * OPERATION_UNITS;
   /* A delete that cannot succeed stays out of the log, where new children would have to wait for it. */
@@ -302,6 +316,8 @@ static enum integrity_verdict add_actions_of_part(struct integrity *k, const str
     const enum integrity_verdict verdict = actions_add(&k->actions, c, x, k->targets_at, budget, error);
     if (verdict != INTEGRITY_HOLDS) return verdict;
   }
+  if (c->has_more_nulls) return INTEGRITY_HOLDS; /* no parent may go before the next attempt has set them */
+
   /* Every target leads to the request's own document, so that is in the last group. */
   while (k->order.sorted.n > 0) {
     const struct sorted_target *sorted = k->order.sorted.at;

@@ -106,8 +106,9 @@ enum integrity_verdict integrity_step(struct integrity *, const struct exchange 
                                       struct error *);
 /* Frees the operations, once they are proposed. */
 void integrity_free_operations(struct integrity *);
-/* Says that a part without the writes is applied. The attempt continues with the next. */
-void integrity_end_part(struct integrity *);
+/* Says that a part without the writes is applied. The attempt continues with the next, or ends if it has set
+ * all the nulls that it could keep track of. */
+void integrity_end_part(struct integrity *, struct replica *);
 /* Ends an attempt that another write has overtaken, and raises the barrier (rule 15). */
 void integrity_restart(struct integrity *, const struct exchange *);
 /* These accept NULL, and the replica is as for job_free_store_view(). Closing leaves the struct all zero. */

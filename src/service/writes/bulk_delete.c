@@ -113,7 +113,7 @@ size_t bulk_delete_finish_entry(struct bulk_delete *d, const struct exchange *x)
     count_action(d, store_record_collection(target->record), target->fate);
   }
   if (!k->has_writes) {
-    integrity_end_part(k);
+    integrity_end_part(k, x->replica);
     return 0;
   }
   const bool was_small =

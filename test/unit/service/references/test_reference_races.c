@@ -262,10 +262,9 @@ TEST(a_cascade_that_does_not_fit_into_memory_goes_in_parts) {
   close_crowd();
 }
 
-/* The array of targets has just grown at this number of children, so a third of it is unused. */
-TEST(a_delete_in_parts_keeps_less_than_50_bytes_for_each_null) {
+TEST(a_delete_in_parts_sets_more_nulls_than_its_memory_can_keep_track_of) {
   enum { NOTES_N = 35100 };
-  const struct measures measures = {.memory_max_bytes = UINT32_MAX, .memory_left_bytes = 50 * NOTES_N};
+  const struct measures measures = {.memory_max_bytes = UINT32_MAX, .memory_left_bytes = 20 * NOTES_N};
   open_lists();
   for (int i = 0; i < NOTES_N; i++) {
     char id[16];
