@@ -167,9 +167,13 @@ test('a list by name has pages, follows its parents, and is exported and changed
   await send('PATCH', 'yards/909', { name: 'East' });
   await row(page, '101').and(page.locator('.gone')).waitFor();
   await see(page, '149 of 300');
-  await send('PATCH', 'hulls/103', { yard: 2 });
+  // One row leaves as the other comes back, so the total tells nothing.
+  const operations = [
+    { method: 'patch', path: 'hulls/103', body: { yard: 2 } },
+    { method: 'patch', path: 'yards/909', body: { name: 'North again' } },
+  ];
+  assert.equal((await ask(cluster.leader, 'POST', '/v1/transactions', { body: { operations } })).status, 200);
   await row(page, '103').and(page.locator('.gone')).waitFor();
-  await send('PATCH', 'yards/909', { name: 'North again' });
   await press(page, 'Show 1 more change');
   await see(page, '149 of 300');
   const wanted = numbers(1, 299, 2).map(Number).filter((id) => id !== 103);

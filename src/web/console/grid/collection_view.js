@@ -509,12 +509,18 @@ export class CollectionView {
   async checkParents(total, signal) {
     this.hasChangedParent = false;
     const rows = this.table.presentRows();
-    const matching = await this.matchingIds(rows, signal);
+    const struck = this.table.struckRows();
+    const matching = await this.matchingIds([...rows, ...struck], signal);
     signal.throwIfAborted();
-    for (const { id } of rows.filter((row) => !matching.has(row.id))) this.table.strike(id, NO_MATCH);
-    const expected = this.table.isAll ? matching.size : (this.matches ?? total) - (rows.length - matching.size);
-    if (total > expected && rows.length === 0) this.reload();
-    else if (total > expected && this.unseen === 0) this.countUnseen(total - expected);
+    const lost = rows.filter(({ id }) => !matching.has(id));
+    for (const { id } of lost) this.table.strike(id, NO_MATCH);
+
+    // The total stays the same if a row comes back while another one leaves by its own change.
+    const returned = struck.filter(({ id }) => matching.has(id));
+    const expected = (this.table.isAll ? rows.length : (this.matches ?? total)) - lost.length;
+    const added = Math.max(total - expected, returned.length);
+    if (added > 0 && rows.length === 0) this.reload();
+    else if (added > 0 && this.unseen === 0) this.countUnseen(added);
   }
 
   /** A union names the matches in the text by their ids, so it cannot notice by itself that they have changed.

@@ -83,6 +83,10 @@ export class DocumentTable {
     return this.inOrder().filter(({ line }) => !line.title).map(({ row }) => row);
   }
 
+  struckRows() {
+    return this.inOrder().filter(({ line }) => line.title).map(({ row }) => row);
+  }
+
   /** Whether a column is aligned to the right. @param {string} path @param {Row[]} rows */
   hasAmounts(path, rows) {
     if (path === TTL || this.fields.parentOf(path) !== undefined) return false;
