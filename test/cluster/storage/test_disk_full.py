@@ -223,14 +223,14 @@ def test_a_follower_is_full(make_cluster, tmp_path, kind):
 
 @needs_mounts
 def test_the_leader_is_full(make_cluster, tmp_path, kind):
-    """Goal: a leader without room hands over by itself, and no write is refused. It has everything when it is back and
-    has room. (A start writes to the meta files: on a btrfs it says that this has no room.)"""
+    """Goal: a leader without room hands over by itself, once both others are up to date. It has everything when it is
+    back and has room. (A start writes to the meta files: on a btrfs it says that this has no room.)"""
     with cluster_on_disks(make_cluster, tmp_path, (1,), kind) as (cluster, disks):
         ((small, disk),) = disks.items()
         leader, others = lead(cluster, lambda node: node is small)
         acknowledged = fill(small, lambda: small.about()["role"] != "leader")
-        leader = cluster.wait_leader()
-        assert leader is not small and small.logged("transferring leadership to .: this node's disk is full")
+        leader = cluster.wait_leader(others)
+        assert small.logged("transferring leadership to .: this node's disk is full")
         disk.take_the_rest()
         more = iter(range(20))
         acknowledged += fill(leader, lambda: next(more, None) is None, len(acknowledged))
