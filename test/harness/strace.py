@@ -19,6 +19,7 @@ from client import wait_until
 
 SEGMENTS = 64  # so many names of them are known to strace
 KILL = "signal=KILL"
+EIO_TEXT = "(?:Input/output|I/O) error"  # as glibc and musl call it
 
 # What changes the data directory, or reads it. (posix_fallocate() is fallocate.)
 CHANGES = ("pwrite64", "fdatasync", "fsync", "fallocate", "renameat", "unlinkat")

@@ -31,8 +31,7 @@ CALLS_MAX = 300  # of one kind, in a start
 EFFECTS = {"killed": "signal=KILL", "EIO": "error=EIO"}
 # Each call with each effect, or with one of them in turn.
 CASES = [(call, effect) for i, call in enumerate(CALLS) for j, effect in enumerate(EFFECTS) if ALL or i % 2 == j]
-EIO = "(?:Input/output|I/O) error"  # as glibc and musl call it
-FAULT = re.compile(r"(meta-|log|snapshot|lock|commit|data director|the directory).*" + EIO)
+FAULT = re.compile(r"(meta-|log|snapshot|lock|commit|data director|the directory).*" + strace.EIO_TEXT)
 HARMLESS_FAULT = "the history may have a gap|cannot read .*/last-backup|forgotten what it knew about recoveries"
 COMES_TO_IT_S = 3.0  # a node under load, to the call
 FAST = ["--heartbeat-ms", "20", "--election-timeout-ms", "200"]
@@ -326,4 +325,4 @@ def test_the_name_of_a_new_data_directory_is_synced(make_cluster):
     with strace.started(node, "fsync:error=EIO", [node.data_dir.parent]):
         node.expected_down = True
         assert node.exit_status() != 0
-    assert re.search("cannot create data directory .*" + EIO, node.log()), node.log()
+    assert re.search("cannot create data directory .*" + strace.EIO_TEXT, node.log()), node.log()

@@ -445,7 +445,7 @@ def test_a_file_that_cannot_be_read_is_replaced(make_cluster: Maker) -> None:
     segment = newest(node, "log/0*")
     with strace.tampering(node, "pread64:error=EIO", [segment]):
         wait_repaired(node, segment)
-    assert node.logged("cannot read log/0+1: Input/output error")
+    assert node.logged(f"cannot read log/0+1: {strace.EIO_TEXT}")
     assert len(restart_and_compare(cluster)) == 1
 
 
