@@ -248,13 +248,19 @@ static const char *value_of_empty_cell(const struct csv *csv, const struct csv_c
 static void append_kept_id(struct csv *csv, size_t id_begin, struct bytes *out) {
   const unsigned kinds = csv->columns.kept_id_kinds;
   struct slice id = {(const char *)out->data + id_begin, out->n - id_begin};
-  if (json_type(id) != JSON_STRING && json_type(id) != JSON_NUMBER) return;
-  if (json_type(id) == JSON_STRING) id = (struct slice){id.at + 1, id.n - 2};
+  const bool is_string = json_type(id) == JSON_STRING;
+  if (!is_string && json_type(id) != JSON_NUMBER) return;
+  if (is_string) id = (struct slice){id.at + 1, id.n - 2};
   const bool is_integer = id.n > 0 && json_check(id, csv->options.seed, &(struct json_error){0}) &&
                           json_type(json_trim(id)) == JSON_NUMBER && json_is_integer(json_trim(id));
-  const char *quote = is_integer && (kinds & KIND_STRING) == 0 ? "" : "\"";
   csv->cell.n = 0;
-  bytes_printf(&csv->cell, ",%s:%s%.*s%s", bytes_text(&csv->columns.kept_id), quote, (int)id.n, id.at, quote);
+  bytes_printf(&csv->cell, ",%s:", bytes_text(&csv->columns.kept_id));
+  if (is_integer && (kinds & KIND_STRING) == 0)
+    bytes_append_slice(&csv->cell, id);
+  else if (is_string)
+    bytes_printf(&csv->cell, "\"%.*s\"", (int)id.n, id.at);
+  else
+    name_quote(id, &csv->cell); /* a number may end with a tab, which a string must escape */
   bytes_append_slice(out, slice_of_bytes(&csv->cell));
 }
 

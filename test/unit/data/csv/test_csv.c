@@ -2,6 +2,8 @@
  * message that names the line and what to do. */
 #include "csv/csv.h"
 
+#include "schema/completion.h"
+
 #include <stdio.h>
 
 #include "unit.h"
@@ -157,6 +159,16 @@ TEST(options_decide) {
                    "{\"id\":\"x\",\"a\":[1, \"a\"],\"b\":true}\n{\"id\":\"y\",\"a\":\"[]\"}\n");
   assert_documents(slice_of("id;No\n1;2\n"), &(struct csv_options){.id = "No"},
                    "{\"id 2\":1,\"id\":\"2\"}\n");
+}
+
+TEST(the_copy_of_an_id_escapes_a_tab) {
+  struct schema *table = schema_new_table(slice_of(
+      "{\"required\":[\"no\"],\"properties\":{\"id\":{\"type\":\"integer\"},\"no\":{\"type\":\"string\"}}}"));
+  assert_int_equal(schema_compile(table, &(size_t){SIZE_MAX}), SCHEMA_VALID);
+  assert_documents(slice_of("no\n7\\t\n"),
+                   &(struct csv_options){.schema = table, .id = "no", .escapes = CSV_ESCAPES_BACKSLASH},
+                   "{\"id\":7\t,\"no\":\"7\\u0009\"}\n");
+  schema_release(table);
 }
 
 TEST(an_export_that_a_spreadsheet_has_saved_keeps_its_codes) {
