@@ -100,11 +100,11 @@ def has_removed_unopened_file(node):
     return failed is not None and not (node.data_dir / failed[1]).exists()
 
 
-def has_measured_again(node):
-    """The disk thread regularly opens the snapshot for its size, to estimate the room for an undo. If that fails, the
-    next measurement corrects the estimate."""
+def has_looked_again(node):
+    """The disk thread regularly opens the snapshot for its size, to estimate the room for an undo. It also lists the
+    log, to notice deleted segments. If such a look fails, the next one makes up for it."""
     trace = strace.trace_file(node).read_text(errors="replace")
-    failed = re.search(r'^(\d+ +openat\(\d+, "snapshot/\w+", O_RDONLY).*INJECTED', trace, re.M)
+    failed = re.search(r'^(\d+ +(?:openat\(\d+, "snapshot/\w+", O_RDONLY|getdents64\()).*INJECTED', trace, re.M)
     if failed is None:
         return False
     thread_and_call, later_lines = failed[1], trace[failed.end():].splitlines()
@@ -124,7 +124,7 @@ def check_ended(node, effect):
     wait_until(
         f"{node} ends or warns",
         lambda: not node.is_running or node.logged(HARMLESS_FAULT) or has_removed_unopened_file(node)
-        or has_measured_again(node),
+        or has_looked_again(node),
     )
     if node.is_running:
         node.kill()
@@ -277,7 +277,7 @@ def test_a_failed_measurement_ends_no_node(make_cluster):
     forget(node)  # so that there is a snapshot
     tracer = strace.attach(node, "openat:error=EIO:when=1", strace.data_paths(node))
     try:
-        wait_until("it has measured again", lambda: has_measured_again(node))
+        wait_until("it has measured again", lambda: has_looked_again(node))
         assert try_to_write(node, "after")
     finally:
         node.kill()
