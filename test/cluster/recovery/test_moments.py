@@ -153,7 +153,12 @@ class Clock:
 
 def faketime():
     libraries = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
-    return {"LD_PRELOAD": "".join(libraries[:1]), "FAKETIME_DONT_FAKE_MONOTONIC": "1", "NO_FAKE_STAT": "1"}
+    return {
+        "LD_PRELOAD": "".join(libraries[:1]),
+        "FAKETIME_DONT_FAKE_MONOTONIC": "1",
+        "FAKETIME_FORCE_MONOTONIC_FIX": "0",  # that fix ends each timed wait at once, so the disk thread would spin
+        "NO_FAKE_STAT": "1",
+    }
 
 
 def can_fake_time(folder):
