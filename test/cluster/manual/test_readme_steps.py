@@ -133,7 +133,8 @@ def test_a_reader_who_waits_eleven_minutes(tmp_path):
     clock = tmp_path / "clock"
     clock.write_text("+0\n")
     variables = faketime() | {"FAKETIME_TIMESTAMP_FILE": clock, "FAKETIME_NO_CACHE": "1"}
-    del variables["FAKETIME_DONT_FAKE_MONOTONIC"]  # a node measures its ten minutes on that clock
+    # A node measures its ten minutes on the monotonic clock.
+    del variables["FAKETIME_DONT_FAKE_MONOTONIC"], variables["FAKETIME_FORCE_MONOTONIC_FIX"]
 
     with open_terminal(tmp_path / "here") as terminal:
         reader = Reader(terminal)
