@@ -215,8 +215,16 @@ static void begin_item(struct json_finder *f) {
   bool is_escaped = false;
   if (level->is_object) {
     const char *quote = scan_unescaped(f->at + 1, f->end);
-    is_escaped = *quote == '\\';
-    while (*quote == '\\') quote = scan_unescaped(quote + 2, f->end);
+    while (f->end - quote >= 2 && *quote == '\\') {
+      is_escaped = true;
+      quote = scan_unescaped(quote + 2, f->end);
+    }
+
+    /* The store does not check the documents of its log, so an index may meet a truncated one. */
+    if (f->end - quote < 2) {
+      f->at = f->end;
+      return;
+    }
     name.n = (size_t)(quote + 1 - f->at);
   }
   f->item = f->at;

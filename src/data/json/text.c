@@ -196,7 +196,7 @@ size_t character_take(const char **at, uint8_t out[CHARACTER_BYTES_MAX]) {
   size_t n = 0;
   if (*escape != '\\') {
     do out[n++] = (uint8_t) * (*at)++;
-    while (((uint8_t) * *at & 0xc0) == 0x80);
+    while (n < CHARACTER_BYTES_MAX && ((uint8_t) * *at & 0xc0) == 0x80);
     return n;
   }
   if (escape[1] != 'u') {

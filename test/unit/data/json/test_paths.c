@@ -1,6 +1,9 @@
 /* Goal: the copy of a document with some members only is what its text has of them, in slices of any size. */
+#include "base/memory.h"
 #include "unit.h"
 #include "json/paths.h"
+
+#include <stdlib.h>
 
 static void copy(const char *document, const char *const members[4], struct bytes *out, size_t slice) {
   struct json_paths paths = {0};
@@ -87,6 +90,23 @@ TEST(values_are_found_wherever_a_step_ends) {
     assert_true(json_finder_step(&finder, &budget));
     for (size_t i = 0; i < paths.n; i++) assert_true(slice_is(finder.found[i], rows[i][1]));
     bytes_close(&document);
+  }
+  json_paths_close(&paths);
+}
+
+/* Each text has a block of its own size, so that a sanitizer notices a read behind it. */
+TEST(a_truncated_name_is_not_read_beyond_its_end) {
+  static const char *const texts[] = {"{\"", "{\"a", "{\"a\\", "{\"a\\\"", "{\"b\":1,\"a\""};
+  struct json_paths paths = {0};
+  assert_null(json_paths_add(&paths, slice_of("a")));
+  for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+    const size_t n = strlen(texts[i]);
+    char *text = memcpy(memory_alloc(n), texts[i], n);
+    struct json_finder finder;
+    json_finder_begin(&finder, &paths, (struct slice){text, n});
+    assert_false(json_finder_step(&finder, &(size_t){100}));
+    assert_true(finder.at == text + n && finder.found[0].at == NULL);
+    free(text);
   }
   json_paths_close(&paths);
 }
