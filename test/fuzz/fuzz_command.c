@@ -5,6 +5,7 @@
 
 #include "base/codec.h"
 #include "store/image.h"
+#include "store/search.h"
 
 #include <string.h>
 
@@ -58,7 +59,7 @@ static void put_several(struct bytes *b, struct fuzz_input *in, uint8_t type) {
 }
 
 static void put_index_command(struct bytes *b, struct fuzz_input *in) {
-  static const char *const members[] = {"a", "a.b", "/a/0", "a..b", "/~2", "a,b", "a.*", "\xc3\xa9"};
+  static const char *const members[] = {"a", "a.b", "/a/0", "a..b", "/~2", "a,b", "a.*", "\xc3\xa9", "*"};
   const uint8_t how = fuzz_byte(in);
   static const uint8_t types[] = {COMMAND_REMOVE_INDEX, COMMAND_DECLARE_INDEX, COMMAND_DECLARE_UNIQUE,
                                   COMMAND_CHECK_UNIQUE};
@@ -72,7 +73,7 @@ static void put_index_command(struct bytes *b, struct fuzz_input *in) {
   }
   put_u8(b, how >= 240 ? fuzz_byte(in) : 1);
   put_u8(b, (uint8_t)('a' + how / 4 % 2));
-  bytes_append_string(b, members[how / 8 % 8]);
+  bytes_append_string(b, members[how / 8 % (sizeof members / sizeof *members)]);
   if (how >= 224) put_u8(b, fuzz_byte(in));
 }
 
@@ -162,6 +163,8 @@ static void apply(struct store *store, uint64_t index, const struct bytes *bytes
   FUZZ_CHECK(is_command && store_revision(store) == index);
   store_result_close(&result);
   while (!store_step(store, 1)) FUZZ_CHECK(store_is_busy(store));
+  while (!store_index_work_is_done(store)) store_build_indexes_step(store, 1);
+  while (store_has_search_work(store)) store_search_step(store, 1);
 }
 
 static void check_image(const struct store *store) {

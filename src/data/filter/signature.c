@@ -51,11 +51,13 @@ size_t signature_add_document(uint64_t *signature, uint32_t bits_n, struct slice
   for (const char *at = document.at; at < end; at++) {
     if (*at != '"') continue;
     const char *begin = at, *plain_end = scan_plain(at + 1, end);
-    at = *plain_end == '"' ? plain_end : scan_value(begin, end) - 1;
+    at = plain_end < end && *plain_end == '"' ? plain_end : scan_value(begin, end) - 1;
     const char *next = scan_white(at + 1, end);
     if (next < end && *next == ':') continue; /* a search does not look at the names of fields */
     struct slice text = {begin + 1, (size_t)(at - begin - 1)};
     if (at != plain_end) {
+      /* Version 0.1.0 could store corrupt documents, and only a valid string can be decoded. */
+      if (!json_check_syntax((struct slice){begin, (size_t)(at + 1 - begin)})) continue;
       fold_string(text, &folded, &units);
       text = slice_of_bytes(&folded);
     }

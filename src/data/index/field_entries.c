@@ -52,7 +52,6 @@ static const char *find_scan_limit(struct slice text) {
 /* Scans up to `end`, or a little further. Returns a bit mask of the paths whose values are still unknown. */
 static uint64_t scan_for_values(struct json_finder *finder, const char *end, size_t *units) {
   enum { WALK_UNITS = 1024 }; /* work budget for each call of the finder */
-  /* Stop at `end` even if the finder is not done: in a truncated text it would wait for more input. */
   for (bool is_through = false; !is_through && finder->at < end;) {
     size_t budget = WALK_UNITS;
     is_through = json_finder_step(finder, &budget);
@@ -64,6 +63,20 @@ static uint64_t scan_for_values(struct json_finder *finder, const char *end, siz
     if (value.at == NULL || value.at + value.n >= end) unknown |= UINT64_C(1) << i;
   }
   return unknown;
+}
+
+/* Version 0.1.0 could store corrupt documents, and keys can be made only of valid JSON. So a corrupt value
+ * counts as missing. Returns the units that the checks have taken. */
+static size_t drop_corrupt_values(struct field_values *values, size_t n) {
+  enum { BYTES_PER_UNIT = 4 };
+  size_t bytes = 0;
+  for (size_t i = 0; i < n; i++) {
+    const struct slice value = values->found[i];
+    if (value.at == NULL || (values->unknown >> i & 1) != 0) continue;
+    if (!json_check_syntax(value)) values->found[i] = (struct slice){0};
+    bytes += value.n;
+  }
+  return bytes / BYTES_PER_UNIT;
 }
 
 size_t field_values_find(struct field_values *values, const struct json_paths *paths,
@@ -87,6 +100,7 @@ size_t field_values_find_in(struct field_values *values, const struct json_paths
       scan_for_values(&finder, text.at + (text.n < WALK_STEPS_MAX ? text.n : WALK_STEPS_MAX), &units);
   if (values->unknown != 0) values->unknown = scan_for_values(&finder, find_scan_limit(text), &units);
   memcpy(values->found, finder.found, paths->n * sizeof *values->found);
+  units += drop_corrupt_values(values, paths->n);
   return units / OPERATION_UNITS;
 }
 

@@ -220,7 +220,7 @@ static void begin_item(struct json_finder *f) {
       quote = scan_unescaped(quote + 2, f->end);
     }
 
-    /* The store does not check the documents of its log, so an index may meet a truncated one. */
+    /* Version 0.1.0 could store corrupt documents, so the text may end within a name. */
     if (f->end - quote < 2) {
       f->at = f->end;
       return;
@@ -373,7 +373,8 @@ void json_finder_begin(struct json_finder *f, const struct json_paths *paths, st
 
 bool json_finder_step(struct json_finder *f, size_t *budget) {
   enum { RUN_BYTES = 4096 /* in one step */, STEP_UNITS = 4, BYTES_PER_UNIT = 4 };
-  while (f->missing != 0 && f->depth > 0) {
+  /* Only a truncated text ends before its outermost bracket. */
+  while (f->missing != 0 && f->depth > 0 && f->at < f->end) {
     if (*budget == 0) return false;
     const char *from = f->at;
     walk(f, f->end - from > RUN_BYTES ? from + RUN_BYTES : f->end);

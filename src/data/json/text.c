@@ -36,7 +36,7 @@ enum json_type json_type(struct slice value) {
 const char *scan_value(const char *at, const char *end) {
   struct json_skip skip = {0};
   json_skip(&skip, &at, end);
-  return at;
+  return at < end ? at : end; /* a truncated text may end within an escape */
 }
 
 /* ---- Members and elements ---- */
@@ -92,7 +92,9 @@ bool json_next_string(struct slice *rest, struct slice *string, bool *is_name) {
   return true;
 }
 
-/* ---- Members and elements, in slices ---- */
+/* ---- Members and elements, in slices ----
+ *
+ * A walker stays within its container even if that is corrupt, since a search index reads every document. */
 
 struct walker walker_of_elements(struct slice elements) {
   return (struct walker){.at = elements.at, .end = elements.at + elements.n};
@@ -120,6 +122,7 @@ static bool pass_value(struct walker *w, enum walker_place place, const char *st
     return false;
   }
   w->skip = (struct json_skip){0};
+  if (w->at > w->end) w->at = w->end;
   value->n = (size_t)(w->at - value->at);
   return true;
 }
@@ -149,7 +152,7 @@ static enum walked walk(struct walker *w, const char *stop) {
     /* fallthrough */
   case WALKER_COLON:
     if (!pass_white(w, WALKER_COLON, stop)) return WALKED_MORE;
-    w->at++;
+    if (w->at < w->end) w->at++;
     /* fallthrough */
   case WALKER_BEHIND_COLON:
     if (!pass_white(w, WALKER_BEHIND_COLON, stop)) return WALKED_MORE;
@@ -294,10 +297,12 @@ enum pair_result pair_compare(struct pair *pair, size_t *units) {
 /* Decodes a name only if its length allows a match: no character has an escape of more than six bytes. It
  * allocates nothing, since a check asks it for each name. */
 bool name_is(struct slice name, struct slice wanted) {
+  if (name.n < 2) return false; /* version 0.1.0 could store corrupt documents */
   struct slice inner = {name.at + 1, name.n - 2};
   /* An escape is longer than what it means, so a name of the same length must have none. */
   if (inner.n == wanted.n) return slice_equal(inner, wanted) && memchr(inner.at, '\\', inner.n) == NULL;
   if (inner.n < wanted.n || inner.n / 6 > wanted.n || memchr(inner.at, '\\', inner.n) == NULL) return false;
+  if (!json_check_syntax(name)) return false; /* a corrupt escape could lead beyond the name */
   for (const char *at = inner.at; at < inner.at + inner.n;) {
     uint8_t character[CHARACTER_BYTES_MAX];
     const size_t n = character_take(&at, character);

@@ -46,7 +46,8 @@ enum json_values_result json_values_next(struct json_values *v, size_t *budget) 
       /* Opening the array at the path's end counts as one more step, so arrays within it stay closed. */
       const bool opens_last_array = v->steps_n == v->path.n && is_array && v->opens_arrays;
       if (v->steps_n >= v->path.n && !opens_last_array) return JSON_VALUES_NEXT;
-      if (is_array || *v->value.at == '{') enter_value(v, is_array);
+      const bool has_both_brackets = v->value.n >= 2; /* a corrupt document may lack one */
+      if ((is_array || *v->value.at == '{') && has_both_brackets) enter_value(v, is_array);
     }
     if (v->depth == 0) return JSON_VALUES_END;
     struct values_level *level = &v->levels[v->depth - 1];

@@ -26,6 +26,23 @@ TEST(a_patch_of_other_fields_needs_no_scan) {
   json_paths_close(&paths);
 }
 
+TEST(a_corrupt_value_counts_as_missing) {
+  static const char *const corrupt[] = {"", "1x", "-", "\"\\u12\"", "\"\\ud800\"", "\"\xf0\"", "[,]", "{1}"};
+  struct json_paths paths = indexed_paths();
+  struct bytes text = {0};
+  for (size_t i = 0; i < sizeof corrupt / sizeof *corrupt; i++) {
+    struct field_values values;
+    text.n = 0;
+    bytes_printf(&text, "{\"b\":{\"c\":7},\"a\":%s,\"n\":1}", corrupt[i]);
+    field_values_find_in(&values, &paths, slice_of_bytes(&text));
+    assert_int_equal(values.unknown, 0);
+    assert_null(values.found[0].at);
+    assert_true(slice_is(values.found[1], "7"));
+  }
+  bytes_close(&text);
+  json_paths_close(&paths);
+}
+
 enum { FIELDS = 6, VALUES = 10 };
 
 /* A choice beyond the values leaves the field out. */

@@ -95,8 +95,9 @@ TEST(values_are_found_wherever_a_step_ends) {
 }
 
 /* Each text has a block of its own size, so that a sanitizer notices a read behind it. */
-TEST(a_truncated_name_is_not_read_beyond_its_end) {
-  static const char *const texts[] = {"{\"", "{\"a", "{\"a\\", "{\"a\\\"", "{\"b\":1,\"a\""};
+TEST(a_walk_ends_with_a_truncated_text) {
+  static const char *const texts[] = {
+      "{", "{\"", "{\"a", "{\"a\\", "{\"a\\\"", "{\"b\":1,\"a\"", "{\"a\":", "{\"a\":[1", "{\"b\":\"x"};
   struct json_paths paths = {0};
   assert_null(json_paths_add(&paths, slice_of("a")));
   for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
@@ -104,7 +105,7 @@ TEST(a_truncated_name_is_not_read_beyond_its_end) {
     char *text = memcpy(memory_alloc(n), texts[i], n);
     struct json_finder finder;
     json_finder_begin(&finder, &paths, (struct slice){text, n});
-    assert_false(json_finder_step(&finder, &(size_t){100}));
+    assert_true(json_finder_step(&finder, &(size_t){100}));
     assert_true(finder.at == text + n && finder.found[0].at == NULL);
     free(text);
   }
