@@ -7,6 +7,7 @@
 #include "index/field_entries.h"
 
 #include "base/codec.h"
+#include "json/scan.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -65,6 +66,14 @@ static uint64_t scan_for_values(struct json_finder *finder, const char *end, siz
   return unknown;
 }
 
+/* Recognises the most common values, plain strings and positive integers, faster than a check does. */
+static bool is_plain_value(struct slice value) {
+  const char *at = value.at, *end = at + value.n;
+  if (value.n >= 2 && *at == '"') return scan_plain(at + 1, end) == end - 1 && end[-1] == '"';
+  while (at < end && *at >= '0' && *at <= '9') at++;
+  return value.n > 0 && at == end && *value.at != '0';
+}
+
 /* Version 0.1.0 could store corrupt documents, and keys can be made only of valid JSON. So a corrupt value
  * counts as missing. Returns the units that the checks have taken. */
 static size_t drop_corrupt_values(struct field_values *values, size_t n) {
@@ -72,7 +81,7 @@ static size_t drop_corrupt_values(struct field_values *values, size_t n) {
   size_t bytes = 0;
   for (size_t i = 0; i < n; i++) {
     const struct slice value = values->found[i];
-    if (value.at == NULL || (values->unknown >> i & 1) != 0) continue;
+    if (value.at == NULL || (values->unknown >> i & 1) != 0 || is_plain_value(value)) continue;
     if (!json_check_syntax(value)) values->found[i] = (struct slice){0};
     bytes += value.n;
   }
