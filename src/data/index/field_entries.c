@@ -145,15 +145,32 @@ static struct slice follow_names(struct slice value, struct json_path path, size
  * A patch leaves the text before and behind its fields as it was. So only the names in between need a look.
  * A position here is that of the brace or comma before one of the document's outermost fields. */
 
+static bool is_end_of_field(struct slice text, size_t position) {
+  return text.at[position] == (position + 1 < text.n ? ',' : '}');
+}
+
+static bool is_byte_of_word_or_number(char c) {
+  return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || c == '.' || c == '-' || c == '+' || c == 'E';
+}
+
+/* Returns SIZE_MAX unless a name, a colon and a value follow. A scan could divide such a corrupt text into
+ * other fields. */
 static size_t next_field_position(struct slice text, size_t position) {
-  const char *at = text.at + position + 1, *end = text.at + text.n;
-  while (at < end && *at != ',' && *at != '}') {
-    if (*at == '"' || *at == '{' || *at == '[')
-      json_skip(&(struct json_skip){0}, &at, end);
-    else
-      at++;
-  }
-  return (size_t)smaller_of((size_t)(at - text.at), text.n - 1);
+  const char *end = text.at + text.n, *at = scan_white(text.at + position + 1, end);
+  if (at == end || *at != '"') return SIZE_MAX;
+  at = scan_white(scan_value(at, end), end);
+  if (at == end || *at != ':') return SIZE_MAX;
+
+  const char *value = scan_white(at + 1, end);
+  at = value;
+  if (at < end && (*at == '"' || *at == '{' || *at == '['))
+    at = scan_value(at, end);
+  else
+    while (at < end && is_byte_of_word_or_number(*at)) at++;
+  if (at == value) return SIZE_MAX;
+
+  const size_t next = (size_t)(scan_white(at, end) - text.at);
+  return next < text.n && is_end_of_field(text, next) ? next : SIZE_MAX;
 }
 
 static bool may_begin_path(const struct json_paths *paths, struct slice field) {
@@ -166,11 +183,12 @@ static bool may_begin_path(const struct json_paths *paths, struct slice field) {
 }
 
 /* Passes fields until at most `same_bytes` follow, and returns how many do. Returns SIZE_MAX if a path may
- * lead into one of these fields. */
+ * lead into one of these fields, or if one is corrupt. */
 static size_t pass_changed_fields(const struct json_paths *paths, struct slice text, size_t position,
                                   size_t same_bytes) {
   while (text.n - position - 1 > same_bytes) {
     const size_t next = next_field_position(text, position);
+    if (next == SIZE_MAX) return SIZE_MAX;
     if (may_begin_path(paths, (struct slice){text.at + position, next - position})) return SIZE_MAX;
     position = next;
   }
@@ -190,7 +208,7 @@ bool field_values_are_untouched(const struct json_paths *paths, struct slice bef
   while (first + 1 < shorter_n && before.at[first] == after.at[first]) first++;
   while (position < first) {
     const size_t next = next_field_position(before, position);
-    if (next > first || (after.at[next] != ',' && after.at[next] != '}')) break;
+    if (next > first || !is_end_of_field(after, next)) break;
     position = next;
   }
   /* Find the common end. No path may lead into the fields between `position` and it, in either version. */

@@ -26,6 +26,19 @@ TEST(a_patch_of_other_fields_needs_no_scan) {
   json_paths_close(&paths);
 }
 
+TEST(a_change_of_a_corrupt_document_needs_a_scan) {
+  static const char *const pairs[][2] = {{"{\"a\":11", "{\"a\":1,11"},
+                                         {"{\"n\":1,\"a\":1}", "{\"n\":1}\"a\":1}"},
+                                         {"{\"n\":1,\"a\":1}", "{\"n\"11,\"a\":1}"},
+                                         {"{\"n\":12,\"a\":1}", "{\"n\":1],\"a\":1}"}};
+  struct json_paths paths = indexed_paths();
+  for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++)
+    for (size_t from = 0; from < 2; from++)
+      assert_false(
+          field_values_are_untouched(&paths, slice_of(pairs[i][from]), slice_of(pairs[i][1 - from])));
+  json_paths_close(&paths);
+}
+
 TEST(a_corrupt_value_counts_as_missing) {
   static const char *const corrupt[] = {"", "1x", "-", "\"\\u12\"", "\"\\ud800\"", "\"\xf0\"", "[,]", "{1}"};
   struct json_paths paths = indexed_paths();

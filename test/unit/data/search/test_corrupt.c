@@ -1,8 +1,9 @@
 /* Goal: a corrupt document, as version 0.1.0 could store it, neither crashes nor stalls any kind of index. */
 #include "search_case.h"
 
-static const char document[] = "{\"a\":[\"x\\u00e9 \xc3\xa9\",{\"b\":1.5e3}],\"\\ud83d\\ude00\":0,"
-                               "\"\\u0062\":{\"c\":\"Stra\xc3\x9f\x65 \\ud83d\\ude00\"},\"d\":\"y\"}";
+static const char document[] =
+    "{\"a\":[\"x\\u00e9 \xc3\xa9\",{\"b\":1.5e3}],\"\\ud83d\\ude00\":0,"
+    "\"\\u0062\":{\"c\":\"Stra\xc3\x9f\x65 \\ud83d\\ude00\"},\"n\":[12],\"d\":\"y\"}";
 
 static void declare_all(struct store *store) {
   static const char *const names[] = {"a", "a.*.b", "b.c", "d,a", "*"};
@@ -27,7 +28,8 @@ static void finish_all_indexes(struct store *store) {
   }
 }
 
-/* Document 0 is there for the builds, and document 1 comes later. The repair must remove what they added. */
+/* Document 0 is there for the builds, and document 1 comes later. A delete asserts that it finds the
+ * entries of the repaired document. */
 static void index_and_repair(const char *corrupt) {
   struct store *store = store_new(test_hash_key);
   write_document(store, 0, corrupt);
@@ -37,7 +39,11 @@ static void index_and_repair(const char *corrupt) {
   finish_all_indexes(store);
 
   write_document(store, 0, document);
+  write_document(store, 1, document);
+  finish_all_indexes(store);
+  write_document(store, 0, NULL);
   write_document(store, 1, NULL);
+  write_document(store, 2, document);
   finish_all_indexes(store);
   assert_int_equal(store_count(store, slice_of("c")), 1);
   assert_int_equal(status_of(store).state, SEARCH_READY);
