@@ -3,6 +3,7 @@
 A cut kills the emulator. That loses the guest's page cache, and keeps all that its kernel has sent to the disk. So a
 cut tears no sector, and reorders no writes as a disk's own cache may; the simulator covers those."""
 
+import os
 import socket
 import subprocess
 from pathlib import Path
@@ -56,6 +57,8 @@ class Guest:
         """Returns when the guest takes scripts. Starting the node is left to its systemd."""
         assert self.emulator is None
         command = [
+            # With QEMU 7.2's threads on several processors, the disk sometimes stops answering during a boot.
+            "taskset", "--cpu-list", str(max(os.sched_getaffinity(0))),
             "qemu-system-x86_64", "-nodefaults", "-no-reboot", "-display", "none", "-serial", "stdio",
             "-accel", "tcg", "-smp", "1", "-m", "512",  # freeze.sh relies on the single processor
             "-kernel", "kernel", "-append", " ".join(KERNEL_OPTIONS),
