@@ -216,7 +216,7 @@ static void convert_uuids(struct catalog *catalog, const struct sql_table *table
 
 /* Converts the column to times if it has some, and otherwise says why it stays as it is. */
 static void convert_times(struct catalog *catalog, const struct sql_table *table, struct sql_column *column) {
-  enum doubt_topic reason;
+  enum doubt_topic reason = DOUBT_TOPICS_N;
   const bool has_objection = all_fit_times(column) && find_objection(catalog, column, &reason);
   if (column->stored != STORED_UNKNOWN && looks_like_times(column))
     note(catalog, table, column, NOTE_STORED_READING);
