@@ -74,18 +74,24 @@ static bool is_plain_value(struct slice value) {
   return value.n > 0 && at == end && *value.at != '0';
 }
 
-/* Version 0.1.0 could store corrupt documents, and keys can be made only of valid JSON. So a corrupt value
- * counts as missing. Returns the units that the checks have taken. */
-static size_t drop_corrupt_values(struct field_values *values, size_t n) {
+/* Version 0.1.0 could store corrupt documents, and keys can be made only of valid JSON. So this copies the
+ * values of one index into *valid, where a corrupt one counts as missing. Returns `valid`. The scan does not
+ * check them, since a write that changes no indexed value makes no keys. */
+static const struct field_values *keep_valid_values(struct field_values *valid,
+                                                    const struct field_values *values,
+                                                    struct field_span fields, size_t *units) {
   enum { BYTES_PER_UNIT = 4 };
-  size_t bytes = 0;
-  for (size_t i = 0; i < n; i++) {
+  valid->record = values->record;
+  valid->exists = values->exists;
+  valid->unknown = values->unknown;
+  for (size_t i = fields.first; values->exists && i < fields.first + fields.n; i++) {
     const struct slice value = values->found[i];
+    valid->found[i] = value;
     if (value.at == NULL || (values->unknown >> i & 1) != 0 || is_plain_value(value)) continue;
-    if (!json_check_syntax(value)) values->found[i] = (struct slice){0};
-    bytes += value.n;
+    if (!json_check_syntax(value)) valid->found[i] = (struct slice){0};
+    *units += value.n / BYTES_PER_UNIT;
   }
-  return bytes / BYTES_PER_UNIT;
+  return valid;
 }
 
 size_t field_values_find(struct field_values *values, const struct json_paths *paths,
@@ -109,7 +115,6 @@ size_t field_values_find_in(struct field_values *values, const struct json_paths
       scan_for_values(&finder, text.at + (text.n < WALK_STEPS_MAX ? text.n : WALK_STEPS_MAX), &units);
   if (values->unknown != 0) values->unknown = scan_for_values(&finder, find_scan_limit(text), &units);
   memcpy(values->found, finder.found, paths->n * sizeof *values->found);
-  units += drop_corrupt_values(values, paths->n);
   return units / OPERATION_UNITS;
 }
 
@@ -428,6 +433,11 @@ bool field_entries_compare(struct bytes *changes, struct field_span fields, cons
   struct difference d = {0};
   assert(changes->n == 0);
   if (!after->exists) return false;
+  struct field_values valid_before, valid_after;
+  size_t units = 0;
+  before = keep_valid_values(&valid_before, before, fields, &units);
+  after = keep_valid_values(&valid_after, after, fields, &units);
+
   find_keys(&d.old, TREE_ELEMENTS, fields, before, false);
   if (d.old.array == ARRAY_LONG) find_keys(&d.now, TREE_ELEMENTS, fields, after, false);
   bool are_few = d.now.array == ARRAY_LONG;
@@ -441,7 +451,7 @@ bool field_entries_compare(struct bytes *changes, struct field_span fields, cons
     are_few = ++changes->data[0] <= CHANGES_MAX && changes->n <= CHANGES_BYTES_MAX;
   }
   if (!are_few) bytes_close(changes);
-  *work += close_difference(&d) / OPERATION_UNITS;
+  *work += (units + close_difference(&d)) / OPERATION_UNITS;
   return are_few;
 }
 
@@ -498,6 +508,10 @@ size_t field_entries_update(struct field_entries *entries, struct field_span fie
   size_t changes = 0, units = 0;
   assert(old == NULL || record == NULL || old->number == record->number);
   if (old != record && field_values_are_same(before, after, fields)) return 0;
+  struct field_values valid_before, valid_after;
+  before = keep_valid_values(&valid_before, before, fields, &units);
+  after = keep_valid_values(&valid_after, after, fields, &units);
+
   /* Scalars have no entries in the trees of elements. */
   if (has_only_scalars(before, fields) && has_only_scalars(after, fields)) {
     fields.trees &= 1 << TREE_VALUES | TREES_CASELESS;
@@ -505,7 +519,7 @@ size_t field_entries_update(struct field_entries *entries, struct field_span fie
     if (fields.trees == 1 << TREE_VALUES && before->exists != after->exists) {
       add_scalar_change(batch, &entries->trees[TREE_VALUES], fields, before->exists ? before : after,
                         before->exists);
-      return 1;
+      return 1 + units / OPERATION_UNITS;
     }
   }
   for (enum index_tree t = 0; t < INDEX_TREES; t++) {
@@ -541,7 +555,10 @@ size_t field_entries_collect(struct field_entries *entries, struct field_sorter 
                              struct field_span fields, const struct field_values *values) {
   _Static_assert((int)INDEX_ELEMENTS_MAX <= (int)SORTER_DOCUMENT_ENTRIES_MAX, "a sorter takes all elements");
   enum { ENTRY_UNITS = 16 };
+  struct field_values valid;
   size_t units = 0;
+  values = keep_valid_values(&valid, values, fields, &units);
+
   for (enum index_tree tree = 0; tree < INDEX_TREES; tree++) {
     struct key_set keys;
     struct field_key key;
@@ -558,6 +575,9 @@ size_t field_entries_collect(struct field_entries *entries, struct field_sorter 
 }
 
 uint64_t field_entries_estimate_bytes(struct field_span fields, const struct field_values *values) {
+  struct field_values valid;
+  values = keep_valid_values(&valid, values, fields, &(size_t){0});
+
   uint64_t bytes = 0;
   for (enum index_tree tree = 0; tree < INDEX_TREES; tree++) {
     struct key_set keys;
@@ -594,6 +614,10 @@ static struct key_sizes measure_keys(enum index_tree tree, struct field_span fie
 uint64_t field_entries_growth_bytes(const struct field_entries *entries, struct field_span fields,
                                     const struct field_values *before, const struct field_values *after) {
   enum { KEYLESS_ENTRY_BYTES = 7 }; /* a document's number, and its share of free space and inner nodes */
+  struct field_values valid_before, valid_after;
+  before = keep_valid_values(&valid_before, before, fields, &(size_t){0});
+  after = keep_valid_values(&valid_after, after, fields, &(size_t){0});
+
   const struct field_tree *values = &entries->trees[TREE_VALUES];
   const bool has_distinct_keys = values->bytes > values->entries * KEYLESS_ENTRY_BYTES;
   size_t common_n = 0;

@@ -42,17 +42,17 @@ TEST(a_change_of_a_corrupt_document_needs_a_scan) {
 TEST(a_corrupt_value_counts_as_missing) {
   static const char *const corrupt[] = {"", "1x", "-", "\"\\u12\"", "\"\\ud800\"", "\"\xf0\"", "[,]", "{1}"};
   struct json_paths paths = indexed_paths();
-  struct bytes text = {0};
+  const struct field_span fields = {.n = 1, .paths = paths.paths, .trees = 1 << TREE_VALUES | TREES_ELEMENTS};
+  const struct field_values none = {0}, missing = {.exists = true};
   for (size_t i = 0; i < sizeof corrupt / sizeof *corrupt; i++) {
-    struct field_values values;
-    text.n = 0;
-    bytes_printf(&text, "{\"b\":{\"c\":7},\"a\":%s,\"n\":1}", corrupt[i]);
-    field_values_find_in(&values, &paths, slice_of_bytes(&text));
-    assert_int_equal(values.unknown, 0);
-    assert_null(values.found[0].at);
-    assert_true(slice_is(values.found[1], "7"));
+    const struct field_values values = {.exists = true, .found = {slice_of(corrupt[i])}};
+    struct field_entries entries = {0};
+    struct field_batch batch = {0};
+    field_entries_update(&entries, fields, &none, &values, &batch, false);
+    field_entries_update(&entries, fields, &none, &missing, &batch, false);
+    assert_int_equal(batch.n, 2);
+    assert_true(slice_equal(field_key_slice(&batch.changes[0].key), field_key_slice(&batch.changes[1].key)));
   }
-  bytes_close(&text);
   json_paths_close(&paths);
 }
 
