@@ -56,8 +56,7 @@ size_t signature_add_document(uint64_t *signature, uint32_t bits_n, struct slice
     if (next < end && *next == ':') continue; /* a search does not look at the names of fields */
     struct slice text = {begin + 1, (size_t)(at - begin - 1)};
     if (at != plain_end) {
-      /* Version 0.1.0 could store corrupt documents, and only a valid string can be decoded. */
-      if (!json_check_syntax((struct slice){begin, (size_t)(at + 1 - begin)})) continue;
+      if (!json_can_decode((struct slice){begin, (size_t)(at + 1 - begin)})) continue;
       fold_string(text, &folded, &units);
       text = slice_of_bytes(&folded);
     }

@@ -115,6 +115,9 @@ bool json_member(struct slice object, const char *name, struct slice *value);
  * there is none. */
 bool json_next_string(struct slice *rest, struct slice *string, bool *is_name);
 
+/* Version 0.1.0 could store corrupt strings. Returns false if decoding one could read beyond it, because of a
+ * missing quote or a broken escape. Bytes that are not UTF-8 do no harm. */
+bool json_can_decode(struct slice string);
 /* Appends the string's meaning: UTF-8, escapes decoded, possibly with NUL. `string` has its quotes. */
 void json_decode(struct slice string, struct bytes *out);
 /* Decodes the beginning of a string without quotes and takes it off *rest. Appends at least `bytes`, and at

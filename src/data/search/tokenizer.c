@@ -269,7 +269,7 @@ static void find_next_string(struct document_words *w, size_t *budget) {
   if (!json_next_string(&w->value, &string, &is_name)) {
     w->value.n = 0;
     w->stage = WORDS_IN_FIELD;
-  } else if (!is_name && json_check_syntax(string)) { /* version 0.1.0 could store corrupt strings */
+  } else if (!is_name && json_can_decode(string)) {
     tokenizer_begin(&w->tokenizer, (struct slice){string.at + 1, string.n - 2}, true);
     w->position = 0;
     w->stage = WORDS_IN_STRING;

@@ -101,6 +101,24 @@ TEST(strings_are_decoded) {
   assert_decoded("\"\\ud800\\udc00\\uDBFF\\uDFFF.\"", "\xf0\x90\x80\x80\xf4\x8f\xbf\xbf.", 9);
 }
 
+TEST(only_a_missing_quote_or_a_broken_escape_prevents_decoding) {
+  static const char *const harmless[] = {"\"\"",     "\"a\\\\\"",     "\"\\u00e9\\\"\"",   "\"\\x\"",
+                                         "\"a\tb\"", "\"\xf0 \xff\"", "\"\\ud83d\\ude00\""};
+  static const char *const broken[] = {"\"",
+                                       "\"a",
+                                       "\"a\\\"",
+                                       "\"\\u00e\"",
+                                       "\"\\u00g9\"",
+                                       "\"\\ud83d\"",
+                                       "\"\\ud83d\\u0061\"",
+                                       "\"\\ude00\\ude00\"",
+                                       "\"\\ud83d u de00\""};
+  for (size_t i = 0; i < sizeof harmless / sizeof *harmless; i++)
+    assert_true(json_can_decode(slice_of(harmless[i])));
+  for (size_t i = 0; i < sizeof broken / sizeof *broken; i++)
+    assert_false(json_can_decode(slice_of(broken[i])));
+}
+
 static bool strings_equal(const char *a, const char *b) {
   const bool equal = json_strings_equal(slice_of(a), slice_of(b));
   assert_true(equal == json_strings_equal(slice_of(b), slice_of(a)));

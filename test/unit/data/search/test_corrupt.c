@@ -69,3 +69,11 @@ TEST(any_byte_of_a_document_may_be_wrong) {
     }
   }
 }
+
+TEST(words_beside_a_byte_that_is_not_utf8_are_found) {
+  struct store *store = store_with_search("{\"fields\":{\"d\":1}}");
+  write_document(store, 0, "{\"d\":\"red \xf0 oar\"}");
+  finish_indexing(store);
+  assert_int_equal(count_matches(store, "red oar", MATCH_ALL), 1);
+  store_free(store);
+}
