@@ -11,7 +11,9 @@ import time
 from pathlib import Path
 
 POLL_S = 0.2
-OPTIONS = ["-timeout=10", "-max_len=4096", "-print_final_stats=1", "-verbosity=0"]
+# libFuzzer counts an input's time on the clock. A schema that reaches its limit of work takes 8 s on a quiet machine.
+INPUT_S_MAX = 60
+OPTIONS = [f"-timeout={INPUT_S_MAX}", "-max_len=4096", "-print_final_stats=1", "-verbosity=0"]
 
 
 def processor_seconds(process: subprocess.Popen[bytes]) -> float:

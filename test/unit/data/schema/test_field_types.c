@@ -161,3 +161,27 @@ TEST(schemas_at_the_limits_compile_in_turns) {
   bytes_printf(&text, "'%d':false}}", DISTANCE);
   assert_compiles_in_turns(&text, SCHEMA_INVALID);
 }
+
+#define SELF "{'$ref':'#'}"
+#define ANY(a, b) "{'anyOf':[" a "," b "]}"
+#define ALL(a, b) "{'allOf':[" a "," b "]}"
+#define MAP(id, other) "{'properties':{'id':" id "},'additionalProperties':" other "}"
+
+/* This schema stays below the limits on memory, so only the limit on all steps ends its compiling. */
+TEST(a_small_recursive_schema_is_refused_at_the_limit_of_work) {
+  enum { UNITS_MAX = 256 * 1024 * 1024 };
+  static const char a[] = ALL(ANY(SELF, MAP(SELF, SELF)), MAP("{'enum':['a']}", SELF));
+  static const char b[] = ANY(SELF, ANY(MAP(SELF, SELF), MAP("{}", TIME)));
+  struct bytes text = {0};
+  bytes_printf(&text, "{'properties':{'a':%s,'b':%s},'required':['a']}", a, b);
+  struct schema *schema = strict_schema_of(bytes_text(&text));
+
+  struct verdict verdict = compile_in_slices(schema, SIZE_MAX);
+  assert_int_equal(verdict.result, SCHEMA_INVALID);
+  assert_non_null(strstr(bytes_text(&verdict.words), "combines its alternatives in too many ways"));
+  assert_in_range(verdict.units, UNITS_MAX, UNITS_MAX + NODE_TURN_UNITS);
+
+  bytes_close(&verdict.words);
+  bytes_close(&text);
+  schema_release(schema);
+}
