@@ -174,6 +174,20 @@ static size_t check_escape(const char *at, const char *end, struct cause *cause)
   return fail_character(cause, JSON_SURROGATE, "unpaired UTF-16 surrogate in a \\u escape");
 }
 
+bool json_can_decode(struct slice string) {
+  if (string.n < 2 || string.at[string.n - 1] != '"') return false;
+
+  const char *at = string.at + 1, *end = string.at + string.n - 1;
+  while ((at = memchr(at, '\\', (size_t)(end - at))) != NULL) {
+    /* An unknown letter is invalid JSON, but it decodes as itself. */
+    const bool is_short = end - at >= 2 && at[1] != 'u';
+    const size_t escape_n = is_short ? 2 : check_escape(at, end, &(struct cause){0});
+    if (escape_n == 0) return false;
+    at += escape_n;
+  }
+  return true;
+}
+
 /* Returns the length of the character at `at`, which is neither plain (scan_plain()) nor a quote; 0: it is
  * wrong, and *cause is set. */
 static size_t check_character(const char *at, const char *end, struct cause *cause) {

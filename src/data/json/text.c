@@ -234,37 +234,6 @@ size_t character_take(const char **at, uint8_t out[CHARACTER_BYTES_MAX]) {
   return n;
 }
 
-/* Returns the value of the escape \uXXXX at `at`, or -1 if there is none. */
-static int read_unit(const char *at, const char *end) {
-  return end - at >= UNIT_BYTES && at[0] == '\\' && at[1] == 'u' ? hex4_value(at + 2) : -1;
-}
-
-/* Returns how many bytes character_take() would read at a backslash, or 0 if the escape is broken. */
-static size_t measure_escape(const char *at, const char *end) {
-  if (end - at < 2) return 0;
-  if (at[1] != 'u') return 2;
-
-  const int unit = read_unit(at, end);
-  if (unit < 0) return 0;
-  if (unit < SURROGATE_FIRST || unit > SURROGATE_LAST) return UNIT_BYTES;
-
-  const int low = read_unit(at + UNIT_BYTES, end);
-  const bool is_pair = unit < SURROGATE_LOW_FIRST && low >= SURROGATE_LOW_FIRST && low <= SURROGATE_LAST;
-  return is_pair ? 2 * UNIT_BYTES : 0;
-}
-
-bool json_can_decode(struct slice string) {
-  if (string.n < 2 || string.at[string.n - 1] != '"') return false;
-
-  const char *at = string.at + 1, *end = string.at + string.n - 1;
-  while ((at = memchr(at, '\\', (size_t)(end - at))) != NULL) {
-    const size_t escape_n = measure_escape(at, end);
-    if (escape_n == 0) return false;
-    at += escape_n;
-  }
-  return true;
-}
-
 /* No character is longer decoded than escaped. */
 void json_decode_step(struct slice *rest, size_t bytes, struct bytes *out) {
   const char *at = rest->at, *end = at + rest->n;
