@@ -32,7 +32,7 @@ from .sql_declarations import declarations as declarations  # noqa: F401
 from .timestamps import CreatedAt as CreatedAt, DefaultNow as DefaultNow, UpdatedAt as UpdatedAt  # noqa: F401
 from .transaction import AsyncTransaction, Transaction
 
-__version__ = "0.10.0"
+__version__ = "0.11.0"
 # merge_patch, json_schema and the names of types, such as Document, are public too. They are left out here, since
 # programs have such names as well.
 __all__ = [

@@ -10,6 +10,7 @@ enum { REQUEST_MS = 1000 };
 static const char *const LAST_RELEASE_WITHOUT[] = {
     [PROTOCOL_SCHEMAS] = "0.2.0", [PROTOCOL_SEARCH] = "0.3.0",     [PROTOCOL_STRICT_SCHEMAS] = "0.5.0",
     [PROTOCOL_TABLES] = "0.6.0",  [PROTOCOL_REFERENCES] = "0.7.0", [PROTOCOL_OLD_NAMES] = "0.9.0",
+    [PROTOCOL_VERSION] = "0.10.0",
 };
 _Static_assert(sizeof LAST_RELEASE_WITHOUT / sizeof *LAST_RELEASE_WITHOUT == PROTOCOL_VERSION + 1,
                "a new protocol version needs its release here");
