@@ -13,7 +13,7 @@ void filter_add_id_test(struct query *q, struct filter *into, struct query_field
   test->condition = filter_add_condition(q, into, OPERATOR_ID_TEST);
   test->condition->test = test;
   condition_set_field(test->condition, &q->paths, field);
-  condition_set_operator(q, test->condition, &testing);
+  condition_set_operator(test->condition, &testing);
   q->has_id_test = true;
 }
 

@@ -15,7 +15,7 @@ struct filter *query_filter(struct query *);
 struct condition *filter_add_condition(struct query *, struct filter *, enum query_operator);
 struct filter *choice_add_alternative(struct query *, struct condition *choice);
 /* Also negates the condition if the operator is a negative one. */
-void condition_set_operator(struct query *, struct condition *, const struct operator_row *);
+void condition_set_operator(struct condition *, const struct operator_row *);
 /* The operand is a string with this meaning, until the caller changes its type. */
 struct operand *condition_add_operand(struct query *, struct condition *, struct slice text);
 /* `path` is the number of the field's path in `paths`, and `rest` was split off it. */
@@ -72,7 +72,6 @@ struct operator_row {
   enum query_operator op;
   enum operand_form form;     /* of each value in a filter in JSON */
   unsigned flags;             /* bits of enum operator_flag */
-  unsigned protocol;          /* the first protocol version whose leader takes it in a change by filter */
   unsigned refused;           /* the kinds of blank strings that a change by filter refuses even in quotes */
   unsigned refused_under_not; /* the same, where $not negates the operator */
   const char *elsewhere;      /* what other systems call it; only for the error message */

@@ -6,33 +6,32 @@
 #include "filter/internal.h"
 
 static const struct operator_row operators[] = {
-    /* name, op, form, flags, protocol, refused, refused_under_not, elsewhere */
-    {"eq", OPERATOR_EQ, TAKES_VALUE, OP_TEXT, 10, BLANK_NONE, BLANK_NONE, "equals,is"},
-    {"ne", OPERATOR_EQ, TAKES_VALUE, OP_NEGATES | OP_TEXT, 10, BLANK_NONE, BLANK_NONE, "neq,not"},
-    {"lt", OPERATOR_LT, TAKES_ORDERED, 0, 10, BLANK_NONE, BLANK_ALL, "before"},
-    {"lte", OPERATOR_LTE, TAKES_ORDERED, 0, 10, BLANK_NONE, BLANK_ALL, "le"},
-    {"gt", OPERATOR_GT, TAKES_ORDERED, 0, 10, BLANK_INVISIBLE | BLANK_SPACES, BLANK_NONE, "after"},
-    {"gte", OPERATOR_GTE, TAKES_ORDERED, 0, 10, BLANK_ALL, BLANK_NONE, "ge"},
-    {"in", OPERATOR_EQ, TAKES_SCALAR, OP_LIST | OP_TEXT, 10, BLANK_NONE, BLANK_NONE, "oneOf"},
-    {"notIn", OPERATOR_EQ, TAKES_SCALAR, OP_NEGATES | OP_LIST | OP_TEXT, 10, BLANK_NONE, BLANK_NONE,
+    /* name, op, form, flags, refused, refused_under_not, elsewhere */
+    {"eq", OPERATOR_EQ, TAKES_VALUE, OP_TEXT, BLANK_NONE, BLANK_NONE, "equals,is"},
+    {"ne", OPERATOR_EQ, TAKES_VALUE, OP_NEGATES | OP_TEXT, BLANK_NONE, BLANK_NONE, "neq,not"},
+    {"lt", OPERATOR_LT, TAKES_ORDERED, 0, BLANK_NONE, BLANK_ALL, "before"},
+    {"lte", OPERATOR_LTE, TAKES_ORDERED, 0, BLANK_NONE, BLANK_ALL, "le"},
+    {"gt", OPERATOR_GT, TAKES_ORDERED, 0, BLANK_INVISIBLE | BLANK_SPACES, BLANK_NONE, "after"},
+    {"gte", OPERATOR_GTE, TAKES_ORDERED, 0, BLANK_ALL, BLANK_NONE, "ge"},
+    {"in", OPERATOR_EQ, TAKES_SCALAR, OP_LIST | OP_TEXT, BLANK_NONE, BLANK_NONE, "oneOf"},
+    {"notIn", OPERATOR_EQ, TAKES_SCALAR, OP_NEGATES | OP_LIST | OP_TEXT, BLANK_NONE, BLANK_NONE,
      "nin,not_in,not-in,not.in"},
-    {"contains", OPERATOR_CONTAINS, TAKES_SCALAR, OP_PAUSES | OP_TEXT, 10, BLANK_INVISIBLE,
+    {"contains", OPERATOR_CONTAINS, TAKES_SCALAR, OP_PAUSES | OP_TEXT, BLANK_INVISIBLE,
      BLANK_EMPTY | BLANK_INVISIBLE, "like,ilike,has,includes,array-contains"},
-    {"containsAny", OPERATOR_CONTAINS, TAKES_SCALAR, OP_LIST | OP_PAUSES | OP_TEXT, 10, BLANK_ALL, BLANK_ALL,
+    {"containsAny", OPERATOR_CONTAINS, TAKES_SCALAR, OP_LIST | OP_PAUSES | OP_TEXT, BLANK_ALL, BLANK_ALL,
      "any,hasSome,overlaps,contains_any,array-contains-any"},
-    {"notContains", OPERATOR_CONTAINS, TAKES_SCALAR, OP_NEGATES | OP_PAUSES | OP_TEXT, 10,
+    {"notContains", OPERATOR_CONTAINS, TAKES_SCALAR, OP_NEGATES | OP_PAUSES | OP_TEXT,
      BLANK_EMPTY | BLANK_INVISIBLE, BLANK_INVISIBLE, "ncontains,not_contains,notLike,excludes"},
-    {"prefix", OPERATOR_PREFIX, TAKES_STRING, OP_TEXT, 10, BLANK_EMPTY, BLANK_EMPTY,
-     "beginsWith,begins_with"},
-    {"startsWith", OPERATOR_STARTS_WITH, TAKES_STRING, OP_PAUSES | OP_TEXT, 10, BLANK_EMPTY, BLANK_EMPTY,
+    {"prefix", OPERATOR_PREFIX, TAKES_STRING, OP_TEXT, BLANK_EMPTY, BLANK_EMPTY, "beginsWith,begins_with"},
+    {"startsWith", OPERATOR_STARTS_WITH, TAKES_STRING, OP_PAUSES | OP_TEXT, BLANK_EMPTY, BLANK_EMPTY,
      "starts_with"},
-    {"endsWith", OPERATOR_ENDS_WITH, TAKES_STRING, OP_PAUSES | OP_TEXT, 10, BLANK_EMPTY, BLANK_EMPTY,
+    {"endsWith", OPERATOR_ENDS_WITH, TAKES_STRING, OP_PAUSES | OP_TEXT, BLANK_EMPTY, BLANK_EMPTY,
      "ends_with,suffix"},
-    {"exists", OPERATOR_EXISTS, TAKES_BOOLEAN, 0, 10, BLANK_NONE, BLANK_NONE, "exist"},
-    {"isNull", OPERATOR_NOT_NULL, TAKES_BOOLEAN, OP_NEGATES, 11, BLANK_NONE, BLANK_NONE, "null,is_null"},
-    {"eqCaseless", OPERATOR_EQ_CASELESS, TAKES_STRING, OP_TEXT, 11, BLANK_NONE, BLANK_NONE, "ieq,eqi,iexact"},
-    {"inCaseless", OPERATOR_EQ_CASELESS, TAKES_STRING, OP_LIST | OP_TEXT, 11, BLANK_NONE, BLANK_NONE, "iin"},
-    {"any", OPERATOR_ANY, TAKES_FILTER, OP_PAUSES, 11, BLANK_NONE, BLANK_NONE, "elemMatch,some"},
+    {"exists", OPERATOR_EXISTS, TAKES_BOOLEAN, 0, BLANK_NONE, BLANK_NONE, "exist"},
+    {"isNull", OPERATOR_NOT_NULL, TAKES_BOOLEAN, OP_NEGATES, BLANK_NONE, BLANK_NONE, "null,is_null"},
+    {"eqCaseless", OPERATOR_EQ_CASELESS, TAKES_STRING, OP_TEXT, BLANK_NONE, BLANK_NONE, "ieq,eqi,iexact"},
+    {"inCaseless", OPERATOR_EQ_CASELESS, TAKES_STRING, OP_LIST | OP_TEXT, BLANK_NONE, BLANK_NONE, "iin"},
+    {"any", OPERATOR_ANY, TAKES_FILTER, OP_PAUSES, BLANK_NONE, BLANK_NONE, "elemMatch,some"},
 };
 enum { OPERATORS_N = sizeof operators / sizeof *operators };
 
@@ -40,6 +39,10 @@ const struct operator_row *operator_find(struct slice name) {
   for (size_t i = 0; i < OPERATORS_N; i++)
     if (slice_is(name, operators[i].name)) return &operators[i];
   return NULL;
+}
+
+bool query_is_operator(struct slice name) {
+  return operator_find(name) != NULL;
 }
 
 const char *condition_operator_name(const struct condition *c, bool *is_inverted) {

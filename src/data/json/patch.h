@@ -2,8 +2,8 @@
  * "include" and "exclude", and JSON Merge Patch (RFC 7396). An operation with "parents":true first makes an
  * object of each missing or null field that its path leads through.
  *
- * The clients write {lines: {1: {n: 3}}} for an element of an array, in either kind of patch. Older nodes
- * ignore the two marks that they send for it. An object of a merge patch has JSON_MERGE_ELEMENTS. An
+ * The clients write {lines: {1: {n: 3}}} for an element of an array, in either kind of patch. They send
+ * one of two marks for it. An object of a merge patch has JSON_MERGE_ELEMENTS. An
  * operation has "merge":N beside "parents", so that it replaces an element and does not insert one, and so
  * that its last N parents become objects as they would in a merge patch.
  *

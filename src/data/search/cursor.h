@@ -6,8 +6,7 @@
  *
  *     v2.SEALED.ID
  *
- * The prefix names the formula of the scores. 0.4.0 has formula 1, and refuses a cursor that does not begin
- * with hexadecimal digits. SEALED is a tag and the encrypted numbers, in base64url.
+ * The prefix names the formula of the scores. SEALED is a tag and the encrypted numbers, in base64url.
  *
  * A cursor also has the last document's score, and a hash of the collection, the words and the declaration.
  * The encryption is deterministic, since all nodes must return equal pages. */

@@ -95,18 +95,17 @@ static bool add_words(struct match_query *q, struct slice text, bool is_quoted) 
 
 bool match_query_parse(struct match_query *q, struct slice text, enum match_mode mode) {
   *q = (struct match_query){.mode = mode};
-  /* An inch mark opens no phrase. A phrase also needs an odd number of all quotes before it, because 0.4.0
-   * counts inch marks too, and a search must keep the matches that it has there. */
-  for (bool is_open = false, is_odd = false; text.n > 0; is_odd = !is_odd) {
+  for (bool is_quoted = false; text.n > 0;) {
     struct slice part;
-    const bool is_quoted = is_open && is_odd;
     const bool ends_at_quote = take_until_quote(&text, &part);
     const bool is_closed = ends_at_quote && is_quoted;
     const size_t first = q->words_n;
     if (!add_words(q, part, is_quoted)) return false;
     if (mode == MATCH_TYPING && q->words_n > first) q->unfinished = is_closed ? 0 : word_bit(q->words_n - 1);
+
+    /* An inch mark opens no phrase. */
     const bool follows_digit = part.n > 0 && part.at[part.n - 1] >= '0' && part.at[part.n - 1] <= '9';
-    is_open = !is_open && !follows_digit;
+    is_quoted = !is_quoted && !follows_digit;
   }
   q->beginnings |= q->unfinished;
   /* Only the text would tell whether such a match ranks last, and it is read after the scoring. */

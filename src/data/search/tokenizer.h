@@ -9,10 +9,7 @@
  * A word is stemmed before its accents are removed, since stemmers need them. The suffix of stems and
  * compounds lets the score prefer the written form without a flag in each posting. Compounds are not stemmed,
  * which would often double their cost. Possessives and elided words form compounds in documents, but not in a
- * search, whose parser does not know the language.
- *
- * A search must still find every document that it finds in 0.4.0. test/cluster/upgrade/old_matches.py
- * compares both versions on random searches. */
+ * search, whose parser does not know the language. */
 #ifndef CORACLE_SEARCH_TOKENIZER_H
 #define CORACLE_SEARCH_TOKENIZER_H
 

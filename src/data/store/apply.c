@@ -258,6 +258,19 @@ static int apply_transaction(struct store *store, const struct command *transact
   return error;
 }
 
+/* Returns the first protocol version whose images can hold the setting. */
+static uint64_t protocol_of_setting(const struct command *c) {
+  if (c->type == COMMAND_DECLARE_SEARCH || c->type == COMMAND_REMOVE_SEARCH) return PROTOCOL_SEARCH;
+  if (c->type == COMMAND_DECLARE_REFERENCES || c->type == COMMAND_REMOVE_REFERENCES)
+    return PROTOCOL_REFERENCES;
+  if (c->type == COMMAND_REMOVE_SCHEMA) return PROTOCOL_SCHEMAS;
+
+  assert(c->type == COMMAND_DECLARE_SCHEMA);
+  if (stored_schema_parse(c->body).is_extended) return PROTOCOL_EXTENDED_TABLES;
+  if (stored_schema_is_table(c->body)) return PROTOCOL_TABLES;
+  return stored_schema_is_strict(c->body) ? PROTOCOL_STRICT_SCHEMAS : PROTOCOL_SCHEMAS;
+}
+
 /* Stores a schema, a search or references in their hidden collection, or removes them. */
 static enum store_outcome apply_setting(struct store *store, const struct command *command,
                                         const char *hidden_collection, uint64_t revision) {
@@ -267,7 +280,7 @@ static enum store_outcome apply_setting(struct store *store, const struct comman
                                   .body = command->body}};
   /* The version keeps older nodes from reading an image with that collection. A leader has raised it already.
    */
-  store_raise_protocol(store, command_protocol(command), revision);
+  store_raise_protocol(store, protocol_of_setting(command), revision);
   store_record_unref(apply_step(store, &step, revision).record);
   return step.outcome;
 }

@@ -44,10 +44,9 @@ enum layout {
  */
 static const struct {
   enum layout layout;
-  uint32_t protocol;
   const char *name;
 } types[UINT8_MAX + 1] = {
-#define X(type, number, layout, protocol, name) [number] = {layout, protocol, name},
+#define X(type, number, layout, name) [number] = {layout, name},
     COMMAND_TYPES(X)
 #undef X
 };
@@ -90,44 +89,9 @@ bool command_takes_origin(const struct command *c) {
   return command_writes_documents(c) || command_is_declaration(c->type) || c->type == COMMAND_RAISE_COUNTER;
 }
 
-static bool origin_needs_whole_changes(const struct command *c) {
-  const struct command_origin *origin = &c->origin;
-  if (origin->kind == ORIGIN_NONE) return false;
-  return !command_writes_documents(c) || origin->kind == ORIGIN_DECLARATION || origin->names_declarations ||
-         origin->keeps_timestamps;
-}
-
-static uint64_t at_least(uint64_t version, uint64_t minimum) {
-  return version > minimum ? version : minimum;
-}
-
 static enum command_type type_in_log(const struct command *c) {
   if (!command_is_large_transaction(c)) return c->type;
   return c->operations_n > COMMAND_TRANSACTION_MAX ? COMMAND_HUGE_TRANSACTION : COMMAND_LARGE_TRANSACTION;
-}
-
-uint64_t command_protocol(const struct command *c) {
-  uint64_t version = at_least(types[type_in_log(c)].protocol, c->protocol);
-  if (c->lasts_ms != 0) version = at_least(version, PROTOCOL_EXPIRY);
-  if (c->lasts_ms & COMMAND_LASTS_IF_NEW && c->lasts_ms != COMMAND_LASTS_AS_BEFORE)
-    version = at_least(version, PROTOCOL_KEPT_EXPIRY);
-  if (c->expects_creation) version = at_least(version, PROTOCOL_STATUSES);
-  if (collection_is_tokens(c->collection)) version = at_least(version, PROTOCOL_TOKENS);
-  if (c->shared_key != NULL) version = at_least(version, PROTOCOL_SCOPED_KEYS);
-  if (c->origin.kind != ORIGIN_NONE) version = at_least(version, PROTOCOL_ORIGINS);
-  if (c->type == COMMAND_DECLARE_SCHEMA && stored_schema_is_strict(c->body))
-    version = at_least(version, PROTOCOL_STRICT_SCHEMAS);
-  if (c->type == COMMAND_DECLARE_SCHEMA && stored_schema_is_table(c->body))
-    version = at_least(version, PROTOCOL_TABLES);
-  if (c->type == COMMAND_DECLARE_SCHEMA && stored_schema_parse(c->body).is_extended)
-    version = at_least(version, PROTOCOL_EXTENDED_TABLES);
-  if (c->origin.kind == ORIGIN_FILL) version = at_least(version, PROTOCOL_TABLES);
-  if (origin_needs_whole_changes(c)) version = at_least(version, PROTOCOL_WHOLE_CHANGES);
-  if (c->condition == COMMAND_UNCHANGED) version = at_least(version, PROTOCOL_UPSERTS);
-  if (c->has_high_limits) version = at_least(version, PROTOCOL_MORE_INDEXES);
-  for (size_t i = 0; i < c->operations_n; i++)
-    version = at_least(version, command_protocol(&c->operations[i]));
-  return version;
 }
 
 /* ---- Rules: the encoder asserts them, and the decoder checks the log against them ---- */

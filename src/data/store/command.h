@@ -136,41 +136,41 @@ enum {
 /* JavaScript cannot tell greater integers apart. */
 #define COUNTER_MAX ((UINT64_C(1) << 53) - 1)
 
-/* All types of commands: the name, the number in the log, the layout, the protocol version that a node needs
- * to read it, and the name that 'coracle inspect' prints. A new command needs a row here and a case in
- * apply.c. The row is enough to keep the command out of clusters with older members. */
+/* All types of commands: the name, the number in the log, the layout, and the name that 'coracle inspect'
+ * prints. A new command needs a row here and a case in apply.c. The last release cannot read it, so a leader
+ * may propose it only once the cluster has PROTOCOL_VERSION. */
 #define COMMAND_TYPES(X)                                                                                     \
-  X(PUT, 1, LAYOUT_DOCUMENT, PROTOCOL_FIRST, "put")                                                          \
-  X(DELETE, 2, LAYOUT_DOCUMENT, PROTOCOL_FIRST, "delete")                                                    \
-  X(TRANSACTION, 3, LAYOUT_OPERATIONS, PROTOCOL_FIRST, "transaction")                                        \
-  X(BATCH, 4, LAYOUT_OPERATIONS, PROTOCOL_FIRST, "batch")                                                    \
-  X(DROP, 5, LAYOUT_COLLECTION, PROTOCOL_FIRST, "drop")                                                      \
-  X(ONCE, 6, LAYOUT_PREFIX, PROTOCOL_FIRST, "once")                                                          \
-  X(DECLARE_INDEX, 7, LAYOUT_INDEX, PROTOCOL_INDEXES, "declare-index")                                       \
-  X(REMOVE_INDEX, 8, LAYOUT_INDEX, PROTOCOL_INDEXES, "remove-index")                                         \
-  X(CLOCK, 9, LAYOUT_PREFIX, PROTOCOL_EXPIRY, "clock")                                                       \
-  X(LASTING, 10, LAYOUT_PREFIX, PROTOCOL_EXPIRY, "lasting")                                                  \
-  X(RAISE_PROTOCOL, 11, LAYOUT_PROTOCOL, PROTOCOL_RAISE, "raise-protocol")                                   \
-  X(SCOPED_ONCE, 12, LAYOUT_PREFIX, PROTOCOL_SCOPED_KEYS, "scoped-once")                                     \
-  X(DECLARE_UNIQUE, 13, LAYOUT_UNIQUE, PROTOCOL_UNIQUE, "declare-unique")                                    \
-  X(CHECK_UNIQUE, 14, LAYOUT_UNIQUE, PROTOCOL_UNIQUE, "check-unique")                                        \
-  X(FORGET, 15, LAYOUT_BARE, PROTOCOL_FORGET, "forget")                                                      \
-  X(DECLARE_SCHEMA, 16, LAYOUT_SETTING, PROTOCOL_SCHEMAS, "declare-schema")                                  \
-  X(REMOVE_SCHEMA, 17, LAYOUT_SETTING, PROTOCOL_SCHEMAS, "remove-schema")                                    \
-  X(ORIGIN, 18, LAYOUT_PREFIX, PROTOCOL_ORIGINS, "origin")                                                   \
-  X(MORE_INDEXES, 19, LAYOUT_PREFIX, PROTOCOL_MORE_INDEXES, "more-indexes")                                  \
-  X(DECLARE_CASELESS_ORDER, 20, LAYOUT_INDEX, PROTOCOL_CASELESS_ORDER, "declare-caseless-order")             \
-  X(DECLARE_SEARCH, 21, LAYOUT_SETTING, PROTOCOL_SEARCH, "declare-search")                                   \
-  X(REMOVE_SEARCH, 22, LAYOUT_SETTING, PROTOCOL_SEARCH, "remove-search")                                     \
-  X(LARGE_TRANSACTION, 23, LAYOUT_OPERATIONS, PROTOCOL_LARGE_TRANSACTIONS, "large-transaction")              \
-  X(MARK, 24, LAYOUT_MARK, PROTOCOL_TERM_MARKS, "mark")                                                      \
-  X(RAISE_COUNTER, 25, LAYOUT_COUNTER, PROTOCOL_SERIAL_IDS, "raise-counter")                                 \
-  X(DECLARE_REFERENCES, 26, LAYOUT_SETTING, PROTOCOL_REFERENCES, "declare-references")                       \
-  X(REMOVE_REFERENCES, 27, LAYOUT_SETTING, PROTOCOL_REFERENCES, "remove-references")                         \
-  X(HUGE_TRANSACTION, 28, LAYOUT_OPERATIONS, PROTOCOL_REFERENCES, "huge-transaction")
+  X(PUT, 1, LAYOUT_DOCUMENT, "put")                                                                          \
+  X(DELETE, 2, LAYOUT_DOCUMENT, "delete")                                                                    \
+  X(TRANSACTION, 3, LAYOUT_OPERATIONS, "transaction")                                                        \
+  X(BATCH, 4, LAYOUT_OPERATIONS, "batch")                                                                    \
+  X(DROP, 5, LAYOUT_COLLECTION, "drop")                                                                      \
+  X(ONCE, 6, LAYOUT_PREFIX, "once")                                                                          \
+  X(DECLARE_INDEX, 7, LAYOUT_INDEX, "declare-index")                                                         \
+  X(REMOVE_INDEX, 8, LAYOUT_INDEX, "remove-index")                                                           \
+  X(CLOCK, 9, LAYOUT_PREFIX, "clock")                                                                        \
+  X(LASTING, 10, LAYOUT_PREFIX, "lasting")                                                                   \
+  X(RAISE_PROTOCOL, 11, LAYOUT_PROTOCOL, "raise-protocol")                                                   \
+  X(SCOPED_ONCE, 12, LAYOUT_PREFIX, "scoped-once")                                                           \
+  X(DECLARE_UNIQUE, 13, LAYOUT_UNIQUE, "declare-unique")                                                     \
+  X(CHECK_UNIQUE, 14, LAYOUT_UNIQUE, "check-unique")                                                         \
+  X(FORGET, 15, LAYOUT_BARE, "forget")                                                                       \
+  X(DECLARE_SCHEMA, 16, LAYOUT_SETTING, "declare-schema")                                                    \
+  X(REMOVE_SCHEMA, 17, LAYOUT_SETTING, "remove-schema")                                                      \
+  X(ORIGIN, 18, LAYOUT_PREFIX, "origin")                                                                     \
+  X(MORE_INDEXES, 19, LAYOUT_PREFIX, "more-indexes")                                                         \
+  X(DECLARE_CASELESS_ORDER, 20, LAYOUT_INDEX, "declare-caseless-order")                                      \
+  X(DECLARE_SEARCH, 21, LAYOUT_SETTING, "declare-search")                                                    \
+  X(REMOVE_SEARCH, 22, LAYOUT_SETTING, "remove-search")                                                      \
+  X(LARGE_TRANSACTION, 23, LAYOUT_OPERATIONS, "large-transaction")                                           \
+  X(MARK, 24, LAYOUT_MARK, "mark")                                                                           \
+  X(RAISE_COUNTER, 25, LAYOUT_COUNTER, "raise-counter")                                                      \
+  X(DECLARE_REFERENCES, 26, LAYOUT_SETTING, "declare-references")                                            \
+  X(REMOVE_REFERENCES, 27, LAYOUT_SETTING, "remove-references")                                              \
+  X(HUGE_TRANSACTION, 28, LAYOUT_OPERATIONS, "huge-transaction")
 
 enum command_type {
-#define X(type, number, layout, protocol, name) COMMAND_##type = (number),
+#define X(type, number, layout, name) COMMAND_##type = (number),
   COMMAND_TYPES(X)
 #undef X
 };
@@ -331,8 +331,6 @@ bool command_takes_origin(const struct command *);
 
 /* Returns the name of the command's type, such as "put". */
 const char *command_name(const struct command *);
-/* Returns the protocol version that a node needs to read a command that is about to be encoded. */
-uint64_t command_protocol(const struct command *);
 
 /* The number of bytes that command_encode() will write. */
 size_t command_size(const struct command *);

@@ -7,9 +7,7 @@
  * These documents have entries in a tree of their own (struct record_tree). The "collection" of an entry is
  * the time, big-endian, followed by the document's collection; its id is that of the document.
  *
- * Until the first count comes, older versions can read the state. After that the clock stays, also when
- * nothing expires any more. It tells a leader that all members can read such documents, even if one is out of
- * contact when somebody wants a lock. */
+ * After the first count, the clock stays, also when nothing expires any more. */
 #include "store/internal.h"
 
 #include "base/codec.h"

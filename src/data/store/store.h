@@ -249,7 +249,7 @@ size_t store_take_index_work_count(struct store *);
 
 /* ---- Documents that expire ---- */
 
-/* The highest count of milliseconds that the log has brought. 0: none, and older nodes may be members. */
+/* The highest count of milliseconds that the log has brought. 0: none. */
 uint64_t store_clock_ms(const struct store *);
 uint64_t store_expiring(const struct store *); /* number of documents that expire, with the tokens */
 uint64_t store_collection_expiring(const struct store *, struct slice collection);
@@ -285,7 +285,7 @@ bool store_find_idempotency_key(const struct store *, const uint8_t key[COMMAND_
 bool store_replay_outcome(const struct store *, const struct command_once *, const uint8_t *shared_key,
                           struct store_result *result);
 uint64_t store_idempotency_key_count(const struct store *);
-/* Nodes of 0.2.0 need the first bytes of a claimed document's id in the key's note. Returns the revision of
+/* Version 0.2.0 stored the first bytes of a claimed document's id in the key's note. Returns the revision of
  * the oldest such key, or 0 if there is none. From PROTOCOL_CLAIMS_WITHOUT_IDS on, a forget erases those
  * notes. */
 uint64_t store_oldest_claimed_id_revision(const struct store *);

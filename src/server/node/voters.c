@@ -78,7 +78,7 @@ static const char *explain_end(struct node *node, const struct coracle_raft_peer
   const bool was_heard = peer->last_contact_ms > entry->since_ms + settings->heartbeat_ms;
   if (was_heard && now_ms - peer->last_contact_ms < settings->election_timeout_ms) return NULL;
   const bool is_gone = join_is_refused(node->join, entry->id);
-  if (is_gone && entry->is_expected) return "its process has exited"; /* the first release says no farewell */
+  if (is_gone && entry->is_expected) return "its process has exited";
   if (is_gone)
     return "the node refuses connections. It crashed or was killed, or a firewall rejects the traffic. Check "
            "its log, and start it if it is not running";

@@ -49,7 +49,7 @@ enum {
  * hexadecimal digits, since revisions begin again in another cluster.
  *
  * A reader's rights may choose its collections. A hash of them, the scope, is then mixed into the end of the
- * id. So a position of other rights gets a reset, as one of another cluster does, from older nodes too.
+ * id. So a position of other rights gets a reset, as one of another cluster does.
  * The meaning of a filter under strict schemas (reads/feed.h) is mixed in likewise. */
 enum { SCOPE_BYTES = 4, SCOPE_AT = CLUSTER_ID_BYTES - SCOPE_BYTES };
 
@@ -146,7 +146,7 @@ static bool may_continue(const struct exchange *x, const struct feed *f) {
   uint8_t id[CLUSTER_ID_BYTES];
   if (memcmp(f->since.cluster, scoped_id(x->view, scope_of(grant) ^ f->meaning, id), sizeof id) == 0)
     return true;
-  /* Older nodes give positions without a scope, and so do readers of named collections. */
+  /* Readers of named collections have positions without a scope. */
   return memcmp(f->since.cluster, scoped_id(x->view, f->meaning, id), sizeof id) == 0 &&
          (f->followed.n > 0 || f->since.revision >= grant->revision);
 }
@@ -435,7 +435,7 @@ static enum api_action cut_off(struct exchange *x) {
 }
 
 /* A stream's last event is the problem. In an event stream it has a type, so `onmessage` does not get it. A
- * long poll that has begun stays incomplete JSON, since an older client would miss its position. */
+ * long poll that has begun stays incomplete JSON, since a client would miss its position. */
 static enum api_action end_with_problem(struct exchange *x, struct feed *f, const struct error *error) {
   struct bytes text = {0};
   if (!x->call->streams) return respond_error(&x->response, error);

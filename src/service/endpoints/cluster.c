@@ -428,6 +428,8 @@ enum api_action livez_get(struct exchange *x) {
  * The indexes are looked at last, when the node has applied all their declarations. */
 static enum api_action respond_ready(struct exchange *x) {
   struct bytes body = {0};
+  /* A node learns only by catching up that its cluster's last upgrade is not finished. */
+  if (x->view->needs_upgrade != NULL) return respond_not_ready(&x->response, x->view->needs_upgrade);
   if (parameter_equals(x, "indexes", "true") && store_count_index_builds(replica_store(x->replica)) > 0)
     return respond_not_ready(&x->response,
                              "This node is still building indexes. GET /v1/indexes shows which, and "
@@ -453,9 +455,11 @@ static enum api_action respond_node_is_lagging(const struct exchange *x) {
 static bool reject_if_reads_would_fail(const struct exchange *x) {
   const struct api_view *view = x->view;
   if (view->replaced != NULL) return !reject_request(x, PROBLEM_NOT_READY, "%s", view->replaced);
-  if (x->consistency.stale && !view->is_stopping) return false;
+  if (x->consistency.stale && !view->is_stopping && view->needs_upgrade == NULL) return false;
   if (view->is_stopping)
     respond_not_ready(&x->response, "This node is stopping; ask another node.");
+  else if (view->needs_upgrade != NULL)
+    respond_not_ready(&x->response, view->needs_upgrade);
   else if (view->missing_memory_bytes > 0)
     respond_not_ready(&x->response, "This node waits for memory, and applies no writes until it has more; "
                                     "ask another node, or give the process more memory.");

@@ -36,7 +36,6 @@ extern const struct parameter events_parameters[], readyz_parameters[];
 
 /* Erasing the past: forget.c */
 endpoint forget_post;
-bool forget_validate(struct exchange *);
 /* Appends the field `forget` of GET /v1/cluster to the JSON object that is open in `out`. */
 void forget_append_json_field(struct bytes *out, const struct exchange *);
 

@@ -28,8 +28,7 @@ void new_document_close(struct new_document *);
 
 /* Returns the `lasts_ms` with which to store a patched document. `lasts_ms` is what the request asks for;
  * `exists` and `expires` describe the version that was patched. A patch keeps the expiry by default. The
- * write is conditional on that version, so the result needs no newer protocol version than the document
- * itself. */
+ * write is conditional on that version. */
 uint64_t patched_document_ttl(uint64_t lasts_ms, bool exists, bool expires);
 
 static inline bool write_only_creates(const struct command *put) {

@@ -88,7 +88,7 @@ bool ordered_writes_check(struct slice writes, bool may_end_with_delete, enum pr
       return name_write(n, error);
     }
     const bool is_merge = write.method == ORDERED_PATCH && json_type(write.body) == JSON_OBJECT;
-    if (is_merge && !patch_check_is_merge(write.body, false, "add the field with a JSON patch", error))
+    if (is_merge && !patch_check_is_merge(write.body, "add the field with a JSON patch", error))
       return name_write(n, error);
   }
   if (n == 0) return reject_number_of_writes(problem, error);

@@ -9,11 +9,11 @@
 
 /* ---- The request ---- */
 
-bool patch_check_is_merge(struct slice patch, bool is_by_filter, const char *override_hint,
-                          struct error *error) {
+bool patch_check_is_merge(struct slice patch, const char *override_hint, struct error *error) {
   enum { INSPECTED_MAX = 8 }; /* number of fields to inspect; other kinds of patches have few */
-  static const char *const operations[] = {"\"add\"",  "\"remove\"", "\"replace\"",  "\"move\"",
-                                           "\"copy\"", "\"test\"",   "\"increment\""};
+  static const char *const operations[] = {"\"add\"",       "\"remove\"",  "\"replace\"",
+                                           "\"move\"",      "\"copy\"",    "\"test\"",
+                                           "\"increment\"", "\"include\"", "\"exclude\""};
   static const struct {
     const char *name, *equivalent;
   } updates[] = {
@@ -34,8 +34,6 @@ bool patch_check_is_merge(struct slice patch, bool is_by_filter, const char *ove
     if (slice_is(name, "\"op\"")) {
       for (size_t o = 0; o < sizeof operations / sizeof *operations; o++)
         if (slice_is(value, operations[o])) has_op = true;
-      /* For a single document, 0.1.0 took these two as values of a field "op", and that stays so. */
-      if (is_by_filter && (slice_is(value, "\"include\"") || slice_is(value, "\"exclude\""))) has_op = true;
     }
     /* A JSON pointer has a slash behind its opening quote. */
     if (slice_is(name, "\"path\"") && value.n > 1 && value.at[1] == '/') has_path = true;
@@ -67,7 +65,7 @@ bool patch_read_body(struct exchange *x, enum json_patch_kind *kind, bool *is_pl
                              (*is_plain && json_type(patch) == JSON_ARRAY);
   *kind = is_json_patch ? JSON_PATCH : JSON_MERGE_PATCH;
   if (!*is_plain || json_type(patch) != JSON_OBJECT ||
-      patch_check_is_merge(patch, x->id.n == 0, "send Content-Type: application/merge-patch+json", &error))
+      patch_check_is_merge(patch, "send Content-Type: application/merge-patch+json", &error))
     return true;
   respond_error(&x->response, &error);
   return false;

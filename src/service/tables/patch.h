@@ -23,7 +23,7 @@ bool patch_read_body(struct exchange *, enum json_patch_kind *, bool *is_plain);
 /* Returns false if the object is obviously not a merge patch, but a JSON patch operation or a MongoDB update.
  * Merging would store its operators as fields. The error shows the correct request, and ends with
  * `override_hint`, which tells the client what to do if it does mean such fields. */
-bool patch_check_is_merge(struct slice patch, bool is_by_filter, const char *override_hint, struct error *);
+bool patch_check_is_merge(struct slice patch, const char *override_hint, struct error *);
 
 /* A patch and its document. Both must be validated and trimmed JSON, and stay until the patcher is closed. */
 struct patch_input {

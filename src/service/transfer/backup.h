@@ -22,19 +22,26 @@
  * the backup's "time". The documents come last. A backup without the last line was cut off.
  *
  * The checksum covers all lines before the last: `head -n -1 FILE | xxhsum` prints it. The first line
- * announces it, so that its removal is noticed. Version 0.1.0 neither writes nor reads "time" and "checksum",
- * so they need no new version of the format. The checksum finds damage, not forgery: BLAKE2b would make a
- * backup much slower, and a forger could compute it too.
+ * announces it, so that its removal is noticed. Backups of version 0.1.0 have neither "time" nor "checksum".
+ * The checksum finds damage, not forgery: BLAKE2b would make a backup much slower, and a forger could compute
+ * it too.
  *
  * A client that may read only some collections gets a partial backup. Its first line also has
- * "partial":true and "rights_of":"NAME". Commands of 0.1.0 read no more than 256 bytes of that line.
+ * "partial":true and "rights_of":"NAME".
  *
  * The line of a token has the record of the store (grant_encode()) in base64. That holds hashes, so nobody
- * can use a backup to come in. A token ends at "expires_at_ms", in milliseconds since 1970. Version 0.1.0
- * neither writes nor reads that field.
+ * can use a backup to come in. A token ends at "expires_at_ms", in milliseconds since 1970. Backups of
+ * version 0.1.0 lack that field.
  *
- * The number in the first line is the version of the newest kind of line that this backup has. A new kind of
- * line needs a new version, so that older readers refuse such backups before they have stored anything.
+ * The number in the first line is the version of the format. A new kind of line needs a new version, so that
+ * the last release refuses such backups before it has stored anything. Every version is read. Older releases
+ * wrote the lowest one that had all of a backup's lines:
+ *
+ *   1  documents        4  tokens          7  searches, caseless orders, or more indexes   10  counters,
+ *   2  indexes          5  unique indexes  8  strict schemas                                   references or
+ *   3  times to live    6  schemas         9  tables                                           extended
+ * tables
+ *
  * From version 5 on, the first line of a backup with tokens also has "tokens":true. */
 #ifndef CORACLE_TRANSFER_BACKUP_H
 #define CORACLE_TRANSFER_BACKUP_H

@@ -116,7 +116,7 @@ static enum api_action finish(struct exchange *x, struct restore *r, size_t *bud
   if (r->is_dry_run) return restore_respond_finished(x, r);
   if (rejections_begin_round(&r->rejections, restore_scope_stored(&r->scope))) return API_WORKING;
   if (r->declared_n < r->indexes_n) {
-    r->declaration = restore_declaration_of(r, &r->indexes[r->declared_n]);
+    r->declaration = restore_declaration_of(&r->indexes[r->declared_n]);
     return migrate_and_declare(x, r, budget);
   }
   restored_references_resume(&r->references);

@@ -171,6 +171,6 @@ void restore_take_due_document(struct restore *, const struct postponed_document
  * into the batch. False: the document cannot be stored, as *error says. */
 bool restore_continue_document(struct exchange *, struct restore *, size_t *budget, struct error *);
 /* The result points into the index's names. */
-struct index_declaration restore_declaration_of(const struct restore *, const struct restored_index *index);
+struct index_declaration restore_declaration_of(const struct restored_index *index);
 
 #endif

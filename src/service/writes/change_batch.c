@@ -55,9 +55,6 @@ enum api_action change_propose(struct exchange *x, struct change_job *c) {
       store_has_unique_index(replica_store(x->replica), first->collection))
     type = COMMAND_TRANSACTION;
 
-  /* The note lets a replay find the claimed document. */
-  if (c->is_claim && !change_is_delete(c)) claim_set_note(x, first->id);
-
   /* Another claim may have taken the document while this one waited for its next slice. */
   if (change_skips_pending_writes(c) && replica_has_pending_write(x->replica, first->collection, first->id)) {
     writer_restart(w);

@@ -34,8 +34,6 @@ size_t claim_permits_in_use(struct api *, struct slice collection);
  * The store keeps an idempotency key with the revision of its claim. Only one document ever had that
  * revision, so the key need not name the document, and a deleted one leaves no id behind. */
 
-/* Sets the note that is stored with the idempotency key of a PATCH that claims the document `id`. */
-void claim_set_note(struct exchange *, struct slice id);
 /* Searches in steps for the document that has this revision. Returns false if it has to be called again;
  * `cursor` starts empty, and holds its position. *found is borrowed, and NULL if there is no such document.
  */

@@ -1,110 +1,138 @@
-/* Checks, on a follower, whether its leader knows all that a request asks for. An older leader would answer
- * 400, as if the request were wrong. These checks read the body, so they run only under such a leader.
+/* Checks, on a follower, whether a write would mean something else to a leader of the last release. These
+ * checks read the body, so they run only under such a leader. That release differs in two ways:
  *
- * Two newer features are left to the leader, because subcommands act on its errors: the PATCH of a token, and
- * the parameter tokens of a restore. */
+ *   - It takes $and, $or or $not for the name of a field, if its value looks like a field's condition.
+ *   - It stores a JSON patch's include or exclude as fields, if the operation lacks its array. */
 #include "api/content.h"
 #include "api/leader.h"
 #include "api/parameters.h"
 #include "reads/list_parameters.h"
-#include "relation/parts.h"
+#include "tables/patch.h"
 #include "writes/write_endpoints.h"
 
 /* Returns false if the body need not be checked, or is no JSON, which the leader will report. */
-static bool read_body(struct exchange *x, uint64_t newest_feature, struct slice *body) {
+static bool read_body(struct exchange *x, struct slice *body) {
   struct json_error syntax;
-  if (leader_may_have_version(x->view, newest_feature)) return false;
+  if (!leader_is_older(x->view)) return false;
   x->call->units += x->body.n;
   body_validate_and_find_id(x->api, x->body, &syntax);
   *body = json_trim(x->body);
-  return syntax.fault == JSON_FINE;
+  return syntax.fault == JSON_FINE && json_type(*body) == JSON_OBJECT;
 }
 
 static bool is_text(struct slice value, const char *quoted) {
   return json_type(value) == JSON_STRING && json_strings_equal(value, slice_of(quoted));
 }
 
-static bool check_patch(const struct exchange *x, struct slice patch) {
-  struct slice operation, name;
-  if (json_type(patch) != JSON_ARRAY) return true;
-  for (struct json_cursor cursor = json_open(patch); json_next_element(&cursor, &operation);)
-    if (json_type(operation) == JSON_OBJECT && json_member(operation, "op", &name) &&
-        (is_text(name, "\"include\"") || is_text(name, "\"exclude\"")))
-      return require_leader_version(x, PROTOCOL_SET_OPERATIONS, "the patch operations include and exclude");
-  return true;
+static bool find_field(struct slice object, const char *name, enum json_type type, struct slice *value) {
+  return json_type(object) == JSON_OBJECT && json_member(object, name, value) && json_type(*value) == type;
 }
 
+/* ---- Filters ---- */
+
+/* Returns true for a value such as 5 or {"exists":false}. */
+static bool looks_like_condition(struct slice value) {
+  if (json_type(value) != JSON_OBJECT) return json_type(value) != JSON_ARRAY;
+
+  struct bytes text = {0};
+  struct slice name, operand;
+  bool has_only_operators = false;
+  for (struct json_cursor cursor = json_open(value); json_next_member(&cursor, &name, &operand);) {
+    text.n = 0;
+    json_decode(name, &text);
+    has_only_operators = query_is_operator(slice_of_bytes(&text)) && json_type(operand) != JSON_OBJECT;
+    if (!has_only_operators) break;
+  }
+  bytes_close(&text);
+  return has_only_operators;
+}
+
+static bool query_differs(struct slice query);
+
+/* Takes a filter, or an array of filters. Both releases read the filter of `any` alike. */
+static bool filter_differs(struct slice filter) {
+  struct slice name, value;
+  if (json_type(filter) == JSON_ARRAY)
+    for (struct json_cursor cursor = json_open(filter); json_next_element(&cursor, &value);)
+      if (filter_differs(value)) return true;
+  if (json_type(filter) != JSON_OBJECT) return false;
+
+  for (struct json_cursor cursor = json_open(filter); json_next_member(&cursor, &name, &value);) {
+    const bool is_logical =
+        is_text(name, "\"$not\"") || is_text(name, "\"$and\"") || is_text(name, "\"$or\"");
+    if (is_logical && (looks_like_condition(value) || filter_differs(value))) return true;
+    if (is_text(name, "\"$has\"") && query_differs(value)) return true;
+  }
+  return false;
+}
+
+/* Takes an object that may have a filter and joins. The leader refuses a longer one of either. */
+static bool query_differs(struct slice query) {
+  struct slice filter, joins, name, join;
+  if (find_field(query, "filter", JSON_OBJECT, &filter) && filter.n <= FILTER_BYTES_MAX &&
+      filter_differs(filter))
+    return true;
+  if (!find_field(query, "join", JSON_OBJECT, &joins) || joins.n > FILTER_BYTES_MAX) return false;
+  for (struct json_cursor cursor = json_open(joins); json_next_member(&cursor, &name, &join);)
+    if (query_differs(join)) return true;
+  return false;
+}
+
+static bool reject_filter(const struct exchange *x) {
+  return require_current_leader(
+      x, "takes $not, $and or $or in this filter for the name of a field. Upgrade that node, or name each "
+         "field's operator, as in {\"$not\":{\"exists\":{\"eq\":false}}}");
+}
+
+bool change_check_leader(struct exchange *x) {
+  struct slice body;
+  if (list_has_filter_in_body(x)) return !read_body(x, &body) || !query_differs(body) || reject_filter(x);
+
+  /* This node has parsed the filter of the URL, so that is valid JSON. */
+  const struct slice filter = parameter_text(x, "filter");
+  return filter.n == 0 || !leader_is_older(x->view) || !filter_differs(json_trim(filter)) || reject_filter(x);
+}
+
+/* ---- Patches ---- */
+
+static bool check_merge_patch(const struct exchange *x, struct slice patch) {
+  struct error error;
+  if (patch_check_is_merge(patch, "add the field with a JSON patch", &error)) return true;
+  respond_error(&x->response, &error);
+  return false;
+}
+
+/* This node gives the response that a leader of its own release would give. */
 bool patch_check_leader(struct exchange *x) {
-  struct slice patch;
-  return !read_body(x, PROTOCOL_SET_OPERATIONS, &patch) ||
-         content_type_is_one_of(x->request, "application/merge-patch+json") || check_patch(x, patch);
+  enum json_patch_kind kind;
+  bool is_plain;
+  return !leader_is_older(x->view) || patch_read_body(x, &kind, &is_plain);
 }
 
-/* Returns true if a filter has a $has that names a relation. An older leader takes any other for a field. */
-static bool has_relation(const struct exchange *x, struct slice filter) {
-  struct selection selection = {0};
-  struct bytes ignored = {0};
-  if (memmem(filter.at, filter.n, "$has", strlen("$has")) == NULL) return false;
-  struct relations *related = relations_new(slice_of(""), &selection, x->api->secret);
-  relations_add_filter(related, filter, &ignored);
-  const bool has = related->n > 1;
-  x->call->units += selection.query.filter_units + related->units;
-  relations_free(related);
-  selection_close(&selection);
-  bytes_close(&ignored);
-  return has;
+/* ---- Transactions ---- */
+
+/* Takes an operation, or one of its ordered writes. */
+static bool check_write(const struct exchange *x, struct slice write) {
+  struct slice method, patch;
+  if (find_field(write, "update", JSON_OBJECT, &patch)) return check_merge_patch(x, patch);
+  const bool is_patch =
+      find_field(write, "method", JSON_STRING, &method) && transaction_method_is_patch(method);
+  return !is_patch || !find_field(write, "body", JSON_OBJECT, &patch) || check_merge_patch(x, patch);
 }
 
 static bool check_operation(const struct exchange *x, struct slice operation) {
-  struct slice name, value;
-  bool is_known = true;
-  for (struct json_cursor cursor = json_open(operation);
-       is_known && json_next_member(&cursor, &name, &value);)
-    if (is_text(name, "\"body\""))
-      is_known = check_patch(x, value);
-    else if (is_text(name, "\"method\"") && transaction_method_is_check(value))
-      is_known = require_leader_version(x, PROTOCOL_CHECKS, "check in a transaction");
-    else if (is_text(name, "\"method\"") && transaction_method_is_upsert(value))
-      is_known = require_leader_version(x, PROTOCOL_UPSERTS, "upsert in a transaction");
-    else if (is_text(name, "\"join\"") || (is_text(name, "\"filter\"") && has_relation(x, value)))
-      is_known = require_leader_version(x, PROTOCOL_JOINS, "join and $has in a transaction");
-    else if (is_text(name, "\"create\""))
-      is_known = require_leader_version(x, PROTOCOL_CREATE_IN_TRANSACTION, "create in a transaction");
-    else if (is_text(name, "\"writes\""))
-      is_known = require_leader_version(x, PROTOCOL_TABLES, "writes in a transaction's operation");
-    else if (is_text(name, "\"renew\""))
-      is_known = require_leader_version(x, PROTOCOL_KEPT_EXPIRY, "renew");
-    else if (is_text(name, "\"expires_in\"") && is_text(value, "\"keep\""))
-      is_known = require_leader_version(x, PROTOCOL_KEPT_EXPIRY, "expires_in=keep");
-  return is_known;
+  struct slice writes, write;
+  if (query_differs(operation)) return reject_filter(x);
+  if (!find_field(operation, "writes", JSON_ARRAY, &writes)) return check_write(x, operation);
+  for (struct json_cursor cursor = json_open(writes); json_next_element(&cursor, &write);)
+    if (!check_write(x, write)) return false;
+  return true;
 }
 
 bool transaction_check_leader(struct exchange *x) {
   struct slice body, operations, operation;
-  /* Checks may scan, so a follower forwards each token's apart from quick writes. A wrong guess is harmless.
-   */
-  if (x->view->role != CORACLE_RAFT_LEADER && x->body.n > 0 &&
-      memmem(x->body.at, x->body.n, "\"check\"", strlen("\"check\"")) != NULL)
-    x->call->forwarding_group = api_keyed_hash(x->api, x->call->token, sizeof x->call->token) | 1;
-  if (!read_body(x, PROTOCOL_UPSERTS, &body) || json_type(body) != JSON_OBJECT ||
-      !json_member(body, "operations", &operations) || json_type(operations) != JSON_ARRAY)
-    return true;
-  size_t n = 0;
-  for (struct json_cursor cursor = json_open(operations); json_next_element(&cursor, &operation); n++)
-    if (json_type(operation) == JSON_OBJECT && !check_operation(x, operation)) return false;
-  return n <= COMMAND_SMALL_TRANSACTION_MAX ||
-         require_leader_version(x, PROTOCOL_LARGE_TRANSACTIONS, "transactions of more than 128 operations");
-}
-
-bool change_check_leader(struct exchange *x) {
-  struct slice body, filter;
-  if (!list_has_filter_in_body(x) || !read_body(x, PROTOCOL_JOINS, &body) || json_type(body) != JSON_OBJECT ||
-      !json_member(body, "filter", &filter) || !has_relation(x, filter))
-    return true;
-  return list_add_filter_of_body(x, filter); /* refuses it, as a newer leader would */
-}
-
-bool restore_check_leader(struct exchange *x) {
-  return !parameter_is_given(x, "edited") ||
-         require_leader_version(x, PROTOCOL_BACKUP_CHECKSUMS, "the parameter edited");
+  if (!read_body(x, &body) || !find_field(body, "operations", JSON_ARRAY, &operations)) return true;
+  for (struct json_cursor cursor = json_open(operations); json_next_element(&cursor, &operation);)
+    if (!check_operation(x, operation)) return false;
+  return true;
 }

@@ -1,6 +1,6 @@
 /* The time of the cluster's last whole backup, as far as this node knows.
  *
- * It is not in the log: a backup must work while writes do not, and must not raise the protocol version. So
+ * It is not in the log: a backup must work while writes do not. So
  * the node that served the backup records it, the nodes tell each other (peers_exchange_backup_time()), and
  * each keeps the time in a file (net/last_backup.c). The latest time wins. A time in the future is ignored,
  * or one node's wrong clock would hide for years that the backups have stopped. */

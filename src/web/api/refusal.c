@@ -1,6 +1,5 @@
 /* The record of a refusal is an ordinary keyed write whose condition can never hold. The real problem is in
- * the key's note. So the record needs no new protocol version: a node of 0.2.0 computes the same state, and
- * replays the failed condition. src/data/store/README.md has the layout. */
+ * the key's note. src/data/store/README.md has the layout. */
 #include "api/refusal.h"
 
 #include <assert.h>

@@ -87,9 +87,9 @@ bool require_https_if_remote(struct exchange *x) {
   struct bytes url = {0}, body = {0};
   if (!x->api->has_tls || arrival->is_encrypted || arrival->is_local || arrival->by_follower) return true;
   /* Health probes may use plain HTTP, because they reveal nothing. So may other nodes that send this node's
-   * token, because followers do not encrypt status queries, and old versions do not encrypt writes. */
+   * token, because followers do not encrypt status queries. */
   if (x->route->flags & ROUTE_PLAIN_HTTP) return true;
-  if (request_is_forwarded(request) || authorization_of(x->api, request) == AUTHORIZATION_RIGHT) return true;
+  if (authorization_of(x->api, request) == AUTHORIZATION_RIGHT) return true;
 
   const bool is_from_proxy = http_request_is_of_proxy(request),
              redirects = !is_from_proxy && is_browser_navigation(x);

@@ -16,8 +16,7 @@
  *
  * Where nobody makes room, a newcomer is a guest until its first request. Some requests need no slot:
  *
- * - Those of other nodes. Without them a full node would have no leader, and a full leader would get no
- *   writes from older followers. Newer followers pass writes on over streams that the leader opens.
+ * - Those of other nodes. Without them a full node would have no leader.
  * - Those about the node and its cluster, such as GET /livez. An orchestrator restarts a node that does not
  *   answer its probes; its clients would go to the next node, and fill that up too. The connection ends with
  *   the answer, so it is no way around the limit.

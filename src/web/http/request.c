@@ -68,7 +68,7 @@ void http_parser_free(struct http_parser *p) {
 /* ---- The request line (RFC 9112, 3) ---- */
 
 /* curl sends the letters of a query as they were typed. They are percent-encoded here (RFC 3987, 3.1), so
- * llhttp, links, logs and an older leader get only ASCII. */
+ * llhttp, links and logs get only ASCII. */
 static enum http_fault encode_non_ascii(struct http_parser *p) {
   struct message *m = &p->message;
   const struct slice line = slice_of_bytes(&m->head);

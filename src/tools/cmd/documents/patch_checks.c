@@ -37,7 +37,7 @@ static bool check_operation(struct client *client, struct slice operation) {
 bool check_patch_form(struct client *client, const char *text) {
   const struct slice patch = json_trim(slice_of(text));
   struct error error;
-  if (json_type(patch) == JSON_OBJECT && !patch_check_is_merge(patch, true, "use a JSON patch", &error))
+  if (json_type(patch) == JSON_OBJECT && !patch_check_is_merge(patch, "use a JSON patch", &error))
     return client_fail(client, "%s", error.detail);
   if (json_type(patch) != JSON_ARRAY) return true;
   struct slice operation;

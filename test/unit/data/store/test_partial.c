@@ -107,7 +107,7 @@ static struct command random_change(struct run *run) {
 
 /* The switch has no default, so a new type of command must be added here. */
 static struct command random_command(struct run *run, uint64_t revision) {
-#define X(type, number, layout, protocol, name) COMMAND_##type,
+#define X(type, number, layout, name) COMMAND_##type,
   static const enum command_type types[] = {COMMAND_TYPES(X)};
 #undef X
   struct command c = {.type =
