@@ -1,4 +1,7 @@
-/* UTF-8: a text from outside is taken apart into characters, and checked. */
+/* UTF-8: a text from outside is taken apart into characters, and checked.
+ *
+ * utf8proc_iterate() cannot replace utf8_take(). A call for each character costs the JSON checker up to half
+ * as many instructions again, and it does not tell how many bytes of a broken character belong together. */
 #ifndef CORACLE_BASE_UTF8_H
 #define CORACLE_BASE_UTF8_H
 

@@ -4,6 +4,7 @@
 
 #include <assert.h>
 #include <sodium.h>
+#include <utf8proc.h>
 
 /* ---- Values ---- */
 
@@ -216,22 +217,13 @@ size_t character_take(const char **at, uint8_t out[CHARACTER_BYTES_MAX]) {
     point = 0x10000 + ((point - SURROGATE_FIRST) << 10) + (low - SURROGATE_LOW_FIRST);
   }
 
-  /* UTF-8: RFC 3629, section 3. */
-  if (point < 0x80) {
-    n = 1;
-    out[0] = (uint8_t)point;
-  } else if (point < 0x800) {
-    n = 2;
-    out[0] = (uint8_t)(0xc0 | point >> 6);
-  } else if (point < 0x10000) {
-    n = 3;
-    out[0] = (uint8_t)(0xe0 | point >> 12);
-  } else {
-    n = 4;
-    out[0] = (uint8_t)(0xf0 | point >> 18);
-  }
-  for (size_t i = 1; i < n; i++) out[i] = (uint8_t)(0x80 | (point >> 6 * (n - 1 - i) & 0x3f));
-  return n;
+  n = (size_t)utf8proc_encode_char((utf8proc_int32_t)point, out);
+  if (n > 0) return n;
+
+  /* A broken escape in a corrupt document can give a number beyond Unicode. A byte that UTF-8 never has keeps
+   * such a string from being equal to a valid one. */
+  *out = 0xff;
+  return 1;
 }
 
 /* No character is longer decoded than escaped. */

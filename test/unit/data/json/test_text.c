@@ -581,3 +581,22 @@ TEST(a_member_is_found_on_the_way) {
   assert_id((const char *)text.data, "7");
   bytes_close(&text);
 }
+
+TEST(escapes_decode_to_utf8) {
+  struct bytes decoded = {0};
+  json_decode(slice_of("\"\\u0000\\u007f\\u0080\\u07ff\\u0800\\uffff\\ud800\\udc00\\udbff\\udfff\""),
+              &decoded);
+  static const char expected[] =
+      "\0\x7f\xc2\x80\xdf\xbf\xe0\xa0\x80\xef\xbf\xbf\xf0\x90\x80\x80\xf4\x8f\xbf\xbf";
+  assert_true(slice_equal(slice_of_bytes(&decoded), (struct slice){expected, sizeof expected - 1}));
+  bytes_close(&decoded);
+}
+
+/* Indexes leave such a string of a corrupt document out, but a scan compares it. */
+TEST(an_escape_beyond_unicode_does_not_vanish) {
+  static const char *const corrupt[] = {"\"a\\u00g0\"", "\"a\\udc00\\udc00\""};
+  for (size_t i = 0; i < sizeof corrupt / sizeof *corrupt; i++) {
+    assert_false(json_can_decode(slice_of(corrupt[i])));
+    assert_false(json_strings_equal(slice_of(corrupt[i]), slice_of("\"a\"")));
+  }
+}
