@@ -1,2 +1,2 @@
 coracle_module(disk)
-target_link_libraries(coracle_disk PUBLIC Coracle::base Coracle::raft PRIVATE PkgConfig::libxxhash)
+target_link_libraries(coracle_disk PUBLIC Coracle::base Coracle::raft PRIVATE PkgConfig::libsodium PkgConfig::libxxhash)

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/magic.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -17,12 +18,8 @@
 static const char engine_folder[] = "/run/secrets/";
 
 void secret_format(const uint8_t secret[SECRET_FILE_BYTES], char text[SECRET_TEXT_BYTES]) {
-  static const char digits[] = "0123456789abcdef";
-  for (size_t i = 0; i < SECRET_FILE_BYTES; i++) {
-    text[2 * i] = digits[secret[i] >> 4];
-    text[2 * i + 1] = digits[secret[i] & 15];
-  }
-  text[SECRET_TEXT_BYTES - 1] = '\n';
+  sodium_bin2hex(text, SECRET_TEXT_BYTES, secret, SECRET_FILE_BYTES);
+  text[SECRET_TEXT_BYTES - 1] = '\n'; /* in place of the NUL */
 }
 
 /* ---- Reading ---- */
@@ -78,12 +75,7 @@ static int check_file(const char *path, int fd, char *why, size_t n) {
 
 /* Takes the digits of one secret. */
 static bool take_secret(const char *digits, uint8_t secret[SECRET_FILE_BYTES]) {
-  for (size_t i = 0; i < SECRET_FILE_BYTES; i++) {
-    const int high = hex_digit(digits[2 * i]), low = hex_digit(digits[2 * i + 1]);
-    if (high < 0 || low < 0) return false;
-    secret[i] = (uint8_t)(high << 4 | low);
-  }
-  return true;
+  return sodium_hex2bin(secret, SECRET_FILE_BYTES, digits, SECRET_TEXT_BYTES - 1, NULL, NULL, NULL) == 0;
 }
 
 static int read_lines(const char *path, int fd, uint8_t secret[SECRET_FILE_BYTES],

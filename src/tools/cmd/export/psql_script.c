@@ -10,6 +10,7 @@
 #include "csv/sql_dump.h"
 #include "disk/files.h"
 
+#include <sodium.h>
 #include <unistd.h>
 
 enum { FLUSH_BYTES = 256 * 1024 };
@@ -93,10 +94,9 @@ static struct slice input_text(struct script *script, const struct export_field 
   converted->n = 0;
   if (column->type == COLUMN_BLOB) {
     bytes_append_string(converted, "\\x");
-    for (size_t i = 0; i < text.n; i++) {
-      const uint8_t byte = (uint8_t)text.at[i];
-      bytes_append(converted, (char[]){"0123456789abcdef"[byte >> 4], "0123456789abcdef"[byte & 15]}, 2);
-    }
+    const size_t room = 2 * text.n + 1; /* with a NUL */
+    sodium_bin2hex((char *)bytes_reserve(converted, room), room, (const uint8_t *)text.at, text.n);
+    converted->n += room - 1;
   } else if ((column->type == COLUMN_TIME || column->type == COLUMN_DATE) &&
              memcmp(text.at, "0000", 4) == 0) {
     bytes_printf(converted, "0001%.*s BC", (int)text.n - 4, text.at + 4); /* PostgreSQL has no year 0 */
