@@ -11,6 +11,7 @@
  * text, so an author cannot choose names that collide. */
 #include "schema/translation.h"
 
+#include "base/percent.h"
 #include "json/paths.h"
 
 #include <assert.h>
@@ -476,17 +477,6 @@ static void step_node(struct schema *s) {
 
 /* ---- References ---- */
 
-static void percent_decode(struct slice text, struct bytes *out) {
-  for (size_t i = 0; i < text.n; i++) {
-    char c = text.at[i];
-    if (c == '%' && i + 2 < text.n && hex_digit(text.at[i + 1]) >= 0 && hex_digit(text.at[i + 2]) >= 0) {
-      c = (char)(hex_digit(text.at[i + 1]) * 16 + hex_digit(text.at[i + 2]));
-      i += 2;
-    }
-    bytes_append(out, &c, 1);
-  }
-}
-
 /* Returns the value that a step of a pointer leads to, or 0. */
 static uint32_t follow_step(struct schema *s, uint32_t container, struct slice step) {
   const struct tape *tape = &s->tape;
@@ -527,7 +517,9 @@ static void resolve(struct schema *s, struct rule *rule) {
   const char *hash = memchr(uri.at, '#', uri.n);
   const struct slice document = {uri.at, hash != NULL ? (size_t)(hash - uri.at) : uri.n};
   c->scratch.n = 0;
-  if (hash != NULL) percent_decode((struct slice){hash + 1, uri.n - document.n - 1}, &c->scratch);
+  /* A stray '%' stands for itself, as in "#/$defs/100%". */
+  if (hash != NULL)
+    percent_decode((struct slice){hash + 1, uri.n - document.n - 1}, PLUS_IS_PLUS, &c->scratch);
   c->work += KEYWORD_UNITS + 2 * uri.n;
   const bool is_id = s->translation != NULL && translation_find_id(s, uri, &rule->target);
   const char *problem = NULL;

@@ -1,23 +1,14 @@
 #include "tables/body_path.h"
 
 #include "api/response.h"
+#include "base/percent.h"
 #include "json/text.h"
 
 /* Percent-decodes one path segment. Returns false for an invalid escape, or an unescaped /, ? or #. */
 static bool decode_segment(struct slice segment, struct bytes *out) {
-  for (size_t i = 0; i < segment.n; i++) {
-    char c = segment.at[i];
-    if (c == '/' || c == '?' || c == '#') return false;
-    if (c == '%') {
-      const int high = i + 2 < segment.n ? hex_digit(segment.at[i + 1]) : -1;
-      const int low = i + 2 < segment.n ? hex_digit(segment.at[i + 2]) : -1;
-      if (high < 0 || low < 0) return false;
-      c = (char)(high << 4 | low);
-      i += 2;
-    }
-    bytes_append(out, &c, 1);
-  }
-  return true;
+  for (size_t i = 0; i < segment.n; i++)
+    if (segment.at[i] == '/' || segment.at[i] == '?' || segment.at[i] == '#') return false;
+  return percent_decode(segment, PLUS_IS_PLUS, out);
 }
 
 bool body_path_parse(struct slice value, struct bytes *names, struct slice *collection, struct slice *id) {

@@ -2,6 +2,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/percent.h"
 #include "base/utf8.h"
 #include "http/internal.h"
 #include "http/response.h"
@@ -166,31 +167,18 @@ static struct slice take_until(struct slice *rest, char separator) {
 
 /* Percent-decodes into *decoded, which has room enough, so that it does not move. The meaning of a '+'
  * depends on its place. */
-enum plus { PLUS_IS_PLUS, PLUS_IS_SPACE };
-static enum http_fault decode(struct slice raw, enum plus plus, struct bytes *decoded, struct slice *out) {
+static enum http_fault decode(struct slice raw, enum percent_plus plus, struct bytes *decoded,
+                              struct slice *out) {
   *out = raw;
   if (raw.n == 0) return HTTP_FAULT_NONE;
   if (memchr(raw.at, '%', raw.n) == NULL &&
       (plus == PLUS_IS_PLUS || memchr(raw.at, '+', raw.n) == NULL)) /* nothing is encoded */
     return HTTP_FAULT_NONE;
   assert(decoded->capacity - decoded->n >= raw.n);
-  char *to = (char *)decoded->data + decoded->n;
-  size_t n = 0;
-  for (size_t i = 0; i < raw.n; i++) {
-    if (raw.at[i] != '%') {
-      to[n++] = raw.at[i] == '+' && plus == PLUS_IS_SPACE ? ' ' : raw.at[i];
-      continue;
-    }
-    if (raw.n - i < 3) return HTTP_FAULT_TARGET_ESCAPE;
-    int high = hex_digit(raw.at[i + 1]);
-    int low = hex_digit(raw.at[i + 2]);
-    if (high < 0 || low < 0 || (high == 0 && low == 0)) return HTTP_FAULT_TARGET_ESCAPE;
-    to[n++] = (char)(unsigned char)(high * 16 + low);
-    i += 2;
-  }
-  decoded->n += n;
-  *out = (struct slice){to, n};
-  return HTTP_FAULT_NONE;
+  const size_t begin = decoded->n;
+  const bool is_valid = percent_decode(raw, plus, decoded);
+  *out = (struct slice){(const char *)decoded->data + begin, decoded->n - begin};
+  return is_valid && memchr(out->at, '\0', out->n) == NULL ? HTTP_FAULT_NONE : HTTP_FAULT_TARGET_ESCAPE;
 }
 
 /* Nothing is normalised: an empty or dotted segment is refused, because a proxy that checked the path before

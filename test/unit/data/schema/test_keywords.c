@@ -135,6 +135,7 @@ TEST(a_token_may_begin_at_any_byte) {
 
 TEST(references_lead_anywhere_in_the_schema) {
   expect("{'$ref':'#/x-parts/a~1b%20c/1','x-parts':{'a/b c':[0,{'type':'null'}]}}", "1", "type");
+  expect("{'$ref':'#/$defs/1+1%','$defs':{'1+1%':{'type':'null'}}}", "1", "type");
   expect("{'$ref':'#here','definitions':{'d':{'$anchor':'here','type':'null'}}}", "1", "type");
   expect("{'$id':'urn:tree','type':'array','items':{'$ref':'urn:tree'}}", "[[],[[1]]]", "type /1/0/0:");
   expect("{'items':{'$id':'urn:unused','type':'null'}}", "[1]", "type /0:");
