@@ -2,113 +2,96 @@
 
 #include "base/bytes.h"
 #include "base/calendar.h"
+#include "csv/timezone.h"
+#include "disk/zone_file.h"
 
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
-#include <unistd.h>
 
-enum { MINUTE_S = 60, HOUR_S = 60 * MINUTE_S, DAY_S = 24 * HOUR_S };
 enum { NO_YEAR = -1900, NO_MONTH = -1 }; /* a struct tm has these for the year 0000 and the month 00 */
 
 /* ---- Zones ---- */
 
-/* True for a POSIX rule, such as EST5 or CET-1CEST,M3.5.0,M10.5.0/3. If a rule has daylight saving time but
- * no dates for it, glibc takes those of New York, and musl applies it all year. */
-static bool is_zone_rule(const char *zone) {
-  const char *at = zone;
-  while (isalpha((unsigned char)*at)) at++;
-  if (*zone == '<' && strchr(zone, '>') != NULL) at = strchr(zone, '>') + 1;
-  if (at - zone < 3) return false;
-  at += *at == '+' || *at == '-';
-  if (!isdigit((unsigned char)*at)) return false;
-#ifdef __GLIBC__
-  return true;
-#else
-  return at[strspn(at, "0123456789:")] == '\0' || strchr(at, ',') != NULL;
-#endif
+/* Reads the zone that date(1) uses: the file or the rule that TZ names, or else the host's file. The zone
+ * points into `file`. Returns false for an unknown zone, for which date(1) silently takes UTC. */
+static bool read_local_zone(struct csv_timezone *zone, struct bytes *file) {
+  const char *name = getenv("TZ"), *folder = getenv("TZDIR");
+  if (name != NULL && *name == ':') name++;
+  if (folder == NULL || *folder == '\0') folder = ZONE_FOLDER;
+
+  struct bytes path = {0};
+  if (name != NULL && *name != '/') bytes_printf(&path, "%s/", folder);
+  bytes_append_string(&path, name != NULL ? name : "/etc/localtime");
+  zone_file_read_path(bytes_text(&path), file);
+  bytes_close(&path);
+
+  /* A name such as EST5EDT could be both, so the file comes first. */
+  if (csv_timezone_read(zone, slice_of_bytes(file))) return true;
+  if (name != NULL && csv_timezone_read_rule(zone, name)) return true;
+
+  /* UTC needs no file, and a minimal container has none. */
+  *zone = (struct csv_timezone){0};
+  if (name == NULL) return file->n == 0;
+  return *name == '\0' || strcmp(name, "UTC") == 0 || strcmp(name, "GMT") == 0;
 }
 
-static bool is_zone_file(const char *path) {
-  char magic[4];
-  FILE *file = fopen(path, "rbe");
-  if (file == NULL) return false;
-  const bool is_zone = fread(magic, sizeof magic, 1, file) == 1 && memcmp(magic, "TZif", sizeof magic) == 0;
-  fclose(file);
-  return is_zone;
-}
-
-/* Rewrites TZ so that every C library reads it as date(1) does: musl ignores TZDIR, and takes names such as
- * EST5EDT or GB-Eire for rules. Returns false for an unknown zone, for which the libraries silently take UTC.
- * A minimal container has no zone files at all. */
-static bool settle_local_zone(void) {
-  char path[PATH_MAX], absolute[1 + PATH_MAX] = ":";
-  const char *zone = getenv("TZ"), *folder = getenv("TZDIR");
-  if (zone == NULL) return true;
-  const bool has_colon = *zone == ':';
-  zone += has_colon;
-  if (*zone == '/') return is_zone_file(zone);
-  snprintf(path, sizeof path, "%s/%s", folder != NULL && *folder != '\0' ? folder : "/usr/share/zoneinfo",
-           zone);
-  if (is_zone_file(path) && realpath(path, absolute + 1) != NULL) return setenv("TZ", absolute, 1) == 0;
-  if (is_zone_rule(zone)) return !has_colon || setenv("TZ", zone, 1) == 0;
-  return *zone == '\0' || strcmp(zone, "UTC") == 0 || strcmp(zone, "GMT") == 0;
-}
-
-/* Returns how many seconds the local time is ahead of UTC at that instant. */
-static long local_offset_s(time_t instant) {
-  struct tm local;
-  const char *zone = getenv("TZ");
-  if (zone != NULL && strncmp(zone, ":/", 2) != 0) settle_local_zone();
-  tzset();
-  return localtime_r(&instant, &local) != NULL ? local.tm_gmtoff : 0;
+/* Returns how many seconds the local time is ahead of UTC at that instant, or 0 in an unknown zone. */
+static int local_offset_s(time_t instant) {
+  struct csv_timezone zone;
+  struct bytes file = {0};
+  const int offset_s = read_local_zone(&zone, &file) ? csv_timezone_offset_at(&zone, instant).offset_s : 0;
+  bytes_close(&file);
+  return offset_s;
 }
 
 const char *moment_format(uint64_t wall_ms, char text[MOMENT_TEXT_BYTES]) {
   const time_t instant = (time_t)(wall_ms / 1000);
-  const int offset_minutes = (int)(local_offset_s(instant) / MINUTE_S);
+  const int offset_minutes = local_offset_s(instant) / MINUTE_S;
   const time_t shifted = instant + (time_t)offset_minutes * MINUTE_S;
   snprintf(text, MOMENT_TEXT_BYTES, "%s %c%02d:%02d", UTC_TEXT(shifted * 1000, "YYYY-MM-DD hh:mm:ss"),
            offset_minutes < 0 ? '-' : '+', abs(offset_minutes) / 60, abs(offset_minutes) % 60);
   return text;
 }
 
-static bool has_abbreviation(time_t instant, struct slice zone) {
-  struct tm local;
-  return localtime_r(&instant, &local) != NULL && slice_is_caseless(zone, local.tm_zone);
-}
-
-/* Turns a local time, given as if it were UTC, into an instant. An abbreviation of a zone may mean several
- * zones, so it must be empty or this host's. */
-static bool resolve_local_time(time_t local, struct slice zone, time_t *instant, struct disk_fault *fault) {
-  if (!settle_local_zone()) {
-    disk_fault_set(fault, "is in a time zone that this host does not know: correct the variable TZ, or add "
-                          "an offset such as +01:00");
-    return false;
-  }
-  const time_t early = local - local_offset_s(local - DAY_S), late = local - local_offset_s(local + DAY_S);
-  const bool has_early = early + local_offset_s(early) == local,
-             has_late = late + local_offset_s(late) == local;
-  if (zone.n > 0) {
-    *instant = has_early && has_abbreviation(early, zone) ? early : late;
-    if (*instant + local_offset_s(*instant) == local && has_abbreviation(*instant, zone)) return true;
+/* Turns a local time, given as if it were UTC, into an instant. An abbreviation may mean several zones, so it
+ * must be empty or this zone's. */
+static bool resolve_in_zone(const struct csv_timezone *zone, time_t local, struct slice abbreviation,
+                            time_t *instant, struct disk_fault *fault) {
+  int64_t instants[2];
+  const int instants_n = csv_timezone_find_instants(zone, local, instants);
+  if (abbreviation.n > 0) {
+    for (int i = 0; i < instants_n; i++) {
+      *instant = instants[i];
+      if (slice_equal_caseless(abbreviation, csv_timezone_offset_at(zone, *instant).abbreviation))
+        return true;
+    }
     disk_fault_set(fault,
                    "is not in this host's time zone: write an offset such as +01:00 in place of '%.*s'",
-                   (int)zone.n, zone.at);
+                   (int)abbreviation.n, abbreviation.at);
     return false;
   }
-  *instant = has_early ? early : late;
-  if (early == late || has_early != has_late) return true;
-  if (has_early)
-    disk_fault_set(fault,
-                   "occurs twice in this time zone, because daylight saving time ends: write '%s' or '%s'",
-                   TIME_TEXT((uint64_t)early * 1000), TIME_TEXT((uint64_t)late * 1000));
-  else
-    disk_fault_set(fault,
-                   "is skipped in this time zone, because daylight saving time begins: write '%s' or '%s'",
-                   TIME_TEXT((uint64_t)late * 1000), TIME_TEXT((uint64_t)early * 1000));
+
+  *instant = instants[0];
+  if (instants_n == 1) return true;
+  disk_fault_set(fault, "%s in this time zone, because daylight saving time %s: write '%s' or '%s'",
+                 instants_n == 0 ? "is skipped" : "occurs twice", instants_n == 0 ? "begins" : "ends",
+                 TIME_TEXT((uint64_t)instants[0] * 1000), TIME_TEXT((uint64_t)instants[1] * 1000));
   return false;
+}
+
+static bool resolve_local_time(time_t local, struct slice abbreviation, time_t *instant,
+                               struct disk_fault *fault) {
+  struct csv_timezone zone;
+  struct bytes file = {0};
+  bool is_resolved = false;
+  if (read_local_zone(&zone, &file))
+    is_resolved = resolve_in_zone(&zone, local, abbreviation, instant, fault);
+  else
+    disk_fault_set(fault, "is in a time zone that this host does not know: correct the variable TZ, or add "
+                          "an offset such as +01:00");
+  bytes_close(&file);
+  return is_resolved;
 }
 
 /* ---- Parts of the text. Each function moves *at behind the part that it takes ---- */

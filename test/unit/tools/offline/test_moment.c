@@ -70,6 +70,29 @@ TEST(test_each_form_means_its_instant) {
   assert_true(!moment.is_time && moment.revision == 1430);
 }
 
+TEST(test_each_form_of_a_zone_gives_its_offset) {
+  const struct {
+    const char *zone;
+    uint64_t instant_s;
+    const char *text;
+  } rows[] = {
+      {"", 0, "1970-01-01 00:00:00 +00:00"},
+      {"Europe/Atlantis", 0, "1970-01-01 00:00:00 +00:00"},
+      /* February 29 counts for a day without J only. */
+      {"AAA0BBB,59/0,300", 1709164799, "2024-02-28 23:59:59 +00:00"},
+      {"AAA0BBB,59/0,300", 1709164800, "2024-02-29 01:00:00 +01:00"},
+      {"AAA0BBB,J60/0,J300", 1709251199, "2024-02-29 23:59:59 +00:00"},
+      {"AAA0BBB,J60/0,J300", 1709251200, "2024-03-01 01:00:00 +01:00"},
+      /* Summer time all year lasts over New Year. */
+      {"EST5EDT,0/0,J365/25", 1704070800, "2023-12-31 21:00:00 -04:00"},
+      {"EST5EDT,0/0,J365/25", 1704085200, "2024-01-01 01:00:00 -04:00"},
+  };
+  for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    use_zone(rows[i].zone);
+    assert_string_equal(TIME_TEXT(rows[i].instant_s * 1000), rows[i].text);
+  }
+}
+
 TEST(test_a_short_duration_lies_in_the_past) {
   struct moment moment;
   struct disk_fault fault;
@@ -105,7 +128,8 @@ TEST(test_unclear_times_are_refused) {
   assert_refused("17:00:01", "is in the future: this host's time is 2026-12-24 17:00:00 +01:00");
   assert_refused("2026-10-25 02:30", "'2026-10-25 02:30:00 +02:00' or '2026-10-25 02:30:00 +01:00'");
   assert_refused("2026-03-29 02:30", "'2026-03-29 01:30:00 +01:00' or '2026-03-29 03:30:00 +02:00'");
-  static const char *const unknown[] = {"Europe/Atlantis", "Etc/GMT-99", "Europe", "+03:00", "zone.tab"};
+  static const char *const unknown[] = {"Europe/Atlantis", "Etc/GMT-99", "Europe", "+03:00",
+                                        "zone.tab",        "CET-1CEST",  "CET-99", "<+03-3"};
   for (size_t i = 0; i < sizeof unknown / sizeof *unknown; i++) {
     use_zone(unknown[i]);
     assert_refused("12:00", "does not know");
