@@ -157,9 +157,6 @@ coracle_test(NAME sim_older_voter_in_memory LABEL sim LONG
 # In this seed, a paused leader hears of an old copy that has recovered meanwhile.
 coracle_test(NAME sim_late_report_of_copy LABEL sim LONG
   COMMAND coracle-sim --workload mixed --seeds 1798885234870..1798885234870)
-# In this seed, a follower forwards a write before it knows that its leader was upgraded.
-coracle_test(NAME sim_forward_to_upgraded_leader LABEL sim LONG
-  COMMAND coracle-sim --workload stock --seeds 1798886567005..1798886567005)
 # In this seed, the wipe of a removed node is still due when the restarts around a lock begin.
 coracle_test(NAME sim_wipe_due_at_restarts LABEL sim LONG
   COMMAND coracle-sim --workload mixed --seeds 1799031541358..1799031541358)

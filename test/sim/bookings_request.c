@@ -242,7 +242,7 @@ static size_t append_writes(struct sim *s, const struct booking_request *b, stru
 /* Makes some transactions large, so that nodes apply them over several turns. Returns the number of writes.
  */
 static size_t append_padding(const struct sim *s, const struct booking_request *b, struct bytes *out) {
-  if (s->plan.seed % 4 != 3 || s->plan.older != 0 || b->value % 16 != 0) return 0;
+  if (s->plan.seed % 4 != 3 || b->value % 16 != 0) return 0;
   for (int i = 0; i < COMMAND_SMALL_TRANSACTION_MAX; i++)
     bytes_printf(out, "{\"method\":\"put\",\"path\":\"padding/%d\",\"body\":{}},", i);
   return COMMAND_SMALL_TRANSACTION_MAX;

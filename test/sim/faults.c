@@ -517,12 +517,11 @@ void faults_end(struct sim *s) {
   for (int i = 0; i < sim_lasting_nodes(s); i++) {
     s->storms_left[i] = 0;
     if (world_is_paused(w, i)) world_resume(w, i);
-    /* A cluster with tokens or a standby is right to refuse an older node. So the operator upgrades it now,
+    /* A cluster that has begun without an older node is right to refuse it. So the operator upgrades it now,
      * unless it has the only copy of the data in its memory, or a vote that the majority needs. */
     const bool may_restart =
         s->plan.durable || (s->plan.nodes > 1 && (!world_is_running(w, i) || world_can_spare(w, i)));
-    const bool is_too_old = (s->counts[COUNT_TOKENS_CHANGED] > 0 || s->plan.standby) &&
-                            (w->options.older >> i & 1) != 0 && may_restart;
+    const bool is_too_old = (w->options.older >> i & 1) != 0 && may_restart;
     if (world_is_running(w, i) && !w->processes[i].stopping &&
         (restart || is_too_old || (away >> i & 1) != 0))
       world_kill(w, i);

@@ -70,7 +70,6 @@ static void wait_for_rare_writes(struct sim *s, int node, int leader) {
 bool copy_disk(struct sim *s, int node) {
   struct world *w = s->world;
   if (s->puts_back || s->confined >= 0) return false;
-  if (w->options.older != 0) return false; /* older nodes tell each other nothing of it */
   if (s->copy == NULL) {
     if (sim_in_main(s, node)) s->copy = world_copy_disk(w, node);
     s->copied = node;

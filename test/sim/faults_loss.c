@@ -15,7 +15,6 @@ enum {
 bool plan_loss(struct sim *s, int node) {
   struct world *w = s->world;
   const int leader = world_leader(w);
-  if (w->options.older != 0) return false; /* an older leader does not send again what was acknowledged */
   if (s->loss.from_ms != 0 || leader < 0 || !world_is_running(w, node) || !may_wipe(s, node)) return false;
   s->loss.node = node;
   s->loss.from_ms = world_now_ms(w) + 1 + sim_dice(s, WRITES_MS);

@@ -59,8 +59,7 @@ static int node_of(const struct sim *s, uint64_t id) {
 }
 
 static void hamper(struct sim *s, int node) {
-  /* Older followers do not look at the leader's port. */
-  const uint64_t kind = sim_dice(s, !s->plan.durable ? 1 : s->world->options.older != 0 ? 2 : 3);
+  const uint64_t kind = sim_dice(s, s->plan.durable ? 3 : 1);
   if (kind == 0) world_limit_memory(s->world, node, happens(s, 50) ? SHORT_OF_MEMORY : OUT_OF_MEMORY);
   if (kind == 1) world_limit_disk(s->world, node, 0);
   if (kind == 2) world_close_port(s->world, node, true);

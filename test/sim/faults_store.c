@@ -10,9 +10,8 @@ static int writing_leader(struct sim *s) {
   return leader >= 0 && s->written && sim_in_main(s, leader) ? leader : -1;
 }
 
-/* Turns some commands into those of protocol version 12, if the cluster has it. */
+/* Gives some commands the higher limits, a caseless order or a search. */
 static void vary_command(const struct replica *leader, struct command *command) {
-  if (replica_protocol_version(leader) < PROTOCOL_MORE_INDEXES) return;
   const bool declares = command->type == COMMAND_DECLARE_INDEX;
   const uint64_t choice = replica_applied(leader) % 4;
   if (choice == 0 && declares) command->has_high_limits = true;
@@ -56,7 +55,7 @@ bool drop_and_fill(struct sim *s) {
 
 bool forget_in_storm(struct sim *s) {
   const int leader = writing_leader(s);
-  if (leader < 0 || s->plan.older != 0) return false; /* this goes past the gate for older nodes */
+  if (leader < 0) return false;
   return world_propose(s->world, leader, &(struct command){.type = COMMAND_FORGET});
 }
 

@@ -133,8 +133,6 @@ static void poll_response(struct sim *s, struct late_copy *copy) {
   if (answer != NULL && is_final(answer)) {
     check_replay(s, copy, answer);
     discard(copy);
-  } else if (answer != NULL && s->ending && s->plan.older != 0 && answer_is(answer, "cluster_too_old")) {
-    discard(copy); /* an older node may stay the leader, and it takes no claims */
   } else if (answer != NULL || copy->client.wire->ended || waited_ms >= PATIENCE_MS) {
     send_later(s, copy);
   }

@@ -109,7 +109,6 @@ static void look_at(const struct node_stream *stream, struct stream_look *look) 
   if (stream->kind == STREAM_CLIENT) look_at_client(client_of(stream), look);
   if (stream->kind == STREAM_FORWARD) {
     const struct forward *forward = stream->owner;
-    look->connected = forward->connected;
     look->forwarded_n = forward->calls.n;
     look->is_offered = list_is_linked(&forward->offered);
   }

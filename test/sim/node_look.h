@@ -46,7 +46,6 @@ struct stream_look {
   enum stream_kind kind;
   bool closing;        /* nothing more is read or written */
   bool paused;         /* nothing is read */
-  bool connected;      /* FORWARD */
   bool receives;       /* CLIENT: the body of a request that is answered already */
   size_t in_bytes;     /* received, not yet used, without bodies that are streamed */
   size_t body_bytes;   /* ... of those */

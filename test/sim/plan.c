@@ -107,16 +107,11 @@ static void draw_readers(struct plan *plan) {
   plan->deletions_max = one_in(&random, 2) ? between(&random, 1, 30) : 0;
 }
 
-/* Likewise. As with what expires, the model must hear of every entry. A node that stays an older one would be
- * without the log. */
+/* Likewise. As with what expires, the model must hear of every entry. */
 static void draw_tokens(struct plan *plan) {
   struct random random = {.state = plan->seed * 0xbf58476d1ce4e5b9u + 1};
-  plan->tokens = one_in(&random, 4) && (plan->durable || plan->compact_bytes == 0) &&
-                 (plan->older == 0 || plan->upgrades);
+  plan->tokens = one_in(&random, 4) && (plan->durable || plan->compact_bytes == 0);
   plan->limited = plan->tokens && plan->keyed_percent > 0 && !one_in(&random, 4);
-  if (!plan->limited) return;
-  plan->older = 1u << random_below(&random, (uint64_t)plan->nodes); /* the raise waits for its upgrade */
-  plan->upgrades = true;
 }
 
 /* Likewise. That nothing expires early holds for clocks that go wrong by a thousandth at most. */

@@ -66,8 +66,6 @@ static void begin(struct sim *s, uint64_t seed, enum workload workload) {
       .expect = s->plan.expect,
       .untold = true,
       .older = s->plan.older,
-      .older_protocol = s->plan.limited ? PROTOCOL_SCOPED_KEYS - 1 : 0,
-      .founded_by_older = s->plan.limited,
       .tls = s->plan.tls,
       .one_cluster = true,
       .values_once = !has_table && !has_bursts,
@@ -131,11 +129,10 @@ static bool has_its_voters(const struct sim *s, const struct node *leader, const
   return voters >= (size < nodes ? size : nodes) || (voters == 1 && size > nodes);
 }
 
-/* Where all members are there, the log says of each whether it has a certificate; of none, if one of them is
- * too old to read that, or is alone. */
+/* Where all members are there, the log says of each whether it has a certificate, unless it is alone. */
 static bool tells_schemes(struct world *w, const struct join_situation *led) {
   const struct coracle_raft_configuration *members = led->configuration;
-  bool has_tls[CORACLE_RAFT_MEMBERS_MAX] = {false}, has_older = false;
+  bool has_tls[CORACLE_RAFT_MEMBERS_MAX] = {false};
   for (size_t i = 0; i < led->raft.peers_n; i++)
     if (!led->raft.peers[i].link) return true;
   for (uint32_t i = 0; i < members->members_n; i++) {
@@ -145,13 +142,11 @@ static bool tells_schemes(struct world *w, const struct join_situation *led) {
       node++;
     if (node == w->options.nodes) return true;
     has_tls[i] = w->processes[node].has_tls;
-    has_older =
-        has_older || ((w->options.older >> node & 1) != 0 && w->options.older_protocol < PROTOCOL_HTTPS);
   }
   for (uint32_t i = 0; i < members->members_n; i++) {
     struct join_member info;
     if (join_member_decode(&members->members[i], &info) != 0) return false;
-    if (info.host.has_tls != (has_tls[i] && !has_older && members->members_n > 1)) return false;
+    if (info.host.has_tls != (has_tls[i] && members->members_n > 1)) return false;
   }
   return true;
 }

@@ -32,8 +32,6 @@ struct world *world_new(const struct world_options *options) {
   if (w->options.document_bytes_max == 0) w->options.document_bytes_max = DOCUMENT_BYTES_MAX;
   w->acting = OWNER_TEST;
   w->random.state = options->seed;
-  if (w->options.older_protocol == 0) w->options.older_protocol = PROTOCOL_EXPIRY;
-  w->options.founded_by_older |= options->older != 0;
   w->holder = HOLDER_NOBODY;
   w->trace_at_once = getenv("WORLD_TRACE") != NULL;
   w->spells = w->trace_at_once && strcmp(getenv("WORLD_TRACE"), "2") == 0;

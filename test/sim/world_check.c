@@ -4,7 +4,7 @@
  *   - Terms, commit and applied indexes never go back; applied <= commit <= last; a leader's knowledge of its
  *     peers' logs never goes back in its term, unless an older copy took the place of such a log.
  *   - A node that has finished a forget holds no older entry or snapshot, even after a power cut.
- *   - A standby only follows, and is a voter in nobody's log. No older node follows a log that has one.
+ *   - A standby only follows, and is a voter in nobody's log.
  *   - What it has done to the log of its cluster fits everything that was done there (world_record.c,
  *     world_durable.c). */
 #include "base/protocol.h"
@@ -114,8 +114,6 @@ static void check_standby(struct world *w, int node, const struct coracle_raft_s
   if (world_is_standby(w, node)) WORLD_CHECK(w, status->role == CORACLE_RAFT_FOLLOWER);
   if (standby == NULL) return;
   if (standby->voter) world_fail(w, "%c has the standby as a voter", 'a' + node);
-  if ((w->options.older >> node & 1) != 0 && w->options.older_protocol < PROTOCOL_STANDBY)
-    world_fail(w, "%c is too old for the standby in its log", 'a' + node);
 }
 
 void check_process(struct world *w, int node) {
@@ -134,7 +132,7 @@ void check_process(struct world *w, int node) {
   durable_configuration(w, node, &status);
   if (w->options.has_standby) check_standby(w, node, &status);
   if ((w->options.older >> node & 1) != 0) /* a real node of that version would exit */
-    WORLD_CHECK(w, store_protocol(replica_store(node_replica(p->node))) <= w->options.older_protocol);
+    WORLD_CHECK(w, store_protocol(replica_store(node_replica(p->node))) <= PROTOCOL_OLDEST_PEER);
   WORLD_CHECK(w, status.term >= seen->term);
   WORLD_CHECK(w, status.commit_index >= seen->commit);
   WORLD_CHECK(w, applied >= seen->applied);

@@ -336,8 +336,7 @@ static void fill_options(struct world *w, int node, struct node_options *options
                             .deletions_max = w->options.deletions_max,
                             .resident_bytes = w->options.resident_bytes,
                             .wall_ms = world_wall_ms(w),
-                            .level = (w->options.older >> node & 1) != 0 ? w->options.older_protocol : 0,
-                            .founded_by_older = w->options.founded_by_older,
+                            .level = (w->options.older >> node & 1) != 0 ? PROTOCOL_OLDEST_PEER : 0,
                             .durable = w->options.durable};
   if (w->options.slice_units > 0) { /* the few small requests of such a run must wait for each other too */
     options->job_slots_max = 2;

@@ -16,9 +16,9 @@ void impostor_open(struct impostor *b, struct world *w, int number) {
                          .id = 0xb000 + (uint64_t)number,
                          .term = 1,
                          .start = 1,
+                         .level = PROTOCOL_VERSION,
                          .http = local((uint16_t)(16000 + number))};
   uint8_t entropy[SEAL_ENTROPY_BYTES] = {(uint8_t)number};
-  w->options.founded_by_older = true; /* a new cluster would turn the impostor away */
   seal_keys_derive(world_secret(), &b->keys);
   seal_source_init(&b->source, entropy);
   memset(b->token, 0xb0 + number, sizeof b->token);
@@ -165,7 +165,7 @@ struct wire *impostor_stream(struct impostor *b, int node) {
                "Upgrade: coracle-%s/1\r\nAuthorization: Bearer ",
                b->for_writes ? "writes" : "replication");
   for (size_t i = 0; i < sizeof b->node_token; i++) bytes_printf(&request, "%02x", b->node_token[i]);
-  bytes_printf(&request, "\r\n%s\r\n", b->level != NULL ? b->level : "");
+  bytes_printf(&request, "\r\n" PROTOCOL_HEADER ": %d\r\n\r\n", b->level);
   wire_send(b->world, wire, request.data, request.n);
   bytes_close(&request);
   WORLD_UNTIL(b->world, wire_has(wire, "HTTP/1.1 101 "), 200);
@@ -174,6 +174,12 @@ struct wire *impostor_stream(struct impostor *b, int node) {
   impostor_greet(b, wire, true);
   impostor_take_hello(b, wire);
   return wire;
+}
+
+void impostor_grant_stream(struct impostor *b, struct wire *wire) {
+  char answer[80];
+  snprintf(answer, sizeof answer, "HTTP/1.1 101 Switching Protocols\r\n" PROTOCOL_HEADER ": %d\r\n\r\n", b->level);
+  wire_send_text(b->world, wire, answer);
 }
 
 void impostor_hello(struct impostor *b, struct wire *wire, uint64_t term) {

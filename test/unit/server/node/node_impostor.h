@@ -10,6 +10,7 @@
 #ifndef CORACLE_TEST_NODE_IMPOSTOR_H
 #define CORACLE_TEST_NODE_IMPOSTOR_H
 
+#include "base/protocol.h"
 #include "join/join.h"
 #include "world.h"
 
@@ -29,7 +30,7 @@ struct impostor {
   bool leads;
   bool for_writes;                  /* its streams are for the writes that the node passes on */
   const char *before;               /* a request that it sends ahead of those for a stream; NULL: none */
-  const char *level;                /* a header line of its requests for a stream, with its end; NULL: none */
+  int level;                        /* the protocol version that it names when a stream begins */
   uint64_t heard_from, heard_start; /* of the last impostor_heard() */
   struct join_message heard;
   uint8_t node_token[WRITE_TOKEN_BYTES]; /* of the node that follows it */
@@ -52,6 +53,8 @@ void impostor_lead(struct impostor *);
 /* A connection to that node's HTTP port, upgraded to a replication stream with the token it gave; random
  * numbers were exchanged, the node's HELLO came, and frames are sealed and opened from here on. */
 struct wire *impostor_stream(struct impostor *, int node);
+/* Answers a leader's request for a stream with 101. */
+void impostor_grant_stream(struct impostor *, struct wire *);
 /* Sends its random number and takes the other's: as a leader, which connects, or as a follower. */
 void impostor_greet(struct impostor *, struct wire *, bool leader);
 /* Seals the plain frames and sends them. */

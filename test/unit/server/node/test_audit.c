@@ -105,22 +105,21 @@ TEST(a_flood_is_cut_short_and_hides_no_other_line) {
 
 TEST(a_new_cluster_logs_only_a_later_raise_and_not_again_after_a_restart) {
   struct world *w = world_new(&(struct world_options){.seed = 1, .nodes = 3, .durable = true});
-  char line[128];
-  w->options.older = 1u << 2; /* so that the cluster starts at version 10 */
-  w->options.older_protocol = 11;
+  w->options.older = 1u << 2; /* so that the cluster starts at the version of the last release */
   world_start_all(w);
   WORLD_UNTIL(w, world_is_formed(w), 3000);
   world_run(w, 1000);
   for (int i = 0; i < 3; i++) assert_false(world_has_logged(w, i, "protocol version"));
 
+  w->options.older = 0;
+  world_kill(w, 2);
+  world_start(w, 2);
+  world_run(w, 3000);
   const int leader = world_leader(w), follower = (leader + 1) % 3;
-  snprintf(line, sizeof line, "protocol version was raised to 11 at revision %" PRIu64,
-           applied(w, leader) + 1);
-  replica_raise_protocol_version(node_replica(world_node(w, leader)), 11);
-  assert_answer(w, leader, "PUT", C "/a", "{}", 201, NULL);
+  assert_answer(w, leader, "POST", "/v1/cluster/upgrade", NULL, 200, NULL);
   world_run(w, 1000);
-  for (int i = 0; i < 3; i++) assert_true(world_has_logged(w, i, line));
-  assert_true(world_has_logged(w, leader, ", for the command put: nodes can no longer go back"));
+  for (int i = 0; i < 3; i++)
+    assert_true(world_has_logged(w, i, "protocol version was raised to 17: nodes can no longer go back"));
 
   world_kill(w, follower);
   world_start(w, follower);

@@ -186,35 +186,3 @@ TEST(waiting_claims_are_evicted_before_proposed_ones) {
   free(late);
   world_free(w);
 }
-
-static void forget(struct world *w, const char *expected, uint64_t version) {
-  const int leader = world_leader(w);
-  const struct store *store = replica_store(node_replica(world_node(w, leader)));
-  assert_answer(w, leader, "POST", "/v1/cluster/forget", NULL, 202, NULL);
-  for (int node = 0; node < 3; node++) {
-    if (!world_is_running(w, node)) continue;
-    WORLD_UNTIL(w, node_forgotten(world_node(w, node)) == store_forget_revision(store), 2000);
-    assert_answer(w, node, "GET", "/v1/cluster", NULL, 200, expected);
-  }
-  assert_int_equal(store_protocol(store), version);
-}
-
-/* The key is that of a claim under a leader of 0.2.0. A node that is down may still run that version. */
-TEST(a_forget_raises_the_version_only_to_erase_ids) {
-  const struct command_once once = {.key = {1}, .note = "ada@example.org"};
-  const struct command claim = {
-      .type = COMMAND_DELETE, .collection = slice_of("c"), .id = slice_of("a"), .once = &once};
-  struct world *w = world_new_formed(
-      &(struct world_options){.seed = 1, .nodes = 3, .durable = true, .founded_by_older = true});
-  const int follower = (world_leader(w) + 1) % 3;
-  forget(w, "\"keeps_claimed_ids\":false", PROTOCOL_FORGET);
-  assert_true(world_propose(w, world_leader(w), &claim));
-  world_kill(w, follower);
-  world_run(w, 2 * ELECTION_TIMEOUT_MS);
-  assert_answer(w, world_leader(w), "GET", "/v1/cluster", NULL, 200, "\"keeps_claimed_ids\":false");
-  forget(w, "\"keeps_claimed_ids\":true", PROTOCOL_FORGET);
-  world_start(w, follower);
-  WORLD_UNTIL(w, world_is_formed(w), 2000);
-  forget(w, "\"keeps_claimed_ids\":false", PROTOCOL_CLAIMS_WITHOUT_IDS);
-  world_free(w);
-}

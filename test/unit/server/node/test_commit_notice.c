@@ -58,17 +58,3 @@ TEST(a_reader_gets_changes_at_once) {
   talk_close(&reader);
   world_free(w);
 }
-
-TEST(an_older_leader_is_not_told) {
-  struct world *w = world_new_formed(
-      &(struct world_options){.seed = 1, .nodes = 3, .older = 1, .older_protocol = PROTOCOL_HTTPS});
-  struct talk reader;
-  if (world_leader(w) != 0) assert_true(world_transfer(w, world_leader(w), 0));
-  WORLD_UNTIL(w, world_leader(w) == 0 && world_is_formed(w), 2000);
-  follow(&reader, w, 1);
-  assert_false(is_waiting(w, 1));
-  assert_int_equal(world_status(w, 0, "PUT", "/v1/collections/c/late", "{}"), 201);
-  WORLD_UNTIL(w, wire_has(reader.wire, "late"), 10);
-  talk_close(&reader);
-  world_free(w);
-}

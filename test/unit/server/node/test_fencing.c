@@ -226,13 +226,3 @@ TEST(the_recovery_of_a_copy_or_of_a_removed_member_stops_nothing) {
     assert_continues(&s);
   }
 }
-
-TEST(a_cluster_with_an_older_node_only_warns) {
-  for (int older = 0; older < VOTERS; older++) {
-    struct site s =
-        recovered_site((struct world_options){.seed = 11, .older = 1u << older, .older_protocol = 11});
-    restart_together(&s);
-    for (int i = 0; i < VOTERS; i++) notify(&s, i);
-    assert_continues(&s);
-  }
-}

@@ -19,11 +19,6 @@ static struct world *formed_with(uint64_t seed, enum api_follower_writes writes)
   return formed_of((struct world_options){.seed = seed, .follower_writes = writes});
 }
 
-/* Of nodes that speak as the release before: followers connect to the leader's HTTP port by themselves. */
-static struct world *formed_of_older(uint64_t seed) {
-  return formed_of((struct world_options){.seed = seed, .follower_writes = API_FORWARD_WRITES, .older = 7});
-}
-
 static int a_follower(struct world *w) {
   return (world_leader(w) + 1) % 3;
 }
@@ -139,19 +134,6 @@ TEST(an_idle_connection_to_the_leader_stays) {
   world_free(w);
 }
 
-/* An older leader closes what was idle for long; the next write opens another connection. */
-TEST(an_idle_connection_to_an_older_leader_ends) {
-  struct world *w = formed_of_older(1);
-  const int follower = a_follower(w);
-  struct stream_look connection;
-  assert_answer(w, follower, "PUT", "/v1/collections/c/x", "{}", 201, NULL);
-  assert_true(look_at_connection(w, follower, &connection));
-  world_run(w, IDLE_DEADLINE_MS + 5000);
-  assert_false(look_at_connection(w, follower, &connection));
-  assert_answer(w, follower, "PUT", "/v1/collections/c/x", "{}", 200, NULL);
-  world_free(w);
-}
-
 /* Right after an election the follower has no token of the new leader; a moment later it has. */
 TEST(it_sends_on_to_every_new_leader) {
   for (uint64_t seed = 1; seed <= 10; seed++) {
@@ -229,34 +211,6 @@ TEST(it_sends_on_when_the_leader_returns_from_a_power_cut) {
 
 /* ---- The leader vanishes ---- */
 
-/* It is killed while the connection to it is being made: nothing was sent, so it goes to the next leader. One
- * that does not wait is told. */
-TEST(what_was_not_sent_goes_to_the_next_leader) {
-  unsigned unsent = 0;
-  for (uint64_t seed = 1; seed <= 20; seed++) {
-    struct world *w = formed_of_older(seed);
-    const int follower = a_follower(w);
-    struct stream_look connection;
-    struct client client;
-    client_open(&client, w, follower);
-    client_ask(&client, "PUT", "/v1/collections/c/hasty?wait_ms=0", "{}");
-    ask_put(&client, 1);
-    WORLD_UNTIL(w, look_at_connection(w, follower, &connection), 10);
-    assert_false(connection.connected);
-    world_kill(w, world_leader(w));
-    WORLD_UNTIL(w, client_answers(&client) == 2, 1000);
-    assert_int_equal(client_answer(&client, 0)->status, 503);
-    unsent += strstr((const char *)client_answer(&client, 0)->body.data, "has not taken effect") != NULL;
-    assert_int_equal(client_answer(&client, 1)->status, 201);
-    WORLD_UNTIL(w, world_leader(w) >= 0, 100);
-    assert_answer(w, world_leader(w), "GET", "/v1/collections/c/k1", NULL, 200, NULL);
-    assert_answer(w, world_leader(w), "GET", "/v1/collections/c/hasty", NULL, 404, NULL);
-    client_close(&client);
-    world_free(w);
-  }
-  assert_true(unsent > 0);
-}
-
 static void ask_post(struct client *client, int key) {
   char headers[64];
   snprintf(headers, sizeof headers, "Idempotency-Key: k%d\r\n", key);
@@ -290,38 +244,6 @@ TEST(a_write_with_a_key_is_sent_again) {
     world_free(w);
   }
   assert_true(replayed > 0);
-}
-
-/* A leader that was started again makes a new token, and refuses what a follower sends it with the old one
- * before it has heard of that. The client hears nothing of it. (The test plays the new process.) */
-TEST(what_is_refused_for_an_old_token_is_sent_again) {
-  static const char refusal[] =
-      "HTTP/1.1 403 Forbidden\r\nContent-Type: application/problem+json\r\nContent-Length: 22\r\n\r\n"
-      "{\"code\":\"token_wrong\"}";
-  unsigned refused = 0;
-  for (uint64_t seed = 1; seed <= 20; seed++) {
-    struct world *w = formed_of_older(seed);
-    const int leader = world_leader(w);
-    const struct address http = world_http(w, leader);
-    struct wire *wire = NULL;
-    struct client client;
-    client_open(&client, w, a_follower(w));
-    world_run(w, 1);
-    ask_put(&client, 1);
-    world_kill(w, leader);
-    world_listen(w, http);
-    for (int i = 0; i < 200 && wire == NULL; i++) {
-      world_step(w, world_now_ms(w) + 1);
-      wire = world_accept(w, http);
-    }
-    if (wire != NULL) wire_send_text(w, wire, refusal);
-    refused += wire != NULL;
-    WORLD_UNTIL(w, client_answers(&client) == 1, 2000);
-    WORLD_CHECK(w, client_answer(&client, 0)->status == 201);
-    client_close(&client);
-    world_free(w);
-  }
-  assert_true(refused > 0);
 }
 
 TEST(what_was_sent_has_an_unknown_outcome) {
@@ -410,19 +332,15 @@ static int ask_among_others(struct world *w, const char *method, const char *tar
   return status;
 }
 
-/* The follower adds headers to a head at the limit. An older leader takes none of that size. */
+/* The follower adds headers to a head at the limit. */
 TEST(a_large_head_touches_no_other_write) {
   struct bytes many = {0}, long_one = {0};
   for (int i = 1; i < HTTP_HEADERS_MAX; i++) bytes_printf(&many, "X-%d:1\r\n", i);
   bytes_printf(&long_one, "X-Long: %0*d\r\n", HTTP_HEAD_BYTES_MAX - 90, 0);
-  for (int is_older = 0; is_older <= 1; is_older++) {
-    struct world *w = is_older ? formed_of_older(1) : formed_with(1, API_FORWARD_WRITES);
-    const int status = is_older ? 431 : 404;
-    assert_int_equal(ask_among_others(w, "DELETE", "/v1/collections/c/x", NULL, (char *)many.data), status);
-    assert_int_equal(ask_among_others(w, "DELETE", "/v1/collections/c/x", NULL, (char *)long_one.data),
-                     status);
-    world_free(w);
-  }
+  struct world *w = formed_with(1, API_FORWARD_WRITES);
+  assert_int_equal(ask_among_others(w, "DELETE", "/v1/collections/c/x", NULL, (char *)many.data), 404);
+  assert_int_equal(ask_among_others(w, "DELETE", "/v1/collections/c/x", NULL, (char *)long_one.data), 404);
+  world_free(w);
   bytes_close(&many);
   bytes_close(&long_one);
 }

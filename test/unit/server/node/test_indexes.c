@@ -102,13 +102,3 @@ TEST(a_handover_prefers_a_node_that_has_its_indexes) {
     world_free(w);
   }
 }
-
-TEST(an_older_leader_is_not_told) {
-  struct world *w = indexed((struct world_options){.seed = 4, .older = 1, .older_protocol = PROTOCOL_RAISE});
-  if (world_leader(w) != 0) assert_true(world_transfer(w, world_leader(w), 0));
-  WORLD_UNTIL(w, world_leader(w) == 0 && world_is_formed(w), FORM_MS);
-  restart_until_ready(w, 1);
-  assert_false(has_indexes(w, 1));
-  assert_false(peers_is_indexing(world_node(w, 0)->peers, world_id(w, 1)));
-  world_free(w);
-}

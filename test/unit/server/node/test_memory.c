@@ -475,14 +475,13 @@ TEST(a_stopped_follower_keeps_its_documents_until_the_data_shrinks) {
 /* ---- Older leaders ---- */
 
 /* What a follower says of itself, to a leader of that level. */
-static uint8_t told_to(const char *level, enum left left) {
+static uint8_t told_to_leader(enum left left) {
   struct impostor b;
   struct frame frame;
   struct bytes storage = {0};
   struct world *w = world_new(&(struct world_options){.seed = 1, .nodes = 1});
   impostor_open(&b, w, 1);
   impostor_lead(&b);
-  b.level = level;
   struct wire *wire = impostor_stream(&b, 0);
   impostor_hello(&b, wire, 1);
   set_left(w, 0, left);
@@ -494,11 +493,9 @@ static uint8_t told_to(const char *level, enum left left) {
   return told;
 }
 
-TEST(older_leaders_hear_of_a_full_disk) {
-  assert_int_equal(told_to(NULL, SOME_LEFT), 0);
-  assert_int_equal(told_to(NULL, LITTLE_LEFT), 1);
-  assert_int_equal(told_to("Coracle-Level: 6\r\n", SOME_LEFT), 3);
-  assert_int_equal(told_to("Coracle-Level: 6\r\n", LITTLE_LEFT), 4);
+TEST(the_leader_hears_how_short_memory_is) {
+  assert_int_equal(told_to_leader(SOME_LEFT), STORAGE_MEMORY_SHORT);
+  assert_int_equal(told_to_leader(LITTLE_LEFT), STORAGE_MEMORY_FULL);
 }
 
 TEST(a_follower_forwards_a_large_write_only_if_its_copies_fit) {

@@ -1,9 +1,9 @@
-/* Goal: the log holds only what every member can read. A new cluster starts at the newest version. An
- * older cluster is raised when a feature or an operator asks for it and all members have the version. A node
- * that is too old gets no log, and is told why. */
+/* Goal: the log holds only what every member can read. A new cluster starts at the newest version, and one of
+ * the last release rises when an operator asks for it. An older cluster rises by itself. A node that is too
+ * old neither gets the log nor gives it, and its votes do not count. */
 #include "node_impostor.h"
 
-#include "base/protocol.h"
+#include "node/internal.h"
 #include "world_core.h"
 
 #include <stdio.h>
@@ -13,10 +13,6 @@
 #define LOCK "/v1/collections/locks/a?expires_in=5"
 #define UPGRADE "/v1/cluster/upgrade"
 #define INDEX "/v1/collections/locks/indexes/holder"
-
-static uint64_t clock_of(struct world *w, int node) {
-  return store_clock_ms(replica_store(node_replica(world_node(w, node))));
-}
 
 static uint64_t logged_protocol(struct world *w, int node) {
   return store_protocol(replica_store(node_replica(world_node(w, node))));
@@ -37,7 +33,7 @@ TEST(a_new_cluster_needs_a_majority_for_a_lock) {
   }
 }
 
-/* The write comes at some moment of the founding. It needs a lower version, which must not be logged. */
+/* The write comes at some moment of the founding. It must not settle for a lower version. */
 TEST(a_new_cluster_rises_before_its_first_write) {
   for (uint64_t seed = 1; seed <= 24; seed++) {
     struct world *w = world_new(&(struct world_options){
@@ -58,7 +54,7 @@ TEST(a_new_cluster_rises_before_its_first_write) {
 TEST(an_older_first_voter_keeps_the_way_back_until_the_upgrade_is_finished) {
   for (uint64_t seed = 1; seed <= 6; seed++) {
     struct world *w = world_new(&(struct world_options){
-        .seed = seed, .nodes = 3, .durable = true, .peers = seed > 3, .older_protocol = 10 + seed % 3});
+        .seed = seed, .nodes = 3, .durable = true, .peers = seed > 3});
     w->options.older = 1u << 2;
     world_start(w, 0);
     world_run(w, 500);
@@ -73,9 +69,10 @@ TEST(an_older_first_voter_keeps_the_way_back_until_the_upgrade_is_finished) {
     world_start(w, 2);
     WORLD_UNTIL(w, world_is_formed(w), 5000);
     assert_answer(w, 0, "PUT", LOCK, "{}", 201, NULL);
-    assert_int_equal(logged_protocol(w, 0), w->options.older_protocol == 12 ? 12 : PROTOCOL_OF_NEW_CLUSTERS);
-    for (int i = 0; i < 2; i++) assert_answer(w, 0, "POST", UPGRADE, NULL, 200, "{\"protocol_version\":16}");
-    WORLD_UNTIL(w, world_has_logged(w, 2, "protocol version was raised to 16"), 1000);
+    world_run(w, 1000);
+    assert_int_equal(logged_protocol(w, 0), PROTOCOL_OLDEST_PEER);
+    for (int i = 0; i < 2; i++) assert_answer(w, 0, "POST", UPGRADE, NULL, 200, "{\"protocol_version\":17}");
+    WORLD_UNTIL(w, world_has_logged(w, 2, "protocol version was raised to 17"), 1000);
     world_free(w);
   }
 }
@@ -86,76 +83,16 @@ TEST(a_cluster_of_one_may_join_another) {
   world_start_all(w);
   world_run(w, 5000);
   assert_int_equal(world_leader(w), 0);
-  assert_answer(w, 0, "GET", "/v1/cluster", NULL, 200, "\"protocol_version\":16,\"members\"");
+  assert_answer(w, 0, "GET", "/v1/cluster", NULL, 200, "\"protocol_version\":17,\"members\"");
   assert_false(replica_is_established(node_replica(world_node(w, 0))));
   world_free(w);
 }
 
-/* ---- Idempotency keys of limited tokens ---- */
-
-/* Posts an order with the key "k" as the token of that name, and returns the status; 0 for a replay. */
-static int post_order(struct world *w, const char *name, const char *body) {
-  char headers[128];
-  struct client client;
-  snprintf(headers, sizeof headers, "Idempotency-Key: k\r\nAuthorization: Bearer %s-%032d\r\n", name, 0);
-  client_open(&client, w, world_leader(w));
-  client_ask_if(&client, "POST", "/v1/collections/orders", body, headers);
-  WORLD_UNTIL(w, client_answers(&client) == 1, 1000);
-  const struct answer_seen *answer = client_answer(&client, 0);
-  const int status = answer_header(answer, "Idempotency-Replayed") != NULL ? 0 : answer->status;
-  client_close(&client);
-  return status;
-}
-
-/* Node c has version 9 at first. A small log limit makes the restart at the end load a snapshot. */
-TEST(limited_tokens_get_their_own_keys_with_the_raise) {
-  static const char *const names[] = {"shop", "blog", "news"};
-  struct world *w = world_new(&(struct world_options){.seed = 1,
-                                                      .nodes = 3,
-                                                      .durable = true,
-                                                      .peers = true,
-                                                      .compact_bytes = 1,
-                                                      .older = 4,
-                                                      .older_protocol = PROTOCOL_SCOPED_KEYS - 1});
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), 3000);
-  world_run(w, 2 * HEARTBEAT_MS);
-  for (size_t i = 0; i < 3; i++) {
-    char token[160];
-    snprintf(token, sizeof token,
-             "{\"name\":\"%s\",\"may\":\"write\",\"collections\":[\"orders\"],\"token\":\"%s-%032d\"}",
-             names[i], names[i], 0);
-    assert_answer(w, world_leader(w), "POST", "/v1/tokens", token, 201, NULL);
-  }
-  assert_int_equal(post_order(w, "shop", "{}"), 201);
-  assert_int_equal(post_order(w, "blog", "{\"n\":2}"), 422);
-  world_kill(w, 2);
-  world_run(w, 3000);
-  assert_int_equal(post_order(w, "blog", "{\"n\":2}"), 422); /* c may come back with any version */
-
-  w->options.older = 0;
-  world_start(w, 2);
-  WORLD_UNTIL(w, world_is_formed(w), 3000);
-  world_run(w, 1000);
-  assert_int_equal(logged_protocol(w, world_leader(w)), 0); /* nothing has needed the version yet */
-  assert_int_equal(post_order(w, "blog", "{\"n\":2}"), 201);
-  assert_int_equal(post_order(w, "shop", "{}"), 0);
-
-  for (int i = 0; i < 3; i++) world_kill(w, i);
-  for (int i = 0; i < 2; i++) world_start(w, i);
-  world_run(w, 5000);
-  assert_int_equal(post_order(w, "news", "{\"n\":2}"), 201);
-  assert_int_equal(post_order(w, "blog", "{\"n\":2}"), 0);
-  assert_int_equal(post_order(w, "blog", "{\"n\":3}"), 422);
-  assert_int_equal(post_order(w, "shop", "{}"), 0);
-  world_free(w);
-}
-
-/* ---- An older node ---- */
+/* ---- An older follower ---- */
 
 /* It goes through the handshake as a fresh node, and answers the leader, which is alone yet, by that level.
  */
-static struct wire *connect(struct impostor *b, const char *level) {
+static struct wire *connect(struct impostor *b, int level) {
   struct wire *wire;
   impostor_say(b, world_election(), 0, JOIN_ACCEPT);
   WORLD_UNTIL(b->world, impostor_heard(b, b->tap, JOIN_CREDENTIALS), 50);
@@ -164,14 +101,13 @@ static struct wire *connect(struct impostor *b, const char *level) {
   WORLD_UNTIL(b->world, (wire = world_accept(b->world, b->http)) != NULL, 50);
   WORLD_UNTIL(b->world, wire_has(wire, "\r\n\r\n"), 50);
   wire->received.n = 0;
-  wire_send_text(b->world, wire, "HTTP/1.1 101 Switching Protocols\r\n");
-  wire_send_text(b->world, wire, level);
-  wire_send_text(b->world, wire, "\r\n");
+  b->level = level;
+  impostor_grant_stream(b, wire);
   return wire;
 }
 
-static void open_founder(struct impostor *b, uint32_t expect, unsigned tls) {
-  struct world *w = world_new(&(struct world_options){.seed = 1, .nodes = 1, .expect = expect, .tls = tls});
+static void open_founder(struct impostor *b, uint32_t expect) {
+  struct world *w = world_new(&(struct world_options){.seed = 1, .nodes = 1, .expect = expect});
   impostor_open(b, w, 1);
   world_listen(w, b->http);
   world_start_all(w);
@@ -199,82 +135,156 @@ static void follow(struct impostor *b, struct wire *wire, uint64_t ms) {
   bytes_close(&storage);
 }
 
-TEST(the_log_waits_for_an_older_member) {
-  static const char *const levels[] = {"", "Coracle-Level: 6\r\n"};
-  for (size_t i = 0; i < sizeof levels / sizeof *levels; i++) {
-    struct impostor b;
-    struct join_situation situation;
-    open_founder(&b, 2, 0);
-    struct wire *wire = connect(&b, levels[i]);
-    impostor_greet(&b, wire, false);
-    impostor_answer_hello(&b, wire);
-    follow(&b, wire, 400);
-    node_situation(world_node(b.world, 0), &situation);
-    assert_int_equal(coracle_raft_configuration_voters(situation.configuration), 2);
-    assert_int_equal(clock_of(b.world, 0) != 0, i == 1);
-    if (i == 0) assert_answer(b.world, 0, "PUT", LOCK, "{}", 409, "impostor-b001 (older version)");
-    world_free(b.world);
-  }
-}
-
-/* The founder has a certificate. Its log says so as soon as there is somebody to tell, but never to a node
- * that could not read the founder's data then. */
-TEST(the_log_names_no_certificate_to_an_older_member) {
-  for (uint64_t level = PROTOCOL_HTTPS - 1; level <= PROTOCOL_HTTPS; level++) {
-    char line[32];
-    struct impostor b;
-    struct join_situation situation;
-    struct join_member founder;
-    open_founder(&b, 2, 1);
-    snprintf(line, sizeof line, PROTOCOL_HEADER ": %d\r\n", (int)level);
-    struct wire *wire = connect(&b, line);
-    impostor_greet(&b, wire, false);
-    impostor_answer_hello(&b, wire);
-    follow(&b, wire, 400);
-    node_situation(world_node(b.world, 0), &situation);
-    assert_int_equal(coracle_raft_configuration_voters(situation.configuration), 2);
-    assert_int_equal(join_member_decode(&situation.configuration->members[0], &founder), 0);
-    assert_int_equal(founder.host.has_tls, level == PROTOCOL_HTTPS);
-    assert_int_equal(world_has_logged(b.world, 0, "clients reach a at https://"), level == PROTOCOL_HTTPS);
-    world_free(b.world);
-  }
-}
-
-TEST(who_is_too_old_gets_nothing) {
-  struct impostor b;
-  struct world *w = world_new(&(struct world_options){.seed = 1, .nodes = 1, .expect = 1});
-  impostor_open(&b, w, 1);
-  w->options.founded_by_older = false;
-  world_listen(w, b.http);
-  world_start_all(w);
-  world_run(w, 300);
-  struct wire *wire = connect(&b, "Coracle-Level: 9\r\n");
-  WORLD_UNTIL(b.world, wire->ended, 50);
+static void assert_turned_away(struct impostor *b, int level) {
+  struct wire *wire = connect(b, level);
+  WORLD_UNTIL(b->world, wire->ended, 50);
   assert_int_equal(wire->received.n, 0);
-  WORLD_UNTIL(w, world_has_logged(w, 0, "upgrade it"), 2 * HEARTBEAT_MS);
-  impostor_say(&b, b.tap->from, b.heard_from, JOIN_ACCEPT);
-  WORLD_UNTIL(b.world, impostor_heard(&b, b.tap, JOIN_REFUSED), 50);
-  assert_non_null(strstr(b.heard.text, "upgrade it"));
-  world_run(b.world, 1000);
-  assert_null(world_accept(b.world, b.http)); /* it is not asked again and again */
+  WORLD_UNTIL(b->world, world_has_logged(b->world, 0, "upgrade it"), 2 * HEARTBEAT_MS);
+  impostor_say(b, b->tap->from, b->heard_from, JOIN_ACCEPT);
+  WORLD_UNTIL(b->world, impostor_heard(b, b->tap, JOIN_REFUSED), 50);
+  assert_non_null(strstr(b->heard.text, "upgrade it"));
+  world_run(b->world, 1000);
+  assert_null(world_accept(b->world, b->http)); /* it is not asked again and again */
+}
+
+static void restart(struct impostor *b) {
+  b->start++;
+  b->counter = 0;
+  b->token[0]++;
+}
+
+static void assert_let_in(struct impostor *b, int level) {
+  struct wire *wire = connect(b, level);
+  impostor_greet(b, wire, false);
+  impostor_answer_hello(b, wire);
+  follow(b, wire, 100);
+  assert_false(wire->ended);
+}
+
+TEST(a_follower_before_the_last_release_gets_nothing_until_it_is_upgraded) {
+  struct impostor b;
+  open_founder(&b, 1);
+  assert_turned_away(&b, PROTOCOL_OLDEST_PEER - 1);
+  assert_answer(b.world, 0, "GET", "/readyz", NULL, 200, NULL); /* the leader does not need it */
+  restart(&b);
+  assert_let_in(&b, PROTOCOL_OLDEST_PEER);
   world_free(b.world);
 }
 
-/* It is started anew, with another program. */
-TEST(who_was_upgraded_is_let_in) {
+TEST(a_finished_cluster_turns_the_last_release_away) {
   struct impostor b;
-  open_founder(&b, 1, 0);
+  open_founder(&b, 1);
   assert_answer(b.world, 0, "PUT", INDEX, NULL, 201, NULL);
-  struct wire *wire = connect(&b, "");
-  WORLD_UNTIL(b.world, wire->ended, 50);
-  world_run(b.world, HEARTBEAT_MS);
-  b.start++;
-  b.counter = 0;
-  b.token[0]++;
-  wire = connect(&b, "Coracle-Level: 6\r\n");
-  impostor_greet(&b, wire, false);
-  impostor_answer_hello(&b, wire);
-  follow(&b, wire, 100);
-  assert_false(wire->ended);
+  assert_turned_away(&b, PROTOCOL_OLDEST_PEER);
+  restart(&b);
+  assert_let_in(&b, PROTOCOL_VERSION);
   world_free(b.world);
+}
+
+/* ---- An older leader ---- */
+
+#define OLD_RELEASE "runs a release before " OLDEST_PEER_RELEASE
+
+static struct coracle_raft_status status_of(struct world *w) {
+  struct coracle_raft_status status;
+  coracle_raft_status(replica_raft(node_replica(world_node(w, 0))), world_now_ms(w), &status);
+  return status;
+}
+
+static void send_heartbeat(struct impostor *b) {
+  const struct coracle_raft_message heartbeat = {.type = CORACLE_RAFT_HEARTBEAT, .term = b->term};
+  impostor_send_raft(b, world_udp(b->world, 0), world_id(b->world, 0), &heartbeat);
+  world_run(b->world, HEARTBEAT_MS);
+}
+
+static struct wire *open_stream(struct impostor *b, int level) {
+  b->level = level;
+  struct wire *wire = impostor_stream(b, 0);
+  impostor_hello(b, wire, b->term);
+  world_run(b->world, 5);
+  return wire;
+}
+
+TEST(a_leader_before_the_last_release_is_refused_until_it_is_upgraded) {
+  struct impostor b;
+  struct world *w = world_new(&(struct world_options){.seed = 1, .nodes = 1});
+  impostor_open(&b, w, 1);
+  impostor_lead(&b);
+  assert_true(open_stream(&b, PROTOCOL_OLDEST_PEER - 1)->ended);
+
+  const uint64_t term = status_of(w).term;
+  b.term += 5;
+  for (int i = 0; i < 3; i++) send_heartbeat(&b);
+  assert_int_equal(status_of(w).term, term);
+  assert_true(world_has_logged(w, 0, OLD_RELEASE));
+  assert_answer(w, 0, "GET", "/readyz", NULL, 503, OLD_RELEASE);
+  assert_answer(w, 0, "GET", "/readyz?consistency=stale", NULL, 503, OLD_RELEASE);
+
+  restart(&b);
+  send_heartbeat(&b);
+  assert_int_equal(status_of(w).term, b.term);
+  assert_false(open_stream(&b, PROTOCOL_VERSION)->ended);
+  assert_null(node_view(world_node(w, 0))->needs_upgrade);
+  world_free(w);
+}
+
+/* The impostor's log has a command and no raise, like that of the first release. */
+static struct wire *lead_old_cluster(struct impostor *b, int level) {
+  impostor_open(b, world_new(&(struct world_options){.seed = 1, .nodes = 1}), 1);
+  impostor_lead(b);
+  struct wire *wire = open_stream(b, level);
+  struct coracle_raft_entry *entries[] = {impostor_configuration(b, 1, true), impostor_command(b, 2)};
+  impostor_append(b, wire, 0, 0, 2, entries, 2);
+  send_heartbeat(b);
+  return wire;
+}
+
+TEST(a_follower_of_the_last_release_waits_for_the_end_of_that_upgrade) {
+  struct impostor b;
+  struct wire *wire = lead_old_cluster(&b, PROTOCOL_OLDEST_PEER);
+  assert_true(world_has_logged(b.world, 0, "'coracle upgrade --finish'"));
+  assert_answer(b.world, 0, "GET", "/readyz?consistency=stale", NULL, 503, "'coracle upgrade --finish'");
+
+  const struct command raise = {.type = COMMAND_RAISE_PROTOCOL, .protocol = PROTOCOL_OLDEST_PEER};
+  struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(&raise));
+  command_encode(&raise, entry->data);
+  entry->index = 3;
+  entry->term = b.term;
+  impostor_append(&b, wire, 2, b.term, 3, &entry, 1);
+  send_heartbeat(&b);
+  assert_null(node_view(world_node(b.world, 0))->needs_upgrade);
+  world_free(b.world);
+}
+
+TEST(a_follower_leaves_the_raise_to_a_leader_of_this_release) {
+  struct impostor b;
+  lead_old_cluster(&b, PROTOCOL_VERSION);
+  assert_null(node_view(world_node(b.world, 0))->needs_upgrade);
+  world_free(b.world);
+}
+
+static void grant_vote(struct impostor *b) {
+  const struct coracle_raft_status status = status_of(b->world);
+  const bool is_pre_vote = status.role != CORACLE_RAFT_CANDIDATE;
+  const struct coracle_raft_message reply = {.type = CORACLE_RAFT_VOTE_REPLY,
+                                             .term = status.term + is_pre_vote,
+                                             .vote_reply = {.pre = is_pre_vote, .granted = true}};
+  impostor_send_raft(b, world_udp(b->world, 0), world_id(b->world, 0), &reply);
+}
+
+/* The node wins the old one's vote before a stream shows that node's version. A raise in its log could reach
+ * the old node later, and would end it. */
+TEST(a_leader_without_a_majority_of_its_release_raises_nothing) {
+  struct impostor b;
+  struct wire *wire = lead_old_cluster(&b, PROTOCOL_VERSION);
+  struct world *w = b.world;
+  wire_close(w, wire);
+  for (int i = 0; i < 1000 && status_of(w).role != CORACLE_RAFT_LEADER; i++) {
+    world_run(w, 5);
+    grant_vote(&b);
+  }
+  assert_int_equal(status_of(w).role, CORACLE_RAFT_LEADER);
+  world_run(w, HEARTBEAT_MS);
+  assert_int_equal(replica_protocol_version(node_replica(world_node(w, 0))), PROTOCOL_FIRST);
+  world_free(w);
 }

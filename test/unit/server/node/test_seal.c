@@ -305,7 +305,7 @@ static struct wire *open_following(struct impostor *b) {
   WORLD_UNTIL(w, (wire = world_accept(w, b->http)) != NULL, 50);
   WORLD_UNTIL(w, wire_has(wire, "\r\n\r\n"), 50);
   wire->received.n = 0;
-  wire_send_text(w, wire, "HTTP/1.1 101 Switching Protocols\r\nCoracle-Level: 10\r\n\r\n");
+  impostor_grant_stream(b, wire);
   return wire;
 }
 

@@ -1,5 +1,5 @@
 /* Goal: the patches that a follower forwards for different clients run side by side at the leader, and the
- * pipelined requests of one client keep their order, whichever of the two nodes is of an older version. With
+ * pipelined requests of one client keep their order. With
  * Prefer: order=any they run side by side too, but never overtake a request without it. */
 #include "world.h"
 
@@ -10,14 +10,12 @@
 #define COUNTER "/v1/collections/c/counter"
 #define INCREMENT "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1}]"
 
-static struct world *formed_with_older(unsigned older) {
+static struct world *formed(void) {
   struct world *w = world_new_formed(&(struct world_options){.seed = 1,
                                                              .nodes = 3,
                                                              .follower_writes = API_FORWARD_WRITES,
                                                              .durable = true,
-                                                             .disk_us = 5000,
-                                                             .older = older,
-                                                             .older_protocol = PROTOCOL_HTTPS});
+                                                             .disk_us = 5000});
   assert_int_equal(world_status(w, world_leader(w), "PUT", COUNTER, "{\"n\":0}"), 201);
   return w;
 }
@@ -37,7 +35,7 @@ static unsigned time_patches_ms(struct world *w, int clients_n) {
 }
 
 TEST(forty_forwarded_patches_take_a_few_commits) {
-  struct world *w = formed_with_older(0);
+  struct world *w = formed();
   unsigned ten_commits_ms = 0;
   for (int i = 0; i < 10; i++) ten_commits_ms += time_patches_ms(w, 1);
   assert_in_range(time_patches_ms(w, 40), 1, ten_commits_ms);
@@ -46,27 +44,25 @@ TEST(forty_forwarded_patches_take_a_few_commits) {
 
 /* A PUT is proposed at once, so it would overtake the patch before it. */
 TEST(pipelined_requests_keep_their_order) {
-  for (unsigned older = 0; older < 8; older++) {
-    struct world *w = formed_with_older(older);
-    struct client client;
-    client_open(&client, w, (world_leader(w) + 1) % 3);
-    client_ask(&client, "PATCH", COUNTER, INCREMENT);
-    client_ask(&client, "PUT", COUNTER, "{\"n\":10}");
-    client_ask(&client, "PATCH", COUNTER, "[{\"op\":\"test\",\"path\":\"/n\",\"value\":20}]");
-    client_ask(&client, "PUT", COUNTER, "{\"n\":20}");
-    client_ask(&client, "PATCH", COUNTER, INCREMENT);
-    WORLD_UNTIL(w, client_answers(&client) == 5, 2000);
-    assert_string_equal((const char *)client_answer(&client, 0)->body.data, "{\"id\":\"counter\",\"n\":1}");
-    assert_int_equal(client_answer(&client, 2)->status, 422);
-    assert_string_equal((const char *)client_answer(&client, 4)->body.data, "{\"id\":\"counter\",\"n\":21}");
-    client_close(&client);
-    world_free(w);
-  }
+  struct world *w = formed();
+  struct client client;
+  client_open(&client, w, (world_leader(w) + 1) % 3);
+  client_ask(&client, "PATCH", COUNTER, INCREMENT);
+  client_ask(&client, "PUT", COUNTER, "{\"n\":10}");
+  client_ask(&client, "PATCH", COUNTER, "[{\"op\":\"test\",\"path\":\"/n\",\"value\":20}]");
+  client_ask(&client, "PUT", COUNTER, "{\"n\":20}");
+  client_ask(&client, "PATCH", COUNTER, INCREMENT);
+  WORLD_UNTIL(w, client_answers(&client) == 5, 2000);
+  assert_string_equal((const char *)client_answer(&client, 0)->body.data, "{\"id\":\"counter\",\"n\":1}");
+  assert_int_equal(client_answer(&client, 2)->status, 422);
+  assert_string_equal((const char *)client_answer(&client, 4)->body.data, "{\"id\":\"counter\",\"n\":21}");
+  client_close(&client);
+  world_free(w);
 }
 
 /* The disks hang, so a write is slow, and a malformed one is not. All share one connection. */
 TEST(a_slow_forwarded_write_delays_no_other_client) {
-  struct world *w = formed_with_older(0);
+  struct world *w = formed();
   struct client clients[4];
   for (int node = 0; node < 3; node++) world_hang_disk(w, node, 300);
   for (int i = 0; i < 4; i++) {
@@ -89,7 +85,7 @@ TEST(a_slow_forwarded_write_delays_no_other_client) {
  * check's transaction, and fails. The leader's parser still holds the other request, which must not run in
  * its place. The follower sends the transaction again. */
 TEST(an_overtaken_write_is_not_taken_for_a_later_one) {
-  struct world *w = formed_with_older(0);
+  struct world *w = formed();
   const int leader = world_leader(w), follower = (leader + 1) % 3, target = (leader + 2) % 3;
   struct client pending, checked, other, handover;
   char body[32];
@@ -151,7 +147,7 @@ TEST(jobs_of_any_order_share_their_commits) {
                "{\"operations\":[{\"method\":\"patch\",\"path\":\"c/counter\",\"body\":" INCREMENT "}]}"},
               {"PATCH", CLAIM, TAKE}};
   for (int hops = 0; hops <= 1; hops++) {
-    struct world *w = formed_with_older(0);
+    struct world *w = formed();
     const int node = (world_leader(w) + hops) % 3;
     time_pipeline_ms(w, node, 110, "POST", "/v1/collections/jobs", "{}", "");
     for (size_t i = 0; i < sizeof jobs / sizeof *jobs; i++) {
@@ -180,7 +176,7 @@ TEST(a_request_without_the_preference_keeps_its_place) {
                {"PATCH", CLAIM, TAKE, "\"changed\":1"},    {"PUT", "/v1/collections/jobs/a", "{}", "\"a\""},
                {"PATCH", CLAIM, TAKE, "\"changed\":1"}};
   enum { STEPS = sizeof steps / sizeof *steps };
-  struct world *w = formed_with_older(0);
+  struct world *w = formed();
   for (size_t round = 0; round < 12; round++) {
     struct client client;
     client_open(&client, w, (int)(round % 3));
@@ -195,7 +191,7 @@ TEST(a_request_without_the_preference_keeps_its_place) {
 }
 
 TEST(one_request_in_order_does_not_slow_down_the_rest) {
-  struct world *w = formed_with_older(0);
+  struct world *w = formed();
   const int follower = (world_leader(w) + 1) % 3;
   const uint64_t ten_ms = time_pipeline_ms(w, follower, 10, "PATCH", COUNTER, INCREMENT, "");
   struct client client;
@@ -224,7 +220,7 @@ TEST(a_burst_of_changes_by_filter_passes_a_follower) {
 }
 
 TEST(the_preference_is_no_part_of_a_key) {
-  struct world *w = formed_with_older(0);
+  struct world *w = formed();
   time_pipeline_ms(w, 0, 1, "PATCH", COUNTER, INCREMENT, "Idempotency-Key: k\r\n" ANY_ORDER);
   time_pipeline_ms(w, 1, 1, "PATCH", COUNTER, INCREMENT, "Idempotency-Key: k\r\n");
   assert_answer(w, 2, "GET", COUNTER, NULL, 200, "\"n\":1}");
@@ -233,7 +229,7 @@ TEST(the_preference_is_no_part_of_a_key) {
 
 TEST(a_refusal_is_final_only_if_it_closes_the_connection) {
   for (int hops = 0; hops <= 1; hops++) {
-    struct world *w = formed_with_older(0);
+    struct world *w = formed();
     struct bytes large = {0};
     struct client client;
     bytes_printf(&large, "{\"text\":\"%*s\"}", DOCUMENT_BYTES_MAX, "");
@@ -262,7 +258,7 @@ TEST(only_the_first_response_to_a_client_that_asks_offers_pipelining) {
   static const char *const headers[] = {"Prefer: order=any\r\n", "",
                                         "Prefer: order=any\r\nX-Forwarded-For: 192.0.2.1\r\n",
                                         "Prefer: order=any\r\nConnection: close\r\n"};
-  struct world *w = formed_with_older(0);
+  struct world *w = formed();
   for (int i = 0; i < 12; i++) {
     struct client client;
     client_open(&client, w, i % 3);

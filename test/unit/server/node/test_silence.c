@@ -163,28 +163,6 @@ TEST(who_was_stopped_blames_nobody) {
   }
 }
 
-/* A node of the first release says nothing over an idle stream; one of this release does. */
-TEST(an_older_leader_may_be_silent) {
-  struct impostor b;
-  struct world *w = world_new(&(struct world_options){.seed = 1, .nodes = 1});
-  impostor_open(&b, w, 1);
-  impostor_lead(&b);
-  struct wire *wire = impostor_stream(&b, 0);
-  impostor_hello(&b, wire, 1);
-  struct coracle_raft_entry *entries[] = {impostor_configuration(&b, 1, false), impostor_command(&b, 2)};
-  impostor_append(&b, wire, 0, 0, 2, entries, 2);
-  world_run(w, 10 * SILENCE_MS);
-  WORLD_CHECK(w, !wire->ended);
-  b.level = "Coracle-Level: 6\r\n";
-  wire = impostor_stream(&b, 0);
-  impostor_hello(&b, wire, 1);
-  world_run(w, SILENCE_MS - 100);
-  WORLD_CHECK(w, !wire->ended);
-  world_run(w, 200);
-  WORLD_CHECK(w, wire->ended);
-  world_free(w);
-}
-
 /* ---- What people are told ---- */
 
 /* Goal: one line when it is lost and one when it is back; no warning of one that was stopped. */

@@ -7,13 +7,8 @@
 
 enum { STEP_MS = 5000, NODES = 3, FOUNDER = 0 };
 
-static struct world *new_cluster(bool has_older_nodes) {
-  struct world *w = world_new_formed(&(struct world_options){.seed = 1,
-                                                             .nodes = NODES,
-                                                             .durable = true,
-                                                             .peers = true,
-                                                             .older = has_older_nodes ? 1u << 1 : 0,
-                                                             .older_protocol = PROTOCOL_TABLES});
+static struct world *new_cluster(void) {
+  struct world *w = world_new_formed(&(struct world_options){.seed = 1, .nodes = NODES, .durable = true, .peers = true});
   assert_int_equal(world_status(w, FOUNDER, "PUT", "/v1/collections/c/first", "{}"), 201);
   return w;
 }
@@ -49,7 +44,7 @@ static void wake(struct world *w, int node) {
 }
 
 static struct world *pause_leader_until_replaced(void) {
-  struct world *w = new_cluster(false);
+  struct world *w = new_cluster();
   world_pause(w, FOUNDER);
   WORLD_UNTIL(w, world_leader(w) > FOUNDER, STEP_MS);
   world_run(w, ELECTION_TIMEOUT_MS);
@@ -84,37 +79,24 @@ TEST(a_deposed_leader_tells_nobody_that_it_was_removed) {
   world_free(w);
 }
 
-/* Another leader sends CREDENTIALS of the sole voter's own term for so long. Returns the status of a write.
- */
-static int write_after_credentials(bool has_older_nodes, uint64_t duration_ms) {
-  struct world *w = new_cluster(has_older_nodes);
+/* Another leader sends CREDENTIALS of the sole voter's own term. */
+TEST(a_second_leader_is_noticed) {
+  struct world *w = new_cluster();
   resize(w, 1);
   struct impostor b;
   open_beside(&b, w, FOUNDER);
   b.leads = w->may_fork = true;
-  for (uint64_t ms = 0; ms < duration_ms; ms += HEARTBEAT_MS) {
-    impostor_say(&b, world_udp(w, FOUNDER), 0, JOIN_CREDENTIALS);
-    world_run(w, HEARTBEAT_MS);
-  }
-  const int status = world_status(w, FOUNDER, "PUT", "/v1/collections/c/second", "{}");
+  impostor_say(&b, world_udp(w, FOUNDER), 0, JOIN_CREDENTIALS);
+  world_run(w, HEARTBEAT_MS);
+  assert_int_equal(world_status(w, FOUNDER, "PUT", "/v1/collections/c/second", "{}"), 503);
   world_free(w);
-  return status;
-}
-
-TEST(the_last_credentials_of_an_older_release_are_no_second_history) {
-  assert_int_equal(write_after_credentials(true, HEARTBEAT_MS), 201);
-}
-
-TEST(a_real_second_leader_is_still_noticed) {
-  assert_int_equal(write_after_credentials(false, HEARTBEAT_MS), 503);
-  assert_int_equal(write_after_credentials(true, STEP_MS), 503);
 }
 
 /* ---- A restored disk ---- */
 
 /* The founder is down, and has its disk from the time when it was the only voter. It has voted since. */
 static struct world *restore_founder(void) {
-  struct world *w = new_cluster(false);
+  struct world *w = new_cluster();
   resize(w, 1);
   struct world_disk *copy = world_copy_disk(w, FOUNDER);
   resize(w, NODES);
@@ -169,7 +151,7 @@ TEST(the_simulator_ends_a_restored_sole_voter_that_hears_nothing) {
 
 /* The founder's log is cut back to a time when the others were learners. Only node 1 still has the write. */
 TEST(a_founder_that_has_lost_the_other_voters_waits_for_them) {
-  struct world *w = new_cluster(false);
+  struct world *w = new_cluster();
   resize(w, 1);
   struct world_disk *older = world_copy_disk(w, FOUNDER);
   resize(w, NODES);

@@ -252,33 +252,6 @@ static void wait_refused(struct world *w, const char *why) {
   assert_answer(w, STANDBY, "GET", "/readyz", NULL, 503, why);
 }
 
-static void make_leader(struct world *w, int node) {
-  world_transfer(w, world_leader(w), node);
-  WORLD_UNTIL(w, world_leader(w) == node, FORM_MS);
-}
-
-TEST(it_waits_until_every_node_is_upgraded) {
-  for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-    struct world *w = voters_of(
-        (struct world_options){.seed = seed, .older = 1u << 2, .older_protocol = PROTOCOL_STANDBY - 1});
-    make_leader(w, 2);
-    world_start(w, STANDBY);
-    wait_refused(w, "cluster_too_old: c ignores a standby's request");
-    make_leader(w, 0);
-    wait_refused(w, "these nodes first: c (older version)");
-    assert_true(world_has_logged(w, 0, "refusing d: cluster_too_old"));
-    world_kill(w, 2);
-    wait_refused(w, "these nodes first: c (out of contact)");
-    assert_true(replica_protocol_version(node_replica(world_node(w, 0))) < PROTOCOL_STANDBY);
-
-    w->options.older = 0;
-    world_start(w, 2);
-    WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
-    assert_cluster_says(w, "\"size\":3,\"protocol_version\":11");
-    world_free(w);
-  }
-}
-
 TEST(it_is_not_one_of_the_first_voters) {
   struct world *w = world_new(
       &(struct world_options){.seed = 1, .nodes = 4, .durable = true, .has_standby = true, .expect = 3});

@@ -374,13 +374,13 @@ TEST(the_leader_asks_with_the_followers_token) {
                       "GET /v1/replication HTTP/1.1\r\nHost: 127.0.0.1:16001\r\nConnection: Upgrade\r\n"
                       "Upgrade: coracle-replication/1\r\nAuthorization: Bearer "
                       "b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1b1\r\n"
-                      "Coracle-Level: 16\r\n\r\n");
+                      "Coracle-Level: 17\r\n\r\n");
   wire->received.n = 0;
   world_run(b.world, 50);
   assert_int_equal(wire->received.n, 0); /* no frame before 101 */
   wire_send_text(b.world, wire,
                  "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\n"
-                 "Upgrade: coracle-replication/1\r\n\r\n");
+                 "Upgrade: coracle-replication/1\r\nCoracle-Level: 17\r\n\r\n");
   world_run(b.world, 50);
   assert_int_equal(wire->received.n,
                    SEAL_RANDOM_BYTES); /* and nothing else before the other has the secret */
@@ -430,7 +430,7 @@ TEST(what_ends_at_once_is_not_opened_at_once) {
   const uint64_t start_ms = node_now_ms(node);
   for (int i = 0; i < ROUNDS; i++) {
     wire->received.n = 0;
-    wire_send_text(b.world, wire, "HTTP/1.1 101 Switching Protocols\r\n\r\n");
+    impostor_grant_stream(&b, wire);
     impostor_greet(&b, wire, false);
     impostor_answer_hello(&b, wire);
     WORLD_UNTIL(b.world, wire->received.n > 0, 50);
@@ -472,7 +472,7 @@ TEST(a_followers_lies) {
     struct bytes out = {0};
     struct wire *wire = open_following(&b, seed);
     wire->received.n = 0;
-    wire_send_text(b.world, wire, "HTTP/1.1 101 Switching Protocols\r\n\r\n");
+    impostor_grant_stream(&b, wire);
     impostor_greet(&b, wire, false);
     impostor_answer_hello(&b, wire);
     struct coracle_raft_message reply = {.type = CORACLE_RAFT_APPEND_REPLY, .term = 1};

@@ -47,16 +47,6 @@ TEST(only_a_term_with_commands_has_a_mark) {
   world_free(w);
 }
 
-TEST(an_upgraded_cluster_has_marks_from_the_raise_on) {
-  struct world *w = form((struct world_options){.nodes = 3, .founded_by_older = true});
-  assert_int_equal(put_item(w), 201);
-  assert_int_equal(count_marks(w, 0), 0);
-  assert_int_equal(world_status(w, 0, "POST", "/v1/cluster/upgrade", NULL), 200);
-  assert_int_equal(put_item(w), 200);
-  assert_int_equal(count_marks(w, 0), 1);
-  world_free(w);
-}
-
 TEST(a_mark_that_was_refused_with_its_command_comes_again) {
   enum { BACKLOG_BYTES = 70 * 1024 * 1024 };
   struct world *w = form((struct world_options){.nodes = 3});

@@ -11,14 +11,12 @@
 
 /* Nothing that the world could check. */
 #define ANSWER "HTTP/1.1 409 Conflict\r\nContent-Length: 2\r\n\r\n{}"
-#define LEVEL_LINE "Coracle-Level: 8\r\n"
 
 /* The only node follows, and has no stream for writes yet. */
 static struct wire *open_led(struct impostor *b) {
   struct world *w = world_new(
       &(struct world_options){.seed = 1, .nodes = 1, .follower_writes = API_FORWARD_WRITES, .expect = 1});
   impostor_open(b, w, 1);
-  b->level = LEVEL_LINE;
   impostor_lead(b);
   struct wire *wire = impostor_stream(b, 0);
   impostor_hello(b, wire, b->term);
