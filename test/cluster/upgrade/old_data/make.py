@@ -460,10 +460,7 @@ def make(name: str, folder: Path) -> None:
     if name in ("history", "standby", *WITH_EVERY_FEATURE):
         run(folder, "backup", "--node", node.address, "--overwrite", HERE / f"{name}.backup", status=0)
     wait_same(cluster.nodes)
-    found: list[dict[str, object]] = [
-        {"collection": collection, "id": document_id, "body": body.decode(), "etag": etag}
-        for (collection, document_id), (body, etag) in documents(node).items()
-    ]
+    found = rows_of(documents(node))
     if is_closed:
         assert node.request("PUT", "/v1/tokens/anyone", '{"may": "nothing"}').status == 200
     assert cluster.shut_down() == []
@@ -471,8 +468,19 @@ def make(name: str, folder: Path) -> None:
         for each in cluster.nodes:
             archive.add(each.data_dir, each.name if len(cluster.nodes) > 1 else ".", filter=without_owner)
     noted = {"documents": found, "keyed": keyed, "parts": parts, "undone": undone, "bulk": bulk}
+    write_notes(HERE / f"{name}.json", noted)
+
+
+def rows_of(found: dict[tuple[str, str], tuple[bytes, str]]) -> list[dict[str, object]]:
+    return [
+        {"collection": collection, "id": document_id, "body": body.decode(), "etag": etag}
+        for (collection, document_id), (body, etag) in found.items()
+    ]
+
+
+def write_notes(file: Path, noted: dict[str, list[dict[str, object]]]) -> None:
     lists = [f' "{title}": [\n{rows(of)}\n ]' for title, of in noted.items() if of]
-    (HERE / f"{name}.json").write_text("{\n" + ",\n".join(lists) + "\n}\n", encoding="utf-8")
+    file.write_text("{\n" + ",\n".join(lists) + "\n}\n", encoding="utf-8")
 
 
 def rows(of: list[dict[str, object]]) -> str:
