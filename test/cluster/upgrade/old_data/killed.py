@@ -24,6 +24,7 @@ killed/PROTOCOL.tar.xz has a folder for each node. killed/PROTOCOL.json has:
 import contextlib
 import json
 import shutil
+import subprocess
 import sys
 import tarfile
 import tempfile
@@ -52,6 +53,16 @@ TAIL = b'{"id":"tail"}'
 
 def noted_of(protocol: int) -> dict[str, Any]:
     return json.loads((FOLDER / f"{protocol}.json").read_text(encoding="utf-8"))
+
+
+def pack(protocol: int, cluster: Cluster) -> None:
+    """Stores the zeros of the segments as holes, which cost no time to unpack. Python cannot write such an archive."""
+    copies = cluster.folder / "copies"
+    copies.mkdir()
+    for node in cluster.nodes:
+        subprocess.run(["cp", "-a", "--sparse=always", node.data_dir, copies / node.name], check=True)
+    options = ["--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mtime=@0"]
+    subprocess.run(["tar", "-cJf", FOLDER / f"{protocol}.tar.xz", *options, "a", "b", "c"], cwd=copies, check=True)
 
 
 def unpack(protocol: int, cluster: Cluster) -> dict[str, Any]:
@@ -173,10 +184,7 @@ def make_killed(protocol: int, folder: Path) -> None:
     tail = kill_with_tail(a, b, protocol)
     assert not inspect(a)["snapshots"] and not inspect(c)["snapshots"]
 
-    FOLDER.mkdir(exist_ok=True)
-    with tarfile.open(FOLDER / f"{protocol}.tar.xz", "w:xz") as archive:
-        for node in cluster.nodes:
-            archive.add(node.data_dir, node.name, filter=make.without_owner)
+    pack(protocol, cluster)
     deleted = {key: before[key] for key in sorted(before.keys() - committed.keys())}
     make.write_notes(FOLDER / f"{protocol}.json", {
         "states": [state_of(node) for node in cluster.nodes],

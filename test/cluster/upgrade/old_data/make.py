@@ -22,6 +22,8 @@ Writes to this folder, of a node that was alone:
                in the log. The image and the backup are of version 10
     repaired   of 0.9.0: all of undos, strict, tables and relations, and what use_bulk_commands() writes, once in the
                history and once in the log. The running node has rewritten its damaged snapshot and meta files
+    upserts    of 0.10.0: all of undos, strict, tables and relations, and what use_protocol_16() writes, once in the
+               history and once in the log. The image is of version 11
 
 and of three nodes with certificates, each in a folder of its name:
 
@@ -31,6 +33,13 @@ and of a voter and its standby:
 
     standby    of 0.3.0: one schema is in the snapshot, and one in the log. standby.backup is a backup of it
 
+From history on, each has a backup. NAME.backup, as an argument, makes only the backup of a stored directory:
+
+    log.backup, indexes.backup, expiring.backup    by 0.1.0-build2, in the formats 1, 2 and 3
+    tokens.backup                                  by 0.1.0-build3, in format 4, with the tokens
+
+0.1.0-build1 makes no backups. killed.py makes the folder `killed`, with clusters that were not shut down.
+
 A node of 0.1.0-build2 that wrote snapshots under load left members_lost.tar.xz: see test_damaged_member_list.py.
 
 NAME.tar.xz is the directory; NAME.json has each document with its bytes and ETag, and each write with an idempotency
@@ -38,6 +47,7 @@ key and how that version answers it when it is sent again. From search on, it al
 searches, and the revisions of the changes that the tests undo."""
 
 import json
+import re
 import sys
 import tarfile
 import tempfile
@@ -59,7 +69,7 @@ from storage.test_scrub import SCRUBS, flip, newest, wait_repaired, zero  # noqa
 SMALL_LOG = ["--compact-bytes", "16384"]
 OPTIONS: dict[str, list[str]] = {"log": [], "snapshot": SMALL_LOG, "indexes": SMALL_LOG, "expiring": SMALL_LOG}
 OPTIONS["tokens"] = OPTIONS["closed"] = OPTIONS["history"] = OPTIONS["standby"] = SMALL_LOG
-WITH_EVERY_FEATURE = ("search", "undos", "strict", "tables", "relations", "repaired")
+WITH_EVERY_FEATURE = ("search", "undos", "strict", "tables", "relations", "repaired", "upserts")
 OPTIONS |= dict.fromkeys(WITH_EVERY_FEATURE, SMALL_LOG)
 TOKEN = "made-elsewhere-for-a-test-of-old-data"
 MANAGER = "made-elsewhere-to-manage-the-old-data"
@@ -108,6 +118,7 @@ ON_DELETE = {"escort": "null", "ship": "cascade", "tug": "refuse"}  # by the fie
 VOYAGE_SCHEMA = {"properties": {"id": SERIAL} | {field: {"type": ["integer", "null"]} for field in ON_DELETE}}
 CREW_SCHEMA = {"properties": {"id": SERIAL, "mail": {"type": "string"}, "rank": {"type": "string"}}}
 CREW = [{"id": 1, "mail": "ada@example.org", "rank": "mate"}, {"id": 2, "mail": "jo@example.org", "rank": "cook"}]
+CREW_MISTAKES = ("dropped", "unchecked", "merged", "upserted")  # in the order of their undo numbers
 POSITIONS = 2000  # more documents than an ordinary batch deletes
 IDS: list[str | int] = [17, -4, 12345678901234567890, "0017", "a b/c%2F?#&+", "ä€😀", "..a", "x" * 512, '"\\']
 SEARCH = '{"fields": {"title": 3, "body": 1, "comments.*.text": 1}, "language": "english"}'
@@ -328,13 +339,13 @@ def make_and_undo_mistakes(node: Node) -> list[dict[str, object]]:
 
 def declare_features(node: Node, name: str, part: str) -> None:
     """Declares the strict schemas, tables and relations of the directory with that name."""
-    if name in ("strict", "repaired"):
+    if name in ("strict", "repaired", "upserts"):
         declare_strict_schema(node, part)
     if name == "tables":
         declare_table(node, part)
-    if name == "repaired":
+    if name in ("repaired", "upserts"):
         declare_table(node, part, AS_NOTES)
-    if name in ("relations", "repaired"):
+    if name in ("relations", "repaired", "upserts"):
         declare_relations(node, part)
 
 
@@ -377,6 +388,51 @@ def use_bulk_commands(node: Node, part: str) -> dict[str, object]:
     assert node.view()["applied"] == revision
     delete = ["--change", str(revision)]
     return {"part": part, "merge": merge, "drop": drop, "delete": delete}
+
+
+def reuse_removed_field(node: Node, table: str) -> dict[str, object]:
+    """Removes the field fax, and declares it again. Returns the revisions before and after."""
+    db, schema = Database(node), f"{table}/schema/current?table=true&existing=fill"
+    with_fax = {"properties": {"id": SERIAL, "fax": {"type": "string"}}}
+    db.put(schema, with_fax)
+    db.load(table, [{"fax": "555"}])
+    before = node.view()["applied"]
+    db.put(schema, {"properties": {"id": SERIAL}, "x-removed": ["fax"]})
+    db.put(schema, with_fax)
+    return {"before_removal": before, "after_removal": node.view()["applied"]}
+
+
+def use_protocol_16(node: Node, part: str) -> dict[str, object]:
+    """Fills four tables with CREW, and makes a mistake in each. Returns the numbers of their undos as the commands
+    print them, a transaction with a key and the statuses of its writes, and what reuse_removed_field() returns."""
+    db = Database(node)
+    tables = dropped, unchecked, merged, upserted = [f"crew-{name}-{part}" for name in CREW_MISTAKES]
+    for table in tables:
+        db.put(f"{table}/schema/current?table=true", CREW_SCHEMA)
+        db.put(f"{table}/indexes/mail?unique=true")
+        db.load(table, CREW)
+
+    def undo_number(*words: str, **more: str) -> int:
+        done = command(node, *words, "--output=text", **more)
+        (number,) = re.findall(r"coracle undo (\d+)", done.stdout + done.stderr)
+        return int(number)
+
+    rows = '{"mail": "jo@example.org", "rank": "captain"}\n{"mail": "new@example.org"}\n'
+    numbers = [
+        undo_number("drop", dropped, "--declarations", "--yes"),
+        undo_number("schema", unchecked, "--remove"),
+        undo_number("import", "-", f"--collection={merged}", "--by=mail", "--existing=merge", input=rows),
+    ]
+
+    upsert = {"method": "upsert", "path": upserted, "create": {"rank": "guest"}, "update": {"rank": "captain"}}
+    operations: list[object] = [upsert | {"key": {"mail": mail}} for mail in ("jo@example.org", "new@example.org")]
+    operations += [{"method": "put", "path": f"{upserted}/{n}", "body": {"mail": f"{n}@example.org"}} for n in (1, 9)]
+    write: Write = ("POST", "/v1/transactions", json.dumps({"operations": operations}), {})
+    answer = send(node, write, f"upserts-{part}")
+    statuses = [result["status"] for result in answer.json()["results"]]
+    assert statuses == [200, 201, 200, 201], answer
+    noted = {"part": part, "numbers": [*numbers, answer.revision], "transaction": write, "statuses": statuses}
+    return noted | reuse_removed_field(node, f"contacts-{part}")
 
 
 def damage_and_repair(node: Node) -> None:
@@ -427,6 +483,7 @@ def make(name: str, folder: Path) -> None:
         move_log_to_history(node)
     declare_features(node, name, "first")
     bulk = [use_bulk_commands(node, "first")] if name == "repaired" else []
+    numbered = [use_protocol_16(node, "first")] if name == "upserts" else []
     if name in WITH_EVERY_FEATURE:
         parts = [use_every_feature(node, "first", keyed)]
         move_log_to_history(node)
@@ -456,7 +513,9 @@ def make(name: str, folder: Path) -> None:
     declare_features(node, name, "second")
     if name == "repaired":
         bulk.append(use_bulk_commands(node, "second"))
-    undone = make_and_undo_mistakes(node) if name in ("undos", "repaired") else []
+    if name == "upserts":
+        numbered.append(use_protocol_16(node, "second"))
+    undone = make_and_undo_mistakes(node) if name in ("undos", "repaired", "upserts") else []
     if name in ("history", "standby", *WITH_EVERY_FEATURE):
         run(folder, "backup", "--node", node.address, "--overwrite", HERE / f"{name}.backup", status=0)
     wait_same(cluster.nodes)
@@ -467,8 +526,18 @@ def make(name: str, folder: Path) -> None:
     with tarfile.open(HERE / f"{name}.tar.xz", "w:xz", preset=9) as archive:
         for each in cluster.nodes:
             archive.add(each.data_dir, each.name if len(cluster.nodes) > 1 else ".", filter=without_owner)
-    noted = {"documents": found, "keyed": keyed, "parts": parts, "undone": undone, "bulk": bulk}
+    noted = {"documents": found, "keyed": keyed, "parts": parts, "undone": undone, "bulk": bulk, "numbered": numbered}
     write_notes(HERE / f"{name}.json", noted)
+
+
+def back_up_stored(name: str, folder: Path) -> None:
+    cluster = Cluster(folder, 1)
+    with tarfile.open(HERE / f"{name}.tar.xz") as archive:
+        archive.extractall(cluster.nodes[0].data_dir)
+    node, _ = cluster.start().wait_formed()
+    tokens = ["--tokens"] if name == "tokens" else []
+    run(folder, "backup", "--node", node.address, *tokens, "--overwrite", HERE / f"{name}.backup", status=0)
+    assert cluster.shut_down() == []
 
 
 def rows_of(found: dict[tuple[str, str], tuple[bytes, str]]) -> list[dict[str, object]]:
@@ -476,6 +545,11 @@ def rows_of(found: dict[tuple[str, str], tuple[bytes, str]]) -> list[dict[str, o
         {"collection": collection, "id": document_id, "body": body.decode(), "etag": etag}
         for (collection, document_id), (body, etag) in found.items()
     ]
+
+
+def documents_of(noted: list[dict[str, str]]) -> dict[tuple[str, str], tuple[bytes, str]]:
+    """Reverses rows_of()."""
+    return {(row["collection"], row["id"]): (row["body"].encode(), row["etag"]) for row in noted}
 
 
 def write_notes(file: Path, noted: dict[str, list[dict[str, object]]]) -> None:
@@ -496,7 +570,10 @@ def without_owner(member: tarfile.TarInfo) -> tarfile.TarInfo:
 def main() -> None:
     for name in sys.argv[1:]:
         with tempfile.TemporaryDirectory() as folder:
-            make(name, Path(folder))
+            if name.endswith(".backup"):
+                back_up_stored(name.removesuffix(".backup"), Path(folder))
+            else:
+                make(name, Path(folder))
 
 
 if __name__ == "__main__":
