@@ -2,6 +2,7 @@
 
 import json
 import tarfile
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -11,13 +12,15 @@ from documents import documents, wait_same
 from lines import export_lines
 from node import Node
 from old_data.make import ARTICLES, BINS, MANAGER, ON_DELETE, SCHEMA, SHIP_SCHEMA, STRICT_SCHEMA, TABLE_SCHEMA, TOKEN
-from old_data.make import CREW, CREW_SCHEMA, POSITIONS, add_standby, matches, send
+from old_data.make import CREW, CREW_MISTAKES, CREW_SCHEMA, POSITIONS, WITH_EVERY_FEATURE
+from old_data.make import add_standby, documents_of, matches, send
 from process import BINARY, run
 from recovery.test_undo import undo
 from related import Database
 from releases import protocol_of
 
 FOLDER = Path(__file__).parent / "old_data"
+RAISED_PROTOCOL = 16  # a leader raises an older cluster to this version by itself, and no further
 
 
 def noted_of(name):
@@ -29,7 +32,20 @@ def unpack(name, folder):
     with tarfile.open(FOLDER / f"{name}.tar.xz") as archive:
         archive.extractall(folder)
     then = noted_of(name)
-    return then, {(d["collection"], d["id"]): (d["body"].encode(), d["etag"]) for d in then["documents"]}
+    return then, documents_of(then["documents"])
+
+
+def wait_raised(cluster):
+    """Waits until the running nodes are ready, and have raised their cluster's protocol version. Returns the leader."""
+
+    def have_risen():
+        cluster.check_alive()
+        return all(node.view()["protocol_version"] >= RAISED_PROTOCOL for node in cluster.running)
+
+    wait_until("the cluster has risen", have_risen)
+    for node in cluster.running:
+        assert node.wait_ready().view()["protocol_version"] == RAISED_PROTOCOL
+    return cluster.wait_leader()
 
 
 def inspect(node):
@@ -49,6 +65,19 @@ def check_keys(node, keyed):
     assert send(node, other, keyed[0]["key"]).code == "idempotency_key_reused"
 
 
+def check_first_features(node, name):
+    """Checks that the data of 0.1.0 with this name has its index, times to live or tokens, and nothing else."""
+    assert [index["member"] for index in node.get("/v1/indexes").json()] == ["changed"] * (name == "indexes")
+    session = node.get("/v1/collections/sessions/0")
+    assert (int(session.header("coracle-expires-in") or 0) > 0) == (name == "expiring")
+    entries = json.loads(node.get("/v1/tokens").body)["tokens"]
+    assert [e["name"] for e in entries] == ["anyone"] + ["other", "shop"] * (name == "tokens")
+    if name == "tokens":
+        mine = {"Authorization": f"Bearer {TOKEN}"}
+        statuses = [node.get(f"/v1/collections/{c}/x", headers=mine).status for c in ("items", "imported")]
+        assert statuses == [404, 403]
+
+
 @pytest.mark.parametrize("name", ["log", "snapshot", "indexes", "expiring", "tokens"])
 def test_a_directory_of_an_older_version(make_cluster, name):
     """Goal: every document with its bytes and its ETag, and what every idempotency key was answered. The
@@ -62,17 +91,11 @@ def test_a_directory_of_an_older_version(make_cluster, name):
         (snapshot,) = found["snapshots"]
         assert snapshot["keys"] > 0 and snapshot["index"] < found["next_start"]["last_index"]
         assert (snapshot["indexes"], snapshot["expiring"]) == (name == "indexes", 3 * (name == "expiring"))
-    node.start()
-    cluster.wait_formed()
+    wait_raised(cluster.start())
     assert documents(node) == expected
     check_keys(node, then["keyed"])
     assert documents(node) == expected
-    entries = json.loads(node.get("/v1/tokens").body)["tokens"]
-    assert [e["name"] for e in entries] == ["anyone"] + ["other", "shop"] * (name == "tokens")
-    if name == "tokens":
-        mine = {"Authorization": f"Bearer {TOKEN}"}
-        statuses = [node.get(f"/v1/collections/{c}/x", headers=mine).status for c in ("items", "imported")]
-        assert statuses == [404, 403]
+    check_first_features(node, name)
 
     answer = node.put("new", '{"id":"new"}')
     assert answer.status == 201
@@ -96,7 +119,7 @@ def test_a_directory_with_a_history(make_cluster):
     cluster = make_cluster(1, ["--history", "3650d"])
     (node,) = cluster.nodes
     then, expected = unpack("history", node.data_dir)
-    cluster.start().wait_formed()
+    wait_raised(cluster.start())
     assert documents(node) == expected
     check_keys(node, then["keyed"])
     check_unique_index(node)
@@ -122,14 +145,14 @@ def test_a_voter_and_its_standby_with_schemas(make_cluster, tmp_path):
     for node in cluster.nodes:
         (tmp_path / "old" / node.name).rename(node.data_dir)
         assert inspect(node)["snapshots"]
-    leader = cluster.start().wait_leader()
+    leader = wait_raised(cluster.start())
     assert wait_same(cluster.nodes) == expected
     check_keys(leader, then["keyed"])
     check_schemas(leader)
     assert wait_same(cluster.nodes).keys() - expected.keys() == {("boats", "b"), ("oars", "b")}
     view = leader.view()
     assert {m["name"]: m.get("standby", False) for m in view["members"]} == {"a": False, "s": True}
-    assert view["protocol_version"] == 11
+    assert view["protocol_version"] == RAISED_PROTOCOL
 
 
 def comparable(found):
@@ -164,10 +187,8 @@ def undo_mistakes(node, parts):
         assert comparable(matches(node, part)) == comparable(noted["intact"])
 
 
-@pytest.mark.parametrize("name, protocol", [
-    ("search", 12), ("undos", 12), ("strict", 13), ("tables", 14), ("relations", 15), ("repaired", 15),
-])
-def test_a_directory_with_searches_and_origins(make_cluster, name, protocol):
+@pytest.mark.parametrize("name", WITH_EVERY_FEATURE)
+def test_a_directory_with_searches_and_origins(make_cluster, name):
     """Goal: searches find what they found then, and mistakes are undone from the history and from the log."""
     cluster = make_cluster(1, ["--history", "3650d"])
     (node,) = cluster.nodes
@@ -175,21 +196,21 @@ def test_a_directory_with_searches_and_origins(make_cluster, name, protocol):
     first, second = then["parts"]
     found = inspect(node)
     assert first["emptied"] < found["segments"][0]["first_index"] <= found["snapshots"][0]["index"] < second["before"]
-    cluster.start().wait_formed()
-    assert documents(node) == expected and node.view()["protocol_version"] == protocol
+    wait_raised(cluster.start())
+    assert documents(node) == expected
     check_keys(node, then["keyed"])
     check_declarations(node, then["parts"])
     undo_mistakes(node, then["parts"])
-    assert node.view()["protocol_version"] == protocol
+    assert node.view()["protocol_version"] == RAISED_PROTOCOL
 
 
-@pytest.mark.parametrize("name", ["undos", "repaired"])
+@pytest.mark.parametrize("name", ["undos", "repaired", "upserts"])
 def test_a_directory_with_undos(make_cluster, name):
     """Goal: the mistakes that the release has undone count as undone, and its undo can be undone."""
     cluster = make_cluster(1, ["--history", "3650d"])
     (node,) = cluster.nodes
     imported, dropped = unpack(name, node.data_dir)[0]["undone"]
-    cluster.start().wait_formed()
+    wait_raised(cluster.start())
     assert [undo(node, "--change", each["mistake"]) for each in (dropped, imported)] == [{"unchanged": 2}] * 2
     assert undo(node, "--change", imported["undo"]) == {"restore": 2, "written": 2}
 
@@ -211,7 +232,7 @@ def test_a_directory_with_strict_schemas(make_cluster):
     cluster = make_cluster(1)
     (node,) = cluster.nodes
     unpack("strict", node.data_dir)
-    cluster.start().wait_formed()
+    wait_raised(cluster.start())
     check_strict_schemas(node)
 
 
@@ -235,7 +256,7 @@ def test_a_directory_with_tables(make_cluster):
     cluster = make_cluster(1)
     (node,) = cluster.nodes
     unpack("tables", node.data_dir)
-    cluster.start().wait_formed()
+    wait_raised(cluster.start())
     check_tables(node)
     run(node.folder, "upgrade", "--finish", "--node", node.address, status=0)
     check_tables(node)
@@ -279,7 +300,7 @@ def test_a_directory_with_relations(make_cluster):
     cluster = make_cluster(1)
     (node,) = cluster.nodes
     unpack("relations", node.data_dir)
-    cluster.start().wait_formed()
+    wait_raised(cluster.start())
     check_relations(node)
 
 
@@ -291,10 +312,14 @@ def check_crew(node: Node, table: str) -> None:
     assert db.send("POST", table, {"male": ""}).code == "schema_violated"
 
 
-def check_repaired(node: Node) -> None:
+def check_all_schemas(node: Node) -> None:
     check_strict_schemas(node)
     check_tables(node)
     check_relations(node)
+
+
+def check_repaired(node: Node) -> None:
+    check_all_schemas(node)
     for part in ("first", "second"):
         check_crew(node, f"crew-undone-{part}")
         check_crew(node, f"crew-restored-{part}")
@@ -307,7 +332,7 @@ def test_a_repaired_directory_with_bulk_commands(make_cluster, is_finished):
     cluster = make_cluster(1, ["--history", "3650d"])
     (node,) = cluster.nodes
     then, _ = unpack("repaired", node.data_dir)
-    cluster.start().wait_formed()
+    wait_raised(cluster.start())
     if is_finished:
         run(node.folder, "upgrade", "--finish", "--node", node.address, status=0)
     check_repaired(node)
@@ -320,26 +345,68 @@ def test_a_repaired_directory_with_bulk_commands(make_cluster, is_finished):
         check_crew(node, f"crew-dropped-{part}")
         undo(node, *noted["merge"])
         check_crew(node, f"crew-merged-{part}")
-    assert node.view()["protocol_version"] == (protocol_of(BINARY) if is_finished else 15)
+    assert node.view()["protocol_version"] == (protocol_of(BINARY) if is_finished else RAISED_PROTOCOL)
 
 
-@pytest.mark.parametrize("name, check", [
-    ("history", check_unique_index),
-    ("standby", check_schemas),
-    ("search", lambda node: check_declarations(node, noted_of("search")["parts"])),
-    ("undos", lambda node: check_declarations(node, noted_of("undos")["parts"])),
-    ("strict", check_strict_schemas),
-    ("tables", check_tables),
-    ("relations", check_relations),
-    ("repaired", check_repaired),
-], ids=["history", "standby", "search", "undos", "strict", "tables", "relations", "repaired"])
-def test_a_backup(make_cluster, name, check):
+def check_old_names(node: Node, noted) -> None:
+    """A request that began before the field was removed must not use the new field of that name."""
+    db, path = Database(node), f"contacts-{noted['part']}?fax:eq=555&limit=all"
+    early, late = (db.having("Prefer", f"fields-since={noted[name]}") for name in ("before_removal", "after_removal"))
+    assert early.delete(path).code == "schema_replaced"
+    assert late.delete(path).json()["changed"] == 0
+
+
+@pytest.mark.parametrize("is_finished", [False, True], ids=["unfinished", "finished"])
+def test_a_directory_with_upserts_and_undo_numbers(make_cluster, is_finished):
+    """Goal: the old names of fields and the statuses of a transaction are known from the snapshot and from the log, and
+    the numbers that 0.10.0 has printed still take back documents and declarations."""
+    cluster = make_cluster(1, ["--history", "3650d"])
+    (node,) = cluster.nodes
+    then, _ = unpack("upserts", node.data_dir)
+    (snapshot,) = (node.data_dir / "snapshot").glob("0*")
+    assert b"CRCI" + (11).to_bytes(4, "little") in snapshot.read_bytes()
+    wait_raised(cluster.start())
+    if is_finished:
+        run(node.folder, "upgrade", "--finish", "--node", node.address, status=0)
+    check_all_schemas(node)
+
+    for noted in then["numbered"]:
+        check_old_names(node, noted)
+        replayed = send(node, noted["transaction"], f"upserts-{noted['part']}")
+        assert replayed.header("idempotency-replayed") == "true"
+        assert [result["status"] for result in replayed.json()["results"]] == noted["statuses"]
+        for mistake, number in zip(CREW_MISTAKES, noted["numbers"], strict=True):
+            undo(node, number)
+            check_crew(node, f"crew-{mistake}-{noted['part']}")
+
+
+BACKUP_CHECKS = {
+    **{name: partial(check_first_features, name=name) for name in ("log", "indexes", "expiring", "tokens")},
+    "history": check_unique_index,
+    "standby": check_schemas,
+    "search": lambda node: check_declarations(node, noted_of("search")["parts"]),
+    "undos": lambda node: check_declarations(node, noted_of("undos")["parts"]),
+    "strict": check_strict_schemas,
+    "tables": check_tables,
+    "relations": check_relations,
+    "repaired": check_repaired,
+    "upserts": check_all_schemas,
+}
+
+
+def test_every_format_has_a_backup():
+    heads = [json.loads((FOLDER / f"{name}.backup").read_bytes().splitlines()[0]) for name in BACKUP_CHECKS]
+    assert {head["coracle_backup"] for head in heads} == set(range(1, 11))
+
+
+@pytest.mark.parametrize("name", BACKUP_CHECKS)
+def test_a_backup(make_cluster, name):
     node, _ = make_cluster(1).start().wait_formed()
     run(node.folder, "restore", "--node", node.address, FOLDER / f"{name}.backup", status=0)
     then = noted_of(name)["documents"]
     restored = {name: body.decode() for name, (body, _) in documents(node).items()}
     assert restored == {(d["collection"], d["id"]): d["body"] for d in then}
-    check(node)
+    BACKUP_CHECKS[name](node)
 
 
 def test_a_closed_cluster_with_certificates(make_cluster, tmp_path):
@@ -360,6 +427,7 @@ def test_a_closed_cluster_with_certificates(make_cluster, tmp_path):
     opening = ("PUT", "/v1/tokens/anyone", '{"may": "manage"}', {"Authorization": f"Bearer {MANAGER}"})
     wait_until("it is open", lambda: cluster.nodes[0].request(*opening).status == 200)
     wait_until("all know that", lambda: all(node.get("/v1/cluster").status == 200 for node in cluster.nodes))
-    leader, _ = cluster.wait_formed()
+    cluster.wait_formed()
+    leader = wait_raised(cluster)
     assert wait_same(cluster.nodes) == expected
     check_keys(leader, then["keyed"])
