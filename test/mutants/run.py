@@ -32,12 +32,12 @@ JOBS = int(os.environ.get("JOBS", "2"))
 # nothing by being slow. Real time is limited to five times as much, for a test that sleeps for ever.
 TEST_PROCESSOR_S, SIM_PROCESSOR_S = 60, 60 + SEEDS
 MEMORY_KIB = 1 << 20
-PLACE = re.compile(r"scenario \w+|unit test_[a-z]+_\w+|sim( \w+)?")
+PLACE = re.compile(r"scenario \w+|unit test_[a-z]+_\w+|sim( \w+)?|process \w+/test_\w+\.py( .+)?")
 CHANGE = re.compile(r"^<<<<\n(.*?)^====\n(.*?)^>>>>$", re.M | re.S)
 OUTPUT = re.compile(r" (?:-o|qc) (\S+)")  # in a command of the compiler, the linker or ar
 DEPENDENCY_FILE = re.compile(r" -MD -MT \S+ -MF \S+| (?:-Wl,|-Xlinker )--dependency-file=\S+")
-# What a failed simulator, unit test or scenario says.
-REASON = re.compile(r"^seed \d+, after .*|(?<=\[  FAILED  \] )[a-z]\w+$|\w+\.txt:\d+", re.M)
+# What a failed simulator, unit test, scenario or process test says.
+REASON = re.compile(r"^seed \d+, after .*|(?<=\[  FAILED  \] )[a-z]\w+$|\w+\.txt:\d+|(?<=\.py::)test_\S+", re.M)
 
 
 class Unfit(Exception):
@@ -100,14 +100,11 @@ def test_of(place: str) -> tuple[str, str]:
         return "coracle-scenario", shlex.quote(str(ROOT / f"test/scenario/{name}.txt"))
     if kind == "sim":
         return "coracle-sim", f"--workload {name or 'mixed'} --jobs {JOBS} --first {SEEDS}"
+    if kind == "process":
+        file, _, expression = name.partition(" ")
+        return "coracle", shlex.join([str(ROOT / "test/cluster" / file), "-k", expression])
     _, module, group = name.split("_", 2)  # test_MODULE_GROUP is a group of the program unit_MODULE
     return f"unit_{module}", group
-
-
-def run_test(program: Path, arguments: str, folder: Path) -> tuple[int, str]:
-    limit_s = SIM_PROCESSOR_S if program.name == "coracle-sim" else TEST_PROCESSOR_S
-    limits = f"ulimit -c 0; ulimit -v {MEMORY_KIB}; ulimit -t {limit_s}"
-    return run(f"{limits}; exec {shlex.quote(str(program))} {arguments}", folder, 5 * limit_s)
 
 
 class Build:
@@ -119,8 +116,10 @@ class Build:
             head, *files = paragraph.split("\n    ")
             for file in files:
                 self.objects_of.setdefault(resolve(file), set()).add(head.partition(":")[0])
+        cache = (folder / "CMakeCache.txt").read_text()
+        self.python = re.findall(r"^CORACLE_PYTHON:\w+=(.*)", cache, re.M)[0]  # the one that has pytest
         # The commands spell the tree's path as CMake was given it, perhaps with symbolic links.
-        self.root = Path(re.findall(r"CMAKE_HOME_DIRECTORY:\w+=(.*)", (folder / "CMakeCache.txt").read_text())[0])
+        self.root = Path(re.findall(r"CMAKE_HOME_DIRECTORY:\w+=(.*)", cache)[0])
         if self.root.resolve() != ROOT:
             sys.exit(f"{folder} was built from {self.root}, not from {ROOT}")
 
@@ -153,10 +152,19 @@ class Build:
                 raise Unfit(f"it does not compile:\n{said[-1000:]}")
         return remade[list(self.commands(target))[-1]]
 
+    def run_test(self, program: Path, arguments: str, folder: Path) -> tuple[int, str]:
+        command = shlex.quote(str(program))
+        if program.name == "coracle":
+            pytest = [self.python, "-B", "-m", "pytest", "--exitfirst", f"--basetemp={folder / 'pytest'}"]
+            command = f"env CORACLE_BIN={command} {shlex.join(pytest)}"
+        limit_s = SIM_PROCESSOR_S if program.name == "coracle-sim" else TEST_PROCESSOR_S
+        limits = f"ulimit -c 0; ulimit -v {MEMORY_KIB}; ulimit -t {limit_s}"
+        return run(f"{limits}; exec {command} {arguments}", folder, 5 * limit_s)
+
     @functools.cache
     def passes(self, target: str, arguments: str) -> bool:
         with tempfile.TemporaryDirectory(prefix="coracle-mutant-") as scratch:
-            return run_test(self.program(target), arguments, Path(scratch))[0] == 0
+            return self.run_test(self.program(target), arguments, Path(scratch))[0] == 0
 
 
 def look(build: Build, place: str, changed: dict[Path, str], scratch: Path) -> str | None:
@@ -164,7 +172,7 @@ def look(build: Build, place: str, changed: dict[Path, str], scratch: Path) -> s
     target, arguments = test_of(place)
     if not build.program(target).exists():
         raise Unfit(f"{build.program(target)} is not built: run `make everything`")
-    status, said = run_test(build.mutated_program(target, changed, scratch), arguments, scratch)
+    status, said = build.run_test(build.mutated_program(target, changed, scratch), arguments, scratch)
     if status == 0:
         return None
     if seed := re.search(r"^FAILED: seed (\d+)", said, re.M):
