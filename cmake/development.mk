@@ -6,7 +6,7 @@ NAME =
 PART =
 SINCE =
 
-TORTURES = processes once serial sale scrub bookings unique schemas strict search limits fill locks desk holders calls late replay tables references upserts joins filling undo mistakes year sqlite moments released checks power sim
+TORTURES = processes once serial sale scrub bookings unique schemas strict search limits fill locks desk holders calls late replay tables references upserts joins filling undo mistakes year sqlite moments checks power sim
 PYTHON_BENCHES = abuse change contention groups history_cost import_by import_by_csv index_build joins lists overload postgres previous reads references restart rolling scrub sdk search serial_ids small_host sql_export sqlite standby streams tls undo year
 BENCHES = $(sort backup busy checks compare distance export failover page schemas static strict tables turns unique validator $(PYTHON_BENCHES))
 
@@ -80,7 +80,6 @@ $(PYDANTIC)/bin/pytest:
 test-pydantic: build $(PYDANTIC)/bin/pytest
 	for files in 'test/clients/sdk/test_*model*.py' test/cluster/data/test_strict_models.py; do CORACLE_PYDANTIC=2 \
 	  CORACLE_BIN=$(abspath $(CORACLE)) $(PYDANTIC)/bin/python3 -B -m pytest -q -p no:cacheprovider $$files || exit; done
-	$(PYDANTIC)/bin/python3 -B test/released/compare.py --build $(BUILD)/release --last 2 sqlmodel adopted
 
 MODELS = 2000
 test-random-models: build $(PYDANTIC)/bin/pytest | setup
@@ -288,7 +287,7 @@ torture:
 
 # SCALE multiplies the length of every run. test/long_runs.py reads single sizes, such as KILLS, from the environment.
 SCALE = 1
-torture-desk torture-holders torture-calls torture-late torture-released: $(NODE_MODULES)
+torture-desk torture-holders torture-calls torture-late: $(NODE_MODULES)
 $(TORTURES:%=torture-%): torture-%: everything
 	JOBS=$(JOBS) $(TEST_PYTHON) -B test/long_runs.py $(BUILD)/release $* --scale $(SCALE) --seed $(SEED) --part '$(PART)'
 

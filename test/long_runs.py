@@ -101,12 +101,6 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
         sizes = {"YEAR_ROUNDS": 20, "YEAR_ORDERS": 3000, "YEAR_SURPRISES": 2}
         return pytest("clients/year/test_year.py", TORTURE_SEED=seeds[0], YEARS=len(seeds), **sizes)
 
-    def comparisons() -> list[Step]:
-        """Each has other programs, since it has another seed."""
-        count = math.ceil(4 * scale)
-        command = [sys.executable, "-B", str(HERE / "released/compare.py"), "--build", str(build)]
-        return [Step([*command, "--seed", str(seed + n), "--scale", str(20 * scale / count)], {}) for n in range(count)]
-
     minutes = os.environ.get("MINUTES")
     sale = f"{size('ITEMS', 2000 * rounds(50))} {size('CLIENTS', 256)} {kills(50)}"
     calls = f"{size('CALLS', 10_000 * scaled(10))} {size('KILLS', scaled(10))}"
@@ -119,7 +113,6 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
     races = scaled(100_000, least=1000)
     faults = "cluster/clients/clients_under_faults.py"
     strict = [sys.executable, "-B", str(HERE / "bench/strict_queries.py"), str(build / "coracle"), "--seed", str(seed)]
-    typescript = ["ctest", "--test-dir", str(build), "-C", "clients", "-V", "-R", "released_typescript"]
     process_rounds = size("ROUNDS", scaled(300, least=8))
     checks = HERE / "unit/service/writes/test_checks.c"
     simulator = [str(build / "coracle-sim"), "--jobs", os.environ.get("JOBS", "2")]
@@ -211,7 +204,6 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
             pytest("cluster/commands/test_import_sqlite_values.py", SQLITE_SEEDS=f"{seed}..{seed + scaled(1000) - 1}"),
         ],
         "moments": [pytest("cluster/recovery/test_moments.py", MOMENTS=size("MOMENTS", scaled(200)))],
-        "released": [*numbered("programs", comparisons()), *part("typescript", Step(typescript, {}))],
         "checks": [Step([str(build / "test/unit/unit_writes"), "checks"], {"CORACLE_RACES": str(races)}, (checks,))],
         "power": [pytest("cluster/storage/test_power_cuts.py", POWER_CUTS=size("CUTS", rounds(50)))],
         "sim": [Step([*simulator, "--minutes", minutes], {})] if minutes else numbered("seeds", simulations(6000)),

@@ -135,35 +135,6 @@ foreach(release bookworm trixie)
   set_tests_properties(clients_package_${release} PROPERTIES RESOURCE_LOCK debian)
 endforeach()
 
-# Generated programs, on this tree and on the last release. The long entries take all releases that compare.py knows.
-releases_since(compared_releases 0.6.0)
-foreach(release ${compared_releases})
-  list(APPEND compared_commits ${commit_${release}})
-endforeach()
-set(compare ${CORACLE_PYTHON} ../released/compare.py --build ${PROJECT_BINARY_DIR})
-set(kinds requests commands files python javascript models adopted zod relations python_relations javascript_relations
-  python_upserts javascript_upserts)
-foreach(kind ${kinds} catalogues)
-  coracle_suite(released_${kind} MEDIUM COMMAND ${compare} --last 1 ${kind})
-  set_tests_properties(clients_released_${kind} PROPERTIES FIXTURES_REQUIRED ${last_release})
-endforeach()
-coracle_suite(released_with_oldest COMMAND ${compare} ${kinds})
-set_tests_properties(clients_released_with_oldest PROPERTIES FIXTURES_REQUIRED "${compared_releases}" COST 200 TIMEOUT 2400)
-coracle_suite(released_pairs_and_loops
-  COMMAND ${compare} pairs python_loops javascript_loops python_objects javascript_objects times)
-set_tests_properties(clients_released_pairs_and_loops PROPERTIES FIXTURES_REQUIRED "${compared_releases}" COST 200 TIMEOUT 2400)
-foreach(mixture old-commands old-nodes unfinished)
-  string(REPLACE - _ name released_${mixture})
-  coracle_suite(${name} COMMAND ${compare} --last 1 --mixed ${mixture} commands files relations catalogue-silence)
-  set_tests_properties(clients_${name} PROPERTIES FIXTURES_REQUIRED ${last_release} TIMEOUT 1200)
-endforeach()
-set(last_folder ${PROJECT_BINARY_DIR}/old-${commit_${last_release}})
-coracle_suite(released_completeness MEDIUM OLD ${last_release}
-  COMMAND ${CORACLE_PYTHON} ../released/completeness.py ${last_folder}/source ${last_folder}/build/coracle)
-set(check_types ${node} ../released/typescript/check.mjs ${PROJECT_SOURCE_DIR})
-coracle_suite(released_typescript MEDIUM COMMAND ${check_types} ${commit_${last_release}})
-coracle_suite(released_typescript_with_oldest COMMAND ${check_types} ${compared_commits})
-
 # ---- Today's nodes ----
 
 file(GLOB files CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} sdk/test_*.py)

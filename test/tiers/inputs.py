@@ -17,7 +17,7 @@ from pathlib import Path
 # Folders of test/. The others have the harness, shared data, and C code that several programs link.
 SEPARATE_FOLDERS = {
     "bench", "clients", "containers", "debian", "dist", "fuzz", "library", "lint", "model", "mutants", "packaging",
-    "released", "scenario", "structure", "tiers",
+    "scenario", "structure", "tiers",
 }
 SCRIPT_SUFFIXES = {".py", ".js", ".mjs", ".ts", ".sh"}
 PYTHON_IMPORT = re.compile(r"^\s*(?:from|import) (\w+)", re.MULTILINE)

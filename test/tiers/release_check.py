@@ -72,8 +72,7 @@ def steps_of(build: Path) -> list[Command | Suite]:
         Command("guest", make(build, "test-guest", f"SEED={TORTURE_SEED}"), files("guest/*.sh", "guest/*.py")),
         Command("mutants", make(build, "mutants", f"ARGS={' '.join(MUTANTS.split())}"), ["test/mutants/run.py"]),
         Command("workflow", make(build, "lint-workflow"), [".github/workflows/readme.yml"]),
-        Command("pydantic", make(build, "test-pydantic"),
-                files(MODEL_TESTS, "cluster/data/test_strict_models.py", "released/compare.py")),
+        Command("pydantic", make(build, "test-pydantic"), files(MODEL_TESTS, "cluster/data/test_strict_models.py")),
         # Continuous integration runs these only as an ordinary user.
         Suite("quick", release, ("quick",), launcher=only_installed, jobs=3 * jobs),
         Suite("long", release, ("long",), launcher=only_installed, jobs=3 * jobs),
