@@ -47,14 +47,13 @@ set(CORACLE_THREAD_TESTS test_net_disk_thread test_net_serve test_client_http_cl
 add_custom_target(quick_tests) # builds the programs that the quick tests run
 add_dependencies(quick_tests coracle)
 
-# coracle_test(NAME name LABEL label [MEDIUM | LONG | SOAK] COMMAND word...): a ctest entry. All tests are made with it, and
+# coracle_test(NAME name LABEL label [MEDIUM | LONG] COMMAND word...): a ctest entry. All tests are made with it, and
 # so have one limit. It ends those that hang, and judges none: no test takes a tenth of it, on a slow machine that others
 # use too. A test that exits with 77 was skipped. The tier is a second label:
 #
 #   quick    the default: `make test` runs it
 #   medium   .ci/run runs it, and so does a plain `ctest`
 #   long     `make release-check` runs it, and so does `ctest -C all`
-#   soak     `make soak` runs it
 #
 # A test with CONFIGURATION NAME runs only with `ctest -C NAME`, whatever its tier.
 set(CORACLE_TEST_SECONDS_MAX 900)
@@ -62,18 +61,16 @@ if(CORACLE_SANITIZE)
   set(CORACLE_TEST_SECONDS_MAX 2400) # a sanitizer makes a test several times slower
 endif()
 function(coracle_test)
-  cmake_parse_arguments(PARSE_ARGV 0 arg "MEDIUM;LONG;SOAK" "NAME;LABEL;CONFIGURATION" "COMMAND")
+  cmake_parse_arguments(PARSE_ARGV 0 arg "MEDIUM;LONG" "NAME;LABEL;CONFIGURATION" "COMMAND")
   if(arg_UNPARSED_ARGUMENTS OR NOT arg_NAME OR NOT arg_LABEL OR NOT arg_COMMAND)
-    message(FATAL_ERROR "coracle_test(NAME name LABEL label [MEDIUM | LONG | SOAK] [CONFIGURATION name] COMMAND word...)")
+    message(FATAL_ERROR "coracle_test(NAME name LABEL label [MEDIUM | LONG] [CONFIGURATION name] COMMAND word...)")
   endif()
   if(arg_CONFIGURATION)
     set(configurations CONFIGURATIONS ${arg_CONFIGURATION})
-  elseif(arg_LONG OR arg_SOAK)
+  elseif(arg_LONG)
     set(configurations CONFIGURATIONS all)
   endif()
-  if(arg_SOAK)
-    list(APPEND arg_LABEL soak)
-  elseif(arg_LONG)
+  if(arg_LONG)
     list(APPEND arg_LABEL long)
   elseif(arg_MEDIUM)
     list(APPEND arg_LABEL medium)

@@ -1,4 +1,4 @@
-# The suites of `make test-clients`: other people's clients and oracles, browsers, proxies, older releases and the Debian
+# The suites of `make test-clients`: other people's clients and oracles, browsers, proxies, the last release and the Debian
 # package. They need more than `make test` installs, so they run only with `ctest -C clients -L clients`.
 
 set(pytest ${CORACLE_PYTHON} -m pytest -q -p no:cacheprovider)
@@ -11,22 +11,20 @@ set(main_suites
   py_sdk_cases py_sdk_values py_sdk_schemas py_sdk_transactions py_sdk_models py_sdk_model_tables py_sdk_model_joins
   py_sdk_model_upsert answers openapi tables transactions relations upsert zod console_documents console_lint)
 
-# coracle_suite(NAME [MEDIUM | SOAK] [OLD release] [OBSERVED] COMMAND word...) makes the entry clients_NAME, which runs in
+# coracle_suite(NAME [MEDIUM] [OLD] [OBSERVED] COMMAND word...) makes the entry clients_NAME, which runs in
 # this folder.
-# With OLD, CORACLE_OLD_BIN is the program of that release. With OBSERVED, statuses.js reads which statuses it has seen.
+# With OLD, CORACLE_OLD_BIN is the last release's program. With OBSERVED, statuses.js reads which statuses it has seen.
 function(coracle_suite name)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "OBSERVED;MEDIUM;SOAK" "OLD" "COMMAND")
+  cmake_parse_arguments(PARSE_ARGV 1 arg "OBSERVED;MEDIUM;OLD" "" "COMMAND")
   if(arg_MEDIUM OR name IN_LIST main_suites)
     set(tier MEDIUM)
-  elseif(arg_SOAK)
-    set(tier SOAK)
   else()
     set(tier LONG)
   endif()
   coracle_test(NAME clients_${name} LABEL clients ${tier} CONFIGURATION clients COMMAND ${arg_COMMAND})
   if(arg_OLD)
-    list(APPEND environment CORACLE_OLD_BIN=${PROJECT_BINARY_DIR}/old-${commit_${arg_OLD}}/build/coracle)
-    set_tests_properties(clients_${name} PROPERTIES FIXTURES_REQUIRED ${arg_OLD})
+    list(APPEND environment CORACLE_OLD_BIN=${PROJECT_BINARY_DIR}/old-${last_commit}/build/coracle)
+    set_tests_properties(clients_${name} PROPERTIES FIXTURES_REQUIRED last_release)
   endif()
   if(arg_OBSERVED)
     list(APPEND environment CORACLE_OBSERVED=${observed})
@@ -39,100 +37,21 @@ endfunction()
 
 coracle_suite(go_example COMMAND ${pytest} go_example.py)
 
-# ---- Older releases, which are built from the repository's history ----
+# ---- The last release, which is built from the repository's history ----
 
 set(upgrade ../cluster/upgrade)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ../releases.txt)
-file(STRINGS ../releases.txt lines REGEX "^[0-9]")
-foreach(line ${lines})
-  string(REGEX MATCH "^[^ ]+" release "${line}")
-  string(REGEX MATCH "[^ ]+$" commit_${release} "${line}")
-  list(APPEND releases ${release})
-endforeach()
+file(STRINGS ../releases.txt releases REGEX "^[0-9]")
 list(GET releases -1 last_release)
+string(REGEX MATCH "[^ ]+$" last_commit "${last_release}")
 
-# releases_since(VARIABLE VERSION) lists that release and all later ones.
-function(releases_since variable version)
-  list(FIND releases ${version} first)
-  list(SUBLIST releases ${first} -1 found)
-  set(${variable} ${found} PARENT_SCOPE)
-endfunction()
+# Other suites wait for this build, so it begins first.
+coracle_suite(build_last_release MEDIUM COMMAND ${upgrade}/old_binary.sh ${PROJECT_BINARY_DIR})
+set_tests_properties(clients_build_last_release PROPERTIES FIXTURES_SETUP last_release COST 300)
 
-# Continuous integration builds only the last release, so no other medium suite may need an older one.
-list(APPEND main_suites build_${last_release} old_${last_release} old_way_back_${last_release})
-foreach(release ${releases})
-  coracle_suite(build_${release} COMMAND ${upgrade}/old_binary.sh ${PROJECT_BINARY_DIR} ${release})
-  # The longest suites wait for these builds, so they begin first.
-  set_tests_properties(clients_build_${release} PROPERTIES FIXTURES_SETUP ${release} RESOURCE_LOCK old_binary COST 300)
-endforeach()
-
-set(nodes ${upgrade}/old_nodes.py)
-coracle_suite(old_0.1.0-build1 OLD 0.1.0-build1 COMMAND ${pytest} ${nodes})
-coracle_suite(old_0.1.0-build2 OLD 0.1.0-build2 COMMAND ${pytest} ${nodes} -k upgraded)
-coracle_suite(old_0.1.0-build3 OLD 0.1.0-build3
-  COMMAND ${pytest} ${nodes}::test_upgraded_and_back ${nodes}::test_changes_by_filter_while_some_are_upgraded)
-foreach(name closed_nodes commands forget history sale unique)
-  coracle_suite(old_${name} OLD 0.1.0-build3 COMMAND ${pytest} ${upgrade}/old_${name}.py)
-endforeach()
-coracle_suite(old_0.2.0 OLD 0.2.0
-  COMMAND ${pytest} ${upgrade}/old_protocol_10.py ${upgrade}/old_claims.py ${upgrade}/old_schemas.py
-    "${nodes}::test_upgraded_and_back[forward]")
-coracle_suite(old_0.3.0 OLD 0.3.0
-  COMMAND ${pytest} ${upgrade}/old_protocol_11.py ${upgrade}/old_large_transactions.py)
-set(way_back ${upgrade}/old_way_back.py "${nodes}::test_upgraded_and_back[forward]")
-coracle_suite(old_0.4.0 OLD 0.4.0
-  COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_12.py ${upgrade}/old_content_etags.py)
-coracle_suite(old_matches OLD 0.4.0 COMMAND ${pytest} ${upgrade}/old_matches.py)
-coracle_suite(old_full_nodes OLD 0.4.0 COMMAND ${pytest} ${upgrade}/old_full_nodes.py)
-coracle_suite(old_commits OLD 0.4.0 COMMAND ${pytest} sdk/old_commits.py)
-coracle_suite(old_undo_timestamps OLD 0.7.0 COMMAND ${pytest} ${upgrade}/old_undo_timestamps.py)
-coracle_suite(old_undo_beside_writes OLD 0.9.0 COMMAND ${pytest} ${upgrade}/old_undo_beside_writes.py)
-coracle_suite(old_table_commands OLD 0.6.0 COMMAND ${pytest} ${upgrade}/old_table_commands.py)
-coracle_suite(old_bulk_commands OLD 0.6.0 COMMAND ${pytest} ${upgrade}/old_bulk_commands.py)
-coracle_suite(old_0.5.0 OLD 0.5.0 COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_12.py -k "not 0_4_0")
-coracle_suite(old_0.6.0 OLD 0.6.0 COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_13.py)
-coracle_suite(old_ordered_writes OLD 0.6.0 COMMAND ${pytest} sdk/old_ordered_writes.py)
-coracle_suite(old_upserts OLD 0.9.0 COMMAND ${pytest} sdk/old_upserts.py)
-coracle_suite(old_sdk_relations OLD 0.7.0 COMMAND ${pytest} sdk/old_relations.py)
-coracle_suite(old_0.7.0 OLD 0.7.0 COMMAND ${pytest} ${way_back} ${upgrade}/old_protocol_14.py
-  ${upgrade}/old_references.py)
-coracle_suite(old_0.8.0 OLD 0.8.0 COMMAND ${pytest} ${upgrade}/old_protocol_15.py)
-coracle_suite(old_0.9.0 OLD 0.9.0 COMMAND ${pytest} ${upgrade}/old_protocol_15.py -k "not 0_8_0")
-set(main_ways_back "with_every_feature or a_repaired_directory or a_recovered_cluster or upgraded_and_back")
-releases_since(recent_releases 0.8.0)
-foreach(release ${recent_releases})
-  coracle_suite(old_way_back_${release} OLD ${release} COMMAND ${pytest} ${way_back} -k "${main_ways_back}")
-  # These cases need a release with an older protocol version than today's.
-  coracle_suite(old_finishing_${release} OLD ${release} COMMAND ${pytest} ${way_back} -k "not (${main_ways_back})")
-endforeach()
-coracle_suite(old_lost_entries OLD 0.8.0 COMMAND ${pytest} ${upgrade}/old_lost_entries.py)
-coracle_suite(old_reads OLD 0.8.0 COMMAND ${pytest} ${upgrade}/old_reads.py)
-coracle_suite(old_undo_forms OLD 0.9.0 COMMAND ${pytest} ${upgrade}/old_undo_forms.py)
-coracle_suite(old_round_trip OLD 0.9.0 COMMAND ${pytest} ${upgrade}/old_round_trip.py)
-coracle_suite(old_serial_exports OLD 0.9.0 COMMAND ${pytest} ${upgrade}/old_serial_exports.py)
-releases_since(releases_with_clients 0.2.0)
-foreach(release ${releases_with_clients})
-  set(tier SOAK)
-  if(release STREQUAL last_release)
-    set(tier)
-  endif()
-  coracle_suite(old_clients_${release} ${tier} OLD ${release} COMMAND ${upgrade}/old_clients.sh ${release})
-  # Each suite runs two sets of cases side by side. Several suites overload two cores, and the cases then miss deadlines.
-  # It runs all files of sdk/ in a row, so it begins early, and needs a longer limit.
-  set_tests_properties(clients_old_clients_${release} PROPERTIES RESOURCE_LOCK old_clients COST 200 TIMEOUT 2400)
-endforeach()
-# The main files of the last three releases' cases run one tier earlier, since all files take ten minutes of processor time.
-set(main_cases env "CORACLE_OLD_CASES=test_values.py or test_schemas.py or test_models.py" ${upgrade}/old_clients.sh)
-coracle_suite(old_clients_main MEDIUM OLD ${last_release} COMMAND ${main_cases} ${last_release})
-set_tests_properties(clients_old_clients_main PROPERTIES RESOURCE_LOCK old_clients COST 100)
-list(GET releases -3 -2 two_before_last)
-foreach(release ${two_before_last})
-  coracle_suite(old_clients_main_${release} OLD ${release} COMMAND ${main_cases} ${release})
-  set_tests_properties(clients_old_clients_main_${release} PROPERTIES RESOURCE_LOCK old_clients COST 100)
-endforeach()
-foreach(release bookworm trixie)
-  coracle_suite(package_${release} OLD 0.1.0-build1 COMMAND ../debian/debian_package.sh ${PROJECT_BINARY_DIR} ${release})
-  set_tests_properties(clients_package_${release} PROPERTIES RESOURCE_LOCK debian)
+foreach(debian bookworm trixie)
+  coracle_suite(package_${debian} OLD COMMAND ../debian/debian_package.sh ${PROJECT_BINARY_DIR} ${debian})
+  set_tests_properties(clients_package_${debian} PROPERTIES RESOURCE_LOCK debian)
 endforeach()
 
 # ---- Today's nodes ----

@@ -4,7 +4,7 @@
 #     CORACLE_OLD_BIN=PROGRAM debian_package.sh BUILD RELEASE
 #
 # A minimal system of that release of Debian is made in BUILD/debian, once. In a fresh copy of it in_debian.sh installs a
-# package with the old program, upgrades it to today's, removes and purges it; then again with systemd. For a release
+# package with the last release's program, upgrades it to today's, removes and purges it; then again with systemd. For a release
 # other than this machine's the package is built on that system too, unless newcomer.sh has built it from the same source.
 # Takes root, through sudo where one is not.
 set -eu
@@ -50,13 +50,12 @@ package_of() {
   take_package "$workshop" /source "$folder/$1.deb"
 }
 
-# old_package RELEASE: the same with the older program, as version 0.0.1.
+# old_package RELEASE: the same with the last release's program, as version 0.0.1.
 old_package() {
   rm -rf "$folder/old"
   dpkg-deb -R "$folder/$1.deb" "$folder/old"
   cp "$old_program" "$folder/old/usr/bin/coracle"
-  # It used libcurl.
-  sed -i -e 's/^Version: .*/Version: 0.0.1/' -e 's/^Depends: /&libcurl4t64 | libcurl4, /' "$folder/old/DEBIAN/control"
+  sed -i 's/^Version: .*/Version: 0.0.1/' "$folder/old/DEBIAN/control"
   (cd "$folder/old" && find usr -type f -exec md5sum {} + >DEBIAN/md5sums)
   dpkg-deb --root-owner-group -b "$folder/old" "$folder/$1-old.deb" >/dev/null
 }

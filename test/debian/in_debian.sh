@@ -1,7 +1,7 @@
 #!/bin/bash
 # Run by debian_package.sh as root of a minimal Debian:
 #
-#     in_debian.sh install    the package with the older program, and what it depends on
+#     in_debian.sh install    the package with the last release's program, and what it depends on
 #     in_debian.sh use        the life of a package, with a node started by hand; prints what was measured
 #     in_debian.sh systemd    installs systemd in the place of that package
 #     in_debian.sh service    the same under systemd, which runs this as a service
@@ -112,11 +112,9 @@ use_package() {
   check_installation
   secret=$(cat /etc/coracle/secret)
 
-  # Data of the older program, which wanted the secret for its user alone, and a configuration that somebody has edited.
-  install -o coracle -m 600 /etc/coracle/secret /packages/secret
-  start_node CORACLE_SECRET_FILE=/packages/secret
-  # Writes that came before it was ready were refused by that program.
-  wait_for "the older program takes a write" eval 'request PUT /v1/collections/boats/oar "{\"name\":\"oar\"}" | grep -q " 201 "'
+  # Data of the last release, and a configuration that somebody has edited.
+  start_node
+  expect 201 PUT /v1/collections/boats/oar '{"name":"oar"}'
   stop_node
   echo CORACLE_NAME=ferry >>/etc/coracle/coracle.env
   quietly dpkg -i /packages/new.deb

@@ -142,7 +142,7 @@ class Cluster:
         found = []
         for node in self.nodes:
             for start in range(1, node.starts + 1):
-                terms = re.findall(r": (?:became the leader in|leading) term (\d+)", node.log(start))  # new or released
+                terms = re.findall(r": became the leader in term (\d+)", node.log(start))
                 found += [(int(term), node.name, start) for term in terms]
         return found
 

@@ -197,16 +197,13 @@ class KeyedWork(Background):
     def under_way(self):
         return sum(one.is_writing for one in self.clients)
 
-    def replay(self, leader, dice, count, of_one_version=True):
-        """Sends so many of all that were answered once more: they do nothing, and are answered as before. (A
-        transaction has no ETag in 0.1.0.)"""
+    def replay(self, leader, dice, count):
+        """Sends so many of all that were answered once more: they do nothing, and are answered as before."""
         before = self.outcomes.all()
         for key in dice.sample(sorted(before), min(count, len(before))):
             answer = leader.request(*self.outcomes.sent[key])
             told = f"{key}: {answer}, and first {before[key]}"
             etag = before[key].header("etag") if answer.status < 400 else None
-            if not of_one_version and self.outcomes.sent[key][1] == "/v1/transactions":
-                etag = answer.header("etag")
             assert (answer.status, answer.header("etag")) == (before[key].status, etag), told
             assert answer.header("idempotency-replayed") == "true", told
 

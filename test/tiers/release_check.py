@@ -47,13 +47,6 @@ def torture(build: Path, name: str, seed: int, scale: float, part: str) -> Comma
     return Command(title, words, own_files)
 
 
-def build_old_releases(release: Path) -> list[str]:
-    """The suites of the clients would build them too, but only once the processors are busy."""
-    versions = [test.command[-1] for test in list_tests(release, "clients") if test.name.startswith("clients_build_")]
-    script = 'for version; do test/cluster/upgrade/old_binary.sh "$0" "$version" || exit; done'
-    return ["sh", "-c", script, str(release), *versions]
-
-
 def steps_of(build: Path) -> list[Command | Suite]:
     release, jobs = build / "release", int(os.environ.get("JOBS", "2"))
     # The tests find only the programs that the set-up installs.
@@ -86,7 +79,9 @@ def steps_of(build: Path) -> list[Command | Suite]:
         # ThreadSanitizer ends at once where the kernel spreads addresses wider than it knows.
         Suite("tsan", build / "tsan", ("quick", "medium", "long"), "threads", build=make(build, "build-tsan"),
               launcher=["setarch", "-R", *only_installed], jobs=3 * jobs),
-        Suite("clients", release, ("long",), "clients", "clients", build=build_old_releases(release), jobs=2 * jobs),
+        # The suites would build the last release too, but only once the processors are busy.
+        Suite("clients", release, ("long",), "clients", "clients", jobs=2 * jobs,
+              build=["test/cluster/upgrade/old_binary.sh", str(release)]),
     ]
 
 

@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import NamedTuple
 
 from release_check import ROOT, long_runs, make
-from steps import list_tests
 
 MUTANT_PARTS = 4
 # The options of ctest that split the tests with processes.
@@ -22,8 +21,8 @@ PAUSED_CLIENT_PARTS = {
     "long-1": "-L long -R '^clients_[a-o]'",
     "long-2": "-L long -R '^clients_[^a-o]'",
 }
-# These run the tests of older releases and whole Debian systems, which were not written to survive a pause.
-NEVER_PAUSED = "clients_(old_clients|package)_.*"
+# These run whole Debian systems, which were not written to survive a pause.
+NEVER_PAUSED = "clients_package_.*"
 
 
 class Job(NamedTuple):
@@ -49,17 +48,6 @@ def mutant_jobs(build: Path) -> list[Job]:
     return [
         Job(f"mutants-{number}", make(build, "mutants", f"ARGS={' '.join(names)}"))
         for number, names in enumerate(parts, 1)
-    ]
-
-
-def client_jobs(build: Path) -> list[Job]:
-    """Each suite with the label `soak` is a job. Ctest adds the build of the release that the suite needs."""
-    return [
-        # Make reads $$ as $.
-        Job(test.name.removeprefix("clients_").replace("_", "-"),
-            make(build, "test-clients", f"ARGS=-R '^{test.name}$$'"))
-        for test in list_tests(build / "release", "clients")
-        if "soak" in test.list_of("LABELS") and not test.list_of("FIXTURES_SETUP")
     ]
 
 
@@ -93,7 +81,6 @@ def jobs_of(build: Path) -> list[Job]:
     return [
         *torture_jobs(build),
         *mutant_jobs(build),
-        *client_jobs(build),
         Job("newcomer", ["test/debian/newcomer.sh", str(build / "release"), "trixie", "all"]),
         Job("guest", make(build, "test-guest", "CUTS=20")),  # the Makefile takes its seed from the clock
         Job("asan", make(build, "test-asan")),

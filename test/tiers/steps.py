@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 
 from inputs import Inputs, Tree
 
-TIERS = ("quick", "medium", "long", "soak")
+TIERS = ("quick", "medium", "long")
 CTEST_PASSED = re.compile(r" *\d+/\d+ Test +#\d+: (\S+) \.* +Passed +[\d.]+ sec")
 
 

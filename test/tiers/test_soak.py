@@ -34,7 +34,7 @@ def settings(jobs, prefix, variable):
 
 def names_chosen_by(options, configuration):
     command = ["ctest", "--test-dir", BUILD, "-N", "-C", configuration, "--fixture-exclude-any", ".*"]
-    listed = subprocess.check_output([*command, *shlex.split(options.replace("$$", "$"))], text=True)
+    listed = subprocess.check_output([*command, *shlex.split(options)], text=True)
     return re.findall(r"Test +#\d+: (\S+)", listed)
 
 
@@ -49,19 +49,13 @@ def test_no_part_of_the_tests_with_processes_is_empty(jobs, prefix):
     assert all(names_chosen_by(f"-L cluster {part}", "all") for part in settings(jobs, prefix, "ARGS"))
 
 
-@pytest.mark.parametrize("label, configuration, parts, whole", [
-    ("cluster", "all", soak_jobs.CLUSTER_PARTS, ""),
-    ("clients", "clients", soak_jobs.PAUSED_CLIENT_PARTS, "-LE soak"),
+@pytest.mark.parametrize("label, configuration, parts", [
+    ("cluster", "all", soak_jobs.CLUSTER_PARTS),
+    ("clients", "clients", soak_jobs.PAUSED_CLIENT_PARTS),
 ])
-def test_each_test_is_in_one_part(label, configuration, parts, whole):
+def test_each_test_is_in_one_part(label, configuration, parts):
     names = [name for part in parts.values() for name in names_chosen_by(f"-L {label} {part}", configuration)]
-    assert sorted(names) == sorted(names_chosen_by(f"-L {label} {whole}", configuration))
-
-
-def test_each_suite_of_the_tier_is_a_job(builds):
-    parts = settings(soak_jobs.client_jobs(builds), "", "ARGS")
-    names = [name for part in parts for name in names_chosen_by(part, "clients")]
-    assert names and names == [name for name in names_chosen_by("-L soak", "clients") if "_build_" not in name]
+    assert sorted(names) == sorted(names_chosen_by(f"-L {label}", configuration))
 
 
 def test_each_mutant_is_in_one_part(jobs):

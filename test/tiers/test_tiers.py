@@ -32,7 +32,7 @@ def tier_of(test):
 
 
 def test_each_test_has_one_tier_that_something_runs(tests, builds):
-    """.ci/run runs the quick and medium tests, and the soak runs those suites of clients that have its label."""
+    """.ci/run runs the quick and medium tests, and the release check runs the long ones."""
     suites = [step for step in release_check.steps_of(builds) if isinstance(step, Suite)]
     in_release_check = {
         test.name for suite in suites if suite.name in ("long", "clients")
@@ -40,7 +40,6 @@ def test_each_test_has_one_tier_that_something_runs(tests, builds):
         if tier_of(test) in suite.tiers and suite.label in (None, *test.list_of("LABELS"))
     }
     assert in_release_check == {test.name for test in tests if tier_of(test) == "long"}
-    assert all("clients" in test.list_of("LABELS") for test in tests if tier_of(test) == "soak")
     assert {tier_of(test) for test in tests} == set(TIERS)
 
 

@@ -1,8 +1,7 @@
-"""Goal: under a strict schema from pydantic 1 or 2, a model can be stored, and each of its paths and values finds it.
-With CORACLE_OLD_TREE, the client of that release asks."""
+"""Goal: under a strict schema from pydantic 1 or 2, a model can be stored, and each of its paths and values finds
+it."""
 
 import json
-import os
 import sys
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
@@ -12,8 +11,7 @@ from uuid import UUID
 
 import pytest
 
-OLD_TREE = os.environ.get("CORACLE_OLD_TREE")
-sys.path.append(str(Path(OLD_TREE or Path(__file__).resolve().parents[3], "sdk/python")))
+sys.path.append(str(Path(__file__).resolve().parents[3] / "sdk/python"))
 
 from coracle import Coracle, CoracleError, Periods, increment  # noqa: E402
 
@@ -91,9 +89,7 @@ def test_every_path_and_value_can_be_asked_for(make_cluster):
         schema = json.loads(Order.schema_json()) if IS_OLD else Order
         if pydantic.VERSION.startswith("1.8."):  # It omits a tuple's length, which allows further elements of any type.
             schema["properties"]["place"]["maxItems"] = 2
-        if OLD_TREE:
-            assert node.request("PUT", "/v1/collections/orders/schema/current?strict=true", "true").status == 201
-        assert plain.schema(schema, **({} if OLD_TREE else {"strict": True}))["strict"]
+        assert plain.schema(schema, strict=True)["strict"]
         for order in orders():
             plain.put("a", Order(**order))
             for name, value in plain.get("a").items():
@@ -106,7 +102,6 @@ def test_every_path_and_value_can_be_asked_for(make_cluster):
             plain.count({"created_at": AT})
 
 
-@pytest.mark.skipif(bool(OLD_TREE), reason="older clients also ask for the part before the dot")
 def test_a_field_with_a_dot_can_be_counted_up_by_filter(make_cluster):
     node, _ = make_cluster(1).start().wait_formed()
     with Coracle(node.address) as db:

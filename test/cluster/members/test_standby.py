@@ -1,5 +1,5 @@
 """`coracle serve --standby` with real processes: what operators type and see. The unit test test_node_standby and the
-simulator have the faults, and old_protocol_10.py has the nodes of 0.2.0."""
+simulator have the faults."""
 
 import json
 
