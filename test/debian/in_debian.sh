@@ -59,14 +59,13 @@ expect() {
 
 # ---- A node by hand, with what its unit has in ExecStart= and Environment=
 
-# start_node [VARIABLE=VALUE...]
 start_node() {
   local settings begun
   settings=$(sed -n 's/^Environment=//p' $unit | sed 's:%S:/var/lib:g')
   if [ -e /etc/coracle/coracle.env ]; then settings="$settings $(grep -v '^#' /etc/coracle/coracle.env || :)"; fi
   begun=$(date +%s%3N)
   # shellcheck disable=SC2046,SC2086 # one argument per word
-  env -i $settings "$@" setpriv --reuid coracle --regid coracle --clear-groups --no-new-privs \
+  env -i $settings setpriv --reuid coracle --regid coracle --clear-groups --no-new-privs \
     $(sed -n 's/^ExecStart=//p' $unit) 2>/packages/node.log &
   node=$!
   until is_answered; do
@@ -114,7 +113,7 @@ use_package() {
 
   # Data of the last release, and a configuration that somebody has edited.
   start_node
-  expect 201 PUT /v1/collections/boats/oar '{"name":"oar"}'
+  wait_for "the last release takes a write" eval 'request PUT /v1/collections/boats/oar "{\"name\":\"oar\"}" | grep -q " 201 "'
   stop_node
   echo CORACLE_NAME=ferry >>/etc/coracle/coracle.env
   quietly dpkg -i /packages/new.deb
