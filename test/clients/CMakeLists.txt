@@ -1,6 +1,7 @@
 # The suites of `make test-clients`: other people's clients and oracles, browsers, proxies, the last release and the Debian
 # package. They need more than `make test` installs, so they run only with `ctest -C clients -L clients`.
 
+set(needs coracle coracle-linearize)
 set(pytest ${CORACLE_PYTHON} -m pytest -q -p no:cacheprovider)
 # ctest lists no command for a program that it cannot find. The test of the tiers reads the commands, also without Node.js.
 set(node env node)
@@ -48,6 +49,11 @@ string(REGEX MATCH "[^ ]+$" last_commit "${last_release}")
 # Other suites wait for this build, so it begins first.
 coracle_suite(build_last_release MEDIUM COMMAND ${upgrade}/old_binary.sh ${PROJECT_BINARY_DIR})
 set_tests_properties(clients_build_last_release PROPERTIES FIXTURES_SETUP last_release COST 300)
+
+foreach(name rolling_upgrade mixed_cluster way_back)
+  coracle_suite(${name} MEDIUM OLD COMMAND ${pytest} ${upgrade}/${name}.py)
+endforeach()
+coracle_suite(last_manual MEDIUM COMMAND ${pytest} ../cluster/manual/last_manual.py)
 
 foreach(debian bookworm trixie)
   coracle_suite(package_${debian} OLD COMMAND ../debian/debian_package.sh ${PROJECT_BINARY_DIR} ${debian})

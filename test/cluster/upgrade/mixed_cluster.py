@@ -1,0 +1,142 @@
+"""Today's nodes and commands in a cluster that has nodes of the last release."""
+
+import json
+import re
+from urllib.parse import quote
+
+import pytest
+from client import wait_until
+from documents import Writer, documents, wait_same
+from last_release import FORWARD, NEW_PROTOCOL, OLD_BINARY, OLD_PROTOCOL, WITH_NEW_PROTOCOL, compare_states
+from last_release import of_old_nodes, restart_as, start_old_cluster, wait_protocol
+from members.test_standby import add_standby, wait_copied
+from old_data.make import use_every_feature, write_until_snapshot
+from process import BINARY
+from related import command
+from test_old_data import check_searches, unpack
+
+EITHER = pytest.mark.parametrize("leading, other", [(OLD_BINARY, BINARY), (BINARY, OLD_BINARY)], ids=["old", "new"])
+
+
+@EITHER
+def test_a_new_cluster_with_an_old_first_voter_keeps_the_old_protocol(make_cluster, leading, other):
+    """Goal: that holds whichever release founds it, and also after new nodes alone have elected a leader."""
+    cluster = make_cluster(3, ["--expect=3"])
+    founder, second, third = cluster.nodes
+    founder.binary, second.binary = leading, other
+    cluster.wait_leader([founder.start()])
+    second.start()
+    third.start()
+    cluster.wait_formed()
+
+    with Writer(cluster.nodes) as writer:
+        writer.wait_more()
+        wait_protocol(cluster.nodes, OLD_PROTOCOL)
+        for binary in (BINARY, OLD_BINARY):
+            for node in cluster.nodes:
+                restart_as(cluster, node, binary)
+            cluster.make_leader(cluster.wait_formed()[1][0])
+            writer.wait_more()
+            wait_protocol(cluster.nodes, OLD_PROTOCOL)
+    writer.check_kept(wait_same(cluster.nodes))
+
+
+@EITHER
+def test_each_release_installs_the_snapshot_of_the_other(make_cluster, leading, other):
+    cluster = make_cluster(1, ["--compact-bytes=20000"])
+    leader = start_old_cluster(cluster)
+    restart_as(cluster, leader, leading)
+    parts = [use_every_feature(leader, "first", [])]
+    write_until_snapshot(leader, leader, leader.view()["applied"])
+
+    standby = add_standby(cluster)
+    standby.binary = other
+    wait_copied(leader, standby.start())
+    assert standby.logged("installed the leader's snapshot")
+    check_searches(standby, parts)
+    compare_states(leader)
+    wait_same(cluster.nodes)
+
+
+@WITH_NEW_PROTOCOL
+def test_status_upgrade_lead_and_backup_work_with_old_nodes(make_cluster, tmp_path):
+    cluster = make_cluster(3)
+    start_old_cluster(cluster)
+    leader, (follower, _) = cluster.wait_formed()
+    wait_until("all count", lambda: "3 voters; 1 may fail\n" in command(follower, "status", status=None).stdout)
+    assert command(follower, "status").stdout.startswith("healthy")
+
+    def older_nodes():
+        shown = command(follower, "upgrade").stdout
+        return sorted(re.findall(rf"(\w+) has protocol version {OLD_PROTOCOL}: upgrade it", shown))
+
+    assert f"too old for {NEW_PROTOCOL}" in command(follower, "upgrade", "--finish", status=1).stderr
+    assert older_nodes() == ["a", "b", "c"]
+
+    command(leader, "lead", follower.name)
+    assert cluster.wait_formed()[0] is follower
+
+    command(leader, "backup", tmp_path / "backup")
+    restored = make_cluster(1).start().wait_leader()
+    command(restored, "restore", tmp_path / "backup")
+    assert documents(restored).keys() == {("items", "old")}
+
+    restart_as(cluster, leader, BINARY)
+    assert older_nodes() == sorted(node.name for node in cluster.nodes if node is not leader)
+    wait_until("the status names the versions", lambda: "versions differ" in command(follower, "status").stdout)
+
+
+# ---- These concern only 0.10.0, and go with the next release ----
+
+
+def test_a_new_node_waits_until_the_old_upgrade_is_finished(make_cluster):
+    """Goal: in a cluster of 0.10.0 that still has protocol 15, a new node copies the log. It is not ready, and names
+    the remedy. Method: the cluster grows from a directory of 0.9.0."""
+    cluster = of_old_nodes(make_cluster(3, FORWARD))
+    leader, upgraded, _ = cluster.nodes
+    _, stored = unpack("repaired", leader.data_dir)
+    leader.start().wait_ready()
+    for node in cluster.nodes[1:]:
+        node.start()
+    assert leader.request("PUT", "/v1/cluster/size", '{"size": 3}').status == 200
+    assert cluster.wait_formed()[0] is leader
+
+    with Writer(cluster.nodes) as writer:
+        writer.wait_more()
+        assert upgraded.stop() == 0
+        upgraded.binary = BINARY
+        upgraded.start()
+        wait_until("it names the remedy", lambda: b"coracle upgrade --finish" in upgraded.get("/readyz").body)
+        writer.wait_more()
+        revision = leader.view()["applied"]
+        wait_until("it copies the log", lambda: upgraded.view()["applied"] >= revision)
+        assert upgraded.get("/readyz").status == 503 and leader.view()["protocol_version"] == 15
+
+        # The leader raises the cluster to its own version, which is not yet that of today's command.
+        told = command(leader, "upgrade", "--finish", status=None)
+        assert "the cluster has protocol version 16" in told.stdout + told.stderr
+        upgraded.wait_ready()
+        writer.wait_more()
+
+    found = wait_same(cluster.nodes)
+    writer.check_kept(found)
+    assert stored.items() <= found.items()
+    wait_protocol(cluster.nodes, 16)
+
+
+def test_a_write_that_an_old_leader_would_misread_is_refused(make_cluster):
+    """0.10.0 takes this $not for the name of a field, which all documents lack. So it would delete them all."""
+    cluster = make_cluster(3, FORWARD)
+    start_old_cluster(cluster)
+    leader, (follower, _) = cluster.wait_formed()
+    restart_as(cluster, follower, BINARY)
+    assert cluster.wait_leader() is leader
+    before = wait_same(cluster.nodes)
+
+    def delete(condition):
+        return follower.request("DELETE", "/v1/collections/items?limit=all&filter=" + quote(json.dumps(condition)))
+
+    refusal = delete({"$not": {"exists": False}})
+    assert (refusal.status, refusal.code) == (409, "cluster_too_old")
+    assert wait_same(cluster.nodes) == before
+    assert delete({"$not": {"id": "other"}}).json()["changed"] == len(before) == 1
