@@ -4,8 +4,9 @@
 BUILD ?= build
 JOBS ?= 2
 ARGS ?=
-# ROOM is the former name of MODULE.
-MODULE = $(ROOM)
+# These are read from the command line only, since an environment may have such variables.
+MODULE =
+TEST =
 
 CORACLE = $(BUILD)/release/coracle
 # Most tests wait more than they compute.
@@ -20,7 +21,7 @@ help:
 	@echo 'make demo          runs three nodes on this machine and shows them at work; without a terminal it exits after the tour'
 	@echo 'make build         builds the program, $(CORACLE), with its library and man pages'
 	@echo 'make test          runs the quick tests: units, scenarios, the simulator, and the main ones with real processes'
-	@echo 'make check         runs the unit tests of one module of src/, in seconds: MODULE=raft'
+	@echo 'make check         runs one file of tests, TEST=PATH, or the tests of one module of src/, such as MODULE=raft'
 	@echo 'make install       installs them below PREFIX=/usr/local; packagers can set DESTDIR'
 	@echo 'make uninstall     removes them from the same PREFIX; the data and the secret stay'
 	@echo 'make package       builds a Debian package, $(BUILD)/package/coracle_*.deb'
@@ -74,11 +75,8 @@ package: build
 demo: build
 	@$(CORACLE) demo $(or $(strip $(ARGS)),--once-without-terminal)
 
-MODULES = $(sort $(notdir $(patsubst %/,%,$(dir $(wildcard test/unit/*/test_*.c test/unit/*/*/test_*.c)))))
 check: $(BUILD)/release/CTestTestfile.cmake
-	@test -n '$(filter $(MODULE),$(MODULES))' || { echo 'make check MODULE=NAME, with one of these: $(MODULES)'; exit 2; }
-	cmake --build $(BUILD)/release --target unit_$(MODULE)
-	$(BUILD)/release/test/unit/unit_$(MODULE)
+	@python3 -B test/check.py $(BUILD)/release --test '$(TEST)' --module '$(MODULE)' $(CTEST_OPTIONS) $(ARGS)
 
 test: $(BUILD)/release/CTestTestfile.cmake
 	@echo 'Building the quick tests'

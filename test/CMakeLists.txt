@@ -56,15 +56,28 @@ add_dependencies(quick_tests coracle)
 #   long     `make release-check` runs it, and so does `ctest -C all`
 #
 # A test with CONFIGURATION NAME runs only with `ctest -C NAME`, whatever its tier.
+#
+# `make check` builds only the targets that a test needs: those in its command, those after NEEDS, and those in the
+# caller's list `needs`. It reads them from needs.txt.
 set(CORACLE_TEST_SECONDS_MAX 900)
 if(CORACLE_SANITIZE)
   set(CORACLE_TEST_SECONDS_MAX 2400) # a sanitizer makes a test several times slower
 endif()
 function(coracle_test)
-  cmake_parse_arguments(PARSE_ARGV 0 arg "MEDIUM;LONG" "NAME;LABEL;CONFIGURATION" "COMMAND")
+  cmake_parse_arguments(PARSE_ARGV 0 arg "MEDIUM;LONG" "NAME;LABEL;CONFIGURATION" "NEEDS;COMMAND")
   if(arg_UNPARSED_ARGUMENTS OR NOT arg_NAME OR NOT arg_LABEL OR NOT arg_COMMAND)
-    message(FATAL_ERROR "coracle_test(NAME name LABEL label [MEDIUM | LONG] [CONFIGURATION name] COMMAND word...)")
+    message(FATAL_ERROR "coracle_test(NAME name LABEL label [MEDIUM | LONG] [CONFIGURATION name] [NEEDS target...] "
+      "COMMAND word...)")
   endif()
+  list(GET arg_COMMAND 0 program)
+  string(REGEX MATCHALL "TARGET_FILE:[^>]+" targets "${arg_COMMAND}")
+  list(TRANSFORM targets REPLACE "TARGET_FILE:" "")
+  if(TARGET ${program})
+    list(APPEND targets ${program})
+  endif()
+  string(JOIN " " line ${arg_NAME} ${targets} ${arg_NEEDS} ${needs})
+  set_property(GLOBAL APPEND_STRING PROPERTY coracle_needs "${line}\n")
+
   if(arg_CONFIGURATION)
     set(configurations CONFIGURATIONS ${arg_CONFIGURATION})
   elseif(arg_LONG)
@@ -76,7 +89,6 @@ function(coracle_test)
     list(APPEND arg_LABEL medium)
   else()
     list(APPEND arg_LABEL quick)
-    list(GET arg_COMMAND 0 program)
     if(TARGET ${program})
       add_dependencies(quick_tests ${program})
     endif()
@@ -127,6 +139,7 @@ endif()
 
 coracle_pytest(paused jitter jitter/test_paused.py)
 coracle_pytest(tiers structure tiers/test_tiers.py BUILD=${PROJECT_BINARY_DIR})
+coracle_pytest(tiers_check structure tiers/test_check.py BUILD=${PROJECT_BINARY_DIR})
 coracle_pytest(tiers_soak structure tiers/test_soak.py BUILD=${PROJECT_BINARY_DIR})
 
 # A program that links this directly checks Raft's rules after each step of the consensus core.
@@ -145,6 +158,9 @@ add_subdirectory(model)
 add_subdirectory(bench)
 add_subdirectory(cluster)
 add_subdirectory(clients)
+
+get_property(lines GLOBAL PROPERTY coracle_needs)
+file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/needs.txt "${lines}")
 
 add_custom_target(thread_tests)
 add_dependencies(thread_tests coracle unit_net_quick unit_net_disk_thread unit_client unit_cmd)

@@ -1,5 +1,7 @@
 # Tests of real processes. Every test_*.py of these folders is run, so a new file needs no line here.
 
+set(needs coracle coracle-linearize)
+
 # `make test` runs these.
 set(quick_files
   members/test_handshake.py members/test_failover.py members/test_restarts.py

@@ -31,6 +31,7 @@ function(coracle_fuzz)
   else()
     target_sources(${arg_NAME} PRIVATE replay.c)
     coracle_test(NAME ${arg_NAME} LABEL fuzz MEDIUM COMMAND ${arg_NAME} --random ${arg_INPUTS} 1)
+    set_tests_properties(${arg_NAME} PROPERTIES REQUIRED_FILES ${CMAKE_CURRENT_SOURCE_DIR}/${arg_NAME}.c) # for `make check`
   endif()
 endfunction()
 

@@ -21,6 +21,7 @@ set(environment
   "EXAMPLES=$<TARGET_FILE:counter_static>:$<TARGET_FILE:counter_shared>"
   "LEDGERS=$<TARGET_FILE:ledger_static>:$<TARGET_FILE:ledger_shared>"
   "PYTHONDONTWRITEBYTECODE=1")
+set(needs all) # some of them install the build
 function(library_test name size)
   coracle_test(NAME library_${name} LABEL library ${size}
     COMMAND ${CORACLE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/library.py ${name})

@@ -21,6 +21,8 @@ list(REMOVE_ITEM scripts ${CMAKE_CURRENT_SOURCE_DIR}/CMakeLists.txt)
 foreach(script ${scripts})
   get_filename_component(name ${script} NAME_WE)
   coracle_test(NAME scenario_${name} LABEL scenario COMMAND coracle-scenario ${script})
+  # `make check` finds the entry by this, since ctest lists no command until the program is built.
+  set_tests_properties(scenario_${name} PROPERTIES REQUIRED_FILES ${script})
 endforeach()
 
 coracle_test(NAME scenario_program LABEL scenario

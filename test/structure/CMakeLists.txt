@@ -1,6 +1,6 @@
 # Checks of the tree itself: the modules and their dependencies, the documentation, and the mutants.
 
-coracle_test(NAME structure LABEL structure
+coracle_test(NAME structure LABEL structure NEEDS all
   COMMAND ${CORACLE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/structure.py ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR})
 coracle_test(NAME structure_finds_violations LABEL structure MEDIUM
   COMMAND ${CORACLE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_structure.py)
