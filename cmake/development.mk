@@ -197,7 +197,7 @@ test-surroundings: everything $(FRAMEWORKS)
 setup-ci: setup-all
 	@for list in clients old debian lint; do sh cmake/setup.sh $$list || exit; done
 
-# The tiers after continuous integration; test/README.md says what each has.
+# The checks after continuous integration; test/README.md says what each has.
 # All packages come first, since steps run side by side and only one apt-get can run at a time.
 release-check: everything $(NODE_MODULES) | setup-ci
 	@for list in dist images servers guest; do sh cmake/setup.sh $$list || exit; done

@@ -14,7 +14,7 @@
 #     setup.sh fuzz       for `make fuzz`
 #     setup.sh clients    for `make test-clients`; content with any Node.js that is new enough
 #     setup.sh servers    the proxies and frameworks of `make test-surroundings`
-#     setup.sh old        for the older version that `make test-clients` builds
+#     setup.sh old        for building an older release; `make test-clients` builds the last one
 #     setup.sh podman     for `make test-containers`
 #     setup.sh toolchain  for `make test-old-toolchain`
 #
