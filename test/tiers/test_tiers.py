@@ -85,7 +85,7 @@ def test_a_changed_test_affects_few_others(tests):
     assert affected_by("test/unit/base/test_bytes.c") == {"test_base_bytes"}
     assert {"cluster_changes", "cluster_long_requests"} <= affected_by("test/cluster/data/test_changes.py")
     assert "cluster_manual_examples" in affected_by("docs/tables.md")
-    assert "structure_docs" in affected_by("test/structure/structure.py")
+    assert "structure_finds_violations" in affected_by("test/structure/structure.py")
     for name in "test/cluster/data/test_changes.py", "docs/tables.md", "test/structure/structure.py":
         assert not {"sim_seeds", "cluster_memory_long", "clients_console_grid"} & affected_by(name)
 

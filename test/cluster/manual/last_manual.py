@@ -18,7 +18,7 @@ from releases import LAST_RELEASE
 
 
 class Break(NamedTuple):
-    file: str  # a page or an example of the last release's manual, such as reference/queries.md
+    file: str  # below the last release's docs/: examples/client.py, or reference/queries for that page
     old: str  # a piece of a command, of a program or of its output, which the file has once
     new: str  # the same piece after the step
     step: str  # a sentence of CHANGELOG.md, from above the last release's section
@@ -46,9 +46,12 @@ def take_step(manual, changelog, change):
     assert step.endswith("."), f"quote a whole sentence, not: {step}"
     assert step in " ".join(unreleased.split()), f"CHANGELOG.md lacks this step after {LAST_RELEASE.version}: {step}"
 
-    text = (manual / change.file).read_text()
+    # Pages are named without their ending. Today's manual may lack them, and the check of links would report that.
+    file = manual / change.file
+    file = file.with_suffix(file.suffix or ".md")
+    text = file.read_text()
     assert text.count(change.old) == 1, f"{change.file} must have this once: {change.old}"
-    (manual / change.file).write_text(text.replace(change.old, change.new))
+    file.write_text(text.replace(change.old, change.new))
 
 
 @pytest.fixture(scope="module")
@@ -77,9 +80,9 @@ def test_the_examples_still_work(tree, tmp_path, name):
 
 def test_only_a_new_step_of_the_changelog_excuses_an_example(tmp_path):
     changelog = f"# Changelog\n\n- Write `b`\n  for `a`.\n\n## {LAST_RELEASE.version}\n\n- An earlier step.\n"
-    page = tmp_path / "page.md"
+    page = tmp_path / "queries.md"
     page.write_text("$ run a\n")
-    change = Break("page.md", "run a", "run b", "Write `b` for `a`.")
+    change = Break("queries", "run a", "run b", "Write `b` for `a`.")
 
     for wrong in {"step": "An earlier step."}, {"step": "No such step."}, {"step": ""}, {"old": "run c"}:
         with pytest.raises(AssertionError):
