@@ -24,7 +24,12 @@ class Break(NamedTuple):
     step: str  # a sentence of CHANGELOG.md, from above the last release's section
 
 
-BREAKS: list[Break] = []
+BREAKS = [
+    Break(
+        "reference/cluster-api", '{"coracle_backup":1,', '{"coracle_backup":10,',
+        "Backups always have format 10, so a script that reads `coracle_backup` must accept that number.",
+    ),
+]  # fmt: skip
 
 ROOT = Path(__file__).resolve().parents[3]
 PYTEST = [sys.executable, "-B", "-m", "pytest", "-q", "-rfEs"]
@@ -73,7 +78,8 @@ def test_the_examples_still_work(tree, tmp_path, name):
         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
     )  # fmt: skip
     print(done.stdout)
-    assert done.returncode == 0, "An example fails. Mend the fault, or add its step to CHANGELOG.md and to BREAKS."
+    has_passed = done.returncode == 0
+    assert has_passed, "An example fails. Mend the fault, or add its step to CHANGELOG.md and to BREAKS."
     if not re.search(r"\b[1-9]\d* passed|\bpass [1-9]", done.stdout):
         pytest.skip(f"the last release has skipped all its cases: {done.stdout}")
 
