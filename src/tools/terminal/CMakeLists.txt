@@ -1,2 +1,2 @@
 coracle_module(terminal)
-target_link_libraries(coracle_terminal PUBLIC Coracle::base)
+target_link_libraries(coracle_terminal PUBLIC Coracle::base PRIVATE PkgConfig::libutf8proc)

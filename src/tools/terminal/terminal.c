@@ -5,7 +5,6 @@
 #include "terminal/clock.h"
 
 #include <assert.h>
-#include <locale.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +12,7 @@
 #include <sys/ioctl.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
-#include <wchar.h>
+#include <utf8proc.h>
 
 enum {
   GAP = 2, /* spaces between the columns of a table */
@@ -35,9 +34,7 @@ enum {
 
 /* Returns the columns that the character takes; -1: it could change the text around it. */
 static int width_of(uint32_t character) {
-  if (utf8_is_control(character)) return -1;
-  const int width = wcwidth((wchar_t)character);
-  return width < 0 ? 1 : width; /* one that the system does not know */
+  return utf8_is_control(character) ? -1 : utf8proc_charwidth((utf8proc_int32_t)character);
 }
 
 size_t terminal_show(struct slice text, size_t columns, struct bytes *out) {
@@ -286,7 +283,6 @@ void screen_open(struct screen *screen, bool in_place) {
   static const int numbers[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGTSTP, SIGWINCH};
   struct epoll_event event = {.events = EPOLLIN};
   *screen = (struct screen){.is_terminal = in_place && is_terminal()};
-  setlocale(LC_CTYPE, "C.UTF-8"); /* for the width of letters */
   sigemptyset(&screen->caught);
   for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) sigaddset(&screen->caught, numbers[i]);
   sigprocmask(SIG_BLOCK, &screen->caught, NULL);

@@ -12,8 +12,7 @@
 /* ---- Users' text ---- */
 
 /* Appends UTF-8 text without the characters that could control a terminal, cut to `columns` with an ellipsis.
- * Returns the columns that it takes. Wide characters count right only after setlocale(LC_CTYPE, "C.UTF-8").
- */
+ * Returns the columns that it takes. */
 size_t terminal_show(struct slice text, size_t columns, struct bytes *out);
 /* Returns the columns that terminal_show() needs for the whole text. */
 size_t terminal_width(struct slice text);
