@@ -28,6 +28,7 @@ class FakeNode:
         self.asked = []
         self.credentials = []
         self.headers = {}  # of the last request
+        self.own_headers = {"Coracle-Protocol": "17"}  # of each response
         node = self
 
         class Handler(BaseHTTPRequestHandler):
@@ -52,7 +53,7 @@ class FakeNode:
                 status, answer, headers = reply() if callable(reply) else reply
                 data = answer.encode() if isinstance(answer, str) else json.dumps(answer).encode()
                 self.send_response(status)
-                for field, value in ({"Content-Length": str(len(data))} | headers).items():
+                for field, value in ({"Content-Length": str(len(data))} | node.own_headers | headers).items():
                     self.send_header(field, value)
                 self.end_headers()
                 self.wfile.write(data if self.command != "HEAD" else b"")
@@ -85,7 +86,15 @@ class FakeNode:
             "leader": {"id": leader.id, "name": leader.name, "http": leader.url},
             "self": self.id,
             "members": members,
+            "health": {"summary": summary_of(members, more.get("size"))},
         } | more
+
+
+def summary_of(members, size):
+    """Says how many voters may fail, as a node does while all of them work."""
+    voters = sum(each["role"] == "voter" for each in members)
+    counted = f"{voters} voter{'' if voters == 1 else 's'}; {(voters - 1) // 2 or 'none'} may fail"
+    return f"size {size}, {counted}" if size else counted
 
 
 def member(name, role="voter", **more):

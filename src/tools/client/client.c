@@ -164,8 +164,11 @@ void client_choose_node(struct client *client) {
 }
 
 void client_open(struct client *client, const char *command, const struct client_options *options) {
-  *client = (struct client){
-      .command = command, .options = options, .attempts.stamp = "0", .http = http_client_new(options->ca)};
+  *client = (struct client){.command = command,
+                            .options = options,
+                            .attempts.stamp = "0",
+                            .versions.need = version_need_of(command),
+                            .http = http_client_new(options->ca)};
   client->nodes_n = parse_nodes(options->node != NULL ? options->node : DEFAULT_NODE, client->nodes);
   assert(client->nodes_n > 0); /* the option was validated */
   use_node(client, 0);
@@ -218,11 +221,6 @@ const char *client_advice_on_nodes(const struct client *client) {
   return client->search.advice[0] != '\0'
              ? client->search.advice
              : "If other nodes of the cluster are running, try one of them with --node HOST:PORT";
-}
-
-bool client_fail_node_too_old(struct client *client, const char *feature) {
-  return client_fail(client, "the node at %s runs a version that is too old for %s", client->current,
-                     feature);
 }
 
 bool client_fail_on_response(struct client *client) {
@@ -296,6 +294,19 @@ static bool keeps_path(const char *location, const char *path) {
   return location_n >= path_n && memcmp(location + location_n - path_n, path, path_n) == 0;
 }
 
+/* Sends one request to the address in use, unless its node is too old. */
+static void exchange(struct client *client, const struct http_client_call *call) {
+  struct http_client_reply *reply = &client->reply;
+  if (!versions_check_before(client, call)) return;
+  credentials_ask(&client->credentials, client->http, call, reply);
+  if (!versions_check_after(client, call)) return;
+
+  warnings_print(client->command, reply);
+  if (client->change.id[0] == '\0') return;
+  if (client->change.revision == 0) client->change.revision = reply->change_revision;
+  if (strcmp(call->method, "GET") != 0 && reply_leaves_doubt(reply)) client->change.is_in_doubt = true;
+}
+
 static bool send_following_redirects(struct client *client, struct http_client_call call) {
   struct http_client_reply *reply = &client->reply;
   const char *path = call.url;
@@ -305,10 +316,7 @@ static bool send_following_redirects(struct client *client, struct http_client_c
   http_node_url(client->current, call.url, &url);
   for (int redirects = 0; !is_final; redirects++) {
     call.url = (const char *)url.data;
-    credentials_ask(&client->credentials, client->http, &call, reply);
-    warnings_print(client->command, reply);
-    if (client->change.id[0] != '\0' && client->change.revision == 0)
-      client->change.revision = reply->change_revision;
+    exchange(client, &call);
 
     /* Only 307 and 308 preserve the method and the body (RFC 9110, 15.4). */
     is_final = (reply->status != 307 && reply->status != 308) || reply->location[0] == '\0';
@@ -373,7 +381,6 @@ static bool send_following_redirects(struct client *client, struct http_client_c
   if (reply->status == 0) return client_fail(client, "%s", reply->error);
   if (reply->status / 100 == 2) return true;
 
-  if (reply_has_error_code(reply, "not_found")) return client_fail_node_too_old(client, "this command");
   char *text = reply_error_message(client->current, reply, &client->credentials);
   client_fail(client, "%s", text);
   free(text);

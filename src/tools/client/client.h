@@ -16,6 +16,7 @@
 #include "client/default_node.h"
 #include "client/problem.h"
 #include "client/transport.h"
+#include "client/versions.h"
 #include "terminal/options.h"
 
 enum { CLIENT_NODES_MAX = 16 }; /* addresses in --node */
@@ -79,6 +80,7 @@ struct client_change {
   char id[33];       /* for Prefer: change=ID; empty before client_begin_change() */
   bool is_undo;      /* its declarations are an undo's */
   uint64_t revision; /* the first that a response has named in Coracle-Change, or 0 */
+  bool is_in_doubt;  /* the response to one of its writes was lost */
 };
 
 struct client {
@@ -94,6 +96,7 @@ struct client {
   struct credentials credentials;
   struct client_attempts attempts;
   struct client_change change;
+  struct version_check versions;
   struct http_client *http;         /* owned */
   struct http_client_reply reply;   /* the response to the last request */
   char error[HTTP_CLIENT_TEXT_MAX]; /* the last error message, in printable ASCII */
@@ -178,8 +181,6 @@ uint64_t reply_etag_revision(const struct http_client_reply *);
 __attribute__((format(printf, 2, 3))) bool client_fail(struct client *, const char *format, ...);
 /* Like client_fail(), with the message "NAME TEXT: strerror(error)". An `error` of 0 is left out. */
 bool client_fail_on_file(struct client *, const char *name, const char *text, int error);
-/* Like client_fail(), with a message that the node is too old to support `feature`. */
-bool client_fail_node_too_old(struct client *, const char *feature);
 /* Like client_fail(), for a response that no node would give. */
 bool client_fail_on_response(struct client *);
 /* Returns a sentence, without its period, for a user whose node does not respond. It names --node. */

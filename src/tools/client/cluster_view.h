@@ -52,7 +52,7 @@ struct cluster_option {
   char *value; /* "none" for an empty list */
 };
 
-/* A problem that the node reports. For a node before 0.2.0 it is derived from the other fields. */
+/* A problem that the node reports. */
 struct cluster_finding {
   char *code;      /* "disk_full" */
   char *node;      /* the name of the node that it is about; empty for the whole cluster */
@@ -76,7 +76,7 @@ struct cluster_view {
   struct cluster_number commit;  /* the last log entry that the node knows to be committed */
   struct cluster_number applied; /* the last log entry that is in its documents */
   struct cluster_number term;
-  struct cluster_entry last_entry; /* of its log; a node tells it while it has no leader, since 0.9.0 */
+  struct cluster_entry last_entry; /* of its log; a node tells it while it has no leader */
   struct cluster_entry lost_entry; /* the last one that it had stored, while its log lacks that */
   struct cluster_number protocol;  /* the cluster's version */
   struct cluster_number uptime_ms; /* of the node's process */
@@ -85,7 +85,6 @@ struct cluster_view {
   bool has_history_off;                  /* the node says that it keeps none */
   struct cluster_number history_reach_s; /* how far back the node's history reaches */
   struct cluster_number history_bytes;
-  bool reports_backups;               /* false for a node before 0.2.0 */
   struct cluster_number backup_age_s; /* of the last whole backup */
   char *backup_time;                  /* empty: the node knows of none */
   struct cluster_number unopened;     /* datagrams that another secret has sealed, since the node's start */
@@ -93,7 +92,7 @@ struct cluster_view {
   size_t options_n;
   enum cluster_writes writes;       /* only the leader knows */
   char *writes_refused;             /* why it takes none, a sentence */
-  char *summary;                    /* of the voters; empty from a node before 0.2.0 */
+  char *summary;                    /* of the voters, as in "size 3, 3 voters; 1 may fail" */
   struct cluster_finding *findings; /* owned; without the critical ones, which say why writes fail */
   size_t findings_n;
   struct cluster_member *members; /* owned; by their names */
@@ -122,9 +121,6 @@ uint64_t cluster_view_may_fail(const struct cluster_view *, const struct cluster
 bool cluster_view_is_leaders(const struct cluster_view *);
 
 /* ---- In words: whole lines, each with its newline ---- */
-
-/* "size 3, 3 voters; 1 may fail" */
-void cluster_text_summary(const struct cluster_view *, struct bytes *out);
 
 /* The members as a table, the summary, and a line for each member that needs attention. */
 void cluster_text_members(const struct cluster_view *, struct bytes *out);

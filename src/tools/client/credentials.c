@@ -172,8 +172,7 @@ static void ask_with_proof(struct credentials *credentials, struct http_client *
   http_proof_digest(slice_of(call->json != NULL ? call->json : ""), digest);
   for (size_t i = 0; i < credentials->keys_n && reply->nonce[0] != '\0'; i++) {
     if (http_url_parse(call->url, &url) != 0) return;
-    const bool covers_body = !is_upload && http_nonce_takes_digest(slice_of(reply->nonce));
-    snprintf(claim, sizeof claim, "%s%s%s", reply->nonce, covers_body ? "." : "", covers_body ? digest : "");
+    snprintf(claim, sizeof claim, "%s%s%s", reply->nonce, is_upload ? "" : ".", is_upload ? "" : digest);
     http_proof(credentials->keys[credentials->key_at], slice_of(call->method), url.target, slice_of(claim),
                proof);
     snprintf(authorization, sizeof authorization, HTTP_PROOF_SCHEME " %s:%s", claim, proof);

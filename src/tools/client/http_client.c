@@ -2,6 +2,7 @@
 
 #include "base/calendar.h"
 #include "base/memory.h"
+#include "base/protocol.h"
 #include "client/transport.h"
 #include "http/authorization.h"
 #include "http/response.h"
@@ -273,8 +274,6 @@ static void keep_fields(struct http_client_reply *reply, struct slice head) {
     if (slice_is_caseless(name, "Coracle-Table")) reply->is_unfinished_table = slice_is(value, "unfinished");
     if (slice_is_caseless(name, "Coracle-Extended")) reply->has_serial_ids = slice_is(value, "serial");
     if (slice_is_caseless(name, "Coracle-Warning")) copy_text(reply->warnings, sizeof reply->warnings, value);
-    if (slice_is_caseless(name, "Coracle-Declarations"))
-      copy_text(reply->declarations, sizeof reply->declarations, value);
     if (slice_is_caseless(name, "Link")) bytes_append_slice(&reply->link, value);
     if (slice_is_caseless(name, "WWW-Authenticate")) copy_nonce(reply, value);
     if (slice_is_caseless(name, "Coracle-Revision") && !slice_to_u64(value, &reply->revision))
@@ -283,6 +282,8 @@ static void keep_fields(struct http_client_reply *reply, struct slice head) {
       reply->revision_before = 0;
     if (slice_is_caseless(name, "Coracle-Change") && !slice_to_u64(value, &reply->change_revision))
       reply->change_revision = 0;
+    if (slice_is_caseless(name, CLUSTER_PROTOCOL_HEADER) && !slice_to_u64(value, &reply->protocol))
+      reply->protocol = 0;
     if (slice_is_caseless(name, "Coracle-Actions")) reply->has_actions = true;
     head = (struct slice){end + 2, head.n - (size_t)(end + 2 - head.at)};
   }

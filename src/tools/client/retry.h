@@ -18,7 +18,7 @@ enum {
 };
 
 /* A format for the header Prefer. With the revision at which a command has begun, a node refuses the request
- * if one of its fields was renamed or removed since then. 0 sets no condition, and older nodes ignore it. */
+ * if one of its fields was renamed or removed since then. 0 sets no condition. */
 #define FIELDS_SINCE_FORMAT "fields-since=%" PRIu64
 
 /* The values are exit statuses, so they must not change. Unless a request is done, client->error says why. */

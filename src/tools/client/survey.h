@@ -34,7 +34,7 @@ struct survey_node {
   struct cluster_view view;        /* empty without an answer, as are the fields below */
   char *version;                   /* empty: it did not say */
   char *commit;                    /* of its program; NULL: it did not say */
-  struct cluster_number protocol;  /* its protocol version; nodes of 0.1.0 do not say */
+  struct cluster_number protocol;  /* its protocol version */
   char *unready;                   /* why it would not answer a read now; NULL: it would */
   struct cluster_number documents; /* in all of its collections */
   bool tells_time;                 /* its response had a date */
@@ -70,8 +70,8 @@ const struct survey_node *survey_at(const struct survey *, const char *address);
 struct cluster_number survey_protocol(const struct survey *, const char *id);
 
 enum { SURVEY_VERSION_MAX = 128 };
-/* Writes the version of a node that has answered, as far as it is known: "0.2.0 (commit 1a2b3c4d, protocol
- * 10)". Returns `text`. */
+/* Writes the version of a node that has answered, as far as it is known: "0.11.0 (commit 1a2b3c4d, protocol
+ * 17)". Returns `text`. */
 const char *survey_version(const struct survey *, const struct survey_node *, char text[SURVEY_VERSION_MAX]);
 
 /* ---- Health ---- */

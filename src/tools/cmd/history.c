@@ -15,7 +15,6 @@
 #include "terminal/terminal.h"
 
 #include <inttypes.h>
-#include <locale.h>
 #include <stdlib.h>
 
 struct history_options {
@@ -64,11 +63,8 @@ struct listing {
   size_t n;
   struct row newest;           /* the newest change that may be a mistake; `first` is 0 if there is none */
   struct row last_declaration; /* likewise */
-  bool lists_declarations;
-  bool marks_cascades;        /* a large one is a bulk change */
-  bool knows_kept_timestamps; /* all nodes of the cluster do */
-  size_t current;             /* the row that took the last change */
-  uint64_t omitted;           /* the number of older rows that were removed */
+  size_t current;              /* the row that took the last change */
+  uint64_t omitted;            /* the number of older rows that were removed */
   size_t body_bytes;
   struct bytes place; /* the options with which a proposed undo finds the cluster and this history */
   uint64_t now_ms;    /* the time of day before the files were read */
@@ -219,8 +215,7 @@ static enum row_kind kind_of_row(const struct listing *listing, const struct pas
   if (change->kind == PAST_SETTING) return ROW_SETTING;
   /* The first entry of a change by filter may fail, and is then repeated in parts. */
   const bool is_bulk = change->is_bulk || (change->continues_bulk && change->form != PAST_IMPORT);
-  const bool is_large_cascade =
-      listing->marks_cascades && past_is_cascade(change) && change->operations_n >= BULK_DOCUMENTS_MIN;
+  const bool is_large_cascade = past_is_cascade(change) && change->operations_n >= BULK_DOCUMENTS_MIN;
   return (is_bulk || is_large_cascade) && listing->subject.id.n == 0 ? ROW_BULK : ROW_WRITES;
 }
 
@@ -244,10 +239,9 @@ static void note_newest(struct row *newest, const struct row *row) {
   bytes_append_slice(&newest->token, slice_of_bytes(&row->token));
 }
 
-/* A deletion from a table needs the option. Only the cluster's version shows that all nodes know it. */
+/* A deletion from a table needs the option. */
 static bool needs_kept_timestamps(const struct past_change *change) {
   if (change->kind != PAST_DROPPED && change->kind != PAST_DELETED) return false;
-  if (store_protocol(change->store) < PROTOCOL_KEPT_TIMESTAMPS) return false;
   const struct store_record *schema =
       store_get(change->store, slice_of(SCHEMAS_COLLECTION), change->collection);
   return schema != NULL && stored_schema_is_table(store_record_body(schema));
@@ -266,7 +260,7 @@ static void add_change(void *argument, const struct past_change *reported) {
   const struct slice token = past_token_of(&change.origin);
   const bool is_boundary = change.kind == PAST_EXISTED || change.kind == PAST_UNKNOWN;
   if (listing->token != NULL && !is_boundary && !slice_is(token, listing->token)) return;
-  if (change.kind == PAST_SETTING && !listing->lists_declarations) return;
+  if (change.kind == PAST_SETTING && listing->token != NULL) return;
   if (collection_is_tokens(change.collection))
     change = (struct past_change){.kind = PAST_SETTING,
                                   .revision = change.revision,
@@ -307,8 +301,6 @@ static void add_change(void *argument, const struct past_change *reported) {
   if (may_be_mistake(row)) note_newest(&listing->newest, row);
   if (reported->kind == PAST_SETTING && !is_failed_check(listing, reported))
     note_newest(&listing->last_declaration, row);
-  if (change.store != NULL)
-    listing->knows_kept_timestamps = store_protocol(change.store) >= PROTOCOL_KEPT_TIMESTAMPS;
 }
 
 /* Returns the drop or bulk change that has ended last, or NULL. */
@@ -406,8 +398,7 @@ static void append_undo_command(const struct listing *listing, const struct row 
   else
     bytes_printf(out, " --change %" PRIu64, row->first);
   /* A table's schema may have gone before its documents. */
-  if (row->keeps_timestamps || (series->has_drop && listing->knows_kept_timestamps))
-    bytes_append_string(out, " --keep-timestamps");
+  if (row->keeps_timestamps || series->has_drop) bytes_append_string(out, " --keep-timestamps");
   bytes_append_slice(out, slice_of_bytes(&listing->place));
   if (looks_like_option) bytes_printf(out, " --%s", bytes_text(&words));
   bytes_close(&words);
@@ -464,8 +455,7 @@ static void append_proposal_for_declarations(const struct listing *listing, stru
         out, "\nTo take back the %s up to revision %" PRIu64 ", and keep all other writes:\n  coracle undo",
         series.is_undo ? "undo" : "declarations", series.until);
     undo_offer_append_series(&series, 0, out);
-    if (series.has_undo_writes && listing->knows_kept_timestamps)
-      bytes_append_string(out, " --keep-timestamps");
+    if (series.has_undo_writes) bytes_append_string(out, " --keep-timestamps");
     bytes_append_slice(out, slice_of_bytes(&listing->place));
     bytes_append_string(out, "\n");
   }
@@ -631,12 +621,6 @@ static int show_history(const struct history_options *options) {
     struct listing listing = {.past = node.past,
                               .now_ms = now_ms,
                               .token = options->token,
-                              /* Older scripts take each row of one collection for a write. */
-                              .lists_declarations =
-                                  options->token == NULL &&
-                                  (options->arguments.n == 0 || options->output != CLIENT_JSON),
-                              /* In JSON, the `kind` of a cascade stays "writes". */
-                              .marks_cascades = options->output != CLIENT_JSON,
                               .limit = options->limit,
                               .rows = memory_alloc(2 * options->limit * sizeof(struct row))};
     /* check_options() has accepted the arguments. */
@@ -715,7 +699,6 @@ int history_command(int argc, char **argv) {
       .check = check_options,
   };
   struct history_options options = {0};
-  setlocale(LC_CTYPE, "C.UTF-8"); /* for the width of letters in the table */
   const int status = options_read(&command, argc, argv, &options);
   return status == OPTIONS_GO_ON ? show_history(&options) : status;
 }

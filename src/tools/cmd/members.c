@@ -119,7 +119,7 @@ static void print_result(const struct membership_change *change, bool is_done) {
   if (change->options->client.output == CLIENT_JSON)
     client_print_json(slice_of_bytes(&change->view.body));
   else if (is_done)
-    cluster_text_summary(&change->view, &text);
+    bytes_printf(&text, "%s\n", change->view.summary);
   else if (cluster_text_is_under_way(&change->view))
     bytes_append_string(&text, "The change continues in the background; check it with 'coracle members'.\n");
   client_print(&text);

@@ -110,7 +110,7 @@ static void check_first_backup(const struct survey *survey, const struct cluster
   bool has_documents = false;
   for (size_t i = 0; i < view->members_n; i++) {
     const struct survey_node *node = survey_find(survey, view->members[i].id);
-    if (node == NULL || !node->view.reports_backups) continue;
+    if (node == NULL) continue;
     if (node->view.backup_age_s.known) return;
     has_documents |= metric_of(node, "coracle_documents").n > 0;
   }

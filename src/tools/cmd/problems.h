@@ -1,7 +1,7 @@
 /* The problems that `coracle status --check` reports, for operators without Prometheus.
  *
  * They are the warnings of `coracle status`, and the rules of packaging/monitoring/alerts.yml that no finding
- * of a node covers. Those rules read the metrics, which older nodes serve too. They have the same thresholds
+ * of a node covers. Those rules read the metrics. They have the same thresholds
  * here, but no delays, since the command remembers nothing from one run to the next.
  *
  * The command also compares the members' clocks, which no node can see.

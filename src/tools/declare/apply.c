@@ -46,7 +46,7 @@ static enum outcome send_request(struct applier *a, const char *method, const ch
 struct schema_request step_schema_request(const struct document_options *options, const struct step *step) {
   const struct declared *wanted = step->wanted, *present = step->present;
   const bool is_table = will_be_table(wanted, present, options->prune);
-  /* A table whose keywords are only notes stays so without a parameter, which an older node would refuse. */
+  /* A table whose keywords are only notes stays so without a parameter. */
   const bool sets_extended =
       wanted->names_extended && schema_text_has_extensions(slice_of_bytes(&wanted->json));
   return (struct schema_request){

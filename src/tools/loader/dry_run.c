@@ -4,7 +4,6 @@
 #include "terminal/clock.h"
 #include "json/patch.h"
 
-#include <inttypes.h>
 #include <sodium.h>
 
 /* ---- The checks of a node ---- */
@@ -133,8 +132,8 @@ void dry_run_take_item(struct dry_run *dry_run, struct import_target *target, st
 
 /* ---- Rows with keys ---- */
 
-void dry_run_check_row(struct dry_run *dry_run, const struct import_target *target,
-                       const struct import_item *row, struct slice written, struct slice stored) {
+bool dry_run_check_row(struct dry_run *dry_run, struct import_target *target, struct import_item *row,
+                       struct slice written, struct slice stored) {
   /* The schema may require the id, which the node would make. The row has a key, so a comma follows. */
   struct bytes with_id = {0};
   if (stored.n == 0 && row->id.n == 0) {
@@ -145,28 +144,15 @@ void dry_run_check_row(struct dry_run *dry_run, const struct import_target *targ
 
   struct completed_document completed = {0};
   struct bytes why = {0};
-  if (!validate_write(dry_run, target, written, stored, &completed, &why)) {
-    if (dry_run->invalid_n == 0) {
-      bytes_printf(&dry_run->first_invalid, "line %" PRIu64 ": ", row->line);
-      terminal_show(slice_of_bytes(&why), SIZE_MAX, &dry_run->first_invalid);
-    }
-    dry_run->invalid_n++;
-  }
+  const bool is_valid = validate_write(dry_run, target, written, stored, &completed, &why);
+  if (!is_valid) import_refuse_item(target, row, slice_of_bytes(&why));
   bytes_close(&completed.text);
   bytes_close(&why);
   bytes_close(&with_id);
-}
-
-void dry_run_append_warning(const struct dry_run *dry_run, struct bytes *out) {
-  if (dry_run->invalid_n == 0) return;
-  bytes_printf(out, "a real run would refuse %s more row%s than the counts say, such as ",
-               GROUPED(dry_run->invalid_n), dry_run->invalid_n == 1 ? "" : "s");
-  bytes_append_slice(out, slice_of_bytes(&dry_run->first_invalid));
-  bytes_append_string(out, "\n");
+  return is_valid;
 }
 
 void dry_run_close(struct dry_run *dry_run) {
   schema_validator_free(dry_run->validator);
   hash_table_close(&dry_run->created);
-  bytes_close(&dry_run->first_invalid);
 }

@@ -1,8 +1,5 @@
 /* Foresees the outcome of each document for --dry-run, from the stored documents and the schema. It cannot
- * foresee what unique indexes, references or a token's permissions would refuse.
- *
- * With --by, a dry run counts by the keys alone, and programs rely on those counts. So there the rows that
- * the schema would refuse are named in a warning. */
+ * foresee what unique indexes, references or a token's permissions would refuse. */
 #ifndef CORACLE_LOADER_DRY_RUN_H
 #define CORACLE_LOADER_DRY_RUN_H
 
@@ -12,17 +9,14 @@
 struct dry_run {
   struct schema_validator *validator; /* owned; NULL until it is needed */
   struct hash_table created;          /* the ids that a merge would have created so far, by their hashes */
-  uint64_t invalid_n;                 /* with --by: rows that a real run would refuse */
-  struct bytes first_invalid;         /* owned; the line and the reason */
 };
 
 /* Gives an item with a valid id its outcome. `stored` is the document with that id, or empty. */
 void dry_run_take_item(struct dry_run *, struct import_target *, struct import_item *, struct slice stored);
-/* Checks what a row of --by would write. `stored` is the whole document with its key, or empty. */
-void dry_run_check_row(struct dry_run *, const struct import_target *, const struct import_item *,
-                       struct slice written, struct slice stored);
-/* Appends a line if dry_run_check_row() has found invalid rows. */
-void dry_run_append_warning(const struct dry_run *, struct bytes *out);
+/* Checks what a row of --by would write. `stored` is the whole document with its key, or empty. Returns false
+ * after refusing the row. */
+bool dry_run_check_row(struct dry_run *, struct import_target *, struct import_item *, struct slice written,
+                       struct slice stored);
 void dry_run_close(struct dry_run *);
 
 #endif

@@ -1,5 +1,5 @@
 /* Guesses which declarations belong to one command, by their neighbours and their times. This is only for
- * declarations without an origin, which clusters below PROTOCOL_WHOLE_CHANGES write, and for those of older
+ * declarations without an origin, which clusters below protocol 16 have written, and for those of older
  * commands and other programs, which send no common change id. It applies no entry. */
 #include "offline/internal.h"
 

@@ -1,5 +1,5 @@
 /* Guesses from its shape which kind of request wrote an entry. This is only for entries without an origin,
- * which clusters below PROTOCOL_ORIGINS write. */
+ * which clusters below protocol 12 have written. */
 #include "offline/internal.h"
 
 #include "store/unique.h"

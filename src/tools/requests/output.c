@@ -5,7 +5,6 @@
 #include "terminal/terminal.h"
 
 #include <errno.h>
-#include <locale.h>
 #include <poll.h>
 #include <stdio.h>
 #include <sys/ioctl.h>
@@ -20,7 +19,6 @@ enum {
 };
 
 void output_open(void) {
-  setlocale(LC_CTYPE, "C.UTF-8");
   signals_set_fatal(SIGPIPE); /* systemd, for one, starts programs with it ignored */
 }
 

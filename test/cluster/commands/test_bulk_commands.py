@@ -105,7 +105,7 @@ class Proxy:
             self.writes += 1
             if self.after_write(self.writes):
                 return 502, "", {}
-        names = ("etag", "link", "coracle-revision", "coracle-revision-before")
+        names = ("etag", "link", "coracle-revision", "coracle-revision-before", "coracle-change")
         return answer.status, answer.body.decode(), {name: answer.header(name) for name in names if answer.header(name)}
 
 
@@ -225,7 +225,7 @@ def test_a_lost_forecast_hides_no_cascade(node: Node, fake_node: MakeFake, selec
 
 
 def test_it_needs_no_forecast(node: Node, fake_node: MakeFake) -> None:
-    """An older node has no such route. It gets a patch instead, with filters on the prefixes of these ids."""
+    """A proxy may not pass that path."""
 
     class WithoutForecast(Proxy):
         def get(self, request: tuple[str, str], default: Any) -> tuple[int, str, dict[str, str]]:
@@ -238,7 +238,7 @@ def test_it_needs_no_forecast(node: Node, fake_node: MakeFake) -> None:
     proxy = WithoutForecast(fake_node("p"), node, lambda _: False)
     assert script(node, *CHANGES["patch"], "--dry-run", "--node", proxy.address)["matched"] == 4
     assert stored(node) == before and node.view()["commit"] == revision
-    assert "--keep-timestamps" not in script(node, "drop", "items", "--node", proxy.address)["undo"]
+    assert script(node, "drop", "items", "--node", proxy.address)["changed"] == 4
 
 
 @pytest.mark.parametrize("kind", ["--table", "--strict"])
@@ -284,11 +284,10 @@ def test_the_undo_of_a_deletion_keeps_a_tables_timestamps(node: Node) -> None:
     before = fill(node, 30, updated="2020-01-01T00:00:00.000Z")
     for change in ("drop", "delete"):
         undo = script(node, *CHANGES[change])["undo"]
-        proposed = f"coracle undo {undo.split()[3]} "  # the number of --change
+        proposed = f"coracle undo {undo.split()[2]} "
         wait_until("it is listed", lambda: proposed in run(node.folder, "history", "--data-dir", node.data_dir).stdout)
         paste_undo(node, undo)
         assert stored(node) == before
-    assert "--keep-timestamps" not in script(node, *CHANGES["patch"])["undo"]
 
 
 def test_misspelt_names(node: Node) -> None:

@@ -160,7 +160,7 @@ def test_a_change_between_the_plan_of_an_undo_and_the_answer(node: Node, change:
     """The leader gives a renamed field its new name, so only a name that is valid again stops an undo."""
     create(node, "items", rows(4))
     deleted = json.loads(command(node, "delete", "items", *KEPT, "--yes").stdout)
-    terminal = ask(node, *deleted["undo"].split()[1:4], "--data-dir", str(node.data_dir))
+    terminal = ask(node, *deleted["undo"].split()[1:3], "--data-dir", str(node.data_dir))
     change_schema(node, "items", change)
     status, _ = terminal.end(b"y\n")
     if change == "swap":

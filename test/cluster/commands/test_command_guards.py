@@ -117,7 +117,7 @@ def test_a_status_page_does_not_pass_for_a_node(tmp_path, fake_node):
     for location in "/sorry", f"{other.url}/sorry", f"{other.url}/login?next={DOCUMENT}":
         proxy.replies["DELETE", DOCUMENT] = 307, "", {"Location": location}
         assert "which is another page" in run(tmp_path, *delete, status=FAILED).stderr
-    assert set(proxy.asked) == {f"DELETE {DOCUMENT}"} and other.asked == []
+    assert set(proxy.asked) == {"GET /v1/cluster", f"DELETE {DOCUMENT}"} and other.asked == []
     proxy.replies["DELETE", DOCUMENT] = 307, "", {"Location": f"/db{DOCUMENT}"}
     proxy.replies["DELETE", f"/db{DOCUMENT}"] = ok("We will be back soon.")
     assert "does not respond like a Coracle node" in run(tmp_path, *delete, status=FAILED).stderr

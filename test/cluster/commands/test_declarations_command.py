@@ -410,10 +410,11 @@ def scripted(fake_node, tmp_path):
     """Runs the command at a fake node that has these indexes and further replies."""
     fake = fake_node("f")
 
-    def command(rows, replies, collections, *words, status, protocol=12):
+    def command(rows, replies, collections, *words, status):
         fake.asked.clear()
-        fake.replies = {("GET", "/v1/indexes"): ok(rows), ("GET", "/v1/cluster"): ok({"protocol_version": protocol}),
-                        ("GET", "/v1/schemas"): ok([]), ("GET", "/v1/searches"): ok([])}
+        fake.replies = {("GET", "/v1/indexes"): ok(rows), ("GET", "/v1/cluster"): ok({}),
+                        ("GET", "/v1/schemas"): ok([]), ("GET", "/v1/searches"): ok([]),
+                        ("GET", "/v1/references"): ok([])}
         fake.replies |= {(method, f"/v1/collections/items/indexes/{name}"): reply for method, name, reply in replies}
         text = json.dumps({"collections": collections})
         return run(tmp_path, "declarations", *words, "--node", fake.address, input=text, status=status), fake.asked
@@ -446,8 +447,6 @@ def test_an_index_that_is_being_checked(scripted):
 def test_what_an_older_version_has_left(scripted):
     rows = [index_row("a,-b"), index_row("lower(a)", **UNIQUE)]
     scripted(rows, [], indexes(**{"a,-b": {}, "lower(a)": UNIQUE}), "diff", "-", status=0)
-    done, _ = scripted([], [], indexes(**{f"f{n}": {} for n in range(9)}), "apply", "-", status=DIFFERS, protocol=11)
-    assert "at most 8. 'coracle upgrade --finish'" in done.stderr
 
 
 def test_the_files_of_the_manual(site):

@@ -233,8 +233,12 @@ def breaking_server(text):
 
     class Handler(socketserver.StreamRequestHandler):
         def handle(self):
+            asks_for_version = b" /v1/cluster " in self.rfile.readline()
             while self.rfile.readline().strip():
                 pass
+            if asks_for_version:
+                self.wfile.write(b"HTTP/1.1 204 No Content\r\nCoracle-Protocol: 17\r\nConnection: close\r\n\r\n")
+                return
             head = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
             self.wfile.write(head + b"%x\r\n%s\r\n" % (len(text.encode()), text.encode()))
 
@@ -306,7 +310,8 @@ def test_a_write_whose_response_is_504_takes_effect_once(coracle, shared_trio, f
 
     proxy.replies["PUT", path] = pass_on
     done = coracle("put", "once", "a", "{}", "--if-missing", CORACLE_NODE=f"{proxy.address},{leader.address}")
-    assert len(proxy.asked) == 1 and json.loads(done) == {"revision": leader.get(path).revision, "created": True}
+    assert proxy.asked == ["GET /v1/cluster", f"PUT {path} {{}}"]
+    assert json.loads(done) == {"revision": leader.get(path).revision, "created": True}
 
 
 @pytest.mark.parametrize("is_silent", [True, False])

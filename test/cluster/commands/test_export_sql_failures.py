@@ -83,19 +83,22 @@ def test_an_existing_file(tmp_path: Path) -> None:
 def test_wrong_options(tmp_path: Path) -> None:
     for options, error in [
         ("", "COLLECTION is missing"), ("--file shop.sql", "--format postgresql"), ("--format sqlite", "needs a file"),
-        ("boats --from b --file a.db", "needs --format"), ("boats n:eq=1 --format postgresql", "whole collections"),
+        ("boats --from b --file a.csv", "needs --format"), ("boats n:eq=1 --format postgresql", "whole collections"),
         ("--file a.db --limit 1", "whole collections"), ("--file a.db --tables a,", "not a list of collections"),
         ("boats --format postgresql --tables a", "list of --tables"), ("~tokens --format postgresql", "not a list"),
     ]:
         assert error in fail(tmp_path, *options.split(), status=2)
 
 
-def test_one_collection_stays_ndjson(shared_trio: Cluster, tmp_path: Path) -> None:
+def test_a_file_has_the_format_of_its_name(shared_trio: Cluster, tmp_path: Path) -> None:
     node = shared_trio.wait_leader()
     Database(node).put("boats/1", {})
-    for name in ("boats.db", "boats.sqlite", "boats.sql", "boats.parquet"):
-        assert "--format" in command(node, "export", "boats", "--file", tmp_path / name).stderr
-        assert (tmp_path / name).read_text() == '{"id":"1"}\n'
+    for name in ("boats.db", "boats.sqlite"):
+        command(node, "export", "boats", "--file", tmp_path / name)
+        assert Sqlite(tmp_path / name, {}).sql("SELECT * FROM boats") == [("1",)]
+    for name in ("boats.sql", "boats.parquet"):
+        assert "--format" in fail(tmp_path, "boats", "--file", name, "--node", node.address, status=2)
+        assert not (tmp_path / name).exists()
     assert command(node, "export", "boats", "--file", tmp_path / "quiet.db", "--format=ndjson").stderr == ""
 
 
@@ -138,6 +141,9 @@ def test_a_lost_node(shared_trio: Cluster, tmp_path: Path) -> None:
 
     class DyingNode(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
+            if self.path == "/v1/cluster":  # the command asks for the version first
+                self.wfile.write(b"HTTP/1.1 204 No Content\r\nCoracle-Protocol: 17\r\nConnection: close\r\n\r\n")
+                return
             attempts.append(self.path)
             half = backup_with(9, "lost")[:300].encode()
             self.wfile.write(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n" % (len(half), half))

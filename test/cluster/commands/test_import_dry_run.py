@@ -73,9 +73,9 @@ def test_a_large_document(make_cluster: Maker, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("existing", ["merge", "replace"])
-def test_with_a_key_invalid_rows_are_a_warning(table: Keyed, existing: Any) -> None:
-    """Goal: the counts and the status stay as programs know them."""
+def test_with_a_key_invalid_rows_are_counted_as_refused(table: Keyed, existing: Any) -> None:
     text = as_json([{"no": 1, "price": 1}, {"no": 2, "price": "x"}, {"no": 3, "price": 1}, {"no": 4, "price": "x"}])
-    done = products(table).upsert(text, "no", "--dry-run", existing=existing, status=0)
-    assert re.match("2 created, 2 ", done.stdout)
-    assert re.search("warning: a real run would refuse 2 more rows .* line 2: .*must be a number", done.stderr)
+    dry = products(table).upsert(text, "no", "--dry-run", existing=existing, status=1)
+    real = table.upsert(text, "no", existing=existing, status=1)
+    assert re.match(r"1 created, 1 \w+, 0 unchanged, 2 refused", dry.stdout)
+    assert dry.stdout.startswith(real.stdout.splitlines()[0]) and "must be a number" in dry.stderr

@@ -151,10 +151,7 @@ def test_refusals(a, tmp_path):
     for reply, why in (
         (problem(409, "no_majority", refused), refused.replace("\x1b", "?")),
         (problem(503, "no_leader", "need 2 of 3 voters, reached 1"), "need 2 of 3 voters, reached 1"),
-        (
-            problem(404, "not_found", "There is nothing."),
-            f"the node at {a.address} runs a version that is too old for this command",
-        ),
+        (problem(404, "not_found", "There is nothing."), "There is nothing."),
         ((502, "<html>", {}), f"{a.address} responded with status 502 Bad Gateway"),
         ((200, "[]", {}), f"the server at {a.address} does not respond like a Coracle node; check --node"),
         (

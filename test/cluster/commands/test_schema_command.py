@@ -4,6 +4,7 @@ import json
 import random
 
 import pytest
+from fake_node import VIEW, each_look, ok, problem
 from lines import check_created, import_lines
 from process import run
 
@@ -132,3 +133,13 @@ def test_warnings_and_nullable(schema, fill, tmp_path):
     assert "warning: The keyword at /properties/text/nullable is ignored" in said and "\x1b" not in said
     assert schema("notes", "--set", str(file), "--nullable").stderr.count("warning") == 1
     assert "needs --set" in schema("notes", "--nullable", status=USAGE).stderr
+
+
+def test_a_removal_whose_response_is_lost_points_to_the_history(fake_node, tmp_path):
+    node = fake_node("a")
+    node.replies["GET", VIEW] = ok(node.view([node.member()]))
+    missing = problem(404, "schema_not_found", "There is no schema.")
+    node.replies["DELETE", "/v1/collections/items/schema/current"] = each_look((502, "", {}), missing)
+    words = ("schema", "items", "--remove", "--output=text", "--node", node.address)
+    assert "'coracle history' shows" in run(tmp_path, *words, status=0).stderr
+    assert run(tmp_path, *words, status=0).stderr == ""

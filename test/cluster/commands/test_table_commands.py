@@ -170,7 +170,7 @@ def test_a_filling_that_begins_between_two_reads_is_seen(node: Node, fake_node: 
     """Method: a stand-in repeats the node's lists from before a filling, and its schema from during the filling."""
     set_schema(node, OLD, "--table")
     stand_in = fake_node("a")
-    for path in ("/v1/indexes", "/v1/cluster", "/v1/schemas", "/v1/searches"):
+    for path in ("/v1/indexes", "/v1/cluster", "/v1/schemas", "/v1/searches", "/v1/references"):
         stand_in.replies["GET", path] = ok(node.get(path).json())
     make_unfinished(node)
     path = ITEMS + "/schema/current"

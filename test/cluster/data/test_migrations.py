@@ -261,7 +261,7 @@ def test_an_undo_filters_by_either_name(node: Node, form: str) -> None:
         users.set(OLD)
         users.add_all(BEFORE)
         undo = json.loads(users.command("delete", users.name, "--where", "team:eq=t", "--yes").stdout)["undo"].split()
-        revision = int(undo[undo.index("--change") + 1])
+        revision = int(undo[2])
         users.set(NEW)
         users.command("undo", users.name, form, revision if form == "--change" else revision - 1, "--where", where,
                       "--keep-timestamps", "--yes", "--data-dir", node.data_dir)

@@ -75,7 +75,7 @@ def test_the_first_row_names_token_collection_and_cure(trio):
     terminal.end(b"q")
 
 
-def test_an_older_node_is_named_and_a_field_name_stays_text(fake_node, tmp_path):
+def test_a_node_without_an_answer_is_named_and_a_field_name_stays_text(fake_node, tmp_path):
     new, old = fake_node("a"), fake_node("b")
     for node in (new, old):
         node.replies["GET", "/v1/cluster"] = ok(node.view([new.member(), old.member()], new))
@@ -83,7 +83,7 @@ def test_an_older_node_is_named_and_a_field_name_stays_text(fake_node, tmp_path)
     new.replies["GET", "/v1/activity"] = ok({"shapes": [shape], "collections": []})
     old.replies["GET", "/v1/activity"] = problem(404, "not_found", "There is nothing.")
     page = run(tmp_path, "top", "--all", "--node", old.address, status=0).stdout
-    assert "Node b is left out: it runs a version before 0.4.0" in page
+    assert "Node b is left out: There is nothing." in page
     assert first_row(page)["MISSING INDEX"] == "$(id)" and "index add" not in page and "\x1b" not in page
 
 

@@ -165,7 +165,7 @@ def undo(dice, node, _):
     collection = dice.choice(SHOP)
     good = json.dumps({"price": dice.randrange(11, 1000)})
     done = command(node, "patch", collection, "--where=id:exists=true", good, "--yes")
-    words = ["undo", json.loads(done.stdout)["undo"].split()[3], "--yes", "--data-dir", node.data_dir]
+    words = ["undo", json.loads(done.stdout)["undo"].split()[2], "--yes", "--data-dir", node.data_dir]
     return Mistake(words, writes={f"{collection}/*": {"price"}}, prints_undo=False)
 
 

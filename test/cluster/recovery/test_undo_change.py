@@ -62,7 +62,8 @@ def test_each_route_names_its_request_and_token(make_cluster):
     assert node.request("POST", ITEMS, "[{},{}]").status == 400
     assert node.request("DELETE", ITEMS + "?id:eq=f&_limit=5").status == 400
     wait_until("the drop", lambda: changes(node, "items")[-1]["kind"] == "drop")
-    assert [(row["token"], row["request"]) for row in changes(node, "items")[1:]] == [(name, r[0]) for r in requests]
+    writes = [row for row in changes(node, "items")[1:] if row["kind"] != "setting"]
+    assert [(row["token"], row["request"]) for row in writes] == [(name, r[0]) for r in requests]
 
 
 @pytest.mark.parametrize("method", ["POST", "PATCH", "DELETE"])

@@ -137,11 +137,18 @@ def test_the_undo_of_a_patch_is_a_new_version(node):
     assert [db.get(f"people/p{n}")["phone"] for n in (1, 2)] == ["555-1", None]
 
 
-def test_json_keeps_the_long_form(node):
-    dropped = json.loads(command(node, "drop", "people", "--yes").stdout)["undo"]
-    assert re.fullmatch(r"coracle undo --change \d+ --keep-timestamps --node \S+", dropped)
-    removed = json.loads(command(node, "drop", "people", "--declarations", "--yes").stdout)["undo"]
-    assert re.match(r"coracle undo --declarations --to \d+ --until \d+ --tables=people --only-bulk ", removed)
+def test_json_has_the_number(node):
+    for options in ([], ["--declarations"]):
+        line = json.loads(command(node, "drop", "people", *options, "--yes").stdout)["undo"]
+        undo(node, re.fullmatch(r"coracle undo (\d+) --node \S+", line)[1])
+        assert Database(node).get("people/p2")["phone"]
+
+
+def test_the_json_history_of_a_collection_has_its_declarations(node):
+    number = number_of(node.request("PUT", "/v1/collections/people/indexes/phone"))
+    catch_up(node)
+    row = changes(node, "people")[-1]
+    assert (row["kind"], row["revision"], row["name"]) == ("setting", number, "phone")
 
 
 def test_a_number_that_could_be_a_collection_is_refused(node):
@@ -250,7 +257,7 @@ def test_the_history_proposes_a_large_cascade_and_no_ordinary_write(node):
     catch_up(node)
     text = history(node).stdout
     assert "IN BULK: 33 deleted" in text and [words[1] for words in printed_undos(text)] == [str(cascade)]
-    assert [row["kind"] for row in changes(node, "--limit=100") if row["revision"] == cascade] == ["writes"]
+    assert [row["kind"] for row in changes(node, "--limit=100") if row["revision"] == cascade] == ["bulk"]
     assert printed_undos(history(node, "--since", cascade).stdout)[0][1] == str(node.view()["applied"])
 
 

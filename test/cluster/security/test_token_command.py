@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from client import wait_until
-from fake_node import VIEW, ok, problem
+from fake_node import VIEW, ok
 from peers import PeerCluster
 from process import LIBC, run
 from terminal import Terminal
@@ -164,24 +164,6 @@ def test_set_changes_only_what_is_named(shell, shop):
         assert "--collections '*'" in shell.refused("token", "set", "blog", "--may", may)
     assert "may write in all collections" in shell("token", "set", "blog", "--collections", "*").stderr
     shell.done("token", "remove", "blog")
-
-
-def test_set_at_a_node_without_patch(tmp_path, fake_node):
-    node, shop = fake_node("a"), {"name": "shop", "may": "write", "collections": ["shop-*"]}
-    node.replies["GET", VIEW] = ok(node.view([node.member()]))
-    node.replies["GET", LIST] = ok({"tokens": [{"name": "anyone", "may": "nothing"}, shop]})
-    node.replies["PATCH", "/v1/tokens/shop"] = problem(405, "method_not_allowed", "No.")
-    node.replies["PUT", "/v1/tokens/shop"] = ok(shop)
-    for words, sent in (
-        ("--may read", '{"may":"read","collections":["shop-*"]}'),
-        ("--expires-in 2m", '{"may":"write","collections":["shop-*"],"expires_in":120}'),
-        ("--expires-in 60", '{"may":"write","collections":["shop-*"],"expires_in":60}'),
-        ("--collections *", '{"may":"write","collections":null}'),
-        ("--may nothing", '{"may":"nothing"}'),
-    ):
-        done = run(tmp_path, "token", "set", "shop", *words.split(), "--node", node.address)
-        assert done.returncode == 0 and ("forgets the token's list" in done.stderr) == ("nothing" in words)
-        assert node.asked[-1] == f"PUT /v1/tokens/shop {sent}"
 
 
 def test_a_token_in_the_wrong_place_is_not_printed(shell, shop):

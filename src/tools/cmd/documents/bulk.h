@@ -39,8 +39,6 @@ enum outcome bulk_drop(struct client *, const struct document_options *);
 #define NEEDS_TERMINAL_ERROR                                                                                 \
   "cannot ask for confirmation without a terminal, so nothing was changed; pass --yes to make the change, "  \
   "or --dry-run to count the documents"
-#define SEE_HISTORY_ADVICE "On a node's host, 'coracle history' shows what was changed, and how to undo it.\n"
-
 /* Returns true if the user is at a terminal, and has not given --yes. */
 bool bulk_would_ask(const struct document_options *);
 /* After this call, the first interrupt does not end the process. */

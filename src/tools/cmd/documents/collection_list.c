@@ -36,7 +36,7 @@ static enum outcome fetch_collections(struct client *client, const struct docume
   return outcome;
 }
 
-/* The array lives until the client's next request. It is empty if an old node or a proxy refuses the path. */
+/* The array lives until the client's next request. It is empty if the request fails. */
 static struct slice fetch_schemas(struct client *client) {
   const struct http_client_call call = {
       .method = "GET", .url = "/v1/schemas", .timeout_ms = clock_stretch_ms(SCHEMAS_MS)};

@@ -20,15 +20,17 @@ struct undo_outlook {
   bool has_forecast;          /* the node has given one, so the token may write the collection */
   bool is_strict;             /* the forecast has named a strict schema or a table */
   bool is_referenced;         /* it has said that references lead to the collection */
-  bool has_hidden_references; /* some come from collections that the token may not see; since 0.9.0 */
+  bool has_hidden_references; /* some come from collections that the token may not see */
   bool is_impossible;         /* there will be no undo */
-  bool keeps_timestamps;      /* the undo needs --keep-timestamps, and all nodes that answer know it */
   struct bytes warning;       /* a line for the user, or empty; the caller closes it */
 };
 
-/* A node before 0.8.0, or a proxy, may give no forecast. That is no error. */
+/* The node may give no forecast. That is no error here. */
 void undo_outlook_find(struct client *, const struct bulk_plan *, const struct cluster_view *,
                        struct undo_outlook *);
+/* Waits until a node answers the request for a forecast, and fails if the token may not write the collection.
+ * A proxy that does not pass the path is no error. */
+enum outcome require_forecast(struct client *, const char *collection, uint64_t timeout_ms);
 /* Asks only whether references lead to the collection. Returns true also if no node is available. */
 bool may_be_referenced(struct client *, const char *collection);
 

@@ -140,10 +140,9 @@ static bool names_sqlite(const char *file) {
   return has_ending(file, ".db") || has_ending(file, ".sqlite") || has_ending(file, ".sqlite3");
 }
 
-/* Scripts rely on NDJSON for one collection, whatever the file's name, so only its absence chooses SQLite. */
 static enum export_format format_of(const struct document_options *options) {
   if (options->format != FORMAT_AUTO) return options->format;
-  if (options->arguments.n == 0 && names_sqlite(options->file)) return FORMAT_SQLITE;
+  if (names_sqlite(options->file)) return FORMAT_SQLITE;
   return has_ending(options->file, ".csv") ? FORMAT_CSV : FORMAT_NDJSON;
 }
 
@@ -157,16 +156,6 @@ static bool wants_sql(const struct document_options *options) {
 
 static bool has_file(const struct document_options *options) {
   return options->file != NULL && strcmp(options->file, "-") != 0;
-}
-
-static void warn_of_misleading_name(const struct document_options *options) {
-  const char *advice = NULL;
-  if (names_sqlite(options->file)) advice = "For a database, add --format sqlite";
-  if (has_ending(options->file, ".sql")) advice = "For a script, add --format postgresql";
-  if (has_ending(options->file, ".parquet")) advice = "There is no such format";
-  if (options->format == FORMAT_AUTO && advice != NULL)
-    terminal_error("coracle export: %s gets NDJSON, despite its name. %s; --format ndjson ends this warning",
-                   options->file, advice);
 }
 
 /* To a node, a misspelt collection is an empty one. Its export must not replace a file that has documents. */
@@ -226,7 +215,6 @@ static enum outcome export_to_stdout(struct client *client, const struct documen
 static enum outcome export_documents(struct client *client, const struct document_options *options) {
   if (wants_sql(options))
     return sql_export(client, options, format_of(options), has_file(options) ? options->file : NULL);
-  warn_of_misleading_name(options);
   struct bytes path = {0};
   bytes_printf(&path, "/v1/collections/%s", options->arguments.at[0]);
   if (options->limit != 0) bytes_printf(&path, "?limit=%" PRIu64, options->limit);
@@ -254,7 +242,8 @@ static bool check_sql_export(const struct document_options *options, struct byte
                        options->sort != NULL || options->limit != 0;
   if (selects) {
     bytes_append_string(why, "an export to SQL takes whole collections, without filters, --fields, --sort or "
-                             "--limit. To choose several collections, write --tables orders,customers");
+                             "--limit. To choose several collections, write --tables orders,customers. To "
+                             "export a part of one, use NDJSON or CSV");
     return false;
   }
   if (options->arguments.n > 0 && options->tables != NULL)
@@ -266,10 +255,14 @@ static bool check_sql_export(const struct document_options *options, struct byte
 }
 
 static bool check_export(const void *values, struct bytes *why) {
-  static const char *const other_formats[] = {".json", ".tsv", ".tab", ".xls", ".xlsx", ".gz", ".zip"};
+  static const char *const other_formats[] = {".json", ".tsv", ".tab", ".xls",
+                                              ".xlsx", ".gz",  ".zip", ".parquet"};
   const struct document_options *options = values;
   if (options->overwrite && options->file == NULL) return reject_argument("--overwrite", "needs --file", why);
   if (wants_sql(options)) return check_sql_export(options, why);
+  if (options->format == FORMAT_AUTO && has_ending(options->file, ".sql"))
+    return reject_argument(options->file,
+                           "names a script: add --format postgresql, or end it with .ndjson or .csv", why);
   if (options->backup != NULL || options->tables != NULL)
     return reject_argument(options->backup != NULL ? "--from" : "--tables",
                            "needs --format sqlite or --format postgresql", why);
@@ -313,7 +306,7 @@ int export_command(int argc, char **argv) {
           .help =
               "NDJSON is an exact copy, with one document on each line, and CSV is for spreadsheets. sqlite "
               "writes a database, and postgresql a script for psql. auto means CSV if the name of FILE ends "
-              "with .csv, SQLite if it ends with .db or .sqlite and you name no COLLECTION, and otherwise "
+              "with .csv, SQLite if it ends with .db or .sqlite, and otherwise "
               "NDJSON.",
       },
       {

@@ -12,7 +12,6 @@
 #include "terminal/question.h"
 
 #include <inttypes.h>
-#include <locale.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
@@ -839,7 +838,6 @@ int import_command(int argc, char **argv) {
   int status = options_read(&IMPORT_COMMAND, argc, argv, &import.options);
   if (status != OPTIONS_GO_ON) return status;
   status = 1;
-  setlocale(LC_CTYPE, "C.UTF-8"); /* for the width of letters in the preview */
   client_open(&import.client, IMPORT_COMMAND.name, &import.options.client);
   client_choose_node(&import.client);
   client_begin_change(&import.client);

@@ -268,7 +268,6 @@ void import_print_warnings(const struct import *import) {
 void import_warn_of_rows(const struct import *import) {
   struct bytes lines = {0};
   near_keys_append_warning(&import->near_keys, &lines);
-  dry_run_append_warning(&import->dry_run, &lines);
   print_warning_lines(&lines);
   bytes_close(&lines);
 }

@@ -4,7 +4,6 @@
 #include "terminal/terminal.h"
 
 #include <inttypes.h>
-#include <locale.h>
 #include <stdio.h>
 
 enum { REJECTIONS_SHOWN_MAX = 20 };
@@ -103,7 +102,6 @@ static void report_rejections(struct client *client, const struct restore_option
                               struct slice answer) {
   const uint64_t rejected = number_of(answer, "rejected");
   struct bytes text = {0};
-  setlocale(LC_CTYPE, "C.UTF-8"); /* for terminal_show() */
 
   size_t listed_n = 0;
   struct json_cursor rejections = elements_of(answer, "rejections");
@@ -171,11 +169,6 @@ static void print_summary(struct slice answer) {
                  kept == 1 ? "exists" : "exist", kept == 1 ? "is" : "are");
   if (expired > 0)
     bytes_printf(&line, " %s more have expired since the backup, and are left out.", GROUPED(expired));
-
-  /* Older leaders count the tokens, but omit their outcomes. */
-  const bool has_tokens = json_type(field_of(answer, "tokens")) != JSON_NULL;
-  if (has_tokens && json_type(field_of(answer, "token_outcomes")) == JSON_NULL)
-    bytes_append_string(&line, " Tokens and rights are restored too: 'coracle token list' shows them.");
   bytes_append_string(&line, "\n");
 
   /* --existing replace would not replace a migrated table, so that gets its own advice. */

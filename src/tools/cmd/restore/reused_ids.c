@@ -7,7 +7,6 @@
 #include "cmd/restore/preview.h"
 #include "http/response.h"
 #include "requests/references.h"
-#include "requests/undo_offer.h"
 #include "schema/extensions.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
@@ -553,6 +552,7 @@ static void run_check(struct reused_ids *state, const struct client *client, int
 }
 
 void reused_ids_before_upload(struct reused_ids *state, const struct client *client, int fd) {
+  enum { REVISION_MS = 2000 };
   if (state->options->existing != RESTORE_KEEP) return;
   state->is_pipe = fd < 0;
   if (!state->is_pipe) {
@@ -560,7 +560,9 @@ void reused_ids_before_upload(struct reused_ids *state, const struct client *cli
     return;
   }
   struct client copy = copy_of(client);
-  state->revision_before = undo_offer_read_revision(&copy);
+  /* A list is a linearizable read, and needs no right to any one collection. */
+  if (client_ask_briefly(&copy, "/v1/collections?limit=1", clock_stretch_ms(REVISION_MS)))
+    state->revision_before = copy.reply.revision;
   http_client_reply_close(&copy.reply);
 }
 

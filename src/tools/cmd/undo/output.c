@@ -245,7 +245,7 @@ static void append_neighbours(const struct undo *undo, struct bytes *out) {
   if (undo->neighbours.n == 0) return;
   bytes_append_string(
       out, "The same token has changed declarations of these collections right before or after this change. "
-           "They stay. If they belong to the mistake, as with a command of 0.9.0, undo their numbers too: ");
+           "They stay. If they belong to the mistake, undo their numbers too: ");
   append_numbers(&undo->neighbours, ", ", out);
   bytes_append_string(out, ".\n");
 }

@@ -15,13 +15,12 @@
 #include "cmd/undo/plan.h"
 
 struct undo_target {
-  uint64_t request_bytes_max; /* the node's --max-document-bytes, or UINT64_MAX if it is not known */
-  size_t writes_max;          /* of a transaction that does not raise the cluster's protocol version */
-  uint64_t timeout_ms;        /* for the retries of one request */
-  uint64_t clock_ms;          /* the cluster clock at `clock_read_ms`; 0 if the node is too old to tell it */
-  uint64_t clock_read_ms;     /* by clock_now_ms() */
-  uint64_t fields_since;      /* the revision before the plan was made; see FIELDS_SINCE_FORMAT */
-  const uint8_t *seed;        /* for json_check(); not owned */
+  uint64_t request_bytes_max;      /* the node's --max-document-bytes, or UINT64_MAX if it is not known */
+  uint64_t timeout_ms;             /* for the retries of one request */
+  uint64_t clock_ms;               /* the cluster clock at `clock_read_ms` */
+  uint64_t clock_read_ms;          /* by clock_now_ms() */
+  uint64_t fields_since;           /* the revision before the plan was made; see FIELDS_SINCE_FORMAT */
+  const uint8_t *seed;             /* for json_check(); not owned */
   char change_id[RETRY_KEY_BYTES]; /* of all requests */
   bool keeps_timestamps;           /* all requests have timestamps=keep */
   bool patches_busy_documents;     /* otherwise they are all left as they are */

@@ -26,6 +26,8 @@
   "{\"cluster_id\":\"f\",\"leader\":{\"id\":\"1\",\"http\":\"http://127.0.0.1:8001\"},\"self\":\"1\","       \
   "\"size\":" size ",\"members\":[" members "]}"
 
+#define SUMMARY(text) "\"health\":{\"summary\":\"" text "\"},"
+
 static struct cluster_view view_of(const char *body) {
   struct cluster_view view;
   assert_int_equal(cluster_view_parse(&view, slice_of(body)), 0);
@@ -46,14 +48,6 @@ static void assert_members(const char *body, const char *expected) {
   cluster_view_close(&view);
 }
 
-static void assert_summary(const char *body, const char *expected) {
-  struct cluster_view view = view_of(body);
-  struct bytes text = {0};
-  cluster_text_summary(&view, &text);
-  assert_text(&text, expected);
-  cluster_view_close(&view);
-}
-
 /* ---- The table ---- */
 
 /* Names as they are by default, and addresses of a private network: 80 columns. */
@@ -61,6 +55,10 @@ TEST(a_usual_table) {
   assert_members(
       "{\"cluster_id\":\"f\",\"size\":3,\"self\":\"dd8e5bdfc4ae8c3c\",\"leader\":{\"id\":"
       "\"dd8e5bdfc4ae8c3c\"},"
+      "\"health\":{\"summary\":\"size 3, 3 voters, 1 of them silent; none of the others may "
+      "fail\",\"findings\":["
+      "{\"code\":\"disk_full\",\"severity\":\"warning\",\"node\":\"boats2-8001\",\"text\":\"The disk of "
+      "boats2-8001 is full.\"}]},"
       "\"members\":["
       "{\"id\":\"0123456789abcdef\",\"name\":\"boats3-8001\",\"http\":\"http://192.168.1.13:8001\","
       "\"role\":\"voter\",\"match\":1234500,\"last_contact_ms\":3540000,\"up\":false,\"storage\":null},"
@@ -78,33 +76,35 @@ TEST(a_usual_table) {
       "boats4-8001  7777777777777777  learner  192.168.1.14:8001  up               80\n"
       "size 3, 3 voters, 1 of them silent; none of the others may fail\n"
       "boats4-8001: 3 of 3 members vote; 'coracle remove boats3-8001' gives it a vote.\n"
-      "Node boats2-8001 has a problem (disk_full). Check the node and its log.\n");
+      "The disk of boats2-8001 is full.\n");
 }
 
-/* Nodes of other versions say less. */
 TEST(what_is_missing_is_left_open) {
-  assert_members(
-      "{\"self\":\"1\",\"leader\":{\"id\":\"1\"},\"members\":[{\"id\":\"1\",\"role\":\"voter\"},{}]}",
-      "NAME  ID  ROLE     HTTP  CONTACT  LOG\n"
-      "          learner        ?          ?\n"
-      "1     1   leader         ?          ?\n"
-      "1 voter; none may fail\n");
+  assert_members("{" SUMMARY("1 voter; none may fail") "\"self\":\"1\",\"leader\":{\"id\":\"1\"},\"members\":"
+                                                       "[{\"id\":\"1\",\"role\":\"voter\"},{}]}",
+                 "NAME  ID  ROLE     HTTP  CONTACT  LOG\n"
+                 "          learner        ?          ?\n"
+                 "1     1   leader         ?          ?\n"
+                 "1 voter; none may fail\n");
 }
 
 TEST(a_follower_says_that_it_is_one) {
-  assert_members("{\"self\":\"2\",\"leader\":{\"id\":\"1\"},\"members\":[" A "," B "]}",
-                 "NAME  ID  ROLE    HTTP            CONTACT  LOG\n"
-                 "a     1   leader  127.0.0.1:8001  up         9\n"
-                 "b     2   voter   127.0.0.1:8001  up         9\n"
-                 "2 voters; none may fail\n"
-                 "this is the cluster as seen by the node b; the leader a, which has up-to-date information, "
-                 "is not reachable "
-                 "from this host\n");
-  assert_members("{\"self\":\"2\",\"leader\":null,\"members\":[" B "]}",
-                 "NAME  ID  ROLE   HTTP            CONTACT  LOG\n"
-                 "b     2   voter  127.0.0.1:8001  up         9\n"
-                 "1 voter; no leader, so no writes\n"
-                 "this is the cluster as seen by the node b\n");
+  assert_members(
+      "{" SUMMARY("2 voters; none may fail") "\"self\":\"2\",\"leader\":{\"id\":\"1\"},\"members\":[" A "," B
+                                             "]}",
+      "NAME  ID  ROLE    HTTP            CONTACT  LOG\n"
+      "a     1   leader  127.0.0.1:8001  up         9\n"
+      "b     2   voter   127.0.0.1:8001  up         9\n"
+      "2 voters; none may fail\n"
+      "this is the cluster as seen by the node b; the leader a, which has up-to-date information, "
+      "is not reachable "
+      "from this host\n");
+  assert_members(
+      "{" SUMMARY("1 voter; no leader, so no writes") "\"self\":\"2\",\"leader\":null,\"members\":[" B "]}",
+      "NAME  ID  ROLE   HTTP            CONTACT  LOG\n"
+      "b     2   voter  127.0.0.1:8001  up         9\n"
+      "1 voter; no leader, so no writes\n"
+      "this is the cluster as seen by the node b\n");
 }
 
 TEST(a_node_without_a_cluster) {
@@ -113,13 +113,15 @@ TEST(a_node_without_a_cluster) {
 }
 
 TEST(names_cannot_harm_a_terminal) {
-  assert_members("{\"self\":\"1\",\"leader\":{\"id\":\"1\"},\"members\":["
-                 "{\"id\":\"1\",\"name\":\"a\\u001b[2J\\n\\u007f\\u009b\\u202eb\",\"role\":\"voter\","
-                 "\"waits_for\":\"\\u001b]0;x\\u0007\"}]}",
-                 "NAME        ID  ROLE    HTTP  CONTACT  LOG\n"
-                 "a?[2J????b  1   leader        ?          ?\n"
-                 "1 voter; none may fail\n"
-                 "a?[2J????b: ?]0;x?\n");
+  assert_members(
+      "{" SUMMARY("1 voter; none may fail") "\"self\":\"1\",\"leader\":{\"id\":\"1\"},\"members\":["
+                                            "{\"id\":\"1\",\"name\":\"a\\u001b[2J\\n\\u007f\\u009b\\u202eb\","
+                                            "\"role\":\"voter\","
+                                            "\"waits_for\":\"\\u001b]0;x\\u0007\"}]}",
+      "NAME        ID  ROLE    HTTP  CONTACT  LOG\n"
+      "a?[2J????b  1   leader        ?          ?\n"
+      "1 voter; none may fail\n"
+      "a?[2J????b: ?]0;x?\n");
 }
 
 TEST(silence_in_units_for_people) {
@@ -140,19 +142,6 @@ TEST(silence_in_units_for_people) {
     bytes_close(&text);
     cluster_view_close(&view);
   }
-}
-
-/* Nodes before 0.2.0 send no summary. */
-TEST(how_many_may_fail) {
-  assert_summary(CLUSTER("1", A), "size 1, 1 voter; none may fail\n");
-  assert_summary(CLUSTER("2", A "," B), "size 2, 2 voters; none may fail\n");
-  assert_summary(CLUSTER("3", A "," B "," C), "size 3, 3 voters; 1 may fail\n");
-  assert_summary(CLUSTER("3", A "," B "," C_SILENT),
-                 "size 3, 3 voters, 1 of them silent; none of the others may fail\n");
-  assert_summary(CLUSTER("5", A "," B "," C_SILENT "," D_VOTES "," MEMBER("5", "e", "voter", "")),
-                 "size 5, 5 voters, 1 of them silent; 1 of the others may fail\n");
-  assert_summary(CLUSTER("3", A "," B_NOT("stands_still") "," C),
-                 "size 3, 3 voters, 1 of them unavailable; none of the others may fail\n");
 }
 
 /* ---- Changes ---- */

@@ -15,6 +15,7 @@
 #define VIEW(self, leader, more, members)                                                                    \
   "{\"cluster_id\":\"f\",\"term\":2,\"size\":3,\"commit\":9,\"applied\":9,\"uptime_ms\":60000,\"self\":"     \
   "\"" self "\",\"leader\":" leader more ",\"members\":[" members "]}"
+#define SUMMARY(text) ",\"health\":{\"summary\":\"" text "\"}"
 #define LEADER "{\"id\":\"1\",\"http\":\"http://h1:8001\"}"
 
 static char *copy(const char *text) {
@@ -63,7 +64,8 @@ TEST(all_is_well) {
   add(&survey, "h2:8001", VIEW("2", LEADER, ",\"history\":null", UNKNOWN("1", "a") "," UP("2", "b")), NULL,
       NULL);
   add(&survey, "h1:8001",
-      VIEW("1", LEADER, ",\"writes_taken\":true,\"history\":{\"reach_s\":90000}",
+      VIEW("1", LEADER,
+           ",\"writes_taken\":true,\"history\":{\"reach_s\":90000}" SUMMARY("size 3, 3 voters; 1 may fail"),
            UP("1", "a") "," UP("2", "b") "," UP("3", "c")),
       NULL, NULL);
   add(&survey, "h3:8001", VIEW("3", LEADER, "", UP("3", "c")), NULL, NULL);
@@ -72,16 +74,19 @@ TEST(all_is_well) {
               "NAME  ROLE    HERE  CONTACT  LOG  BEHIND  DISK  DOCUMENTS  UPTIME  VERSION  HISTORY\n"
               "a     leader  yes   up         9       0  ok            4     60s  1.2          25h\n"
               "b     voter   yes   up         9       0  ok            4     60s  1.2          off\n"
-              "c     voter   yes   up         9       0  ok            4     60s  1.2            ?\n");
+              "c     voter   yes   up         9       0  ok            4     60s  1.2            ?\n"
+              "Last backup: none known\n");
 }
 
-/* One is dead, and one is heard by the leader alone. That leader is too old to report health. */
+/* One is dead, and one is heard by the leader alone. */
 TEST(two_that_do_not_answer) {
   struct survey survey = {0};
   add(&survey, "h1:8001",
-      VIEW("1", LEADER, ",\"writes_taken\":true",
-           UP("1", "a") "," UP("2", "b") "," MEMBER(
-               "3", "c", "\"match\":5,\"up\":false,\"last_contact_ms\":7200000,\"storage\":null")),
+      VIEW(
+          "1", LEADER,
+          ",\"writes_taken\":true" SUMMARY("size 3, 3 voters, 1 of them silent; none of the others may fail"),
+          UP("1", "a") "," UP("2", "b") "," MEMBER(
+              "3", "c", "\"match\":5,\"up\":false,\"last_contact_ms\":7200000,\"storage\":null")),
       NULL, NULL);
   add(&survey, "h2:8001", NULL, "timed out", NULL);
   add(&survey, "h3:8001", NULL, "refused", NULL);
@@ -93,7 +98,7 @@ TEST(two_that_do_not_answer) {
       "a     leader  yes   up           9       0  ok            4     60s  1.2            ?\n"
       "b     voter   no    up           9       0  ok            ?       ?  ?              ?\n"
       "c     voter   no    silent 2h    5       4  ?             ?       ?  ?              ?\n"
-      "Node c has a problem (out_of_contact). Check the node and its log.\n"
+      "Last backup: none known\n"
       "Node b cannot be reached from here: timed out. The leader can reach the node, so a firewall may block "
       "this host, or the node's --advertise address may be internal to the cluster.\n"
       "Node c cannot be reached from here: refused\n");
@@ -172,7 +177,7 @@ TEST(another_cluster_at_a_members_address) {
 #define OPTIONS(heartbeat, origins)                                                                          \
   ",\"options\":{\"heartbeat_ms\":" heartbeat ",\"cors_origin\":[" origins "]}"
 
-/* Each option and value is named with its nodes. Lists have any order, and an older node tells nothing. */
+/* Each option and value is named with its nodes. Lists have any order, and a node may lack an option. */
 TEST(options_that_differ) {
   struct survey survey = {0};
 #define MEMBERS_4 UP("1", "a") "," UP("2", "b") "," UP("3", "c") "," UP("4", "d")
@@ -198,8 +203,7 @@ TEST(a_name_that_is_not_found) {
   add(&survey, "h2:8001", NULL, "no such host", NULL);
   survey.nodes[1].is_unresolved = true;
   assert_notes(&survey, HEALTH_ATTENTION,
-               "Node b cannot be reached from here: no such host. Check DNS and /etc/hosts on this host.\n"
-               "The cluster has too few voters. Run 'coracle members' for details.\n");
+               "Node b cannot be reached from here: no such host. Check DNS and /etc/hosts on this host.\n");
 }
 
 TEST(nobody_answers) {
@@ -209,21 +213,21 @@ TEST(nobody_answers) {
               "no writes: no node can be reached from here\ncannot connect to h1:8001: Connection refused\n");
 }
 
-/* The releases before 0.2.0 have one number, and tell no protocol version; a newer leader knows theirs. */
+/* Builds of one release can differ in their commits and protocol versions. */
 TEST(versions_that_differ) {
 #define SPEAKS(id, name, protocol) MEMBER(id, name, "\"up\":true,\"protocol_version\":" protocol)
   static const struct {
     const char *leaders_view, *commits[3], *notes;
   } cases[] = {
-      {VIEW("1", LEADER, "", SPEAKS("1", "a", "10") "," SPEAKS("2", "b", "6") "," SPEAKS("3", "c", "10")),
+      {VIEW("1", LEADER, "", SPEAKS("1", "a", "17") "," SPEAKS("2", "b", "16") "," SPEAKS("3", "c", "17")),
        {"aaaa", NULL, "aaaa"},
-       "versions differ: a has 1.2 (commit aaaa, protocol 10), b has 1.2 (protocol 6), "
-       "c has 1.2 (commit aaaa, protocol 10); upgrade the older nodes\n"},
-      {VIEW("1", LEADER, "", SPEAKS("1", "a", "10") "," SPEAKS("2", "b", "10") "," SPEAKS("3", "c", "10")),
+       "versions differ: a has 1.2 (commit aaaa, protocol 17), b has 1.2 (protocol 16), "
+       "c has 1.2 (commit aaaa, protocol 17); upgrade the older nodes\n"},
+      {VIEW("1", LEADER, "", SPEAKS("1", "a", "17") "," SPEAKS("2", "b", "17") "," SPEAKS("3", "c", "17")),
        {NULL, "bbbb", "cccc"},
-       "versions differ: a has 1.2 (protocol 10), b has 1.2 (commit bbbb, protocol 10), "
-       "c has 1.2 (commit cccc, protocol 10); upgrade the older nodes\n"},
-      {VIEW("1", LEADER, "", SPEAKS("1", "a", "10") "," SPEAKS("2", "b", "10") "," UP("3", "c")),
+       "versions differ: a has 1.2 (protocol 17), b has 1.2 (commit bbbb, protocol 17), "
+       "c has 1.2 (commit cccc, protocol 17); upgrade the older nodes\n"},
+      {VIEW("1", LEADER, "", SPEAKS("1", "a", "17") "," SPEAKS("2", "b", "17") "," UP("3", "c")),
        {"aaaa", NULL, "aaaa"},
        ""},
   };
@@ -261,7 +265,7 @@ TEST(recover_is_named_only_if_every_voter_lacks_the_entry) {
   assert_advice_on_loss(VIEW("3", "null", LAST(2, 9), THREE), "");
   assert_advice_on_loss(VIEW("3", "null", "", THREE),
                         "These voters do not tell whether they have entry 9: c. If no leader is elected, "
-                        "upgrade them, and run 'coracle status' again.\n");
+                        "run 'coracle status' again.\n");
   assert_advice_on_loss(
       VIEW("3", "null", LAST(2, 9) LOST(2, 10), THREE),
       "Every voter lacks entry 10. If you have a standby or a learner, it may have the lost writes: compare "

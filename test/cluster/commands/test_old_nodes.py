@@ -1,0 +1,116 @@
+"""Goal: the commands refuse a node before 0.10.0, and a cluster that has not finished its upgrade to 0.10.0, before
+they write anything. They refuse no other. Method: fake nodes answer as those releases do."""
+
+import pytest
+from fake_node import VIEW, each_look, ok, problem
+from process import run
+
+DOCUMENT = "/v1/collections/items/1"
+LIST = "/v1/collections?limit=1"
+FINISH = "/v1/cluster/upgrade"
+FOR_DATA = [
+    "get items 1", "put items 1 {}", "add items {}", "patch items 1 {}", "delete items 1", "list items", "count items",
+    "delete items --where a:eq=1 --yes", "watch items", "index add items a", "schema items --remove", "reference",
+    "declarations dump", "import rows.ndjson", "export items", "drop items --yes", "undo 5 --yes",
+    "drop items --declarations --yes", "forget --yes",
+]
+FOR_OPERATORS = [
+    "upgrade --finish", "lead", "backup b.ndjson", "members", "remove a --yes", "resize 1", "token list", "top",
+]
+
+
+def pretend(node, release, protocol, cluster_protocol, leader=None, members=None):
+    """Makes the node one of that release, in a cluster of that protocol version."""
+    node.own_headers = {"Coracle-Protocol": str(cluster_protocol)} if protocol >= 16 else {}
+    members = members or [node.member(protocol_version=protocol)]
+    view = node.view(members, leader, protocol_version=cluster_protocol, writes_taken=True, size=len(members))
+    node.replies |= {
+        ("GET", VIEW): ok(view),
+        ("GET", "/"): ok({"name": "coracle", "version": release, "protocol_version": protocol}),
+        ("GET", "/readyz"): ok({}),
+        ("GET", LIST): ok([]),
+        ("GET", DOCUMENT): ok({"id": "1"}),
+        ("PUT", DOCUMENT): (201, {"id": "1"}, {"ETag": '"7"'}),
+    }
+    return node
+
+
+@pytest.fixture
+def coracle(tmp_path):
+    def run_at(node, line, status):
+        command, *arguments = line.split()
+        return run(tmp_path, command, "--node", node.address, *arguments, status=status, cwd=tmp_path)
+
+    (tmp_path / "rows.ndjson").write_text('{"id": "1"}\n')
+    return run_at
+
+
+def methods(node):
+    return [request.split()[0] for request in node.asked]
+
+
+def test_an_old_release_is_refused(fake_node, coracle):
+    node = pretend(fake_node("a"), "0.9.0", 15, 15)
+    for line in FOR_DATA + FOR_OPERATORS:
+        done = coracle(node, line, 1)
+        assert "runs Coracle 0.9.0" in done.stderr and "Make a backup with the old program" in done.stderr, line
+        assert "may have" not in done.stderr and done.stdout == "", line
+    assert set(methods(node)) == {"GET"}
+    assert "before 0.10.0, which this program does not work with: a. Make a backup" in coracle(node, "status", 0).stdout
+
+
+def test_an_unfinished_upgrade_leaves_only_the_operators_commands(fake_node, coracle):
+    node = pretend(fake_node("a"), "0.10.0", 16, 15)
+    for line in FOR_DATA:
+        done = coracle(node, line, 1)
+        assert "protocol version 15" in done.stderr and "Run 'coracle upgrade --finish'" in done.stderr, line
+        assert done.stdout == "", line
+    assert set(methods(node)) == {"GET"}
+    assert "leader" in coracle(node, "members", 0).stdout
+    for line in ("status", "upgrade"):
+        assert "Run 'coracle upgrade --finish'" in coracle(node, line, 0).stdout
+
+
+def test_only_a_first_write_costs_a_request(fake_node, coracle):
+    node = pretend(fake_node("a"), "0.10.0", 16, 16)
+    coracle(node, "get items 1", 0)
+    coracle(node, "put items 1 {}", 0)
+    assert node.asked == [f"GET {DOCUMENT}", f"GET {VIEW}", f"PUT {DOCUMENT} {{}}"]
+
+
+@pytest.mark.parametrize("cluster_protocol, status", [(15, 1), (16, 0)])
+def test_a_proxy_may_drop_the_header(fake_node, coracle, cluster_protocol, status):
+    node = pretend(fake_node("a"), "0.10.0", 16, cluster_protocol)
+    node.own_headers = {}
+    coracle(node, "get items 1", status)
+    coracle(node, "put items 1 {}", status)
+    assert methods(node).count("PUT") == (status == 0)
+
+
+def test_a_node_may_be_behind_its_cluster(fake_node, coracle):
+    node = pretend(fake_node("a"), "0.10.0", 16, 1)
+    node.replies["GET", VIEW] = each_look(*(node.view([node.member()], protocol_version=n) for n in (1, 16)))
+    coracle(node, "put items 1 {}", 0)
+
+    leader = pretend(fake_node("b"), "0.10.0", 16, 16)
+    pretend(node, "0.10.0", 16, 10, leader, [node.member(), leader.member(protocol_version=16)])
+    coracle(node, "put items 1 {}", 0)
+    assert methods(node).count("PUT") == 2
+
+
+def test_without_a_leader_reads_pass_and_writes_wait(fake_node, coracle):
+    node = pretend(fake_node("a"), "0.10.0", 16, 1)
+    node.replies["GET", VIEW] = ok(node.view([node.member()], protocol_version=1) | {"leader": None})
+    node.replies["GET", LIST] = problem(503, "no_leader", "There is no leader.")
+    assert '"id"' in coracle(node, "get items 1", 0).stdout
+    assert "may have" not in coracle(node, "put items 1 {} --timeout 1s", 5).stderr
+    assert f"GET {LIST}" in node.asked and "PUT" not in methods(node)
+
+
+@pytest.mark.parametrize("before, status", [(15, 0), (16, 1)])
+def test_a_leader_of_the_last_release_finishes_only_its_own_upgrade(fake_node, coracle, before, status):
+    node = pretend(fake_node("a"), "0.10.0", 16, before)
+    node.replies["POST", FINISH] = ok({"protocol_version": 16})
+    lines = coracle(node, "upgrade --finish", status).stdout.splitlines()
+    assert lines[0].startswith("The cluster has protocol version 16, and has not risen")
+    assert lines[1:] == ["a has protocol version 16: upgrade it."]
