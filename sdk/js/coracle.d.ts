@@ -623,7 +623,10 @@ export interface Operators<V> {
 
 /** Mapped so, operators are compared by their fields and not by `V`. Those for a `Date` then fit `Date | string`. */
 type Condition<V> = Operand<V> | Partial<Required<Operators<V>>>;
-type ByField<T> = { [K in keyof T]?: Condition<T[K]> } & { [P in Path<T>]?: Condition<unknown> };
+/** These keys are always operators. A field of such a name needs a JSON pointer, such as `/$not`. */
+type Junction = '$and' | '$or' | '$not';
+type ByField<T> = { [K in keyof T as Exclude<K, Junction>]?: Condition<T[K]> }
+  & { [P in Path<T>]?: Condition<unknown> };
 type Nested<F> = F & { $and?: readonly Nested<F>[]; $or?: readonly Nested<F>[]; $not?: Nested<F> };
 type Conditional<T> = string extends keyof T ? Record<string, unknown> : Nested<ByField<T>>;
 /** All entries must hold. A value that is `undefined` throws a TypeError. Changes by filter, `changes` and `live`

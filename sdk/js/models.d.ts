@@ -137,7 +137,9 @@ interface ModelOperators<V>
 }
 type Condition<V> = unknown extends V ? unknown : Equal<V> | ModelOperators<V>;
 type Junctions<F> = F & { $and?: readonly Junctions<F>[]; $or?: readonly Junctions<F>[]; $not?: Junctions<F> };
-export type ModelFilter<D> = Junctions<{ [P in ModelField<D>]?: Condition<ValueAt<D, P>> } & { $has?: Relation }>;
+export type ModelFilter<D> = Junctions<
+  { [P in Exclude<ModelField<D>, '$and' | '$or' | '$not'>]?: Condition<ValueAt<D, P>> } & { $has?: Relation }
+>;
 export type ModelKey<D> = { [P in ModelField<D>]?: KeyValue<ValueAt<D, P>> };
 
 // ---- Options and results ----

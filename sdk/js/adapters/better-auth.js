@@ -304,7 +304,6 @@ export function coracleAdapter(db, { prefix = '', usePlural, debugLogs, ...other
       supportsJSON: true,
       supportsArrays: true,
       supportsDates: false,
-      // better-auth's transactions search their own writes, which a node before 0.6.0 cannot do.
       transaction: false,
       // The client reads an integer beyond 2^53 as a bigint.
       customTransformOutput: ({ data, fieldAttributes }) =>

@@ -28,10 +28,6 @@ const PREDECESSORS_MAX = 8;
 // A new stamp is no failure, so a call is repeated at once for it, even without retries. This limits how often.
 const NEW_STAMPS_MAX = 3;
 
-/** The protocol version of each client's cluster, as a response has last shown it. Nodes before 0.10.0 show none.
- *  @type {WeakMap<Cluster, number>} */
-export const clusterProtocols = new WeakMap();
-
 /** Text of a number counts too, since settings often come from the environment.
  *  @param {string} name @param {unknown} value */
 function checkedSeconds(name, value) {
@@ -220,8 +216,6 @@ export class Cluster {
     }
     warnOfHeader(headers.get('Coracle-Warning'));
     if (status >= 200 && status < 300) {
-      const protocol = headers.get('Coracle-Protocol');
-      if (protocol) clusterProtocols.set(this, Number(protocol));
       return { status, headers, body: isRaw ? text : text === '' ? undefined : parse(text) };
     }
     const [error, location] = [errorOfResponse(response), headers.get('Location')];

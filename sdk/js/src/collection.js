@@ -25,7 +25,6 @@ import { declareSchema, deleteSchema, readSchema } from './schema.js';
 import { declareSearch, deleteSearch, readSearch } from './search.js';
 import { Turn } from './turns.js';
 import { upsertAlone } from './upsert.js';
-import { blameOldNode, tooOld } from './versions.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -190,10 +189,7 @@ export class Collection {
     const request = { body, headers: conditionHeaders(options), signal: options.signal };
     const parameters = writeParameters(options);
     const timestamps = (method === 'PUT' || method === 'PATCH') && timestampsOf(options);
-    if (!timestamps) return this.#db.request(method, path + query(parameters), request);
-    return this.#db.request(method, path + query({ ...parameters, timestamps }), request).catch(async (error) => {
-      throw await blameOldNode(this.#db, 'The option timestamps', error, options.signal);
-    });
+    return this.#db.request(method, path + query(timestamps ? { ...parameters, timestamps } : parameters), request);
   }
 
   /** @param {unknown} filter @param {api.ListOptions<any>} [options] */
@@ -268,14 +264,8 @@ export class Collection {
     const { unique, collation, signal } = checkOptions(CALLS.index, options);
     const name = segment(String(check('The first argument of index()', FIELD_NAMES, fields)));
     const parameters = query({ unique: unique === 'caseless' ? unique : isOn(unique) || undefined, collation });
-    try {
-      const path = `${this.path}/indexes/${name}${parameters}`;
-      const reply = await this.#db.request('PUT', path, { retry: 'plain', signal });
-      if (reply.body?.warning) warnOnce(`index() in "${this.name}": ${reply.body.warning}`);
-    } catch (error) {
-      const isUnknown = hasCode(error, 'invalid_parameter') && error.message.startsWith('collation is not a parameter');
-      throw isUnknown ? tooOld('An index with a collation', error, '0.4.0') : error;
-    }
+    const reply = await this.#db.request('PUT', `${this.path}/indexes/${name}${parameters}`, { retry: 'plain', signal });
+    if (reply.body?.warning) warnOnce(`index() in "${this.name}": ${reply.body.warning}`);
   }
 
   /** @type {Methods['reference']} */

@@ -1,39 +1,29 @@
 // Sends a transaction's operations, and finds out what has become of them if the leader needs them in another form.
 //
-// The cluster does not remember such a refusal for the idempotency key, and an older leader does not even look the key
-// up. Another leader may have committed the request already, or may still do so. That holds even at the client's first
-// attempt, since a follower resends requests by itself. See docs/internals/http.md.
+// The cluster does not remember such a refusal for the idempotency key. Another leader may have committed the request
+// already, or may still do so. That holds even at the client's first attempt, since a follower resends requests by
+// itself. See docs/internals/http.md.
 
 import { MINIMAL } from './cluster.js';
 import { query } from './encode.js';
 import { Unavailable, hasCode } from './errors.js';
 import { newKey } from './request.js';
 import { backoffMs, now, pause } from './time.js';
-import { blameOldNode } from './versions.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
 /** @import { CoracleError } from './errors.js' */
 /** @import { Options } from './request.js' */
 
-/** @typedef {{method: string, path: string, etag?: string, writes?: object[]}} Step */
+/** @typedef {{method: string, path: string}} Step */
 
 // The headers of a commit, by what its response has.
 const WITHOUT_DOCUMENTS = { plain: MINIMAL, folded: { Prefer: `${MINIMAL.Prefer}, folded` } };
 const WITH_DOCUMENTS = { plain: {}, folded: { Prefer: 'folded' } };
 
-/** Tells whether the leader needs ordered writes, or is too old for them or for a content check, or refuses the
- *  operation upsert itself.
- *  @param {unknown} error @param {Step[]} operations @returns {error is CoracleError} */
-function refusesForm(error, operations) {
-  if (operations[0].method === 'upsert') {
-    return hasCode(error, 'unique_index_needed', 'invalid_transaction', 'cluster_too_old');
-  }
-  if (hasCode(error, 'invalid_read')) return Boolean(operations[error.problem.operation]?.etag);
-  if (hasCode(error, 'invalid_transaction')) return error.message.includes('unknown field "writes"');
-  if (hasCode(error, 'cluster_too_old')) return operations.some(({ writes }) => writes);
-  return hasCode(error, 'needs_ordered_writes');
-}
+/** Tells whether the leader needs ordered writes, or has no unique index for an upsert.
+ *  @param {unknown} error @returns {error is CoracleError} */
+const refusesForm = (error) => hasCode(error, 'needs_ordered_writes', 'unique_index_needed');
 
 /** The operations never write, since one of the checks fails. The cluster then remembers the key as refused.
  *  @param {Step} write whose collection the token may change */
@@ -60,9 +50,7 @@ export async function sendCommit(db, operations, isFolded, options, timestamps, 
     receive?.(reply);
     return undefined;
   } catch (error) {
-    if (!refusesForm(error, operations)) {
-      throw timestamps ? await blameOldNode(db, 'The option timestamps', error, signal) : error;
-    }
+    if (!refusesForm(error)) throw error;
     refusal = error;
   }
 
@@ -70,7 +58,7 @@ export async function sendCommit(db, operations, isFolded, options, timestamps, 
   /** @type {any} */
   let cause = await send(closingOperations(operations[0])).catch((error) => error);
   if (hasCode(cause, 'transaction_failed')) return refusal;
-  // A copy was committed or refused, and only a newer leader tells which.
+  // A copy was committed or refused, and its replay tells which.
   let mayRepeat = hasCode(cause, 'idempotency_key_reused');
   for (let attempts = 0; mayRepeat && now() < deadline; attempts++) {
     await pause(backoffMs(attempts), signal);
@@ -80,7 +68,7 @@ export async function sendCommit(db, operations, isFolded, options, timestamps, 
       return undefined;
     } catch (error) {
       if (hasCode(error, 'transaction_failed', 'schema_violated')) throw error;
-      [cause, mayRepeat] = [error, refusesForm(error, operations)];
+      [cause, mayRepeat] = [error, refusesForm(error)];
     }
   }
   signal?.throwIfAborted();

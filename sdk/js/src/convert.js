@@ -36,12 +36,6 @@ const REMEDIES_FOR_TYPES = {
   function: 'Leave it out with .omit()',
 };
 
-const EXTENDED_KEYWORDS = ['x-serial', 'x-removed', 'x-renamed-from'];
-const KEYWORDS_WITH_VALUES = ['const', 'default', 'enum', 'example', 'examples', 'dependentRequired'];
-const KEYWORDS_WITH_NAMES = [
-  'properties', 'patternProperties', '$defs', 'definitions', 'dependencies', 'dependentSchemas',
-];
-
 export const DECLARE_CONSTANT = 'If it is a constant, add .meta({ default: VALUE }).';
 
 /** Returns the steps in a document, with * for any key. @param {(string | number)[]} path in a JSON Schema */
@@ -198,18 +192,6 @@ export function convertModel(call, given, isTable) {
     }
   }
   return { schema: check(`The first argument of ${call}`, SCHEMA, schema), ...findings };
-}
-
-/** Tells whether a JSON Schema has a keyword of tables that a node of version 0.7.0 would ignore.
- *  @param {any} schema @returns {boolean} */
-export function hasExtendedKeyword(schema) {
-  if (typeof schema !== 'object' || schema === null) return false;
-  return Object.entries(schema).some(([keyword, value]) => {
-    if (keyword === 'x-timestamp') return value === 'default';
-    if (EXTENDED_KEYWORDS.includes(keyword)) return value !== undefined && value !== false;
-    if (KEYWORDS_WITH_VALUES.includes(keyword)) return false;
-    return hasExtendedKeyword(KEYWORDS_WITH_NAMES.includes(keyword) ? Object.values(value ?? {}) : value);
-  });
 }
 
 /** @param {unknown} model @param {{table?: boolean}} [options] */

@@ -28,7 +28,7 @@ export async function sendNotingDoubt(db, method, path, options) {
     return { reply: await db.request(method, path, { ...repeat, retry: 'plain' }), isRepeat: true };
   } catch (error) {
     if (!(error instanceof CoracleError) || error.outcomeUnknown) throw error;
-    // An older leader's refusal says nothing about what a newer one has done.
+    // A node gives cluster_too_old without looking the key up, so that says nothing about an earlier attempt.
     if (error.status === 409 && error.code !== 'cluster_too_old') throw error;
     if (error instanceof Unavailable) throw unknownOutcome(`${error.message} An earlier attempt may have taken effect.`, error);
     throw Object.assign(error, { outcomeUnknown: true });

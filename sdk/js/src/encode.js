@@ -137,7 +137,7 @@ function hasChange(value) {
 }
 
 // The patch {lines: {1: {n: 3}}} changes an element if `lines` is an array. Only the node knows whether it is, so the
-// client adds one of two marks. Nodes before 0.5.0 ignore both.
+// client adds one of two marks.
 // - A merge patch gets "$elements":null in each object whose names are all positions. If the stored value is an array
 //   with all these positions, the node merges each value into its element. Otherwise, or with the content type
 //   application/merge-patch+json, it applies an ordinary merge patch.
@@ -205,7 +205,7 @@ export const pointerStep = (field) =>
  *  @param {api.Operation[]} operations @param {Record<string, any>} changes @param {string} parent
  *  @param {number} merge how many of the objects down to `changes` have no change such as increment() */
 function appendOperations(operations, changes, parent, merge) {
-  const nested = parent && { parents: true, merge }; // Nodes before 0.4.0 ignore this, and need the objects to exist.
+  const nested = parent && { parents: true, merge };
   const fields = givenFields(changes, !parent);
   // A name makes an object of an array, which must happen before a position is set.
   if (merge > 0) fields.sort((a, b) => Number(isPosition(a)) - Number(isPosition(b)));

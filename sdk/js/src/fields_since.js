@@ -2,7 +2,7 @@
 //
 // A table may rename or remove a field between two requests, and then give its name to another field. The same filter
 // would then select other documents. So later requests name the revision of the first response, and a node refuses
-// them with schema_replaced. Older nodes ignore the preference.
+// them with schema_replaced.
 
 /** @import * as api from '../coracle.js' */
 

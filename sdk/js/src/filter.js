@@ -1,16 +1,7 @@
 // Turns a filter into the two forms that nodes take: conditions in a URL, and JSON.
 //
 // A filter means the same in both. In a URL, a number or a boolean also matches its text, so the JSON names that text
-// too. Conditions go into the URL where they can, since nodes of 0.2.0 have no other form.
-//
-// The client does not remember a node's version: it resends a refused JSON filter as conditions, if it can. These
-// features need 0.3.0, for a write at the leader, and otherwise throw `cluster_too_old`:
-// - $and, $not, an alternative with several conditions, isNull, any, caseless operators, and eq or ne of an array or
-//   object. The error is a TypeError, or a Conflict if a newer follower refuses the request.
-// - A filter over 8 KiB, collation, expand, db.read(), a read in a transaction, and schemas. It is a CoracleError.
-//
-// A node of 0.2.0 treats null and "null" as equal in ne, notIn, $or and a path with `*`. It also accepts a change by
-// filter whose only condition is an empty notIn.
+// too. Conditions go into the URL where they can, since an index serves a range better in that form.
 
 import { copyAsJson, isPlainText, nameOf } from './encode.js';
 import { ExactNumber, stringify } from './json.js';
@@ -21,17 +12,17 @@ import { isDate, isSet } from './realms.js';
  *  @typedef {object} Selection
  *  @property {string[]} conditions query parameters
  *  @property {object | undefined} rest
- *  @property {object} whole
- *  @property {string[] | undefined} released the query parameters for a node of 0.2.0, if it can take the filter */
+ *  @property {object} whole */
 
-/** One condition, or one of $and, $or, $not and $has. `entry` is its JSON. `url` is missing if a URL cannot hold it,
- *  and may differ in corner cases unless `isExact`.
- *  @typedef {{entry: [string, unknown], url?: string[], isExact?: boolean}} Part */
+/** One condition, or one of $and, $or, $not and $has. `entry` is its JSON. `url` is missing if a URL cannot hold it
+ *  with the same meaning.
+ *  @typedef {{entry: [string, unknown], url?: string[]}} Part */
 
 /** Where a filter stands. An `alternative` is directly in the outermost $or, and an `element` anywhere in an `any`.
  *  @typedef {'top' | 'alternative' | 'nested' | 'element'} Place */
 
 const LIST_VALUES_MAX = 10_000;
+const JUNCTIONS = ['$and', '$or', '$not'];
 const TAKES_LIST = ['in', 'notIn', 'containsAny', 'inCaseless'];
 const TAKES_BOOLEAN = ['exists', 'isNull'];
 const TAKES_TEXT = ['prefix', 'startsWith', 'endsWith', 'eqCaseless', 'inCaseless'];
@@ -51,24 +42,20 @@ class EncodedFilter {
   /** @param {Part[]} parts */
   constructor(parts) {
     this.#parts = parts;
-    const inexact = [];
+    const onlyInJson = [];
     for (const part of parts) {
-      if (part.url && part.isExact) for (const condition of part.url) this.conditions.push(condition);
-      else inexact.push(part);
+      if (part.url) for (const condition of part.url) this.conditions.push(condition);
+      else onlyInJson.push(part);
     }
-    this.rest = inexact.length > 0 ? joinParts(inexact) : undefined;
+    this.rest = onlyInJson.length > 0 ? joinParts(onlyInJson) : undefined;
   }
 
   get whole() {
     return joinParts(this.#parts);
   }
-
-  get released() {
-    return this.#parts.every(({ url }) => url) ? this.#parts.flatMap(({ url }) => url ?? []) : undefined;
-  }
 }
 
-/** The Part of a condition that a URL can hold. Its JSON is made on demand, from values that nobody can change. */
+/** The Part of a condition that may fit a URL. Its JSON is made on demand, from values that nobody can change. */
 class UrlCondition {
   #field;
   #operator;
@@ -82,9 +69,7 @@ class UrlCondition {
     this.#operator = operator;
     this.#values = values;
     this.#isList = isList;
-    const { url, isExact } = conditionInUrl(field, operator, values, suffix);
-    this.url = url;
-    this.isExact = isExact;
+    this.url = conditionInUrl(field, operator, values, suffix);
   }
 
   get entry() {
@@ -103,7 +88,6 @@ export const bothFilters = (a, b) => ({
   conditions: [...a.conditions, ...b.conditions],
   rest: a.rest,
   whole: { $and: [a.whole, b.whole] },
-  released: a.released?.concat(b.conditions),
 });
 
 /** @param {Part[]} parts */
@@ -128,7 +112,7 @@ function partsOf(filter, place) {
   const parts = [];
   for (const key of keysOf(filter)) {
     const value = filter[key];
-    if (isJunction(key, value, place)) {
+    if (JUNCTIONS.includes(key)) {
       parts.push(junctionPart(key, value, place));
     } else if (isRelation(key, value)) {
       parts.push(relationPart(value, place));
@@ -150,30 +134,23 @@ function partsOf(filter, place) {
 /** @param {unknown} value */
 export const isContainer = (value) => Array.isArray(value) || isPlainObject(value);
 
-/** Like a node, this takes $and and $not for fields if they have a condition of version 0.2.0.
- *  @param {string} key @param {any} value @param {Place} place */
-function isJunction(key, value, place) {
-  if (key !== '$and' && key !== '$or' && key !== '$not') return false;
-  if (place === 'element' || (place === 'top' && key === '$or') || Array.isArray(value)) return true;
-  if (!isPlainObject(value)) return false;
-  const isReleased = (/** @type {[string, unknown]} */ [operator, operand]) =>
-    OPERATORS.includes(operator) &&
-    !ONLY_IN_JSON.includes(operator) &&
-    (!isContainer(operand) || (TAKES_LIST.includes(operator) && Array.isArray(operand)));
-  return Object.keys(value).length === 0 || !Object.entries(value).every(isReleased);
-}
+/** Returns the key for a field in a filter. $and, $or and $not are always operators, so a field of such a name needs a
+ *  JSON pointer. @param {string} name */
+export const keyOfField = (name) => (JUNCTIONS.includes(name) ? `/${name}` : name);
 
 /** @param {string} key @param {unknown} value @param {Place} place @returns {Part} */
 function junctionPart(key, value, place) {
   const inner = place === 'element' ? place : place === 'top' && key === '$or' ? 'alternative' : 'nested';
-  if (key === '$not') return { entry: [key, joinParts(partsOf(value, inner))] };
-  if (!Array.isArray(value)) throw new TypeError(`${key} takes an array of filters, not ${describeValue(value)}.`);
+  if (key === '$not' && isPlainObject(value)) return { entry: [key, joinParts(partsOf(value, inner))] };
+  if (key === '$not' || !Array.isArray(value)) {
+    const takes = key === '$not' ? 'a filter' : 'an array of filters';
+    throw new TypeError(`${key} takes ${takes}, not ${describeValue(value)}. For a field of that name, write "/${key}".`);
+  }
   const filters = Array.from(value, (filter) => partsOf(filter, inner));
   /** @type {Part['entry']} */
   const entry = [key, filters.map(joinParts)];
   if (inner !== 'alternative' || !filters.every((parts) => parts.length === 1 && parts[0].url)) return { entry };
-  const url = filters.length > 0 ? filters.flatMap(([part]) => part.url ?? []) : ['id:exists=false'];
-  return { entry, url, isExact: filters.every(([part]) => part.isExact) };
+  return { entry, url: filters.length > 0 ? filters.flatMap(([part]) => part.url ?? []) : ['id:exists=false'] };
 }
 
 /** Without `one` or `many`, $has is a field. @param {string} key @param {any} value */
@@ -237,19 +214,21 @@ function valueInUrl(value) {
   return isPlainText(value) ? `%22${value}%22` : encodeURIComponent(stringify(value));
 }
 
-/** @param {string} field @param {string} operator @param {unknown[]} values @param {string} suffix */
+/** Returns the query parameters, or nothing if a URL would change the condition's meaning.
+ *  @param {string} field @param {string} operator @param {unknown[]} values @param {string} suffix */
 function conditionInUrl(field, operator, values, suffix) {
-  // A URL cannot hold an empty list. Every document has an id, so this matches all of them, or none. Only in JSON can
-  // a node see that an empty list would make a change select everything.
-  if (values.length === 0) return { url: [`id:exists${suffix}=${operator === 'notIn'}`], isExact: operator !== 'notIn' };
-  const name = escaped(field);
-  const url = [`${name}:${escaped(operator)}${suffix}=${values.map(valueInUrl).join(',')}`];
-  // In a URL, null also matches the string "null". A second condition excludes that, where one can be added.
-  const meansText = values.includes(null) && !values.includes('null');
-  const excludesText = meansText && (operator === 'eq' || operator === 'in') && !suffix && !field.includes('*');
-  if (excludesText) url.push(`${name}:ne=%22null%22`);
+  // A URL cannot hold an empty list. Every document has an id, so this condition matches none. An empty notIn stays in
+  // JSON, where a node can see that it would make a change select everything.
+  if (values.length === 0) return operator === 'notIn' ? undefined : [`id:exists${suffix}=false`];
   // A read has these conditions in `where`, which ends a name at its first "=".
-  return { url, isExact: (!meansText || excludesText) && !field.includes('=') };
+  if (field.includes('=')) return undefined;
+
+  const name = escaped(field);
+  const condition = `${name}:${escaped(operator)}${suffix}=${values.map(valueInUrl).join(',')}`;
+  if (!values.includes(null) || values.includes('null')) return [condition];
+  // In a URL, null also matches the string "null". A second condition excludes that, where one can be added.
+  const canExcludeText = (operator === 'eq' || operator === 'in') && !suffix && !field.includes('*');
+  return canExcludeText ? [condition, `${name}:ne=%22null%22`] : undefined;
 }
 
 /** Returns a date as text, and any other value as it is. @param {string} field @param {string} operator
@@ -281,12 +260,12 @@ function adviceOnOperand(field, operator, value) {
 }
 
 /** Yields the conditions of a valid filter, but not those within an `any`.
- *  @param {object} filter @param {Place} place
+ *  @param {object} filter
  *  @returns {Generator<{field: string, operator: string, operand: unknown, isNegated: boolean}>} */
-export function* conditionsOf(filter, place = 'top', isNegated = false) {
+export function* conditionsOf(filter, isNegated = false) {
   for (const [field, value] of Object.entries(filter)) {
-    if (isJunction(field, value, place)) {
-      for (const inner of [value].flat()) yield* conditionsOf(inner, 'nested', isNegated !== (field === '$not'));
+    if (JUNCTIONS.includes(field)) {
+      for (const inner of [value].flat()) yield* conditionsOf(inner, isNegated !== (field === '$not'));
       continue;
     }
     const operators = isPlainObject(value) ? value : { eq: value };

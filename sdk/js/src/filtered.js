@@ -15,7 +15,6 @@ import {
   COUNT, EXPIRY, FIELDS, FLAG, FUNCTION, KEEP, SEARCH, SORTING, TIMEOUT, checkOptions, isOn, optionsOf, orNull, orWord,
 } from './options.js';
 import { newId } from './time.js';
-import { blameOldNode } from './versions.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -92,10 +91,7 @@ async function changeMatches(db, matches, patch, options) {
   await findCurrentNode(db, matches.name, { signal });
   const reply = await sendChange(matches, parameters, body, (path, encoded) =>
     db.request(method, path, { ...request, encoded, retry: 'never' }),
-  ).catch(async (error) => {
-    if (!timestamps && atomic === undefined) throw error;
-    throw await blameOldNode(db, `The option ${timestamps ? 'timestamps' : 'atomic'}`, error, signal);
-  });
+  );
   return reply.body.changed;
 }
 
@@ -110,9 +106,7 @@ export async function claimMatch(db, collection, filter, changes, given) {
   const parameters = { limit: 1, ...writeParameters(options), timestamps };
   const { reply, isRepeat } = await sendChange(matches, parameters, body, (path, encoded) =>
     sendNotingDoubt(db, 'PATCH', path, { encoded, headers: { 'Idempotency-Key': newId() }, signal }),
-  ).catch(async (error) => {
-    throw timestamps ? await blameOldNode(db, 'The option timestamps', error, signal) : error;
-  });
+  );
   if (reply.body.changed > 0) {
     return { document: reviveDocument(collection, reply.body.documents[0]), revision: revisionOf(reply) };
   }

@@ -60,7 +60,7 @@ export function live(db, source, filter, show, given) {
   const fieldsSince = new FieldsSince();
   const matches = { name: collection, selection, parameters: words, fieldsSince };
   const fetchChanges = changesOf(db, { ...matches, parameters: { ...words, fields } });
-  // The poll only tells when to look, so it needs no more than the conditions that every node takes.
+  // The poll only tells when to look, so the conditions in the URL are enough.
   const filters = [query(words, selection.conditions).slice(1)].filter(Boolean);
   const [documents, revisions] = [new Map(), new Map()];
   const retrySeconds = Math.min(db.retrySeconds, 2); // onError hears soon that the list may be old

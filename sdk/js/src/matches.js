@@ -1,17 +1,12 @@
-// Sends the requests that have a filter, in a form that fits their length and the node's version.
-//
-// The client remembers no version, since the next request may go to another node.
+// Sends the requests that have a filter, in a form that fits their length.
 
 import { isGiven, query, segment } from './encode.js';
-import { hasCode } from './errors.js';
 import { FieldsSince } from './fields_since.js';
 import { relatedCollections } from './joins.js';
 import { parse, stringify } from './json.js';
-import { blameOldNode, tooOld } from './versions.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
-/** @import { CoracleError } from './errors.js' */
 /** @import { Selection } from './filter.js' */
 /** @import { Options } from './request.js' */
 
@@ -22,29 +17,13 @@ import { blameOldNode, tooOld } from './versions.js';
 /** `next` is the next page's `after`, or for groups its `offset`. Only a GET tells the number `examined`.
  *  @typedef {{documents: any[], count: number, next: string | number | null, examined?: number}} Page */
 
-export const PAGE_MAX = 1000; // of a GET, and of any read before version 0.4.0
+export const PAGE_MAX = 1000; // of a GET
 export const LONG_PAGE_MAX = 50_000;
 const JSON_PARAMETERS = ['guard', 'join'];
 const URL_BYTES_MAX = 8192;
 const SHORT_URL_BYTES_MAX = 7000; // leaves room for the cursor in Link
 const WHERE_BYTES_MAX = 4096; // a read has 8 KiB for all but its `filter`
 const QUICK_IDS_BYTES_MAX = 256;
-// How a node of version 0.2.0 refuses these parameters, and a filter in the body.
-const OLD_REFUSAL = /^((filter|collation|expand) is not a parameter|DELETE does not accept a body)/;
-// How a node before version 0.4.0 refuses the options of that version, in a URL and in a read.
-const OPTION_REFUSAL = /^(?:A read has the unknown field ")?(match|buckets)(?:"| is not a parameter)/;
-
-/** Returns the error, or a clearer one if the node does not know an option. @param {any} error */
-function clarifyRefusal(error) {
-  const option = OPTION_REFUSAL.exec(error?.message)?.[1];
-  return option ? tooOld(`The option ${option}`, error, '0.4.0') : error;
-}
-
-/** Tells whether an older node has refused the request, and no attempt has had an effect.
- *  @param {any} error @returns {error is CoracleError} */
-const isTooOld = (error) =>
-  !error?.outcomeUnknown &&
-  (hasCode(error, 'cluster_too_old') || (error?.status === 400 && OLD_REFUSAL.test(error.message)));
 
 /** Returns the collections of the joins and of $has. @param {Matches} matches */
 export const relatedTo = ({ selection, parameters }) =>
@@ -53,27 +32,6 @@ export const relatedTo = ({ selection, parameters }) =>
 /** @param {string} path @param {Matches} matches */
 const urlOf = (path, { selection: { conditions, rest }, parameters }) =>
   path + query({ ...parameters, filter: rest && stringify(rest) }, conditions);
-
-/** Sends a request, and again in the form of version 0.2.0 if a node needs that.
- *  @template R @param {string} path @param {Matches} matches @param {(url: string) => Promise<R>} send
- *  @param {() => Promise<R>} [sendInBody] for a filter that is too long for a URL */
-async function sendInAnyForm(path, matches, send, sendInBody) {
-  const url = urlOf(path, matches);
-  try {
-    return await (sendInBody && url.length > SHORT_URL_BYTES_MAX ? sendInBody() : send(url));
-  } catch (error) {
-    if (!isTooOld(error) || matches.parameters.match || matches.parameters.buckets) throw clarifyRefusal(error);
-    const { selection: { released }, parameters } = matches;
-    const option = ['collation', 'expand'].find((name) => parameters[name]);
-    const oldUrl = released && !option && path + query(parameters, released);
-    if (oldUrl && oldUrl.length <= URL_BYTES_MAX) return send(oldUrl);
-    if (error.status === 409) throw error;
-    if (released) throw tooOld(option ? `The option ${option}` : 'A filter of this length', error);
-    // The client of version 0.2.0 has thrown a TypeError for these filters too.
-    const { message, code } = tooOld('This filter', error);
-    throw Object.assign(new TypeError(message, { cause: error }), { code });
-  }
-}
 
 /** @param {string} condition */
 const unescaped = (condition) => (condition.includes('%') ? decodeURIComponent(condition) : condition);
@@ -120,16 +78,11 @@ export async function fetchReads(db, reads, options) {
   const hasRelations = reads.some((read) => relatedCollections(read).length > 0);
   const lane = !hasRelations && reads.every(isQuickRead) ? 'read' : 'slow';
   const shape = lane === 'slow' ? reads.map(shapeOfRead).join() : undefined;
-  try {
-    return (await db.request('POST', '/v1/reads', { body: { reads }, lane, shape, ...options })).body;
-  } catch (error) {
-    if (hasCode(error, 'not_found')) throw tooOld('This kind of read', error);
-    throw hasRelations ? await blameOldNode(db, 'A join or $has', error, options.signal) : clarifyRefusal(error);
-  }
+  return (await db.request('POST', '/v1/reads', { body: { reads }, lane, shape, ...options })).body;
 }
 
-/** The node is too old or lacks the memory, or a proxy passes only GET. @param {any} error */
-const isRefusedRead = (error) => hasCode(error, 'cluster_too_old') || (error?.status >= 400 && error.status < 500);
+/** The node lacks the memory, or a proxy passes only GET. @param {any} error */
+const isRefusedRead = (error) => error?.status >= 400 && error.status < 500;
 
 /** Only a read of /v1/reads can return a long page. If it is refused, a GET with the highest limit takes its place.
  *  A GET has a limit of at least 1, so a header tells the node that a count needs no document.
@@ -163,7 +116,8 @@ export async function fetchPage(db, matches) {
   }
   const limit = isLong ? PAGE_MAX : parameters.limit === 0 ? 1 : parameters.limit;
   const short = { ...matches, parameters: { ...parameters, limit } };
-  return sendInAnyForm(`/v1/collections/${segment(name)}`, short, get, () => post(short));
+  const url = urlOf(`/v1/collections/${segment(name)}`, short);
+  return url.length > SHORT_URL_BYTES_MAX ? post(short) : get(url);
 }
 
 /** Sends a change by filter, or a claim.
@@ -172,11 +126,10 @@ export async function fetchPage(db, matches) {
 export function sendChange(matches, more, patch, send) {
   const path = `/v1/collections/${segment(matches.name)}`;
   const parameters = { ...matches.parameters, ...more };
-  const inBody = () => {
-    const body = `{"filter":${stringify(matches.selection.whole)}${patch ? `,"patch":${patch}` : ''}}`;
-    return send(path + query({ ...parameters, filter: 'body' }), body);
-  };
-  return sendInAnyForm(path, { ...matches, parameters }, (url) => send(url, patch), inBody);
+  const url = urlOf(path, { ...matches, parameters });
+  if (url.length <= SHORT_URL_BYTES_MAX) return send(url, patch);
+  const body = `{"filter":${stringify(matches.selection.whole)}${patch ? `,"patch":${patch}` : ''}}`;
+  return send(path + query({ ...parameters, filter: 'body' }), body);
 }
 
 /** Returns a function that asks for the changes of the matches. @param {Coracle} db @param {Matches} matches
@@ -194,7 +147,7 @@ export function changesOf(db, matches) {
   }
   const { fieldsSince = new FieldsSince() } = matches;
   return async (position, options) => {
-    const send = (/** @type {string} */ url) => db.request('GET', url, { ...options, headers: fieldsSince.headers() });
-    return fieldsSince.note(await sendInAnyForm('/v1/changes', at(position), send)).body;
+    const url = urlOf('/v1/changes', at(position));
+    return fieldsSince.note(await db.request('GET', url, { ...options, headers: fieldsSince.headers() })).body;
   };
 }

@@ -5,7 +5,6 @@ import { nameOf, query, segment } from './encode.js';
 import { hasCode, warnOnce } from './errors.js';
 import { FLAG, TEXT, TIMEOUT, check, checkOptions, isOn, optionsOf } from './options.js';
 import { CHECK_SECONDS } from './schema.js';
-import { tooOld } from './versions.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -37,7 +36,7 @@ async function requestReferences(db, method, path, options) {
     return await db.request(method, path, { retry: 'plain', ...options });
   } catch (error) {
     if (hasCode(error, 'reference_not_found')) return undefined;
-    throw hasCode(error, 'not_found') ? tooOld('A reference', error, '0.8.0') : error;
+    throw error;
   }
 }
 

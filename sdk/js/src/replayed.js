@@ -12,7 +12,7 @@ import { sendReads } from './matches.js';
  *  @param {api.Reply} replay @param {AbortSignal} [signal] */
 export async function documentOfReplay(db, name, id, sent, replay, signal) {
   const document = copyAsJson(sent);
-  // Only a strict schema changes a document, and older nodes change none.
+  // Only a strict schema changes a document.
   if (!replay.headers.get('Coracle-Strict')) return { id, ...document };
   try {
     const path = `${segment(name)}/${segment(id)}`;

@@ -1,7 +1,7 @@
 // The calls for a collection's schema.
 
 import { findCurrentNode } from './cluster.js';
-import { DECLARE_CONSTANT, convertModel, hasExtendedKeyword, isModel } from './convert.js';
+import { DECLARE_CONSTANT, convertModel, isModel } from './convert.js';
 import { unknownOutcome } from './doubt.js';
 import { query, stepsOfPath } from './encode.js';
 import { Conflict, Unavailable, hasCode } from './errors.js';
@@ -9,7 +9,6 @@ import { modelOf } from './model.js';
 import { FLAG, TIMEOUT, checkOptions, isOn, optionsOf } from './options.js';
 import { schemaKindsOf } from './schema_kinds.js';
 import { now } from './time.js';
-import { blameOldNode, tooOld } from './versions.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -19,9 +18,6 @@ import { blameOldNode, tooOld } from './versions.js';
 export const CHECK_SECONDS = 300;
 const FILL_ATTEMPT_SECONDS = 3600;
 const FILL_ROUNDS_MAX = 10;
-const EXTENDED_TABLE = 'A table with serial ids, a default of now, or removed or renamed fields';
-// How a node before version 0.7.0 refuses a table.
-const NO_TABLES = /^table is not a parameter/;
 
 const DECLARE = optionsOf(
   'schema()',
@@ -47,8 +43,7 @@ async function requestSchema(db, collection, method, options, parameters = {}) {
     return await db.request(method, path, { retry: 'plain', ...options });
   } catch (error) {
     if (hasCode(error, 'schema_not_found')) return undefined;
-    if (hasCode(error, 'invalid_parameter') && NO_TABLES.test(error.message)) throw tooOld('A table', error, '0.7.0');
-    throw hasCode(error, 'not_found') ? tooOld('A schema', error) : error;
+    throw error;
   } finally {
     if (method !== 'GET') schemaKindsOf(db).expire();
   }
@@ -114,10 +109,9 @@ function printWarnings(collection, { warnings, ifStrict, withheld }, report) {
  *  @param {{table?: boolean, strict?: boolean}} level @param {AbortSignal} [signal] */
 async function convertFor(db, collection, schema, { table, strict }, signal) {
   const converted = convertModel('schema()', schema, Boolean(table));
-  const mustAsk = table === undefined && strict !== false && (isModel(schema) || hasExtendedKeyword(schema));
+  const mustAsk = table === undefined && strict !== false && isModel(schema);
   const current = mustAsk ? await requestSchema(db, collection, 'GET', { signal }) : undefined;
-  if (!current?.headers.get('Coracle-Table')) return { converted, isTable: Boolean(table) };
-  return { converted: convertModel('schema()', schema, true), isTable: true };
+  return current?.headers.get('Coracle-Table') ? convertModel('schema()', schema, true) : converted;
 }
 
 /** @param {Coracle} db @param {Collection} collection @param {unknown} schema @param {api.SchemaOptions} [options]
@@ -125,15 +119,13 @@ async function convertFor(db, collection, schema, { table, strict }, signal) {
 export async function declareSchema(db, collection, schema, options) {
   const { table, strict, existing, dryRun, nullable, timeoutSeconds, signal } = checkOptions(DECLARE, options);
   const level = { table: optionalFlag(table), strict: optionalFlag(strict) };
-  const { converted, isTable } = await convertFor(db, collection, schema, level, signal);
+  const converted = await convertFor(db, collection, schema, level, signal);
   const parameters = {
     table: level.table,
     existing,
     strict: level.strict,
     dry_run: isOn(dryRun) || undefined,
     nullable: isOn(nullable) || undefined,
-    // An older node would ignore the keywords, but it refuses this parameter.
-    extended: isTable && hasExtendedKeyword(converted.schema) ? 'auto' : undefined,
   };
   await findCurrentNode(db, collection.name, { signal }); // A node that hangs must not get the long attempt.
   const request = { body: converted.schema, attemptSeconds: timeoutSeconds ?? CHECK_SECONDS, signal };
@@ -143,9 +135,7 @@ export async function declareSchema(db, collection, schema, options) {
     else reply = await requestSchema(db, collection, 'PUT', request, parameters);
   } catch (/** @type {any} */ error) {
     printWarnings(collection, converted, error?.problem); // An ignored "nullable" may be why documents are invalid.
-    if (!hasCode(error, 'documents_violate_schema')) {
-      throw parameters.extended ? await blameOldNode(db, EXTENDED_TABLE, error, signal) : error;
-    }
+    if (!hasCode(error, 'documents_violate_schema')) throw error;
     const explanations = explainMissingFields(converted.withheld, { documents: error.problem.documents });
     if (explanations.length === 0) throw error;
     throw new Conflict({ ...error.problem, detail: `The schema was not declared. ${explanations.join(' ')}` });

@@ -37,7 +37,7 @@ export async function readUnlessHidden(db, collection, method, path, { body, sig
   return undefined;
 }
 
-/** Returns undefined if a proxy hides the list, or if the node refuses it. A node of version 0.2.0 has none.
+/** Returns undefined if a proxy hides the list, or if the node refuses it.
  *  @param {Coracle} db @param {string} collection @param {AbortSignal} [signal]
  *  @returns {Promise<{collection: string, strict?: true, table?: true, serial?: true}[] | undefined>} */
 async function listSchemas(db, collection, signal) {
@@ -103,11 +103,6 @@ export class SchemaKinds {
   /** @param {string[]} [names] the field `tables` of a response */
   noteTables(names = []) {
     for (const name of names) this.#kinds.set(segment(name), 'table');
-  }
-
-  /** A node before version 0.7.0 changes no document, and its cluster has no table. */
-  noteOldNode() {
-    this.#kinds.clear();
   }
 
   /** @param {string} needed a collection @param {AbortSignal} [signal] */

@@ -2,7 +2,6 @@
 
 import { hasCode, warnOnce } from './errors.js';
 import { TEXT, check, checkOptions, isPlainObject, optionsOf } from './options.js';
-import { tooOld } from './versions.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -25,7 +24,7 @@ async function requestSearch(db, collection, method, { signal }, body) {
     return await db.request(method, `${collection.path}/search/current`, { retry: 'plain', signal, body });
   } catch (error) {
     if (hasCode(error, 'search_not_found')) return undefined;
-    throw hasCode(error, 'not_found') ? tooOld('Ranked search', error, '0.4.0') : error;
+    throw error;
   }
 }
 

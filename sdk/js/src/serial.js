@@ -29,8 +29,7 @@ export async function reserveIds(db, name, count, givenIds, signal) {
     schemaKindsOf(db).noteTables([name]);
     return body.first;
   } catch (error) {
-    // A cluster with an older node has no serial ids.
-    if (hasCode(error, 'not_serial', 'not_found', 'cluster_too_old')) return undefined;
+    if (hasCode(error, 'not_serial')) return undefined;
     if (!hasCode(error, 'outcome_unknown')) throw error;
     // A lost reservation only leaves a gap, so the program may repeat its call.
     const detail = `No node has reserved ids for "${name}" in time, so the documents that need one were not written.`;

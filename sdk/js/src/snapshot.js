@@ -17,7 +17,7 @@ import { idValue } from './ids.js';
 import { stringify } from './json.js';
 import { LONG_PAGE_MAX, PAGE_MAX, fetchReads, readOf } from './matches.js';
 import { readUnlessHidden, schemaKindsOf } from './schema_kinds.js';
-import { nextTask, now } from './time.js';
+import { nextTask } from './time.js';
 
 /** @import { Coracle } from './client.js' */
 /** @import { Joins } from './joins.js' */
@@ -38,11 +38,10 @@ import { nextTask, now } from './time.js';
 const READS_MAX = 1000;
 const REPEATED_READS_MAX = 16; // So many earlier reads cost less than the risk of a second request.
 const PARTIAL_REQUESTS_MAX = 2; // If writes touch an omitted read so often, the next request has all reads.
-const OLD_FORM_MS = 60_000;
 const OVERLAID_KEY = ''; // A read with an overlay is not kept, so it needs no key of its own.
-const REFUSED_READS = [400, 413, 422]; // The node is too old for a long page, or lacks the memory.
+const REFUSED_READS = [400, 413, 422]; // The node lacks the memory for a long page.
 
-/** Groups have no field count here, and every node takes any limit for them. @param {Read} read */
+/** Groups have no field count here, and a node takes any limit for them. @param {Read} read */
 const isLongRead = (read) => 'count' in read && Number(read.limit) > PAGE_MAX;
 
 /** @param {Read} read */
@@ -77,20 +76,12 @@ function requireFewReads(count) {
 
 /** @param {any} cause the error of a read with an overlay @param {string} path of that read */
 function clarifyOverlayError(cause, path) {
-  if (String(cause).includes('unknown field "overlay"') || cause?.code === 'cluster_too_old') {
-    const text = `This read of "${path}" would not show the transaction's writes at a node before version 0.6.0.`;
-    return new TypeError(`${text} Read before them, or upgrade all nodes.`, { cause });
-  }
   if (cause?.status !== 413 || cause.problem.overlay !== undefined) return cause;
   const detail =
     `The read of "${path}" must send the documents that the transaction has written there, and they exceed the size ` +
     'of a request (--max-document-bytes). Read before the writes, or write fewer documents.';
   return new CoracleError({ code: 'transaction_too_large', status: 413, detail }, { cause });
 }
-
-/** Until when each client avoids content etags, since it has met a node before version 0.5.0.
- *  @type {WeakMap<object, number>} */
-const oldFormEnds = new WeakMap();
 
 /** A promise that notes whether the program waits for it. `await` calls then() only for a subclass.
  *  @extends {Promise<any>} */
@@ -140,9 +131,6 @@ export class Snapshot {
   #waiting = [];
   #isReading = false;
   #isClosed = false;
-  #hasOldNode = false;
-  #hasOldGuard = false;
-  #hasContentEtags;
   /** At this revision, all reads gave their results. */
   #revision = -1;
   #readDependencies = new ReadDependencies();
@@ -154,7 +142,6 @@ export class Snapshot {
     this.#turn = turn;
     this.#signal = signal;
     this.kinds = schemaKindsOf(db);
-    this.#hasContentEtags = now() >= (oldFormEnds.get(db) ?? 0);
   }
 
   /** @param {Read} read @returns {Promise<any>} its result */
@@ -250,18 +237,9 @@ export class Snapshot {
     return [...this.seen.values()].map(({ read, etag }) => {
       const condition = etag === null ? { if_none_match: '*' } : { if_match: etag };
       const operation = Object.assign({ method: 'check' }, read, condition);
-      const isOfContent = etag !== null && this.#hasContentEtags;
-      // The same revisions have passed the guard, and the leader may be too old for it.
-      return read.etag && !isOfContent ? { ...operation, guard: undefined, etag: undefined } : operation;
+      // A missing document has no content to compare.
+      return read.etag && etag === null ? { ...operation, etag: undefined } : operation;
     });
-  }
-
-  /** Notes that a node cannot check the content etags of this run, and returns the conflict. */
-  useOldForm() {
-    oldFormEnds.set(this.#db, now() + OLD_FORM_MS);
-    this.needsOtherForm = true;
-    const detail = 'A node before version 0.5.0 cannot check what the transaction has read. It had no effect.';
-    return (this.conflict = new Conflict({ code: 'transaction_conflict', status: 409, detail }));
   }
 
   /** @param {string[]} collections */
@@ -291,7 +269,7 @@ export class Snapshot {
     if (idValue(id) === id || !this.kinds.hasSchema(collectionOfPath(path))) return id;
     const options = { body: { reads: [{ path, fields: 'id', overlay: [{ path, document }] }] }, signal: this.#signal };
     const reply = await readUnlessHidden(this.#db, collectionOfPath(path), 'POST', '/v1/reads', options);
-    // There is no result either if the node is too old for an overlay, or if the commit will refuse the document.
+    // There is no result either if the commit will refuse the document.
     return typeof reply?.results?.[0]?.document?.id === 'number' ? idValue(id) : id;
   }
 
@@ -497,8 +475,8 @@ export class Snapshot {
     return reads;
   }
 
-  /** Most lists fit a short page, which every node gives. A longer list is read again as a whole, since it would have
-   *  to stay unchanged between two pages. @param {Asked[]} all @param {number} [since] */
+  /** Most lists fit a short page, which needs little memory. A longer list is read again as a whole, since it would
+   *  have to stay unchanged between two pages. @param {Asked[]} all @param {number} [since] */
   async #sendShortFirst(all, since) {
     const isLong = all.map(isNewLongRead);
     const limit = `${PAGE_MAX}`;
@@ -513,40 +491,22 @@ export class Snapshot {
     }
   }
 
-  /** Asks only for the etags of the reads that are not wanted. Nodes of 0.3.0 cannot do that for a list, and those
-   *  of 0.4.0 take only true for a guard, and have no content etags.
+  /** Asks only for the etags of the reads that are not wanted.
    *  @param {Asked[]} all
    *  @param {number} [since] asks for the writes after this revision @returns {ReturnType<typeof fetchReads>} */
   async #send(all, since) {
     // In Node.js 20, a spread that is followed by a new field is several times slower than Object.assign().
-    const brief = all.map(({ read: given, isWanted }) => {
-      const read = given.etag && !this.#hasContentEtags ? { ...given, etag: undefined } : given;
-      if (isWanted) return read.guard && this.#hasOldGuard ? { ...read, guard: true } : read;
+    const brief = all.map(({ read, isWanted }) => {
+      if (isWanted) return read;
       if (isDocumentRead(read)) return read.etag || read.join ? read : Object.assign({}, read, { fields: 'id' });
-      return Object.assign({}, read, { guard: undefined, documents: this.#hasOldNode ? undefined : false });
+      return Object.assign({}, read, { guard: undefined, documents: false });
     });
     const headers = since === undefined ? undefined : { Prefer: `written-since=${since}` };
     const options = { signal: this.#signal, headers, ...this.#nextOptions };
     this.#nextOptions = undefined;
-    try {
-      const reply = await fetchReads(this.#db, brief, options);
-      this.kinds.noteTables(reply.tables);
-      return reply;
-    } catch (error) {
-      if (!this.#hasOldNode && String(error).includes('unknown field "documents"')) this.#hasOldNode = true;
-      else if (!this.#hasOldGuard && String(error).includes('guard of a read must be')) this.#hasOldGuard = true;
-      else if (this.#hasContentEtags && String(error).includes('unknown field "etag"')) this.#leaveContentEtags();
-      else throw error;
-      return this.#send(all, since);
-    }
-  }
-
-  /** One read must not have etags of both forms, so an earlier content etag ends the run. */
-  #leaveContentEtags() {
-    this.#requireOpen();
-    if ([...this.seen.values()].some(({ read }) => read.etag)) throw this.useOldForm();
-    oldFormEnds.set(this.#db, now() + OLD_FORM_MS);
-    this.#hasContentEtags = false;
+    const reply = await fetchReads(this.#db, brief, options);
+    this.kinds.noteTables(reply.tables);
+    return reply;
   }
 
   #requireOpen() {

@@ -10,9 +10,9 @@
 //   may have one shape, which is the same method, collection and parameter names.
 // - Long polls: no limit, each with its own connection.
 //
-// Where calls share connections, a lane has up to 8 pipelines to a node, or 4 in AsyncCoracle. A proxy or a node of
-// 0.2.0 offers no pipelining, and gets up to 64 plain connections, or 32. Python's Coracle has no lanes: each request
-// has a connection to itself.
+// Where calls share connections, a lane has up to 8 pipelines to a node, or 4 in AsyncCoracle. A proxy offers no
+// pipelining, and gets up to 64 plain connections, or 32. Python's Coracle has no lanes: each request has a connection
+// to itself.
 //
 // A connection is replaced after four idle seconds, a timeout, or a failure other than `busy`. Each lane replaces at
 // most 50 a second because of error responses.

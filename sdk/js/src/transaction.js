@@ -21,7 +21,6 @@ import { Snapshot } from './snapshot.js';
 import { newId, nextTask } from './time.js';
 import { Turn } from './turns.js';
 import { parseUpsert } from './upsert_key.js';
-import { tooOld } from './versions.js';
 import { Writes } from './writes.js';
 
 /** @import * as api from '../coracle.js' */
@@ -57,8 +56,6 @@ const TX_READS = {
   list: optionsOf('tx.list()', ONLY_FIELDS),
 };
 const WRITES_MAX = 1000;
-// How a leader of version 0.2.0 refuses a check.
-const NO_CHECKS = /"patch" or "delete"\.$|create and body\.$/;
 const ONE_WRITE =
   ' A transaction may write each document once. If two ids may be equal, as in a cart, set the option combineWrites, ' +
   'or sum the quantities first. If they must differ, as in a transfer, refuse the request.';
@@ -498,7 +495,7 @@ export class Transaction {
       // A strict schema may have "example.com", but no field "example".
       const whole = { ...wanted, parameters: { ...parameters, fields: undefined } };
       if (isDotted && hasCode(error, 'invalid_field')) return this.#chooseMatches(whole, moment);
-      throw String(error).includes('unknown field "guard"') ? tooOld(`tx.${call}()`, error, '0.4.0') : error;
+      throw error;
     });
     const isWritten = (/** @type {any} */ { id }) => this.#written.has(`${segment(name)}/${segment(id)}`);
     const saved = this.#combines ? this.#repeats + documents.filter(isWritten).length : 0;
@@ -627,9 +624,7 @@ export class Transaction {
       // The writes can change their form without another run of the function. The checks cannot.
       const refusal = await this.#send(writes, isFolded, receive);
       if (!refusal) return;
-      if (refusal.code === 'invalid_read') throw snapshot.useOldForm();
-      if (refusal.code === 'needs_ordered_writes') snapshot.kinds.noteTables(refusal.problem.tables);
-      else snapshot.kinds.noteOldNode();
+      snapshot.kinds.noteTables(refusal.problem.tables);
     }
   }
 
@@ -643,7 +638,7 @@ export class Transaction {
       return await sendCommit(this.#db, operations, isFolded, options, this.#timestamps, receive);
     } catch (error) {
       if (!(error instanceof CoracleError)) throw error;
-      const { operation, problem, detail } = error.problem;
+      const { operation, problem } = error.problem;
       this.#writes.renumber(error);
       if (error.code === 'duplicate_operation') error.message += ONE_WRITE;
       if (!hasCode(error, 'transaction_failed', 'invalid_transaction')) throw error;
@@ -651,7 +646,7 @@ export class Transaction {
       if (operation < writes.length) throw (ownError && ownError()) || error;
       // Only this refusal is final for the key. After any other, a lost copy of the request may still commit.
       if (error.code === 'transaction_failed') throw this.#snapshot.outdate(operation - writes.length, error);
-      throw NO_CHECKS.test(detail) && !error.outcomeUnknown ? tooOld('A transaction that reads', error) : error;
+      throw error;
     }
   }
 }

@@ -1,12 +1,11 @@
 // upsert() of a collection, whose result and errors are those of a single write.
 //
-// With an update, it is one operation upsert, if the cluster has that. Otherwise, and if the node refuses it, the
-// call is a transaction with one tx.upsert(). That needs no unique index, and has the errors that programs know.
+// With an update, it is one operation upsert. Otherwise, and if the node refuses that operation, the call is a
+// transaction with one tx.upsert(). That needs no unique index, and has the errors that programs know.
 //
 // After a conflict, that transaction checks only which document has the key, so that patches cannot starve it. Only the
-// response then tells the result. So this needs a cluster whose replays have bodies.
+// response then tells the result.
 
-import { clusterProtocols } from './cluster.js';
 import { sendCommit } from './commit.js';
 import { hasDottedName } from './dotted.js';
 import { unknownOutcome } from './doubt.js';
@@ -25,7 +24,6 @@ import { UPSERT, parseUpsert } from './upsert_key.js';
 
 /** @typedef {{name: string, path: string}} Target */
 
-const UPSERT_PROTOCOL = 16;
 const MISSING_INDEX_MS = 60_000;
 const MISSING_INDEXES_MAX = 1000;
 // With these statuses, no node has looked at the document. A transaction may succeed, or fail for another reason.
@@ -93,7 +91,7 @@ async function upsertAtNode(db, collection, parsed, signal) {
   let reply;
   try {
     const refusal = await sendCommit(db, [operation], false, { signal }, undefined, (received) => (reply = received));
-    if (hasCode(refusal, 'unique_index_needed')) noteMissingIndex(db, index);
+    if (refusal) noteMissingIndex(db, index);
   } catch (error) {
     throwUnlessRefusal(error);
   }
@@ -118,8 +116,7 @@ async function committedDocument(db, path, reply, signal) {
 export async function upsertAlone(db, collection, key, given) {
   const { signal } = checkOptions(UPSERT, given);
   const parsed = parseUpsert(key, given); // The program may change its objects once the call has begun.
-  const mayPatchAnyVersion = () => Boolean(parsed.patch) && (clusterProtocols.get(db) ?? 0) >= UPSERT_PROTOCOL;
-  if (mayPatchAnyVersion()) {
+  if (parsed.patch) {
     const document = await upsertAtNode(db, collection, parsed, signal);
     if (document) return document;
   }
@@ -129,7 +126,7 @@ export async function upsertAlone(db, collection, key, given) {
   let hasRun = false;
   let hasCheckedOnlyIds = false;
   const checksOnlyIds = () => {
-    hasCheckedOnlyIds = hasRun && mayPatchAnyVersion();
+    hasCheckedOnlyIds = hasRun && Boolean(parsed.patch);
     hasRun = true;
     return hasCheckedOnlyIds;
   };

@@ -4,6 +4,7 @@
 
 import { copyAsJson, encodePatch, newDocumentOf, operationsOfMerge, stepsOfPath } from './encode.js';
 import { warnOnce } from './errors.js';
+import { keyOfField } from './filter.js';
 import { idValue } from './ids.js';
 import { ExactNumber } from './json.js';
 import { ANY, ID, check, checkOptions, describeValue, isPlainObject, optionsOf } from './options.js';
@@ -93,8 +94,8 @@ export class UpsertKey {
       if (caseless.includes(name)) return { eqCaseless: value };
       return isIdField(field) ? { in: [`${value}`, idValue(`${value}`)] } : { eq: value };
     };
-    const whole = Object.fromEntries(this.#fields.map((field) => [field.name, conditionOf(field)]));
-    return { conditions: [], rest: whole, whole, released: undefined };
+    const whole = Object.fromEntries(this.#fields.map((field) => [keyOfField(field.name), conditionOf(field)]));
+    return { conditions: [], rest: whole, whole };
   }
 
   /** Returns the names of the fields that ignore case: those of each caseless unique index that has only fields of the

@@ -19,8 +19,6 @@ import { allPages, listQuery } from './queries.js';
  *  @typedef {{steps: WriteStep[], base?: Base, folded?: Write}} DocumentWrites */
 
 const SINGLE_BASES_MAX = 16; // More are read as a list, since a transaction's reads are limited.
-// How a node of version 0.6.0 refuses ordered writes in an overlay.
-const NO_ORDERED_OVERLAY = 'for a deletion, and the only other field is checked';
 
 /** @param {WriteStep[]} steps of one document */
 const collectionOfSteps = ([{ path }]) => collectionOfPath(path);
@@ -83,7 +81,7 @@ export class Writes {
       const overlay = await (isForProgram ? this.#entriesOf(byDocument(steps), true) : this.#overlayOf(steps));
       return read(overlay).catch((error) => Promise.reject(blameOverlay(error, byDocument(steps))));
     };
-    return this.#repeatWithPatches(steps, () => this.#repeatForOldNode(work));
+    return this.#repeatWithPatches(steps, work);
   }
 
   /** Extends the last overlay of the same collections where it can. The entries of unchanged documents then keep
@@ -158,23 +156,21 @@ export class Writes {
     const { path, write } = step;
     if (write.method === 'delete' || (write.method === 'patch' && !stored && !write.create)) return undefined;
     await this.#snapshot.loadKinds([collectionOfPath(path)]);
-    return this.#repeatForOldNode(async () => {
-      if (this.#needsOrder([step])) {
-        try {
-          return (await this.#replayAtNode([[step]])).document;
-        } catch (error) {
-          const own = hasCode(error, 'transaction_failed') && error.problem.problem;
-          throw own ? new Conflict(own) : error;
-        }
+    if (this.#needsOrder([step])) {
+      try {
+        return (await this.#replayAtNode([[step]])).document;
+      } catch (error) {
+        const own = hasCode(error, 'transaction_failed') && error.problem.problem;
+        throw own ? new Conflict(own) : error;
       }
-      this.#snapshot.folded.add(collectionOfPath(path));
-      const [id, body] = [idOfPath(path), copyAsJson(write.body)];
-      const document = write.method === 'patch' ? applyPatch(stored ?? { id }, body) : { id, ...body };
-      if (!stored && body.id === undefined && document.id === id) {
-        document.id = await this.#snapshot.storedId(path, document);
-      }
-      return document;
-    });
+    }
+    this.#snapshot.folded.add(collectionOfPath(path));
+    const [id, body] = [idOfPath(path), copyAsJson(write.body)];
+    const document = write.method === 'patch' ? applyPatch(stored ?? { id }, body) : { id, ...body };
+    if (!stored && body.id === undefined && document.id === id) {
+      document.id = await this.#snapshot.storedId(path, document);
+    }
+    return document;
   }
 
   /** Leaves one write for each document. @param {(step: WriteStep) => boolean} mustStayAlone */
@@ -195,7 +191,7 @@ export class Writes {
       base: dependent.has(steps) ? this.#bases.get(steps[0].path) : undefined,
     }));
     try {
-      await this.#repeatForOldNode(() => this.#prepare(combined));
+      await this.#prepare(combined);
     } catch (error) {
       // A patch that fails here may succeed in a table.
       if (!hasCode(error, 'transaction_failed') || !(await this.#snapshot.findsNewTable(collections))) throw error;
@@ -285,19 +281,6 @@ export class Writes {
       return await this.#snapshot.read({ path: overlay[0].path, overlay });
     } catch (error) {
       throw blameOverlay(error, documents);
-    }
-  }
-
-  /** Repeats the work with folded writes if a node takes no ordered ones.
-   *  @template R @param {() => Promise<R>} work @returns {Promise<R>} */
-  async #repeatForOldNode(work) {
-    try {
-      return await work();
-    } catch (error) {
-      if (!hasCode(error, 'invalid_read') || !error.message.includes(NO_ORDERED_OVERLAY)) throw error;
-      this.#snapshot.kinds.noteOldNode();
-      this.#sendsPatches = false;
-      return work();
     }
   }
 

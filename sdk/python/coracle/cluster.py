@@ -34,7 +34,6 @@ _REDIRECTS = (301, 302, 303, 307, 308)
 _GREETING_SECONDS = 1  # A node that was never asked gets this long to show that it is alive.
 _PREDECESSOR = re.compile(r"\n(?i:coracle-predecessor): *([0-9a-f]{32})\b")
 _PREDECESSORS_MAX = 8
-_PROTOCOL = re.compile(r"\n(?i:coracle-protocol): *(\d{1,9})\b")
 _WARNING = re.compile(r"\n(?i:coracle-warning):([^\r]*)")
 # A new stamp is no failure, so a call is repeated at once for it, even without retries. This limits how often.
 _NEW_STAMPS_MAX = 3
@@ -81,7 +80,6 @@ class _Cluster:
         self._node = self._nodes[0]  # Requests that are not for the leader go here until it fails.
         self._turn = 0
         self._predecessors: list[str] = []  # Clusters that recoveries have replaced refuse a request that names them.
-        self._protocol = 0  # The cluster's, as a response has last shown it. Nodes before version 0.10.0 show none.
         self._missing_indexes: dict[tuple[str, ...], float] = {}  # Until when an upsert's key counts as having none.
         self._attempts = _Attempts()
         self._schema_kinds = _SchemaKinds()
@@ -100,7 +98,6 @@ class _Cluster:
         self._histories: dict[object, Any] = {}  # predictions.py notes here what transactions have changed.
         # The share of the recent commits that have waited for the client's other transactions, or conflicted with them.
         self._collision_rate = 0.0
-        self._old_form_ends_at = 0.0  # Until then, snapshot.py avoids content etags.
         self._set_up()
         self._leader_search = _LeaderSearch(self._nodes, self._runtime, self._transport.exchange)
         self._monitor = _Monitor(self._nodes, self._runtime, self._transport.exchange)
@@ -238,8 +235,6 @@ class _Cluster:
         if warning := _WARNING.search(head):
             _warn_of_header(warning[1])
         if status < 300:
-            if protocol := _PROTOCOL.search(head):
-                self._protocol = int(protocol[1])
             if request.is_ndjson:
                 return Reply(status, _Headers(head), [self._parse(line) for line in data.split(b"\n")[:-1]])
             parse = _parse_exactly if request.is_exact else self._parse

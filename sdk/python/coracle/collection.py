@@ -37,7 +37,7 @@ from .layouts import _layout_of, _unknown_paths
 from .lists import Changes, _check_unstored, _DistinctPages, _find_current_node, _follow, _Pages
 from .live import Window, _live, _live_window, _window_query
 from .loading import _has_id_alias, _load_document
-from .matches import _changes_query, _collection_path, _raise_if_option_is_unknown, _send_change, _too_old
+from .matches import _changes_query, _collection_path, _send_change
 from .messages import Reply
 from .model_schemas import Schema
 from .models import _dump_model, _is_model, _with_own_forms
@@ -198,17 +198,10 @@ class _Collection(_Named[T]):
         old = await self._get(id) if self._rules.masked and not if_missing else None
         return await self._put(id, self._body(document, id, old.body if old else None), options, conditions)
 
-    async def _write(self, method: str, path: str, body: object, conditions: dict[str, str]) -> Reply:
-        try:
-            return await self._db._request(method, path, body, headers=conditions)
-        except CoracleError as error:
-            _raise_if_option_is_unknown(error)
-            raise
-
     async def _put(self, id: Id, document: object, options: Document, conditions: dict[str, str]) -> T:
         path = f"{self._path}/{_segment(id)}{_query(**options) if options else ''}"
         body = _returned_document(self._db, self._rules, document, id)
-        reply = await self._write("PUT", path, body, conditions)
+        reply = await self._db._request("PUT", path, body, headers=conditions)
         stored = reply.body or await _replayed_document(self._db, self.name, id, body, reply)
         return cast(T, _load_written(self._db, self._model, stored, body))
 
@@ -238,7 +231,7 @@ class _Collection(_Named[T]):
         if _unfit_field(self._db, self._model, changes):
             operation = _operation("patch", self.name, id, if_revision, body=patch.body, **options)
             await _refuse_unreadable(self._db, self._model, self.name, operation)
-        reply = await self._write("PATCH", path, patch.body, conditions)
+        reply = await self._db._request("PATCH", path, patch.body, headers=conditions)
         if reply.body:
             _warn_of_outdated(self._db, self._rules, reply.body)
             return self._load(reply.body)
@@ -581,13 +574,8 @@ class _Collection(_Named[T]):
         _unstored_names(self._model, _listed_paths(_fields("fields", fields)))  # It warns of an alias.
         uniqueness = unique if unique == "caseless" else _flag("unique", unique) or None
         query = _query(unique=uniqueness, **_order(None, collation))
-        try:
-            reply = await self._db._request("PUT", f"{self._path}/indexes/{name}{query}", retry="plain")
-            _pass_on_warning(self.name, reply.body)
-        except CoracleError as error:
-            if str(error).startswith("collation is not a parameter"):
-                raise _too_old("An index with a collation", "0.4.0") from error
-            raise
+        reply = await self._db._request("PUT", f"{self._path}/indexes/{name}{query}", retry="plain")
+        _pass_on_warning(self.name, reply.body)
 
     @_call
     async def reference(
@@ -642,8 +630,6 @@ class _Collection(_Named[T]):
         try:
             return await self._db._request(method, f"{self._path}/search/current", retry="plain", **options)
         except CoracleError as error:
-            if error.code == "not_found":
-                raise _too_old("Ranked search", "0.4.0") from error
             if error.code != "search_not_found":
                 raise
             return None

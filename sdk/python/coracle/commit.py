@@ -1,8 +1,8 @@
 """Sends a transaction's operations, and finds out what has become of them if the leader needs them in another form.
 
-The cluster does not remember such a refusal for the idempotency key, and an older leader does not even look the key up.
-Another leader may have committed the request already, or may still do so. That holds even at the client's first
-attempt, since a follower resends requests by itself. See docs/internals/http.md."""
+The cluster does not remember such a refusal for the idempotency key. Another leader may have committed the request
+already, or may still do so. That holds even at the client's first attempt, since a follower resends requests by itself.
+See docs/internals/http.md."""
 
 from __future__ import annotations
 
@@ -15,10 +15,12 @@ from .arguments import _conditions, _query, _segment
 from .clock import _backoff_seconds
 from .cluster import _MINIMAL, _Cluster
 from .errors import CoracleError, Document, Unavailable
-from .matches import _raise_if_option_is_unknown
 from .messages import Reply
 from .queries import _document_path
-from .values import _Encoded, _parse_exactly, _stringify
+from .values import _Encoded, _stringify
+
+# The leader needs ordered writes, or has no unique index for an upsert.
+_REFUSALS_OF_FORM = ("needs_ordered_writes", "unique_index_needed")
 
 
 def _operation(
@@ -38,7 +40,7 @@ def _closing_operations(path: str) -> list[Document]:
 
 async def _send_commit(
     db: _Cluster, writes: list[str], checks: list[Document], writable_path: str, is_folded: bool, options: Document,
-    receive: Callable[[Reply], None] | None, is_upsert: bool = False,
+    receive: Callable[[Reply], None] | None,
 ) -> CoracleError | None:
     """Returns the leader's refusal if it needs another form, and no copy of the request can ever take effect.
     `receive` asks for the stored documents, and gets the response."""
@@ -58,31 +60,16 @@ async def _send_commit(
             receive(reply)
         return None
 
-    def refuses_form(error: CoracleError) -> bool:
-        """Tells whether the leader needs ordered writes, or is too old for them or for a content check, or refuses the
-        operation upsert itself."""
-        if is_upsert:
-            return error.code in ("unique_index_needed", "invalid_transaction", "cluster_too_old")
-        if error.code == "invalid_read":
-            check = error.problem.get("operation", -1) - len(writes)
-            return check >= 0 and "etag" in checks[check]
-        if error.code == "invalid_transaction":
-            return 'unknown field "writes"' in str(error)
-        if error.code == "cluster_too_old":  # No other form helps a leader that is too old for an option.
-            return not options and any("writes" in _parse_exactly(write.encode()) for write in writes)
-        return error.code == "needs_ordered_writes"
-
     if (refusal := await error_of(commit)) is None:
         return None
-    if not refuses_form(refusal):
-        _raise_if_option_is_unknown(refusal)
+    if refusal.code not in _REFUSALS_OF_FORM:
         raise refusal
 
     deadline = time.monotonic() + db.retry_seconds
     cause = await error_of({"operations": _closing_operations(writable_path)}) or refusal
     if cause.code == "transaction_failed":
         return refusal
-    # A copy was committed or refused, and only a newer leader tells which.
+    # A copy was committed or refused, and its replay tells which.
     attempts, may_repeat = 0, cause.code == "idempotency_key_reused"
     while may_repeat and time.monotonic() < deadline:
         await db._runtime.sleep(_backoff_seconds(attempts))
@@ -91,7 +78,7 @@ async def _send_commit(
         cause = error
         if cause.code in ("transaction_failed", "schema_violated"):
             raise cause
-        attempts, may_repeat = attempts + 1, refuses_form(cause)
+        attempts, may_repeat = attempts + 1, cause.code in _REFUSALS_OF_FORM
     detail = f"The transaction may have taken effect, but the leader cannot tell: {cause}"
     unknown = Unavailable({"code": "outcome_unknown", "detail": detail})
     unknown.outcome_unknown = True

@@ -1,8 +1,8 @@
 """Turns a filter into the two forms that nodes take: conditions in a URL, and JSON.
 
 A filter means the same in both. In a URL, a number or a boolean also matches its text, so the JSON names that text too.
-Conditions go into the URL where they can, since nodes of 0.2.0 have no other form. No mistake may drop or change a
-condition, since that could widen a delete."""
+Conditions go into the URL where they can, since an index serves a range better in that form. No mistake may drop or
+change a condition, since that could widen a delete."""
 
 from __future__ import annotations
 
@@ -25,6 +25,7 @@ _Place = Literal["top", "alternative", "nested", "element"]
 
 _LIST_VALUES_MAX = 10_000
 _LISTS = (list, tuple, set, frozenset)
+_JUNCTIONS = ("$and", "$or", "$not")
 _LIST_OPERATORS = ("in", "notIn", "containsAny", "inCaseless")
 _BOOLEAN_OPERATORS = ("exists", "isNull")
 _TEXT_OPERATORS = ("prefix", "startsWith", "endsWith", "eqCaseless", "inCaseless")
@@ -42,13 +43,11 @@ class _Selection(NamedTuple):
     conditions: list[str]  # These are query parameters.
     rest: Document | None
     whole: Document
-    released: list[str] | None  # The query parameters for a node of 0.2.0, if it can take the filter.
 
     def with_field(self, field: str) -> _Selection:
         """Selects only those of the documents that have the field."""
         other = _encode_filter({field: {"exists": True}})
-        released = None if self.released is None else self.released + other.conditions
-        return _Selection(self.conditions + other.conditions, self.rest, {"$and": [self.whole, other.whole]}, released)
+        return _Selection(self.conditions + other.conditions, self.rest, {"$and": [self.whole, other.whole]})
 
 
 class _Part(NamedTuple):
@@ -56,17 +55,13 @@ class _Part(NamedTuple):
 
     key: str
     value: Any
-    url: Sequence[str] = ()  # It is empty if a URL cannot hold the part.
-    is_exact: bool = False  # The URL has the same meaning in all corner cases too.
+    url: Sequence[str] = ()  # It is empty if a URL cannot hold the part with the same meaning.
 
 
 def _encode_filter(conditions: object, time_format: _TimeFormat = "javascript") -> _Selection:
     parts = _parts(conditions, "top", time_format)
-    inexact = [part for part in parts if not part.is_exact]
-    return _Selection(
-        [each for part in parts if part.is_exact for each in part.url], _join(inexact) or None, _join(parts),
-        [each for part in parts for each in part.url] if all(part.url for part in inexact) else None,
-    )
+    only_in_json = [part for part in parts if not part.url]
+    return _Selection([each for part in parts for each in part.url], _join(only_in_json) or None, _join(parts))
 
 
 def _join(parts: Sequence[_Part]) -> Document:
@@ -82,7 +77,7 @@ def _parts(conditions: object, place: _Place, time_format: _TimeFormat) -> list[
         if not isinstance(key, str):
             raise _wrong("A field of the filter", key, "a string")
         key = str.__str__(key)
-        if key in ("$and", "$or", "$not") and _is_junction(key, value, place):
+        if key in _JUNCTIONS:
             parts.append(_junction(key, value, place, time_format))
         elif _is_has(key, value):
             if place == "element":
@@ -126,7 +121,7 @@ def _filtered_collections(encoded: Document) -> Iterator[str]:
         if _is_has(key, value):
             yield value["one" if "one" in value else "many"]
             yield from _filtered_collections(value.get("filter", {}))
-        elif key in ("$and", "$or", "$not"):
+        elif key in _JUNCTIONS:
             for inner in value if isinstance(value, list) else [value]:
                 yield from _filtered_collections(inner)
 
@@ -136,31 +131,23 @@ def _refuse_has(encoded: Document, message: str) -> None:
         raise TypeError(message)
 
 
-def _is_junction(key: str, value: object, place: _Place) -> bool:
-    """Like a node, this takes $and and $not for fields if they have a condition of version 0.2.0."""
-    if place == "element" or (key, place) == ("$or", "top"):
-        return True
-    if not isinstance(value, Mapping):
-        return isinstance(value, Iterable) and not isinstance(value, str)
-    return not value or any(
-        operator not in _OPERATORS or operator in _JSON_OPERATORS or isinstance(operand, Mapping)
-        or (isinstance(operand, _LISTS) and operator not in _LIST_OPERATORS)
-        for operator, operand in value.items()
-    )
+def _key_of_field(name: str) -> str:
+    """$and, $or and $not are always operators, so a filter needs a JSON pointer for a field of such a name."""
+    return f"/{name}" if name in _JUNCTIONS else name
 
 
 def _junction(key: str, value: object, place: _Place, time_format: _TimeFormat) -> _Part:
     inner: _Place = place if place == "element" else "alternative" if (key, place) == ("$or", "top") else "nested"
-    if key == "$not":
+    if key == "$not" and isinstance(value, Mapping):
         return _Part(key, _join(_parts(value, inner, time_format)))
-    if not isinstance(value, Iterable) or isinstance(value, (str, Mapping)):
-        raise _wrong(f"The value of {key}", value, "a list of filters")
+    if key == "$not" or not isinstance(value, Iterable) or isinstance(value, (str, Mapping)):
+        takes = "a filter" if key == "$not" else "a list of filters"
+        raise _wrong(f"The value of {key}", value, f'{takes}. For a field of that name, write "/{key}"')
     filters = [_parts(each, inner, time_format) for each in value]
     joined = [_join(parts) for parts in filters]
     if inner != "alternative" or not all(len(parts) == 1 and parts[0].url for parts in filters):
         return _Part(key, joined)
-    url = [each for [part] in filters for each in part.url] or ["id:exists=false"]
-    return _Part(key, joined, url, all(part.is_exact for [part] in filters))
+    return _Part(key, joined, [each for [part] in filters for each in part.url] or ["id:exists=false"])
 
 
 def _condition(field: str | None, operator: object, operand: Any, place: _Place, time_format: _TimeFormat) -> _Part:
@@ -181,7 +168,7 @@ def _condition(field: str | None, operator: object, operand: Any, place: _Place,
     entry = _widened_entry(field, operator, values, spellings, is_list)
     if place in ("nested", "element") or operator in _JSON_OPERATORS:
         return _Part(*entry)
-    return _Part(*entry, *_in_url(name, operator, texts, ":or" if place == "alternative" else ""))
+    return _Part(*entry, _in_url(name, operator, texts, ":or" if place == "alternative" else ""))
 
 
 def _entry(field: str | None, operator: str, operand: object) -> tuple[str, Any]:
@@ -206,20 +193,23 @@ def _widened_entry(
     return junction, [dict([entry_with(values)]), dict([entry_with(spellings)])]
 
 
-def _in_url(field: str, operator: str, texts: list[str], suffix: str) -> tuple[list[str], bool]:
-    """Returns the query parameters, and whether they are exact. Strings keep their quotes, so that no text is read as
-    a number or a list."""
+def _in_url(field: str, operator: str, texts: list[str], suffix: str) -> list[str]:
+    """Returns the query parameters, or none if a URL would change the condition's meaning. Strings keep their quotes,
+    so that no text is read as a number or a list."""
     if not texts:
-        # A URL cannot hold an empty list. Every document has an id, so this matches all of them, or none. Only in JSON
-        # can a node see that an empty list would make a change select everything.
-        return [f"id:exists{suffix}={_stringify(operator == 'notIn')}"], operator != "notIn"
+        # A URL cannot hold an empty list. Every document has an id, so this condition matches none. An empty notIn
+        # stays in JSON, where a node can see that it would make a change select everything.
+        return [] if operator == "notIn" else [f"id:exists{suffix}=false"]
+    if "=" in field:  # A read's `where` ends a name at its first "=".
+        return []
+
     name, values = quote(field, safe=""), ",".join(quote(text, safe="") for text in texts)
-    url = [f"{name}:{operator}{suffix}={values}"]
+    condition = f"{name}:{operator}{suffix}={values}"
+    if "null" not in texts or '"null"' in texts:
+        return [condition]
     # In a URL, null also matches the text "null". A second condition takes that back, where there can be one.
-    is_exact = "null" not in texts or '"null"' in texts
-    if not is_exact and operator in ("eq", "in") and not suffix and "*" not in field:
-        url, is_exact = [*url, f"{name}:ne=%22null%22"], True
-    return url, is_exact and "=" not in field  # A read's `where` ends a name at its first "=".
+    can_exclude_text = operator in ("eq", "in") and not suffix and "*" not in field
+    return [condition, f"{name}:ne=%22null%22"] if can_exclude_text else []
 
 
 def _scalar(field: str, operator: str, operand: object, time_format: _TimeFormat) -> object:

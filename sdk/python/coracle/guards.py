@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from .errors import Document, _warn_once
-from .filters import _is_junction, _refuse_has
+from .filters import _refuse_has
 
 _OPPOSITES = {"eq": "ne", "ne": "eq", "in": "notIn", "notIn": "in"}
 _ID_FIELDS = ("id", "/id")
@@ -26,7 +26,7 @@ def _comparisons(encoded: Document, is_negated: bool = False) -> Iterator[tuple[
         if isinstance(value, list):
             for inner in value:
                 yield from _comparisons(inner, is_negated)
-        elif key == "$not" and _is_junction(key, value, "nested"):
+        elif key == "$not":
             yield from _comparisons(value, not is_negated)
         else:
             for operator, operand in value.items():
@@ -37,7 +37,7 @@ def _check_change(collection: str, encoded: Document) -> None:
     _refuse_has(encoded, "A change by filter cannot use $has. List the matches in a transaction, and change each.")
     for field, operator, operand in _comparisons(encoded):
         if operator == "ne" and isinstance(operand, (list, dict)):
-            if field in _ID_FIELDS:  # A node of 0.3.0 would change every document.
+            if field in _ID_FIELDS:
                 raise TypeError(
                     'The filter compares "id" with a whole array or object, which no id equals, so it would exclude '
                     "nothing. For several ids, use notIn."

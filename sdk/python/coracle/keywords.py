@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from typing import Annotated, Any, Optional, TypeVar
 
 from .arguments import _wrong
@@ -11,11 +11,6 @@ from .timestamps import _field_hint_parts
 from .values import _kind_of
 
 _Class = TypeVar("_Class", bound=type)
-
-_KEYWORDS_WITH_VALUES = ("default", "const", "enum", "examples")
-_KEYWORDS_WITH_NAMES = (
-    "properties", "patternProperties", "$defs", "definitions", "dependentSchemas", "dependentRequired", "dependencies",
-)
 
 
 class _Keywords:
@@ -69,19 +64,3 @@ def _field_keywords(model: Any, name: str) -> Document:
 def _has_table_keywords(model: Any) -> bool:
     names = model.model_fields if hasattr(model, "model_validate") else getattr(model, "__fields__", ())
     return bool(_removed_names(model)) or any(_field_keywords(model, name) for name in names)
-
-
-def _has_extended_keyword(schema: object) -> bool:
-    """Tells whether the schema has a keyword that a node of version 0.7.0 would ignore."""
-    if isinstance(schema, (list, tuple)):
-        return any(map(_has_extended_keyword, schema))
-    if not isinstance(schema, Mapping):
-        return False
-    if "x-removed" in schema or "x-renamed-from" in schema:
-        return True
-    if schema.get("x-serial", False) is not False or schema.get("x-timestamp") == "default":
-        return True
-    return _has_extended_keyword([
-        list(value.values()) if keyword in _KEYWORDS_WITH_NAMES and isinstance(value, Mapping) else value
-        for keyword, value in schema.items() if keyword not in _KEYWORDS_WITH_VALUES
-    ])

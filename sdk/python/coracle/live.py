@@ -27,7 +27,7 @@ class Window(TypedDict, total=False):
 
 
 def _watch_matches(db: _Cluster, query: _Query) -> _Watch:
-    """The poll only tells when to look, so it needs no more than the conditions that every node takes."""
+    """The poll only tells when to look, so the conditions in the URL are enough."""
     words = {name: query.parameters.get(name) for name in ("q", "search")}
     filters = _query(query.selection.conditions, **words)[1:]
     return _Watch(db, query.collection, [filters] if filters else [])

@@ -1,6 +1,4 @@
-"""Sends the requests that have a filter, in a form that fits their length and the node's version.
-
-The client remembers no version, since the next request may go to another node."""
+"""Sends the requests that have a filter, in a form that fits their length."""
 
 from __future__ import annotations
 
@@ -18,72 +16,17 @@ from .filters import _refuse_has
 from .queries import _Query
 from .values import _Encoded, _stringify
 
-_PAGE_MAX = 1000  # This holds for a GET, and for any read before version 0.4.0.
+_PAGE_MAX = 1000  # This holds for a GET.
 _LONG_PAGE_MAX = 50_000
 _URL_BYTES_MAX = 8192
 _SHORT_URL_BYTES_MAX = 7000  # This leaves room for the cursor in Link.
 
-# A node of 0.2.0 refuses the newer forms with these words.
-_is_old_refusal = re.compile("(filter|collation|expand) is not a parameter|DELETE does not accept a body").match
-# An older node refuses the options of these versions with these words, in a URL and in a read.
-_OPTION_VERSIONS = {"match": "0.4.0", "buckets": "0.4.0", "join": "0.8.0", "atomic": "0.8.0", "timestamps": "0.8.0"}
-_find_unknown_option = re.compile(
-    f'(?:A read has the unknown field ")?({"|".join(_OPTION_VERSIONS)})(?:"| is not a parameter)'
-).match
-_is_unknown_has = re.compile(r'The filter on "\$has" has the unknown operator "(one|many)"').match
 _find_cursor = re.compile(r'[?&]after=([^&>]*)[^>]*>; rel="next"').search
 _find_examined = re.compile(r"examined;desc=(\d+)").search
 
 
-class _FilterTooNew(TypeError):
-    """The client of version 0.2.0 has raised a TypeError for these filters too."""
-
-    code = "cluster_too_old"
-
-
-def _too_old(what: str, version: str = "0.3.0") -> CoracleError:
-    detail = f"{what} needs nodes of version {version} or later. Upgrade all nodes."
-    return CoracleError({"code": "cluster_too_old", "detail": detail})
-
-
-def _raise_if_option_is_unknown(error: CoracleError) -> None:
-    if error.outcome_unknown:  # An earlier attempt may have reached a newer node.
-        return
-    if option := _find_unknown_option(str(error)):
-        raise _too_old(f"The option {option[1]}", _OPTION_VERSIONS[option[1]]) from error
-    if _is_unknown_has(str(error)):
-        raise _too_old("A filter with $has", "0.8.0") from error
-
-
 def _collection_path(name: object) -> str:
     return f"/v1/collections/{_segment(name)}"
-
-
-async def _send_in_any_form(
-    path: str, query: _Query, send: Callable[[str], Awaitable[_R]], send_long: Callable[[], Awaitable[_R]] | None = None
-) -> _R:
-    """Sends a request, and again in the form of version 0.2.0 if a node has refused it for its age."""
-    url = query.url(path)
-    try:
-        return await (send_long() if send_long and len(url) > _SHORT_URL_BYTES_MAX else send(url))
-    except CoracleError as error:
-        _raise_if_option_is_unknown(error)
-        is_unknown = error.status == 400 and _is_old_refusal(str(error))
-        has_new_option = any(query.parameters.get(name) is not None for name in _OPTION_VERSIONS)
-        has_no_old_form = has_new_option or query.related_collections()
-        if error.outcome_unknown or has_no_old_form or not (is_unknown or error.code == "cluster_too_old"):
-            raise
-        refusal = error
-    released = query.selection.released
-    option = next((name for name in ("collation", "expand") if query.parameters.get(name)), None)
-    url = path + _query(released or (), **query.parameters)
-    if released is not None and not option and len(url) <= _URL_BYTES_MAX:
-        return await send(url)
-    if refusal.status == 409:
-        raise refusal
-    if released is None:
-        raise _FilterTooNew(str(_too_old("This filter"))) from refusal
-    raise _too_old(f"The option {option}" if option else "A filter of this length") from refusal
 
 
 def _is_of_one_document(read: Document) -> bool:
@@ -105,15 +48,9 @@ async def _fetch_reads(db: _Cluster, reads: Sequence[Document], is_exact: bool =
     are_documents = all(map(_is_of_one_document, reads))
     shape = "" if are_documents else str([_shape_of_read(read) for read in reads])
     body = _Encoded(_stringify({"reads": reads}, db._time_format), is_exact=True) if is_exact else {"reads": reads}
-    try:
-        reply = await db._request(
-            "POST", "/v1/reads", body, lane="read" if are_documents else "slow", shape=shape, **options
-        )
-    except CoracleError as error:
-        _raise_if_option_is_unknown(error)
-        if error.code == "not_found":
-            raise _too_old("This kind of read") from error
-        raise
+    reply = await db._request(
+        "POST", "/v1/reads", body, lane="read" if are_documents else "slow", shape=shape, **options
+    )
     return reply.body
 
 
@@ -147,25 +84,26 @@ async def _fetch_page(db: _Cluster, query: _Query, fields_since: _FieldsSince) -
         try:
             return await post()
         except CoracleError as error:
-            # The node is too old or lacks the memory, or a proxy passes only GET.
-            if error.code != "cluster_too_old" and not 400 <= (error.status or 0) < 500:
+            # The node lacks the memory, or a proxy passes only GET.
+            if not 400 <= (error.status or 0) < 500:
                 raise
     if is_long or limit == 0:
         query = query.with_parameters(limit=_PAGE_MAX if is_long else 1)
-    return await _send_in_any_form(_collection_path(query.collection), query, get, post)
+    url = query.url(_collection_path(query.collection))
+    return await (post() if len(url) > _SHORT_URL_BYTES_MAX else get(url))
 
 
 async def _send_change(query: _Query, patch: object, send: Callable[[str, object], Awaitable[_R]]) -> _R:
     """Sends a change by filter, or a claim. `send` takes the URL and the body. A delete has no patch."""
     path = _collection_path(query.collection)
+    url = query.url(path)
+    if len(url) <= _SHORT_URL_BYTES_MAX:
+        return await send(url, patch)
 
-    def send_long() -> Awaitable[_R]:
-        body: Document = {"filter": query.selection.whole}
-        if patch is not None:
-            body["patch"] = patch
-        return send(path + _query(**query.parameters, filter="body"), body)
-
-    return await _send_in_any_form(path, query, lambda url: send(url, patch), send_long)
+    body: Document = {"filter": query.selection.whole}
+    if patch is not None:
+        body["patch"] = patch
+    return await send(path + _query(**query.parameters, filter="body"), body)
 
 
 def _changes_query(query: _Query) -> _Query:
@@ -181,5 +119,5 @@ async def _fetch_changes(
 ) -> Any:
     query = query.with_parameters(since=since, wait_ms=wait_ms)
     options["headers"] = fields_since.headers()
-    reply = await _send_in_any_form("/v1/changes", query, lambda url: db._request("GET", url, **options))
+    reply = await db._request("GET", query.url("/v1/changes"), **options)
     return fields_since.note(reply).body

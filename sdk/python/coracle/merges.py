@@ -70,7 +70,7 @@ class _Merge:
 
     @_only_warning()
     def _warn_of(self, kept: Sequence[_UnsetField]) -> None:
-        """Version 0.4.0 wrote the defaults, and a program may rely on that. Others rely on the stored values."""
+        """One program expects a merge to write the defaults, and another expects the stored values to stay."""
         for field in self._unset:
             stored, name = _value_at(self._stored, field.stored), self._model.__name__
             if stored is _ABSENT or self._through_json(stored) == self._through_json(field.default):

@@ -78,7 +78,7 @@ def _sort_paths(sort: str | None) -> Iterator[_Steps]:
 
 def _filter_paths(encoded: Any, parents: _Steps = (), with_exists: bool = True) -> Iterator[_Steps]:
     for key, value in encoded.items():
-        if key in ("$and", "$or") and isinstance(value, list):
+        if key in ("$and", "$or"):
             for inner in value:
                 yield from _filter_paths(inner, parents, with_exists)
         elif not isinstance(value, dict):

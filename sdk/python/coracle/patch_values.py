@@ -228,7 +228,7 @@ async def _refuse_unreadable(db: _Cluster, model: Any, collection: str, operatio
     overlay = [{"path": path, "writes": [{"method": "patch", "body": operation["body"]}]}]
     try:
         [result] = (await _fetch_reads(db, [{"path": path, "overlay": overlay}]))["results"]
-    except (CoracleError, ValueError):  # The patch fails, the node is too old, or a proxy hides the route.
+    except (CoracleError, ValueError):  # The patch fails, or a proxy hides the route.
         return
     error = _try_read(db, model, result["document"])
     if isinstance(error, Exception) and await _node_accepts(db, collection, operation):

@@ -99,7 +99,7 @@ class _EncodedPatch:
     def _operations(self, value: Any, steps: tuple[str, ...], merge: int) -> Iterator[Document]:
         """Yields the JSON patch that has the effect of a merge patch. `merge` counts the objects around the value
         that have no change such as increment()."""
-        nested = {"parents": True, "merge": merge} if len(steps) > 1 else {}  # Nodes before 0.4.0 ignore this.
+        nested = {"parents": True, "merge": merge} if len(steps) > 1 else {}
         if value is _REMOVAL:  # To remove a missing field is an error.
             yield {"op": "add", "path": _pointer(steps), "value": False, **nested}
         if _kind_of(value) == "change":

@@ -103,7 +103,7 @@ class _Query(NamedTuple):
 
     def as_read(self) -> Document:
         """Returns a read of /v1/reads, which a transaction's check takes too."""
-        conditions, rest, whole, _ = self.selection
+        conditions, rest, whole = self.selection
         read: Document = {"path": _segment(self.collection)}
         # An index serves a range better as a condition than in JSON, where it has two alternatives.
         if conditions and len(",".join(conditions)) <= _WHERE_BYTES_MAX:

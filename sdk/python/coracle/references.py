@@ -6,9 +6,9 @@ from typing import Any, Literal, TypedDict, get_args
 
 from .arguments import _collection_name, _flag, _name, _query, _segment, _wrong
 from .cluster import _Cluster
-from .errors import CoracleError, _log
+from .errors import _log
 from .lists import _find_current_node
-from .matches import _collection_path, _too_old
+from .matches import _collection_path
 
 OnDelete = Literal["refuse", "cascade", "null"]
 
@@ -32,12 +32,7 @@ def _reference_path(collection: str, field: object) -> str:
 
 
 async def _request_references(db: _Cluster, method: str, path: str, **options: Any) -> Any:
-    try:
-        return (await db._request(method, path, retry="plain", **options)).body
-    except CoracleError as error:
-        if error.code == "not_found":
-            raise _too_old("A reference", "0.8.0") from error
-        raise
+    return (await db._request(method, path, retry="plain", **options)).body
 
 
 async def _declare_reference(

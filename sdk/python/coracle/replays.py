@@ -30,8 +30,7 @@ async def _replayed_document(db: _Cluster, collection: str, id: Id, sent: Mappin
             if current.revision == replay.revision:
                 return current.body
         # That version is gone.
-        with _ignoring("cluster_too_old", "invalid_read"):
-            return await _completed_document(db, path, sent)
+        return await _completed_document(db, path, sent)
     except CoracleError as error:
         # Outside a table, the sent document differs at most in the spelling of its times.
         if replay.headers.get("Coracle-Strict") != "table":
@@ -39,4 +38,3 @@ async def _replayed_document(db: _Cluster, collection: str, id: Id, sent: Mappin
         # Any other error would tell the program that it may repeat the write.
         cause = ConnectionError(f"The document was stored, but cannot be read back. {error}")
         raise _unavailable(f'The write of "{path}"', cause, outcome_unknown=True) from error
-    return {"id": _name(id), **sent}  # A node that knows no overlays stores each document as it is sent.

@@ -52,7 +52,7 @@ async def _read_unless_hidden(db: _Cluster, collection: str, *request: Any) -> A
 
 
 async def _list_schemas(db: _Cluster, collection: str) -> list[dict[str, Any]] | None:
-    """Returns None if a proxy hides the list, or if the node refuses it. A node of version 0.2.0 has none."""
+    """Returns None if a proxy hides the list, or if the node refuses it."""
     rows = await _read_unless_hidden(db, collection, "GET", "/v1/schemas")
     if isinstance(rows, list) and all(isinstance(row, dict) and "collection" in row for row in rows):
         return rows
@@ -114,10 +114,6 @@ class _SchemaKinds:
 
     def note_tables(self, names: Iterable[str]) -> None:
         self._kinds.update(dict.fromkeys(names, "table"))
-
-    def note_old_node(self) -> None:
-        """A node before version 0.7.0 changes no document, and its cluster has no table."""
-        self._kinds = {}
 
     def knows(self, collections: set[str]) -> bool:
         if not collections:

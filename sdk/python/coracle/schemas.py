@@ -12,9 +12,8 @@ from .attempts import _new_attempt_id
 from .cluster import _Cluster
 from .defaults import _CONSTANT_ADVICE, _TableRules
 from .errors import CoracleError, Document, Unavailable, Violation, _log
-from .keywords import _has_extended_keyword
 from .lists import _find_current_node
-from .matches import _collection_path, _too_old
+from .matches import _collection_path
 from .messages import Reply
 from .model_schemas import _has_json_schema, _schema_of_model, _stores_other_names
 from .schema_kinds import _list_schemas
@@ -23,10 +22,6 @@ from .sqlmodels import _ignored_key_warnings
 _DECLARATION_SECONDS = 300
 _FILLING_ATTEMPT_SECONDS = 3600  # It ends only a connection that has vanished. The next attempt continues the filling.
 _FILLING_INTERRUPTIONS_MAX = 20
-_NEWER_SCHEMA_PARAMETERS = {
-    "table": ("A table", "0.7.0"),
-    "extended": ("A table with serial ids, a default of now, or removed or renamed fields", "0.8.0"),
-}
 
 
 class _SchemaWarnings(TypedDict, total=False):
@@ -63,10 +58,6 @@ async def _request_schema(db: _Cluster, collection: str, method: str, query: str
         path = f"{_collection_path(collection)}/schema/current{query}"
         return await db._request(method, path, retry="plain", **options)
     except CoracleError as error:
-        if error.code == "not_found":
-            raise _too_old("A schema") from error
-        if feature := _NEWER_SCHEMA_PARAMETERS.get(str(error).partition(" is not a parameter")[0]):
-            raise _too_old(*feature) from error
         if error.code != "schema_not_found":
             raise
         return None
@@ -145,9 +136,7 @@ async def _declare_schema(
     db: _Cluster, collection: str, schema: object, options: Document, seconds: float | None, stores_excluded: bool
 ) -> Any:
     body, sentences = await _schema_to_send(db, collection, schema, options, stores_excluded)
-    # A node of version 0.7.0 would ignore the keywords, but it refuses this parameter.
-    is_extended = _has_extended_keyword(body) and await _will_be_table(db, collection, options)
-    query = _query(**options, extended="auto" if is_extended else None)
+    query = _query(**options)
     await _find_current_node(db, collection)  # A node that hangs must not get the long attempt.
     try:
         if options["existing"] == "fill" and not options["dry_run"]:

@@ -32,7 +32,7 @@ async def _reserve_ids(db: _Cluster, collection: str, count: int, given: Iterabl
     """Returns the first of `count` new numbers above the `given` ids, or None if the collection is no serial table."""
     after = max((int(id) for id in map(str, given) if _is_serial_id(id)), default=0)
     path = f"{_collection_path(collection)}/ids/next{_query(count=count, after=after)}"
-    with _ignoring("not_serial", "not_found", "cluster_too_old"):  # Older nodes give the last two.
+    with _ignoring("not_serial"):
         reply = await db._request("POST", path)
         db._schema_kinds.note_tables([collection])
         db._schema_kinds.serial.add(collection)

@@ -11,7 +11,6 @@ transaction's reads. Reads of written documents that wait together, as those of 
 from __future__ import annotations
 
 import copy
-import time
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -32,14 +31,13 @@ _READS_MAX = 1000
 _REPEATED_READS_MAX = 16  # So many earlier reads cost less than the risk of a second request.
 _PARTIAL_REQUESTS_MAX = 2  # If writes touch an omitted read so often, the next request has all reads.
 _OVERLAID_KEY = ""  # A read with an overlay is not kept, so it needs no key of its own.
-_OLD_FORM_SECONDS = 60
-_REFUSED = (400, 413, 422)  # The node is too old for a long page, or lacks the memory.
+_REFUSED = (400, 413, 422)  # The node lacks the memory for a long page.
 _CONTINUATION_SECONDS = 1
 _LOOP_TURNS = 3  # A new task reaches its first read within so many turns of the event loop, also through gather().
 
 
 def _is_long(read: Document) -> bool:
-    """Groups have no field count here, and every node takes any limit for them."""
+    """Groups have no field count here, and a node takes any limit for them."""
     return "count" in read and read["limit"] > _PAGE_MAX
 
 
@@ -58,10 +56,7 @@ def _require_few_reads(count: int) -> None:
         raise TypeError(f"A transaction may make {_READS_MAX} different reads. {advice}")
 
 
-def _raise_if_overlay_is_refused(error: CoracleError, path: str) -> None:
-    if 'unknown field "overlay"' in str(error) or error.code == "cluster_too_old":
-        text = f'This read of "{path}" would not show the transaction\'s writes at a node before version 0.6.0.'
-        raise TypeError(f"{text} Read before them, or upgrade all nodes.") from error
+def _raise_if_overlay_is_too_large(error: CoracleError, path: str) -> None:
     if error.status == 413 and "overlay" not in error.problem:
         detail = (
             f'The read of "{path}" must send the documents that the transaction has written there, and they exceed the '
@@ -108,8 +103,6 @@ class _Snapshot:
         self.folded: set[str] = set()  # The collections of which the program has seen folded writes.
         # The run depends only on which documents its lists have, so a lone upsert patches whatever version is stored.
         self.checks_only_ids = False
-        self._has_old_node = self._has_old_guard = False
-        self._has_content_etags = time.monotonic() >= db._old_form_ends_at
         self._revision = -1  # At this revision, all reads gave their results.
         self._read_dependencies, self._overlay_dependencies = _ReadDependencies(), _OverlayDependencies()
         self._readers: list[_Reader] = []  # They wait for their results.
@@ -249,7 +242,7 @@ class _Snapshot:
             # An ordered write may have failed only because its document has changed since it was read.
             if "overlay" in error.problem and self.reads:
                 await self._fetch_all({})
-            _raise_if_overlay_is_refused(error, read["path"])
+            _raise_if_overlay_is_too_large(error, read["path"])
             raise
         checks = [(_read_without(check, "method", "if_match"), check["if_match"]) for check in result.pop("checks")]
         if self.checks_only_ids:
@@ -323,8 +316,8 @@ class _Snapshot:
         return {key: read for key, read in self.reads.items() if key not in omissible or key in wanted}
 
     async def _fetch(self, reads: dict[str, Document], wanted: dict[str, Document], since: int | None) -> _Results:
-        """Most lists fit a short page, which every node gives. A longer list is read again as a whole, since it would
-        have to stay unchanged between two pages."""
+        """Most lists fit a short page, which needs little memory. A longer list is read again as a whole, since it
+        would have to stay unchanged between two pages."""
         long = [key for key, read in wanted.items() if key not in self.reads and _is_long(read)]
         shortened = {key: {**reads[key], "limit": _PAGE_MAX} for key in long}
         results = await self._send({**reads, **shortened}, wanted, since)
@@ -338,49 +331,21 @@ class _Snapshot:
         return results
 
     async def _send(self, reads: dict[str, Document], wanted: dict[str, Document], since: int | None) -> _Results:
-        """Asks only for the etags of the reads that are not `wanted`. Nodes of 0.3.0 cannot do that for a list,
-        and those of 0.4.0 take only true for a guard, and have no content etags. `since` asks for the writes after
-        that revision."""
+        """Asks only for the etags of the reads that are not `wanted`. `since` asks for the writes after that
+        revision."""
         def brief(key: str, read: Document) -> Document:
-            if "etag" in read and not self._has_content_etags:
-                read = _read_without(read, "etag")
-            if "guard" in read and (self._has_old_guard or key not in wanted):
-                read = {**read, "guard": True}
             if key in wanted:
                 return read
+            if "guard" in read:
+                read = {**read, "guard": True}
             if "/" in read["path"]:
                 return read if "etag" in read or "join" in read else {**read, "fields": "id"}
-            return read if self._has_old_node else {**read, "documents": False}
+            return {**read, "documents": False}
 
         options = {} if since is None else {"headers": {"Prefer": f"written-since={since}"}}
-        try:
-            reply = await _fetch_reads(self._db, [brief(*each) for each in reads.items()], self._is_exact, **options)
-            self._kinds.note_tables(reply.get("tables", ()))
-            return _Results(dict(zip(reads, reply["results"])), reply["revision"], reply.get("written"))
-        except CoracleError as error:
-            if not self._has_old_node and 'unknown field "documents"' in str(error):
-                self._has_old_node = True
-            elif not self._has_old_guard and "guard of a read must be" in str(error):
-                self._has_old_guard = True
-            elif self._has_content_etags and 'unknown field "etag"' in str(error):
-                self._leave_content_etags()
-            else:
-                raise
-        return await self._send(reads, wanted, since)
-
-    def _leave_content_etags(self) -> None:
-        """One read must not have etags of both forms, so an earlier content etag ends the run."""
-        self.require_open()
-        if any("etag" in read for read in self.reads.values()):
-            raise self.use_old_form()
-        self._db._old_form_ends_at, self._has_content_etags = time.monotonic() + _OLD_FORM_SECONDS, False
-
-    def use_old_form(self) -> Conflict:
-        """Notes that a node cannot check the content etags of this run, and returns the conflict."""
-        self._db._old_form_ends_at, self.needs_other_form = time.monotonic() + _OLD_FORM_SECONDS, True
-        detail = "A node before version 0.5.0 cannot check what the transaction has read. It had no effect."
-        self.conflict = Conflict({"code": "transaction_conflict", "status": 409, "detail": detail})
-        return self.conflict
+        reply = await _fetch_reads(self._db, [brief(*each) for each in reads.items()], self._is_exact, **options)
+        self._kinds.note_tables(reply.get("tables", ()))
+        return _Results(dict(zip(reads, reply["results"])), reply["revision"], reply.get("written"))
 
     async def load_kinds(self, collections: set[str]) -> None:
         if not self._kinds.knows(collections):
@@ -432,9 +397,8 @@ class _Snapshot:
         """Returns the operations that make a commit fail if a read has changed. A missing document has no etag."""
         checks = []
         for read, etag in zip(self.reads.values(), self.etags.values()):
-            if not ("etag" in read and etag is not None and self._has_content_etags):
-                # The same revisions have passed the guard, and the leader may be too old for it.
-                read = _read_without(read, "guard", "etag")
+            if etag is None:  # A missing document has no content to compare.
+                read = _read_without(read, "etag")
             checks.append({"method": "check", **read, **{"if_match" if etag else "if_none_match": etag or "*"}})
         return checks
 

@@ -30,7 +30,7 @@ from .guards import _check_delete
 from .ids import _get_by_ids
 from .joins import Join, _joined_collections, _Joining, _without_joined
 from .lists import _check_unstored, _Pages
-from .matches import _LONG_PAGE_MAX, _too_old
+from .matches import _LONG_PAGE_MAX
 from .messages import Reply
 from .models import _Storable
 from .names import _UnstoredName
@@ -58,7 +58,6 @@ if TYPE_CHECKING:
     from .jobs import _Job
     from .lock import _Lock
 
-_NO_CHECKS = ('"patch" or "delete".', "create and body.")  # A leader of version 0.2.0 ends its refusal of a check so.
 _WRITES_MAX = 1000
 _FIELDS_TEXT_MAX = 300  # So there are fewer names than the 64 that a node takes.
 _ONE_WRITE = (
@@ -511,8 +510,6 @@ class _Transaction:
             # A strict schema may have "example.com", but no field "example".
             if error.code == "invalid_field" and "," in str(query.parameters.get("fields")):
                 return await self._list_to_change(query.with_parameters(fields=None), written)
-            if 'unknown field "guard"' in str(error):
-                raise _too_old("A change by filter in a transaction", "0.4.0") from error
             raise
 
     def _require_few_writes(self, name: str, matches: builtins.list[Document]) -> None:
@@ -628,12 +625,7 @@ class _Transaction:
     async def _send(self) -> None:
         """The writes can change their form without another run of the function. The checks cannot."""
         while refusal := await self._send_once():
-            if refusal.code == "invalid_read":
-                raise self._snapshot.use_old_form()
-            if refusal.code == "needs_ordered_writes":
-                self._db._schema_kinds.note_tables(refusal.problem["tables"])
-            else:
-                self._db._schema_kinds.note_old_node()
+            self._db._schema_kinds.note_tables(refusal.problem["tables"])
 
     async def _send_once(self) -> CoracleError | None:
         """Like _send_commit(), with the errors that the program gets."""
@@ -652,8 +644,6 @@ class _Transaction:
             # Only this refusal is final for the key. After any other, a lost copy of the request may still commit.
             if check >= 0 and error.code == "transaction_failed":
                 raise self._snapshot.outdate(check) from error
-            if check >= 0 and str(error).endswith(_NO_CHECKS) and not error.outcome_unknown:
-                raise _too_old("A transaction that reads") from error
             raise
 
 

@@ -1,11 +1,10 @@
 """upsert() of a collection, whose result and errors are those of a single write.
 
-With an update and without a model, it is one operation upsert, if the cluster has that. Otherwise, and if the node
-refuses the operation, it is a transaction with one tx.upsert(). That needs no unique index, and its errors are the ones
-that programs know.
+With an update and without a model, it is one operation upsert. Otherwise, and if the node refuses the operation, it is
+a transaction with one tx.upsert(). That needs no unique index, and its errors are the ones that programs know.
 
 After a conflict, that transaction checks only which document has the key, so that patches cannot starve it. Only the
-response then tells the result. So this needs a cluster whose replays have bodies, and a collection without a model."""
+response then tells the result. So this needs a collection without a model."""
 
 from __future__ import annotations
 
@@ -27,7 +26,6 @@ from .transaction import _run_transaction, _Transaction
 from .upsert_keys import _UpsertKey, _warn_of_missing_create
 from .values import _stringify
 
-_UPSERT_PROTOCOL = 16
 _MISSING_INDEX_SECONDS = 60
 _MISSING_INDEXES_MAX = 1000
 # With these statuses, no node has looked at the document. A transaction may succeed, or fail for another reason.
@@ -63,7 +61,7 @@ async def _upsert_at_node(db: _Cluster, collection: object, given_key: object, c
     operation = _stringify({"method": "upsert", "path": _segment(name), **fields}, db._time_format)
     replies: list[Reply] = []
     try:
-        refusal = await _send_commit(db, [operation], [], _document_path(name, 0), False, {}, replies.append, True)
+        refusal = await _send_commit(db, [operation], [], _document_path(name, 0), False, {}, replies.append)
     except CoracleError as error:
         # A failed test is an ordinary result, such as "sold out". For other refusals, a transaction gives the error.
         of_write = error.problem.get("problem") if error.code == "transaction_failed" else None
@@ -73,10 +71,9 @@ async def _upsert_at_node(db: _Cluster, collection: object, given_key: object, c
             return None
         raise
     if refusal:
-        if refusal.code == "unique_index_needed":
-            if len(db._missing_indexes) >= _MISSING_INDEXES_MAX:
-                db._missing_indexes.clear()
-            db._missing_indexes[index] = time.monotonic() + _MISSING_INDEX_SECONDS
+        if len(db._missing_indexes) >= _MISSING_INDEXES_MAX:
+            db._missing_indexes.clear()
+        db._missing_indexes[index] = time.monotonic() + _MISSING_INDEX_SECONDS
         return None
 
     if not replies[0].body:
@@ -98,11 +95,9 @@ async def _committed_document(db: _Cluster, path: str, reply: Reply) -> Any:
 async def _upsert_alone(
     db: _Cluster, begin: Callable[[], _Transaction], collection: object, key: object, create: object, update: object
 ) -> Any:
-    def may_patch_any_version() -> bool:
-        """Nothing may be written that a model cannot read, and that depends on the stored document."""
-        return update is not None and db._protocol >= _UPSERT_PROTOCOL and not _rules_of(collection).model
-
-    if may_patch_any_version() and (document := await _upsert_at_node(db, collection, key, create, update)) is not None:
+    # Nothing may be written that a model cannot read, and that depends on the stored document.
+    may_patch_any_version = update is not None and not _rules_of(collection).model
+    if may_patch_any_version and (document := await _upsert_at_node(db, collection, key, create, update)) is not None:
         return document
 
     commits: list[tuple[str, Reply]] = []
@@ -110,7 +105,7 @@ async def _upsert_alone(
 
     def upsert(tx: Any) -> object:
         nonlocal has_run, checks_only_ids
-        checks_only_ids = tx._snapshot.checks_only_ids = has_run and may_patch_any_version()
+        checks_only_ids = tx._snapshot.checks_only_ids = has_run and may_patch_any_version
         has_run = True
         tx._receive = lambda reply: commits.append((tx._writes.step(0).path, reply))
         return tx.upsert(collection, key, create=create, update=update)

@@ -16,7 +16,7 @@ from .cluster import _Cluster
 from .documents import _returned_document, _try_read
 from .errors import Document, _warn_once
 from .field_rules import _FieldRules
-from .filters import _Selection
+from .filters import _key_of_field, _Selection
 from .ids import _id_value
 from .loading import _has_id_alias
 from .names import _patch_paths, _Steps, _steps, _unstored_names
@@ -131,8 +131,8 @@ class _UpsertKey:
                 return {"in": [str(field.value), _id_value(str(field.value))]}
             return {"eq": field.value}
 
-        whole = {field.name: condition(field) for field in self._fields}
-        return _Selection([], whole, whole, None)
+        whole = {_key_of_field(field.name): condition(field) for field in self._fields}
+        return _Selection([], whole, whole)
 
     async def caseless_names(self, collection: str) -> set[str]:
         """Returns the fields that ignore case: those of each caseless unique index that has only fields of the key.

@@ -27,9 +27,6 @@ from .schema_kinds import _read_unless_hidden
 from .snapshot import _Snapshot
 from .values import _parse_exactly, _stringify
 
-# How a node of version 0.6.0 refuses ordered writes in an overlay.
-_NO_ORDERED_OVERLAY = "for a deletion, and the only other field is checked"
-
 
 @dataclass
 class _DocumentWrites:
@@ -134,12 +131,12 @@ class _Writes:
         await self.use_table_bodies()
         has_sent_patches = self._sends_patches
         try:
-            return await self._repeat_for_old_node(work)
+            return await work()
         except CoracleError as error:
             if has_sent_patches or error.code != "transaction_too_large" or not _includes_patch(steps):
                 raise
         self._sends_patches = True
-        return await self._repeat_for_old_node(work)
+        return await work()
 
     async def _overlay_of(self, steps: list[_WriteStep]) -> list[Document]:
         """Extends the last overlay of the same collections where it can. The entries of unchanged documents then keep
@@ -191,31 +188,29 @@ class _Writes:
     async def preview(self, step: _WriteStep, stored: Document | None = None) -> Any:
         """Returns the document after its only write, whose conditions are left to the commit. A patch needs the stored
         document, and may change it."""
-        async def work() -> Any:
-            if self._needs_order([step]):
-                try:
-                    return (await self._replay_at_node([[step]]))["document"]
-                except Conflict as error:
-                    if error.code != "transaction_failed":
-                        raise
-                    raise Conflict(error.problem["problem"]) from None
-            self._snapshot.folded.add(step.collection)
-            body = self._db._parse(self.texts[step.number].encode())["body"]
-            if method == "patch":
-                base = stored or {"id": await self.stored_id(step.collection, step.id)}
-                return _apply_patch(base, body, self._db._parse)
-            return {"id": body["id"] if "id" in body else await self.stored_id(step.collection, step.id), **body}
-
         method = step.write["method"]
         if method == "delete" or (method == "patch" and stored is None and not step.write.get("create")):
             return None
         await self._snapshot.load_kinds({step.collection})
         await self._find_hidden_table(step.collection)
         await self.use_table_bodies()
-        return await self._repeat_for_old_node(work)
+
+        if self._needs_order([step]):
+            try:
+                return (await self._replay_at_node([[step]]))["document"]
+            except Conflict as error:
+                if error.code != "transaction_failed":
+                    raise
+                raise Conflict(error.problem["problem"]) from None
+        self._snapshot.folded.add(step.collection)
+        body = self._db._parse(self.texts[step.number].encode())["body"]
+        if method == "patch":
+            base = stored or {"id": await self.stored_id(step.collection, step.id)}
+            return _apply_patch(base, body, self._db._parse)
+        return {"id": body["id"] if "id" in body else await self.stored_id(step.collection, step.id), **body}
 
     async def stored_id(self, collection: str, id: str) -> object:
-        """A schema may make a number of the id in a path. A node before version 0.6.0 cannot show that."""
+        """A schema may make a number of the id in a path."""
         if (collection in self._kinds.with_schema or self._kinds.of(collection)) and _is_integer_id(id):
             path = _document_path(collection, id)
             read = {"path": path, "overlay": [{"path": path, "document": {}}]}
@@ -251,7 +246,7 @@ class _Writes:
         combined = [_DocumentWrites(own, bases.get(own[0].path)) for own in documents]
         others = {name for name in collections if self._kinds.of(name) != "table"}
         try:
-            await self._repeat_for_old_node(lambda: self._prepare(combined))
+            await self._prepare(combined)
         except Conflict as error:
             # A patch that fails here may succeed in a table.
             if error.code != "transaction_failed" or not await self._snapshot.finds_new_table(others):
@@ -327,17 +322,6 @@ class _Writes:
         overlay = [_ordered_entry(own) for own in documents]
         with _blaming_overlay([step for own in documents for step in own]):
             return await self._snapshot.read({"path": overlay[0]["path"], "overlay": overlay})
-
-    async def _repeat_for_old_node(self, work: Callable[[], Awaitable[_R]]) -> _R:
-        """Repeats the work with folded writes if a node takes no ordered ones."""
-        try:
-            return await work()
-        except CoracleError as error:
-            if error.code != "invalid_read" or _NO_ORDERED_OVERLAY not in str(error):
-                raise
-        self._kinds.note_old_node()
-        self._sends_patches = False
-        return await work()
 
     async def _read_bases(self, steps: Iterable[_WriteStep]) -> None:
         unread = [step for step in steps if step.path not in self._bases]

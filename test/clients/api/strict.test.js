@@ -1,5 +1,4 @@
 // Goal: under a strict schema from zod, every path and value of a valid document can be asked for, and finds it.
-// With CORACLE_OLD_TREE, the client of that release asks.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -7,7 +6,6 @@ import { z } from 'zod';
 import { Coracle, increment } from '../../../sdk/js/coracle.js';
 import { withCluster } from '../lib/cluster.js';
 
-const asking = await import(`${process.env.CORACLE_OLD_TREE ?? '../../..'}/sdk/js/coracle.js`);
 const cluster = withCluster();
 const at = '2026-03-29T01:00:00.250Z';
 
@@ -73,7 +71,7 @@ function* filtersFor(path, value) {
 test('every path and value of a valid document can be asked for', async (t) => {
   const declaring = new Coracle(cluster.leader.url).collection('orders');
   assert.equal((await declaring.schema(Order, { strict: true })).strict, true);
-  const orders = new asking.Coracle(cluster.leader.url).collection('orders');
+  const orders = new Coracle(cluster.leader.url).collection('orders');
   assert.equal((await orders.schema(Order)).strict, true);
   let asked = 0;
   for (const order of ORDERS) {
@@ -94,10 +92,10 @@ test('every path and value of a valid document can be asked for', async (t) => {
 
 test('transactions, cursors and live lists compare times as times', async () => {
   await new Coracle(cluster.leader.url).collection('bills').schema(Order, { strict: true });
-  const db = new asking.Coracle(cluster.leader.url);
+  const db = new Coracle(cluster.leader.url);
   const [bills, due] = [db.collection('bills'), { at: { gte: '2026-03-29T03:00:00.25+02:00' } }];
   await bills.addAll([{ id: 'a', at }, { id: 'b', at }, { id: 'early', at: new Date(Date.parse(at) - 1) }]);
-  assert.equal(await db.transaction((tx) => tx.patchAll(bills, due, { count: asking.increment(1) })), 2);
+  assert.equal(await db.transaction((tx) => tx.patchAll(bills, due, { count: increment(1) })), 2);
   await assert.rejects(db.transaction((tx) => tx.deleteAll(bills, { cuont: { lt: 1 } })), { code: 'invalid_field' });
   const { next } = await bills.paginate(due, { sort: '-at', limit: 1 });
   assert.equal((await bills.paginate(due, { sort: '-at', cursor: next })).documents.length, 1);
@@ -113,7 +111,7 @@ test('queues and locks work on strict collections', async () => {
   const Job = z.looseObject({ data: z.object({ at: z.iso.datetime() }) });
   await declaring.collection('mail').schema(Job, { strict: true });
   await declaring.collection('locks').schema(z.looseObject({}), { strict: true });
-  const db = new asking.Coracle(cluster.leader.url);
+  const db = new Coracle(cluster.leader.url);
   await assert.rejects(db.queue('mail').push({ ta: at }), { code: 'schema_violated' });
   await db.queue('mail').push({ at: new Date(at) });
   let worker;

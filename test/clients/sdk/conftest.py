@@ -61,16 +61,14 @@ def cluster(make_session_cluster):
 
 
 @functools.cache
-def clients_of(root):
+def served_clients():
     """Returns the variables by which drivers find their client. They get the single files, as nodes serve them, since
     the other tests have the packages."""
-    if not (root / "cmake").exists():  # the tree of a release's clients
-        return {"PYTHONPATH": str(root / "sdk/python")}
     folder = tempfile.mkdtemp()
     atexit.register(shutil.rmtree, folder)
     for source, joined in (("python/coracle/__init__.py", "coracle.py"), ("js/coracle.js", "coracle.mjs")):
         files = [f"-DINPUT=sdk/{source}", f"-DOUTPUT={folder}/{joined}"]
-        subprocess.run(["cmake", *files, "-P", "cmake/join_sources.cmake"], cwd=root, check=True)
+        subprocess.run(["cmake", *files, "-P", "cmake/join_sources.cmake"], cwd=ROOT, check=True)
     compileall.compile_dir(folder, quiet=1)  # or each driver would spend most of its time on that
     return {"PYTHONPATH": folder, "CORACLE_CLIENT_JS": f"{folder}/coracle.mjs"}
 
@@ -79,7 +77,7 @@ class Client:
     """A driver's process. Its attributes are the driver's commands."""
 
     def __init__(self, language):
-        environment = {**os.environ, **clients_of(ROOT), "CORACLE_TOKEN": ""}
+        environment = {**os.environ, **served_clients(), "CORACLE_TOKEN": ""}
         environment.pop("PYTHONUNBUFFERED", None)  # with it, print() loses the rest of a write that a pause interrupts
         self.process = subprocess.Popen(
             DRIVERS[language], stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment, text=True,
@@ -151,14 +149,14 @@ class Proxy(http.server.ThreadingHTTPServer):
     A function is called after the request has taken effect, and then the response is lost.
 
     After cut(), no request gets a response. `seen` has the method and path of each request, and `bodies` its body.
-    `after` is called with that method and path before each response. `replaced_headers` change the response's."""
+    `after` is called with that method and path before each response. A request gets 403 if `refuses` its body."""
 
     def __init__(self, node):
         super().__init__((LOOPBACK, 0), ProxyHandler)
         self.node, self.url = node, f"http://{LOOPBACK}:{self.server_port}"
         self.rules, self.kept, self.is_cut, self.closed = [], queue.Queue(), False, threading.Event()
         self.seen, self.bodies = [], []
-        self.after, self.replaced_headers = lambda seen: None, {}
+        self.after, self.refuses = lambda seen: None, lambda body: False
 
     def once(self, pattern, fault):
         self.rules.append((pattern, fault))
@@ -186,10 +184,9 @@ class ProxyHandler(http.server.BaseHTTPRequestHandler):
             return proxy.closed.wait()
         if fault == "keep":
             return proxy.kept.put(forward)
-        if fault == 403:
+        if fault == 403 or proxy.refuses(body):
             return self.send_error(403)
         answer = forward()
-        answer.headers |= proxy.replaced_headers
         proxy.after(f"{self.command} {self.path}")
         if rule and b'"code":"stale_attempt"' in answer.body:  # The fault is for the attempt that runs.
             proxy.rules.insert(0, rule)

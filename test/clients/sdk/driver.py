@@ -21,7 +21,7 @@ from enum import Enum
 from types import MappingProxyType
 
 import coracle
-from coracle import AsyncCoracle, Coracle, CoracleError, Row, exclude, include, increment
+from coracle import AsyncCoracle, Coracle, CoracleError, CursorPage, Row, Scored, exclude, include, increment
 
 IS_ASYNC = sys.argv[1:] == ["async"]
 SAYING = threading.Lock()
@@ -65,7 +65,7 @@ def decode(value):
 
 
 def encode(value):
-    if isinstance(value, Row) or type(value).__name__ in ("CursorPage", "Scored"):  # Released clients lack these.
+    if isinstance(value, (CursorPage, Row, Scored)):
         value = {name: each for name, each in value._asdict().items() if name != "expanded" or each}
     if isinstance(value, dict):
         return {name: encode(each) for name, each in value.items()}

@@ -179,3 +179,9 @@ export async function together(tx: Transaction, anything: any) {
   // @ts-expect-error
   await db.read((view) => [view.count(orders, { status: 'payed' })]);
 }
+
+// $not is always an operator, whatever the fields are called.
+const files = db.collection('files', { model: z.object({ exists: z.boolean(), $not: z.number() }) });
+await files.count({ $not: { exists: false }, '/$not': { gt: 1 } });
+// @ts-expect-error: this would negate a condition on the field gt
+await files.count({ $not: { gt: 1 } });

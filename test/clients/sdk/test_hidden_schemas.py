@@ -65,7 +65,7 @@ def test_transactions_work(connect: Any, site: Any, name: str) -> None:
 
 @pytest.mark.parametrize("language", DRIVERS)
 def test_a_new_id_stays_text_if_its_type_is_hidden(connect: Any, site: Any, name: str) -> None:
-    """Only /v1/reads tells whether the schema makes a number of the id. Clients before 0.8.0 did not ask."""
+    """Only /v1/reads tells whether the schema makes a number of the id."""
     assert site.node.request("PUT", f"/v1/collections/{name}/schema/current", '{"required":["n"]}').status == 201
     site.hidden_path = "/v1/reads"
     client = connect([site])

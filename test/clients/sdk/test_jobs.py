@@ -2,17 +2,12 @@
 and live lists share one poll. Each case runs once for each client, against real nodes."""
 
 import json
-import os
-import sys
 import time
-from pathlib import Path
 from types import SimpleNamespace
 from urllib.parse import parse_qs, urlsplit
 
-import conftest
 import pytest
 from client import document_path, wait_until
-from lines import import_lines
 from process import free_port
 
 UNFINISHED = "Its worker did not finish it."
@@ -338,37 +333,3 @@ def test_wrong_arguments_are_refused_before_anything_is_sent(connect, proxy, nam
         error = client.begin(command, *values, **options).error()
         assert error["error"] == "misuse" and word in error["message"], (command, values, options, error)
     assert proxy.rules.pop(), "a request was sent"
-
-
-# ---- Released workers
-
-
-@pytest.mark.skipif("CORACLE_OLD_TREE" not in os.environ, reason="old_clients.sh provides the released clients")
-@pytest.mark.deadlines
-def test_released_and_new_workers_share_a_queue(connect, cluster, language, name, monkeypatch):
-    node, old_tree, count = cluster.leader, Path(os.environ["CORACLE_OLD_TREE"]), 30
-    job = b'{"id":"%02d","data":%d,"state":"ready","due":1000000000000,"tries":0}\n'
-    import_lines(node, name, b"".join(job % (n, n) for n in range(count)))
-    workers, dying = [connect()], [connect()]
-    monkeypatch.setattr(conftest, "ROOT", old_tree)
-    for program, driver in (("node", "driver.js"), (sys.executable, "driver.py")):
-        monkeypatch.setitem(conftest.DRIVERS, language, [program, old_tree / "test/clients/sdk" / driver])
-        workers.append(connect())
-    dying.append(connect())
-
-    for worker in dying:
-        worker.begin("work", name, seconds=1).event()
-        worker.process.kill()
-
-    for worker in workers:
-        worker.begin("work", name, seconds=2)
-
-    def is_worked_off():
-        for worker in (each for each in workers if not each.events.empty()):
-            data = worker.event()["job"]
-            worker.finish([["patch", f"{name}.done", data, {"n": {"$increment": [1, {}]}}, {"create": True}]])
-            worker.begin("end")
-        return not stored(node, name)
-
-    wait_until("all jobs are finished", is_worked_off)
-    assert list(stored(node, f"{name}.done").values()) == count * [{"n": 1}]

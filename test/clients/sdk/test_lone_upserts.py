@@ -1,5 +1,5 @@
 """Goal: a lone upsert() with an update is one request, and gives the same results and errors as its transaction.
-Method: a proxy counts the requests. It makes a client use the transaction by showing it protocol version 15."""
+Method: a proxy counts the requests. It makes a client use the transaction by refusing the operation."""
 
 import json
 import random
@@ -14,9 +14,9 @@ COMMIT = "POST /v1/transactions"
 
 
 @pytest.fixture
-def older_proxy(cluster):
+def refusing_proxy(cluster):
     with Proxy(cluster.leader) as proxy:
-        proxy.replaced_headers["coracle-protocol"] = "15"
+        proxy.refuses = lambda body: b'"method":"upsert"' in (body or b"")
         threading.Thread(target=proxy.serve_forever, args=[0.01], daemon=True).start()
         yield proxy
         proxy.shutdown()
@@ -32,12 +32,10 @@ def operations_sent(proxy):
 def test_each_is_one_request(connect, cluster, name, proxy, upserts):
     assert cluster.leader.request("PUT", f"/v1/collections/{name}/indexes/email?unique=true").status == 201
     client, keys = connect([proxy]), [{"email": f"user{n}@example.org"} for n in range(upserts // 2)]
-    client.collection(name, "upsert", keys[0], create={"n": 1}, update=COUNT)  # This one learns the protocol version.
-    first_requests = len(proxy.seen)
-    rest = (keys * 2)[1:]
-    for start in range(0, len(rest), 4):
-        client.upserts(name, rest[start:start + 4], create={"n": 1}, update=COUNT)
-    assert first_requests < 10 and proxy.seen[first_requests:] == [COMMIT] * len(rest)
+    calls = keys * 2
+    for start in range(0, len(calls), 4):
+        client.upserts(name, calls[start:start + 4], create={"n": 1}, update=COUNT)
+    assert proxy.seen == [COMMIT] * upserts
     assert client.collection(name, "count", {"n": 2}) == client.collection(name, "count") == len(keys)
 
 
@@ -54,7 +52,7 @@ def draw_call(dice):
 
 @pytest.mark.parametrize("is_table", [False, True])
 @pytest.mark.parametrize("calls", [40, pytest.param(600, marks=pytest.mark.long)])
-def test_both_ways_agree(connect, cluster, name, proxy, older_proxy, is_table, calls):
+def test_both_ways_agree(connect, cluster, name, proxy, refusing_proxy, is_table, calls):
     def run(through, collection):
         client, dice, outcomes, generated = connect([through]), random.Random(calls), [], {}
         if is_table:
@@ -76,10 +74,11 @@ def test_both_ways_agree(connect, cluster, name, proxy, older_proxy, is_table, c
             outcomes.append((key, options, masked(event["result"]) if "result" in event else kind(event)))
         return [*outcomes, sorted(map(masked, stored(cluster, collection)), key=lambda each: each["id"])]
 
-    pairs = zip(run(proxy, f"{name}-operation"), run(older_proxy, f"{name}-transaction"))
+    pairs = zip(run(proxy, f"{name}-operation"), run(refusing_proxy, f"{name}-transaction"))
     for by_operation, by_transaction in pairs:
         assert by_operation == by_transaction
-    assert operations_sent(proxy).count("upsert") > calls / 2 and "upsert" not in operations_sent(older_proxy)
+    assert operations_sent(proxy).count("upsert") > calls / 2
+    assert {"post", "patch"} <= set(operations_sent(refusing_proxy))
 
 
 def test_without_an_update_it_only_reads(connect, name, proxy):
@@ -89,9 +88,25 @@ def test_without_an_update_it_only_reads(connect, name, proxy):
     assert operations_sent(proxy) == ["post"]
 
 
+def test_a_token_that_only_reads(connect, make_cluster, name):
+    cluster = make_cluster(1)
+    cluster.start()
+    cluster.leader, _ = cluster.wait_formed()
+    manage, _ = methods_of(connect([cluster.leader]), name)
+    manage("index", "email", unique=True)
+    ada = manage("put", "ada", {**ADA, "n": 1})
+    token = cluster.leader.request("POST", "/v1/tokens", '{"name":"reader","may":"read"}').json()["token"]
+
+    call, fail = methods_of(connect([cluster.leader], token=token), name)
+    for key in ADA, {"email": "bob@example.org"}:
+        error = fail("upsert", key, create={}, update=COUNT)
+        assert (error["code"], error["unknown"]) == ("not_allowed", False)
+    assert call("upsert", ADA, create={}) == ada
+    assert stored(cluster, name) == [ada]
+
+
 def test_a_missing_index_closes_the_key_and_is_remembered(connect, cluster, name, proxy):
     call, _ = methods_of(connect([proxy]), name)
-    call("count")
     proxy.once(COMMIT, "keep")
     assert [call("upsert", ADA, create={"n": 1}, update=COUNT)["n"] for _ in range(2)] == [1, 2]
     assert operations_sent(proxy) == ["upsert", "upsert", "check", "post", "patch"]
@@ -132,13 +147,13 @@ def test_the_transaction_checks_only_which_document_has_the_key(connect, cluster
     assert call("get", 1)["n"] == patched["n"]
 
 
-@pytest.mark.parametrize("protocol, patches_n, outcome", [("16", 0, 1), ("15", 1, 11), ("16", 1, "outcome_unknown")])
-def test_the_transaction_does_not_guess_its_result(connect, cluster, name, proxy, protocol, patches_n, outcome):
+@pytest.mark.parametrize("patches_n, outcome", [(0, 1), (1, "outcome_unknown")])
+def test_the_transaction_does_not_guess_its_result(connect, cluster, name, proxy, patches_n, outcome):
     """The commit's response is a replay without a body, and the document has changed since. The client knows its result
-    only if it has checked the whole document, as it does until a conflict, and always below protocol version 16."""
-    proxy.replaced_headers["coracle-protocol"] = protocol
+    only if it has checked the whole document, as it does until a conflict."""
     client, path, commits = connect([proxy]), f"/v1/collections/{name}/1", []
     assert cluster.leader.request("PUT", path, json.dumps({**ADA, "n": 0})).status == 201
+    client.collection(name, "upsert", ADA, create={}, update={"n": 0})  # The client learns that the key has no index.
 
     def add(number):
         return cluster.leader.request("PATCH", path, json.dumps([{"op": "increment", "path": "/n", "value": number}]))

@@ -3,10 +3,8 @@ would have narrowed it."""
 
 import base64
 import json
-import os
 import re
 
-import pytest
 from client import request
 from test_cases import kind, methods_of
 from test_reads import DOCUMENTS, fill, ids
@@ -112,14 +110,3 @@ def test_no_option_is_dropped(connect, cluster, name):
     for option in ("start_after", "job_id", "run_at", "singleton_key"):
         assert client.begin("push", name, 1, **{option: 60}).error()["error"] == "misuse"
     assert call("list", {}) == DOCUMENTS
-
-
-@pytest.mark.skipif("CORACLE_OLD_TREE" not in os.environ, reason="old_clients.sh provides the released nodes")
-def test_match_between_released_and_new(connect, cluster, name):
-    fill(cluster.leader, name)
-    _, fail = methods_of(connect(), name)
-    errors = [fail(method, {}, match="adam", words="any") for method in ("list", "count", "first", "paginate")]
-    errors += [fail("page", {}, match="adam", with_score=True), fail("groups", {}, by="v", match="adam")]
-    errors.append(fail("list", {"id": {"in": list(range(3000))}}, match="adam"))
-    errors += [fail("declare_search", {"name": 1}), fail("get_search"), fail("index", "name", collation="caseless")]
-    assert {error["code"] for error in errors} == {"cluster_too_old"}, errors

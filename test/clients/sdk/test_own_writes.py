@@ -2,9 +2,7 @@
 test_random_transactions.py mixes all calls; here are the examples, the errors and the limits."""
 
 import json
-import os
 
-import pytest
 from test_cases import increment, methods_of, stored
 from test_reads import fill
 from test_transactions import ACCOUNTS, begin, end
@@ -189,16 +187,3 @@ def test_checks_do_not_grow_with_the_square_of_the_writes(connect, proxy, name):
     assert end(client) == DONE
     commit = proxy.bodies[proxy.seen.index("POST /v1/transactions")]
     assert commit.count(b'own0"') == 2 and len(json.loads(commit)["operations"]) == 21
-
-
-@pytest.mark.skipif("CORACLE_OLD_TREE" not in os.environ, reason="old_clients.sh runs it with older nodes")
-def test_released_nodes_take_no_overlay(connect, cluster, name):
-    fill(cluster.leader, name, ACCOUNTS)
-    client = begin(connect(combine_writes=True))
-    client.tx("delete", name, "a")
-    for read in ("count", "delete_all"):
-        error = client.begin("tx", read, name, {"n": 40}).error()
-        assert error["error"] == "misuse" and "0.6.0" in error["message"]
-    assert "error" in end(client) and stored(cluster, name) == ACCOUNTS
-    client.transaction([["patch", name, "a", {"n": increment(1)}, {}]] * 2)
-    assert stored(cluster, name)[0]["n"] == 62

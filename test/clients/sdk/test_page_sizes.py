@@ -82,8 +82,7 @@ def test_explain_runs_a_page_a_list_or_a_count(connect, cluster, name):
         assert (plan["count"] is not None, plan["returned"]) == (counts, returned), options
 
 
-def test_results_with_released_and_new_nodes(connect, cluster, name):
-    """old_clients.sh also runs this with nodes that have no /v1/reads, or no long pages."""
+def test_a_count_and_a_long_list(connect, cluster, name):
     fill(cluster.leader, name, DOCUMENTS)
     call, _ = methods_of(connect(), name)
     assert (call("count", {"rank": 0}), call("list", {}, sort="rank")) == (6, BY_RANK)

@@ -4,9 +4,7 @@ numbers. So it does with dataclasses. The models are random, and pydantic is the
 CORACLE_MODELS=2000 tries that many models, and CORACLE_MODELS=17,40 only those with these seeds."""
 
 import dataclasses
-import importlib.util
 import os
-import subprocess
 import sys
 from collections import Counter
 from contextlib import suppress
@@ -15,9 +13,7 @@ from decimal import Decimal
 
 import pydantic
 import pytest
-from client import request
 from conftest import ROOT
-from releases import release_of, releases_since
 
 sys.path.append(str(ROOT / "sdk/python"))
 
@@ -187,90 +183,3 @@ def test_a_merging_import_is_read_back(db):
         return result
 
     assert each_program(check)["merged"] >= len(SEEDS) // 4
-
-
-def client_of(version, tmp_path):
-    commit = release_of(version).commit
-    archive = subprocess.run(["git", "archive", f"{commit}:sdk/python"], cwd=ROOT, capture_output=True)
-    if archive.returncode != 0:
-        pytest.skip("the repository's history is missing")
-    subprocess.run(["tar", "-x"], input=archive.stdout, cwd=tmp_path, check=True)
-    spec = importlib.util.spec_from_file_location(f"coracle_{commit}", tmp_path / "coracle/__init__.py")
-    module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return module
-
-
-@pytest.fixture
-def released(node, tmp_path):
-    with client_of("0.4.0", tmp_path).Coracle(node.url) as db:
-        yield db
-
-
-def has_default(value):
-    """A field that 0.4.0 could not read may have the value of its default."""
-    if IS_NEW and isinstance(value, pydantic.BaseModel):
-        if type(value).model_fields.keys() - value.model_fields_set.difference(value.model_extra or ()):
-            return True
-    if isinstance(value, pydantic.BaseModel) or dataclasses.is_dataclass(value):
-        value = vars(value)
-    return isinstance(value, (dict, list, tuple)) and any(
-        map(has_default, value.values() if isinstance(value, dict) else value)
-    )
-
-
-def test_the_forms_of_0_4_0_stay(db, released):
-    """Both clients store the same text, and read it alike, wherever the older one has read it back."""
-    def check(generated, name):
-        new, old = (client.collection(name, model=generated.Model) for client in (db, released))
-        wanted, read = comparable(generated.first), None
-        with suppress(TypeError, ValueError):
-            read = old.put("a", generated.first)
-        result = "wrong in 0.4.0" if comparable(read) != wanted else "by luck" if has_default(read) else "same"
-        if result != "wrong in 0.4.0":
-            assert comparable(new.get("a")) == wanted
-        if result == "same":
-            stored = repr(db[name].get("a"))
-            new.put("a", generated.first)
-            assert repr(db[name].get("a")) == stored and comparable(old.get("a")) == wanted
-        db[name].drop()
-        return result
-
-    assert each_program(check)["same"] >= len(SEEDS) // 5
-
-
-@pytest.mark.parametrize("release", [release.version for release in releases_since("0.5.0")])
-def test_the_bytes_of_a_release_stay(node, db, tmp_path, release):
-    """Each kind of write stores the same text with both clients, until the older one refuses an instance."""
-    if release == "0.6.0" and pydantic.VERSION.startswith("1.8."):
-        pytest.skip("the client of 0.6.0 fails with pydantic 1.8")
-
-    def texts(client, generated, name):
-        first, second = generated.first, with_unset_defaults(generated.second)
-        models, holders = (client.collection(name, model=each) for each in (generated.Model, generated.Holder))
-        for write in (
-            lambda: models.put("a", first), lambda: models.update("a", lambda _: second),
-            lambda: client[name].put("a", second), lambda: client[name].put("a", {"within": [first]}),
-            lambda: holders.patch("a", {"inner": second}), lambda: models.add_all([first], existing="replace"),
-            lambda: models.add_all([second], existing="merge"),
-        ):
-            write()
-            yield request(node.port, "GET", f"/v1/collections/{name}/a").body
-
-    def check(generated, name):
-        wanted, result = [], "refused by the release"
-        with suppress(TypeError, ValueError):
-            wanted.extend(texts(old, generated, name))
-            result = "same"
-        if (release, name) == ("0.5.0", "m1798") and IS_NEW:
-            # 0.5.0 reads the result of its merge as another member of the union.
-            assert comparable(old.collection(name, model=generated.Model).get("a")) != comparable(generated.second)
-            wanted.pop()
-        for number, (expected, found) in enumerate(zip(wanted, texts(db, generated, name))):
-            assert found == expected, f"write {number}: {found}, but was {expected}"
-        db[name].drop()
-        return result
-
-    seeds = SEEDS if "CORACLE_MODELS" in os.environ else SEEDS[:24]
-    with client_of(release, tmp_path).Coracle(node.url) as old:
-        assert each_program(check, seeds)["same"] >= len(seeds) // 2

@@ -1,8 +1,6 @@
-"""Goal: a filter means the same in every call and at every depth and length, several reads come from one request, and
-nodes of 0.2.0 either give the same answer or a clear error."""
+"""Goal: a filter means the same in every call, at every depth and length, and several reads come from one request."""
 
 import json
-import os
 
 import pytest
 from lines import import_lines
@@ -14,20 +12,16 @@ DOCUMENTS = [
     {"id": "b", "v": True, "name": "ADAM", "tags": [None], "size": {"x": 1, "y": 2}, "a=b": 1},
     {"id": "c", "v": "true", "w": 0, "name": "carl", "tags": ["null"], "at": "2026-06-01"},
 ]
-# The client of 0.2.0 could ask these, and got the same answers.
-RELEASED = [
+FLAT = [
     ({"id": 5}, "5"), ({"v": 150}, "5a"), ({"v": "150"}, "a"), ({"v": True}, "bc"), ({"v": {"ne": 150}}, "bc"),
     ({"v": {"in": [150, "true"]}}, "5ac"), ({"v": {"notIn": [150, True]}}, ""), ({"at": {"gte": 2026}}, "c"),
     ({"v": {"gt": 149, "lt": 151}}, "5a"), ({"at": {"prefix": 2026}}, "c"), ({"tags": {"contains": 1}}, "5a"),
     ({"tags": {"notContains": 1}}, "bc"), ({"tags": {"containsAny": [1]}}, "5a"), ({"lines.*.p": 7}, "5"),
-    ({"$not": 1}, "a"), ({"$not": {"gt": 0}}, "a"), ({"a=b": 1}, "b"), ({"v": {"notIn": []}, "w": 0}, "c"),
+    ({"/$not": 1}, "a"), ({"/$not": {"gt": 0}}, "a"), ({"a=b": 1}, "b"), ({"v": {"notIn": []}, "w": 0}, "c"),
     ({"$or": [{"id": 5}, {"v": True}]}, "5bc"), ({"$or": []}, ""), ({"w": None}, "5"),
+    ({"w": {"ne": None}}, "abc"), ({"$or": [{"w": None}, {"w": 0}]}, "5c"), ({"tags.*": None}, "b"),
 ]
-# A node of 0.2.0 takes null for "null" in these. Its answers come last.
-CORRECTED = [
-    ({"w": {"ne": None}}, "abc", "bc"), ({"$or": [{"w": None}, {"w": 0}]}, "5c", "5ac"), ({"tags.*": None}, "b", "bc"),
-]
-NEW = [
+NESTED = [
     ({"$or": [{"v": 150, "w": None}, {"$not": {"w": {"exists": True}}}]}, "5b"),
     ({"$and": [{"$or": [{"v": 150}, {"v": True}]}, {"$or": [{"id": "a"}, {"id": "b"}]}]}, "ab"),
     ({"w": {"isNull": True}}, "5b"), ({"name": {"eqCaseless": "Adam"}}, "ab"),
@@ -50,16 +44,46 @@ def test_a_filter_has_one_meaning(connect, cluster, name):
     fill(cluster.leader, name)
     client = connect()
     call, _ = methods_of(client, name)
-    for conditions, expected, *_ in RELEASED + CORRECTED + NEW:
+    for conditions, expected in FLAT + NESTED:
         nested = {"$and": [{"$not": {"$not": {"$and": [conditions]}}}]}
         pages = client.read([["page", name, conditions, {}], ["page", name, nested, {}]])
         found = [call("list", conditions), call("list", nested), *(documents for documents, _ in pages)]
         assert [ids(documents) for documents in found] == [expected] * 4, conditions
 
 
+def test_not_negates_a_field_that_is_named_like_an_operator(connect, cluster, name):
+    fill(cluster.leader, name, [
+        {"id": "a", "exists": True, "prefix": "Dr"}, {"id": "b", "exists": False, "prefix": "Mr"},
+        {"id": "c", "exists": False, "prefix": "Ms"},
+    ])
+    call, _ = methods_of(connect(), name)
+    for conditions, expected in [
+        ({"$not": {"prefix": "Dr"}}, "bc"), ({"$not": {"exists": False}}, "a"),
+        ({"$not": {"exists": False, "prefix": "Mr"}}, "ac"),
+        ({"$or": [{"$not": {"exists": False}}, {"id": "b"}]}, "ab"),
+    ]:
+        assert ids(call("list", conditions)) == expected, conditions
+    assert call("patch_all", {"$not": {"prefix": "Dr"}}, {"n": 1}) == 2
+    assert call("delete_all", {"$not": {"exists": False}}) == 1
+    assert ids(call("list", {})) == "bc"
+
+
+@pytest.mark.parametrize("key", ["$and", "$or", "$not"])
+def test_a_field_that_is_named_like_a_junction_needs_a_pointer(connect, cluster, name, key):
+    fill(cluster.leader, name, [{"id": "a", key: 1}, {"id": "b", key: 2}])
+    call, fail = methods_of(connect(), name)
+    for value in 1, None, "x", [{"id": "a"}] if key == "$not" else {"eq": 1}:
+        for conditions in {key: value}, {"$or": [{key: value}]}:
+            error = fail("delete_all", conditions)
+            assert error["error"] == "misuse" and f'"/{key}"' in error["message"], conditions
+    assert ids(call("list", {f"/{key}": 2})) == ids(call("list", {"$not": {f"/{key}": 1}})) == "b"
+    # An upsert's key has only fields.
+    assert call("upsert", {key: 2}, create={}, update={"n": 1}) == {"id": "b", key: 2, "n": 1}
+
+
 def test_every_call_takes_a_nested_filter(connect, cluster, name):
     fill(cluster.leader, name)
-    client, (conditions, _) = connect(), NEW[0]
+    client, (conditions, _) = connect(), NESTED[0]
     call, _ = methods_of(client, name)
     assert call("count", conditions) == call("patch_all", conditions, {"n": 2}) == 2
     assert call("patch_all", {"w": 0, "id": {"notIn": []}}, {}) == 1
@@ -123,24 +147,3 @@ def test_a_lost_read_leaves_no_doubt(connect, proxy, name):
     proxy.once("POST /v1/reads", "lose")
     error = connect([proxy], retry_seconds=0).begin("read", [["count", name, {}, {}]]).error()
     assert (error["code"], error["unknown"]) == ("unavailable", False)
-
-
-@pytest.mark.skipif("CORACLE_OLD_TREE" not in os.environ, reason="old_clients.sh provides the released nodes")
-def test_with_released_nodes(connect, cluster, name):
-    fill(cluster.leader, name)
-    client = connect()
-    call, fail = methods_of(client, name)
-    for conditions, *_, expected in RELEASED + CORRECTED:
-        assert ids(call("list", conditions)) == expected, conditions
-    not_null = {"w": {"ne": None}}
-    assert call("patch_all", not_null, {"n": 1}) == len(connect().begin("live", name, not_null).event()["shown"]) == 2
-    assert call("claim", not_null, {"n": 2})[0]["id"] == "b"
-    assert call("count", {"id": {"in": ["a", "x" * 7500]}}) == 1
-
-    errors = [fail(method, conditions) for conditions, _ in NEW for method in ("list", "delete_all")]
-    errors += [fail("list", {}, sort="name", collation="caseless"), fail("list", {}, expand={"v": name})]
-    errors += [fail(method, {"id": {"in": list(range(3000))}}) for method in ("count", "delete_all")]
-    errors.append(client.begin("read", [["get", name, "a", {}]]).error())
-    errors.append(client.begin("increments", name, "a", 1).error())
-    assert [error for error in errors if "0.3.0" not in error["message"]] == []
-    assert call("count", {}) == len(DOCUMENTS)

@@ -68,11 +68,10 @@ def migrate(client: Any, proxy: Any, name: str) -> None:
     call, _ = methods_of(client, name)
     updated = {"updated": {**TIME, "x-timestamp": "updated"}}
     call("schema", {"properties": {"old": {}, "x-removed": {}, **updated}}, table=True)
-    assert "extended" not in proxy.seen[-1]
     call("put", "a", {"old": 1, "x-removed": 1, "updated": LONG_AGO}, timestamps="keep")
     schema = {"properties": {"n": {"x-renamed-from": "old"}, **updated}, "x-removed": ["x-removed"]}
     report = call("schema", schema, existing="fill")
-    assert "extended=auto" in proxy.seen[-1] and report["moved_values"] == {"old": 1}
+    assert report["moved_values"] == {"old": 1}
 
     assert call("patch_all", {"n": 1}, {"n": 2}, timestamps="keep") == 1
     call("claim", {"n": 2}, {"n": 3}, timestamps="keep")
@@ -211,7 +210,7 @@ def refuse_misuse(client: Any, lists: str, cards: str) -> None:
     for wrong in ({"many": cards}, {**link, "one": cards}, {**link, "where": {"n": 1}}):
         errors += [fail("list", {}, join={"cards": wrong}), fail("count", {"$has": wrong})]
     assert [error for error in errors if error["error"] != "misuse" and error["code"] != "invalid_parameter"] == []
-    assert fail("list", {}, join={"list": link})["code"] != "cluster_too_old"
+    assert fail("list", {}, join={"list": link})["code"] == "invalid_parameter"
 
 
 def decide_in_transactions(client: Any, cluster: Any, lists: str, cards: str) -> None:

@@ -1,9 +1,8 @@
 """Goal: all clients declare schemas alike, tell where a document violates one, and keep their queues and locks sane
 in a collection that has one."""
 
-import os
+import json
 
-import pytest
 from test_cases import increment, kind, methods_of
 from test_jobs import put_job, stored
 
@@ -103,13 +102,6 @@ def fail_to_lock_at_once(client, name):
         client.collection("locks", "remove_schema")
 
 
-@pytest.mark.skipif("CORACLE_OLD_TREE" not in os.environ, reason="old_clients.sh provides the released nodes")
-def test_schemas_with_released_nodes(connect, name):
-    _, fail = methods_of(connect(), name)
-    for error in (fail("schema", PRICED), fail("get_schema"), fail("remove_schema")):
-        assert error["code"] == "cluster_too_old" and "0.3.0" in error["message"]
-
-
 def test_null_and_missing_objects(connect, name):
     call, fail = methods_of(connect(), name)
     schema = {"properties": {"owner": {"type": "string", "nullable": True}}, "required": ["owner"]}
@@ -123,3 +115,15 @@ def test_null_and_missing_objects(connect, name):
         for method, target in (("patch", "a"), ("patch_all", {"owner": "x"})):
             assert "setTo(null)" in fail(method, target, patch)["message"]
     assert call("patch", "a", {"owner": {"$setTo": None}, "seen": {"$setTo": {}}}) == dict(made, owner=None, seen={})
+
+
+def test_a_table_keeps_the_keywords_that_it_has_as_notes(connect, cluster, name):
+    """If x-removed began to act, a program that declares its table at each start would delete the field."""
+    schema = {"properties": {"a": {}}, "additionalProperties": True, "x-removed": ["b"]}
+    path = f"/v1/collections/{name}/schema/current?table=true&extended=false"
+    assert cluster.leader.request("PUT", path, json.dumps(schema)).status == 201
+    call, _ = methods_of(connect(), name)
+    document = call("put", "d", {"a": 1, "b": 2})
+    for options in {}, {"table": True}:
+        assert "extended" not in call("schema", schema, existing="fill", **options)
+        assert call("get", "d") == document == {"id": "d", "a": 1, "b": 2}

@@ -1,7 +1,6 @@
 """Goal: delete_all and patch_all in a transaction change exactly the matches at its commit, or nothing at all."""
 
 import asyncio
-import os
 
 import pytest
 from test_cases import increment, kind, stored
@@ -74,8 +73,3 @@ def test_asyncio_notices_a_missing_await_and_reads_1000_documents(cluster, name)
             assert await db[name].count({"n": {"lt": 0}}) == 1000
 
     run(main())
-
-
-@pytest.mark.skipif("CORACLE_OLD_TREE" not in os.environ, reason="old_clients.sh provides the released nodes")
-def test_released_and_new_never_delete_without_guards(connect, name):
-    assert begin(connect()).begin("tx", "delete_all", name, {"n": 1}).error()["code"] == "cluster_too_old"

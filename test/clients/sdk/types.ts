@@ -261,3 +261,9 @@ await db.transaction(async (tx) => {
 });
 // @ts-expect-error
 tickets.list({}, { onlyFields: 'team' });
+
+// $not is always an operator, whatever the fields are called.
+const files = db.collection<{ exists: boolean; prefix: string; $not: number }>('files');
+await files.count({ $not: { exists: false, prefix: 'Dr' }, '/$not': { gt: 1 } });
+// @ts-expect-error: this would negate a condition on the field gt
+await files.count({ $not: { gt: 1 } });
