@@ -47,22 +47,6 @@ test('a leader dies that had served the page', { timeout: LIMIT_MS }, async (t) 
   await node(old.name).getByText('up to date').waitFor();
 });
 
-test('an older leader, which reports no health', { timeout: LIMIT_MS }, async (t) => {
-  const [lacking] = cluster.followers;
-  const page = await open(t, cluster.leader.url);
-  await page.getByText('3 voters; 1 may fail').waitFor();
-  await page.route('**/v1/cluster', async (route) => {
-    const response = await route.fetch();
-    const body = await response.json();
-    const member = body.members.find(({ name }) => name === lacking.name);
-    if (member?.counts) Object.assign(member, { counts: false, why_not: 'memory_short' });
-    await route.fulfill({ response, json: { ...body, may_fail: 0, health: undefined } });
-  });
-  await page.getByRole('heading', { name: /^attention: .*; 0 may fail$/ }).waitFor();
-  await page.getByText(`Node ${lacking.name} has a problem (memory_short).`).waitFor();
-  await page.unrouteAll({ behavior: 'ignoreErrors' }); // closing the window would fail a route.fetch() under way
-});
-
 test('the findings of the nodes, and those that only a client can make', { timeout: LIMIT_MS }, async (t) => {
   const [last, ...others] = cluster.nodes;
   const page = await open(t, last.url);

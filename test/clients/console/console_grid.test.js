@@ -174,7 +174,7 @@ test('imports into a serial table', OPTIONS, async (t) => {
     assert.deepEqual(await send('GET', 'staff?id:gt=4103'), [{ id: 4105, boss_id: 7 }, { id: 4106, boss_id: 3 }]);
   });
 
-  await t.test('JSON is converted by the schema, unless the node is too old for that', async () => {
+  await t.test('JSON is converted by the schema', async () => {
     await choose('staff.json', ['{"Name":"Ada","paid":1,"hired":"2027-03-01 12:00:00"}']);
     await see(dialog(page), 'Ada');
     await type(page, 'Time zone', 'UTC');
@@ -182,10 +182,6 @@ test('imports into a serial table', OPTIONS, async (t) => {
     await press(page, 'Import');
     await see(page, 'Done. 1 document read: 1 new.');
     assert.deepEqual(await send('GET', 'staff/4107'), { id: 4107, name: 'Ada', paid: true, hired: '2027-03-01T12:00:00.000Z' });
-    await page.route(/convert=/, (route) => route.fulfill({ status: 400, json: { code: 'invalid_parameter' } }));
-    await choose('more.json', ['{}', '{}']);
-    await press(page, 'Import');
-    await see(page, 'Done. 2 documents read: 2 new.');
   });
 });
 

@@ -361,7 +361,7 @@ test('the home view shows memory, history and versions', { timeout: LIMIT_MS }, 
     for (const text of [/^version \d/, /^[\d.]+\s[KM]iB of [\d.,]+\s[MGT]iB$/, /^reaches back/])
       await rowOf(node).getByText(text).waitFor();
 
-  // One node answers as an older one does, and another as if it were short of everything.
+  // One node answers as in the middle of an upgrade, and another as if it were short of everything.
   const answerAs = (node, change) =>
     page.route(`${node.url}/v1/cluster`, async (route) => {
       const response = await route.fetch();
@@ -370,15 +370,12 @@ test('the home view shows memory, history and versions', { timeout: LIMIT_MS }, 
       change(json, headers);
       await route.fulfill({ json, headers });
     });
-  await answerAs(cluster.followers[1], (json, headers) => {
-    for (const name of ['rights', 'memory_bytes', 'memory_bytes_max', 'history', 'last_backup']) delete json[name];
-    headers.server = 'coracle/0.1.0';
-  });
+  await answerAs(cluster.followers[1], (_, headers) => (headers.server = 'coracle/0.10.0'));
   await answerAs(cluster.leader, (json) => {
     Object.assign(json, { memory_bytes: 900 << 20, memory_bytes_max: 1 << 30 });
     json.history.limited_by = 'disk';
   });
-  await rowOf(cluster.followers[1]).getByText('older version 0.1.0').waitFor();
+  await rowOf(cluster.followers[1]).getByText('older version 0.10.0').waitFor();
   await see("The nodes' versions differ");
   await see('900 MiB of 1 GiB, little is left');
   await see('cut short: the disk is nearly full');

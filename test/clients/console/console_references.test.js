@@ -43,8 +43,7 @@ async function undo(page) {
   await press(page, 'Close this message');
 }
 
-// This test is the first, because it needs a cluster without any write.
-test('the first table asks for no upgrade, and typing begins in its form', OPTIONS, async (t) => {
+test('a new table opens, and typing begins in its form', OPTIONS, async (t) => {
   const page = await open(t, `${cluster.followers[0].url}/#/data`);
   await button(page, 'New table').last().click();
   await label(page, 'Table name').fill('guests');

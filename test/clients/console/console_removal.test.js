@@ -192,7 +192,7 @@ test('changed fields and removed declarations have an undo', OPTIONS, async (t) 
   await press(page, 'Save table');
   // Another client writes in the middle of the save.
   const write = (route) => send('PATCH', 'tasks/3', { after: 1 }).then(() => route.continue());
-  await page.route(/existing=fill&extended=auto$/, write, { times: 1 });
+  await page.route(/existing=fill$/, write, { times: 1 });
   await press(page, 'Remove and save');
   await see(page, 'Saved the table tasks.');
   await undo(page);

@@ -200,16 +200,6 @@ test('conditions on null and case, and the caseless order', OPTIONS, async (t) =
     await press(page, `Remove: name ${words} ${value}`.trim());
     await shows(page, range(1, 6));
   }
-
-  // From the first request for changes on, the console is at a node of 0.2.0.
-  const json = { code: 'invalid_parameter', detail: 'The filter name:isNull has an unknown operator after its last colon.' };
-  let isOld = false;
-  await page.route(/isNull/, (route) => {
-    isOld ||= route.request().url().includes('/v1/changes');
-    return isOld ? route.fulfill({ status: 400, headers: { Server: 'coracle/0.2.0' }, json }) : route.continue();
-  });
-  await page.goto(`${cluster.leader.url}/#/c/names?name:isNull=true`);
-  await see(page, 'This node runs Coracle 0.2, which lacks this condition or order.');
 });
 
 test('a change has the filters and the count that it shows', OPTIONS, async (t) => {

@@ -10,7 +10,7 @@ import { isReached } from '../shared/nodes.js';
 /** @typedef {{collection: string, name?: string, memory_bytes: number, unused: boolean}} IndexRow */
 /** @typedef {{node: string, load_percent: number, uptime_ms: number, shapes: ShapeRow[], running: RunningRow[],
  *   collections: {name: string, documents: number, bytes: number}[], more_collections: boolean,
- *   indexes: IndexRow[], searches?: IndexRow[]}} NodeActivity */
+ *   indexes: IndexRow[], searches: IndexRow[]}} NodeActivity */
 /** @typedef {Awaited<ReturnType<typeof loadActivity>>} Activity */
 
 const IDENTITY = ['token', 'method', 'route', 'collection', 'query', 'name'];
@@ -34,12 +34,6 @@ function mergedRows(rows) {
   return [...known.values()];
 }
 
-/** @param {Answer | undefined} answer */
-function whyLeftOut(answer) {
-  if (answer?.body?.code === 'not_found') return 'it runs a version before 0.4.0.';
-  return answer?.body?.detail ?? 'the console cannot reach it.';
-}
-
 /** @param {boolean} isRecent only the requests of the last minute count */
 export async function loadActivity(isRecent) {
   const { members, leader } = cluster();
@@ -52,15 +46,12 @@ export async function loadActivity(isRecent) {
     // Behind a proxy, another node may have answered than the one that was asked.
     const body = answers.find((answer) => answer?.body?.shapes && answer.body.node === name)?.body;
     if (body) nodes.push(body);
-    else faults.push(`Node ${name} is left out: ${whyLeftOut(answers[n])}`);
+    else faults.push(`Node ${name} is left out: ${answers[n]?.body?.detail ?? 'the console cannot reach it.'}`);
   }
   const running = nodes.flatMap(({ node, running: rows }) => rows.map((row) => ({ ...row, node })));
   const newest = nodes.find(({ node }) => node === leader?.name) ?? nodes.at(0);
-  // A search is an index without a name. A node of 0.4.0 does not report it, and may be the only one that uses it.
-  const areReported = nodes.every(({ searches }) => searches);
-  const searches = nodes
-    .flatMap((node) => node.searches ?? [])
-    .map((search) => ({ ...search, unused: search.unused && areReported }));
+  // A search is an index without a name.
+  const searches = nodes.flatMap((node) => node.searches);
   return {
     nodes,
     faults,

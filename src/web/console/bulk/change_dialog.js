@@ -326,8 +326,7 @@ export class ChangeDialog {
     const expires = target.expires || this.form?.action.value === 'expire';
     const more = this.excess > 0 ? ` ${written(this.excess)} more had begun to match.` : '';
     const id = target.rows?.length === 1 ? target.rows[0].id : undefined;
-    const isBulk = !this.transactions && !this.isInterrupted;
-    const change = { collection, id, before, beforeOwn, last, isBulk, onlyMissing: !this.form, expires, outlook };
+    const change = { collection, id, before, beforeOwn, last, onlyMissing: !this.form, expires, outlook };
     if (outcome) tellUndo(outcome + more, { ...change, mayCascade: this.effects.mayCascade && this.mayHaveWritten });
     reloadCounts();
     this.tellListener();

@@ -38,13 +38,11 @@ async function dryRuns(collection, chosen, filters, signal) {
   return runs;
 }
 
-/** For a dry run without the list of references. Returns no runs if the cluster is too old to have any, and undefined
- * if a proxy refuses the dry run too. Deletes must still work there. @param {unknown} error
- * @returns {DryRun[] | undefined} */
+/** For a dry run without the list of references. Returns undefined if a proxy refuses the dry run too, since deletes
+ * must still work there. @param {unknown} error @returns {undefined} */
 function withoutDryRun(error) {
-  if (hasCode(error, 'invalid_parameter') || hasCode(error, 'cluster_too_old')) return [];
   const isHidden = error instanceof Problem && [400, 403, 404, 405].includes(error.status);
-  if (isHidden && !hasCode(error, 'not_allowed')) return undefined;
+  if (isHidden && !hasCode(error, 'not_allowed') && !hasCode(error, 'invalid_parameter')) return undefined;
   throw error;
 }
 

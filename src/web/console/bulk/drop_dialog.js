@@ -77,9 +77,7 @@ export function openDrop(collection, count) {
         throw error;
       });
       dialog.close();
-      const before = revisionBefore(headers);
-      const change = { collection, before, beforeOwn: before, last: before && before + 1, onlyMissing: true, outlook };
-      tellUndo(`Emptied ${collection}.`, change);
+      tellUndo(`Emptied ${collection}.`, { collection, beforeOwn: revisionBefore(headers), outlook });
       await load();
     },
   });

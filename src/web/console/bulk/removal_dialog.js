@@ -97,9 +97,7 @@ export class RemovalDialog {
     const children = references?.filter((reference) => reference.collection !== collection);
     if (!children) return this.refuse(make('p', {}, HIDDEN_LIST));
     if (children.length > 0) return this.refuseFor(children);
-    // A node of 0.8.0 tells only that there are references.
-    if (outlook.hasHiddenReferences || (outlook.isReferenced && references?.length === 0))
-      return this.refuse(make('p', {}, HIDDEN_CHILD));
+    if (outlook.hasHiddenReferences) return this.refuse(make('p', {}, HIDDEN_CHILD));
 
     this.steps = stepsFor(stored);
     dialog.curl.show(this.curlLine());

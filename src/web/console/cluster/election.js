@@ -1,7 +1,7 @@
 // Divides the nodes' events into episodes: elections, and nodes that join a leader afterwards.
 //
 // The nodes' clocks may differ, so no time is compared. An event's place follows from the terms in its own node's log.
-// Some facts are only in the events' text. The patterns match the text of 0.6.0 too.
+// Some facts are only in the events' text.
 
 import { byName } from '../shared/written.js';
 

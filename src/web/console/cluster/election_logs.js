@@ -9,7 +9,7 @@ export class ElectionLogs {
   constructor() {
     /** By the node's name, oldest first. @type {Map<string, NodeEvent[]>} */
     this.byNode = new Map();
-    /** Each node's --follower-writes. Nodes up to 0.6.0 do not report it. @type {Map<string, string | undefined>} */
+    /** Each node's --follower-writes. @type {Map<string, string>} */
     this.followerWrites = new Map();
     /** Why this token gets no events; '' if it does. */
     this.refusal = '';
@@ -36,7 +36,7 @@ export class ElectionLogs {
     if (answer) this.refusal = refusalOf(answer)?.detail ?? '';
     if (!answer?.body?.events) return false;
 
-    /** @type {{node: string, events: NodeEvent[], follower_writes?: string}} */
+    /** @type {{node: string, events: NodeEvent[], follower_writes: string}} */
     const { node, events, follower_writes: followerWrites } = answer.body;
     const added = events.filter(({ number }) => number > this.lastNumber(node)).map((event) => ({ ...event, node }));
     this.byNode.set(node, [...(this.byNode.get(node) ?? []), ...added].slice(-EVENTS_MAX));

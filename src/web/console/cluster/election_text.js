@@ -75,7 +75,7 @@ export function reasonOf(episode, rows) {
   return sentences.filter(Boolean).join(' ');
 }
 
-/** The text of step 8. @param {string[]} followers @param {Map<string, string | undefined>} settings by node */
+/** The text of step 8. @param {string[]} followers @param {Map<string, string>} settings by node */
 export function servingText(followers, settings) {
   if (followers.length === 0) return 'The leader takes reads and writes.';
   const handling = (/** @type {string} */ node) => FOLLOWER_WRITES[settings.get(node) ?? ''] ?? UNREPORTED_WRITES;

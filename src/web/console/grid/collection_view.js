@@ -23,7 +23,7 @@ import { filtersOf, load, needsLookup } from './page_loading.js';
 import { couldShow, showPages } from './pages.js';
 import { Refresher } from './refresher.js';
 import { PARAMETERS, remember, withRemembered } from './remembered.js';
-import { isAboutField, isRefusal, messageOf, needsNewerNode, pathOf, pause, Problem } from '../shared/request.js';
+import { isAboutField, isRefusal, messageOf, pathOf, pause, Problem } from '../shared/request.js';
 import { may, onRights } from '../shared/rights.js';
 import { conditionsOf, go, hashOf, queryText, rowsKey, sorted, valueOf, withValue } from '../shared/route.js';
 import { hasJoin, isOnlyForLists, withoutMatch } from '../shared/search.js';
@@ -222,9 +222,9 @@ export class CollectionView {
       await follow(this.feedQuery(page), since, signal, (change) => this.take(change));
     } catch (error) {
       if (signal.aborted) return;
-      // The old rows stay, and the foot of the page says how old they are. They go if the token has ended, if the
-      // console has moved to a node that is too old for this list, or if a new schema refuses the list.
-      if (isRefusal(error) || needsNewerNode(error) || isAboutField(error)) this.page = this.shown = undefined;
+      // The old rows stay, and the foot of the page says how old they are. They go if the token has ended, or if a
+      // new schema refuses the list.
+      if (isRefusal(error) || isAboutField(error)) this.page = this.shown = undefined;
       if (this.shown !== rowsKey(query)) this.say(messageOf(error), this.remedyFor(error));
       if (error instanceof Problem && error.status > 0 && error.status < 500) return;
       await pause(AGAIN_MS);

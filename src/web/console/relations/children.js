@@ -1,6 +1,5 @@
 // The documents that refer to an open document: for each reference their count, the first few, and a way to add one.
 
-import { predatesReferences } from '../shared/cluster.js';
 import { documents } from '../shared/collections.js';
 import { listedReferences } from '../shared/declarations.js';
 import { fill, make } from '../shared/dom.js';
@@ -22,7 +21,7 @@ const [COUNT, FIRST] = ['~count of children', '~first children'];
 /** Returns undefined if a proxy may be hiding some. @param {string} collection @param {AbortSignal} signal */
 export async function referencesTo(collection, signal) {
   const all = await listedReferences({ signal });
-  return !all && predatesReferences() ? [] : all?.filter(({ to }) => to === collection);
+  return all?.filter(({ to }) => to === collection);
 }
 
 /** Returns the list of one parent's children. In a URL, 7 also matches "7".

@@ -58,14 +58,6 @@ const shown = (json) => json && inLines(read(json));
 /** @param {{text: string, kind?: string}} one @param {{text: string, kind?: string}} other */
 const isSame = (one, other) => one.kind === other.kind && shown(one.text) === shown(other.text);
 
-/** A node's own words for these are about routes and parameters, which the user has not written.
- * @param {unknown} error */
-function explain(error) {
-  if (hasCode(error, 'not_found')) return 'Schemas need Coracle 0.3. Upgrade all nodes.';
-  if (!hasCode(error, 'invalid_parameter')) return messageOf(error);
-  return `A table needs Coracle 0.7 on every node, and a strict schema 0.6. ${messageOf(error)}`;
-}
-
 export class SchemaTab {
   /** @param {string} collection */
   constructor(collection) {
@@ -411,8 +403,8 @@ export class SchemaTab {
 
   /** @param {unknown} error @param {Child[]} more */
   showError(error, ...more) {
-    if (this.closing.signal.aborted) tell(`The schema of ${this.collection}: ${explain(error)}`);
-    this.offer(this.step, make('p', { class: 'wrong' }, explain(error), leaderLink(error), ...more));
+    if (this.closing.signal.aborted) tell(`The schema of ${this.collection}: ${messageOf(error)}`);
+    this.offer(this.step, make('p', { class: 'wrong' }, messageOf(error), leaderLink(error), ...more));
   }
 
   /** @param {import('./schema_check.js').SchemaCheck} check */
@@ -426,7 +418,7 @@ export class SchemaTab {
 
   // ---- Checking and declaring ----
 
-  /** Older nodes refuse `strict` and `table`, so each is sent only where it matters. @param {Step} step */
+  /** Names `strict` and `table` only if the draft or its base has that kind. @param {Step} step */
   pathFor(step) {
     const query = new URLSearchParams(step.query);
     const kinds = [this.kind, this.base.kind];

@@ -27,12 +27,9 @@ function referenceStep(row, field) {
   return { kind: 'reference', method: 'PUT', path, row, subject: `the reference on ${field}` };
 }
 
-/** Version 0.7.0 refuses `extended`, and would otherwise store these keywords as notes.
- * @param {string} json @param {string} subject @returns {TableStep} */
+/** @param {string} json @param {string} subject @returns {TableStep} */
 function schemaStep(json, subject) {
-  const isExtended = /"x-(serial":true|removed":|renamed-from":|timestamp":"default")/.test(json);
-  const path = `/schema/current?table=true&existing=fill${isExtended ? '&extended=auto' : ''}`;
-  return { kind: 'schema', method: 'PUT', path, json, subject };
+  return { kind: 'schema', method: 'PUT', path: '/schema/current?table=true&existing=fill', json, subject };
 }
 
 /** One schema cannot both free a name and give it to another field, as in a swap. Such a field gets an interim name,

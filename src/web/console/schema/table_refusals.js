@@ -5,9 +5,6 @@ import { counted, written } from '../shared/written.js';
 
 /** @typedef {import('./table_draft.js').TableDraft} TableDraft */
 
-const NEEDS_UPGRADE = 'Serial ids, references, the default "Now", and renaming or removing a field need Coracle 0.8 ' +
-  'on every node. Upgrade the nodes, or do without these.';
-
 export class Refused extends Error {
   /** @param {TableRefusal[]} refusals */
   constructor(...refusals) {
@@ -67,8 +64,5 @@ export function refusalsOf(draft, step, cause) {
     const [keyword, name] = stepsIn(body.path ?? '').slice(draft.top.length);
     return [{ place: keyword === 'properties' ? placeOf(draft, name) : undefined, text: message }];
   }
-  // An older node knows neither the parameter nor the route.
-  const isOld = ['cluster_too_old', step.kind === 'schema' ? 'invalid_parameter' : 'not_found'].includes(code);
-  if (isOld && (step.kind === 'reference' || step.path.includes('extended='))) return [{ place, text: NEEDS_UPGRADE }];
   return [{ place, text: message, cause }];
 }

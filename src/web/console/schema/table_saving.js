@@ -5,8 +5,7 @@
 // Declarations have no conditional write. So a save reads them again right before its first request, and the schema
 // before each later one. It stops if somebody else has changed them.
 
-import { compact, read } from '../shared/json.js';
-import { PROTOCOL_OF_NEW_CLUSTERS, PROTOCOL_RELATIONS } from '../shared/protocol.js';
+import { compact, pointerTo, read } from '../shared/json.js';
 import { counted } from '../shared/written.js';
 import { idsOf, NO_TABLE, TableDraft } from './table_draft.js';
 import { finishingStep, mustFinishFirst, planOf, referencePath } from './table_plan.js';
@@ -44,10 +43,10 @@ const firstIds = (send, name) => getJson(send, `${collectionPath(name)}?fields=i
 
 /** @param {Send} send @param {string} name @returns {Promise<StoredTable>} */
 export async function readTable(send, name) {
-  const [schema, indexes, references = [], search] = await Promise.all([
+  const [schema, indexes, references, search] = await Promise.all([
     getSchema(send, name),
     getJson(send, '/v1/indexes'),
-    getJson(send, '/v1/references').catch(ignoring('not_found', 'cluster_too_old')),
+    getJson(send, '/v1/references'),
     getJson(send, `${collectionPath(name)}/search/current`).catch(ignoring('search_not_found')),
   ]);
   const isOwn = (/** @type {{collection: string}} */ { collection }) => collection === name;
@@ -135,7 +134,7 @@ export class TableSaving {
 
     const plan = planOf(draft);
     await this.check(plan);
-    if (!(await confirm([...consequencesOf(draft, plan, this.report), ...(await this.upgradeBy(plan))]))) return false;
+    if (!(await confirm([...consequencesOf(draft, plan, this.report)]))) return false;
     await this.checkUnchanged();
     await this.run(plan, onStep);
     return true;
@@ -220,7 +219,7 @@ export class TableSaving {
     for (const { members } of (await list({ group: name, sort: '-count', limit: '3' })) ?? []) {
       const value = members?.get('group')?.members?.get(name)?.source ?? 'null';
       if (value === 'null' || members?.get('count')?.source === '1') continue;
-      const filter = `{${JSON.stringify(name)}:{"eq":${value}}}`;
+      const filter = `{${JSON.stringify(pointerTo([name]))}:{"eq":${value}}}`;
       const found = (await list({ filter, fields: 'id', limit: String(EXAMPLES_MAX) })) ?? [];
       const [first, ...others] = found.flatMap((one) => one.members?.get('id') ?? []).map((id) => id.text ?? id.source);
       throw new Refused(duplicatesAt(step, others.map((id) => ({ id, other_id: first }))));
@@ -228,7 +227,7 @@ export class TableSaving {
   }
 
   /** The dry run meets the stored schema, which may not allow null yet, or may lack the field. With the id in the
-   * field's place, it still checks the permissions, the nodes' versions and the parents' expiry. @param {Row} row */
+   * field's place, it still checks the permissions and the parents' expiry. @param {Row} row */
   async checkReference(row) {
     const { draft, send } = this;
     const path = this.path + referencePath(row.stored?.name ?? 'id', row.parent, 'refuse');
@@ -241,18 +240,6 @@ export class TableSaving {
       if (error.status !== 404) throw error;
       throw new Refused({ place: row, input: 'default', text: `The default must be an id of ${row.parent}.` });
     });
-  }
-
-  /** @param {TableStep[]} plan @returns {Promise<Consequence[]>} */
-  async upgradeBy(plan) {
-    if (this.draft.stored.isExtended) return [];
-    if (!this.report.extended && !plan.some(({ kind }) => kind === 'reference')) return [];
-    const cluster = await getJson(this.send, '/v1/cluster').catch(() => undefined); // a proxy may hide it
-    if ((cluster?.protocol_version ?? PROTOCOL_RELATIONS) >= PROTOCOL_RELATIONS) return [];
-    // A follower learns the version of a new cluster only with the first write.
-    if (cluster.protocol_version === PROTOCOL_OF_NEW_CLUSTERS && cluster.data_bytes === 0) return [];
-    const text = 'This table uses features of Coracle 0.8. The cluster cannot go back to an older version afterwards.';
-    return [{ title: 'Finish the upgrade', text }];
   }
 
   // ---- Storing ----

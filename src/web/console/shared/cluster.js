@@ -3,7 +3,6 @@
 import { mergeHealth } from './health.js';
 import { here, isReached, know, leave, note, places } from './nodes.js';
 import { keepUpWithHttps } from './policy.js';
-import { PROTOCOL_ORIGINS, PROTOCOL_RELATIONS, PROTOCOL_WHOLE_CHANGES } from './protocol.js';
 import { rest } from './request.js';
 import { learnRights } from './rights.js';
 import { signed, token } from './token.js';
@@ -128,11 +127,10 @@ function best(answers) {
   return all.find((answer) => answer.role === 'leader') ?? all[0];
 }
 
-/** Null: no node knows of a backup. Undefined: all nodes are too old to tell. @param {Map<string, Answer>} answers */
+/** Null: no node knows of a backup. @param {Map<string, Answer>} answers */
 function backupAge(answers) {
-  const told = [...answers.values()].map(({ body }) => body.last_backup).filter((last) => last !== undefined);
-  const ages = told.flatMap((last) => last?.age_s ?? []);
-  return ages.length > 0 ? Math.min(...ages) : told[0];
+  const ages = [...answers.values()].flatMap(({ body }) => body.last_backup?.age_s ?? []);
+  return ages.length > 0 ? Math.min(...ages) : null;
 }
 
 /** @param {Map<string, Answer>} answers of the nodes that gave one, by id @returns {Cluster} */
@@ -166,17 +164,6 @@ function addLeader(answers) {
   else if (led && led.answer.body.term === known.body.term && Date.now() - led.at < LEADER_MS && !known.unready)
     answers.set(led.answer.body.self, led.answer);
 }
-
-let protocolVersion = 0;
-
-/** Whether the cluster is known to be too old for references. */
-export const predatesReferences = () => protocolVersion > 0 && protocolVersion < PROTOCOL_RELATIONS;
-
-/** Whether the cluster's log names the request behind each write. */
-export const logNamesRequests = () => protocolVersion >= PROTOCOL_ORIGINS;
-
-/** Whether it names that behind each declaration too, so that one number undoes any change. */
-export const logNamesChanges = () => protocolVersion >= PROTOCOL_WHOLE_CHANGES;
 
 /** Undefined: the node did not refuse. @param {Answer | undefined} answer @returns {Refusal | undefined} */
 export const refusalOf = (answer) =>
@@ -236,7 +223,6 @@ async function look() {
   if (!isReached(node.url)) leave(node);
   if (answers.size > 0) {
     addLeader(answers);
-    protocolVersion = Number(best(answers).body.protocol_version);
     const now = summary(answers);
     const isWell = ['healthy', 'partial view'].includes(now.health.verdict);
     // An election, or a node that is behind for a moment, is no trouble yet: trouble is what two looks find.

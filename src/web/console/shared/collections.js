@@ -77,7 +77,7 @@ export function showMore() {
 
 const more = make('li', {}, button('Show more', showMore, { class: 'quiet' }));
 
-/** An old node or a proxy may refuse this list. @returns {Promise<typeof schemas>} */
+/** A proxy may refuse this list. @returns {Promise<typeof schemas>} */
 async function askSchemas() {
   try {
     const { text } = await askText('/v1/schemas', { isQuiet: true, isOptional: true });
@@ -87,7 +87,7 @@ async function askSchemas() {
   }
 }
 
-/** These lists can be long, so they are requested only after a write. An old node or a proxy may refuse each.
+/** These lists can be long, so they are requested only after a write. A proxy may refuse each.
  * @param {string | null} revision of the cluster @returns {Promise<typeof declaring>} */
 async function askDeclaring(revision) {
   const asOf = `${token()} ${revision}`;

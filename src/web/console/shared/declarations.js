@@ -5,7 +5,7 @@ import { reloadCounts } from './collections.js';
 import { pathTo } from './fields.js';
 import { Rules } from './form_schema.js';
 import { read } from './json.js';
-import { askText, hasCode, pathOf, Problem } from './request.js';
+import { askText, pathOf, Problem } from './request.js';
 
 /** @typedef {{collection: string, field: string, to: string, on_delete: 'refuse' | 'cascade' | 'null',
  *   unverified?: true}} Reference */
@@ -37,7 +37,7 @@ export function announceDeclarations() {
 /** @param {() => void} listener @param {AbortSignal} signal */
 export const onDeclarations = (listener, signal) => news.addEventListener('declared', listener, { signal });
 
-/** Returns undefined if nothing is declared, the cluster is too old for it, or a proxy hides the path.
+/** Returns undefined if nothing is declared, or a proxy hides the path.
  * @param {string} path @param {Asking} [request] */
 async function askIfPresent(path, request) {
   try {
@@ -45,7 +45,7 @@ async function askIfPresent(path, request) {
     return answer.headers.get('Content-Type')?.includes('json') ? answer : undefined;
   } catch (error) {
     const isAbsent = error instanceof Problem && [400, 403, 404].includes(error.status);
-    if (isAbsent || hasCode(error, 'cluster_too_old')) return undefined;
+    if (isAbsent) return undefined;
     throw error;
   }
 }

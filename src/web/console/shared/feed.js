@@ -4,7 +4,7 @@
 // A browser has six connections for a node, and all its windows share them. So two windows keep a stream open, and the
 // others ask for changes once a second.
 
-import { ask, isAboutField, isRefusal, needsNewerNode, pause, Problem } from './request.js';
+import { ask, isAboutField, isRefusal, pause, Problem } from './request.js';
 import { queryText } from './route.js';
 
 const AGAIN_MS = 1000;
@@ -100,9 +100,9 @@ export async function follow(query, since, signal, take) {
       }
     } catch (error) {
       // The node has gone, or nobody looks: it goes on from the same position. Where the token has ended, all begins
-      // anew, and the user is asked for another one. A list that is too new for the node, or that names a field which
-      // has changed, must not look live.
-      const isFinal = isRefusal(error) || needsNewerNode(error) || isAboutField(error);
+      // anew, and the user is asked for another one. A list that names a field which has changed must
+      // not look live.
+      const isFinal = isRefusal(error) || isAboutField(error);
       if (isFinal) isOver = take({ reset: true, refusal: /** @type {Problem} */ (error).code }) === false;
     } finally {
       clearTimeout(silence);

@@ -8,17 +8,6 @@ const JUST_STARTED_MS = 5000;
 /** @param {any} view @returns {any[]} */
 const votersOf = ({ members }) => members.filter((/** @type {any} */ { role }) => role === 'voter');
 
-/** The health that a node reports. A node before 0.2.0 reports none, so its fields are quoted instead.
- * @param {any} view @returns {{summary: string, findings: Finding[]}} */
-const healthOf = (view) =>
-  view.health ?? {
-    summary: `voters: ${votersOf(view).length}${typeof view.may_fail === 'number' ? `; ${view.may_fail} may fail` : ''}`,
-    findings: view.members.flatMap((/** @type {any} */ { name, up, why_not }) => {
-      const text = `Node ${name} has a problem (${why_not ?? 'out_of_contact'}). Check the node and its log.`;
-      return why_not || up === false ? [{ severity: 'warning', node: name, text }] : [];
-    }),
-  };
-
 /** All findings of `view`, and those of each other node about itself. Critical findings are left out, because the
  * health line says why writes fail. @param {any} view @param {Map<string, Answer>} answers @returns {Finding[]} */
 function reportedFindings(view, answers) {
@@ -29,7 +18,7 @@ function reportedFindings(view, answers) {
   const isRunning = (/** @type {string} */ id) =>
     view.members.some((/** @type {any} */ member) => member.id === id && member.up) &&
     !(answers.get(id)?.body.uptime_ms < JUST_STARTED_MS);
-  return [...healthOf(view).findings, ...own].filter(
+  return [...view.health.findings, ...own].filter(
     ({ severity, peer_id }) => severity !== 'critical' && (!peer_id || isRunning(peer_id)),
   );
 }
@@ -139,7 +128,7 @@ export function mergeHealth(best, answers) {
   if (isWell && view.members.length === 1)
     return { verdict: 'healthy', summary: `one node, ${view.members[0].name}, takes reads and writes`, notes };
   const leads = leader && `, the leader is ${leader.name}${answers.has(leader.id) ? '' : ' but cannot be reached from here'}`;
-  let voters = explained(healthOf(view).summary);
+  let voters = explained(view.health.summary);
   if (findings.some(({ peer_id }) => peer_id)) voters = voters.replace(/;[^;]*$/, '; links between them are broken');
   return {
     verdict: isWell ? 'healthy' : 'attention',

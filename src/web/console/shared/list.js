@@ -2,7 +2,7 @@
 // one begins after the last document, which the node finds at once.
 
 import { read } from './json.js';
-import { askText, isOldNode, nextOf, pathOf, Problem } from './request.js';
+import { askText, nextOf, pathOf } from './request.js';
 import { conditionsOf, queryText, sorted, valueOf } from './route.js';
 import { SECOND } from './written.js';
 
@@ -20,9 +20,6 @@ const beginnings = new Map();
 export async function askList(collection, query, request) {
   const began = performance.now();
   const { text, headers } = await askText(pathOf(collection) + queryText(query), request);
-  // An old node takes * for the name of a field, and would silently select other documents.
-  if (isOldNode(headers) && query.some(([name]) => /[./]\*[./:]/.test(name)))
-    throw new Problem(400, 'A * in a field needs Coracle 0.2 or later.', { code: 'invalid_parameter' }, headers);
   const total = headers.get('X-Total-Count');
   const examined = Number(/examined;desc=(\d+)/.exec(headers.get('Server-Timing') ?? '')?.[1] ?? 0);
   return {
@@ -69,13 +66,10 @@ export async function sample(collection, filters) {
   return rowsOf((await askList(collection, [...filters, ...how], { isQuiet: true })).text);
 }
 
-/** Lists documents with their revisions and, unless the node is too old, their time to live.
+/** Lists documents with their revisions and their time to live.
  * @param {string} collection @param {Pairs} query @param {Asking} request */
 export async function askRows(collection, query, request) {
-  const answer = await askList(collection, [...query, ['with', 'revision,expires_in']], request).catch((error) => {
-    if (!(error instanceof Problem && error.status === 400 && isOldNode(error.headers))) throw error;
-    return askList(collection, [...query, ['with', 'revision']], request);
-  });
+  const answer = await askList(collection, [...query, ['with', 'revision,expires_in']], request);
   return { ...answer, rows: rowsOf(answer.text) };
 }
 

@@ -62,24 +62,8 @@ export const hasCode = (error, code) => error instanceof Problem && error.code =
 export const isAboutField = (error) =>
   ['invalid_field', 'field_being_filled', 'schema_replaced'].some((code) => hasCode(error, code));
 
-/** After a failover the console may talk to a node of version 0.1. @param {Headers} headers of its response */
-export const isOldNode = (headers) => /^coracle\/0\.1\./.test(headers.get('Server') ?? '');
-
-/** Whether a node of version 0.2 has refused a condition or an order of 0.3. @param {unknown} error */
-export const needsNewerNode = (error) =>
-  error instanceof Problem &&
-  /^coracle\/0\.2\./.test(error.headers.get('Server') ?? '') &&
-  /:(isNull|eqCaseless|inCaseless)\b|^collation is/.test(error.message);
-
 /** @param {unknown} error */
-export function messageOf(error) {
-  if (!(error instanceof Error)) return String(error);
-  if (needsNewerNode(error))
-    return 'This node runs Coracle 0.2, which lacks this condition or order. Remove that, or use an upgraded node.';
-  const isUnknown = hasCode(error, 'invalid_parameter') || hasCode(error, 'method_not_allowed');
-  if (!(isUnknown && error instanceof Problem && isOldNode(error.headers))) return error.message;
-  return `This node runs Coracle 0.1, which may lack that feature. Upgrade it, or use another node. ${error.message}`;
-}
+export const messageOf = (error) => (error instanceof Error ? error.message : String(error));
 
 /** A link to this view in the leader's console, if a follower has rejected a write. @param {unknown} error */
 export function leaderLink(error) {
@@ -133,7 +117,7 @@ function nextHeaders(request, attemptId) {
   return headers;
 }
 
-/** Returns the number that `coracle undo` takes. An older cluster names none. @param {Headers} headers */
+/** Returns the number that `coracle undo` takes. A replay names none. @param {Headers} headers */
 export const changeNumber = (headers) => Number(headers.get('Coracle-Change')) || undefined;
 
 /** @param {Asking} request @param {Response} response a success, which is returned */

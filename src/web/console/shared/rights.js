@@ -14,14 +14,14 @@ export const rights = () => current;
 /** @param {string} name */
 export const isSignedInAs = (name) => name !== '' && name !== 'anyone' && rights().name === name;
 
-/** The rights in a node's answer to GET /v1/cluster. A node before 0.2.0 does not tell a token's rights, and a proxy
- * may refuse the request. Unless another node has told them, all is offered then, and the node decides.
+/** The rights in a node's answer to GET /v1/cluster. A refusal of that request does not tell them. Unless another node
+ * has told them, all is offered then, and the node decides.
  * @param {any} body @returns {Grant} */
 function rightsIn(body) {
   if (body.code === 'token_needed') return { name: 'anyone', may: 'nothing' };
   if (body.rights) return body.rights;
   if (token() && token() === toldFor) return current;
-  return token() ? { name: '', may: 'manage' } : { name: 'anyone', may: body.anyone ?? 'manage' };
+  return { name: token() ? '' : 'anyone', may: 'manage' };
 }
 
 /** @param {Answer | undefined} answer to GET /v1/cluster, with the token of now */

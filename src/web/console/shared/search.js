@@ -25,7 +25,7 @@ export async function searchOf(collection, request) {
   try {
     return JSON.parse((await askText(searchPath(collection), request)).text);
   } catch (error) {
-    // An older node or a proxy may answer like this too.
+    // A proxy may answer like this too.
     if (error instanceof Problem && [400, 403, 404].includes(error.status)) return undefined;
     throw error;
   }

@@ -93,12 +93,12 @@ interface Cluster {
   term: number;
   commit: number;
   health: Health;
-  /** What may be done without a token; an older node does not tell. */
+  /** What may be done without a token. */
   anyone?: string;
   /** Null for a token that is limited to some collections. */
   data_bytes?: number | null;
   data_bytes_max?: number | null;
-  /** Null: no backup is known. Older nodes do not tell. */
+  /** Null: no backup is known. Missing until a node has answered. */
   backup_age_s?: number | null;
   /** Of the node that the page talks to, which tells nothing of all this. */
   refusal: Refusal | undefined;
@@ -133,7 +133,7 @@ interface TokenRequest {
   json?: string;
 }
 
-/** As GET /v1/indexes has it. A node before 0.2.0 tells only the first three fields. */
+/** As GET /v1/indexes has it. */
 interface Index {
   collection: string;
   member: string;

@@ -1,6 +1,6 @@
 // The notice after a removal or a change, with the command that undoes it.
 
-import { cluster, logNamesChanges, logNamesRequests } from './cluster.js';
+import { cluster } from './cluster.js';
 import { quote } from './curl.js';
 import { tell } from './notices.js';
 import { askText, newKey } from './request.js';
@@ -9,8 +9,7 @@ import { showUndo } from './undo_notice.js';
 const DEFAULT_NODE = 'http://127.0.0.1:8001'; // of the commands
 const CASCADE = ' It also restores all that references have deleted or set to null.';
 
-/** Returns the revision before a drop or a change by filter. An old leader does not tell it.
- * @param {Headers} headers */
+/** Returns the revision before a drop or a change by filter. @param {Headers} headers */
 export const revisionBefore = (headers) => Number(headers.get('Coracle-Revision-Before')) || undefined;
 
 /** Returns a revision that includes a request's last write. @param {Headers} headers */
@@ -46,7 +45,6 @@ const shortCommand = (number) => undoCommand([], [String(number)], { keepsTimest
  * @property {number} [before] a revision before the change; without it the notice has no command
  * @property {number} [beforeOwn] the revision right before one of its writes, if that is known
  * @property {number} [last] its last revision, if that is known
- * @property {boolean} [isBulk] it was one change by filter
  * @property {boolean} [onlyMissing] existing documents are to stay as they are
  * @property {boolean} [expires] changed documents have a time to live
  * @property {boolean} [mayCascade] references may have deleted or changed other documents
@@ -54,38 +52,29 @@ const shortCommand = (number) => undoCommand([], [String(number)], { keepsTimest
 
 /** Returns the command that takes back a range of revisions, and what else it may take back.
  * @param {number} before @param {Undoable} change */
-function undoOfRange(before, { collection, id, last, isBulk, onlyMissing, expires, outlook }) {
+function undoOfRange(before, { collection, id, last, onlyMissing, expires, outlook }) {
   const names = [collection, ...(id === undefined ? [] : [id])];
   const options = ['--to', String(before)];
-  const isExact = last !== undefined && (isBulk || last === before + 1);
+  const isExact = last === before + 1;
   if (last) options.push('--until', String(last));
-  if (last && last > before + 1) options.push(isBulk ? '--only-bulk' : '--keep-new');
+  if (last && last > before + 1) options.push('--keep-new');
   if (onlyMissing && !isExact) options.push('--keep-changed');
   if (expires && !onlyMissing) options.push('--include-expiring');
   const others = `${last ? 'simultaneous' : 'later'} changes of ${id === undefined ? collection : 'the document'}`;
   const warning = !isExact && !onlyMissing && ` It also takes back ${others}, and asks first.`;
-  const doubt = options.includes('--only-bulk')
-    && ' It may also take back simultaneous transactions, claims and bulk changes; --diff shows each change first.';
-  return { command: undoCommand(names, options, outlook), warning: warning || doubt };
-}
-
-/** Only --change takes back a delete in all its collections. Children may be in a table although the parent is not.
- * @param {Undoable} change */
-function undoOfCascade({ beforeOwn }) {
-  if (!beforeOwn)
-    return { command: 'coracle history', warning: ' Then pass the revision of the delete to "coracle undo --change".' };
-  const command = undoCommand([], ['--change', String(beforeOwn + 1)], { keepsTimestamps: true });
-  return { command, warning: CASCADE };
+  return { command: undoCommand(names, options, outlook), warning };
 }
 
 /** @param {Undoable} change */
 function undoOf(change) {
-  const number = change.number ?? (change.beforeOwn && logNamesChanges() ? change.beforeOwn + 1 : undefined);
-  if (number) return { command: shortCommand(number), warning: change.mayCascade ? CASCADE : '' };
-  if (change.mayCascade) return undoOfCascade(change);
-  if (!change.before) return undefined;
-  if (!change.beforeOwn || !logNamesRequests()) return undoOfRange(change.before, change);
-  return { command: undoCommand([], ['--change', String(change.beforeOwn + 1)], change.outlook), warning: '' };
+  const { before, beforeOwn, mayCascade } = change;
+  const number = change.number ?? (beforeOwn && beforeOwn + 1);
+  if (number) return { command: shortCommand(number), warning: mayCascade ? CASCADE : '' };
+
+  // The response was lost, or a proxy has hidden its headers. A range of one collection would miss a cascade.
+  if (mayCascade)
+    return { command: 'coracle history', warning: ' Then pass the number of the delete to "coracle undo".' };
+  return before ? undoOfRange(before, change) : undefined;
 }
 
 /** @param {string} text what has happened @param {Undoable} change
@@ -100,8 +89,8 @@ export function tellUndo(text, change, action, act) {
 const currentRevision = () =>
   askText('/v1/collections?limit=1', { isQuiet: true }).then(({ headers }) => lastRevision(headers), () => undefined);
 
-/** The undo of requests that change a collection's declarations. Each of them passes `change`. The log of an
- * older cluster has no change id for declarations, so the command then selects them by the revisions around them. */
+/** The undo of requests that change a collection's declarations. Each of them passes `change`. If a response is
+ * lost, its retry names no number, so the command then selects the declarations by the revisions around them. */
 export class DeclarationUndo {
   /** @param {string} collection
    * @param {{change?: string, keepsTimestamps: boolean, warning: string}} [outlook] if documents change too */

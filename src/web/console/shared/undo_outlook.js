@@ -5,8 +5,8 @@ import { make, say } from './dom.js';
 import { here, isReached, places } from './nodes.js';
 import { pathOf } from './request.js';
 
-/** @typedef {{limited_by?: 'disk' | 'bytes' | 'off' | null, schema?: string | null, code?: string,
- *   referenced?: true, hidden_references?: true}} UndoForecast */
+/** @typedef {{limited_by?: 'disk' | 'bytes' | 'off' | null, schema?: string | null,
+ *   hidden_references?: true}} UndoForecast */
 
 /** A node that has given no forecast may have room, so nothing is ruled out then.
  * @param {(UndoForecast & {name: string})[]} forecasts */
@@ -29,10 +29,10 @@ export class UndoOutlook {
     /** Shows the warning in a dialog. */
     this.element = make('p', { class: 'warning', role: 'alert', hidden: true });
     this.warning = '';
-    /** The undo needs --keep-timestamps, and all nodes that answer know it. */
+    /** The undo needs --keep-timestamps. */
     this.keepsTimestamps = false;
-    /** References lead to the collection, and some from collections that the token may not read. */
-    this.isReferenced = this.hasHiddenReferences = false;
+    /** References lead to the collection from others that the token may not read. */
+    this.hasHiddenReferences = false;
     this.path = '';
     /** Resolves when the nodes have answered the last update(). It never rejects. */
     this.ready = Promise.resolve();
@@ -65,9 +65,7 @@ export class UndoOutlook {
     );
     if (path !== this.path) return;
     const isTable = forecasts.some(({ schema }) => schema === 'table');
-    const hasOldNode = forecasts.some(({ code }) => code === 'not_found');
-    this.keepsTimestamps = isTable && this.change !== 'patch' && !hasOldNode;
-    this.isReferenced = forecasts[0].referenced === true;
+    this.keepsTimestamps = isTable && this.change !== 'patch';
     this.hasHiddenReferences = forecasts[0].hidden_references === true;
     this.warning = undoWarning(forecasts);
     this.element.hidden = this.warning === '';

@@ -18,9 +18,6 @@ const FAULTS_MAX = 100; // that are shown
 const REFUSED_PARTS = 1000;
 const OUTCOME_UNKNOWN = 504;
 
-/** @param {unknown} error */
-const isAboutParameter = (error) => hasCode(error, 'invalid_parameter') || hasCode(error, 'cluster_too_old');
-
 export class Importer {
   /** @param {string} collection @param {Existing} existing @param {Pairs} conversion parameters of each request
    * @param {(progress: Progress) => void} onProgress */
@@ -133,7 +130,7 @@ export class Importer {
     for (let turn = 1; rest.length > 0; turn++) {
       const node = here();
       const answers = await this.post(rest, closing).catch((error) => {
-        const isFinal = turn === TRIES || isRefusal(error) || isAboutParameter(error);
+        const isFinal = turn === TRIES || isRefusal(error) || hasCode(error, 'invalid_parameter');
         if (closing.aborted || cancel.aborted || isFinal) throw error;
         return undefined;
       });
@@ -149,12 +146,7 @@ export class Importer {
     const headers = { 'Content-Type': 'application/x-ndjson', Prefer: `return=minimal, change=${this.changeId}` };
     const body = new Blob([items.map(({ text }) => text).join('\n')]); // which takes less time than a text
     const request = { method: 'POST', headers, body, signal, attemptId: this.changeId, fieldsSince: this.fieldsSince };
-    const response = await ask(this.path, request).catch((error) => {
-      // Nodes before 0.8.0 convert no JSON. The import goes on without that, unless the user has chosen an option.
-      if (!isAboutParameter(error) || this.conversion.length !== 1) throw error;
-      this.conversion = [];
-      return ask(this.path, request);
-    });
+    const response = await ask(this.path, request);
     this.fieldsSince ||= Number(response.headers.get('Coracle-Revision'));
     const answers = (await response.text())
       .trim()
