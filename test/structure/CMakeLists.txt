@@ -28,6 +28,9 @@ coracle_test(NAME structure_operators LABEL structure
 # One list has the releases' commits.
 coracle_test(NAME structure_releases LABEL structure
   COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_releases.py)
+# The clients and the console have no code for the nodes of other releases.
+coracle_test(NAME structure_one_version LABEL structure
+  COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_one_version.py)
 # A release build is hardened, and loads only the expected libraries.
 if(CORACLE_HARDENING AND CMAKE_BUILD_TYPE MATCHES "^Rel" AND NOT CORACLE_SANITIZE)
   coracle_test(NAME structure_program LABEL structure
