@@ -46,7 +46,6 @@ class Operators(unittest.TestCase):
             ("TAKES_TEXT", filters._TEXT_OPERATORS, having("TAKES_STRING")),
             ("COMPARES", filters._ORDER_OPERATORS, having("TAKES_ORDERED")),
             ("SEARCHES", filters._SEARCH_OPERATORS, having("OPERATOR_CONTAINS")),
-            ("ONLY_IN_JSON", filters._JSON_OPERATORS, ALL - having("10")),  # the protocol version of 0.2.0
         ):
             with self.subTest(javascript):
                 self.assertEqual(javascript_list(javascript), names)

@@ -29,7 +29,6 @@ const TAKES_TEXT = ['prefix', 'startsWith', 'endsWith', 'eqCaseless', 'inCaseles
 const COMPARES = ['lt', 'lte', 'gt', 'gte'];
 const SEARCHES = ['contains', 'notContains', 'containsAny'];
 const NEGATES = ['ne', 'notIn', 'notContains'];
-const ONLY_IN_JSON = ['isNull', 'eqCaseless', 'inCaseless', 'any'];
 const OPERATORS = ['eq', 'ne', 'any', ...TAKES_LIST, ...TAKES_BOOLEAN, ...TAKES_TEXT, ...COMPARES, ...SEARCHES];
 
 /** The Selection of a program's filter. Most requests send only its conditions, so it makes the JSON on demand. */
@@ -178,7 +177,7 @@ function conditionPart(field, operator, operand, place) {
   }
   const isList = TAKES_LIST.includes(operator) && (Array.isArray(operand) || isSet(operand));
   const values = (isList ? [...operand] : [operand]).map((value) => checkedOperand(name, operator, value));
-  if (place === 'nested' || place === 'element' || ONLY_IN_JSON.includes(operator)) {
+  if (place === 'nested' || place === 'element') {
     return { entry: widenedEntry(field, operator, values, isList) };
   }
   return new UrlCondition(name, operator, values, isList, place === 'alternative' ? ':or' : '');

@@ -31,7 +31,6 @@ _BOOLEAN_OPERATORS = ("exists", "isNull")
 _TEXT_OPERATORS = ("prefix", "startsWith", "endsWith", "eqCaseless", "inCaseless")
 _ORDER_OPERATORS = ("lt", "lte", "gt", "gte")
 _SEARCH_OPERATORS = ("contains", "notContains", "containsAny")
-_JSON_OPERATORS = ("isNull", "eqCaseless", "inCaseless", "any")  # A URL cannot hold these.
 _OPERATORS = {
     "eq", "ne", "any", *_LIST_OPERATORS, *_BOOLEAN_OPERATORS, *_TEXT_OPERATORS, *_ORDER_OPERATORS, *_SEARCH_OPERATORS
 }
@@ -166,7 +165,7 @@ def _condition(field: str | None, operator: object, operand: Any, place: _Place,
     texts = [_stringify(value) for value in values]
     spellings = [text for value, text in zip(values, texts) if value is not None and not isinstance(value, str)]
     entry = _widened_entry(field, operator, values, spellings, is_list)
-    if place in ("nested", "element") or operator in _JSON_OPERATORS:
+    if place in ("nested", "element"):
         return _Part(*entry)
     return _Part(*entry, _in_url(name, operator, texts, ":or" if place == "alternative" else ""))
 
