@@ -30,11 +30,6 @@ def release_of(version: str) -> Release:
     raise LookupError(f"{LIST} has no release {version}")
 
 
-def releases_since(version: str) -> list[Release]:
-    """Returns that release and all later ones."""
-    return RELEASES[RELEASES.index(release_of(version)):]
-
-
 def protocol_of(program: str) -> int:
     """Returns the newest protocol version that a program knows."""
     (number,) = re.findall(r"protocol (\d+)", subprocess.check_output([program, "version"], text=True))

@@ -79,9 +79,7 @@ class Buyer:
         self.sale.counts["replays"] += is_replay
         if answer.status != 200:
             problem = answer.json().get("problem", answer.json())
-            # An older leader replays the record of a refusal as a failed condition.
-            is_old_replay = is_replay and answer.header("server") in ("coracle/0.1.0", "coracle/0.2.0")
-            assert problem["code"] == ("precondition_failed" if is_old_replay else "increment_out_of_range"), answer
+            assert problem["code"] == "increment_out_of_range", answer
             return None
         left = None if is_replay else (answer.json()["results"][0]["body"] if with_receipt else answer.json())["left"]
         return Purchase(answer.revision, left, sent_at, key if with_receipt else None)

@@ -49,16 +49,9 @@
 #include "store/command.h"
 
 enum {
-  BACKUP_VERSION_INDEXES = 2,
-  BACKUP_VERSION_EXPIRY = 3, /* documents that expire; the other kinds of lines are of version 1 */
   BACKUP_VERSION_TOKENS = 4,
-  BACKUP_VERSION_UNIQUE = 5,
   BACKUP_VERSION_SCHEMAS = 6,
-  BACKUP_VERSION_MORE_INDEXES = 7, /* more indexes than the old limits allow, a caseless order, or a search */
-  BACKUP_VERSION_STRICT = 8,
-  BACKUP_VERSION_TABLES = 9,
-  BACKUP_VERSION_RELATIONS = 10, /* a counter, a reference or an extended table */
-  BACKUP_VERSION = BACKUP_VERSION_RELATIONS,
+  BACKUP_VERSION = 10,
   BACKUP_FRAME_BYTES_MAX = 256, /* of the line of a document, beside the document */
 };
 

@@ -385,25 +385,12 @@ static enum api_action step_after_result(struct exchange *x, struct restore *r) 
   return r->is_at_tokens ? restore_finish_tokens(x, r) : API_WORKING;
 }
 
-static void note_declaration(struct restore *r, uint64_t revision) {
-  const size_t n = r->declared_ranges_n;
-  if (n > 0 && n <= DECLARED_RANGES_MAX && r->declared[n - 1].last + 1 == revision) {
-    r->declared[n - 1].last = revision;
-    return;
-  }
-  if (n < DECLARED_RANGES_MAX) r->declared[n] = (struct declared_range){revision, revision};
-  r->declared_ranges_n++;
-}
-
 static enum api_action result(struct exchange *x, struct job *job, struct replica_result *of) {
   struct restore *r = CONTAINER_OF(job, struct restore, job);
   const enum awaited awaited = r->awaited;
   const bool is_last = job->proposals_n == 0;
   struct error error;
   r->awaited = AWAITS_BATCHES;
-  if (of->verdict == REPLICA_APPLIED &&
-      (awaited == AWAITS_INDEX || awaited == AWAITS_SETTING || awaited == AWAITS_REFERENCE))
-    note_declaration(r, of->index);
   if (awaited == AWAITS_READ) return check_store(x, r, of->verdict);
   if (awaited == AWAITS_INDEX && (!r->declaration.is_proposed || of->verdict == REPLICA_APPLIED))
     return declare(x, r, of);

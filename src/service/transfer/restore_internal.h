@@ -12,7 +12,6 @@
 
 enum {
   BATCHES_MAX = 8,
-  DECLARED_RANGES_MAX = 64, /* a proxy must have room for their header */
 };
 
 #define IF_EDITED "If you edited the backup on purpose, use edited=true."
@@ -104,12 +103,6 @@ struct restore {
 
   struct restored_settings settings;
   struct restored_references references;
-
-  /* The log does not say which request has made a declaration, so the response names those revisions. */
-  struct declared_range {
-    uint64_t first, last;
-  } declared[DECLARED_RANGES_MAX];
-  size_t declared_ranges_n; /* more than DECLARED_RANGES_MAX: they do not fit */
 
   /* Tokens come last, when all else is stored: the client's own rights may end with them. */
   struct restored_token {

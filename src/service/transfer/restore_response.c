@@ -49,20 +49,6 @@ enum api_action restore_stop(struct exchange *x, struct restore *r, uint64_t lin
   return r->job.proposals_n > 0 ? API_WAITING : restore_respond_stopped(x, r);
 }
 
-/* Names the revisions of the restore's own declarations, as in "11,14-16", so that an undo can keep others.
- */
-static void write_declarations_header(const struct response *response, const struct restore *r) {
-  if (r->is_dry_run || r->declared_ranges_n > DECLARED_RANGES_MAX) return;
-  struct bytes list = {0};
-  for (size_t i = 0; i < r->declared_ranges_n; i++) {
-    bytes_printf(&list, "%s%" PRIu64, i > 0 ? "," : "", r->declared[i].first);
-    if (r->declared[i].last > r->declared[i].first) bytes_printf(&list, "-%" PRIu64, r->declared[i].last);
-  }
-  http_response_header(response->out, "Coracle-Declarations",
-                       list.n > 0 ? slice_of_bytes(&list) : slice_of("none"));
-  bytes_close(&list);
-}
-
 enum api_action restore_respond_finished(struct exchange *x, const struct restore *r) {
   const struct rejections *rejections = &r->rejections;
   const uint64_t stored = restore_scope_stored(&r->scope);
@@ -106,12 +92,10 @@ enum api_action restore_respond_finished(struct exchange *x, const struct restor
   }
   if (rejections->n > 0) {
     response_begin_problem(&x->response, rejections->first.problem);
-    write_declarations_header(&x->response, r);
     response_end_problem(&x->response, &body);
   } else {
     bytes_append_string(&body, "}");
     response_begin(&x->response, 200, CACHE_NO_STORE);
-    write_declarations_header(&x->response, r);
     response_end_json(&x->response, &body);
   }
   return API_RESPONDED;

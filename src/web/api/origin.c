@@ -264,7 +264,7 @@ void cors_write_headers(const struct cors_origin_list *origins, const char *gran
   http_response_header(out, "Access-Control-Allow-Origin", slice_of(granted));
   http_response_header(
       out, "Access-Control-Expose-Headers",
-      slice_of("Accept-Patch, Accept-Post, Allow, Coracle-Actions, Coracle-Change, Coracle-Declarations, "
+      slice_of("Accept-Patch, Accept-Post, Allow, Coracle-Actions, Coracle-Change, "
                "Coracle-Expires-In, Coracle-Extended, Coracle-Node, Coracle-Predecessor, "
                "Coracle-Protocol, Coracle-Revision, Coracle-Revision-Before, Coracle-Role, "
                "Coracle-Staleness-Ms, Coracle-Strict, "

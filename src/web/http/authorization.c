@@ -70,13 +70,3 @@ void http_proof_digest(struct slice body, char text[HTTP_PROOF_TEXT_BYTES]) {
   crypto_generichash(hash, sizeof hash, (const uint8_t *)body.at, body.n, NULL, 0);
   sodium_bin2hex(text, HTTP_PROOF_TEXT_BYTES, hash, sizeof hash);
 }
-
-bool http_nonce_takes_digest(struct slice nonce) {
-  enum { TIME_AT = 16, TIME_DIGITS = 16 };
-  uint8_t time[TIME_DIGITS / 2];
-  if (nonce.n < TIME_AT + TIME_DIGITS ||
-      sodium_hex2bin(time, sizeof time, nonce.at + TIME_AT, TIME_DIGITS, NULL, NULL, NULL) != 0)
-    return false;
-  struct reader r = reader_of(time, sizeof time);
-  return (get_u64(&r) & HTTP_NONCE_TAKES_DIGEST) != 0;
-}

@@ -9,8 +9,8 @@
  * hash of the method, the target and the nonce, so it is good for this request alone, and tells nothing of
  * the secret.
  *
- * The proof covers the body too if the command puts NONCE.DIGEST in place of the nonce. Older nodes refuse
- * that, so newer ones mark their nonces. A node checks that a nonce is its own, so nobody on the way can
+ * The proof covers the body too if the command puts NONCE.DIGEST in place of the nonce. The commands of the
+ * last release do so only for a marked nonce. A node checks that a nonce is its own, so nobody on the way can
  * remove the mark. A streamed body is not known in advance, and has no digest. */
 #ifndef CORACLE_HTTP_AUTHORIZATION_H
 #define CORACLE_HTTP_AUTHORIZATION_H
@@ -50,7 +50,5 @@ void http_proof_key(const uint8_t secret[HTTP_SECRET_BYTES], uint8_t key[HTTP_PR
 void http_proof(const uint8_t key[HTTP_PROOF_KEY_BYTES], struct slice method, struct slice target,
                 struct slice nonce, char text[HTTP_PROOF_TEXT_BYTES]);
 void http_proof_digest(struct slice body, char text[HTTP_PROOF_TEXT_BYTES]);
-/* The nonce has the mark. */
-bool http_nonce_takes_digest(struct slice nonce);
 
 #endif

@@ -124,8 +124,6 @@ CONSTANTS = {
     "Bytes of a document in the index of words": ("WORD_DOCUMENT_BYTES_MAX", 1),
     "Indexes of a collection": ("STORE_INDEXES_OF_ONE_MAX", 1),
     "Indexes of a cluster": ("STORE_INDEXES_MAX", 1),
-    "Indexes of a collection in an upgraded cluster, until `coracle upgrade --finish`":
-        ("STORE_OLD_INDEXES_OF_ONE_MAX", 1),
     "A delete or transaction with the actions of its references": ("COMMAND_CASCADE_MAX", 1),
     "Documents that the joins of one read return": ("RELATION_DOCUMENTS_MAX", 1),
     "References": ("REFERENCES_MAX", 1),

@@ -394,17 +394,4 @@ def test_backups_of_releases(export: Export) -> None:
     for file in sorted(OLD_DATA.glob("*.backup")):
         formats.add(json.loads(file.read_bytes().splitlines()[0])["coracle_backup"])
         assert not export_and_compare(export, file).has_note("cannot read", "left_behind")
-    assert formats == {5, 6, 7, 8, 9, 10}
-
-
-@pytest.mark.long
-@pytest.mark.parametrize(("name", "version"), [("log", 1), ("indexes", 2), ("expiring", 3), ("tokens", 4)])
-def test_first_formats(export: Export, make_cluster: Maker, tmp_path: Path, name: str, version: int) -> None:
-    """Method: a node writes the oldest format that its data allows."""
-    cluster, file = make_cluster(1), tmp_path / "backup"
-    with tarfile.open(OLD_DATA / f"{name}.tar.xz") as archive:
-        archive.extractall(cluster.nodes[0].data_dir)
-    command(cluster.start().wait_leader(), "backup", file, *["--tokens"] * (name == "tokens"))
-    make_cluster.end(cluster)
-    assert json.loads(file.read_bytes().splitlines()[0])["coracle_backup"] == version
-    export_and_compare(export, file)
+    assert formats == set(range(1, 11))

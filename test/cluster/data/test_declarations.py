@@ -45,12 +45,10 @@ def declare(node, kind):
 def test_a_backup_has_them(node, make_cluster, kind):
     declare(node, kind)
     version, lines = lines_of(node)
-    assert (version, len(lines)) == (7, len(NEW_DECLARATIONS[kind]))
+    assert (version, len(lines)) == (10, len(NEW_DECLARATIONS[kind]))
     other = make_cluster(1).start().wait_leader()
     assert restore(other, backup_of(node)).status == 200
     assert {other.request("PUT", *request).status for request in NEW_DECLARATIONS[kind]} == {200}
-    assert node.request("DELETE", NEW_DECLARATIONS[kind][0][0].split("?")[0]).status == 204
-    assert lines_of(node)[0] <= 2
 
 
 def test_they_survive_a_drop_and_a_recovery(node):

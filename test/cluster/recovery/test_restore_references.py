@@ -38,10 +38,8 @@ def references(on_delete: str, field: str = "list") -> Any:
 
 def test_backups_snapshots_and_recovery_keep_references(node: Node, make_cluster: Callable[..., Cluster]) -> None:
     store(node, "lists", [{"id": 1}])
-    assert backup_of(node)[0]["coracle_backup"] == 1
     refer(node, "cards", "list", "lists")
     store(node, "cards", [{"id": n, "list": 1} for n in range(1000)])
-    assert backup_of(node)[0]["coracle_backup"] == 10
     declared = node.get("/v1/references").json()
     command(node, "backup", node.folder / "backup")
 

@@ -315,8 +315,7 @@ def test_an_undo_names_the_values_that_stay_lost(node, mistake, history):
     shown = command(node, *way_back).stdout
     (advice,) = printed_undos(shown)
     assert "The field remarks of visits" in shown and field["undo"].startswith("coracle undo --declarations --to ")
-    has_numbers = node.view()["protocol_version"] >= 16  # old_undo_beside_writes.py runs this at an older node
-    assert is_short(advice) if history == "same schema" and has_numbers else field["undo"] in shown
+    assert is_short(advice) if history == "same schema" else field["undo"] in shown
     assert db.get("visits/v7") == good | {"remarks": ""}
 
     command(node, *advice, "--yes")
