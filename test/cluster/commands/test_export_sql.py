@@ -5,7 +5,6 @@ Method: each case exports to both real databases. Many write their backup by han
 import itertools
 import json
 import random
-import tarfile
 from collections.abc import Callable
 from decimal import Decimal
 from pathlib import Path
