@@ -59,7 +59,17 @@ void integrity_on_follower_connected(struct node *node, uint64_t follower) {
   if (sent->newest_index > 0) peers_tell_states(node->peers, follower, sent->newest_index - 1);
 }
 
+static void log_agreement(struct node *node) {
+  const uint64_t index = replica_states(node->replica)->agrees_at;
+  if (index == node->logged.agreement) return;
+  node->logged.agreement = index;
+  if (index != 0)
+    outbox_log(&node->outbox, NODE_LOG_DEBUG, "this node's store has the leader's hash at log index %" PRIu64,
+               index);
+}
+
 bool integrity_check_hashes(struct node *node) {
+  log_agreement(node);
   const uint64_t diverged_index = replica_states(node->replica)->differs_at;
   if (node->exited || diverged_index == 0) return send_store_hashes(node);
   if (forks_explain_hashes(node)) return true;

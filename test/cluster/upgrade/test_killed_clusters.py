@@ -2,7 +2,6 @@
 
 import contextlib
 import json
-import time
 
 import pytest
 from client import wait_until
@@ -14,8 +13,8 @@ from recovery.test_undo import undo
 from storage.test_disk_full import Disk, full_ones, namespace, needs_mounts  # noqa: F401
 from test_old_data import check_keys, wait_raised
 
-OPTIONS = ["--history", "3650d"]
-HASH_DELAY_S = 1.2  # a leader sends the hash of its store after a second without writes
+HASHES_LOGGED = ["--log-level", "debug"]
+OPTIONS = ["--history", "3650d", *HASHES_LOGGED]
 
 
 def recover(node, until):
@@ -27,18 +26,15 @@ def recover(node, until):
 
 
 def compare_hashes(cluster):
-    """A follower exits if its hash differs from the leader's, but does not report that they agree. The write follows
-    the hash on the same stream, so a follower that applies it has compared them."""
-    wait_same(cluster.running)
-    time.sleep(HASH_DELAY_S)
-    leader = cluster.wait_leader()
-    assert leader.request("DELETE", "/v1/collections/items/missing").status == 404
+    """A leader sends the hash of its store after a second without writes. A follower with another hash exits."""
 
-    def have_applied():
+    def all_agree():
         cluster.check_alive()
-        return len({node.view()["applied"] for node in cluster.running}) == 1
+        leader = cluster.wait_leader()
+        line = f"has the leader's hash at log index {leader.view()['applied']}\n"
+        return all(line in node.log() for node in cluster.running if node is not leader)
 
-    wait_until("all have applied the write", have_applied)
+    wait_until("the followers have the leader's hash", all_agree)
 
 
 def expected_documents(then, has_tail):
@@ -135,7 +131,7 @@ def test_all_three_rise_and_keep_their_past(make_cluster, protocol):
 @needs_mounts
 def test_a_cluster_rises_on_full_disks(make_cluster, tmp_path):
     """Goal: the raise needs no free space, though clients cannot write."""
-    cluster = make_cluster(3)
+    cluster = make_cluster(3, HASHES_LOGGED)
     with contextlib.ExitStack() as stack:
         disks = [stack.enter_context(Disk(tmp_path / node.name)) for node in cluster.nodes]
         stack.callback(cluster.kill_all)
