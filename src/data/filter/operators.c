@@ -41,10 +41,6 @@ const struct operator_row *operator_find(struct slice name) {
   return NULL;
 }
 
-bool query_is_operator(struct slice name) {
-  return operator_find(name) != NULL;
-}
-
 const char *condition_operator_name(const struct condition *c, bool *is_inverted) {
   *is_inverted = c->is_negated != operator_has(c->row, OP_NEGATES);
   return c->row->name;

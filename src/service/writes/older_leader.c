@@ -30,21 +30,27 @@ static bool find_field(struct slice object, const char *name, enum json_type typ
 
 /* ---- Filters ---- */
 
+/* Only these operators make a condition there. Both releases take isNull, eqCaseless, inCaseless and any for
+ * the names of fields in this place. */
+static bool makes_condition(struct slice name) {
+  static const char *const operators[] = {
+      "\"eq\"",          "\"ne\"",     "\"lt\"",         "\"lte\"",      "\"gt\"",
+      "\"gte\"",         "\"in\"",     "\"notIn\"",      "\"contains\"", "\"containsAny\"",
+      "\"notContains\"", "\"prefix\"", "\"startsWith\"", "\"endsWith\"", "\"exists\""};
+  for (size_t i = 0; i < sizeof operators / sizeof *operators; i++)
+    if (is_text(name, operators[i])) return true;
+  return false;
+}
+
 /* Returns true for a value such as 5 or {"exists":false}. */
 static bool looks_like_condition(struct slice value) {
   if (json_type(value) != JSON_OBJECT) return json_type(value) != JSON_ARRAY;
 
-  struct bytes text = {0};
   struct slice name, operand;
-  bool has_only_operators = false;
-  for (struct json_cursor cursor = json_open(value); json_next_member(&cursor, &name, &operand);) {
-    text.n = 0;
-    json_decode(name, &text);
-    has_only_operators = query_is_operator(slice_of_bytes(&text)) && json_type(operand) != JSON_OBJECT;
-    if (!has_only_operators) break;
-  }
-  bytes_close(&text);
-  return has_only_operators;
+  size_t n = 0;
+  for (struct json_cursor cursor = json_open(value); json_next_member(&cursor, &name, &operand); n++)
+    if (!makes_condition(name) || json_type(operand) == JSON_OBJECT) return false;
+  return n > 0;
 }
 
 static bool query_differs(struct slice query);
