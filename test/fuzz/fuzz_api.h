@@ -31,6 +31,7 @@ static inline void node_open(struct node *node, size_t document_bytes_max) {
                                  .id = 1,
                                  .name = "a",
                                  .role = CORACLE_RAFT_LEADER,
+                                 .protocol = PROTOCOL_VERSION,
                                  .term = 1,
                                  .members = &node->self,
                                  .members_n = 1,

@@ -28,7 +28,6 @@ static void store(struct replica *replica, const char *id, const char *body) {
 
 static void open_filled(struct node *node) {
   node_open(node, DOCUMENT_BYTES_MAX);
-  replica_raise_protocol_version(node->replica, PROTOCOL_VERSION);
   store(node->replica, "a", "{\"id\":\"a\",\"x\":1,\"y\":[1,{\"z\":\"\\u0000\"}]}"); /* 17 */
   store(node->replica, "7", "{\"id\" : 7}");
   apply(node->replica,

@@ -1,7 +1,6 @@
 /* Goal: nodes whose --peers are names find each other as those with addresses do, wherever the names lead and
  * whenever they are resolved; a name that leads nowhere, or to the wrong node, founds nothing and is named.
- * The names by which clients reach the members get into the log once everybody can read them there. */
-#include "base/protocol.h"
+ * The names by which clients reach the members get into the log. */
 #include "join_scene.h"
 #include "unit.h"
 
@@ -123,6 +122,8 @@ TEST(who_has_a_members_address_is_not_its_successor) {
   scene_configure(&s, "abc", "");
   scene_lead(&s, 2);
   scene_link(&s, 'c', false);
+  scene_run(&s, 0);
+  s.configuration = s.changed; /* it has the leader's host name now */
   scene_run(&s, 2 * ELECTION_TIMEOUT_MS);
   scene_hear(&s, JOIN_ACCEPT, (struct voice){.node = 'd', .at = 'c', .http_port = scene_http('c').port});
   scene_mark(&s);
@@ -141,8 +142,8 @@ TEST(a_follower_tells_its_name_until_it_is_in_the_log) {
   scene_configure(&s, "abc", "");
   scene_follow(&s, 'b', 1);
   scene_run(&s, HEARTBEAT_MS);
-  assert_null(memmem(s.script.data, s.script.n, "HOST", 4)); /* b may be of an older version */
-  s.situation.level = PROTOCOL_HOST_NAMES;
+  assert_null(memmem(s.script.data, s.script.n, "HOST", 4)); /* b has not opened its stream yet */
+  s.situation.has_stream = true;
   scene_mark(&s);
   scene_run(&s, HEARTBEAT_MS);
   assert_non_null(memmem(s.script.data, s.script.n, "HOST a.test:8001 to b", 21));
@@ -154,7 +155,7 @@ static const char *host_of(const struct scene *s, char node, struct join_member 
   return member != NULL && join_member_decode(member, info) == 0 ? info->host.name : "?";
 }
 
-TEST(the_leader_notes_names_when_all_can_read_them) {
+TEST(the_leader_notes_names_while_a_member_is_away) {
   struct scene s;
   struct join_member info;
   open_named(&s, 'a', "abc");
@@ -163,13 +164,7 @@ TEST(the_leader_notes_names_when_all_can_read_them) {
   scene_lead(&s, 2);
   scene_hear(&s, JOIN_CREDENTIALS, (struct voice){.node = 'b', .cluster = '='});
   scene_hear(&s, JOIN_HOST, (struct voice){.node = 'b', .cluster = '=', .host = "b.test"});
-  scene_run(&s, 0);
-  assert_int_equal(s.changed.members_n, 0); /* one of them may be of an older version */
-  s.situation.level = PROTOCOL_HOST_NAMES;
   scene_link(&s, 'c', false);
-  scene_run(&s, 0);
-  assert_int_equal(s.changed.members_n, 0); /* ... or c, which is away */
-  scene_link(&s, 'c', true);
   scene_run(&s, 0);
   assert_string_equal(host_of(&s, 'a', &info), "a.test");
   assert_string_equal(host_of(&s, 'b', &info), "b.test");
@@ -194,38 +189,23 @@ static void open_with_tls(struct scene *s) {
   scene_configure(s, "abc", "");
 }
 
-TEST(a_follower_says_https_to_leaders_that_know_it) {
+TEST(a_follower_says_https) {
   struct scene s;
   open_with_tls(&s);
   scene_follow(&s, 'b', 1);
-  s.situation.level = PROTOCOL_HTTPS - 1;
-  scene_run(&s, 20 * HEARTBEAT_MS);
-  assert_null(memmem(s.script.data, s.script.n, "HOST", 4)); /* there is nothing else to say */
-  s.situation.level = PROTOCOL_HTTPS;
+  s.situation.has_stream = true;
   scene_mark(&s);
   scene_run(&s, HEARTBEAT_MS);
   assert_non_null(memmem(s.script.data, s.script.n, "HOST https://:0 to b", 20));
   scene_close(&s);
 }
 
-/* A node of an older version cannot read the data of members with TLS. */
-TEST(the_log_says_https_while_all_can_read_it) {
+TEST(the_log_says_https) {
   struct scene s;
   open_with_tls(&s);
   scene_lead(&s, 2);
   scene_hear(&s, JOIN_CREDENTIALS, (struct voice){.node = 'b', .cluster = '='});
   scene_hear(&s, JOIN_HOST, (struct voice){.node = 'b', .cluster = '=', .host = "b.test", .has_tls = true});
-  s.situation.level = PROTOCOL_HTTPS - 1;
-  scene_run(&s, 0);
-  assert_string_equal(host_of(&s, 'b', &(struct join_member){0}), "b.test");
-  assert_false(has_tls(&s, 'a') || has_tls(&s, 'b') || has_tls(&s, 'c'));
-
-  s.situation.level = PROTOCOL_HTTPS;
-  scene_link(&s, 'c', false); /* of which version it comes back is not known */
-  memset(&s.changed, 0, sizeof s.changed);
-  scene_run(&s, 0);
-  assert_int_equal(s.changed.members_n, 0);
-  scene_link(&s, 'c', true);
   scene_mark(&s);
   scene_run(&s, 0);
   assert_logged(&s, "clients reach a at https://127.0.0.1:8001; clients reach b at https://b.test:8001");
@@ -235,14 +215,6 @@ TEST(the_log_says_https_while_all_can_read_it) {
   scene_link(&s, 'c', false);
   scene_run(&s, 0);
   assert_true(has_tls(&s, 'a') && has_tls(&s, 'b'));
-  scene_link(&s, 'c', true); /* with the version of before */
-  s.situation.level = PROTOCOL_HTTPS - 1;
-  scene_mark(&s);
-  scene_run(&s, 0);
-  assert_logged(&s, "a node runs an older version without HTTPS support, so clients reach a at "
-                    "http://127.0.0.1:8001; clients reach b at http://b.test:8001");
-  assert_false(has_tls(&s, 'a') || has_tls(&s, 'b') || has_tls(&s, 'c'));
-  assert_string_equal(host_of(&s, 'b', &(struct join_member){0}), "b.test");
   scene_close(&s);
 }
 
@@ -253,7 +225,6 @@ TEST(a_member_without_its_certificate_says_so) {
   scene_lead(&s, 2);
   scene_hear(&s, JOIN_CREDENTIALS, (struct voice){.node = 'b', .cluster = '='});
   scene_hear(&s, JOIN_HOST, (struct voice){.node = 'b', .cluster = '=', .host = "", .has_tls = true});
-  s.situation.level = PROTOCOL_HTTPS;
   scene_run(&s, 0);
   assert_true(has_tls(&s, 'b'));
   s.configuration = s.changed;

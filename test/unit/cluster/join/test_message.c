@@ -157,8 +157,7 @@ TEST(members_with_a_host_name) {
   assert_true(join_host_equal(&decoded.host, &member.host));
 }
 
-/* Clients reach it by https, with a name and without. Older versions refuse all of such data, so nothing else
- * is written in this form. */
+/* Clients reach it by https, with a name and without. Nothing else is written in this form. */
 TEST(members_with_tls) {
   struct join_member member = {.name = "n-1", .http = http, .udp = udp, .host.has_tls = true}, decoded;
   struct coracle_raft_member data = {.id = 7};
@@ -188,7 +187,7 @@ TEST(members_with_tls) {
   assert_true(join_member_waits(&data));
 }
 
-/* A HOST of an older node ends behind the port. */
+/* A HOST without https ends behind the port. */
 TEST(a_scheme_is_said_in_one_way) {
   static const uint8_t no[] = {0, 0, 0, 0}, other[] = {0, 0, 0, 2}, more[] = {0, 0, 0, 1, 1};
   struct join_message decoded;

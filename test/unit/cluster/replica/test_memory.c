@@ -140,7 +140,7 @@ TEST(no_read_is_readable_while_the_store_is_emptied) {
 TEST(an_emptied_replica_knows_its_marks) {
   struct scene *s = scene_new();
   struct bytes before = {0}, after = {0};
-  replica_raise_protocol_version(s->replicas[1], PROTOCOL_TERM_MARKS);
+  replica_raise_protocol_version(s->replicas[1], PROTOCOL_VERSION);
   fall_behind(s);
   const uint64_t revision = replica_marks(s->replicas[2], MARKS_COMMITTED, &before).revision;
   assert_int_equal(before.n, TERM_MARK_BYTES);

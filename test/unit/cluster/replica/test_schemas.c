@@ -159,7 +159,6 @@ TEST(a_schema_is_in_the_hash_only_while_it_exists_and_is_no_document) {
   const struct command declaration = change("{}"), removal = change(""), drop = drop_command("notes");
   struct slice name;
   uint64_t count;
-  assert_int_equal(command_protocol(&declaration), PROTOCOL_SCHEMAS);
   assert_int_equal(outcome(store, 1, &raise), STORE_DONE);
   const struct state_hash before = store_state_hash(store);
   assert_int_equal(outcome(store, 2, &declaration), STORE_CREATED);

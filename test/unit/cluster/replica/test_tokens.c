@@ -85,8 +85,8 @@ TEST(a_raise_counts_while_it_is_in_the_log) {
   replica_free(r);
 
   r = restarted(2, put_command("c", "a", "{}"));
-  replica_raise_protocol_version(r, PROTOCOL_RAISE);
-  assert_int_equal(replica_protocol_version(r), PROTOCOL_RAISE);
+  replica_raise_protocol_version(r, PROTOCOL_OLDEST_PEER);
+  assert_int_equal(replica_protocol_version(r), PROTOCOL_OLDEST_PEER);
   replica_refuse(r);
   assert_int_equal(replica_protocol_version(r), PROTOCOL_FIRST);
   replica_free(r);

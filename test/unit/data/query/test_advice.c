@@ -14,7 +14,6 @@ static int set_up(void **state) {
   (void)state;
   struct bytes lines = {0};
   client_open(&c, LEADER, API_REDIRECT);
-  replica_raise_protocol_version(c.replica, PROTOCOL_SEARCH);
   ask(&c, "PUT", ITEMS "/indexes/name?unique=caseless", NULL, NULL);
   for (int i = 0; i < DOCUMENTS; i++)
     bytes_printf(

@@ -17,7 +17,6 @@ static int set_up(void **state) {
   (void)state;
   struct bytes lines = {0};
   client_open(&c, LEADER, API_REDIRECT);
-  replica_raise_protocol_version(c.replica, PROTOCOL_SEARCH);
   for (int i = 0; i < 200; i++) {
     bytes_printf(&lines, "{\"id\":%d,\"title\":\"%d%200s\",\"tags\":[0", i + 1, i % 7, "");
     for (int k = 1; k < 1000; k++) bytes_printf(&lines, ",%d", (i * 1000 + k) * 7919 % 1000003);

@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "api_client.h"
-#include "base/protocol.h"
 #include "unit.h"
 
 #define NDJSON "Content-Type: application/x-ndjson\r\n"
@@ -130,7 +129,6 @@ TEST(checks_that_can_read_their_documents_are_not_too_costly) {
   struct client c;
   struct bytes body = {0};
   open_with_indexes(&c);
-  replica_raise_protocol_version(c.replica, PROTOCOL_CASELESS_ORDER);
   expect(&c, "n:lt=100&group=half", 0, "[{'group':{'half':0},'count':50},{'group':{'half':1},'count':50}]");
   bytes_printf(&body, "{\"reads\":[{%s}]}", read);
   ask(&c, "POST", "/v1/reads", JSON, bytes_text(&body));

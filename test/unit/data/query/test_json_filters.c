@@ -43,15 +43,15 @@ static void assert_refused(struct client *c, const char *words) {
 static void open_with_items(struct client *c) {
   client_open(c, LEADER, API_REDIRECT);
   ask(c, "POST", ITEMS, LINES,
-      "{\"id\":\"a\",\"v\":5,\"name\":\"Zoe\",\"$not\":1,\"filter\":\"x\",\"p\":[{\"prefix\":\"+49\"}]}\n"
-      "{\"id\":\"b\",\"v\":\"5\",\"name\":\"\\u00e9mile\",\"$and\":\"x\",\"collation\":\"caseless\"}\n"
-      "{\"id\":\"c\",\"v\":null,\"name\":\"adam\",\"$or\":2,\"p\":[\"+49 30\"]}\n"
-      "{\"id\":\"d\",\"v\":\"null\",\"name\":\"Emile\",\"eq\":1}\n"
+      "{\"id\":\"a\",\"v\":5,\"name\":\"Zoe\",\"filter\":\"x\",\"p\":[{\"prefix\":\"+49\"}]}\n"
+      "{\"id\":\"b\",\"v\":\"5\",\"name\":\"\\u00e9mile\",\"collation\":\"caseless\"}\n"
+      "{\"id\":\"c\",\"v\":null,\"name\":\"adam\",\"p\":[\"+49 30\"]}\n"
+      "{\"id\":\"d\",\"v\":\"null\",\"name\":\"Emile\"}\n"
       "{\"id\":\"e\",\"name\":\"Bea\",\"o\":{\"x\":[1.0,\"\\u0061\"],\"y\":{}}}\n");
   assert_int_equal(c->status, 200);
 }
 
-TEST(values_have_types_and_released_names_stay_fields) {
+TEST(values_have_types) {
   static const char *const rows[][2] = {
       {"{'v':5}", "a"},
       {" { '$or' : [ { 'v' : { 'in' : [ 5 , null ] } } , { 'v' : { 'eq' : [ ] } } ] } ", "ac"},
@@ -62,11 +62,6 @@ TEST(values_have_types_and_released_names_stay_fields) {
       {"{'o':{'eq':{'y':{},'x':[1,'a']}}}", "e"},
       {"{'o':{'eq':{'x':[1,'a']}}}", ""},
       {"{'name':{'eqCaseless':'EMILE'}}", "d"},
-      {"{'$not':1}", "a"},
-      {"{'$not':{'eq':1}}", "a"},
-      {"{'$not':{'eq':{'eq':1}}}", "abce"},
-      {"{'$and':{'in':['x']}}", "b"},
-      {"{'$or':[{'$or':2}]}", "c"},
       {"{'p':{'any':{'prefix':'+49'}}}", "ac"}};
   struct client c;
   open_with_items(&c);
@@ -82,6 +77,72 @@ TEST(values_have_types_and_released_names_stay_fields) {
   assert_ids(&c, "a");
   ask(&c, "GET", ITEMS "?collation=caseless&_sort=name", NULL, NULL);
   assert_ids(&c, "b");
+  client_close(&c);
+}
+
+static void open_with_operators_as_fields(struct client *c) {
+  client_open(c, LEADER, API_REDIRECT);
+  ask(c, "POST", ITEMS, LINES,
+      "{\"id\":\"a\",\"exists\":false,\"prefix\":\"Dr\",\"$not\":\"Drew\"}\n"
+      "{\"id\":\"b\",\"exists\":true,\"prefix\":\"Dr\",\"$and\":\"x\"}\n"
+      "{\"id\":\"c\",\"exists\":false,\"prefix\":\"Drs\",\"$or\":2}\n"
+      "{\"id\":\"d\",\"exists\":true,\"prefix\":\"Ms\",\"$not\":1}\n");
+  assert_int_equal(c->status, 200);
+}
+
+/* A list has the documents `selected`, and a bulk delete leaves the `others`. */
+static void assert_selects(const char *filter, const char *selected, const char *others) {
+  struct client c;
+  open_with_operators_as_fields(&c);
+  send_filter(&c, "GET", filter, "");
+  assert_ids(&c, selected);
+  send_filter(&c, "DELETE", filter, "limit=all");
+  if (c.status != 200) fail_msg("%s: %s", filter, c.body);
+  ask(&c, "GET", ITEMS, NULL, NULL);
+  assert_ids(&c, others);
+  client_close(&c);
+}
+
+TEST(not_negates_a_filter_on_a_field_with_an_operators_name) {
+  assert_selects("{'$not':{'exists':false}}", "bd", "ac");
+  assert_selects("{'$not':{'prefix':'Dr'}}", "cd", "ab");
+  assert_selects("{'$not':{'prefix':{'eq':'Dr'}}}", "cd", "ab");
+  assert_selects("{'\\u0024not':{'prefix':{'prefix':'Dr'}}}", "d", "abc");
+  assert_selects("{'$and':[{'exists':true},{'$not':{'prefix':'Dr'}}]}", "d", "abc");
+  assert_selects("{'$or':[{'id':'a'},{'$not':{'exists':false}}]}", "abd", "c");
+}
+
+TEST(a_pointer_names_a_field_that_is_called_not_and_or_or) {
+  assert_selects("{'/$not':1}", "d", "abc");
+  assert_selects("{'/$not':{'prefix':'Dr'}}", "a", "bcd");
+  assert_selects("{'/$not':{'exists':false}}", "bc", "ad");
+  assert_selects("{'$or':[{'/$and':{'in':['x']}},{'/$or':2}]}", "bc", "ad");
+
+  struct client c;
+  open_with_operators_as_fields(&c);
+  ask(&c, "GET", ITEMS "?$not:eq=1", NULL, NULL);
+  assert_ids(&c, "d");
+  client_close(&c);
+}
+
+TEST(not_and_and_or_take_no_scalar_or_condition) {
+  static const char *const rows[][2] = {{"{'$not':1}", "must be a JSON object"},
+                                        {"{'$not':null}", "must be a JSON object"},
+                                        {"{'$not':{'in':[1]}}", "array without an operator"},
+                                        {"{'$and':'x'}", "$and\\\" takes an array of filters"},
+                                        {"{'$and':{'in':['x']}}", "$and\\\" takes an array of filters"},
+                                        {"{'$or':2}", "$or\\\" takes an array of filters"},
+                                        {"{'$or':[{'$or':2}]}", "$or\\\" takes an array of filters"}};
+  struct client c;
+  open_with_operators_as_fields(&c);
+  for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    send_filter(&c, "GET", rows[i][0], "");
+    assert_refused(&c, rows[i][1]);
+    send_filter(&c, "DELETE", rows[i][0], "limit=all");
+    assert_refused(&c, rows[i][1]);
+  }
+  ask(&c, "GET", ITEMS, NULL, NULL);
+  assert_ids(&c, "abcd");
   client_close(&c);
 }
 
@@ -237,22 +298,6 @@ TEST(the_key_of_a_claim_covers_its_filter) {
   assert_ids(&c, "a");
   ask(&c, "PATCH", ITEMS "?filter=body&limit=1", of_body, "{\"filter\":{\"v\":\"5\"},\"patch\":{\"n\":1}}");
   assert_problem(&c, 422, "idempotency_key_reused");
-  client_close(&c);
-}
-
-TEST(an_older_leader_gets_no_change_with_new_syntax) {
-  static const char *const targets[] = {ITEMS "?limit=1&filter=%7B%22v%22:5%7D",
-                                        ITEMS "?limit=all&filter=body", ITEMS "?limit=1&v:isNull=true",
-                                        ITEMS "?limit=1&v:eq=5&sort=name&collation=caseless"};
-  struct client c;
-  client_open(&c, FOLLOWER, API_REDIRECT);
-  c.members[1].level = 10;
-  EACH(target, targets) {
-    ask(&c, "DELETE", *target, NULL, NULL);
-    assert_problem(&c, 409, "cluster_too_old");
-  }
-  ask(&c, "DELETE", ITEMS "?limit=1&filter:eq=5", NULL, NULL);
-  assert_int_equal(c.status, 307);
   client_close(&c);
 }
 

@@ -1,7 +1,6 @@
 /* Goal: `match` works together with the other parameters of lists, waits for its index, and is refused where
  * nodes must agree. Method: requests in the smallest slices. test/unit/data/search checks the scores. */
 #include "api_client.h"
-#include "base/protocol.h"
 #include "store/account.h"
 #include "store/search.h"
 
@@ -25,7 +24,6 @@ static void put_item(const char *id, const char *title, const char *body, const 
 static int set_up(void **state) {
   (void)state;
   client_open(&c, LEADER, API_REDIRECT);
-  replica_raise_protocol_version(c.replica, PROTOCOL_SEARCH);
   put_item("a", "Lamp", "for boats", "x");
   put_item("b", "Red boat", "of wood", "y");
   ask(&c, "PUT", ITEMS "/search/current", JSON, DECLARATION);

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "api_client.h"
-#include "base/protocol.h"
 #include "unit.h"
 
 #define ORDERS "/v1/collections/orders"
@@ -40,7 +39,6 @@ static struct pair *open_orders(int n) {
   struct bytes lines = {0};
   client_open(&p->plain, LEADER, API_REDIRECT);
   client_open(&p->indexed, LEADER, API_REDIRECT);
-  replica_raise_protocol_version(p->indexed.replica, PROTOCOL_CASELESS_ORDER);
   for (int i = 0; i < n; i++)
     bytes_printf(&lines,
                  "{\"id\":\"o%05d\",\"user\":\"u%d\",\"status\":\"%s\",\"total\":%d,\"created\":%d,"

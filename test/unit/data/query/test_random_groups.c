@@ -7,7 +7,6 @@
 #include <stdlib.h>
 
 #include "api_client.h"
-#include "base/protocol.h"
 #include "base/random.h"
 #include "churn.h"
 #include "switches.h"
@@ -336,7 +335,6 @@ TEST(indexes_do_not_change_groups) {
     w.random = (struct random){w.seed};
     w.odd_percent = odd_percents[w.seed % 4];
     client_open(&w.client, LEADER, API_REDIRECT);
-    replica_raise_protocol_version(w.client.replica, PROTOCOL_CASELESS_ORDER); /* it allows more indexes */
     fill_collections(&w);
     for (size_t round = 0; round < ROUNDS; round++)
       for (size_t kind = 0; kind < KINDS; kind++) compare_read(&w, kind, round % 3 > 0);

@@ -9,7 +9,6 @@
 #include <stdlib.h>
 
 #include "api_client.h"
-#include "base/protocol.h"
 #include "base/random.h"
 #include "churn.h"
 #include "switches.h"
@@ -786,7 +785,6 @@ static struct world *open_world(uint64_t seed) {
   for (size_t i = 0; i < NODES; i++) {
     client_open(&w->readers[i], LEADER, API_REDIRECT);
     api_disable_plans(w->readers[i].api, NO_ADVICE);
-    replica_raise_protocol_version(w->readers[i].replica, PROTOCOL_CASELESS_ORDER);
     w->writers[i] = (struct client){.api = w->readers[i].api,
                                     .replica = w->readers[i].replica,
                                     .parser = http_parser_new(CLIENT_DOCUMENT_BYTES_MAX, API_STREAMED_TYPES),

@@ -10,7 +10,6 @@
 #include <stdlib.h>
 
 #include "api_client.h"
-#include "base/protocol.h"
 #include "base/random.h"
 #include "churn.h"
 #include "store/search.h"
@@ -321,7 +320,6 @@ static void open_world(struct world *w) {
   for (size_t i = 0; i < NODES; i++) {
     client_open(&w->readers[i], LEADER, API_REDIRECT);
     api_disable_plans(w->readers[i].api, NO_ADVICE);
-    replica_raise_protocol_version(w->readers[i].replica, PROTOCOL_SEARCH);
   }
   change_indexes(w, COMMAND_DECLARE_INDEX);
   rebuild_plain_search(w);

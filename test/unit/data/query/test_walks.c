@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "api_client.h"
-#include "base/protocol.h"
 #include "base/random.h"
 #include "unit.h"
 
@@ -18,7 +17,6 @@ static int set_up(void **state) {
   struct random r = {1};
   struct bytes lines = {0};
   client_open(&c, LEADER, API_REDIRECT);
-  replica_raise_protocol_version(c.replica, PROTOCOL_SEARCH);
   for (int i = 0; i < DOCUMENTS; i++) {
     const int usual = random_below(&r, 100) < 85 ? 1 : 2;
     bytes_printf(&lines, "{\"id\":\"o%05d\",\"day\":%d,\"state\":%d", i, i / 16,

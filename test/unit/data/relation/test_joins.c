@@ -207,21 +207,6 @@ TEST(each_route_takes_or_refuses_them) {
 
 #define CHECK(read) "{'operations':[{'method':'check','path':'cards','if_match':'*'," read "}]}"
 
-TEST(an_older_leader_gets_none) {
-  struct client c;
-  client_open(&c, FOLLOWER, API_FORWARD_WRITES);
-  c.members[1].level = PROTOCOL_TABLES;
-  ask(&c, "POST", "/v1/transactions", JSON, quoted(CHECK("'filter':" ORPHANS)));
-  assert_problem(&c, 409, "cluster_too_old");
-  ask(&c, "POST", "/v1/transactions", JSON, quoted(CHECK(JOIN(LIST))));
-  assert_problem(&c, 409, "cluster_too_old");
-  ask(&c, "DELETE", COLLECTIONS "cards?limit=all&filter=body", JSON, quoted("{'filter':" ORPHANS "}"));
-  assert_answer(&c, 400, "only in queries");
-  ask(&c, "POST", "/v1/transactions", JSON, quoted(CHECK("'filter':{'$has':1,'one':2}")));
-  assert_int_equal(c.action, API_FORWARD);
-  client_close(&c);
-}
-
 static void declare_table(struct client *c, const char *name, const char *properties) {
   const bool is_serial = strstr(properties, "x-serial") != NULL;
   const struct stored_schema table = {.kind = SCHEMA_TABLE,
@@ -374,7 +359,6 @@ TEST(a_scan_collects_nothing_after_its_last_candidate) {
 TEST(a_collection_with_the_most_indexes_gets_no_advice) {
   struct client c;
   open_board(&c);
-  replica_raise_protocol_version(c.replica, PROTOCOL_VERSION);
   for (int i = 1; i <= STORE_INDEXES_OF_ONE_MAX; i++) {
     ask(&c, "PUT", quoted(COLLECTIONS "cards/indexes/other%d", i), NULL, "");
     send_read(&c, "'path':'lists','explain':true," JOIN(CARDS));
@@ -428,7 +412,6 @@ TEST(a_search_takes_both_while_the_store_changes) {
   open_large_board(&c);
   for (int i = 0; i < 400; i++) store(&c, "cards", quoted("{'id':%d,'list':%d,'text':'oar'}", i, i == 99));
   declare_index(&c, "cards", "list");
-  replica_raise_protocol_version(c.replica, PROTOCOL_VERSION);
   ask(&c, "PUT", COLLECTIONS "cards/search/current", JSON, quoted("{'fields':{'text':1}}"));
   c.budget = 500;
   c.between = write_elsewhere;

@@ -130,7 +130,12 @@ TEST(an_inch_mark_opens_no_phrase) {
   FINDS("none", "27 32 black monitor", "27” monitor black 32”");
   MISSES("none", "27 32 black monitor", "27\" 32\" \"monitor black\"");
   MISSES("none", "27 black monitor", "\"monitor 27\" black");
-  FINDS("none", "27 black monitor", "27\" \"monitor black\""); /* as in 0.4.0 */
+}
+
+TEST(a_phrase_after_an_inch_mark_is_a_phrase) {
+  FINDS("none", "dell monitor 27", "27\" \"dell monitor\"");
+  MISSES("none", "27 monitor by dell", "27\" \"dell monitor\"");
+  FINDS("none", "dell monitor 27 black new", "27\" \"dell monitor\" new black");
 }
 
 TEST(korean_is_found_at_every_keystroke) {

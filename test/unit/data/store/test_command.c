@@ -361,10 +361,6 @@ TEST(only_a_transaction_leaves_a_document_unchanged) {
   assert_int_equal(decode_exactly("\3\1\0" UNCHANGED, 23), 0);
   ASSERT_REFUSED("\4\1\0" UNCHANGED);
   ASSERT_REFUSED("\3\1\0\17\0\0\0\2\6" ZERO8 "\1c\1\0d"); /* a delete */
-
-  const struct command put = {.type = COMMAND_PUT, .condition = COMMAND_UNCHANGED};
-  const struct command transaction = {.type = COMMAND_TRANSACTION, .operations = &put, .operations_n = 1};
-  assert_int_equal(command_protocol(&transaction), PROTOCOL_UPSERTS);
 }
 
 TEST(nothing_else_expires) {
@@ -450,7 +446,6 @@ TEST(an_origin_has_one_spelling) {
   struct command back;
   assert_int_equal(out.n, sizeof spelled - 1);
   assert_memory_equal(out.data, spelled, out.n);
-  assert_int_equal(command_protocol(&drop), PROTOCOL_ORIGINS);
   assert_int_equal(command_origin_kind(out.data, out.n), ORIGIN_DROP);
   assert_int_equal(decode(out.data, out.n, &back), 0);
   assert_true(origin_is_same_change(&back.origin, &drop.origin) && back.origin.since == 3);
@@ -487,8 +482,6 @@ TEST(the_origin_of_a_declaration_needs_protocol_16) {
   for (size_t i = 0; i < sizeof declarations / sizeof *declarations; i++) {
     struct command named = declarations[i], back;
     named.origin = origin;
-    assert_true(command_protocol(&declarations[i]) < PROTOCOL_WHOLE_CHANGES);
-    assert_int_equal(command_protocol(&named), PROTOCOL_WHOLE_CHANGES);
 
     struct bytes bare = encoded(&declarations[i]), out = encoded(&named);
     assert_int_equal(command_declaration_type(bare.data, bare.n), named.type);
@@ -500,8 +493,4 @@ TEST(the_origin_of_a_declaration_needs_protocol_16) {
     bytes_close(&bare);
     bytes_close(&out);
   }
-
-  const struct command quiet = {
-      .type = COMMAND_DROP, .collection = c, .origin = {.kind = ORIGIN_DROP, .keeps_timestamps = true}};
-  assert_int_equal(command_protocol(&quiet), PROTOCOL_WHOLE_CHANGES);
 }

@@ -77,7 +77,6 @@ TEST(the_largest_transaction_raises_the_counter) {
   const struct command all = {
       .type = COMMAND_TRANSACTION, .operations = writes, .operations_n = COMMAND_CASCADE_MAX};
   raise_counter(store, 0);
-  assert_int_equal(command_protocol(&all), PROTOCOL_REFERENCES);
   assert_int_equal(apply_next(store, all), STORE_DONE);
   assert_int_equal(store_counter(store, slice_of("c")), COMMAND_CASCADE_MAX);
   store_free(store);

@@ -41,10 +41,11 @@ TEST(indexes_are_declared_and_removed) {
   assert_int_equal(c.status, 204);
   ask(&c, "DELETE", ITEMS "/indexes/price", NULL, NULL);
   assert_int_equal(c.status, 204);
-  for (int i = 0; i <= STORE_OLD_INDEXES_OF_ONE_MAX; i++) {
+  for (int i = 0; i <= STORE_INDEXES_OF_ONE_MAX; i++) {
     char target[64];
     snprintf(target, sizeof target, ITEMS "/indexes/m%d", i);
     ask(&c, "PUT", target, NULL, NULL);
+    if (i < STORE_INDEXES_OF_ONE_MAX) assert_int_equal(c.status, 201);
   }
   assert_problem(&c, 409, "too_many_indexes");
   client_close(&c);
@@ -65,10 +66,6 @@ TEST(what_cannot_be_is_refused) {
   assert_problem(&c, 400, "invalid_precondition");
   ask(&c, "PUT", ITEMS "/indexes/a", NULL, NULL);
   assert_int_equal(c.status, 201);
-  fake_replica_downgrade(c.replica);
-  ask(&c, "PUT", ITEMS "/indexes/b", NULL, NULL);
-  assert_problem(&c, 409, "cluster_too_old");
-  assert_int_equal(fake_replica_waiting(c.replica), 0);
   ask(&c, "PUT", ITEMS "/indexes/a", NULL, NULL); /* it is there */
   assert_int_equal(c.status, 200);
   client_close(&c);
@@ -113,17 +110,11 @@ TEST(a_backup_has_them) {
   ask(&from, "PUT", ITEMS "/indexes/price", NULL, NULL);
   ask(&from, "GET", "/v1/collections", "Accept: " NDJSON "\r\n", NULL);
   assert_string_equal(without_time_and_checksum(&from),
-                      "{\"coracle_backup\":2,\"revision\":19,\"documents\":1}\n"
+                      "{\"coracle_backup\":10,\"revision\":19,\"documents\":1}\n"
                       "{\"collection\":\"items\",\"index\":\"/\\\".b\"}\n"
                       "{\"collection\":\"items\",\"index\":\"price\"}\n"
                       "{\"collection\":\"items\",\"document\":{\"id\":\"a\"}}\n"
                       "{\"end\":true,\"documents\":1}\n");
-  client_open(&to, LEADER, API_REDIRECT);
-  fake_replica_downgrade(to.replica);
-  ask(&to, "POST", "/v1/collections", "Content-Type: " NDJSON "\r\n", from.body);
-  assert_problem(&to, 409, "cluster_too_old");
-  assert_non_null(strstr(to.body, "Nothing was stored"));
-  client_close(&to);
   client_open(&to, LEADER, API_REDIRECT);
   ask(&to, "POST", "/v1/collections", "Content-Type: " NDJSON "\r\n", from.body);
   if (to.status != 200) fail_msg("%s", to.body);

@@ -43,7 +43,6 @@ enum { WAYS_WITH_KEYS = 8, WAYS_THAT_WAIT = 9 }; /* the first so many */
 
 static void open_items(struct client *c) {
   client_open(c, LEADER, API_REDIRECT);
-  for (size_t i = 0; i < COUNT(c->members); i++) c->members[i].level = PROTOCOL_VERSION;
   put(c, ITEMS "/a", "{\"n\":1}");
 }
 
@@ -246,7 +245,7 @@ TEST(a_schema_is_shown_listed_and_stays_when_its_collection_is_dropped) {
   expect(&c, "PUT", SCHEMA "?dry_run=true", NUMBERS, 200);
   expect(&c, "PUT", SCHEMA, "{\"properties\":7}", 400);
   assert_problem(&c, 400, "invalid_schema");
-  assert_int_equal(replica_protocol_version(c.replica), PROTOCOL_OF_NEW_CLUSTERS);
+  assert_int_equal(replica_applied(c.replica), 17);
 
   expect(&c, "PUT", SCHEMA, " " NUMBERS "\n", 201);
   assert_string_equal(c.body, "{\"collection\":\"items\",\"checked\":1,\"violations\":0,\"documents\":[]}");
@@ -424,16 +423,6 @@ TEST(a_declaration_ends_if_another_node_has_led_meanwhile) {
   end_request(&c);
   assert_int_equal(c.status, 503);
   expect(&c, "GET", SCHEMA, NULL, 404);
-  client_close(&c);
-}
-
-TEST(a_declaration_names_an_older_member) {
-  struct client c;
-  open_items(&c);
-  c.members[1].level = PROTOCOL_SCHEMAS - 1;
-  expect(&c, "PUT", SCHEMA, NUMBERS, 409);
-  assert_problem(&c, 409, "cluster_too_old");
-  assert_has(&c, ": b (older version).");
   client_close(&c);
 }
 

@@ -168,16 +168,6 @@ TEST(what_cannot_be_unique_is_rejected) {
   }
   ask(&c, "PUT", INDEX "?unique=false", NULL, NULL);
   assert_problem(&c, 400, "invalid_parameter");
-  ask(&c, "PUT", INDEX, NULL, NULL);
-  fake_replica_downgrade(c.replica);
-  ask(&c, "PUT", INDEX "?unique=true", NULL, NULL);
-  assert_problem(&c, 409, "cluster_too_old");
-  client_close(&c);
-
-  client_open(&c, FOLLOWER, API_FORWARD_WRITES);
-  c.members[1].level = PROTOCOL_UNIQUE - 1;
-  ask(&c, "PUT", INDEX "?unique=true", NULL, NULL);
-  assert_problem(&c, 409, "cluster_too_old");
   client_close(&c);
 }
 
@@ -186,7 +176,7 @@ TEST(a_backup_keeps_uniqueness) {
   open_with_index(&from);
   ask_while(&from, "PUT", ITEMS "/indexes/a,b?unique=true", NULL, "", take_step);
   ask(&from, "GET", "/v1/collections", "Accept: application/x-ndjson\r\n", NULL);
-  assert_body_has(&from, "{\"coracle_backup\":5,");
+  assert_body_has(&from, "{\"coracle_backup\":10,");
   assert_body_has(&from, "{\"collection\":\"items\",\"unique\":true,\"index\":\"a,b\"}\n"
                          "{\"collection\":\"items\",\"unique\":\"caseless\",\"index\":\"mail\"}\n");
   client_open(&to, LEADER, API_REDIRECT);

@@ -59,7 +59,6 @@ static void write_orphan_between(struct client *c) {
 static bool declare_beside_orphan(void) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
-  replica_raise_protocol_version(c.replica, PROTOCOL_REFERENCES);
   put(&c, "/v1/collections/lists/1", "{}");
   put(&c, ITEMS "/b", "{\"list\":1}");
   put(&c, ITEMS "/c", "{\"list\":0.1e1}");

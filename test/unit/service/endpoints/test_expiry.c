@@ -1,5 +1,5 @@
 /* Goal: a document expires as the last write of it says, whichever way that came; what is left is told; what
- * cannot be is refused, and nothing of it goes into a log that an older node has to read. */
+ * cannot be is refused. */
 #include <stdio.h>
 
 #include "api_lines.h"
@@ -102,23 +102,6 @@ TEST(without_renewal_only_a_new_document_gets_the_time) {
   assert_header(&c, LEFT, "50");
   send_to(&c, "PUT", A "?renew=false", JSON, "{}", 400);
   send_to(&c, "PUT", A "?renew=false&expires_in=keep", JSON, "{}", 400);
-  client_close(&c);
-}
-
-TEST(kept_expiry_needs_version_10_everywhere) {
-  struct client c;
-  client_open(&c, LEADER, API_REDIRECT);
-  fake_replica_downgrade(c.replica);
-  for (size_t i = 0; i < 3; i++) c.members[i].level = i == 1 ? PROTOCOL_HTTPS : PROTOCOL_VERSION;
-  send_to(&c, "PUT", A "?expires_in=30", JSON, "{}", 201);
-  send_to(&c, "PATCH", A, MERGE, "{}", 200);
-  send_to(&c, "PUT", A "?expires_in=keep", JSON, "{}", 409);
-  send_to(&c, "PUT", A "?expires_in=30&renew=false", JSON, "{}", 409);
-  client_close(&c);
-  client_open(&c, FOLLOWER, API_REDIRECT);
-  c.members[1].level = PROTOCOL_HTTPS;
-  send_to(&c, "PUT", A "?expires_in=keep", JSON, "{}", 409);
-  assert_non_null(strstr(c.body, "The leader, b,"));
   client_close(&c);
 }
 
@@ -228,31 +211,6 @@ TEST(what_is_no_time_is_refused) {
   client_close(&c);
 }
 
-TEST(older_nodes_are_not_given_any) {
-  struct client c;
-  client_open(&c, LEADER, API_REDIRECT);
-  put(&c, A, "{}");
-  fake_replica_downgrade(c.replica);
-  c.members[0].level = PROTOCOL_VERSION;
-  c.members[1].level = PROTOCOL_FIRST;
-  const uint64_t applied = replica_applied(c.replica);
-  ask(&c, "PUT", A "?expires_in=30", JSON, "{}");
-  assert_problem(&c, 409, "cluster_too_old");
-  assert_non_null(strstr(c.body, "first: b (older version), c (out of contact)."));
-  ask(&c, "POST", ITEMS "?expires_in=30", JSON, "{}");
-  assert_problem(&c, 409, "cluster_too_old");
-  ask(&c, "PATCH", A "?expires_in=30", MERGE, "{}");
-  assert_problem(&c, 409, "cluster_too_old");
-  import(&c, "?expires_in=30", "", "{\"id\":\"b\"}\n");
-  assert_problem(&c, 409, "cluster_too_old");
-  transact(&c, PUT_NEW ",{\"method\":\"put\",\"path\":\"items/a\",\"expires_in\":30,\"body\":{}}");
-  assert_problem(&c, 409, "cluster_too_old");
-  assert_operation(&c, 1);
-  assert_int_equal(replica_applied(c.replica), applied);
-  send_to(&c, "PATCH", A, MERGE, "{\"n\":1}", 200); /* a command as they know it */
-  client_close(&c);
-}
-
 /* ---- Backups ---- */
 
 TEST(a_backup_has_what_is_left) {
@@ -264,17 +222,12 @@ TEST(a_backup_has_what_is_left) {
   from.view.now_ms += 10500;
   send_to(&from, "GET", ALL, ACCEPT, NULL, 200);
   assert_string_equal(without_time_and_checksum(&from),
-                      "{\"coracle_backup\":3,\"revision\":19,\"documents\":3}\n"
+                      "{\"coracle_backup\":10,\"revision\":19,\"documents\":3}\n"
                       "{\"collection\":\"items\",\"expires_in\":20,\"document\":{\"id\":\"a\"}}\n"
                       "{\"collection\":\"items\",\"expires_in\":30,\"text\":\"{\\n\\\"id\\\":\\\"b\\\"}\"}\n"
                       "{\"collection\":\"items\",\"document\":{\"id\":\"c\"}}\n"
                       "{\"end\":true,\"documents\":3}\n");
   client_open(&to, LEADER, API_REDIRECT);
-  fake_replica_downgrade(to.replica);
-  ask(&to, "POST", ALL, NDJSON, from.body);
-  assert_problem(&to, 409, "cluster_too_old");
-  assert_non_null(strstr(to.body, "Nothing was stored"));
-  for (size_t i = 0; i < to.view.members_n; i++) to.members[i].level = PROTOCOL_EXPIRY;
   send_to(&to, "POST", ALL, NDJSON, from.body, 200);
   assert_left(&to, A, "20");
   assert_left(&to, ITEMS "/b", "30");
@@ -284,12 +237,6 @@ TEST(a_backup_has_what_is_left) {
       "\"id\":\"a\"}}\n"
       "{\"end\":true,\"documents\":1}\n");
   assert_refused(&to, "invalid_backup");
-  for (int i = 0; i < 3; i++) { /* where nothing expires any more it is as older versions know it */
-    static const char *const targets[] = {A, ITEMS "/b", ITEMS "/c"};
-    send_to(&from, "DELETE", targets[i], NULL, NULL, 204);
-  }
-  send_to(&from, "GET", ALL, ACCEPT, NULL, 200);
-  assert_non_null(strstr(from.body, "{\"coracle_backup\":1,"));
   client_close(&from);
   client_close(&to);
 }

@@ -1,7 +1,6 @@
 /* Goal: GET /v1/cluster reports each problem with its code, severity and node, and hides from a limited token
  * what it may not see. Method: a node whose view the test changes. */
 #include "api_client.h"
-#include "base/protocol.h"
 #include "store/account.h"
 #include "unit.h"
 
@@ -187,7 +186,6 @@ TEST(indexes_without_memory_are_named_to_clients_that_see_them) {
                                                     .collection = slice_of(collections[i]),
                                                     .id = slice_of("n")});
   while (!store_index_work_is_done(store)) store_build_indexes_step(store, 100);
-  replica_raise_protocol_version(c.replica, PROTOCOL_SEARCH);
   ask(&c, "PUT", "/v1/collections/accounts/search/current", JSON, "{\"fields\":{\"n\":1}}");
   assert_health(&c, FOLLOWS " | warning index_unavailable a | warning search_unavailable a" OPEN);
   assert_non_null(strstr(c.body, "the index n of accounts, and 1 more."));

@@ -47,20 +47,17 @@ TEST(the_size_is_set) {
 }
 
 TEST(what_is_refused_says_why) {
-  for (int too_old = 0; too_old < 2; too_old++) {
-    struct client c;
-    client_open(&c, LEADER, API_REDIRECT);
-    ask_begin(&c, "DELETE", MEMBERS "b", NULL, (struct slice){0});
-    struct replica_order *order = fake_replica_order(c.replica);
-    order->state = ORDER_REFUSED;
-    order->too_old = too_old == 1;
-    snprintf(order->why, sizeof order->why, "c sleeps");
-    while (ask_on(&c)) continue;
-    ask_end(&c);
-    assert_problem(&c, 409, too_old == 1 ? "cluster_too_old" : "member_needed");
-    assert_non_null(strstr(c.body, "c sleeps."));
-    client_close(&c);
-  }
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  ask_begin(&c, "DELETE", MEMBERS "b", NULL, (struct slice){0});
+  struct replica_order *order = fake_replica_order(c.replica);
+  order->state = ORDER_REFUSED;
+  snprintf(order->why, sizeof order->why, "c sleeps");
+  while (ask_on(&c)) continue;
+  ask_end(&c);
+  assert_problem(&c, 409, "member_needed");
+  assert_non_null(strstr(c.body, "c sleeps."));
+  client_close(&c);
 }
 
 TEST(with_the_leader_the_outcome_is_lost) {

@@ -57,7 +57,6 @@ static void append_documents(struct bytes *out, const char *before, const char *
 static void open_table(struct client *c, bool has_documents) {
   struct bytes lines = {0};
   client_open(c, LEADER, API_REDIRECT);
-  replica_raise_protocol_version(c->replica, PROTOCOL_VERSION);
   declare(c, TABLE(FIRST_FIELDS));
   append_documents(&lines, "", "");
   if (has_documents) import(c, "", "Prefer: return=minimal\r\n", bytes_text(&lines));

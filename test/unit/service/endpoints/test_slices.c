@@ -69,7 +69,6 @@ static void open_node(struct client *c, bool has_indexes) {
   static const char *const indexes[] = {"*", "state,n", "n", "tags", "body"};
   char text[1024], target[NAME_BYTES_MAX];
   client_open(c, LEADER, API_REDIRECT);
-  replica_raise_protocol_version(c->replica, PROTOCOL_VERSION);
   for (int i = 0; i < DOCUMENTS_N; i++) {
     snprintf(
         text, sizeof text,

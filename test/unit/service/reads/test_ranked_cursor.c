@@ -1,7 +1,6 @@
 /* Goal: the cursor of a search continues only that search. Method: the
  * link of a first page is followed after one thing has changed. */
 #include "api_client.h"
-#include "base/protocol.h"
 #include "http/authorization.h"
 
 #include <stdio.h>
@@ -29,7 +28,6 @@ static int set_up(void **state) {
   (void)state;
   client_open(&c, LEADER, API_REDIRECT);
   set_secrets(1, 0);
-  replica_raise_protocol_version(c.replica, PROTOCOL_SEARCH);
   declare(ITEMS "/search/current", DECLARATION);
   for (const char *id = "abc"; *id != '\0'; id++)
     fake_replica_write(c.replica,

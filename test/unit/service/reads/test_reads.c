@@ -172,7 +172,7 @@ TEST(a_bad_read_rejects_the_request) {
       {"{'path':'~tokens'}", "invalid_collection"},
       {"{'path':'%7Etokens/app'}", "invalid_collection"},
       {"{'path':'orders','expand':'user:~tokens'}", "invalid_collection"},
-      {"{'path':'orders','limit':1001}", "invalid_parameter"},
+      {"{'path':'orders','limit':50001}", "invalid_parameter"},
       {"{'path':'orders','where':'total'}", "invalid_parameter"},
       {"{'path':'orders','expand':''}", "invalid_parameter"},
       {"{'path':'orders','expand':'user'}", "invalid_parameter"},
@@ -258,9 +258,6 @@ TEST(a_long_page_needs_protocol_12_and_has_its_etag_without_documents) {
     snprintf(text, sizeof text, "%d", i);
     store(&c, "many", text, i % 2 == 0 ? "{}" : "{'odd':true}");
   }
-  read_as(&c, JSON, "{'path':'many','limit':50000}");
-  assert_limit_rejected(&c, "at most 1000, until you run 'coracle upgrade --finish'");
-  replica_raise_protocol_version(c.replica, PROTOCOL_LONG_READS);
   read_as(&c, JSON, "{'path':'many','limit':50000},{'path':'many','limit':2050,'documents':false}");
   json_t *body = body_json(&c), *results = json_object_get(body, "results");
   assert_int_equal(json_array_size(json_object_get(json_array_get(results, 0), "documents")), DOCUMENTS);

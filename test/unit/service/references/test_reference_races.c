@@ -15,7 +15,6 @@ static void create(const char *target, const char *body) {
 
 static void open_lists(void) {
   client_open(&first, LEADER, API_REDIRECT);
-  replica_raise_protocol_version(first.replica, PROTOCOL_REFERENCES);
   crowd_n = 0;
   create(CARDS "/references/list?to=lists&on_delete=cascade", NULL);
   create(NOTES "/references/list?to=lists&on_delete=null", NULL);

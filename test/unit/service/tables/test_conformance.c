@@ -1,5 +1,6 @@
 /* Goal: an endpoint that forgets to check a document cannot propose it. */
 #include "api/proposals.h"
+#include "auth/grants.h"
 #include "endpoints/routes.h"
 #include "fake_replica.h"
 #include "tables/conformance.h"
@@ -12,7 +13,7 @@ static void declare(struct replica *replica, const char *schema) {
 }
 
 TEST(only_the_stamp_of_the_newest_schema_admits_a_document) {
-  struct api_call call = {0};
+  struct api_call call = {.grant = &(struct grant){0}};
   struct exchange x = {.api = api_new(&(struct api_options){.routes = &endpoint_routes, .name = "a"}),
                        .view = &(struct api_view){0},
                        .replica = fake_replica_new(),

@@ -106,6 +106,44 @@ TEST(mistakes_in_plain_json_get_advice) {
   assert_accepted(0, MERGE, "{'home.city':'B'}", "'home.city':'B'");
 }
 
+TEST(an_include_or_exclude_without_its_array_is_rejected) {
+  static const char *const rows[][3] = {
+      {"{'op':'include','path':'/tags','value':'x'}", "'op':'include','path':'/tags'", "'','x']"},
+      {"{'path':'/tags','value':'old','op':'exclude'}", "'value':'old','op':'exclude'", "'tags':['new',"},
+  };
+  static const char *const operations[][2] = {
+      {"'method':'patch','path':'items/a','writes':[{'method':'patch','body':", "}]"},
+      {"'method':'upsert','path':'items','key':{'n':0},'create':{},'update':", ""},
+  };
+  const struct command unique_n = {.type = COMMAND_DECLARE_UNIQUE,
+                                   .collection = slice_of("items"),
+                                   .id = slice_of("n"),
+                                   .unique = UNIQUE_EXACT,
+                                   .work = 100};
+  for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    char advice[128], transaction[TEXT_BYTES], text[TEXT_BYTES];
+    snprintf(advice, sizeof advice, "[%s]", rows[i][0]);
+    for (int way = 0; way < WAYS; way++) assert_rejected(way, JSON, rows[i][0], advice);
+    assert_accepted(0, MERGE, rows[i][0], rows[i][1]);
+    assert_accepted(0, JSON, advice, rows[i][2]);
+
+    for (size_t o = 0; o < sizeof operations / sizeof *operations; o++) {
+      struct client c;
+      open_with(&c, with_quotes(BEFORE, text));
+      fake_replica_write(c.replica, &unique_n);
+      const uint64_t applied = replica_applied(c.replica);
+      snprintf(transaction, sizeof transaction,
+               "{'operations':[{'method':'put','path':'items/b','body':{}},{%s%s%s}]}", operations[o][0],
+               rows[i][0], operations[o][1]);
+      ask(&c, "POST", "/v1/transactions", JSON, with_quotes(transaction, text));
+      assert_problem(&c, 400, "invalid_patch");
+      assert_non_null(strstr(c.body, "must be inside an array"));
+      assert_int_equal(replica_applied(c.replica), applied);
+      client_close(&c);
+    }
+  }
+}
+
 TEST(patches_that_mean_what_they_do_pass) {
   static const char *const rows[][2] = {
       {INCREMENT("'minutes':5,'admin':1,'fromUser':'ada','maximum':null,'':1"), "'n':-1"},

@@ -32,7 +32,6 @@ static void declare(struct client *c, const char *schema) {
 /* The document is older than the schema, so it may be incomplete. */
 static void open_items(struct client *c, const char *schema, const char *document) {
   client_open(c, LEADER, API_REDIRECT);
-  replica_raise_protocol_version(c->replica, PROTOCOL_TABLES);
   put(c, ITEMS "/a", quoted("%s", document));
   declare(c, schema);
   c->budget = 1;

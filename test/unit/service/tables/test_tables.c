@@ -17,7 +17,6 @@
 
 static void open_leader(struct client *c) {
   client_open(c, LEADER, API_REDIRECT);
-  replica_raise_protocol_version(c->replica, PROTOCOL_TABLES);
 }
 
 static void declare(struct client *c, const char *text) {
@@ -230,7 +229,6 @@ TEST(a_rename_can_be_interrupted_at_any_step) {
   for (change_at_slice = 0; is_interrupted; change_at_slice++) {
     struct client c;
     open_leader(&c);
-    replica_raise_protocol_version(c.replica, PROTOCOL_EXTENDED_TABLES);
     put(&c, ITEMS "/5", "{\"old\":5}");
     ask(&c, "PUT", ITEMS "/references/old?to=items", "", "");
     assert_int_equal(c.status, 201);

@@ -50,7 +50,7 @@ TEST(a_line_a_document) {
   assert_header(&c, "Content-Type", "application/x-ndjson");
   assert_header(&c, "Coracle-Revision", "19");
   assert_string_equal(without_time_and_checksum(&c),
-                      "{\"coracle_backup\":1,\"revision\":19,\"documents\":3}\n"
+                      "{\"coracle_backup\":10,\"revision\":19,\"documents\":3}\n"
                       "{\"collection\":\"a\",\"text\":\"{\\n\\t\\\"id\\\":\\\"z\\\",\\r\\n\\\"x\\\":"
                       "\\\"\\\\\\\"\\\\\\\\\\\"}\"}\n"
                       "{\"collection\":\"items\",\"document\":{\"id\": 17}}\n"
@@ -68,7 +68,7 @@ TEST(of_nothing_it_is_whole_too) {
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "GET", ALL, ACCEPT, NULL);
   assert_string_equal(without_time_and_checksum(&c),
-                      "{\"coracle_backup\":1,\"revision\":16,\"documents\":0}\n"
+                      "{\"coracle_backup\":10,\"revision\":16,\"documents\":0}\n"
                       "{\"end\":true,\"documents\":0}\n");
   restore(&c, "", c.body);
   assert_int_equal(c.status, 200);
@@ -272,19 +272,20 @@ TEST(tokens_are_in_it_on_request) {
   char admin[128], shop[128], headers[256];
   back_up_closed(&c, admin, shop, &lines);
   const char *text = (const char *)lines.data;
-  assert_non_null(strstr(text, "{\"coracle_backup\":4,\"revision\":20,\"documents\":1,"));
+  assert_non_null(strstr(text, "{\"coracle_backup\":10,\"revision\":20,\"documents\":1,"));
+  assert_non_null(strstr(text, ",\"tokens\":true}\n{\"token\":"));
   assert_non_null(strstr(text, "}\n{\"token\":\"admin\",\"record\":\""));
   assert_non_null(strstr(text, "\"}\n{\"token\":\"anyone\",\"record\":\""));
   assert_non_null(strstr(text, "\"}\n{\"token\":\"shop\",\"expires_in\":500,\"expires_at_ms\":"));
   assert_non_null(strstr(text, "\"}\n{\"collection\":\"items\",\"document\":{\"id\":\"a\"}}\n{\"end\""));
   assert_null(strstr(text, "cor_"));
 
-  /* Nothing else has them, and older nodes can read it: no document expires. */
+  /* No other backup has them, or names them in its first line. */
   snprintf(headers, sizeof headers, ACCEPT "%s", admin);
   for (int i = 0; i < 2; i++) {
     ask(&c, "GET", i == 0 ? ALL : ALL "?tokens=false", headers, NULL);
     assert_string_equal(without_time_and_checksum(&c),
-                        "{\"coracle_backup\":1,\"revision\":20,\"documents\":1}\n"
+                        "{\"coracle_backup\":10,\"revision\":20,\"documents\":1}\n"
                         "{\"collection\":\"items\",\"document\":{\"id\":\"a\"}}\n"
                         "{\"end\":true,\"documents\":1}\n");
   }
@@ -400,13 +401,6 @@ TEST(tokens_are_replaced_only_where_that_is_said) {
   restore(&to, "?existing=replace", (const char *)lines.data);
   assert_problem(&to, 409, "token_exists");
   assert_non_null(strstr(to.body, "in this cluster under the name root"));
-  client_close(&to);
-
-  client_open(&to, LEADER, API_REDIRECT);
-  fake_replica_downgrade(to.replica);
-  restore(&to, "", (const char *)lines.data);
-  assert_problem(&to, 409, "cluster_too_old");
-  assert_int_equal(store_documents(replica_store(to.replica)), 0);
   client_close(&to);
   bytes_close(&lines);
   client_close(&from);

@@ -11,11 +11,11 @@
 
 /* The checksum is from `head -n -1 | xxhsum`. */
 #define FIRST                                                                                                \
-  "{\"coracle_backup\":1,\"revision\":18,\"documents\":2,\"time\":\"2027-01-15T08:00:00.000Z\","             \
+  "{\"coracle_backup\":10,\"revision\":18,\"documents\":2,\"time\":\"2027-01-15T08:00:00.000Z\","            \
   "\"checksum\":\"xxh64\"}"
 #define LINE_A "{\"collection\":\"items\",\"document\":{\"id\":\"a\"}}"
 #define LINE_B "{\"collection\":\"items\",\"document\":{\"id\":\"b\"}}"
-#define LAST "{\"end\":true,\"documents\":2,\"checksum\":\"b1b930e4af3aa2ff\"}"
+#define LAST "{\"end\":true,\"documents\":2,\"checksum\":\"4182aa9b379324cd\"}"
 #define BACKUP FIRST "\n" LINE_A "\n" LINE_B "\n" LAST "\n"
 
 static const uint64_t NOW_MS = 1800000000000;
@@ -41,6 +41,10 @@ TEST(only_the_lines_of_the_backup_are_restored) {
     const char *text, *code; /* NULL: it is restored */
   } cases[] = {
       {BACKUP, NULL},
+      {"{\"coracle_backup\":1,\"revision\":18,\"documents\":2,\"time\":\"2027-01-15T08:00:00.000Z\","
+       "\"checksum\":\"xxh64\"}\n" LINE_A "\n" LINE_B "\n"
+       "{\"end\":true,\"documents\":2,\"checksum\":\"b1b930e4af3aa2ff\"}\n",
+       NULL},
       {"\xef\xbb\xbf" FIRST "\r\n\r\n " LINE_A " \r\n" LINE_B "\r\n" LAST, NULL},
       {FIRST "\n" LINE_B "\n" LINE_A "\n" LAST "\n", "invalid_backup"},
       {FIRST "\n" LINE_A "\n" LAST "\n", "incomplete_backup"},

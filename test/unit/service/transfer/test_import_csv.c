@@ -145,22 +145,3 @@ TEST(a_larger_table_is_for_the_command) {
   bytes_close(&table);
   client_close(&c);
 }
-
-TEST(an_older_leader_gets_no_table) {
-  struct client c;
-  client_open(&c, FOLLOWER, API_FORWARD_WRITES);
-  c.members[1].level = PROTOCOL_CSV_IMPORT - 1;
-  post(&c, "", "a\nx\n");
-  assert_problem(&c, 409, "cluster_too_old");
-  client_close(&c);
-}
-
-TEST(an_older_follower_keeps_its_connection) {
-  struct client c;
-  client_open(&c, LEADER, API_REDIRECT);
-  c.by_follower = true;
-  ask(&c, "POST", ITEMS, CSV FORWARDED_BY ": b\r\n", "a\nx\n");
-  assert_problem(&c, 409, "cluster_too_old");
-  assert_header(&c, "Connection", NULL);
-  client_close(&c);
-}

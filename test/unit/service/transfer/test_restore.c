@@ -185,23 +185,18 @@ TEST(large_conflicts_take_bounded_memory) {
 #define NEEDS_N_LINE "{\"collection\":\"items\",\"schema\":\"{\\n\\\"required\\\":[\\\"n\\\"]}\"}\n"
 #define ACCEPT "Accept: application/x-ndjson\r\n"
 
-static void upgrade_members(struct client *c) {
-  for (size_t i = 0; i < c->view.members_n; i++) c->members[i].level = PROTOCOL_SCHEMAS;
-}
-
 static void declare(struct client *c, const char *target, const char *schema) {
-  upgrade_members(c);
   ask(c, "PUT", target, JSON, schema);
   if (c->status / 100 != 2) fail_msg("%s", c->body);
 }
 
-TEST(only_a_backup_with_a_schema_has_the_new_format) {
+TEST(a_backup_has_the_schemas_that_its_client_may_read) {
   struct client c;
   char headers[256];
   client_open(&c, LEADER, API_REDIRECT);
   declare(&c, ITEMS SCHEMA, NEEDS_N);
   ask(&c, "GET", "/v1/collections", ACCEPT, NULL);
-  assert_body_has(&c, "{\"coracle_backup\":6,");
+  assert_body_has(&c, "{\"coracle_backup\":10,");
   assert_body_has(&c, "}\n" NEEDS_N_LINE "{\"end\":true,\"documents\":0,");
 
   ask(&c, "POST", "/v1/tokens", JSON, "{\"name\":\"t\",\"may\":\"write\",\"collections\":[\"other\"]}");
@@ -210,14 +205,15 @@ TEST(only_a_backup_with_a_schema_has_the_new_format) {
            json_string_value(json_object_get(made, "token")));
   json_decref(made);
   ask(&c, "GET", "/v1/collections", headers, NULL);
-  assert_body_has(&c, "{\"coracle_backup\":3,");
+  assert_body_has(&c, "{\"coracle_backup\":10,");
   assert_null(strstr(c.body, "items"));
   ask(&c, "POST", REPLACE, headers + strlen(ACCEPT), FIRST NEEDS_N_LINE LAST);
   assert_problem(&c, 403, "not_allowed");
 
   ask(&c, "DELETE", ITEMS SCHEMA, NULL, NULL);
   ask(&c, "GET", "/v1/collections", ACCEPT, NULL);
-  assert_body_has(&c, "{\"coracle_backup\":1,");
+  assert_body_has(&c, "{\"coracle_backup\":10,");
+  assert_null(strstr(c.body, "items"));
   client_close(&c);
 }
 
@@ -233,12 +229,6 @@ TEST(a_schema_is_restored_behind_documents_that_violate_it) {
   ask(&from, "GET", "/v1/collections", ACCEPT, NULL);
 
   client_open(&to, LEADER, API_REDIRECT);
-  upgrade_members(&to);
-  to.members[1].level = PROTOCOL_SCHEMAS - 1;
-  ask(&to, "POST", "/v1/collections", NDJSON, from.body);
-  assert_problem(&to, 409, "cluster_too_old");
-  assert_body_has(&to, "Nothing was stored");
-  upgrade_members(&to);
   to.budget = 1;
   ask(&to, "POST", "/v1/collections", NDJSON, from.body);
   assert_string_equal(to.body, "{\"documents\":1,\"created\":1,\"replaced\":0,"

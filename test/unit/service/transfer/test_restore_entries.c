@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "api_client.h"
-#include "base/protocol.h"
 #include "base/random.h"
 
 enum { LINES = 1024, ENTRY_WRITES = 32, BATCH_ENTRIES = COMMAND_BATCH_MAX / ENTRY_WRITES };
@@ -19,7 +18,6 @@ static void declare_indexes(struct client *c) {
 /* With `repeats`, each batch begins with the same document. */
 static void begin_restore(struct client *c, bool repeats) {
   struct bytes lines = {0};
-  replica_raise_protocol_version(c->replica, PROTOCOL_ORIGINS);
   declare_indexes(c);
   bytes_append_string(&lines, "{\"coracle_backup\":5}\n");
   for (int i = 0; i < LINES; i++)

@@ -173,7 +173,7 @@ TEST(malformed_checks_are_rejected) {
       {WRITE "," CHECK("'path':'stays/a','body':{}," NONE), "invalid_read"},
       {WRITE "," CHECK(NONE), "invalid_read"},
       {WRITE "," CHECK("'path':'~tokens'," NONE), "invalid_collection"},
-      {WRITE "," CHECK("'path':'stays','limit':1001," NONE), "invalid_parameter"},
+      {WRITE "," CHECK("'path':'stays','limit':50001," NONE), "invalid_parameter"},
       {WRITE "," CHECK("'path':'stays','sort':'day','after':'~0123456789abcdefa',"
                        "'if_match':'0123456789abcdef0123456789abcdef'"),
        "invalid_parameter"},
@@ -188,7 +188,6 @@ TEST(malformed_checks_are_rejected) {
     assert_operation(&c, 1);
   }
   bytes_append_string(&many, PUT_NEW);
-  replica_raise_protocol_version(c.replica, PROTOCOL_LARGE_TRANSACTIONS);
   for (size_t n = 1; n <= 1001; n++) {
     bytes_append_string(&many, quoted(",{'method':'check','path':'stays','if_match':'*'}"));
     if (n >= 1000) transact(&c, bytes_text(&many));
@@ -863,6 +862,24 @@ TEST(a_pending_schema_holds_up_only_the_checks_that_cover_it) {
     assert_int_equal(proposes(&c), cases[i].status == 200);
     finish(&c);
     assert_int_equal(c.status, cases[i].status);
+    client_close(&c);
+  }
+}
+
+/* Checks may scan, so they must not hold up quick writes on the connection to the leader. */
+TEST(a_follower_forwards_checks_apart_from_other_writes) {
+  for (uint64_t version = PROTOCOL_OLDEST_PEER; version <= PROTOCOL_VERSION; version++) {
+    struct client c;
+    client_open(&c, FOLLOWER, API_FORWARD_WRITES);
+    c.members[1].level = c.view.protocol = version;
+    for (int has_check = 0; has_check <= 1; has_check++) {
+      const char *body = has_check ? "{'operations':[{'method':'check','path':'items','if_match':'*'}]}"
+                                   : "{'operations':[" PUT_NEW "]}";
+      ask_begin(&c, "POST", TRANSACTIONS, JSON, slice_of(quoted(body)));
+      assert_int_equal(c.action, API_FORWARD);
+      assert_int_equal(c.call.forwarding_group != 0, has_check);
+      ask_end(&c);
+    }
     client_close(&c);
   }
 }

@@ -96,6 +96,7 @@ TEST(a_change_keeps_no_view_that_it_can_do_without) {
     run_to_proposal(&c, cases[i][0], cases[i][1], cases[i][2] != NULL ? PATCH : "Prefer: return=minimal\r\n",
                     cases[i][2]);
     while (store_get(store, slice_of("items"), slice_of("j0")) == first) assert_true(ask_on(&c));
+    while (fake_replica_waiting(c.replica) > 0) assert_true(ask_on(&c)); /* the batch's other entries */
     assert_int_equal(first->references, 1);
     store_record_unref(first);
     run_to_end(&c);
@@ -184,11 +185,6 @@ TEST(doubtful_requests_change_nothing) {
   assert_count(&c, READY, "3");
   expect(&c, "DELETE", ITEMS "?", NULL, NULL, 204, ""); /* an empty query is no query, so this is a drop */
   assert_count(&c, ITEMS, "0");
-  client_close(&c);
-
-  client_open(&c, FOLLOWER, API_REDIRECT);
-  c.members[1].level = PROTOCOL_HTTPS;
-  expect(&c, "DELETE", READY "&limit=all", NULL, NULL, 409, "The leader, b,");
   client_close(&c);
 }
 
@@ -405,23 +401,17 @@ TEST(a_claim_is_replayed_while_its_document_is_unchanged) {
   }
 }
 
-/* Only a member of 0.2.0 needs the id, and the replay does not depend on it. */
-TEST(a_claims_key_holds_an_id_only_beside_an_older_node) {
-  static const uint64_t versions[] = {PROTOCOL_VERSION, 0, PROTOCOL_HTTPS, PROTOCOL_FILTERED_WRITES};
-  for (size_t i = 0; i < 4; i++) {
-    struct client c;
-    open_with_jobs(&c, 2);
-    const struct store *store = replica_store(c.replica);
-    c.members[1].level = versions[i];
-    expect(&c, "DELETE", CLAIM, "Idempotency-Key: first\r\n", NULL, 200, "j1");
-    expect(&c, "POST", ITEMS, JSON "Idempotency-Key: second\r\n", "{}", 201, "");
-    expect(&c, "PATCH", CLAIM, JSON KEY, RUN, 200, "j0");
-    assert_int_equal(store_oldest_claimed_id_revision(store), i == 3 ? store_revision(store) : 0);
-    expect(&c, "PATCH", CLAIM, JSON KEY, RUN, 200, "j0");
-    put(&c, "j0", RUN);
-    expect(&c, "PATCH", CLAIM, JSON KEY, RUN, 409, "document_changed");
-    client_close(&c);
-  }
+TEST(a_claims_key_holds_no_id) {
+  struct client c;
+  open_with_jobs(&c, 2);
+  expect(&c, "DELETE", CLAIM, "Idempotency-Key: first\r\n", NULL, 200, "j1");
+  expect(&c, "POST", ITEMS, JSON "Idempotency-Key: second\r\n", "{}", 201, "");
+  expect(&c, "PATCH", CLAIM, JSON KEY, RUN, 200, "j0");
+  assert_int_equal(store_oldest_claimed_id_revision(replica_store(c.replica)), 0);
+  expect(&c, "PATCH", CLAIM, JSON KEY, RUN, 200, "j0");
+  put(&c, "j0", RUN);
+  expect(&c, "PATCH", CLAIM, JSON KEY, RUN, 409, "document_changed");
+  client_close(&c);
 }
 
 TEST(a_lost_race_is_not_replayed) {

@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "api_client.h"
-#include "base/protocol.h"
 #include "store/account.h"
 #include "store/unique.h"
 
@@ -20,10 +19,8 @@ static struct command put_of(const char *id, const char *body) {
       .type = COMMAND_PUT, .collection = slice_of("items"), .id = slice_of(id), .body = slice_of(body)};
 }
 
-static void open_with_items(struct client *c, bool has_index, uint64_t protocol) {
+static void open_with_items(struct client *c, bool has_index) {
   client_open(c, LEADER, API_REDIRECT);
-  fake_replica_downgrade(c->replica);
-  replica_raise_protocol_version(c->replica, protocol);
   for (int i = 0; i < DOCUMENTS; i++) {
     char id[16], body[64];
     snprintf(id, sizeof id, "d%d", i);
@@ -52,22 +49,20 @@ static uint64_t delete_old(struct client *c, int changed) {
 
 TEST(one_entry_takes_all_matches) {
   struct client c;
-  open_with_items(&c, true, PROTOCOL_VERSION);
+  open_with_items(&c, true);
   c.budget = 1;
   assert_int_equal(delete_old(&c, OLD_DOCUMENTS), 1);
 }
 
-TEST(batches_take_them_without_an_index_or_in_an_older_cluster) {
+TEST(batches_take_them_without_an_index) {
   struct client c;
-  open_with_items(&c, false, PROTOCOL_VERSION);
-  assert_true(delete_old(&c, OLD_DOCUMENTS) > 1);
-  open_with_items(&c, true, PROTOCOL_REFERENCES - 1);
+  open_with_items(&c, false);
   assert_true(delete_old(&c, OLD_DOCUMENTS) > 1);
 }
 
 /* Gives the first documents an array `tags` of distinct numbers, and declares a further index. */
 static void open_with_tags(struct client *c, int documents, int elements, const char *index) {
-  open_with_items(c, true, PROTOCOL_VERSION);
+  open_with_items(c, true);
   for (int i = 0; i < documents; i++) {
     char id[16];
     struct bytes body = {0};
@@ -110,19 +105,19 @@ TEST(one_entry_takes_them_if_elements_are_swept) {
 TEST(batches_take_them_if_any_node_may_lack_memory) {
   enum { LITTLE_BYTES = 1024 * 1024 };
   struct client c;
-  open_with_items(&c, true, PROTOCOL_VERSION);
+  open_with_items(&c, true);
   c.view.memory_short = "Memory is short.";
   assert_true(delete_old(&c, OLD_DOCUMENTS) > 1);
 
-  open_with_items(&c, true, PROTOCOL_VERSION);
+  open_with_items(&c, true);
   store_set_account(store_of(&c), memory_account_of(LITTLE_BYTES, LITTLE_BYTES, LITTLE_BYTES));
   assert_true(delete_old(&c, OLD_DOCUMENTS) > 1);
 
-  open_with_items(&c, true, PROTOCOL_VERSION);
+  open_with_items(&c, true);
   c.members[2].storage = STORAGE_MEMORY_SHORT;
   assert_true(delete_old(&c, OLD_DOCUMENTS) > 1);
 
-  open_with_items(&c, true, PROTOCOL_VERSION);
+  open_with_items(&c, true);
   c.view.unique_limited_by = "b";
   c.view.unique_free_bytes = c.view.copies_free_bytes = LITTLE_BYTES;
   assert_true(delete_old(&c, OLD_DOCUMENTS) > 1);
@@ -132,10 +127,10 @@ TEST(a_match_that_changes_meanwhile_is_evaluated_again) {
   const struct command renewal = put_of("d7", "{\"id\":\"d7\",\"n\":9000}");
   const struct command edit = put_of("d7", "{\"id\":\"d7\",\"n\":8}");
   struct client c;
-  open_with_items(&c, true, PROTOCOL_VERSION);
+  open_with_items(&c, true);
   fake_replica_overtake(c.replica, &renewal, 1);
   delete_old(&c, OLD_DOCUMENTS - 1);
-  open_with_items(&c, true, PROTOCOL_VERSION);
+  open_with_items(&c, true);
   fake_replica_overtake(c.replica, &edit, 1);
   delete_old(&c, OLD_DOCUMENTS);
 }
@@ -143,7 +138,7 @@ TEST(a_match_that_changes_meanwhile_is_evaluated_again) {
 TEST(it_stops_at_a_document_that_matches_by_accident) {
   const struct command text = put_of("d999", "{\"id\":\"d999\",\"n\":\"10000.5\"}");
   struct client c;
-  open_with_items(&c, true, PROTOCOL_VERSION);
+  open_with_items(&c, true);
   fake_replica_write(c.replica, &text);
   ask(&c, "DELETE", OLD "&limit=all", NULL, NULL);
   assert_non_null(strstr(c.body, "change_incomplete"));
@@ -154,7 +149,7 @@ TEST(it_stops_at_a_document_that_matches_by_accident) {
 
 TEST(a_dry_run_and_an_entry_of_unknown_outcome_count_nothing_as_deleted) {
   struct client c;
-  open_with_items(&c, true, PROTOCOL_VERSION);
+  open_with_items(&c, true);
   ask(&c, "DELETE", OLD "&limit=all&dry_run=true", NULL, NULL);
   assert_int_equal(c.status, 200);
   c.verdict = REPLICA_UNKNOWN;

@@ -1,81 +1,263 @@
-/* Goal: a follower answers 409 cluster_too_old for each feature that its leader lacks, and forwards all other
- * requests, malformed ones too. */
-#include "api_client.h"
+/* Goal: a follower keeps from a leader of the last release exactly those writes that would mean something
+ * else there. It passes on all others, and everything once the leader or the cluster is upgraded. Method:
+ * each request goes to a forwarding and to a redirecting follower, with each of these versions. The texts
+ * have ' for ". */
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "http/response.h"
+#include "transaction_case.h"
 #include "unit.h"
 
-#define TRANSACTION(operation) "{\"operations\":[1,{\"path\":\"items/a\"," operation "}]}"
-#define SET_PATCH(op) "[1,{\"path\":\"/tags\",\"value\":1,\"op\":\"" op "\"}]"
+#define BULK ITEMS "?limit=all&filter="
+#define MERGE "Content-Type: application/merge-patch+json\r\n"
+#define LONE_INCLUDE "{'op':'include','path':'/tags','value':1}"
+#define LONE_EXCLUDE "{'path':'/tags','value':1,'op':'exclude'}"
+#define COUNT(array) (sizeof(array) / sizeof *(array))
 
-TEST(only_what_the_leader_lacks_is_rejected) {
+enum { TEXT_BYTES = 1024 };
+
+enum treatment {
+  PASSED_ON,
+  TOO_OLD,       /* 409, since only a newer leader can do it */
+  INVALID_PATCH, /* 400, as from a newer leader */
+};
+
+/* The result lives until the next call. */
+__attribute__((format(printf, 1, 2))) static const char *quoted(const char *format, ...) {
+  static char text[TEXT_BYTES];
+  va_list arguments;
+  va_start(arguments, format);
+  assert_in_range(vsnprintf(text, sizeof text, format, arguments), 0, sizeof text - 1);
+  va_end(arguments);
+  for (char *at = text; (at = strchr(at, '\'')) != NULL;) *at = '"';
+  return text;
+}
+
+static void assert_treated(struct client *c, enum treatment wanted) {
+  if (wanted == TOO_OLD) {
+    assert_problem(c, 409, "cluster_too_old");
+    assert_non_null(strstr(c->body, "Nothing was changed: the leader, b, runs Coracle " OLDEST_PEER_RELEASE));
+    assert_non_null(strstr(c->body, "Upgrade that node"));
+  } else if (wanted == INVALID_PATCH) {
+    assert_problem(c, 400, "invalid_patch");
+    assert_non_null(strstr(c->body, "must be inside an array"));
+  }
+}
+
+/* `wanted` applies under a leader of the last release. */
+static void expect(enum treatment wanted, const char *method, const char *target, const char *headers,
+                   const char *body) {
   static const struct {
-    const char *method, *target, *body;
-    bool is_newer;
-  } requests[] = {
-      {"PATCH", ITEMS "/a", SET_PATCH("include"), true},
-      {"PATCH", ITEMS "/a", SET_PATCH("\\u0065xclude"), true},
-      {"PATCH", ITEMS "/a?expires_in=keep", "{}", true},
-      {"POST", "/v1/transactions", TRANSACTION("\"body\":" SET_PATCH("include")), true},
-      {"POST", "/v1/transactions", TRANSACTION("\"expires_in\":\"keep\""), true},
-      {"POST", "/v1/transactions", TRANSACTION("\"expires_in\":5,\"renew\":false"), true},
-      {"POST", "/v1/transactions", TRANSACTION("\"create\":true"), true},
-      {"POST", "/v1/collections?edited=true", "", true},
-      {"PATCH", ITEMS "/a", SET_PATCH("increment"), false},
-      {"PATCH", ITEMS "/a", "{\"op\":\"include\"}", false},
-      {"PATCH", ITEMS "/a", "[{\"op\":7},{\"op\":\"include\"", false},
-      {"PATCH", ITEMS "/a", "", false},
-      {"POST", "/v1/transactions", TRANSACTION("\"expires_in\":5,\"body\":{\"create\":true}"), false},
-      {"POST", "/v1/transactions", "{\"operations\":7}", false},
-      {"POST", "/v1/transactions", "[]", false},
+    uint64_t leader, cluster;
+    bool is_older;
+  } versions[] = {
+      {PROTOCOL_OLDEST_PEER, PROTOCOL_OLDEST_PEER, true},
+      {PROTOCOL_OLDEST_PEER, PROTOCOL_OLDEST_PEER - 1, true},
+      {PROTOCOL_VERSION, PROTOCOL_OLDEST_PEER, false},
+      {PROTOCOL_OLDEST_PEER, PROTOCOL_VERSION, false}, /* the leader's level is from before its upgrade */
   };
-  for (size_t i = 0; i < sizeof requests / sizeof *requests; i++)
-    for (uint64_t version = PROTOCOL_HTTPS; version <= PROTOCOL_RAISE; version++) {
+  for (size_t i = 0; i < COUNT(versions); i++)
+    for (int redirects = 0; redirects <= 1; redirects++) {
       struct client c;
-      client_open(&c, FOLLOWER, API_FORWARD_WRITES);
-      c.members[1].level = version;
-      ask(&c, requests[i].method, requests[i].target, JSON, requests[i].body);
-      if (requests[i].is_newer && version == PROTOCOL_HTTPS)
-        assert_problem(&c, 409, "cluster_too_old");
-      else
-        assert_int_equal(c.action, API_FORWARD);
+      client_open(&c, FOLLOWER, redirects ? API_REDIRECT : API_FORWARD_WRITES);
+      c.members[1].level = versions[i].leader;
+      c.view.protocol = versions[i].cluster;
+      ask(&c, method, target, headers, body);
+
+      const enum treatment treatment = versions[i].is_older ? wanted : PASSED_ON;
+      const bool is_passed_on = redirects ? c.status == 307 : c.action == API_FORWARD;
+      if (is_passed_on != (treatment == PASSED_ON))
+        fail_msg("%s %s %s, with the versions of row %zu: %s", method, target, body != NULL ? body : "", i,
+                 is_passed_on ? "it is passed on" : c.body);
+      assert_treated(&c, treatment);
       client_close(&c);
     }
 }
 
-TEST(a_check_needs_a_leader_that_knows_it) {
-  for (uint64_t version = PROTOCOL_RAISE; version <= PROTOCOL_CHECKS; version++) {
-    struct client c;
-    client_open(&c, FOLLOWER, API_FORWARD_WRITES);
-    c.members[1].level = version;
-    ask(&c, "POST", "/v1/transactions", JSON,
-        "{\"operations\":[{\"path\":\"items/a\",\"if_match\":\"*\",\"method\":\"Check\"}]}");
-    if (version < PROTOCOL_CHECKS)
-      assert_problem(&c, 409, "cluster_too_old");
-    else
-      assert_int_equal(c.action, API_FORWARD);
-    client_close(&c);
+static void expect_of_operation(enum treatment wanted, const char *operation) {
+  char copy[TEXT_BYTES];
+  snprintf(copy, sizeof copy, "%s", operation);
+  expect(wanted, "POST", TRANSACTIONS, JSON, quoted("{'operations':[" PUT_NEW ",%s]}", copy));
+}
+
+/* ---- Filters ---- */
+
+static void expect_in_urls(enum treatment wanted, const char *filter) {
+  struct bytes target = {0};
+  bytes_append_string(&target, BULK);
+  percent_encode(&target, slice_of(quoted("%s", filter)));
+  expect(wanted, "DELETE", bytes_text(&target), NULL, NULL);
+  expect(wanted, "PATCH", bytes_text(&target), JSON, "{}");
+  bytes_close(&target);
+}
+
+static void expect_in_bodies(enum treatment wanted, const char *filter) {
+  static const char *const checks[][2] = {
+      {"'filter':", ""},
+      {"'\\u0066ilter':", ""},
+      {"'filter':{'$has':{'many':'lines','by':'itemId','filter':", "}}"},
+      {"'filter':{'$or':[{'n':1},{'$not':{'\\u0024has':{'one':'users','by':'u','filte\\u0072':", "}}}]}"},
+      {"'join':{'a':{'one':'users','by':'u'},'b':{'many':'lines','by':'itemId','filter':", "}}"},
+      {"'\\u006aoin':{'a':{'one':'users','by':'u','join':{'b':{'count':'lines','by':'u','filter':", "}}}}"},
+      {"'join':{'a':{'one':'users','by':'u','filter':{'$has':{'many':'lines','by':'u','filter':", "}}}}"},
+  };
+  expect(wanted, "DELETE", BULK "body", JSON, quoted("{'filter':%s}", filter));
+  expect(wanted, "PATCH", BULK "body", JSON, quoted(" {'patch':{},'\\u0066ilter': %s } ", filter));
+  for (size_t i = 0; i < COUNT(checks); i++)
+    expect_of_operation(wanted, quoted("{'method':'check','path':'items','if_match':'*',%s%s%s}",
+                                       checks[i][0], filter, checks[i][1]));
+}
+
+TEST(a_filter_in_which_the_leader_would_see_a_field_named_not_is_refused) {
+  static const char *const filters[] = {
+      "{'$not':{'exists':false}}",         " { '$not' : { 'prefix' : 'Dr' } } ",
+      "{'$not':{'gte':1,'lt':5}}",         "{'\\u0024not':{'\\u0065xists':false}}",
+      "{'n':1,'$not':{'contains':'x'}}",   "{'$and':[{'n':1},{'$or':[{'n':2},{'$not':{'prefix':'Dr'}}]}]}",
+      "{'$not':{'$not':{'prefix':'Dr'}}}",
+  };
+  for (size_t i = 0; i < COUNT(filters); i++) {
+    expect_in_urls(TOO_OLD, filters[i]);
+    expect_in_bodies(TOO_OLD, filters[i]);
   }
 }
 
-TEST(kept_timestamps_need_a_leader_that_knows_them) {
-  struct client c;
-  client_open(&c, FOLLOWER, API_FORWARD_WRITES);
-  c.members[1].level = PROTOCOL_TABLES;
-  ask(&c, "PATCH", ITEMS "/a?timestamps=keep", JSON, "{}");
-  assert_problem(&c, 409, "cluster_too_old");
-  client_close(&c);
+TEST(every_operator_that_makes_a_field_of_not_is_refused) {
+  static const char *const names[] = {"eq",          "ne",     "lt",         "lte",      "gt",
+                                      "gte",         "in",     "notIn",      "contains", "containsAny",
+                                      "notContains", "prefix", "startsWith", "endsWith", "exists"};
+  for (size_t i = 0; i < COUNT(names); i++) {
+    char filter[64];
+    snprintf(filter, sizeof filter, "{'$not':{'%s':'x'}}", names[i]);
+    expect_in_urls(TOO_OLD, filter);
+  }
 }
 
-TEST(a_finished_upgrade_overrules_the_level_that_the_leader_last_had) {
-  for (uint64_t protocol = PROTOCOL_JOINS; protocol <= PROTOCOL_UPSERTS; protocol++) {
-    struct client c;
-    client_open(&c, FOLLOWER, API_FORWARD_WRITES);
-    c.members[1].level = PROTOCOL_JOINS;
-    c.view.protocol = protocol;
-    ask(&c, "POST", "/v1/transactions", JSON, TRANSACTION("\"method\":\"upsert\""));
-    if (protocol < PROTOCOL_UPSERTS)
-      assert_problem(&c, 409, "cluster_too_old");
-    else
-      assert_int_equal(c.action, API_FORWARD);
-    client_close(&c);
+/* A follower parses only the filters of URLs, and refuses these there as any node does. */
+TEST(an_invalid_filter_that_the_leader_would_run_is_refused) {
+  static const char *const filters[] = {
+      "{'$not':1}",
+      "{'$not':null}",
+      "{'$and':'x'}",
+      "{'$and':{'eq':1}}",
+      "{'$or':[{'$or':2}]}",
+      "{'$not':{'$or':{'gt':2}}}",
+      "{'$not':{'in':[1,'x']}}",
+      "{'$not':{'notIn':[]}}",
+      "{'$and':{'containsAny':['x'],'exists':true}}",
+  };
+  for (size_t i = 0; i < COUNT(filters); i++) expect_in_bodies(TOO_OLD, filters[i]);
+}
+
+TEST(filters_that_both_releases_read_alike_are_passed_on) {
+  static const char *const filters[] = {
+      "{'$not':{'status':'paid'}}",
+      "{'$not':{'prefix':{'eq':'Dr'}}}",
+      "{'$not':{'exists':{'eq':false}}}",
+      "{'$not':{'prefix':'Dr','status':'paid'}}",
+      "{'$not':{'/prefix':'Dr'}}",
+      "{'prefix':'Dr'}",
+      "{'$or':[{'prefix':'Dr'},{'$and':[{'exists':false}]}]}",
+      "{'/$not':{'exists':true}}",
+      "{'p':{'any':{'$not':{'prefix':'Dr'}}}}",
+      "{'o':{'eq':{'$not':{'prefix':'Dr'}}}}",
+      "{'$has':1}",
+      /* These operators never made a field of $not. */
+      "{'$not':{'isNull':true}}",
+      "{'$not':{'eqCaseless':'x'}}",
+      "{'$not':{'inCaseless':'x'}}",
+      "{'$not':{'any':true}}",
+      "{'$not':{'prefix':'Dr','any':true}}",
+  };
+  for (size_t i = 0; i < COUNT(filters); i++) {
+    expect_in_urls(PASSED_ON, filters[i]);
+    expect_in_bodies(PASSED_ON, filters[i]);
   }
+  expect(PASSED_ON, "DELETE", ITEMS "?limit=all&$not:exists=true", NULL, NULL);
+}
+
+TEST(filters_that_both_releases_refuse_are_passed_on) {
+  static const char *const filters[] = {"7", "[{'n':1}]", "{'$not':{}}", "{'$and':[1]}", "{'$or':{'n':1}}"};
+  for (size_t i = 0; i < COUNT(filters); i++) expect_in_bodies(PASSED_ON, filters[i]);
+}
+
+/* ---- Patches ---- */
+
+TEST(a_lone_include_or_exclude_is_refused) {
+  static const char *const patches[] = {LONE_INCLUDE, LONE_EXCLUDE};
+  static const char *const operations[][2] = {
+      {"{'method':'patch','path':'items/a','body':", "}"},
+      {"{'\\u0062ody':", ",'path':'items/a','method':'PATCH'}"},
+      {"{'method':'put','path':'items/a','writes':[{'method':'put','body':{}},{'method':'patch','body':",
+       "}]}"},
+      {"{'method':'upsert','path':'items','key':{'n':1},'create':{},'update':", "}"},
+  };
+  for (size_t i = 0; i < COUNT(patches); i++) {
+    expect(INVALID_PATCH, "PATCH", ITEMS "/a", JSON, quoted("%s", patches[i]));
+    for (size_t o = 0; o < COUNT(operations); o++)
+      expect_of_operation(INVALID_PATCH, quoted("%s%s%s", operations[o][0], patches[i], operations[o][1]));
+  }
+}
+
+TEST(other_writes_with_op_and_path_are_passed_on) {
+  static const char *const operations[] = {
+      "{'method':'put','path':'items/a','body':" LONE_INCLUDE "}",
+      "{'method':'put','path':'items/a','body':{'update':" LONE_INCLUDE ",'filter':{'$not':1}}}",
+      "{'method':'patch','path':'items/a','body':[" LONE_INCLUDE "]}",
+      "{'method':'patch','path':'items/a','writes':[{'method':'put','body':" LONE_INCLUDE "}]}",
+      "{'method':'upsert','path':'items','key':{'n':1},'create':" LONE_INCLUDE ",'update':null}",
+  };
+  for (size_t i = 0; i < COUNT(operations); i++) expect_of_operation(PASSED_ON, operations[i]);
+  expect(PASSED_ON, "PUT", ITEMS "/a", JSON, quoted(LONE_INCLUDE));
+  expect(PASSED_ON, "POST", ITEMS, JSON, quoted(LONE_INCLUDE));
+  expect(PASSED_ON, "PATCH", ITEMS "/a", MERGE, quoted(LONE_INCLUDE));
+  expect(PASSED_ON, "PATCH", ITEMS "/a", JSON, quoted("[" LONE_INCLUDE "]"));
+  expect(PASSED_ON, "PATCH", ITEMS "/a", JSON, quoted("{'op':'include','path':'tags'}"));
+
+  /* The leader refuses this itself. */
+  expect(PASSED_ON, "PATCH", ITEMS "?limit=all&n:eq=1", JSON, quoted(LONE_INCLUDE));
+}
+
+/* ---- Malformed bodies ---- */
+
+TEST(malformed_bodies_are_passed_on) {
+  static const char *const bodies[] = {
+      "",
+      "7",
+      "[]",
+      "{}",
+      "{'filter':{'$not':1}",
+      "{'operations':7}",
+      "{'operations':[{'filter':{'$not':1}}",
+      "{'operations':[1,[],{'method':7,'body':1,'update':[],'join':[],'filter':null}]}",
+      "{'operations':[{'writes':[1,{}],'join':{'a':1},'filter':{'$has':[]}},{'writes':{}}]}",
+  };
+  for (size_t i = 0; i < COUNT(bodies); i++) {
+    expect(PASSED_ON, "POST", TRANSACTIONS, JSON, quoted("%s", bodies[i]));
+    expect(PASSED_ON, "DELETE", BULK "body", JSON, quoted("%s", bodies[i]));
+    expect(PASSED_ON, "PATCH", BULK "body", JSON, quoted("%s", bodies[i]));
+  }
+}
+
+/* The follower reads these as a leader does, and gives the same response. */
+TEST(a_malformed_patch_or_url_gets_the_leaders_response) {
+  static const char *const requests[][3] = {
+      {"PATCH", ITEMS "/a", ""},
+      {"PATCH", ITEMS "/a", "{\"op\":\"include\""},
+      {"DELETE", BULK "%7B%22$not%22", NULL},
+      {"DELETE", BULK "%7B%22$not%22&_=1", NULL},
+      {"DELETE", BULK "%7B%22$not%22:1%7D", NULL},
+  };
+  struct client leader, follower;
+  client_open(&leader, LEADER, API_FORWARD_WRITES);
+  client_open(&follower, FOLLOWER, API_FORWARD_WRITES);
+  follower.members[1].level = follower.view.protocol = PROTOCOL_OLDEST_PEER;
+  for (size_t i = 0; i < COUNT(requests); i++) {
+    ask(&leader, requests[i][0], requests[i][1], JSON, requests[i][2]);
+    ask(&follower, requests[i][0], requests[i][1], JSON, requests[i][2]);
+    assert_int_equal(follower.status, 400);
+    assert_string_equal(follower.body, leader.body);
+  }
+  client_close(&leader);
+  client_close(&follower);
 }

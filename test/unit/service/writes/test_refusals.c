@@ -178,13 +178,12 @@ static void run_to_end(struct client *c) {
   ask_end(c);
 }
 
-/* An older node knows no notes of refusals, and replays the stored outcome. */
-TEST(the_record_is_a_failure_in_the_first_protocol) {
+/* Logs and images hold these bytes, so they must not change. */
+TEST(the_record_is_a_failed_write_with_a_note) {
   for (int is_transaction = 0; is_transaction <= 1; is_transaction++) {
     struct client c;
     struct store_key key;
     open_sold_out(&c);
-    fake_replica_downgrade(c.replica);
     run_to_proposal(&c, is_transaction ? "POST" : "PATCH", is_transaction ? TRANSACTIONS : A,
                     is_transaction ? SALE(SELL) : SELL);
     const struct command_once once = c.call.once;
@@ -194,7 +193,6 @@ TEST(the_record_is_a_failure_in_the_first_protocol) {
     assert_memory_equal(key.once.note,
                         is_transaction ? "\0refusal\4\1\2\0\0\0\0" : "\0refusal\4\x80\2\0\0\0\0",
                         sizeof key.once.note);
-    assert_int_equal(replica_protocol_version(c.replica), PROTOCOL_FIRST);
     assert_int_equal(store_documents(replica_store(c.replica)), 1);
     client_close(&c);
   }

@@ -314,18 +314,9 @@ static void transact_many(struct client *c, int n) {
   bytes_close(&operations);
 }
 
-TEST(only_more_than_128_writes_need_protocol_12) {
+TEST(a_transaction_takes_1000_writes) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
-  transact_many(&c, 129);
-  assert_problem(&c, 409, "cluster_too_old");
-  assert_int_equal(store_documents(replica_store(c.replica)), 0);
-  transact_many(&c, 128);
-  assert_int_equal(c.status, 200);
-  assert_int_equal(store_documents(replica_store(c.replica)), 128);
-  assert_int_equal(replica_protocol_version(c.replica), PROTOCOL_OF_NEW_CLUSTERS);
-
-  replica_raise_protocol_version(c.replica, PROTOCOL_LARGE_TRANSACTIONS);
   transact_many(&c, 1001);
   assert_problem(&c, 400, "invalid_transaction");
   transact_many(&c, 1000);

@@ -24,7 +24,6 @@ static const char *lines_of(int first, int ids, const char *field) {
 
 static void open_filled(struct client *c, uint64_t data_bytes_max) {
   client_open_limited(c, data_bytes_max);
-  replica_raise_protocol_version(c->replica, PROTOCOL_ORIGINS);
   import(c, "", "", lines_of(0, DOCUMENTS, "a"));
   for (const char *field = "abcdefg"; *field != '\0'; field++)
     fake_replica_write(

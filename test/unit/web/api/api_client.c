@@ -5,8 +5,6 @@
 #include <strings.h>
 
 static void view_init(struct client *c, enum client_view which) {
-  static const uint8_t leader_token[WRITE_TOKEN_BYTES] = {2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2,
-                                                          2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2};
   c->members[0] =
       (struct api_member){.id = 0xa, .name = "a", .http = "127.0.0.1:8001", .voter = true, .self = true};
   c->members[1] = (struct api_member){.id = 0xb, .name = "b", .http = "127.0.0.1:8002", .voter = true};
@@ -19,6 +17,7 @@ static void view_init(struct client *c, enum client_view which) {
       .has_cluster = true,
       .cluster = {0xab, [15] = 0x01},
       .role = which == LEADER ? CORACLE_RAFT_LEADER : CORACLE_RAFT_FOLLOWER,
+      .protocol = PROTOCOL_VERSION,
       .term = 7,
       .commit = 17,
       .members = c->members,
@@ -29,8 +28,6 @@ static void view_init(struct client *c, enum client_view which) {
       .no_leader_reason = which == LEADERLESS ? "need 2 of 3 voters, reached 1; b silent for 4.2 s" : NULL,
       .committed_own_term = which == LEADER,
       .can_forward = which == FOLLOWER,
-      .leader_token = which == FOLLOWER ? leader_token : NULL,
-      .has_older_follower = true,
       .leader_linked = which == FOLLOWER,
       .freshness_known = true,
       .staleness_ms = which == LEADER ? 0 : 23,

@@ -32,16 +32,34 @@ struct replica {
   uint64_t transfer_to, protocol, proposal_order;
 };
 
-struct replica *fake_replica_new(void) {
+static struct coracle_raft_entry *entry_of(const struct command *command) {
+  struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(command));
+  command_encode(command, entry->data);
+  return entry;
+}
+
+struct replica *fake_replica_of_protocol(uint64_t version) {
   static const uint8_t key[STORE_HASH_KEY_BYTES] = {7};
   struct replica *replica = memory_zalloc(sizeof *replica);
   replica->store = store_new(key);
   replica->applied = FIRST_INDEX - 1;
   replica->transfer_to = UINT64_MAX;
-  replica->protocol = PROTOCOL_OF_NEW_CLUSTERS;
+  replica->protocol = version;
   pending_init(&replica->pending, key);
   list_init(&replica->reads);
+
+  struct coracle_raft_entry *raise =
+      entry_of(&(struct command){.type = COMMAND_RAISE_PROTOCOL, .protocol = version});
+  struct store_result result;
+  const int error = store_apply(replica->store, replica->applied, raise->data, raise->bytes, &result);
+  assert(error == 0);
+  store_result_close(&result);
+  coracle_raft_entry_unref(raise);
   return replica;
+}
+
+struct replica *fake_replica_new(void) {
+  return fake_replica_of_protocol(PROTOCOL_VERSION);
 }
 
 /* Takes over a reference. */
@@ -92,12 +110,6 @@ void fake_replica_free(struct replica *replica) {
   for (size_t i = 0; i < replica->proposals_n; i++) coracle_raft_entry_unref(replica->proposals[i].entry);
   store_free(replica->store);
   free(replica);
-}
-
-static struct coracle_raft_entry *entry_of(const struct command *command) {
-  struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(command));
-  command_encode(command, entry->data);
-  return entry;
 }
 
 static void apply_in_steps(struct replica *replica, const struct coracle_raft_entry *entry,
@@ -326,10 +338,6 @@ uint64_t replica_protocol_version(const struct replica *replica) {
 
 void replica_raise_protocol_version(struct replica *replica, uint64_t version) {
   if (version > replica->protocol) replica->protocol = version;
-}
-
-void fake_replica_downgrade(struct replica *replica) {
-  replica->protocol = PROTOCOL_FIRST;
 }
 
 bool replica_draw_copies(struct replica *replica, uint64_t entry_bytes) {

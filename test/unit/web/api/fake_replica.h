@@ -7,7 +7,9 @@
 
 #include "replica/replica.h"
 
+/* The store has applied a raise to PROTOCOL_VERSION, as a new cluster's has; or a raise to `version`. */
 struct replica *fake_replica_new(void);
+struct replica *fake_replica_of_protocol(uint64_t version);
 void fake_replica_free(struct replica *); /* what still waits is dropped */
 
 /* Another client's write, on its way; and one that is applied at once. */
@@ -21,8 +23,6 @@ void fake_replica_overtake(struct replica *, const struct command *, unsigned ti
 /* Ends the oldest proposal; false when none waits. */
 bool fake_replica_finish(struct replica *, enum replica_verdict, struct replica_result *);
 size_t fake_replica_waiting(const struct replica *);
-/* Puts the cluster at PROTOCOL_FIRST. The versions of the members then decide what may be proposed. */
-void fake_replica_downgrade(struct replica *);
 
 /* As if so much more waited to be applied, until something is. */
 void fake_replica_burden(struct replica *, uint64_t growth_bytes);

@@ -265,23 +265,10 @@ TEST(the_rest_is_always_answered) {
 
 /* ---- Forwarding ---- */
 
-TEST(a_leader_takes_what_was_forwarded_with_its_token) {
+TEST(a_leader_takes_forwarded_writes_only_over_a_followers_stream) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   write_number(&c, 1, FORWARDED "Authorization: Bearer " TOKEN "\r\n");
-  assert_int_equal(c.status, 201);
-  client_close(&c);
-}
-
-/* When no follower is known to be older, the token alone opens nothing. But an older one may be about to get
- * its stream, so the refusal is one that clients try again after. */
-TEST(the_token_is_for_older_followers) {
-  struct client c;
-  client_open(&c, LEADER, API_REDIRECT);
-  c.view.has_older_follower = false;
-  write_number(&c, 1, FORWARDED "Authorization: Bearer " TOKEN "\r\n");
-  assert_problem(&c, 503, "not_ready");
-  write_number(&c, 1, FORWARDED "Authorization: Bearer 01\r\n");
   assert_problem(&c, 403, "token_wrong");
   write_number(&c, 1, "Origin: http://elsewhere.example\r\nAuthorization: Bearer " TOKEN "\r\n");
   assert_problem(&c, 403, "origin_not_allowed");
@@ -295,7 +282,8 @@ TEST(a_forwarded_write_is_not_sent_on_again) {
   for (int mode = API_REDIRECT; mode <= API_FORWARD_WRITES; mode++) {
     struct client c;
     client_open(&c, FOLLOWER, (enum api_follower_writes)mode);
-    write_number(&c, 1, FORWARDED "Authorization: Bearer " TOKEN "\r\n");
+    c.by_follower = true;
+    write_number(&c, 1, FORWARDED);
     assert_int_equal(c.action, API_RESPONDED);
     assert_problem(&c, 503, "not_leader");
     assert_leader_named(&c);
@@ -321,6 +309,8 @@ TEST(nobody_else_may_say_forwarded) {
   }
 }
 
+#define HASH_OF_MINE "9a871106515f53290bd1f16401526faccf7b88b6ec95a94ee353d96921e223c6"
+
 TEST(a_forwarded_request_is_the_same_but_for_the_connection) {
   struct client c;
   client_open(&c, FOLLOWER, API_FORWARD_WRITES);
@@ -335,13 +325,13 @@ TEST(a_forwarded_request_is_the_same_but_for_the_connection) {
   bytes_append(&c.answer, "", 1);
   assert_string_equal((char *)c.answer.data, "PUT " ITEMS "/%61 HTTP/1.1\r\n"
                                              "Host: 127.0.0.1:8002\r\n"
-                                             "Authorization: Bearer " LEADER_TOKEN "\r\n"
                                              "content-type: application/json; charset=utf-8\r\n"
                                              "If-Match: \"1\", \"2\"\r\n"
                                              "Prefer: return=minimal\r\n"
                                              "X-End: 2\r\n"
                                              "Via: 1.1 proxy\r\n"
                                              "Coracle-Forwarded-By: a\r\n"
+                                             "Coracle-Forwarded-Token: " HASH_OF_MINE "\r\n"
                                              "Via: 1.1 coracle-000000000000000a\r\n"
                                              "Content-Length: 7\r\n"
                                              "\r\n"

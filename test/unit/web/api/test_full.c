@@ -120,16 +120,11 @@ TEST(what_does_not_grow_them_is_taken) {
 TEST(beyond_the_limit_there_is_a_way_back) {
   struct client c;
   client_open_limited(&c, LIMIT / 2);
-  struct store_result result;
-  struct bytes command = {0};
   const struct command too_large = {.type = COMMAND_PUT,
                                     .collection = slice_of("c"),
                                     .id = slice_of("a"),
                                     .body = slice_of(document(LIMIT - NAMES))};
-  command_encode(&too_large, bytes_reserve(&command, command_size(&too_large)));
-  struct store *store = (struct store *)(uintptr_t)replica_store(c.replica);
-  assert_int_equal(store_apply(store, 1, command.data, command_size(&too_large), &result), 0);
-  store_record_unref(result.record);
+  fake_replica_write(c.replica, &too_large);
   put(&c, 'b', 50);
   assert_problem(&c, 507, "store_full");
   put(&c, 'a', LIMIT - NAMES + 1);
@@ -140,7 +135,6 @@ TEST(beyond_the_limit_there_is_a_way_back) {
   assert_int_equal(c.status, 204);
   put(&c, 'b', 50);
   assert_int_equal(c.status, 201);
-  bytes_close(&command);
   client_close(&c);
 }
 

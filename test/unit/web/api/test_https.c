@@ -94,8 +94,6 @@ TEST(probes_and_nodes_need_no_tls) {
       {"GET", "/v1/replication", UPGRADE BEARER(TOKEN), 101},
       {"GET", "/v1/replication", UPGRADE BEARER(LEADER_TOKEN), 403}, /* it has to learn the new token */
       {"GET", "/v1/cluster", BEARER(TOKEN), 200},                    /* a follower whose folder is gone */
-      {"DELETE", ITEMS, FORWARDED BEARER(TOKEN), 204},               /* a follower of the first releases */
-      {"DELETE", ITEMS, FORWARDED BEARER(LEADER_TOKEN), 403},
   };
   struct client c;
   open_with_tls(&c, LEADER, API_AUTO);

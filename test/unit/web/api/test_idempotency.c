@@ -79,7 +79,10 @@ TEST(a_put_takes_effect_once) {
   assert_int_equal(c.status, 200);
   ask(&c, "PUT", ITEMS "/a", JSON KEY("k2"), "{\"x\":2}");
   assert_replayed_document(&c, 200, "\"18\"", "\"x\":2}");
-  /* The older one does not come back. This cluster's log has no origins, so the replay has no body. */
+  /* The older version is replayed from the log, and does not come back. */
+  ask(&c, "PUT", ITEMS "/a", JSON KEY("k1"), "{\"x\":1}");
+  assert_replayed_document(&c, 201, "\"17\"", "\"x\":1}");
+  fake_replica_compact(c.replica);
   ask(&c, "PUT", ITEMS "/a", JSON KEY("k1"), "{\"x\":1}");
   assert_replayed_empty(&c, 201, "\"17\"");
   ask(&c, "GET", ITEMS "/a", NULL, NULL);

@@ -5,7 +5,7 @@
 #define ALLOWED "https://app.example"
 #define FROM(origin) "Origin: " origin "\r\n"
 #define EXPOSED                                                                                              \
-  "Accept-Patch, Accept-Post, Allow, Coracle-Actions, Coracle-Change, Coracle-Declarations, "                \
+  "Accept-Patch, Accept-Post, Allow, Coracle-Actions, Coracle-Change, "                                      \
   "Coracle-Expires-In, Coracle-Extended, "                                                                   \
   "Coracle-Node, Coracle-Predecessor, Coracle-Protocol, "                                                    \
   "Coracle-Revision, Coracle-Revision-Before, Coracle-Role, Coracle-Staleness-Ms, "                          \
@@ -271,15 +271,21 @@ TEST(two_origins_are_none) {
 }
 
 /* The leader of this node, and a follower that sends a write on, come as they are. */
-TEST(who_has_the_token_is_no_page) {
+TEST(another_node_is_no_page) {
+#define UPGRADE FROM("http://evil.example") "Connection: Upgrade\r\nUpgrade: " REPLICATION_PROTOCOL "\r\n"
   struct client c;
   open_at(&c, true, NULL);
   c.host = "evil.example";
-  ask(&c, "PUT", ITEMS "/a", JSON FROM("http://evil.example") "Authorization: Bearer " TOKEN "\r\n", "{}");
-  assert_int_equal(c.status, 201);
-  ask(&c, "PUT", ITEMS "/a", JSON FROM("http://evil.example") "Authorization: Bearer " LEADER_TOKEN "\r\n",
-      "{}");
+  ask(&c, "GET", "/v1/replication", UPGRADE "Authorization: Bearer " TOKEN "\r\n", NULL);
+  assert_int_equal(c.status, 101);
+  ask(&c, "GET", "/v1/replication", UPGRADE "Authorization: Bearer " LEADER_TOKEN "\r\n", NULL);
   assert_problem(&c, 403, "host_not_allowed");
+
+  ask(&c, "PUT", ITEMS "/a", JSON FROM("http://evil.example") "Authorization: Bearer " TOKEN "\r\n", "{}");
+  assert_problem(&c, 403, "host_not_allowed");
+  c.by_follower = true;
+  ask(&c, "PUT", ITEMS "/a", JSON FROM("http://evil.example") FORWARDED, "{}");
+  assert_int_equal(c.status, 201);
   client_close(&c);
 }
 

@@ -165,7 +165,7 @@ TEST(other_collections_reset_a_position) {
   manage(&c, "POST", "/v1/tokens/app", NULL); /* a renewal */
   assert_false(poll_resets(&c, "", all));
 
-  /* An older node gives positions without a scope, as a reader of named collections gets them. */
+  /* A reader of named collections gets positions without a scope. */
   assert_false(poll_resets(&c, "&collection=news", news));
   assert_false(poll_resets(&c, "", news));
   client_close(&c);
@@ -251,7 +251,6 @@ TEST(the_leader_logs_the_address_of_a_followers_client) {
   follower.view.role = CORACLE_RAFT_FOLLOWER;
   follower.view.leader = &follower.members[1];
   follower.view.can_forward = true;
-  follower.view.leader_token = NULL;
   ask_begin(&follower, "DELETE", COLLECTIONS "/orders/o", BEARER(APP), (struct slice){0});
   assert_int_equal(follower.action, API_FORWARD);
   assert_int_equal(address_parse("[2001:db8::7]:40000", &follower.call.client), 0);
@@ -315,6 +314,16 @@ TEST(the_write_token_opens_one_number) {
 
 /* ---- Proofs ---- */
 
+/* The commands of the last release cover the body only if the nonce's time has the mark. */
+static bool has_mark(const char *nonce) {
+  enum { TIME_AT = 16 };
+  uint8_t time[8];
+  for (size_t i = 0; i < sizeof time; i++)
+    assert_int_equal(sscanf(nonce + TIME_AT + 2 * i, "%2hhx", &time[i]), 1);
+  struct reader r = reader_of(time, sizeof time);
+  return (get_u64(&r) & HTTP_NONCE_TAKES_DIGEST) != 0;
+}
+
 /* Gets a nonce, and writes the headers of a request with a proof. `body` NULL: the proof does not cover it.
  */
 static void prove(struct client *c, const char *method, const char *target, const char *body,
@@ -323,7 +332,7 @@ static void prove(struct client *c, const char *method, const char *target, cons
   uint8_t key[HTTP_PROOF_KEY_BYTES];
   ask(c, "GET", "/v1/tokens", NULL, NULL);
   const int n = snprintf(claim, sizeof claim, "%.64s", strstr((char *)c->answer.data, "nonce=\"") + 7);
-  assert_true(http_nonce_takes_digest(slice_of(claim)));
+  assert_true(has_mark(claim));
   if (body != NULL) {
     http_proof_digest(slice_of(body), text);
     snprintf(claim + n, sizeof claim - (size_t)n, ".%s", text);
@@ -336,8 +345,7 @@ static void prove(struct client *c, const char *method, const char *target, cons
 TEST(a_proof_covers_the_body) {
   static const char target[] = "/v1/tokens/app", body[] = "{\"may\":\"read\"}";
   struct client c;
-  char headers[2 * TEXT_BYTES], nonce[NONCE_TEXT_BYTES];
-  static struct nonces older;
+  char headers[2 * TEXT_BYTES];
   open_node(&c);
   prove(&c, "PUT", target, body, JSON, headers);
   ask(&c, "PUT", target, headers, "{\"may\":\"manage\"}");
@@ -349,11 +357,9 @@ TEST(a_proof_covers_the_body) {
   ask(&c, "POST", COLLECTIONS "/orders", headers, "{}\n");
   assert_problem(&c, 401, "token_needed");
 
-  prove(&c, "PUT", target, NULL, JSON, headers); /* an older command */
+  prove(&c, "PUT", target, NULL, JSON, headers); /* without a digest, as for a streamed body */
   ask(&c, "PUT", target, headers, body);
   assert_int_equal(c.status, 200);
-  nonce_make(&older, c.view.now_ms, nonce); /* an older node */
-  assert_false(http_nonce_takes_digest(slice_of(nonce)));
   client_close(&c);
 }
 
