@@ -66,15 +66,17 @@ static void report_old_release(struct node *node, const struct join_situation *s
   /* A new node has no list of members, and has met only the leader. */
   struct join_member info;
   const char *name = peers_member_name(node->peers, id, &info);
-  alarm_raise(
-      node, &node->versions.old_release,
-      ALARM_TIMEOUTS * (uint64_t)node->options.settings.election_timeout_ms,
-      "%s runs a release before " OLDEST_PEER_RELEASE
-      ", which cannot work with this node's release, " CORACLE_VERSION
-      ". Make a backup with the old release, stop all nodes, and start each with the new "
-      "one. With --storage memory, that would lose the data: upgrade every node to " OLDEST_PEER_RELEASE
-      " first, and run 'coracle upgrade --finish'",
-      name != NULL ? name : "the leader");
+  const char *remedy =
+      node->options.durable
+          ? "Make a backup with the old release, stop all nodes, and start each with the new one"
+          : "Keep the other nodes running, since only their memory has the data. Upgrade each node "
+            "to " OLDEST_PEER_RELEASE
+            " first, beginning with this one, and then run 'coracle upgrade --finish'";
+  alarm_raise(node, &node->versions.old_release,
+              ALARM_TIMEOUTS * (uint64_t)node->options.settings.election_timeout_ms,
+              "%s runs a release before " OLDEST_PEER_RELEASE
+              ", which cannot work with this node's release, " CORACLE_VERSION ". %s",
+              name != NULL ? name : "the leader", remedy);
 }
 
 /* A leader of the last release leaves its cluster's version as it is. */

@@ -1,5 +1,5 @@
-/* Checks, on a follower, whether a write would mean something else to a leader of the last release. These
- * checks read the body, so they run only under such a leader. That release differs in two ways:
+/* Checks whether a write means something else to a node of the last release. These checks read the body, so
+ * they run only beside such a node (cluster_find_older_node()). That release differs in two ways:
  *
  *   - It takes $and, $or or $not for the name of a field, if its value looks like a field's condition.
  *   - It stores a JSON patch's include or exclude as fields, if the operation lacks its array. */
@@ -13,7 +13,7 @@
 /* Returns false if the body need not be checked, or is no JSON, which the leader will report. */
 static bool read_body(struct exchange *x, struct slice *body) {
   struct json_error syntax;
-  if (!leader_is_older(x->view)) return false;
+  if (cluster_find_older_node(x->view) == NULL) return false;
   x->call->units += x->body.n;
   body_validate_and_find_id(x->api, x->body, &syntax);
   *body = json_trim(x->body);
@@ -85,7 +85,7 @@ static bool query_differs(struct slice query) {
 }
 
 static bool reject_filter(const struct exchange *x) {
-  return require_current_leader(
+  return require_current_nodes(
       x, "takes $not, $and or $or in this filter for the name of a field. Upgrade that node, or name each "
          "field's operator, as in {\"$not\":{\"exists\":{\"eq\":false}}}");
 }
@@ -96,14 +96,18 @@ bool change_check_leader(struct exchange *x) {
 
   /* This node has parsed the filter of the URL, so that is valid JSON. */
   const struct slice filter = parameter_text(x, "filter");
-  return filter.n == 0 || !leader_is_older(x->view) || !filter_differs(json_trim(filter)) || reject_filter(x);
+  return filter.n == 0 || cluster_find_older_node(x->view) == NULL || !filter_differs(json_trim(filter)) ||
+         reject_filter(x);
 }
 
 /* ---- Patches ---- */
 
+/* A leader of this release checks the patch when it runs it, and names its operation. */
 static bool check_merge_patch(const struct exchange *x, struct slice patch) {
   struct error error;
-  if (patch_check_is_merge(patch, "add the field with a JSON patch", &error)) return true;
+  if (x->view->role == CORACLE_RAFT_LEADER ||
+      patch_check_is_merge(patch, "add the field with a JSON patch", &error))
+    return true;
   respond_error(&x->response, &error);
   return false;
 }
@@ -112,7 +116,8 @@ static bool check_merge_patch(const struct exchange *x, struct slice patch) {
 bool patch_check_leader(struct exchange *x) {
   enum json_patch_kind kind;
   bool is_plain;
-  return !leader_is_older(x->view) || patch_read_body(x, &kind, &is_plain);
+  if (x->view->role == CORACLE_RAFT_LEADER || cluster_find_older_node(x->view) == NULL) return true;
+  return patch_read_body(x, &kind, &is_plain);
 }
 
 /* ---- Transactions ---- */

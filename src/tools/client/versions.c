@@ -2,6 +2,7 @@
 
 #include "client/client.h"
 #include "client/reply.h"
+#include "coracle/version.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -17,7 +18,7 @@ enum version_need version_need_of(const char *command) {
     if (strcmp(command, observers[i]) == 0) return NEEDS_NO_VERSION;
   for (size_t i = 0; i < sizeof helpers / sizeof *helpers; i++)
     if (strcmp(command, helpers[i]) == 0) return NEEDS_RECENT_NODE;
-  return NEEDS_FINISHED_UPGRADE;
+  return NEEDS_OWN_RELEASE;
 }
 
 /* ---- Asking the nodes ---- */
@@ -36,8 +37,9 @@ struct examination {
   struct http_client_reply reply; /* the last response */
 };
 
+/* Returns true if the response shows that every node of its cluster will do. */
 static bool meets_need(const struct version_check *check, const struct http_client_reply *reply) {
-  return reply->protocol >= (check->need == NEEDS_FINISHED_UPGRADE ? PROTOCOL_OLDEST_PEER : PROTOCOL_FIRST);
+  return reply->protocol >= (check->need == NEEDS_OWN_RELEASE ? PROTOCOL_VERSION : PROTOCOL_FIRST);
 }
 
 static bool get(struct examination *e, const char *node, const char *path) {
@@ -76,13 +78,16 @@ static enum verdict examine_release(struct examination *e) {
   if (!get(e, node, "/")) return verdict_of_failure(e);
   const struct slice about = reply_json(&e->reply);
   if (!field_is(about, "name", "coracle")) return VERDICT_UNKNOWN;
-  if (number_of(about, "protocol_version") >= PROTOCOL_OLDEST_PEER) return VERDICT_ACCEPTED;
+  const uint64_t protocol = number_of(about, "protocol_version");
+  const bool needs_own = e->client->versions.need == NEEDS_OWN_RELEASE;
+  if (protocol >= (needs_own ? PROTOCOL_VERSION : PROTOCOL_OLDEST_PEER)) return VERDICT_ACCEPTED;
 
   struct bytes buffer = {0};
-  set_failure(&e->reply,
-              "the node at %s runs Coracle %.32s, and this program needs " OLDEST_PEER_RELEASE
-              " or later. " OLD_RELEASE_REMEDY,
-              node, string_of(about, "version", &buffer));
+  set_failure(&e->reply, "the node at %s runs Coracle %.32s, and this command needs %s. %s", node,
+              string_of(about, "version", &buffer),
+              needs_own ? CORACLE_VERSION : OLDEST_PEER_RELEASE " or later",
+              protocol < PROTOCOL_OLDEST_PEER ? OLD_RELEASE_REMEDY
+                                              : "Upgrade that node, or use the command of its own release");
   bytes_close(&buffer);
   return VERDICT_REFUSED;
 }
@@ -130,11 +135,12 @@ static enum verdict examine_node(struct examination *e, struct cluster_view *vie
   const bool has_view = get_view(e, e->client->current, view);
   if (meets_need(check, &e->reply)) return VERDICT_ACCEPTED;
   if (!has_view) return verdict_of_failure(e);
-  /* A cluster of this version has no older members. */
-  if (view->protocol.n >= PROTOCOL_OLDEST_PEER) return VERDICT_ACCEPTED;
 
-  const enum verdict release = e->reply.protocol != 0 ? VERDICT_ACCEPTED : examine_release(e);
-  if (release != VERDICT_ACCEPTED || check->need == NEEDS_RECENT_NODE) return release;
+  /* A cluster has no members that are older than its own version. */
+  const bool needs_own = check->need == NEEDS_OWN_RELEASE;
+  if (view->protocol.n >= (needs_own ? PROTOCOL_VERSION : PROTOCOL_OLDEST_PEER)) return VERDICT_ACCEPTED;
+  const enum verdict release = examine_release(e);
+  if (release != VERDICT_ACCEPTED || !needs_own || view->protocol.n >= PROTOCOL_OLDEST_PEER) return release;
   return examine_cluster(e, view);
 }
 
@@ -151,7 +157,6 @@ static bool examine(struct client *client, const struct http_client_call *call, 
 
   /* Wrong credentials may be replaced, and the address is then asked again. */
   const bool is_denied = e.reply.status == 401 || e.reply.status == 429;
-  if (verdict == VERDICT_ACCEPTED) client->versions.is_met = true;
   if (verdict == VERDICT_ACCEPTED || (verdict == VERDICT_UNKNOWN && !is_denied))
     memcpy(client->versions.examined, client->current, sizeof client->current);
 

@@ -1,12 +1,13 @@
 /* Keeps the commands away from nodes and clusters that are too old for them.
  *
- * The commands have no code for releases before OLDEST_PEER_RELEASE, or for a cluster that has not finished
- * the upgrade to it. There a command could give a wrong result in silence, so each request passes this check.
+ * A command needs a node of its own release, since an older one may read its filters in another way, and
+ * would give a wrong result in silence. So each request passes this check, also after a redirect. The
+ * commands for an upgrade also take nodes of the last release.
  *
- * The header Coracle-Protocol nearly always settles it, since only nodes from that release on send it. So a
- * read needs no further request. A write or a download cannot wait for its own response: if it is the
- * command's first request, the cluster's status is read before it. A missing or low header proves nothing,
- * because a proxy may drop it, and a node may be behind its leader. The nodes are then asked directly. */
+ * In a finished cluster the header Coracle-Protocol settles it, so a read needs no further request. A write
+ * or a download cannot wait for its own response: if it is the command's first request, the cluster's status
+ * is read before it. A missing or low header proves nothing, because a proxy may drop it, and an upgraded
+ * cluster keeps its version for a while. The node is then asked for its release. */
 #ifndef CORACLE_CLIENT_VERSIONS_H
 #define CORACLE_CLIENT_VERSIONS_H
 
@@ -15,20 +16,20 @@
 
 /* The remedies, as whole sentences without the last period. */
 #define OLD_RELEASE_REMEDY                                                                                   \
-  "Make a backup with the old program, stop all nodes, and start the new program on each. A cluster with "   \
-  "--storage memory must upgrade to " OLDEST_PEER_RELEASE " first"
+  "A cluster with --storage memory must first upgrade to " OLDEST_PEER_RELEASE ", one node at a time. "      \
+  "For any other, make a backup with the old program, stop all nodes, and start the new program on each"
 #define UNFINISHED_UPGRADE_REMEDY "Run 'coracle upgrade --finish'"
 
 /* What a command needs. */
 enum version_need {
-  NEEDS_FINISHED_UPGRADE, /* a cluster of PROTOCOL_OLDEST_PEER or later */
-  NEEDS_RECENT_NODE,      /* a node of that version or later, in any cluster */
+  NEEDS_OWN_RELEASE, /* a node of PROTOCOL_VERSION or later, in a cluster of PROTOCOL_OLDEST_PEER or later */
+  NEEDS_RECENT_NODE, /* a node of PROTOCOL_OLDEST_PEER or later, in any cluster */
   NEEDS_NO_VERSION,
 };
 
 struct version_check {
   enum version_need need;
-  bool is_met;                  /* some node has shown what the command needs */
+  bool is_met;                  /* a response has shown that every node will do */
   char examined[HTTP_NODE_MAX]; /* the last address that need not be asked again, or empty */
 };
 

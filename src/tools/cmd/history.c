@@ -409,8 +409,7 @@ static uint64_t append_proposal(const struct listing *listing, const struct row 
   if (row->request == ORIGIN_NONE && row->has_operations) {
     bytes_printf(
         out,
-        "\nRevision %" PRIu64
-        " does not name its request, like all writes before 'coracle upgrade --finish'.\n"
+        "\nRevision %" PRIu64 " does not name its request, like all writes below protocol version 12.\n"
         "To take it back, give 'coracle undo' a collection, --to and --until, and check with --diff.\n",
         row->first);
     return 0;

@@ -84,8 +84,8 @@ static const char *find_obstacle(const struct command *command, enum past_extent
     return "filled in a table's defaults, and the table would add them again. To correct the "
            "values, patch the documents. To take back the table's declaration too, pass --declarations";
   if (kind == ORIGIN_NONE && command->operations_n > 0)
-    return "does not name its request, like all writes before 'coracle upgrade --finish'. Give a "
-           "collection, --to and --until instead";
+    return "does not name its request, like all writes below protocol version 12. Give a collection, "
+           "--to with the revision before the change, and --until with its last one";
   return NULL;
 }
 

@@ -138,5 +138,12 @@ def test_a_write_that_an_old_leader_would_misread_is_refused(make_cluster):
 
     refusal = delete({"$not": {"exists": False}})
     assert (refusal.status, refusal.code) == (409, "cluster_too_old")
+    where = ["items", "--where", json.dumps({"$not": {"exists": False}}), "--yes"]
+    assert "runs Coracle 0.10.0" in command(leader, "delete", *where, status=1).stderr
+
+    # An old follower would list other documents than a new leader deletes.
+    cluster.make_leader(follower)
+    cluster.wait_formed()
+    assert delete({"$not": {"exists": False}}).code == "cluster_too_old"
     assert wait_same(cluster.nodes) == before
     assert delete({"$not": {"id": "other"}}).json()["changed"] == len(before) == 1

@@ -306,7 +306,7 @@ int export_command(int argc, char **argv) {
           .help =
               "NDJSON is an exact copy, with one document on each line, and CSV is for spreadsheets. sqlite "
               "writes a database, and postgresql a script for psql. auto means CSV if the name of FILE ends "
-              "with .csv, SQLite if it ends with .db or .sqlite, and otherwise "
+              "with .csv, SQLite if it ends with .db, .sqlite or .sqlite3, and otherwise "
               "NDJSON.",
       },
       {
