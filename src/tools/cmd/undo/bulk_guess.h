@@ -1,6 +1,6 @@
 /* Tells the writes of a bulk change from the others in a range of revisions, for --only-bulk.
  *
- * An entry from before `upgrade --finish` does not name its request. A full entry of a bulk change is known
+ * An entry from below protocol version 12 does not name its request. A full entry of a bulk change is known
  * by its size, but the small last one looks like an ordinary write. So a first replay looks for signs. */
 #ifndef CORACLE_CMD_UNDO_BULK_GUESS_H
 #define CORACLE_CMD_UNDO_BULK_GUESS_H

@@ -84,7 +84,7 @@ TEST(a_leader_of_the_last_release_may_finish_only_its_own_upgrade) {
         assert_true(redirects ? c.status == 307 : c.action == API_FORWARD);
       } else {
         assert_problem(&c, 409, "cluster_too_old");
-        assert_non_null(strstr(c.body, "the leader, b, runs Coracle " OLDEST_PEER_RELEASE));
+        assert_non_null(strstr(c.body, "the node b runs Coracle " OLDEST_PEER_RELEASE));
         assert_non_null(strstr(c.body, "Upgrade all nodes first."));
       }
       client_close(&c);

@@ -875,7 +875,7 @@ TEST(a_follower_forwards_checks_apart_from_other_writes) {
     for (int has_check = 0; has_check <= 1; has_check++) {
       const char *body = has_check ? "{'operations':[{'method':'check','path':'items','if_match':'*'}]}"
                                    : "{'operations':[" PUT_NEW "]}";
-      ask_begin(&c, "POST", TRANSACTIONS, JSON, slice_of(quoted(body)));
+      ask_begin(&c, "POST", TRANSACTIONS, JSON, slice_of(quoted("%s", body)));
       assert_int_equal(c.action, API_FORWARD);
       assert_int_equal(c.call.forwarding_group != 0, has_check);
       ask_end(&c);

@@ -37,7 +37,7 @@ __attribute__((format(printf, 1, 2))) static const char *quoted(const char *form
 static void assert_treated(struct client *c, enum treatment wanted) {
   if (wanted == TOO_OLD) {
     assert_problem(c, 409, "cluster_too_old");
-    assert_non_null(strstr(c->body, "Nothing was changed: the leader, b, runs Coracle " OLDEST_PEER_RELEASE));
+    assert_non_null(strstr(c->body, "Nothing was changed: the node b runs Coracle " OLDEST_PEER_RELEASE));
     assert_non_null(strstr(c->body, "Upgrade that node"));
   } else if (wanted == INVALID_PATCH) {
     assert_problem(c, 400, "invalid_patch");
@@ -260,4 +260,20 @@ TEST(a_malformed_patch_or_url_gets_the_leaders_response) {
   }
   client_close(&leader);
   client_close(&follower);
+}
+
+/* The client may have listed the matches at the old follower, which finds other documents. */
+TEST(a_leader_refuses_such_a_filter_while_a_follower_is_older) {
+  for (uint64_t level = PROTOCOL_OLDEST_PEER; level <= PROTOCOL_VERSION; level++) {
+    struct client c;
+    client_open(&c, LEADER, API_REDIRECT);
+    c.members[1].level = level;
+    c.view.protocol = PROTOCOL_OLDEST_PEER;
+    ask(&c, "DELETE", BULK "body", JSON, quoted("{'filter':{'$not':{'gt':1}}}"));
+    if (level < PROTOCOL_VERSION)
+      assert_treated(&c, TOO_OLD);
+    else
+      assert_int_equal(c.status, 200);
+    client_close(&c);
+  }
 }
