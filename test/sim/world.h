@@ -71,7 +71,7 @@ struct world_options {
   bool untold;       /* ... nodes are told nothing of it */
   bool values_once;  /* the test's clients never write a value twice: no command that does may take effect */
   bool deletes_by_filter; /* they do, so a deletion in a batch need not be an expiry */
-  unsigned older;    /* a bit for each node that speaks the protocol of the last release */
+  unsigned older;         /* a bit for each node that speaks the protocol of the last release */
   unsigned tls;      /* a bit for each node that has a certificate, as of its next start; clients use it */
   const char *token; /* all clients bring it, but for guests; it may manage, as soon as there are any */
   bool broken; /* the test changes documents behind a node's back: the nodes are to find out, not the world */

@@ -324,20 +324,19 @@ static uint32_t voters_expected(const struct world *w) {
 static void fill_options(struct world *w, int node, struct node_options *options) {
   struct process *p = &w->processes[node];
   p->has_tls = (w->options.tls >> node & 1) != 0;
-  *options =
-      (struct node_options){.id = p->id,
-                            .start = w->options.durable ? p->disk.directory.started : p->incarnation,
-                            .seed = random_next(&w->random),
-                            .udp = p->udp,
-                            .http = p->http,
-                            .chunk_bytes_max = w->options.chunk_bytes_max,
-                            .operations_per_turn = w->options.operations_per_turn,
-                            .slice_units = w->options.slice_units,
-                            .deletions_max = w->options.deletions_max,
-                            .resident_bytes = w->options.resident_bytes,
-                            .wall_ms = world_wall_ms(w),
-                            .level = (w->options.older >> node & 1) != 0 ? PROTOCOL_OLDEST_PEER : 0,
-                            .durable = w->options.durable};
+  *options = (struct node_options){.id = p->id,
+                                   .start = w->options.durable ? p->disk.directory.started : p->incarnation,
+                                   .seed = random_next(&w->random),
+                                   .udp = p->udp,
+                                   .http = p->http,
+                                   .chunk_bytes_max = w->options.chunk_bytes_max,
+                                   .operations_per_turn = w->options.operations_per_turn,
+                                   .slice_units = w->options.slice_units,
+                                   .deletions_max = w->options.deletions_max,
+                                   .resident_bytes = w->options.resident_bytes,
+                                   .wall_ms = world_wall_ms(w),
+                                   .level = (w->options.older >> node & 1) != 0 ? PROTOCOL_OLDEST_PEER : 0,
+                                   .durable = w->options.durable};
   if (w->options.slice_units > 0) { /* the few small requests of such a run must wait for each other too */
     options->job_slots_max = 2;
     options->reservation_bytes_max = 1;

@@ -81,13 +81,9 @@ static void report_old_release(struct node *node, const struct join_situation *s
 
 /* A leader of the last release leaves its cluster's version as it is. */
 static void report_unfinished_upgrade(struct node *node, const struct join_situation *s) {
-  const uint64_t version = replica_protocol_version(node->replica);
   const bool follows_last_release =
       s->has_stream && peers_leader_level(node->peers, s->raft.leader) < node->options.level;
-  if (version >= PROTOCOL_OLDEST_PEER || !follows_last_release) {
-    node->versions.unfinished.until_ms = 0;
-    return;
-  }
+  if (!follows_last_release || replica_protocol_version(node->replica) >= PROTOCOL_OLDEST_PEER) return;
 
   /* The raise may be among the entries that this node has not received yet. */
   if (s->raft.leader_commit == 0 || s->raft.last_index < s->raft.leader_commit) return;
@@ -115,6 +111,8 @@ void versions_changed(struct node *node, const struct join_situation *s) {
 
 void versions_fill_view(const struct node *node, struct api_view *view) {
   const char *old_release = alarm_text(node, &node->versions.old_release);
-  view->needs_upgrade = old_release != NULL ? old_release : alarm_text(node, &node->versions.unfinished);
+  view->needs_upgrade = old_release;
+  if (old_release == NULL && view->protocol < PROTOCOL_OLDEST_PEER)
+    view->needs_upgrade = alarm_text(node, &node->versions.unfinished);
   if (old_release != NULL && view->no_leader_reason != NULL) view->no_leader_reason = old_release;
 }

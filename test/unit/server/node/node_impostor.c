@@ -178,7 +178,8 @@ struct wire *impostor_stream(struct impostor *b, int node) {
 
 void impostor_grant_stream(struct impostor *b, struct wire *wire) {
   char answer[80];
-  snprintf(answer, sizeof answer, "HTTP/1.1 101 Switching Protocols\r\n" PROTOCOL_HEADER ": %d\r\n\r\n", b->level);
+  snprintf(answer, sizeof answer, "HTTP/1.1 101 Switching Protocols\r\n" PROTOCOL_HEADER ": %d\r\n\r\n",
+           b->level);
   wire_send_text(b->world, wire, answer);
 }
 
@@ -213,6 +214,13 @@ void impostor_append(struct impostor *b, struct wire *wire, uint64_t previous_in
   impostor_send_frames(b, wire, &out);
   bytes_close(&out);
   for (size_t i = 0; i < entries_n; i++) coracle_raft_entry_unref(entries[i]);
+}
+
+void impostor_keep_open(struct impostor *b, struct wire *wire, uint64_t ms) {
+  for (uint64_t passed_ms = 0; passed_ms < ms; passed_ms += ELECTION_TIMEOUT_MS) {
+    impostor_append(b, wire, 0, 0, 0, NULL, 0);
+    world_run(b->world, ELECTION_TIMEOUT_MS);
+  }
 }
 
 struct coracle_raft_entry *impostor_configuration(struct impostor *b, uint64_t index, bool node_votes) {

@@ -69,6 +69,8 @@ void impostor_hello(struct impostor *, struct wire *, uint64_t term);
 /* An APPEND of its term; takes over the entries' references. */
 void impostor_append(struct impostor *, struct wire *, uint64_t previous_index, uint64_t previous_term,
                      uint64_t commit, struct coracle_raft_entry **entries, size_t entries_n);
+/* Runs the world, and sends empty APPENDs meanwhile: a node ends a silent stream. */
+void impostor_keep_open(struct impostor *, struct wire *, uint64_t ms);
 /* Its configuration: itself as the voter, and node 0, as what it says. */
 struct coracle_raft_entry *impostor_configuration(struct impostor *, uint64_t index, bool node_votes);
 /* A client's command: PUT of collection c, document x. */

@@ -53,8 +53,8 @@ TEST(a_new_cluster_rises_before_its_first_write) {
 
 TEST(an_older_first_voter_keeps_the_way_back_until_the_upgrade_is_finished) {
   for (uint64_t seed = 1; seed <= 6; seed++) {
-    struct world *w = world_new(&(struct world_options){
-        .seed = seed, .nodes = 3, .durable = true, .peers = seed > 3});
+    struct world *w =
+        world_new(&(struct world_options){.seed = seed, .nodes = 3, .durable = true, .peers = seed > 3});
     w->options.older = 1u << 2;
     world_start(w, 0);
     world_run(w, 500);
@@ -205,11 +205,22 @@ static struct wire *open_stream(struct impostor *b, int level) {
   return wire;
 }
 
+/* The impostor's log has a command and no raise, like that of the first release. */
+static struct wire *lead_old_cluster(struct impostor *b, int level) {
+  impostor_open(b, world_new(&(struct world_options){.seed = 1, .nodes = 1}), 1);
+  impostor_lead(b);
+  struct wire *wire = open_stream(b, level);
+  struct coracle_raft_entry *entries[] = {impostor_configuration(b, 1, true), impostor_command(b, 2)};
+  impostor_append(b, wire, 0, 0, 2, entries, 2);
+  send_heartbeat(b);
+  return wire;
+}
+
 TEST(a_leader_before_the_last_release_is_refused_until_it_is_upgraded) {
   struct impostor b;
-  struct world *w = world_new(&(struct world_options){.seed = 1, .nodes = 1});
-  impostor_open(&b, w, 1);
-  impostor_lead(&b);
+  struct wire *wire = lead_old_cluster(&b, PROTOCOL_VERSION);
+  struct world *w = b.world;
+  wire_close(w, wire);
   assert_true(open_stream(&b, PROTOCOL_OLDEST_PEER - 1)->ended);
 
   const uint64_t term = status_of(w).term;
@@ -228,17 +239,6 @@ TEST(a_leader_before_the_last_release_is_refused_until_it_is_upgraded) {
   world_free(w);
 }
 
-/* The impostor's log has a command and no raise, like that of the first release. */
-static struct wire *lead_old_cluster(struct impostor *b, int level) {
-  impostor_open(b, world_new(&(struct world_options){.seed = 1, .nodes = 1}), 1);
-  impostor_lead(b);
-  struct wire *wire = open_stream(b, level);
-  struct coracle_raft_entry *entries[] = {impostor_configuration(b, 1, true), impostor_command(b, 2)};
-  impostor_append(b, wire, 0, 0, 2, entries, 2);
-  send_heartbeat(b);
-  return wire;
-}
-
 TEST(a_follower_of_the_last_release_waits_for_the_end_of_that_upgrade) {
   struct impostor b;
   struct wire *wire = lead_old_cluster(&b, PROTOCOL_OLDEST_PEER);
@@ -252,6 +252,7 @@ TEST(a_follower_of_the_last_release_waits_for_the_end_of_that_upgrade) {
   entry->term = b.term;
   impostor_append(&b, wire, 2, b.term, 3, &entry, 1);
   send_heartbeat(&b);
+  assert_int_equal(logged_protocol(b.world, 0), PROTOCOL_OLDEST_PEER);
   assert_null(node_view(world_node(b.world, 0))->needs_upgrade);
   world_free(b.world);
 }
@@ -263,12 +264,21 @@ TEST(a_follower_leaves_the_raise_to_a_leader_of_this_release) {
   world_free(b.world);
 }
 
+/* Answers the node's last datagram, if that asks for a vote. */
 static void grant_vote(struct impostor *b) {
-  const struct coracle_raft_status status = status_of(b->world);
-  const bool is_pre_vote = status.role != CORACLE_RAFT_CANDIDATE;
-  const struct coracle_raft_message reply = {.type = CORACLE_RAFT_VOTE_REPLY,
-                                             .term = status.term + is_pre_vote,
-                                             .vote_reply = {.pre = is_pre_vote, .granted = true}};
+  uint8_t plain[DATAGRAM_BYTES_MAX];
+  struct datagram datagram;
+  struct coracle_raft_message request;
+  if (datagram_open(b->tap->last.data, b->tap->last.n, b->keys.datagrams, plain, &datagram) !=
+          DATAGRAM_NONE ||
+      datagram.type < DATAGRAM_TYPE_RAFT || raft_message_from_datagram(&datagram, &request) != 0 ||
+      request.type != CORACLE_RAFT_VOTE_REQUEST)
+    return;
+  const struct coracle_raft_message reply = {
+      .type = CORACLE_RAFT_VOTE_REPLY,
+      .term = request.term,
+      .round = request.round,
+      .vote_reply = {.pre = request.vote_request.pre, .granted = true}};
   impostor_send_raft(b, world_udp(b->world, 0), world_id(b->world, 0), &reply);
 }
 
@@ -279,8 +289,8 @@ TEST(a_leader_without_a_majority_of_its_release_raises_nothing) {
   struct wire *wire = lead_old_cluster(&b, PROTOCOL_VERSION);
   struct world *w = b.world;
   wire_close(w, wire);
-  for (int i = 0; i < 1000 && status_of(w).role != CORACLE_RAFT_LEADER; i++) {
-    world_run(w, 5);
+  for (int i = 0; i < 5000 && status_of(w).role != CORACLE_RAFT_LEADER; i++) {
+    world_run(w, 1);
     grant_vote(&b);
   }
   assert_int_equal(status_of(w).role, CORACLE_RAFT_LEADER);

@@ -27,8 +27,8 @@ static void write_items(struct world *w, enum marking marking, const char *prefi
 
 /* All nodes but the last go back to their images. Both histories continue in the same term if
  * `has_equal_terms`. */
-static void assert_last_node_refuses(struct world_options options, enum marking marking, bool has_equal_terms, int lost_n,
-                                     int new_n) {
+static void assert_last_node_refuses(struct world_options options, enum marking marking, bool has_equal_terms,
+                                     int lost_n, int new_n) {
   struct world_disk *images[WORLD_NODES_MAX];
   const int last = options.nodes - 1;
   options.seed = 1;
@@ -63,7 +63,8 @@ TEST(a_standby_keeps_its_history) {
 }
 
 TEST(a_compacted_log_still_has_its_terms) {
-  assert_last_node_refuses((struct world_options){.nodes = 3, .compact_bytes = 1000}, WITHOUT_MARKS, false, 200, 5);
+  assert_last_node_refuses((struct world_options){.nodes = 3, .compact_bytes = 1000}, WITHOUT_MARKS, false,
+                           200, 5);
 }
 
 TEST(the_hashes_of_the_stores_outlast_the_leaders_log) {
@@ -78,7 +79,8 @@ TEST(digests_tell_equal_terms_apart_without_marks) {
 TEST(marks_outlast_the_leaders_log) {
   const struct world_options options = {.nodes = 3, .compact_bytes = 1000};
   assert_last_node_refuses(options, WITH_MARKS, true, 5, 200);
-  assert_last_node_refuses(options, WITH_MARKS, false, 5, 200); /* the leader has the mark, but it ends earlier */
+  assert_last_node_refuses(options, WITH_MARKS, false, 5,
+                           200); /* the leader has the mark, but it ends earlier */
 }
 
 TEST(a_copy_whose_network_comes_late_still_stops) {

@@ -184,7 +184,7 @@ static struct wire *upgraded(struct impostor *b) {
   bytes_append_string(&request, "GET /v1/replication HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\n"
                                 "Upgrade: coracle-replication/1\r\nAuthorization: Bearer ");
   for (size_t i = 0; i < sizeof b->node_token; i++) bytes_printf(&request, "%02x", b->node_token[i]);
-  bytes_append_string(&request, "\r\n\r\n");
+  bytes_printf(&request, "\r\n" PROTOCOL_HEADER ": %d\r\n\r\n", b->level);
   wire_send(b->world, wire, request.data, request.n);
   bytes_close(&request);
   WORLD_UNTIL(b->world, wire_has(wire, "\r\n\r\n"), 200);
@@ -237,7 +237,7 @@ TEST(a_token_without_the_secret) {
 
   stolen = upgraded(&thief); /* nor does it stay when it says nothing that could be wrong */
   impostor_greet(&thief, stolen, true);
-  world_run(b.world, LINK_DEADLINE_MS + 1000);
+  impostor_keep_open(&b, wire, LINK_DEADLINE_MS + 1000);
   assert_true(stolen->ended);
   close_led(&b, wire);
 }

@@ -11,11 +11,8 @@
 #define INCREMENT "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1}]"
 
 static struct world *formed(void) {
-  struct world *w = world_new_formed(&(struct world_options){.seed = 1,
-                                                             .nodes = 3,
-                                                             .follower_writes = API_FORWARD_WRITES,
-                                                             .durable = true,
-                                                             .disk_us = 5000});
+  struct world *w = world_new_formed(&(struct world_options){
+      .seed = 1, .nodes = 3, .follower_writes = API_FORWARD_WRITES, .durable = true, .disk_us = 5000});
   assert_int_equal(world_status(w, world_leader(w), "PUT", COUNTER, "{\"n\":0}"), 201);
   return w;
 }

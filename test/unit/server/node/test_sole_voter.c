@@ -8,7 +8,8 @@
 enum { STEP_MS = 5000, NODES = 3, FOUNDER = 0 };
 
 static struct world *new_cluster(void) {
-  struct world *w = world_new_formed(&(struct world_options){.seed = 1, .nodes = NODES, .durable = true, .peers = true});
+  struct world *w =
+      world_new_formed(&(struct world_options){.seed = 1, .nodes = NODES, .durable = true, .peers = true});
   assert_int_equal(world_status(w, FOUNDER, "PUT", "/v1/collections/c/first", "{}"), 201);
   return w;
 }

@@ -171,18 +171,21 @@ TEST(silence_ends_a_stream) {
   close_led(&b, 2);
 }
 
-/* Nor does half a frame, even if it trickles. A stream between two frames does. */
+/* Nor does half a frame, even if it trickles. A stream of whole frames does. */
 TEST(half_a_frame_ends_a_stream) {
-  static const char half[] = "\1\0\0\0\2\0\0\0\0\0\0\0\0\0\0";
+  static const char header[] = "\0\1\0\0"; /* a frame of 256 bytes */
   struct impostor b;
   struct wire *wire = open_led(&b);
-  world_run(b.world, 10 * BODY_DEADLINE_MS);
+  impostor_keep_open(&b, wire, 2 * BODY_DEADLINE_MS);
   assert_false(wire->ended);
-  for (size_t i = 0; i < 12 && !wire->ended; i++) {
-    wire_send(b.world, wire, half + i, 1);
-    world_run(b.world, BODY_DEADLINE_MS / 8);
+
+  wire_send(b.world, wire, header, sizeof header - 1);
+  uint64_t waited_ms = 0;
+  for (; waited_ms < 2 * BODY_DEADLINE_MS && !wire->ended; waited_ms += ELECTION_TIMEOUT_MS) {
+    wire_send(b.world, wire, "", 1);
+    world_run(b.world, ELECTION_TIMEOUT_MS);
   }
-  assert_true(wire->ended);
+  assert_in_range(waited_ms, BODY_DEADLINE_MS, BODY_DEADLINE_MS + 2 * ELECTION_TIMEOUT_MS);
   close_led(&b, 2);
 }
 
@@ -328,7 +331,7 @@ TEST(a_greeting_right_behind_the_upgrade) {
   bytes_append_string(&out, "GET /v1/replication HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\n"
                             "Upgrade: coracle-replication/1\r\nAuthorization: Bearer ");
   for (size_t i = 0; i < sizeof b.node_token; i++) bytes_printf(&out, "%02x", b.node_token[i]);
-  bytes_append_string(&out, "\r\n\r\n");
+  bytes_printf(&out, "\r\n" PROTOCOL_HEADER ": %d\r\n\r\n", b.level);
   wire_send(b.world, wire, out.data, out.n);
   impostor_greet(&b, wire, true);
   impostor_take_hello(&b, wire);
@@ -392,7 +395,8 @@ TEST(the_leader_asks_with_the_followers_token) {
   assert_int_equal(hello_decode(&frame, &hello), 0);
   assert_true(hello.from == world_id(b.world, 0) && hello.to == b.id && hello.term == 1);
   WORLD_UNTIL(b.world, impostor_frame(wire, &frame, &storage), 50);
-  assert_int_equal(frame.type, FRAME_APPEND);
+  assert_int_equal(frame.type, FRAME_MARKS);
+  WORLD_UNTIL(b.world, impostor_frame(wire, &frame, &storage) && frame.type == FRAME_APPEND, 50);
   bytes_close(&storage);
   world_free(b.world);
 }
@@ -435,8 +439,10 @@ TEST(what_ends_at_once_is_not_opened_at_once) {
     impostor_answer_hello(&b, wire);
     WORLD_UNTIL(b.world, wire->received.n > 0, 50);
     wire_close(b.world, wire);
-    WORLD_UNTIL(b.world, (wire = world_accept(b.world, b.http)) != NULL, 200);
-    WORLD_UNTIL(b.world, wire_has(wire, "\r\n\r\n"), 50);
+    do { /* the leader also asks for streams of forwarded writes */
+      WORLD_UNTIL(b.world, (wire = world_accept(b.world, b.http)) != NULL, 200);
+      WORLD_UNTIL(b.world, wire->ended || wire_has(wire, "\r\n\r\n"), 50);
+    } while (!wire_has(wire, REPLICATION_PROTOCOL));
   }
   assert_in_range(node_now_ms(node) - start_ms, (ROUNDS - 1) * HEARTBEAT_MS / 2, 1000);
   assert_true(serves(b.world));
