@@ -29,6 +29,11 @@ BREAKS = [
         "reference/cluster-api", '{"coracle_backup":1,', '{"coracle_backup":10,',
         "Backups always have format 10, so a script that reads `coracle_backup` must accept that number.",
     ),
+    Break(
+        "terminal", '"undo":"coracle undo --change …"', '"undo":"coracle undo …"',
+        "The field `undo` in the JSON of `drop`, `delete` and `patch` has the form `coracle undo NUMBER`, so run it as "
+        "it is instead of parsing it.",
+    ),
 ]  # fmt: skip
 
 ROOT = Path(__file__).resolve().parents[3]
