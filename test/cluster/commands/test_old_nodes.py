@@ -56,7 +56,8 @@ def test_an_old_release_is_refused(fake_node, coracle):
         assert "runs Coracle 0.9.0" in done.stderr and "make a backup with the old program" in done.stderr, line
         assert "may have" not in done.stderr and done.stdout == "", line
     assert set(methods(node)) == {"GET"}
-    assert "before 0.10.0, which this program does not work with: a. A cluster with" in coracle(node, "status", 0).stdout
+    shown = coracle(node, "status", 0).stdout
+    assert "before 0.10.0, which this program does not work with: a. A cluster with" in shown
 
 
 def test_the_last_release_gets_only_the_operators_commands(fake_node, coracle):

@@ -9,7 +9,7 @@ import pytest
 from client import request_bytes, wait_until
 from cluster import Cluster
 from node import Node
-from related import backup_of, command, documents_of, refer, send, store
+from related import command, documents_of, refer, send, store
 
 NDJSON = {"Content-Type": "application/x-ndjson"}
 RESTORE = "/v1/collections?existing=replace"
