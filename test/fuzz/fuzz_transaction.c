@@ -145,6 +145,7 @@ static void write_operation(struct fuzz_input *in, struct bytes *out) {
                                            "",
                                            "",
                                            "",
+                                           ",\"filter\":{\"x\":1}",
                                            ",\"if_match\":\"17\"",
                                            ",\"if_match\":\"*\"",
                                            ",\"if_match\":\"\\\"18\\\"\"",

@@ -1,16 +1,22 @@
 /* GET, PUT, POST, PATCH and DELETE of one document, and DELETE of a whole collection.
  *
  * A read copies the document's bytes without parsing them. A write proposes a command, and
- * respond_to_write_result() responds when the command has been applied. A patch runs as a transaction. */
+ * respond_to_write_result() responds when the command has been applied. A patch runs as a transaction, and so
+ * does any write with a filter (reads/document_filter.h). */
+#include <stdlib.h>
+
 #include "api/content.h"
 #include "api/idempotency.h"
 #include "api/outcomes.h"
 #include "api/parameters.h"
 #include "api/preconditions.h"
 #include "api/proposals.h"
+#include "base/memory.h"
 #include "endpoints/endpoints.h"
 #include "endpoints/wrong_paths.h"
 #include "filter/foreign_filters.h"
+#include "reads/binding.h"
+#include "reads/document_filter.h"
 #include "references/integrity.h"
 #include "tables/conformance.h"
 #include "tables/document.h"
@@ -20,24 +26,29 @@
 #include "writes/serial_ids.h"
 #include "writes/transaction.h"
 
+/* ---- Reads ---- */
+
+static void describe_missing_document(const struct exchange *x, struct bytes *message) {
+  bytes_append_string(message,
+                      "The collection has no document with this id; list the collection to see its ids.");
+  wrong_path_advise_for_document(x, x->collection, x->id, message);
+}
+
 static enum api_action respond_not_found(const struct exchange *x) {
   struct bytes message = {0};
-  bytes_append_string(&message,
-                      "The collection has no document with this id; list the collection to see its ids.");
-  wrong_path_advise_for_document(x, x->collection, x->id, &message);
+  describe_missing_document(x, &message);
   respond_problem(&x->response, PROBLEM_DOCUMENT_NOT_FOUND, "%s", bytes_text(&message));
   bytes_close(&message);
   return API_RESPONDED;
 }
 
-enum api_action document_get(struct exchange *x) {
+static enum api_action respond_document(const struct exchange *x, const struct store_record *record,
+                                        enum preconditions preconditions) {
   const struct response *a = &x->response;
   struct error error;
-  const struct store_record *record = store_get(replica_store(x->replica), x->collection, x->id);
-  if (record == NULL) return respond_not_found(x);
   /* Responses have Cache-Control: no-store, because a re-created cluster reuses revisions, so a browser could
    * mistake a cached document for a new one with the same ETag. Clients may still send If-None-Match. */
-  switch (preconditions_evaluate_for_read(x, record->revision)) {
+  switch (preconditions) {
   case PRECONDITIONS_INVALID:
     break;
   case PRECONDITIONS_FAILED:
@@ -59,7 +70,77 @@ enum api_action document_get(struct exchange *x) {
   return API_RESPONDED;
 }
 
+/* A read with a filter is a job, since the test of a large document takes several slices. The job has no
+ * request, so both possible responses are prepared before it begins. */
+struct filtered_read {
+  struct job job;
+  struct store_record *record;      /* a reference; NULL if the document is missing */
+  enum preconditions preconditions; /* apply if the document matches */
+  struct bytes missing_detail;      /* of the 404; owned */
+  bool is_stale;                    /* the request has consistency=stale */
+  struct evaluator evaluator;
+};
+
+static enum api_action filtered_read_step(struct exchange *x, struct job *job, size_t *budget) {
+  struct filtered_read *r = CONTAINER_OF(job, struct filtered_read, job);
+  const enum evaluation evaluation =
+      r->record != NULL ? evaluator_step(&r->evaluator, budget) : EVALUATION_FAILS;
+  if (evaluation == EVALUATION_MORE) return API_WORKING;
+  x->response.stale = r->is_stale;
+  if (evaluation == EVALUATION_HOLDS) return respond_document(x, r->record, r->preconditions);
+  return respond_problem(&x->response, PROBLEM_DOCUMENT_NOT_FOUND, "%s", bytes_text(&r->missing_detail));
+}
+
+static void filtered_read_release(struct job *job) {
+  struct filtered_read *r = CONTAINER_OF(job, struct filtered_read, job);
+  evaluator_close(&r->evaluator);
+  store_record_unref(r->record);
+  bytes_close(&r->missing_detail);
+  free(r);
+}
+
+static enum api_action begin_filtered_read(struct exchange *x) {
+  static const struct job_type type = {.step = filtered_read_step, .release = filtered_read_release};
+  enum api_action action;
+  if (!list_bind_request(x, &action)) return action;
+
+  /* A malformed header is refused for a missing document too, so the refusal reveals nothing. */
+  struct store_record *record = store_get(replica_store(x->replica), x->collection, x->id);
+  const enum preconditions preconditions =
+      preconditions_evaluate_for_read(x, record != NULL ? record->revision : 0);
+  if (preconditions == PRECONDITIONS_INVALID) return API_RESPONDED;
+
+  struct filtered_read *r = memory_zalloc(sizeof *r);
+  r->job.bytes = sizeof *r;
+  r->preconditions = preconditions;
+  r->is_stale = x->response.stale;
+  describe_missing_document(x, &r->missing_detail);
+  evaluator_open(&r->evaluator, &list_parameters_of(x)->selection.query);
+  if (record != NULL) {
+    r->record = store_record_ref(record);
+    r->job.bytes += record->body_bytes;
+    evaluator_begin(&r->evaluator, store_record_body(record));
+  }
+  return job_begin(x, &r->job, &type);
+}
+
+static bool has_filter(const struct exchange *x) {
+  return list_parameters_of(x) != NULL;
+}
+
+enum api_action document_get(struct exchange *x) {
+  if (has_filter(x)) return begin_filtered_read(x);
+  const struct store_record *record = store_get(replica_store(x->replica), x->collection, x->id);
+  if (record == NULL) return respond_not_found(x);
+  return respond_document(x, record, preconditions_evaluate_for_read(x, record->revision));
+}
+
 /* ---- Writes ---- */
+
+/* `variant` is as in idempotency_read_key(). */
+static bool read_key(struct exchange *x, const char *variant) {
+  return has_filter(x) ? idempotency_read_key_with_query(x) : idempotency_read_key(x, variant);
+}
 
 /* Proposes the write to Raft, unless the request is a retry of an earlier one or there is no space for it. */
 static enum api_action propose_write(struct exchange *x, const struct command *command) {
@@ -137,12 +218,14 @@ static enum api_action store_document(struct exchange *x, struct slice id) {
                               .id = document.id,
                               .body = document.text,
                               .lasts_ms = parameter_ttl_ms(x)};
-    if (preconditions_set_from_headers(x, &command) && idempotency_read_key(x, NULL)) {
+    if (preconditions_set_from_headers(x, &command) && read_key(x, NULL)) {
       if (is_post) idempotency_set_location(x, document.id, document.has_generated_id);
       if (idempotency_has_key(x->request))
         x->call->schema_kind =
             stored_schema_parse(replica_newest_schema(x->replica, x->collection).body).kind;
-      if (document.has_generated_id && serial_ids_are_declared(x, x->collection))
+      if (has_filter(x))
+        action = transaction_begin_put(x, &command, true);
+      else if (document.has_generated_id && serial_ids_are_declared(x, x->collection))
         action = propose_with_serial_id(x, &command, &document);
       else
         action = propose_document(x, &command, document.storage.n > 0);
@@ -175,6 +258,10 @@ const struct parameter patch_parameters[] = {
     {0},
 };
 
+bool document_patch_validate(struct exchange *x) {
+  return document_filter_validate(x) && patch_check_leader(x);
+}
+
 enum api_action document_patch(struct exchange *x) {
   const bool creates = parameter_equals(x, "create", "true");
   struct command command = {.type = COMMAND_PUT,
@@ -185,7 +272,7 @@ enum api_action document_patch(struct exchange *x) {
   enum json_patch_kind kind;
   bool is_plain;
   if (!patch_read_body(x, &kind, &is_plain)) return API_RESPONDED;
-  if (!preconditions_set_from_headers(x, &command) || !idempotency_read_key(x, creates ? "create" : NULL))
+  if (!preconditions_set_from_headers(x, &command) || !read_key(x, creates ? "create" : NULL))
     return API_RESPONDED;
   if (creates) idempotency_set_location(x, x->id, false);
   return transaction_begin_patch(x, &command, kind, is_plain, creates);
@@ -211,6 +298,7 @@ static bool delete_body_has_conditions(struct exchange *x, struct slice body) {
 }
 
 bool document_delete_validate(struct exchange *x) {
+  if (!document_filter_validate(x)) return false;
   return body_is_blank(x) || !delete_body_has_conditions(x, json_trim(x->body)) ||
          reject_request(
              x, PROBLEM_MALFORMED_REQUEST,
@@ -221,8 +309,8 @@ bool document_delete_validate(struct exchange *x) {
 enum api_action document_delete(struct exchange *x) {
   struct command command = {
       .type = COMMAND_DELETE, .condition = COMMAND_ALWAYS, .collection = x->collection, .id = x->id};
-  if (!preconditions_set_from_headers(x, &command) || !idempotency_read_key(x, NULL)) return API_RESPONDED;
-  return propose_delete(x, &command);
+  if (!preconditions_set_from_headers(x, &command) || !read_key(x, NULL)) return API_RESPONDED;
+  return has_filter(x) ? transaction_begin_delete(x, &command) : propose_delete(x, &command);
 }
 
 /* A DELETE of a collection that has a limit never drops the collection, whatever else it has or lacks. */

@@ -35,6 +35,9 @@ struct list_parameters {
   bool is_shared; /* an advisor needs the selection too, so only the second release frees the struct */
 };
 
+/* Reads a parameter that no parameter table names. It is a filter if it has an operator, as in price:lt=5, or
+ * is "id". */
+bool list_read_filter(struct exchange *, struct slice name, struct slice value);
 /* Rejects conflicting list parameters, and stores the paging and sort order in the struct list_parameters. */
 bool list_parse_parameters(struct exchange *);
 /* Returns the request's parsed filters, sort order and fields, or NULL if it has no such parameters. */

@@ -106,8 +106,6 @@ static inline bool change_deletes_parents(const struct exchange *x, const struct
 
 /* ---- change_claim.c ---- */
 
-/* Reads the idempotency key, if there is one. Returns false if it has responded. */
-bool claim_read_idempotency_key(struct exchange *);
 /* Starts the claim from the first match, or replays it if its idempotency key is in the store. */
 enum api_action claim_begin_attempt(struct exchange *, struct change_job *);
 /* Takes a step of PHASE_REPLAYING, which searches for the document that the original request has claimed. */

@@ -16,23 +16,6 @@
 
 /* ---- Replaying ---- */
 
-/* The filters are part of the request that the key stands for. */
-bool claim_read_idempotency_key(struct exchange *x) {
-  struct bytes query = {0};
-  if (!idempotency_has_key(x->request)) return true;
-  for (size_t i = 0; i < x->request->parameters_n; i++) {
-    const struct http_field *given = &x->request->parameters[i];
-    if (slice_is(given->name, "wait_ms") || slice_is(given->name, "_")) continue;
-    percent_encode(&query, given->name);
-    bytes_append_string(&query, "=");
-    percent_encode(&query, given->value);
-    bytes_append_string(&query, "&");
-  }
-  const bool is_valid = idempotency_read_key(x, bytes_text(&query));
-  bytes_close(&query);
-  return is_valid;
-}
-
 enum api_action claim_replay(struct exchange *x, struct change_job *c, size_t *budget) {
   struct store_record *record;
   if (!claim_find_document(x, slice_of_bytes(&c->collection), c->replay.revision, &c->after, budget, &record))

@@ -344,7 +344,7 @@ enum api_action filtered_write(struct exchange *x) {
     return API_RESPONDED;
 
   if (!change_read_body(x, &patch, &kind, &is_plain)) return API_RESPONDED;
-  if (claims && !claim_read_idempotency_key(x)) return API_RESPONDED;
+  if (claims && !idempotency_read_key_with_query(x)) return API_RESPONDED;
   if (!claims) x->call->job_kind = JOB_CHANGE;
 
   struct change_job *c = memory_zalloc(sizeof *c);

@@ -1,5 +1,6 @@
 /* The state of a transaction, which these files share: transaction_request.c parses the operations,
  * transaction_upserts.c finds the documents of upserts, transaction_ids.c numbers new documents,
+ * transaction_bases.c chooses the versions that writes build on, transaction_filters.c tests them,
  * transactions.c runs the operations, and transaction_response.c answers. */
 #ifndef CORACLE_WRITES_TRANSACTION_H
 #define CORACLE_WRITES_TRANSACTION_H
@@ -7,6 +8,7 @@
 #include "api/job.h"
 #include "api/refusal.h"
 #include "api/replayed_writes.h"
+#include "reads/document_filter.h"
 #include "references/integrity.h"
 #include "tables/conformance.h"
 #include "tables/document.h"
@@ -49,6 +51,9 @@ struct operation {
   bool creates;              /* create=true: a missing document is patched as if it were {} */
   struct document_version base; /* a reference to the version that is replaced */
   struct bytes patched;         /* the document after the patch or the ordered writes; owned */
+
+  struct list_parameters *filter; /* or NULL; a transaction owns it, and a single write borrows its call's */
+  bool matches;                   /* the base exists and meets the filter; set when the filter is tested */
 };
 
 /* The usual way is CHECKING, TAKING_BASES (only with `makes_attempts`), BUILDING and PROPOSED. Only
@@ -79,6 +84,7 @@ struct transaction {
   /* Some write needs a base, or has ordered writes. A table with timestamps may set this later too. */
   bool makes_attempts;
   bool has_upserts;
+  bool has_filters;
   struct json_cursor left; /* the operations that are not parsed yet */
   size_t parsed_n;         /* number of writes and checks */
   size_t parsed_bytes;     /* the memory that the parsed writes own */
@@ -105,6 +111,8 @@ struct transaction {
   struct latches latches;
 
   /* The work of STAGE_BUILDING. In all other stages, these are zero or have nothing under way. */
+  size_t tested_n;                /* number of writes whose filters are tested */
+  struct evaluator *evaluator;    /* tests the next one; owned, or NULL */
   size_t at;                      /* index of the operation being patched */
   bool is_patching;               /* that operation is begun */
   struct patcher patcher;         /* applies its patch */
@@ -124,7 +132,7 @@ struct transaction {
   uint16_t buckets[];
 };
 
-/* Runs a DELETE or a drop that references may refuse or extend. */
+/* Runs a DELETE with a filter, or a DELETE or drop that references may refuse or extend. */
 enum api_action transaction_begin_delete(struct exchange *, const struct command *);
 
 /* ---- transaction_request.c ---- */
@@ -170,6 +178,38 @@ void upsert_free(struct upsert *); /* accepts NULL */
 static inline bool operation_is_unchanged(const struct operation *op) {
   return op->upsert != NULL && op->upsert->form == UPSERT_KEEPS;
 }
+
+/* ---- transaction_bases.c ---- */
+
+struct document_version operation_newest_version(struct exchange *, const struct operation *);
+struct store_record *operation_stored_document(const struct exchange *, const struct operation *);
+bool operation_precondition_holds(const struct operation *, const struct document_version *base);
+/* Returns the command to propose. A patch applies only if its base is the current version then. */
+struct command operation_to_command(const struct operation *);
+/* Returns true if an attempt must wait for the next log entry, whatever its bases would be. */
+bool transaction_is_too_early(struct exchange *, const struct transaction *);
+/* Takes a base for each patch: the newest version, or the stored one if a refusal is to be confirmed.
+ * Returns false if the attempt must wait for the next log entry. */
+bool transaction_take_bases(struct exchange *, struct transaction *);
+/* Replaces the bases of an attempt that took several slices by the newest versions. Returns false if a plain
+ * write has changed one, or has taken an upsert's key. The bytes are compared, since a pending revision may
+ * have gone to another write. */
+bool transaction_refresh_bases(struct exchange *, struct transaction *);
+
+/* ---- transaction_filters.c ---- */
+
+enum filters_verdict {
+  FILTERS_TESTED,       /* each write with a filter has its `matches` */
+  FILTERS_MORE,         /* the budget ran out */
+  FILTERS_AWAIT_SCHEMA, /* the write at `tested_n` has a schema that is not applied yet */
+  FILTERS_INVALID,      /* the schema refuses the filter of that write; sets *error */
+};
+
+/* Continues to test the filters against the bases of this attempt. */
+enum filters_verdict transaction_test_filters(struct exchange *, struct transaction *, size_t *budget,
+                                              struct error *);
+/* Frees the evaluator, which points into a base. */
+void transaction_end_filter_test(struct transaction *);
 
 /* ---- transaction_ids.c ---- */
 

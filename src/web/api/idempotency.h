@@ -14,6 +14,8 @@ bool idempotency_claim_key(struct exchange *, enum api_action *action);
 /* Hashes the request, if it has a key. `variant` names an option that changes the write's effect, or is
  * NULL. Rejects a malformed key with 400. The route must have ROUTE_TAKES_KEY. */
 bool idempotency_read_key(struct exchange *, const char *variant);
+/* The same for a request with a filter. Its query is part of the request that the key stands for. */
+bool idempotency_read_key_with_query(struct exchange *);
 /* Saves the new document's path, for the Location header in case this request turns out to be a retry. A
  * generated id is also stored with the idempotency key, because each retry generates a different id. */
 void idempotency_set_location(struct exchange *, struct slice id, bool is_generated);
@@ -26,10 +28,10 @@ void idempotency_append_id(struct slice id, const uint8_t note[COMMAND_DIGEST_BY
 /* Appends the Location of the original request, whose key has this note. */
 void idempotency_append_location(const struct api_call *, const uint8_t note[COMMAND_DIGEST_BYTES],
                                  struct bytes *out);
-/* Call this before each attempt of a patch that may create its document. If another write created it first,
- * the store has recorded that failure under the idempotency key; `is_conflict` recognises it. This then
- * switches the request to a new key, a hash of the old one, so that every retry arrives at the same new key.
- */
+/* Call this before each attempt of a patch that may create its document, or of a delete with a filter. If
+ * another write came first, the store has recorded that failure under the idempotency key; `is_conflict`
+ * recognises it. This then switches the request to a new key, a hash of the old one, so that every retry
+ * arrives at the same new key. */
 void idempotency_rekey_after_conflict(struct exchange *,
                                       bool (*is_conflict)(const struct store_result *, const void *context),
                                       const void *context);

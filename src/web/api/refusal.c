@@ -52,10 +52,14 @@ static void write_note(const struct refusal *refusal, uint8_t note[COMMAND_DIGES
     write_uint(at, refusal->operation, 2);
 }
 
+bool refusal_is_noted(const uint8_t note[COMMAND_DIGEST_BYTES]) {
+  return memcmp(note, note_prefix, sizeof note_prefix) == 0;
+}
+
 void refusal_read_note(const uint8_t note[COMMAND_DIGEST_BYTES], struct error *error, size_t *operation) {
   struct reader r = reader_of(note + sizeof note_prefix, COMMAND_DIGEST_BYTES - sizeof note_prefix);
   const size_t number = get_u8(&r);
-  if (memcmp(note, note_prefix, sizeof note_prefix) != 0 || number >= PROBLEMS_N) return;
+  if (!refusal_is_noted(note) || number >= PROBLEMS_N) return;
   error->problem = problems[number];
   *operation = get_u8(&r);
   const size_t patch_operation = get_u16(&r);

@@ -36,6 +36,8 @@ bool refusal_must_be_recorded(const struct exchange *, const struct error *);
 enum api_action refusal_record(struct exchange *, struct job *, struct refusal *, const struct error *,
                                size_t operation, enum refused_write);
 void refusal_close(struct refusal *);
+/* Returns true if a replayed failure with this note is the record of a refusal. */
+bool refusal_is_noted(const uint8_t note[COMMAND_DIGEST_BYTES]);
 /* If the note of a replayed failure is that of a refusal, this sets *operation, and the fields "problem" and
  * "operation" of the error. Otherwise, and if the problem is of a newer version, it changes nothing. */
 void refusal_read_note(const uint8_t note[COMMAND_DIGEST_BYTES], struct error *, size_t *operation);

@@ -323,7 +323,7 @@ def test_a_wrong_path_leads_to_the_documents(node, path, meant):
 
 
 def test_other_reads_lead_to_their_answers(node):
-    count = obey(node, detail(node.get(POSTS + "/count?price:gt=20"), 400))
+    count = obey(node, detail(node.get(POSTS + "/count?price:gt=20"), 404))
     assert count.header("x-total-count") == str(len(DEAR))
     for path in "/v1/cluster/leader", "/v1/cluster/members/a", "/v1/cluster/size":
         assert obey(node, detail(node.get(path), 405)).json()["leader"]["name"] == node.name

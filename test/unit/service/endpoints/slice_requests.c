@@ -177,6 +177,16 @@ static const struct slice_request documents[] = {
     {201, "PATCH", ITEMS "/z?create=true&expires_in=5&renew=false", JSON MINIMAL "If-None-Match: *\r\n",
      "{" LARGE "}"},
     {204, "DELETE", ITEMS "/z?wait_ms=5", KEY("e") "If-Match: $ETAG\r\n", NULL},
+    GET(200, ITEMS "/6?where=body:contains=end6&filter={\"n\":6}"),
+    GET(404, ITEMS "/6?body:contains=nowhere"),
+    {200, "PATCH", ITEMS "/6?where=body:contains=end6&filter={\"n\":6}", JSON KEY("g"), "{\"seen\":1}"},
+    {404, "PUT", ITEMS "/6?body:contains=nowhere", JSON KEY("h"), "{" LARGE "}"},
+    {200, "PUT", ITEMS "/x?where=a:exists=true&filter={\"id\":\"x\"}", JSON, "{" LARGE "}"},
+    {412, "DELETE", ITEMS "/x?a:notContains=nowhere", "If-Match: \"1\"\r\n", NULL},
+    {200, "POST", "/v1/transactions", JSON,
+     "{\"operations\":[{\"method\":\"patch\",\"path\":\"items/6\",\"filter\":{\"seen\":1},\"body\":{}},"
+     "{\"method\":\"put\",\"path\":\"items/x\",\"filter\":{\"a\":\"$JSON$JSON\"},\"body\":{" LARGE "}}]}"},
+    {204, "DELETE", ITEMS "/x?where=a:notContains=nowhere&filter={\"id\":\"x\"}", KEY("i"), NULL},
     {412, "DELETE", ITEMS "/y", "If-None-Match: *\r\n", NULL},
     {200, "POST", "/v1/transactions?wait_ms=5&timestamps=keep", JSON KEY("f"),
      "{\"operations\":[{\"method\":\"put\",\"path\":\"items/t\",\"body\":{" LARGE "}},"

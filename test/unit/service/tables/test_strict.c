@@ -68,6 +68,7 @@ static bool try_probe(struct client *c, const struct route *route, const struct 
                       : route->method == HTTP_GET_                                  ? ITEMS "?n:eq=1"
                                                                                     : ITEMS "?n:eq=1&limit=5";
   char target[256];
+  if (strcmp(route->pattern, "/v1/collections/{collection}/{id}") == 0) start = ITEMS "/a?n:eq=1";
   if (start == NULL) fail_msg("%s takes %s; give this test a URL for it", route->pattern, probe->name);
   snprintf(target, sizeof target, "%s&%s", start, probe->in_url);
   ask(c, route_method_name(route, false), target, JSON, route->body_types != NULL ? "{}" : NULL);

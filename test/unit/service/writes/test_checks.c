@@ -177,7 +177,7 @@ TEST(malformed_checks_are_rejected) {
       {WRITE "," CHECK("'path':'stays','sort':'day','after':'~0123456789abcdefa',"
                        "'if_match':'0123456789abcdef0123456789abcdef'"),
        "invalid_parameter"},
-      {ROOM_9_IS_FREE ",{'method':'put','path':'done/it','filter':{},'body':{}}", "invalid_transaction"},
+      {ROOM_9_IS_FREE ",{'method':'put','path':'done/it','sort':'day','body':{}}", "invalid_transaction"},
   };
   struct client c;
   struct bytes many = {0};
