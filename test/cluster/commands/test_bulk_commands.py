@@ -173,7 +173,7 @@ def test_mistakes_change_nothing(node: Node) -> None:
     before = stored(node)
     filters = ("", " ", "{}", "n=1", "n:lte1=1", "name:ne=", "id:prefix=", '{"id":{"notIn":[]}}', '{"$and":[]}',
                "n:gt=0&n:lt=2", "price:lt=5", "members.user:ne=ada")  # fmt: skip
-    others = ([], ["--search", " "], ["--search", "x "], ["last", *ALL], [*ALL, "n:eq=1"],
+    others = ([], ["--search", " "], ["--search", "x "], ["last", "--search", "x"], [*ALL, "n:eq=1"],
               [*ALL, "--if-revision", "1"])  # fmt: skip
     for words in (*(["--where", text] for text in filters), *others):
         command(node, "delete", "items", *words, "--yes", status=USAGE)

@@ -10,18 +10,18 @@
   SWITCH_OPTION("dry-run", dry_run, "Only count the documents, and change nothing."),                        \
       SWITCH_OPTION("yes", yes, "Do not ask for confirmation after the count. A script needs this option.")
 #define BULK_OPTIONS                                                                                         \
-  WHERE_OPTION("Instead of an ID: select all documents that match this filter. The option may be "           \
-               "repeated. 'coracle help list' has the operators."),                                          \
+  WHERE_OPTION("Without an ID: select all documents that match this filter. With an ID: a document that "    \
+               "does not match counts as missing. The option may be repeated. 'coracle help list' has the "  \
+               "operators."),                                                                                \
       SEARCH_OPTION, CONFIRMATION_OPTIONS
 #define BULK_SUMMARY                                                                                         \
-  " With --where or --search, it works in bulk: it counts the matches, asks, and prints the command that "   \
-  "undoes the change. Only the counted documents are written, and only if they still match."
+  " With --where or --search in place of the ID, it works in bulk: it counts the matches, asks, and prints " \
+  "the command that undoes the change. Only the counted documents are written, and only if they still "      \
+  "match."
 
-/* Returns true if options select the documents. An argument is always an id, even if it looks like a filter.
- */
-static inline bool is_by_filter(const struct document_options *options) {
-  return options->where.n > 0 || options->search != NULL;
-}
+/* Returns true if options select the documents, and no id. An argument is never a filter, even if it looks
+ * like one. */
+bool is_by_filter(const struct document_options *, bool takes_patch);
 
 /* Checks the command line of a change by filter. */
 bool bulk_check(const struct document_options *, bool takes_patch, struct bytes *why);

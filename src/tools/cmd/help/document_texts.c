@@ -1,9 +1,12 @@
 /* The help of the commands for documents. */
 #include "cmd/help/texts.h"
 
+#define COMMON_WHERE_ONE                                                                                     \
+  { "where", "A document that does not match this filter counts as missing." }
 #define COMMON_WHERE                                                                                         \
   {                                                                                                          \
-    "where", "Instead of an ID: all documents that match. May be repeated. 'coracle list --help' explains "  \
+    "where", "All documents that match, or with an ID, only if it matches. May be repeated. 'coracle list "  \
+             "--help' explains "                                                                             \
              "filters."                                                                                      \
   }
 #define COMMON_IF_REVISION                                                                                   \
@@ -20,6 +23,7 @@ const struct command_help GET_HELP = {
         },
     .common =
         {
+            COMMON_WHERE_ONE,
             {"with-revision", "Print the revision too, for a later --if-revision."},
             COMMON_JSON_AS_IN_PIPE,
             COMMON_NODE,
@@ -52,6 +56,7 @@ const struct command_help PUT_HELP = {
         },
     .common =
         {
+            COMMON_WHERE_ONE,
             {"if-missing", "Succeed only if the document does not exist."},
             COMMON_IF_REVISION,
             COMMON_EXPIRES_IN,
@@ -62,7 +67,8 @@ const struct command_help PUT_HELP = {
 
 const struct command_help PATCH_HELP = {
     .about = "Updates some fields of a document. An object sets fields, and null removes one. An array is a "
-             "JSON patch. With --where it is a bulk update, which counts the matches, asks, and prints the "
+             "JSON patch. With --where and no ID it is a bulk update, which counts the matches, asks, and "
+             "prints the "
              "command that undoes it.",
     .examples =
         {
@@ -85,7 +91,8 @@ const struct command_help PATCH_HELP = {
 };
 
 const struct command_help DELETE_HELP = {
-    .about = "Deletes one document. With --where it counts the matches, asks, deletes them, and prints the "
+    .about = "Deletes one document. With --where and no ID it counts the matches, asks, deletes them, and "
+             "prints the "
              "command that brings them back. To empty a collection, use 'coracle drop'.",
     .examples =
         {
