@@ -184,6 +184,12 @@ export interface Conditions {
   ifMissing?: boolean;
 }
 
+export interface Where<T> {
+  /** A document that does not match this filter counts as missing, so nothing is created either. It must not be
+   *  empty. In a transaction, a write tests the stored document, and must be the only write to it. */
+  where?: Filter<T> | undefined;
+}
+
 export interface Expiry {
   /** The time to live in seconds. Without it, `put` makes a document permanent, and other calls keep its time. */
   expiresIn?: number | 'keep' | undefined;
@@ -215,16 +221,16 @@ export interface Collection<T, Read = T> {
   /** With `join`, the document has its related documents inside it. `first`, `list`, `page` and `paginate` take it too. */
   get<const J>(
     id: Id,
-    options: JoiningOnly<Stored<Read>, J> & Abortable,
+    options: JoiningOnly<Stored<Read>, J> & Where<T> & Abortable,
   ): Promise<Joined<Stored<Read>, J> | IfAny<J> | undefined>;
-  get<E extends Expand>(id: Id, options: Expanding<T, E> & Abortable): Promise<Row<Read, E> | undefined>;
-  get(id: Id, options?: Abortable): Promise<Stored<Read> | undefined>;
+  get<E extends Expand>(id: Id, options: Expanding<T, E> & Where<T> & Abortable): Promise<Row<Read, E> | undefined>;
+  get(id: Id, options?: Where<T> & Abortable): Promise<Stored<Read> | undefined>;
   /** The document of each id, or `undefined` in its place. It takes any number of ids. It reads 1,000 at a time. */
   getMany(ids: Ids, options?: Abortable): Promise<(Stored<Read> | undefined)[]>;
   /** Like `get`, with the revision for `ifRevision`. */
-  read(id: Id, options?: Abortable): Promise<{ document: Stored<Read>; revision: number } | undefined>;
+  read(id: Id, options?: Where<T> & Abortable): Promise<{ document: Stored<Read>; revision: number } | undefined>;
   /** The seconds until the document expires: `Infinity` if it is permanent, `undefined` if it is missing. */
-  timeLeft(id: Id, options?: Abortable): Promise<number | undefined>;
+  timeLeft(id: Id, options?: Where<T> & Abortable): Promise<number | undefined>;
   /** Stores a new document. The cluster makes an id if it has none. */
   add(document: Draft<T>, options?: { expiresIn?: number } & Abortable): Promise<Stored<Read>>;
   /** Stores many documents, and returns their ids. This is no transaction: if some are refused, it stores the others,
@@ -232,15 +238,19 @@ export interface Collection<T, Read = T> {
    *  A failure has `index`, `id`, `code` and `detail`. `Unavailable` has both fields too, with `null` for a document
    *  that is not known to be stored. `existing` goes by the id; to find documents by other fields, use `upsert`. */
   addAll(documents: Iterable<Draft<T>>, options?: AddAllOptions): Promise<Stored<Read>['id'][]>;
-  put(id: Id, document: Draft<T>, options?: PutOptions & Timestamps & Abortable): Promise<Stored<Read>>;
+  put(id: Id, document: Draft<T>, options?: PutOptions & Where<T> & Timestamps & Abortable): Promise<Stored<Read>>;
   /** Returns the patched document. It is `undefined` if the response was lost and that version is gone already. */
-  patch(id: Id, changes: AnyPatch<T>, options?: PatchOptions & Timestamps & Abortable): Promise<Stored<Read> | undefined>;
+  patch(
+    id: Id,
+    changes: AnyPatch<T>,
+    options?: PatchOptions & Where<T> & Timestamps & Abortable,
+  ): Promise<Stored<Read> | undefined>;
   /** Replaces the document by the result of `change`, which runs again if another write came in between. The
    *  document keeps its time to live, unless you give `expiresIn`. */
   update(
     id: Id,
     change: (old: Stored<Read>) => Draft<T> | Promise<Draft<T>>,
-    options?: Expiry & Timestamps & Abortable,
+    options?: Expiry & Where<T> & Timestamps & Abortable,
   ): Promise<Stored<Read>>;
   /** Patches the document that has the key with `update`, or adds one with the key and `create`. Returns the stored
    *  document. The key's values match as in a unique index, and two matches throw `ambiguous_key`. Neither option may
@@ -251,7 +261,7 @@ export interface Collection<T, Read = T> {
     ...options: Upsert<Draft<T>, K, Abortable>
   ): Promise<Stored<Read>>;
   /** Returns whether the document existed. */
-  delete(id: Id, options?: Pick<Conditions, 'ifRevision'> & Abortable): Promise<boolean>;
+  delete(id: Id, options?: Pick<Conditions, 'ifRevision'> & Where<T> & Abortable): Promise<boolean>;
 
   /** The first match, in the order of `sort`. */
   first<const J>(
@@ -841,6 +851,9 @@ type Given<T> = [T][T extends unknown ? 0 : never]; // keeps a wrong document fr
 type GivenPatch<T> = [AnyPatch<T>][T extends unknown ? 0 : never]; // Given would let a member of this union through
 /** A model sets both `T` and `N`. So a write may take either type, and a stub that knows only `T` fits. */
 type WriteTarget<T, N> = Target<T> | HasModel<unknown, N> | HasModel<unknown, T | N>;
+type ModelWhere<D> = { where?: ModelFilter<D> | undefined };
+type WhereIn<C> = ModelWhere<DocumentIn<Given<C>>>;
+type WriteWhere<T, N> = { where?: Given<Filter<T>> | Given<Filter<Writes<T, N>>> | undefined };
 /** The whole call has one signal. */
 type Inner<Options> = Given<Omit<Options, 'signal'>>;
 /** A transaction cannot check a ranked search. */
@@ -863,16 +876,20 @@ export interface View {
   get<const J, C>(
     from: C & AnyCollection,
     id: Id,
-    options: JoiningOnly<DocumentIn<Given<C>>, J>,
+    options: JoiningOnly<DocumentIn<Given<C>>, J> & WhereIn<C>,
   ): Planned<Joined<DocumentIn<C>, J> | IfAny<J> | undefined>;
-  get<T = Untyped, Read = T>(from: UntypedTarget, id: Id): Planned<Stored<Read> | undefined>;
-  get<D, E extends Expand = never>(from: ModelTarget<D>, id: Id, options?: Expands<D, E>): Planned<Found<D, never, E> | undefined>;
+  get<T = Untyped, Read = T>(from: UntypedTarget, id: Id, options?: Where<Given<T>>): Planned<Stored<Read> | undefined>;
+  get<D, E extends Expand = never>(
+    from: ModelTarget<D>,
+    id: Id,
+    options?: Expands<D, E> & ModelWhere<Given<D>>,
+  ): Planned<Found<D, never, E> | undefined>;
   get<E extends Expand, T = Untyped, Read = T>(
     from: Target<T, Read>,
     id: Id,
-    options: Expanding<Given<T>, E>,
+    options: Expanding<Given<T>, E> & Where<Given<T>>,
   ): Planned<Row<Read, E> | undefined>;
-  get<T = Untyped, Read = T>(from: Target<T, Read>, id: Id): Planned<Stored<Read> | undefined>;
+  get<T = Untyped, Read = T>(from: Target<T, Read>, id: Id, options?: Where<Given<T>>): Planned<Stored<Read> | undefined>;
   page<const J, C, const F = never, const S = false, const H = Relation>(
     from: C & AnyCollection,
     filter: CheckedFilter<DocumentIn<Given<C>>, H>,
@@ -959,20 +976,20 @@ export interface Transaction {
   get<const J, C, const O = never>(
     from: C & AnyCollection,
     id: Id,
-    options: JoiningOnly<DocumentIn<Given<C>>, J> & MayHaveOnly<FieldIn<C, O>>,
+    options: JoiningOnly<DocumentIn<Given<C>>, J> & MayHaveOnly<FieldIn<C, O>> & WhereIn<C>,
   ): Promise<Joined<DocumentIn<C>, J, AndId<O>> | IfAny<J> | undefined>;
-  get<T = Untyped, Read = T>(from: UntypedTarget, id: Id): Promise<Stored<Read> | undefined>;
+  get<T = Untyped, Read = T>(from: UntypedTarget, id: Id, options?: Where<Given<T>>): Promise<Stored<Read> | undefined>;
   get<D, O extends ModelField<D> = never>(
     from: ModelTarget<D>,
     id: Id,
-    options?: MayHaveOnly<O>,
+    options?: MayHaveOnly<O> & ModelWhere<Given<D>>,
   ): Promise<Selected<D, AndId<O>> | undefined>;
   get<T = Untyped, Read = T, F extends Field<T> = Field<T>>(
     from: Target<T, Read>,
     id: Id,
-    options: OnlyFields<F>,
+    options: OnlyFields<F> & Where<Given<T>>,
   ): Promise<WithFields<Read, F> | undefined>;
-  get<T = Untyped, Read = T>(from: Target<T, Read>, id: Id): Promise<Stored<Read> | undefined>;
+  get<T = Untyped, Read = T>(from: Target<T, Read>, id: Id, options?: Where<Given<T>>): Promise<Stored<Read> | undefined>;
   getMany<T = Untyped, Read = T>(from: UntypedTarget, ids: Ids): Promise<(Stored<Read> | undefined)[]>;
   getMany<D, O extends ModelField<D> = never>(
     from: ModelTarget<D>,
@@ -1094,16 +1111,20 @@ export interface Transaction {
     to: WriteTarget<T, N>,
     id: Id,
     document: Given<Draft<T>> | Given<Draft<Writes<T, N>>>,
-    options?: PutOptions,
+    options?: PutOptions & WriteWhere<T, N>,
   ): void;
   patch<T = Untyped, N = never>(
     to: WriteTarget<T, N>,
     id: Id,
     changes: GivenPatch<T> | GivenPatch<Writes<T, N>>,
-    options?: PatchOptions,
+    options?: PatchOptions & WriteWhere<T, N>,
   ): void;
   /** Cascades happen at the commit, so later reads still show the document's children. */
-  delete(from: Target<any> | HasModel, id: Id, options?: Pick<Conditions, 'ifRevision'>): void;
+  delete<T = Untyped, N = never>(
+    from: WriteTarget<T, N>,
+    id: Id,
+    options?: Pick<Conditions, 'ifRevision'> & WriteWhere<T, N>,
+  ): void;
   patchAll<T = Untyped, N = never>(...stub: StubArguments): any;
   patchAll<D = Untyped, N = never>(
     to: ModelTarget<D, N>,

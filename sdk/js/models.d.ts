@@ -224,7 +224,7 @@ export type CollectionFor<M> = ModelCollection<DocumentFor<M>, WithOptionalId<Wr
 export interface ModelCollection<D, N> extends HasModel<D, N>, Pick<Collection<N, D>, SameCalls> {
   get<E extends Expand = never, const J extends Joins = Joins>(
     id: Id,
-    options?: Expands<D, E> & Joining<D, J> & Abortable,
+    options?: Expands<D, E> & Joining<D, J> & { where?: ModelFilter<D> | undefined } & Abortable,
   ): Promise<IfJoined<J, Joined<D, J>, Found<D, never, E>> | undefined>;
   upsert<const K extends KeyLike<K, ModelKey<D>>>(
     key: OnlyKey<K, ModelKey<D>>,

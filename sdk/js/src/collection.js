@@ -14,8 +14,8 @@ import { live } from './live.js';
 import { fetchPage } from './matches.js';
 import { MODEL_KEY, fillForAdd, fillForPut, reviveDocument, warnOfLostField } from './model.js';
 import {
-  EXPIRY, FIELD_NAMES, FLAG, FUNCTION, NO_JOINS, SORTING, TIMESTAMPS, WRITE, check, checkOptions, isOn, optionsOf,
-  orWord, refused,
+  EXPIRY, FIELD_NAMES, FLAG, FUNCTION, NO_JOINS, SORTING, TIMESTAMPS, WHERE, WRITE, check, checkOptions, isOn,
+  optionsOf, orWord, refused,
 } from './options.js';
 import { READ_CALLS, allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
 import { explainRead, readTogether } from './reads.js';
@@ -25,6 +25,7 @@ import { declareSchema, deleteSchema, readSchema } from './schema.js';
 import { declareSearch, deleteSearch, readSearch } from './search.js';
 import { Turn } from './turns.js';
 import { upsertAlone } from './upsert.js';
+import { queryWithWhere } from './where.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -33,14 +34,15 @@ import { upsertAlone } from './upsert.js';
 /** @typedef {api.Collection<any>} Methods */
 
 const CALLS = {
-  read: optionsOf('read()', NO_JOINS),
-  timeLeft: optionsOf('timeLeft()', {}),
+  read: optionsOf('read()', { ...NO_JOINS, ...WHERE }),
+  timeLeft: optionsOf('timeLeft()', WHERE),
   add: optionsOf('add()', WRITE),
-  put: optionsOf('put()', { ...WRITE, ...TIMESTAMPS }),
-  patch: optionsOf('patch()', { ...WRITE, ...TIMESTAMPS }),
-  delete: optionsOf('delete()', WRITE),
+  put: optionsOf('put()', { ...WRITE, ...WHERE, ...TIMESTAMPS }),
+  patch: optionsOf('patch()', { ...WRITE, ...WHERE, ...TIMESTAMPS }),
+  delete: optionsOf('delete()', { ...WRITE, ...WHERE }),
   update: optionsOf('update()', {
     ...EXPIRY,
+    ...WHERE,
     ...TIMESTAMPS,
     ifRevision: refused('Use put() to write only over one revision'),
   }),
@@ -69,7 +71,7 @@ export class Collection {
     if (model) Object.defineProperty(this, MODEL_KEY, { value: model });
   }
 
-  /** @param {api.Id} id @param {api.Abortable & {expand?: any, join?: any}} [given] */
+  /** @param {api.Id} id @param {api.Abortable & api.Where<any> & {expand?: any, join?: any}} [given] */
   async get(id, given, next = undefined) {
     const options = checkOptions(READ_CALLS.get, unlessMapped(given, next));
     if (options.expand || options.join) {
@@ -100,9 +102,10 @@ export class Collection {
     return reply && Number(reply.headers.get('Coracle-Expires-In') ?? Infinity);
   }
 
-  /** @param {api.Id} id @param {api.Abortable} options */
-  #read(id, { signal }) {
-    return this.#db.request('GET', `${this.path}/${segment(id)}`, signal ? { signal } : undefined);
+  /** @param {api.Id} id @param {api.Abortable & api.Where<any>} options */
+  #read(id, { signal, where }) {
+    const path = `${this.path}/${segment(id)}${where ? queryWithWhere(where) : ''}`;
+    return this.#db.request('GET', path, signal ? { signal } : undefined);
   }
 
   /** @type {Methods['add']} */
@@ -134,30 +137,32 @@ export class Collection {
     const options = checkOptions(CALLS.patch, given);
     const path = `${this.path}/${segment(id)}`;
     const patch = encodePatch(changes);
-    if (hasDottedName(changes, patch)) await rejectPathsInDocument(this.#db, path, patch, options.signal);
+    if (hasDottedName(changes, patch)) {
+      await rejectPathsInDocument(this.#db, path + queryWithWhere(options.where), patch, options.signal);
+    }
     const reply = await this.#write('PATCH', path, patch, options);
     if (reply.body) return reviveDocument(this, reply.body);
     // The response is a replay. A later version would be wrong here, such as another client's number of a counter.
-    const current = await this.#read(id, options).catch(() => undefined);
+    const current = await this.#read(id, { signal: options.signal }).catch(() => undefined);
     return current && revisionOf(current) === revisionOf(reply) ? reviveDocument(this, current.body) : undefined;
   }
 
   /** @type {Methods['update']} */
   async update(id, change, options) {
-    const { expiresIn = 'keep', renew, timestamps, signal } = checkOptions(CALLS.update, options);
+    const { expiresIn = 'keep', renew, timestamps, signal, where } = checkOptions(CALLS.update, options);
     check('The second argument of update()', FUNCTION, change);
-    const expiry = expiresIn === 'keep' ? { expiresIn } : { expiresIn, renew };
+    const writing = { expiresIn, renew: expiresIn === 'keep' ? undefined : renew, timestamps, signal, where };
     const [key, turn] = [`${segment(this.name)}/${segment(id)}`, new Turn(this.#db, signal, change)];
     try {
       await turn.beforeReads(new Map([[key, { path: key }]]));
       for (;;) {
-        const reply = await this.#read(id, { signal });
+        const reply = await this.#read(id, { signal, where });
         const document = await change(reviveDocument(this, reply.body));
         if (!document) throw new TypeError('The function of update() must return the new document.');
         warnOfLostField(this, reply.body, document);
         if (await turn.giveWay([key])) continue;
         try {
-          const stored = await this.put(id, document, { ifRevision: revisionOf(reply), ...expiry, timestamps, signal });
+          const stored = await this.put(id, document, { ifRevision: revisionOf(reply), ...writing });
           turn.succeed();
           return stored;
         } catch (error) {
@@ -184,12 +189,14 @@ export class Collection {
   }
 
   /** @param {string} method @param {string} path @param {unknown} body
-   *  @param {api.PatchOptions & api.Timestamps & api.Abortable} options */
+   *  @param {api.PatchOptions & api.Where<any> & api.Timestamps & api.Abortable} options */
   #write(method, path, body, options) {
     const request = { body, headers: conditionHeaders(options), signal: options.signal };
     const parameters = writeParameters(options);
     const timestamps = (method === 'PUT' || method === 'PATCH') && timestampsOf(options);
-    return this.#db.request(method, path + query(timestamps ? { ...parameters, timestamps } : parameters), request);
+    const where = method === 'POST' ? undefined : options.where;
+    const search = queryWithWhere(where, timestamps ? { ...parameters, timestamps } : parameters);
+    return this.#db.request(method, path + search, request);
   }
 
   /** @param {unknown} filter @param {api.ListOptions<any>} [options] */

@@ -15,7 +15,7 @@ import { applyPatch } from './patch.js';
 
 /** @typedef {{expires_in?: number | string, renew?: boolean}} Expiry */
 /** @typedef {Expiry & {method: string, path: string, body: any, if_match?: string, if_none_match?: string,
- *                      create?: boolean, writes?: object[]}} Write */
+ *                      create?: boolean, filter?: object, writes?: object[]}} Write */
 /** One write of the program. `index` counts its writes, `called` orders its calls, and `path` names the document.
  *  @typedef {{write: Write, index: number, called: number, path: string, isMerge?: boolean}} WriteStep */
 /** A stored document. A missing one has neither field. @typedef {{document?: any, revision?: number}} Base */

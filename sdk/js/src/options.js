@@ -92,6 +92,10 @@ export const FLAG = orNull({ takes: 'true or false', test: (v) => isOn(v) || v =
 export const EXPIRY = { expiresIn: orWord(COUNT, 'keep'), renew: FLAG };
 export const WRITE = { ...EXPIRY, ifRevision: COUNT, ifMissing: FLAG, create: FLAG };
 /** @type {Kind} */
+const FILTER = { takes: 'a filter, such as { tenantId: 1 }', test: isPlainObject };
+/** Ignoring `filter` would drop a condition. */
+export const WHERE = { where: FILTER, filter: refused('The option for a condition is called where') };
+/** @type {Kind} */
 export const KEEP = { takes: "'keep'", test: (value) => value === 'keep' };
 /** Shared options may have the `timestamps` of another library, which is no string, and means nothing here. */
 export const TIMESTAMPS = {
@@ -170,8 +174,7 @@ const IGNORED_OPTIONS = [
   [/^(fields|select|projection)$/, /^(tx\.)?(get|read)\(/, 'It returns all fields. Use first({ id }, { fields }).'],
   [/^onlyFields$/, /^(get|read|first|list|page|paginate|count|groups)\(/, 'It is for tx.get() and tx.list().'],
   [/^(where|filter)$/, LISTS, 'Pass the conditions as the filter, before the options.'],
-  [/^(where|filter)$/, /^(tx\.)?(get|read)\(/, 'For a condition, use first().'],
-  [/^(where|filter)$/, WRITES, 'For a condition, use ifRevision, patchAll() or deleteAll().'],
+  [/^(where|filter)$/, WRITES, 'A new document has no condition. To look for a stored one first, use upsert().'],
   [/^having$/, LISTS, 'Filter the result of groups() in the program.'],
   [/^(start(After|At)|end(Before|At)|cursor)$/, LISTS, 'Use paginate() with its cursor, or a filter with gt or lt.'],
   [/^distinct$/, LISTS, 'Use groups() with by.'],

@@ -11,8 +11,8 @@ import { JOINS, encodeJoins, rowReviver } from './joins.js';
 import { LONG_PAGE_MAX, PAGE_MAX } from './matches.js';
 import { groupReviver } from './model.js';
 import {
-  ANY, COUNT, FIELDS, FLAG, MATCHING, NO_JOINS, POSITIVE, RANKED_SEARCH, SORTING, checkOptions, isOn, isPlainObject,
-  optionsOf, orNull, refused,
+  ANY, COUNT, FIELDS, FLAG, MATCHING, NO_JOINS, POSITIVE, RANKED_SEARCH, SORTING, WHERE, checkOptions, isOn,
+  isPlainObject, optionsOf, orNull, refused,
 } from './options.js';
 
 /** @import * as api from '../coracle.js' */
@@ -43,7 +43,7 @@ const NO_SCORES = { withScore: refused('Only list() and page() return scores') }
 const DEFAULT_LIMITS = { list: Infinity, page: 100, paginate: 100, first: 1 };
 const WITH_MATCH = optionsOf('a search with match', MATCHING);
 export const READ_CALLS = {
-  get: optionsOf('get()', { expand: EXPAND, join: JOINS }),
+  get: optionsOf('get()', { expand: EXPAND, join: JOINS, ...WHERE }),
   getMany: optionsOf('getMany()', {}, 'It returns whole documents. list({ id: { in: ids } }) takes more options.'),
   first: optionsOf('first()', { ...LISTING, ...NO_SCORES, limit: refused('Use list() for several documents') }),
   list: optionsOf('list()', LISTING),

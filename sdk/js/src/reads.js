@@ -6,6 +6,7 @@ import { encodeJoins, rowReviver } from './joins.js';
 import { readOf, sendReads } from './matches.js';
 import { checkOptions, describeValue, isPlainObject } from './options.js';
 import { READ_CALLS, countQuery, encodeExpand, finishPage, groupsQuery, listQuery, pageRequest } from './queries.js';
+import { filterOfDocument } from './where.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -33,12 +34,17 @@ function planPage(wanted, finish) {
 }
 
 const VIEW = Object.freeze({
-  /** @param {unknown} collection @param {api.Id} id @param {{expand?: any, join?: any}} [given] */
+  /** @param {unknown} collection @param {api.Id} id @param {{expand?: any, join?: any, where?: object}} [given] */
   get(collection, id, given) {
     const options = checkOptions(READ_CALLS.get, given);
     const [expand, join] = [encodeExpand(options.expand), encodeJoins(options.join)];
     const reviveRow = rowReviver(collection, options);
     const path = `${segment(nameOf(collection))}/${segment(id)}`;
+    if (options.where) {
+      const related = { expand: options.expand, join: options.join };
+      const wanted = listQuery('first', collection, filterOfDocument(id, options.where), related);
+      return planPage(wanted, ({ documents }) => documents[0]);
+    }
     return new PlannedRead({ path, expand, join }, ({ document, expanded }) => {
       if (!document) return undefined;
       const row = expand ? { document, expanded } : document;

@@ -3,16 +3,17 @@
 import { collectionOfPath, idOfPath } from './combine.js';
 import { sendCommit } from './commit.js';
 import { fieldsForPaths, hasDottedName, rejectPaths, rejectPathsInDocument } from './dotted.js';
-import { copyAsJson, documentOf, encodePatch, nameOf, segment, writeParameters } from './encode.js';
+import { copyAsJson, documentOf, encodePatch, nameOf, query, segment, writeParameters } from './encode.js';
 import { Conflict, CoracleError, Unavailable, hasCode, isMismatch } from './errors.js';
 import { TX_CHANGES, matchesOf } from './filtered.js';
 import { getByIds, idValue } from './ids.js';
 import { jobLost, newJob } from './job.js';
 import { JOINS, documentReviver, encodeJoins, relatedCollections } from './joins.js';
+import { stringify } from './json.js';
 import { relatedTo } from './matches.js';
 import { fillForAdd, hasSerialModel, reviveDocument } from './model.js';
 import {
-  FIELD_NAMES, ID, NO_JOINS, NO_MATCH, WRITE, check, checkOptions, isOn, optionsOf, orNull,
+  FIELD_NAMES, ID, NO_JOINS, NO_MATCH, WHERE, WRITE, check, checkOptions, isOn, optionsOf, orNull,
 } from './options.js';
 import { PartialElements } from './partial.js';
 import { allPages, countQuery, groupsQuery, listQuery } from './queries.js';
@@ -21,6 +22,7 @@ import { Snapshot } from './snapshot.js';
 import { newId, nextTask } from './time.js';
 import { Turn } from './turns.js';
 import { parseUpsert } from './upsert_key.js';
+import { filterOfDocument, filterOfWrite } from './where.js';
 import { Writes } from './writes.js';
 
 /** @import * as api from '../coracle.js' */
@@ -43,14 +45,14 @@ import { Writes } from './writes.js';
 const HELD_LOCK = { takes: 'the lock that lock() passes to its function', test: (lock) => Boolean(lock?.lose) };
 const OPERATIONS = {
   post: optionsOf('tx.add()', WRITE),
-  put: optionsOf('tx.put()', WRITE),
-  patch: optionsOf('tx.patch()', WRITE),
-  delete: optionsOf('tx.delete()', WRITE),
+  put: optionsOf('tx.put()', { ...WRITE, ...WHERE }),
+  patch: optionsOf('tx.patch()', { ...WRITE, ...WHERE }),
+  delete: optionsOf('tx.delete()', { ...WRITE, ...WHERE }),
 };
 const INSERT = optionsOf('tx.insert()', WRITE);
 const ONLY_FIELDS = { onlyFields: orNull(FIELD_NAMES) };
 const TX_READS = {
-  get: optionsOf('tx.get()', { expand: NO_JOINS.expand, join: JOINS, ...ONLY_FIELDS }),
+  get: optionsOf('tx.get()', { expand: NO_JOINS.expand, join: JOINS, ...ONLY_FIELDS, ...WHERE }),
   getMany: optionsOf('tx.getMany()', ONLY_FIELDS, 'tx.list({ id: { in: ids } }) takes more options.'),
   first: optionsOf('tx.first()', ONLY_FIELDS),
   list: optionsOf('tx.list()', ONLY_FIELDS),
@@ -161,7 +163,7 @@ export class Transaction {
   #written = new Map();
   /** The error to throw if the operation at an index fails. @type {Map<number, () => unknown>} */
   #errors = new Map();
-  /** The patches that have names with dots. @type {{path: string, body: any}[]} */
+  /** The patches that have names with dots. @type {Write[]} */
   #dotted = [];
   /** The calls of patchAll() and deleteAll() that are still reading. @type {Set<RunningChange>} */
   #changes = new Set();
@@ -181,11 +183,15 @@ export class Transaction {
     this.#signal = signal;
   }
 
-  /** @param {unknown} collection @param {api.Id} id @param {{join?: Joins}} [options] */
+  /** @param {unknown} collection @param {api.Id} id @param {{join?: any, where?: object}} [options] */
   get(collection, id, options) {
     const part = partParameters('get', options);
     const name = nameOf(collection);
     const path = `${segment(name)}/${segment(id)}`;
+    if (options?.where) {
+      const wanted = listQuery('first', collection, filterOfDocument(id, options.where), { join: options.join });
+      return this.#snapshot.track(this.#list(wanted, part).then((documents) => documents[0]));
+    }
     const join = encodeJoins(options?.join);
     if (!join) return this.#snapshot.track(this.#get(name, path, String(id), part));
     const reviveAll = documentReviver(collection, options?.join);
@@ -554,7 +560,7 @@ export class Transaction {
 
   /** @param {keyof typeof OPERATIONS} method @param {string | {name: string}} collection @param {string} idPath
    *  @param {unknown} body a copy, since the caller may reuse its object
-   *  @param {api.PatchOptions & api.Timestamps} [given] */
+   *  @param {api.PatchOptions & api.Where<any> & api.Timestamps} [given] */
   #append(method, collection, idPath, body, given) {
     if (this.#isSent) throw new TypeError('The transaction was sent already. Await all work inside its function.');
     const options = checkOptions(OPERATIONS[method], given);
@@ -565,6 +571,7 @@ export class Transaction {
     /** @type {Write} */
     const operation = { method, path: name + idPath, body };
     if (given) Object.assign(operation, conditionsOfWrite(options), writeParameters(options));
+    if (options.where && method !== 'post') operation.filter = filterOfWrite(options.where);
     const { steps } = this.#writes;
     /** @type {WriteStep} */
     const step = { write: operation, index: steps.length, called: this.#calls++, path: documentPathOf(operation) };
@@ -616,8 +623,9 @@ export class Transaction {
       if (snapshot.conflict) throw snapshot.conflict;
       const { writes, isFolded } = this.#writes.operations();
       if (writes.length === 0) return;
-      for (const { path, body } of this.#dotted) {
-        await rejectPathsInDocument(this.#db, `/v1/collections/${path}`, body, this.#signal);
+      for (const { path, body, filter } of this.#dotted) {
+        const url = `/v1/collections/${path}${query({ filter: filter && stringify(filter) })}`;
+        await rejectPathsInDocument(this.#db, url, body, this.#signal);
       }
       if (this.#partialElements.areReused) await this.#partialElements.check(this.#db, this.#signal);
 

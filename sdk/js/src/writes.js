@@ -182,6 +182,14 @@ export class Writes {
       const detail = `${describeStep(second)} is a second write to the document of a lock or a job. Leave it out.`;
       throw new CoracleError({ code: 'duplicate_operation', status: 400, detail, operation: second.index });
     }
+    // One write could not tell which version of the document each filter is meant for.
+    const filtered = repeated.find((steps) => steps.some(({ write }) => write.filter))?.[1];
+    if (filtered) {
+      const detail =
+        `${describeStep(filtered)} is a second write to a document that has a write with where. ` +
+        'Test the document with tx.get() and where, and leave where out of the writes.';
+      throw new CoracleError({ code: 'duplicate_operation', status: 400, detail, operation: filtered.index });
+    }
     const dependent = new Set(repeated.filter(needsBase));
     const collections = repeated.map(collectionOfSteps);
     await this.#snapshot.loadKinds(collections);

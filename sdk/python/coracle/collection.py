@@ -49,7 +49,7 @@ from .queries import (
     _groups_query, _list_query, _loader, _matches, _matches_to_change, _model_of, _Named, _order, _Query, _ranked,
     _Source, _with_unstored,
 )
-from .reads import _explain, _read_together
+from .reads import View, _explain, _read_together
 from .references import OnDelete, Reference, _declare_reference, _reference_path, _request_references
 from .replays import _completed_document, _replayed_document
 from .schemas import SchemaCheck, _declare_schema, _request_schema
@@ -59,6 +59,7 @@ from .silence import _Silence
 from .sqlmodels import _excluded_columns
 from .turns import _Turn
 from .upsert_keys import Key
+from .where import _filter_of_write, _query_with_where
 
 if TYPE_CHECKING:
     from .client import _Client
@@ -115,17 +116,22 @@ class _Collection(_Named[T]):
 
     @_call
     async def get(
-        self, id: Id, *, expand: Expand | None = None, join: Join | None = None, into: type[Any] | None = None
+        self, id: Id, *, where: Filter | None = None, expand: Expand | None = None, join: Join | None = None,
+        into: type[Any] | None = None,
     ) -> Any:
         """Returns the document, or None. `expand` maps fields to the collections of their ids, and gives a Row.
+
+        With `where`, here and in the other calls for one document, a document that does not match this filter counts as
+        missing, and nothing is created. None means no filter, and {} is an error.
 
         `join` adds related documents, here and in lists: {"owner": {"one": "users", "by": "owner_id"}}. In place of
         "one", a part has "many" for all children, "first" for the first, or "count". It takes "filter", "fields",
         "sort", "limit" and "join". The results are dicts, or instances of the model `into`. A table of SQLModel also
         takes a list of its relationships, such as ["team.heroes"], and then gives its own instances."""
         if expand is not None or join is not None or into is not None:
-            return (await _read_together(self._db, lambda view: [view._document(self, id, expand, join, into)]))[0]
-        reply = await self._get(id)
+            read = View(self._db)._document(self, id, where, expand, join, into)
+            return (await _read_together(self._db, lambda _: [read]))[0]
+        reply = await self._get(id, where)
         return None if reply is None else self._load(reply.body)
 
     @_call
@@ -134,20 +140,24 @@ class _Collection(_Named[T]):
         return await _get_by_ids(self._db, self, ids, lambda query: _Pages(self._db, query).all())
 
     @_call
-    async def read(self, id: Id) -> tuple[T, int] | None:
+    async def read(self, id: Id, *, where: Filter | None = None) -> tuple[T, int] | None:
         """Returns the document and its revision, for `if_revision`."""
-        reply = await self._get(id)
+        reply = await self._get(id, where)
         return None if reply is None else (self._load(reply.body), reply.revision)
 
     @_call
-    async def time_left(self, id: Id) -> float | None:
+    async def time_left(self, id: Id, *, where: Filter | None = None) -> float | None:
         """Returns the seconds until the document expires: math.inf if it is permanent, and None if it is missing."""
-        reply = await self._get(id)
+        reply = await self._get(id, where)
         return None if reply is None else float(reply.headers.get("Coracle-Expires-In", math.inf))
 
-    async def _get(self, id: Id) -> Reply | None:
+    def _url(self, id: Id, where: Filter | None, /, **parameters: object) -> str:
+        query = _query_with_where(self._db, where, **parameters) if parameters or where is not None else ""
+        return f"{self._path}/{_segment(id)}{query}"
+
+    async def _get(self, id: Id, where: Filter | None = None) -> Reply | None:
         try:
-            return await self._db._request("GET", f"{self._path}/{_segment(id)}", lane="read")
+            return await self._db._request("GET", self._url(id, where), lane="read")
         except CoracleError as error:
             if error.code != "document_not_found":
                 raise
@@ -189,17 +199,20 @@ class _Collection(_Named[T]):
     async def put(
         self, id: Id, document: T, *, expires_in: Expiry = None, renew: bool | None = None,
         if_revision: int | None = None, if_missing: bool = False, timestamps: Timestamps = None,
+        where: Filter | None = None,
     ) -> T:
         """Creates or replaces the document. Without `expires_in`, it becomes permanent. With timestamps="keep", here
         and in the other writes, a table leaves its `updated` alone."""
         options = _write_options(expires_in, renew) | _timestamps_option(timestamps)
         conditions = _conditions(if_revision, if_missing)
         await self._check_readable(document, id)
-        old = await self._get(id) if self._rules.masked and not if_missing else None
-        return await self._put(id, self._body(document, id, old.body if old else None), options, conditions)
+        old = await self._get(id, where) if self._rules.masked and not if_missing else None
+        return await self._put(id, self._body(document, id, old.body if old else None), options, conditions, where)
 
-    async def _put(self, id: Id, document: object, options: Document, conditions: dict[str, str]) -> T:
-        path = f"{self._path}/{_segment(id)}{_query(**options) if options else ''}"
+    async def _put(
+        self, id: Id, document: object, options: Document, conditions: dict[str, str], where: Filter | None
+    ) -> T:
+        path = self._url(id, where, **options)
         body = _returned_document(self._db, self._rules, document, id)
         reply = await self._db._request("PUT", path, body, headers=conditions)
         stored = reply.body or await _replayed_document(self._db, self.name, id, body, reply)
@@ -208,7 +221,7 @@ class _Collection(_Named[T]):
     @_call
     async def patch(
         self, id: Id, changes: Patch, *, create: bool = False, expires_in: Expiry = None, renew: bool | None = None,
-        if_revision: int | None = None, timestamps: Timestamps = None,
+        if_revision: int | None = None, timestamps: Timestamps = None, where: Filter | None = None,
     ) -> T | None:
         """Sets fields; None removes one, unless a table allows null there. Returns the patched document, or None if
         the response was lost and that version is gone already.
@@ -222,15 +235,15 @@ class _Collection(_Named[T]):
         name. A strict schema refuses that, and so may a table within a transaction. Pass such an instance in
         `set_to`."""
         options = _write_options(expires_in, renew, create)
-        path = f"{self._path}/{_segment(id)}{_query(**options, **_timestamps_option(timestamps))}"
+        path = self._url(id, where, **options, **_timestamps_option(timestamps))
         patch, conditions = await _prepare_patch(self._db, self, changes, reads_result=True), _conditions(if_revision)
         if patch.dotted:
-            await self._check_names(id, patch)
+            await self._check_names(id, patch, where)
         if aliased := _aliased_names(self, changes):
-            await self._check_aliases(id, aliased)
+            await self._check_aliases(id, aliased, where)
         if _unfit_field(self._db, self._model, changes):
             operation = _operation("patch", self.name, id, if_revision, body=patch.body, **options)
-            await _refuse_unreadable(self._db, self._model, self.name, operation)
+            await _refuse_unreadable(self._db, self._model, self.name, operation | _filter_of_write(self._db, where))
         reply = await self._db._request("PATCH", path, patch.body, headers=conditions)
         if reply.body:
             _warn_of_outdated(self._db, self._rules, reply.body)
@@ -241,20 +254,20 @@ class _Collection(_Named[T]):
                 return self._load(current.body)
         return None
 
-    async def _check_names(self, id: Id, patch: _EncodedPatch) -> None:
-        if stored := await self._get(id):
+    async def _check_names(self, id: Id, patch: _EncodedPatch, where: Filter | None) -> None:
+        if stored := await self._get(id, where):
             for name in patch.dotted:
                 name.check(stored.body)
 
-    async def _check_aliases(self, id: Id, names: Sequence[_UnstoredName]) -> None:
-        if stored := await self._get(id):
+    async def _check_aliases(self, id: Id, names: Sequence[_UnstoredName], where: Filter | None) -> None:
+        if stored := await self._get(id, where):
             for name in names:
                 name.check(stored.body)
 
     @_call
     async def update(
         self, id: Id, change: Callable[[T], T | Awaitable[T]], *, expires_in: Expiry = "keep",
-        renew: bool | None = None, timestamps: Timestamps = None,
+        renew: bool | None = None, timestamps: Timestamps = None, where: Filter | None = None,
     ) -> T:
         """Replaces the document by the result of `change`, which runs again if another write came in between. The
         document keeps its time to live, unless you give `expires_in`.
@@ -273,12 +286,12 @@ class _Collection(_Named[T]):
         with _Turn(self._db, change) as turn:
             await turn.before_reads({key: {"path": key}})
             while True:
-                reply = await self._db._request("GET", f"{self._path}/{_segment(id)}")
+                reply = await self._db._request("GET", self._url(id, where))
                 document = await self._changed(reply.body, change)
                 if await turn.give_way([key]):
                     continue
                 try:
-                    stored = await self._put(id, document, options, _conditions(reply.revision))
+                    stored = await self._put(id, document, options, _conditions(reply.revision), where)
                     turn.succeed({}, [key])
                     return stored
                 except Conflict as error:
@@ -312,10 +325,10 @@ class _Collection(_Named[T]):
         return cast(T, await cast("_Client[Any, Any]", self._db)._upsert(self, key, create, update))
 
     @_call
-    async def delete(self, id: Id, *, if_revision: int | None = None) -> bool:
+    async def delete(self, id: Id, *, if_revision: int | None = None, where: Filter | None = None) -> bool:
         """Returns whether the document existed."""
         with _ignoring("document_not_found"):
-            await self._db._request("DELETE", f"{self._path}/{_segment(id)}", headers=_conditions(if_revision))
+            await self._db._request("DELETE", self._url(id, where), headers=_conditions(if_revision))
             return True
         return False
 

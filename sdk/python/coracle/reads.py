@@ -16,9 +16,10 @@ from .lists import _Pages
 from .matches import _PAGE_MAX, _send_reads
 from .names import _check_computed
 from .queries import (
-    Collation, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _encode_expand, _groups_query,
-    _joining_of, _list_query, _load, _load_row, _Named, _Query, _ranked, _Source,
+    Collation, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _encode_expand, _first_query,
+    _groups_query, _joining_of, _list_query, _load, _load_row, _Named, _Query, _ranked, _Source,
 )
+from .where import _filter_of_document
 
 _Result = TypeVar("_Result", covariant=True)
 
@@ -42,31 +43,46 @@ class View:
 
     @overload
     def get(
-        self, collection: _Named[T], id: Id, *, expand: None = None, join: _Relationships | None = None
+        self, collection: _Named[T], id: Id, *, expand: None = None, join: _Relationships | None = None,
+        where: Filter | None = None,
     ) -> Read[T | None]: ...
 
     @overload
-    def get(self, collection: _Named[T], id: Id, *, expand: Expand) -> Read[Row[T] | None]: ...
+    def get(
+        self, collection: _Named[T], id: Id, *, expand: Expand, where: Filter | None = None
+    ) -> Read[Row[T] | None]: ...
 
     @overload
-    def get(self, collection: Id, id: Id, *, expand: None = None) -> Read[Document | None]: ...
+    def get(
+        self, collection: Id, id: Id, *, expand: None = None, where: Filter | None = None
+    ) -> Read[Document | None]: ...
 
     @overload
-    def get(self, collection: Id, id: Id, *, expand: Expand) -> Read[Row[Document] | None]: ...
+    def get(
+        self, collection: Id, id: Id, *, expand: Expand, where: Filter | None = None
+    ) -> Read[Row[Document] | None]: ...
 
     @overload
-    def get(self, collection: _Source, id: Id, *, join: Join | None = None, into: type[_R]) -> Read[_R | None]: ...
+    def get(
+        self, collection: _Source, id: Id, *, join: Join | None = None, into: type[_R], where: Filter | None = None
+    ) -> Read[_R | None]: ...
 
     @overload
-    def get(self, collection: _Source, id: Id, *, join: Join) -> Read[Any | None]: ...
+    def get(self, collection: _Source, id: Id, *, join: Join, where: Filter | None = None) -> Read[Any | None]: ...
 
     def get(
         self, collection: _Source, id: Id, *, expand: Expand | None = None, join: Join | None = None,
-        into: type[Any] | None = None,
+        into: type[Any] | None = None, where: Filter | None = None,
     ) -> Read[Any]:
-        return self._document(collection, id, expand, join, into)
+        return self._document(collection, id, where, expand, join, into)
 
-    def _document(self, collection: _Source, id: Id, expand: object, join: object, into: object) -> Read[Any]:
+    def _document(
+        self, collection: _Source, id: Id, where: Filter | None, expand: object, join: object, into: object
+    ) -> Read[Any]:
+        if where is not None:
+            filter = _filter_of_document(self._db, id, where)
+            query = _first_query(self._db, collection, filter, None, None, None, None, expand, None, None, join, into)
+            return self._one_page(query, lambda page: next(iter(page.documents), None))
         request: Document = {"path": _document_path(collection, id)}
         if joining := _joining_of(self._db, collection, expand, join, into):
             if joining.parts:

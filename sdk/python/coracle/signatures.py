@@ -33,16 +33,20 @@ _Choose = Callable[[View], _R]
 
 class _Get(Protocol[_Plain, _Expanded, _Joined]):
     @overload
-    def __call__(self, id: Id, *, expand: None = None, join: _Relationships | None = None) -> _Plain: ...
+    def __call__(
+        self, id: Id, *, expand: None = None, join: _Relationships | None = None, where: Filter | None = None
+    ) -> _Plain: ...
 
     @overload
-    def __call__(self, id: Id, *, expand: Expand) -> _Expanded: ...
+    def __call__(self, id: Id, *, expand: Expand, where: Filter | None = None) -> _Expanded: ...
 
     @overload
-    def __call__(self, id: Id, *, join: Join, into: type[Any] | None = None) -> _Joined: ...
+    def __call__(
+        self, id: Id, *, join: Join, into: type[Any] | None = None, where: Filter | None = None
+    ) -> _Joined: ...
 
     @overload
-    def __call__(self, id: Id, *, into: type[Any]) -> _Joined: ...
+    def __call__(self, id: Id, *, into: type[Any], where: Filter | None = None) -> _Joined: ...
 
 
 class _List(Protocol[_Plain, _Expanded, _WithScore, _Joined]):
@@ -153,38 +157,48 @@ class _Paginate(Protocol[_Plain, _Expanded, _Joined]):
 class _TransactionGet(Protocol):
     @overload
     def __call__(
-        self, collection: _Named[T], id: Id, *, only_fields: Fields = None, join: _Relationships | None = None
+        self, collection: _Named[T], id: Id, *, only_fields: Fields = None, join: _Relationships | None = None,
+        where: Filter | None = None,
     ) -> T | None: ...
 
     @overload
-    def __call__(self, collection: Id, id: Id, *, only_fields: Fields = None) -> Document | None: ...
+    def __call__(
+        self, collection: Id, id: Id, *, only_fields: Fields = None, where: Filter | None = None
+    ) -> Document | None: ...
 
     @overload
     def __call__(
-        self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join | None = None, into: type[_R]
+        self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join | None = None, into: type[_R],
+        where: Filter | None = None,
     ) -> _R | None: ...
 
     @overload
-    def __call__(self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join) -> Document | None: ...
+    def __call__(
+        self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join, where: Filter | None = None
+    ) -> Document | None: ...
 
 
 class _AsyncTransactionGet(Protocol):
     @overload
     def __call__(
-        self, collection: _Named[T], id: Id, *, only_fields: Fields = None, join: _Relationships | None = None
+        self, collection: _Named[T], id: Id, *, only_fields: Fields = None, join: _Relationships | None = None,
+        where: Filter | None = None,
     ) -> _Later[T | None]: ...
 
     @overload
-    def __call__(self, collection: Id, id: Id, *, only_fields: Fields = None) -> _Later[Document | None]: ...
+    def __call__(
+        self, collection: Id, id: Id, *, only_fields: Fields = None, where: Filter | None = None
+    ) -> _Later[Document | None]: ...
 
     @overload
     def __call__(
-        self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join | None = None, into: type[_R]
+        self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join | None = None, into: type[_R],
+        where: Filter | None = None,
     ) -> _Later[_R | None]: ...
 
     @overload
     def __call__(
-        self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join
+        self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join, where: Filter | None = None
     ) -> _Later[Document | None]: ...
 
 

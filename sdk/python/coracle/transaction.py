@@ -52,6 +52,7 @@ from .snapshot import _Snapshot
 from .turns import _Turn
 from .upsert_keys import Key, _UpsertKey, _warn_of_missing_create
 from .values import _stringify
+from .where import _filter_of_document, _filter_of_write
 from .writes import _Writes
 
 if TYPE_CHECKING:
@@ -122,21 +123,26 @@ class _Transaction:
         self._receive: Callable[[Reply], None] | None = None  # It gets the commit's response, with the documents.
         self._locks: dict[int, _Lock[Any]] = {}  # The operation at each index tests that lock.
         self._claims: dict[int, _Claim] = {}  # The operation at each index finishes that job.
-        self._unchecked: list[tuple[str, Id, _EncodedPatch]] = []  # These patches have dotted names.
-        self._aliased: list[tuple[str, Id, list[_UnstoredName]]] = []  # These patches name fields that have an alias.
+        self._unchecked: list[tuple[str, Id, _EncodedPatch, Filter | None]] = []  # These have dotted names.
+        # These patches name fields that have an alias.
+        self._aliased: list[tuple[str, Id, list[_UnstoredName], Filter | None]] = []
 
     # ---- Reads
 
     @_call
     async def get(
         self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join | None = None,
-        into: type[Any] | None = None,
+        into: type[Any] | None = None, where: Filter | None = None,
     ) -> Any:
         """Returns the document, or None. Like every read, it shows the transaction's earlier writes. With only_fields,
         here and in the other reads, it has only these fields and its id, and a change of the others is no conflict.
 
         A read with `join` or $has must come before the transaction's writes to any of its collections."""
         part = _part_parameters(collection, only_fields)
+        if where is not None:
+            filter = _filter_of_document(self._db, id, where)
+            query = _first_query(self._db, collection, filter, None, None, None, None, None, None, None, join, into)
+            return next(iter((await self._list(collection, query, part)).documents), None)
         if join is not None or into is not None:
             return await self._get_joined(collection, id, part, _Joining(collection, join, into, self._db._time_format))
         document = await self._get(_collection_name(collection), _name(id), part)
@@ -411,29 +417,34 @@ class _Transaction:
     def put(
         self, collection: _Source, id: Id, document: _Storable, *, expires_in: Expiry = None,
         renew: bool | None = None, if_revision: int | None = None, if_missing: bool = False,
+        where: Filter | None = None,
     ) -> None:
+        """With `where`, here and in patch() and delete(), the commit fails unless the stored document matches. Such a
+        write must be the only one to its document."""
         options, rules, path = _write_options(expires_in, renew), _rules_of(collection), _document_path(collection, id)
         if rules.masked and not if_missing and path not in self._unmasked:
             raise TypeError(f'put() needs the stored "{id}" to keep its masked fields. Call tx.get() first.')
         body = _with_rules(self._db, rules, _document(self._db, rules, document, id), id, self._unmasked.get(path))
         if self._is_partial.get((_collection_name(collection), _name(id))):
             raise TypeError(f'"{id}" was read with only_fields, so put() would remove its other fields. Use patch().')
+        options |= _filter_of_write(self._db, where)
         self._append("put", collection, id, if_revision, if_missing, body=body, **options)
 
     def patch(
         self, collection: _Source, id: Id, changes: Patch, *, create: bool = False, expires_in: Expiry = None,
-        renew: bool | None = None, if_revision: int | None = None,
+        renew: bool | None = None, if_revision: int | None = None, where: Filter | None = None,
     ) -> None:
         patch, options = _encode_patch(self._db, collection, changes), _write_options(expires_in, renew, create)
+        options |= _filter_of_write(self._db, where)
         self._append("patch", collection, id, if_revision, body=patch.body, **options)
         _warn_of_unfit(self._db, _model_of(collection), changes)
         self._note_table_form(collection, changes)
         self._partial_elements.note_patch(_document_path(_collection_name(collection), id), changes)
         if patch.dotted:
             self._writes.dotted[len(self._operations) - 1] = patch.dotted
-            self._unchecked.append((_collection_name(collection), id, patch))
+            self._unchecked.append((_collection_name(collection), id, patch, options.get("filter")))
         if aliased := _aliased_names(collection, changes):
-            self._aliased.append((_collection_name(collection), id, aliased))
+            self._aliased.append((_collection_name(collection), id, aliased, options.get("filter")))
 
     def _note_table_form(self, collection: _Source, changes: Patch) -> None:
         """patch() cannot wait to learn whether the collection is a table, which has its own form of Decimals."""
@@ -445,8 +456,10 @@ class _Transaction:
                 table_body.template = _stringify(body, self._db._time_format)
                 self._writes.table_bodies[len(self._operations) - 1] = table_body
 
-    def delete(self, collection: _Source, id: Id, *, if_revision: int | None = None) -> None:
-        self._append("delete", collection, id, if_revision)
+    def delete(
+        self, collection: _Source, id: Id, *, if_revision: int | None = None, where: Filter | None = None
+    ) -> None:
+        self._append("delete", collection, id, if_revision, **_filter_of_write(self._db, where))
         self._is_partial.pop((_collection_name(collection), _name(id)), None)  # It has no fields left to lose.
 
     @_call
@@ -599,10 +612,10 @@ class _Transaction:
                 "delete_all() or patch_all() has failed or was not awaited, so nothing is committed. "
                 "The same holds for upsert(), and insert() must be awaited too."
             )
-        for collection, id, patch in self._unchecked:
-            await AsyncCollection[Document](self._db, collection)._check_names(id, patch)
-        for collection, id, aliased in self._aliased:
-            await AsyncCollection[Document](self._db, collection)._check_aliases(id, aliased)
+        for collection, id, patch, where in self._unchecked:
+            await AsyncCollection[Document](self._db, collection)._check_names(id, patch, where)
+        for collection, id, aliased, where in self._aliased:
+            await AsyncCollection[Document](self._db, collection)._check_aliases(id, aliased, where)
         await self._partial_elements.check(self._db)
         for attempts_left in reversed(range(_WRITE_ATTEMPTS_MAX)):
             for index, claim in self._claims.items():

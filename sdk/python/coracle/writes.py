@@ -47,6 +47,11 @@ def _includes_patch(steps: list[_WriteStep]) -> bool:
     return any(step.write["method"] == "patch" for step in steps)
 
 
+def _second_write(step: _WriteStep, target: str) -> CoracleError:
+    detail = f"{step.describe()} is a second write to {target}"
+    return CoracleError({"code": "duplicate_operation", "status": 400, "detail": detail, "operation": step.number})
+
+
 @contextmanager
 def _blaming_overlay(steps: list[_WriteStep]) -> Iterator[None]:
     """Raises the error that folding gives, if one of these writes fails a read as an ordered write."""
@@ -235,9 +240,11 @@ class _Writes:
         documents = _by_document(self.steps())
         for own in documents:
             if len(own) > 1 and any(step.number in must_stay_alone for step in own):
-                detail = f"{own[1].describe()} is a second write to the document of a lock or a job. Leave it out."
-                problem = {"code": "duplicate_operation", "status": 400, "detail": detail, "operation": own[1].number}
-                raise CoracleError(problem)
+                raise _second_write(own[1], "the document of a lock or a job. Leave it out.")
+            # One write could not tell which version of the document each filter is meant for.
+            if len(own) > 1 and any("filter" in step.write for step in own):
+                remedy = "Test the document with tx.get() and where, and leave where out of the writes."
+                raise _second_write(own[1], f"a document that has a write with where. {remedy}")
         dependent = {own[0].path: own[0] for own in documents if len(own) > 1 and _needs_base(own)}
         collections = {own[0].collection for own in documents if len(own) > 1}
         await self._snapshot.load_kinds(collections)

@@ -34,7 +34,7 @@ test('an option that is ignored gets a warning if it would change the result', a
     [() => users.groups({}, { by: 'n', having: { count: 1 } }), /"having"/],
     [() => users.list({}, { startAfter: 'a' }).toArray(), /"startAfter".*paginate/],
     [() => users.add({}, { transaction: {} }), /"transaction".*tx\.put/],
-    [() => users.delete('b', { where: { n: 1 } }), /delete\(\).*"where".*deleteAll/],
+    [() => users.add({}, { where: { n: 1 } }), /add\(\).*"where".*upsert/],
   ]);
 });
 

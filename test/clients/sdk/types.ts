@@ -267,3 +267,25 @@ const files = db.collection<{ exists: boolean; prefix: string; $not: number }>('
 await files.count({ $not: { exists: false, prefix: 'Dr' }, '/$not': { gt: 1 } });
 // @ts-expect-error: this would negate a condition on the field gt
 await files.count({ $not: { gt: 1 } });
+
+// The calls for one document take a filter.
+await tickets.get(1, { where: { team } });
+await tickets.update(1, (old) => old, { where: { team: { in: [team] } } });
+await db.read((view) => [view.get(tickets, 1, { where: { team } })]);
+await db.transaction(async (tx) => {
+  texts.push((await tx.get(tickets, 1, { where: { team } }))?.subject);
+  tx.patch(tickets, 1, { subject }, { where: { team } });
+  tx.delete('tickets', 1, { where: { team } });
+  // @ts-expect-error
+  tx.delete(tickets, 1, { where: { taem: team } });
+  // @ts-expect-error
+  tx.get(tickets, 1, { where: { taem: team } });
+});
+// @ts-expect-error
+await tickets.delete(1, { where: { taem: team } });
+const owned = db.collection('owned', { model: z.object({ owner: z.string(), n: z.number().default(0) }) });
+await owned.get(1, { where: { owner: team } });
+await owned.delete(1, { where: { owner: team } });
+await db.transaction((tx) => tx.put(owned, 1, { owner: team }, { where: { owner: team, n: 0 } }));
+// @ts-expect-error
+await owned.get(1, { where: { onwer: team } });
