@@ -44,6 +44,7 @@ struct node_stream {
   uint64_t peer_level;  /* of the node at the other end of a replication stream: base/protocol.h */
   bool is_for_writes;   /* a leader has opened it for the writes that its follower passes on */
   bool is_outdated;     /* it is for writes, and began with a secret that is being replaced */
+  bool peer_is_leaving; /* it is for writes, and its follower has said that it is stopping */
   bool has_tokens;      /* a leader has opened it, and named TOKENS_HEADER */
   void *seal; /* of peers/, which seals the HTTP that connections/ speaks over such a stream; NULL: not sealed
                */

@@ -504,6 +504,8 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct restore *r = CONTAINER_OF(job, struct restore, job);
+  struct error error;
+  if (!leader_can_start_batch(x, &error)) return restore_stop(x, r, 0, &error);
   if (!r->has_read_store) {
     r->awaited = AWAITS_READ;
     return job_await_linearizable_read(x, job);

@@ -133,11 +133,14 @@ static enum api_action bind_filter(struct exchange *x, struct change_job *c, siz
   return API_WORKING;
 }
 
+static bool has_written_all(const struct change_job *c) {
+  return (c->is_exhausted && c->matches.n == 0 && c->writer.n == 0) || c->progress->changed_n == c->limit;
+}
+
 static bool must_bind_again(const struct exchange *x, struct change_job *c) {
   if (c->schema_index == replica_applied(x->replica)) return false;
   c->schema_index = replica_applied(x->replica);
-  const bool has_written_all = c->is_exhausted && c->matches.n == 0 && c->writer.n == 0;
-  if (has_written_all || c->progress->changed_n == c->limit) return false;
+  if (has_written_all(c)) return false;
   return !list_is_bound(list_parameters_of(x), x, slice_of_bytes(&c->collection)) ||
          store_may_have_old_names_after(replica_store(x->replica), c->names_index);
 }
@@ -207,12 +210,17 @@ static enum api_action change_documents(struct exchange *x, struct change_job *c
   struct bulk_writer *w = &c->writer;
   struct error error;
 
-  /* An entry of bulk_delete.h takes several steps, and is finished first. */
-  if (bulk_delete_is_under_way(&c->deletion)) return delete_with_actions(x, c, budget);
-
   /* Releasing the thousands of matches of a large entry may take several slices. */
   large_delete_release(&c->large_delete, &c->matches, budget);
   if (*budget == 0) return API_WORKING;
+
+  /* No batch is in the log now, so a stop gets an exact count. A claim goes on, like any single write. */
+  assert(c->job.proposals_n == 0);
+  if (!c->is_claim && !has_written_all(c) && !leader_can_start_batch(x, &error))
+    return change_fail(x, c, NULL, &error);
+
+  /* An entry of bulk_delete.h takes several steps, and is finished before the next one begins. */
+  if (bulk_delete_is_under_way(&c->deletion)) return delete_with_actions(x, c, budget);
 
   if (must_bind_again(x, c)) return bind_again(x, c);
 
