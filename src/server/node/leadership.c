@@ -10,7 +10,10 @@
  * The target is a voter that has the whole log and has reported room. There is no hand-over unless a majority
  * of the voters can take writes with that one. Each hand-over makes writes wait for some milliseconds, and
  * may be in vain. So the nodes leave ten election timeouts between two of them. After two in vain the leader
- * stays, and says why. */
+ * stays, and says why.
+ *
+ * A hand-over ends a bulk delete halfway, although that delete is the remedy for short memory. So a hand-over
+ * for memory waits until the delete has ended, or cannot advance. */
 #include "node/internal.h"
 
 #include <inttypes.h>
@@ -20,6 +23,7 @@ enum {
   MISSED_TIMEOUTS =
       10, /* election timeouts without a leader, until that is logged; an election takes one or two */
   APART_TIMEOUTS = 10, /* election timeouts between two hand-overs in the cluster, at least */
+  STALL_TIMEOUTS = 10, /* election timeouts without progress, after which a bulk delete holds none back */
   TRIES_MAX = 2,       /* for one reason */
   HELD_TIMEOUTS = 100, /* if another node has led for so long since, the tries were not in vain */
 };
@@ -314,6 +318,12 @@ static enum handover_reason find_reason(struct node *node, const struct coracle_
   return HANDOVER_NONE;
 }
 
+/* A leader that waits for memory applies no entry, so its deletes cannot advance. */
+static bool is_freeing_memory(const struct node *node) {
+  const uint64_t stall_ms = STALL_TIMEOUTS * node->options.settings.election_timeout_ms;
+  return node->capacity.missing_bytes == 0 && connections_have_advancing_delete(node->connections, stall_ms);
+}
+
 void handover_consider(struct node *node) {
   struct handover *h = &node->handover;
   struct coracle_raft_status status;
@@ -340,6 +350,7 @@ void handover_consider(struct node *node) {
 
   if (!others_can_serve(node, &status)) return;
   if (h->heard_ms != 0 && !has_passed(node, h->heard_ms, APART_TIMEOUTS)) return;
+  if (reason == HANDOVER_MEMORY && is_freeing_memory(node)) return;
   if (h->tries == TRIES_MAX) {
     struct bytes why = {0};
     if (h->stays[0] != '\0') return;

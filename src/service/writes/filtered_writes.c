@@ -266,6 +266,12 @@ static enum api_action change_documents(struct exchange *x, struct change_job *c
 
 /* ---- The job ---- */
 
+/* A leader that is short of memory keeps leading while a bulk delete advances (node/leadership.c). */
+static void note_advance(const struct exchange *x, const struct change_job *c) {
+  const bool frees_memory = change_is_delete(c) && !c->is_claim && !c->deletion.is_dry_run;
+  x->call->delete_advanced_ms = frees_memory && c->phase != PHASE_RESPONDING ? x->view->now_ms : 0;
+}
+
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct change_job *c = CONTAINER_OF(job, struct change_job, job);
   enum api_action action = API_WORKING;
@@ -277,6 +283,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
     else
       action = claim_replay(x, c, budget);
   }
+  if (action == API_WORKING) note_advance(x, c); /* a long scan advances without a log entry */
   if (action == API_WORKING && c->phase == PHASE_RESPONDING) action = change_write_response(x, c, budget);
 
   /* A batch counts twice, because it is also copied into the log. */
@@ -291,6 +298,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   struct change_job *c = CONTAINER_OF(job, struct change_job, job);
   const struct store_result *stored = &reply->store;
 
+  if (reply->verdict == REPLICA_APPLIED) note_advance(x, c);
   if (c->awaited == AWAITED_READ) {
     if (reply->verdict != REPLICA_READABLE) return job_respond_read_failed(x, reply->verdict);
     c->is_current = true;
@@ -380,6 +388,7 @@ enum api_action filtered_write(struct exchange *x) {
 
   /* A claim that succeeds needs no read, so it tries without one. */
   job_begin(x, &c->job, &type);
+  note_advance(x, c);
   if (!claims) return change_await(x, c, AWAITED_READ);
   return claim_begin_attempt(x, c);
 }
