@@ -1119,7 +1119,7 @@ export interface Transaction {
     changes: GivenPatch<T> | GivenPatch<Writes<T, N>>,
     options?: PatchOptions & WriteWhere<T, N>,
   ): void;
-  /** Cascades happen at the commit, so later reads still show the document's children. */
+  /** Cascades happen at the commit, so later reads of the collections that they can reach are refused. */
   delete<T = Untyped, N = never>(
     from: WriteTarget<T, N>,
     id: Id,

@@ -28,8 +28,9 @@ import { nextTask } from './time.js';
 /** @typedef {{path: string, limit?: string, count?: unknown, guard?: unknown, fields?: string, etag?: string,
  *             join?: Joins,
  *             overlay?: {path: string, document?: unknown, writes?: object[], checked?: boolean}[]}} Read */
-/** A read that waits for its request. With `isAlone`, no list of written documents can serve it.
- *  @typedef {{read: Read, resolve: (result: any) => void, reject: (error: unknown) => void,
+/** A read that waits for its request. With `isAlone`, no list of written documents can serve it. `deleted` has the
+ *  collections from which the transaction has deleted before this read.
+ *  @typedef {{read: Read, deleted: string[], resolve: (result: any) => void, reject: (error: unknown) => void,
  *             isAlone?: boolean}} Reader */
 
 /** A read in a request. Unless it `isWanted`, the request only confirms its etag. An earlier read has that `etag`.
@@ -129,6 +130,9 @@ export class Snapshot {
   #lateErrors;
   /** @type {Reader[]} */
   #waiting = [];
+  /** For the reads that are being served, by their keys, the field `deleted`. It is no part of a kept read, since that
+   *  stands for the stored state. @type {Map<string, Set<string>>} */
+  #deleted = new Map();
   #isReading = false;
   #isClosed = false;
   /** At this revision, all reads gave their results. */
@@ -144,36 +148,38 @@ export class Snapshot {
     this.kinds = schemaKindsOf(db);
   }
 
-  /** @param {Read} read @returns {Promise<any>} its result */
-  read(read) {
-    return this.checksOnlyIds && !isDocumentRead(read) ? this.#readWithIds(read) : this.#enqueue(read);
+  /** @param {Read} read @param {string[]} [deleted] see Reader @returns {Promise<any>} its result */
+  read(read, deleted = []) {
+    const needsIds = this.checksOnlyIds && !isDocumentRead(read);
+    return needsIds ? this.#readWithIds(read, deleted) : this.#enqueue(read, deleted);
   }
 
-  /** Both reads share a request, and only that of the ids is kept. @param {Read} read */
-  async #readWithIds(read) {
+  /** Both reads share a request, and only that of the ids is kept.
+   *  @param {Read} read @param {string[]} deleted */
+  async #readWithIds(read, deleted) {
     const ids = { ...read, fields: 'id', etag: 'content' };
-    const [result] = await Promise.all([this.#enqueue(read), this.#enqueue(ids)]);
+    const [result] = await Promise.all([this.#enqueue(read, deleted), this.#enqueue(ids, deleted)]);
     this.seen.delete(keyOfRead(read));
     return result;
   }
 
-  /** @param {Read} read @returns {Promise<any>} */
-  #enqueue(read) {
+  /** @param {Read} read @param {string[]} deleted @returns {Promise<any>} */
+  #enqueue(read, deleted) {
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ read, resolve, reject });
+      this.#waiting.push({ read, deleted, resolve, reject });
       if (!this.#isReading) this.#readAll();
     });
   }
 
   /** Returns a function that reads the next page of a list. @param {number} limit for all pages together
-   *  @param {Read['overlay']} [overlay] @returns {(page: Matches) => Promise<Page>} */
-  pageReader(limit, overlay) {
+   *  @param {string[]} deleted @param {Read['overlay']} [overlay] @returns {(page: Matches) => Promise<Page>} */
+  pageReader(limit, deleted, overlay) {
     let left = limit;
     return async (page) => {
       const read = readOf(page);
       if (overlay) read.overlay = overlay;
       if ('count' in read) read.limit = `${Math.min(left, LONG_PAGE_MAX)}`;
-      const result = await this.read(read);
+      const result = await this.read(read, deleted);
       left -= result.documents.length;
       return result;
     };
@@ -305,6 +311,7 @@ export class Snapshot {
       const batch = this.#waiting.splice(0, end < 0 ? Infinity : Math.max(end, 1));
       try {
         const reads = batch.map(({ read }) => read);
+        this.#noteDeleted(batch);
         const results = end === 0 ? [await this.#confirmOverlaid(reads[0])] : await this.#confirm(reads);
         batch.forEach(({ resolve }, i) => resolve(results[i]));
       } catch (error) {
@@ -312,6 +319,16 @@ export class Snapshot {
       }
     }
     this.#isReading = false;
+  }
+
+  /** @param {Iterable<Reader>} readers that the next requests serve */
+  #noteDeleted(readers) {
+    this.#deleted.clear();
+    for (const { read, deleted } of readers) {
+      if (deleted.length === 0) continue;
+      const key = read.overlay ? OVERLAID_KEY : keyOfRead(read);
+      this.#deleted.set(key, new Set([...(this.#deleted.get(key) ?? []), ...deleted]));
+    }
   }
 
   /** Serves the first reader, and the like ones of its collection, with one list. If that is refused, each reads alone,
@@ -330,6 +347,7 @@ export class Snapshot {
     let page = { documents: [], next: null };
     /** @type {Set<Reader | undefined>} */
     const served = new Set();
+    this.#noteDeleted(readers.values());
     try {
       if (readers.size > 1) page = await this.#confirmOverlaid(listOfOwnDocuments(collection, readers));
     } catch (error) {
@@ -496,8 +514,9 @@ export class Snapshot {
    *  @param {number} [since] asks for the writes after this revision @returns {ReturnType<typeof fetchReads>} */
   async #send(all, since) {
     // In Node.js 20, a spread that is followed by a new field is several times slower than Object.assign().
-    const brief = all.map(({ read, isWanted }) => {
-      if (isWanted) return read;
+    const brief = all.map(({ key, read, isWanted }) => {
+      const deleted = this.#deleted.get(key);
+      if (isWanted) return deleted ? Object.assign({}, read, { deleted: [...deleted] }) : read;
       if (isDocumentRead(read)) return read.etag || read.join ? read : Object.assign({}, read, { fields: 'id' });
       return Object.assign({}, read, { guard: undefined, documents: false });
     });

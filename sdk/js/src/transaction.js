@@ -36,7 +36,7 @@ import { Writes } from './writes.js';
 /** @import { UpsertKey } from './upsert_key.js' */
 /** @import { Overlay } from './writes.js' */
 
-/** @typedef {{name: string, work: Promise<number>, given: {isUsed: boolean}}} RunningChange */
+/** @typedef {{name: string, deletes: boolean, work: Promise<number>, given: {isUsed: boolean}}} RunningChange */
 /** The moment of a call: its number, how many writes it follows, and the changes by filter that were still reading.
  *  With `followsAll`, it also follows what earlier calls have written since.
  *  @typedef {{called: number, length: number, changes: RunningChange[], followsAll?: boolean}} Moment */
@@ -82,6 +82,10 @@ const documentPathOf = ({ method, path, body }) => (method === 'post' ? `${path}
 
 /** @param {Write} write */
 const mayCreate = ({ method, create }) => method === 'post' || method === 'put' || create;
+
+/** No cascade changes a deleted document, and the commit refuses a new child of a deleted parent.
+ *  @param {WriteStep} [step] a document's last write */
+const escapesCascades = (step) => step?.write.method === 'delete' || step?.write.method === 'post';
 
 /** Tells whether a write names one of these fields. It misses paths and quoted names, which costs only time.
  *  @param {Write} write @param {string} [fields] */
@@ -161,6 +165,8 @@ export class Transaction {
   #calls = 0;
   /** The paths of the written documents and of their collections, each with a write. @type {Map<string, WriteStep>} */
   #written = new Map();
+  /** By their paths, the deletes that no later write has replaced. @type {Map<string, WriteStep>} */
+  #deletes = new Map();
   /** The error to throw if the operation at an index fails. @type {Map<number, () => unknown>} */
   #errors = new Map();
   /** The patches that have names with dots. @type {Write[]} */
@@ -193,45 +199,52 @@ export class Transaction {
       return this.#snapshot.track(this.#list(wanted, part).then((documents) => documents[0]));
     }
     const join = encodeJoins(options?.join);
-    if (!join) return this.#snapshot.track(this.#get(name, path, String(id), part));
-    const reviveAll = documentReviver(collection, options?.join);
-    return this.#snapshot.track(this.#getJoined(name, { path, join }, part, reviveAll));
+    const reviveAll = join && documentReviver(collection, options?.join);
+    const moment = this.#now();
+    const read = (/** @type {string[]} */ deleted) =>
+      join
+        ? this.#getJoined(name, { path, join }, moment, deleted, part, reviveAll)
+        : this.#get(name, path, String(id), escapesCascades(this.#written.get(path)) ? [] : deleted, part);
+    return this.#snapshot.track(this.#readAfterDeletes(moment, read));
   }
 
-  /** @param {string} name @param {{path: string, join: Joins}} read @param {object} [part]
-   *  @param {(document: unknown) => void} [reviveAll] */
-  async #getJoined(name, read, part, reviveAll) {
-    requireNoWrites(await this.#stepsBefore(this.#now(), [name, ...relatedCollections(read)]));
-    const { document } = await this.#snapshot.read({ ...read, ...part });
+  /** @param {string} name @param {{path: string, join: Joins}} read @param {Moment} moment
+   *  @param {string[]} deleted @param {object} [part] @param {(document: unknown) => void} [reviveAll] */
+  async #getJoined(name, read, moment, deleted, part, reviveAll) {
+    requireNoWrites(await this.#stepsBefore(moment, [name, ...relatedCollections(read)]));
+    const { document } = await this.#snapshot.read({ ...read, ...part }, deleted);
     if (!document) return undefined;
     reviveAll?.(document);
     this.#noteRead(name, document, part);
     return document;
   }
 
-  /** @param {string} name @param {string} path @param {string} id @param {object} [part] @returns {Promise<any>} */
-  async #get(name, path, id, part) {
+  /** @param {string} name @param {string} path @param {string} id @param {string[]} deleted @param {object} [part]
+   *  @returns {Promise<any>} */
+  async #get(name, path, id, deleted, part) {
     const own = this.#written.get(path);
-    if (own ? part || this.#combines : this.#combines && this.#changes.size > 0) {
-      return this.#getOverlaid(name, path, id, part);
+    const needsNode = part || (own?.write.method === 'put' && deleted.length > 0);
+    if (own ? needsNode || this.#combines : this.#combines && this.#changes.size > 0) {
+      return this.#getOverlaid(name, path, id, deleted, part);
     }
     if (own && own.write.method !== 'patch') return this.#writes.preview(own);
     const earlier = [...this.#changes];
-    const { document: stored } = await this.#snapshot.read({ path, ...part });
-    if (earlier.length > 0 && (await this.#missedChange(earlier, [name]))) return this.#get(name, path, id, part);
+    const { document: stored } = await this.#snapshot.read({ path, ...part }, deleted);
+    const hasMissedChange = earlier.length > 0 && (await this.#missedChange(earlier, [name]));
+    if (hasMissedChange) return this.#get(name, path, id, deleted, part);
     if (stored) this.#noteRead(name, stored, part);
     return own ? this.#writes.preview(own, stored) : (stored ?? undefined);
   }
 
-  /** @param {string} name @param {string} path @param {string} id @param {object} [part] */
-  async #getOverlaid(name, path, id, part) {
+  /** @param {string} name @param {string} path @param {string} id @param {string[]} deleted @param {object} [part] */
+  async #getOverlaid(name, path, id, deleted, part) {
     const steps = (await this.#stepsBefore(this.#now(), [name])).filter((step) => step.path === path);
     const read = async (/** @type {Overlay | undefined} */ overlay) => {
       const own = overlay?.[0];
       // Only the node knows whether it would store such an id as a number.
       const needsId = own?.document && (own.document.id ?? null) === null && idValue(id) !== id;
-      const isKnown = own && !own.writes && !part && !needsId;
-      const { document } = isKnown ? own : await this.#snapshot.read({ path, ...part, overlay });
+      const isKnown = own && !own.writes && !part && !needsId && (deleted.length === 0 || !own.document);
+      const { document } = isKnown ? own : await this.#snapshot.read({ path, ...part, overlay }, deleted);
       if (!document) return undefined;
       document.id ??= id;
       this.#noteRead(name, document, part, overlay);
@@ -306,21 +319,47 @@ export class Transaction {
     if ('match' in wanted.parameters) throw new TypeError(`${NO_MATCH}.`);
     // No write can change this result.
     if (wanted.limit === 0 && wanted.parameters.count === false) return Promise.resolve({ documents: [], total: 0 });
-    const names = [wanted.name, ...(wanted.expanded ?? []), ...relatedTo(wanted)];
-    if (names.some((name) => this.#written.has(segment(name)))) return this.#readOverlaid(wanted, moment, names);
-    const all = allPages(wanted, this.#snapshot.pageReader(wanted.limit));
-    if (moment.changes.length === 0) return all;
-    return all.then(async (result) =>
-      (await this.#missedChange(moment.changes, names)) ? this.#readOverlaid(wanted, moment, names) : result,
-    );
+    return this.#readAfterDeletes(moment, (deleted) => this.#readPages(wanted, moment, deleted));
   }
 
-  /** @param {Query} wanted @param {Moment} moment @param {string[]} names of the collections that it reads */
-  async #readOverlaid(wanted, moment, names) {
+  /** Gives `read` the collections from which the transaction has deleted. A node refuses the read if it would miss a
+   *  cascade. @template R @param {Moment} moment @param {(deleted: string[]) => Promise<R>} read */
+  #readAfterDeletes({ called, length, changes, followsAll }, read) {
+    const deleted = new Set();
+    for (const step of this.#deletes.values()) {
+      if (followsAll ? step.called < called : step.index < length) deleted.add(collectionOfPath(step.path));
+    }
+    const reading = read([...deleted]);
+    if (!changes.some(({ deletes }) => deletes)) return reading;
+
+    // A deleteAll() that the program does not await comes before this read, but finds its matches only now.
+    return reading.then(async (result) => {
+      await nextTask();
+      const earlier = changes.filter(({ deletes, given }) => deletes && !given.isUsed);
+      const counts = await Promise.all(earlier.map(({ work }) => work));
+      const missed = earlier.filter(({ name }, i) => counts[i] > 0 && !deleted.has(name));
+      if (missed.length > 0) await read(missed.map(({ name }) => name));
+      return result;
+    });
+  }
+
+  /** @param {Query} wanted @param {Moment} moment @param {string[]} deleted */
+  #readPages(wanted, moment, deleted) {
+    const names = [wanted.name, ...(wanted.expanded ?? []), ...relatedTo(wanted)];
+    const readOverlaid = () => this.#readOverlaid(wanted, moment, names, deleted);
+    if (names.some((name) => this.#written.has(segment(name)))) return readOverlaid();
+    const all = allPages(wanted, this.#snapshot.pageReader(wanted.limit, deleted));
+    if (moment.changes.length === 0) return all;
+    return all.then(async (result) => ((await this.#missedChange(moment.changes, names)) ? readOverlaid() : result));
+  }
+
+  /** @param {Query} wanted @param {Moment} moment @param {string[]} names of the collections that it reads
+   *  @param {string[]} deleted */
+  async #readOverlaid(wanted, moment, names, deleted) {
     const steps = await this.#stepsBefore(moment, names);
     if (relatedTo(wanted).length > 0) requireNoWrites(steps);
     return this.#writes.readOverlaid(steps, async (overlay) => {
-      const { documents, total } = await allPages(wanted, this.#snapshot.pageReader(wanted.limit, overlay));
+      const { documents, total } = await allPages(wanted, this.#snapshot.pageReader(wanted.limit, deleted, overlay));
       return { documents, total, overlay };
     });
   }
@@ -404,7 +443,9 @@ export class Transaction {
       const path = `${segment(name)}/${segment(stored.id)}`;
       const wasWritten = this.#written.has(path);
       const step = this.#appendPatch(name, stored.id, update, patch);
-      const patched = wasWritten ? this.#getOverlaid(name, path, `${stored.id}`) : this.#writes.preview(step, stored);
+      const patched = wasWritten
+        ? this.#getOverlaid(name, path, `${stored.id}`, [])
+        : this.#writes.preview(step, stored);
       return reviveDocument(collection, await patched);
     };
     const work = Promise.all([this.#upserting, this.#inserting]).then(findAndWrite);
@@ -466,17 +507,18 @@ export class Transaction {
 
   /** @param {unknown} collection @param {unknown} filter @param {unknown} changes @param {object} [options] */
   patchAll(collection, filter, changes, options) {
-    return this.#beginChange(collection, this.#changeAll('patchAll', collection, filter, changes, options));
+    return this.#beginChange(collection, false, this.#changeAll('patchAll', collection, filter, changes, options));
   }
 
   /** @param {unknown} collection @param {unknown} filter @param {object} [options] */
   deleteAll(collection, filter, options) {
-    return this.#beginChange(collection, this.#changeAll('deleteAll', collection, filter, undefined, options));
+    return this.#beginChange(collection, true, this.#changeAll('deleteAll', collection, filter, undefined, options));
   }
 
-  /** @param {any} collection @param {Promise<number>} work */
-  #beginChange(collection, work) {
-    const change = { name: String(collection?.name ?? collection), work, given: this.#snapshot.dependOn(work) };
+  /** @param {any} collection @param {boolean} deletes @param {Promise<number>} work */
+  #beginChange(collection, deletes, work) {
+    const name = String(collection?.name ?? collection);
+    const change = { name, deletes, work, given: this.#snapshot.dependOn(work) };
     const end = () => this.#changes.delete(change);
     this.#changes.add(change);
     work.then(end, end);
@@ -580,6 +622,8 @@ export class Transaction {
     if (this.#combines && method === 'delete') this.#isPartial.delete(decodeURIComponent(step.path));
     if (this.#written.has(step.path)) this.#repeats++;
     this.#written.set(step.path, step).set(name, step);
+    if (method === 'delete') this.#deletes.set(step.path, step);
+    else this.#deletes.delete(step.path);
     return step;
   }
 

@@ -312,7 +312,7 @@ export class Writes {
   async #listBases(name, filter) {
     const wanted = listQuery('list', name, filter);
     wanted.parameters.with = 'revision';
-    const { documents } = await allPages(wanted, this.#snapshot.pageReader(wanted.limit));
+    const { documents } = await allPages(wanted, this.#snapshot.pageReader(wanted.limit, []));
     return documents.map((row) => ({ ...row, id: row.document.id }));
   }
 }

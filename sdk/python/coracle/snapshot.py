@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import copy
 from collections import Counter
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -76,6 +76,7 @@ class _Reader:
     read: Document
     caller: object  # its thread or task
     is_exact: bool  # Its result goes back to a node, so its numbers must not pass the client's parse_float.
+    deleted: Sequence[str] = ()  # the collections from which the transaction has deleted before this read
     outcome: Document | Exception | None = None
     is_alone: bool = False  # No list of written documents can serve it.
 
@@ -98,6 +99,8 @@ class _Snapshot:
         self.etags: dict[str, str | None] = {}
         self.checked_paths: set[str] = set()  # The written documents whose stored state these reads cover.
         self._is_exact = False  # for the readers of the current request
+        # By their keys, the field "deleted" of those readers. A kept read lacks it, since it stands for stored state.
+        self._deleted: dict[str, set[str]] = {}
         self.changed = ""  # the key of the read that has caused the conflict
         self.needs_other_form = False  # The conflict only means that the reads must be made again in another form.
         self.folded: set[str] = set()  # The collections of which the program has seen folded writes.
@@ -108,10 +111,10 @@ class _Snapshot:
         self._readers: list[_Reader] = []  # They wait for their results.
         self._late: list[_Reader] | None = None  # They have had no result yet when the function returned.
 
-    async def read(self, read: Document, is_exact: bool = False) -> Document:
+    async def read(self, read: Document, is_exact: bool = False, deleted: Sequence[str] = ()) -> Document:
         """Returns the result. One request is under way at a time, so that each confirms all before it. Reads that wait
         together share the next one, except those with an overlay, which may fill one."""
-        with self._waiting(_Reader(read, self._db._runtime.caller(), is_exact or "overlay" in read)) as reader:
+        with self._waiting(_Reader(read, self._db._runtime.caller(), is_exact or "overlay" in read, deleted)) as reader:
             if isinstance(self._db, _Awaiting):
                 await self._db._runtime.sleep(0)  # The other tasks of a gather() add their reads now.
             async with self._mutex:
@@ -160,8 +163,16 @@ class _Snapshot:
         if self.conflict:  # The program has caught it.
             raise self.conflict
 
+    def _note_deleted(self, readers: Iterable[_Reader]) -> None:
+        self._deleted = {}
+        for reader in readers:
+            if reader.deleted:
+                key = _OVERLAID_KEY if "overlay" in reader.read else _key_of_read(reader.read)
+                self._deleted.setdefault(key, set()).update(reader.deleted)
+
     async def _serve(self, readers: list[_Reader]) -> None:
         """If this is cancelled, the next of the readers sends the request again."""
+        self._note_deleted(readers)
         try:
             if "overlay" in readers[0].read:
                 readers[0].outcome = await self._confirm_overlaid(readers[0].read)
@@ -193,6 +204,7 @@ class _Snapshot:
             ids = list(dict.fromkeys([*readers, *map(_id_value, readers)]))
             read = {"path": collection, "filter": {"id": {"in": ids}}, "count": False, "limit": len(readers)}
             overlay, self._is_exact = [each.read["overlay"][0] for each in readers.values()], True
+            self._note_deleted(readers.values())
             try:
                 page = await self._confirm_overlaid({**read, "overlay": overlay})
             except Unavailable as error:
@@ -335,7 +347,7 @@ class _Snapshot:
         revision."""
         def brief(key: str, read: Document) -> Document:
             if key in wanted:
-                return read
+                return {**read, "deleted": sorted(self._deleted[key])} if key in self._deleted else read
             if "guard" in read:
                 read = {**read, "guard": True}
             if "/" in read["path"]:

@@ -114,6 +114,7 @@ class _Transaction:
         self._repeats = 0  # The number of writes to documents that already had one.
         self._is_combined = False
         self._targets: dict[str, dict[str, int]] = {}  # The index of each document's last write, by collection and id.
+        self._deletes: dict[str, dict[str, int]] = {}  # Those of these writes that are deletes.
         self._is_partial: dict[tuple[str, str], bool] = {}  # Whether a document was read only with only_fields.
         self._unmasked: dict[str, Document | None] = {}  # by path: the documents that were read with masked fields
         self._partial_elements = _PartialElements()
@@ -154,7 +155,7 @@ class _Transaction:
         if joining.parts:
             self._require_unwritten(name, *_joined_collections(joining.parts))
             read = {"path": _document_path(name, id), **part, "join": joining.parts}
-            document = (await self._snapshot.read(read))["document"]
+            document = (await self._snapshot.read(read, deleted=self._deleted_from()))["document"]
             if document is not None:
                 self._note_read(name, _without_joined(document, joining.parts), part, {})
         else:
@@ -170,6 +171,12 @@ class _Transaction:
                     "or read each collection by itself."
                 )
 
+    def _deleted_from(self, written: int | None = None) -> builtins.list[str]:
+        """Returns the collections from which the first `written` writes, or all, delete. A node refuses a read that
+        would miss their cascades."""
+        end = len(self._operations) if written is None else written
+        return [name for name, ids in self._deletes.copy().items() if min(ids.values(), default=end) < end]
+
     def _note_unmasked(self, collection: _Source, id: Id, document: Document | None) -> None:
         """put() needs the stored values of masked fields, and cannot wait for a read."""
         if _rules_of(collection).masked:
@@ -178,24 +185,28 @@ class _Transaction:
     async def _get(self, name: str, id: str, part: Document) -> Any:
         self._snapshot.require_open()
         own = self._targets.get(name, {}).get(id)
-        if own is not None and (part or self._combines):
-            return await self._get_overlaid(name, id, part)
         step = None if own is None else self._writes.step(own)
-        if step and step.write["method"] != "patch":
+        method = step.write["method"] if step else None
+        # No cascade changes a deleted document, and the commit refuses a new child of a deleted parent.
+        deleted = [] if method in ("delete", "post") else self._deleted_from()
+        if step and (part or self._combines or (method == "put" and deleted)):
+            return await self._get_overlaid(name, id, part, deleted)
+        if step and method != "patch":
             return await self._writes.preview(step)
-        document = (await self._snapshot.read({"path": _document_path(name, id), **part}))["document"]
+        document = (await self._snapshot.read({"path": _document_path(name, id), **part}, deleted=deleted))["document"]
         if document is not None:
             self._note_read(name, document, part, {})
         return await self._writes.preview(step, document) if step else document
 
-    async def _get_overlaid(self, name: str, id: str, part: Document) -> Any:
+    async def _get_overlaid(self, name: str, id: str, part: Document, deleted: builtins.list[str]) -> Any:
         async def read(overlay: builtins.list[Document]) -> Any:
             [entry] = overlay
             own = entry.get("document")
             # Only the node knows whether it would store such an id as a number.
             needs_id = own is not None and own.get("id") is None and id.lstrip("-").isdigit()
-            if part or needs_id or "writes" in entry:
-                document = (await self._snapshot.read({"path": path, **part, "overlay": overlay}))["document"]
+            if part or needs_id or deleted or "writes" in entry:
+                overlaid = {"path": path, **part, "overlay": overlay}
+                document = (await self._snapshot.read(overlaid, deleted=deleted))["document"]
             else:
                 document = self._db._parse(_stringify(entry).encode())["document"]
             if document is not None:
@@ -289,8 +300,9 @@ class _Transaction:
                 entries.update({each["path"]: each for each in overlay})
             own = {"overlay": overlay} if overlay else {}
             pages = _Pages(self._db, query, _LONG_PAGE_MAX)
-            return await pages.all(lambda page: self._snapshot.read(page.as_read() | own))
+            return await pages.all(lambda page: self._snapshot.read(page.as_read() | own, deleted=deleted))
 
+        deleted = self._deleted_from(written)
         if _asks_for_nothing(query):  # No write can change this result.
             self._snapshot.require_open()
             return Page([], 0)
@@ -411,7 +423,7 @@ class _Transaction:
         was_written = id in self._targets.get(name, {})
         self.patch(collection, id, changes)
         if was_written:
-            return await self._get_overlaid(name, id, {})
+            return await self._get_overlaid(name, id, {}, [])
         return await self._writes.preview(self._writes.step(self._targets[name][id]), found)
 
     def put(
@@ -559,6 +571,10 @@ class _Transaction:
         with suppress(TypeError):  # add() leaves other ids, such as a date, to the node. get() cannot name them.
             self._repeats += (key := _name(id)) in ids
             ids[key] = len(self._operations) - 1
+            if method == "delete":
+                self._deletes.setdefault(name, {})[key] = ids[key]
+            elif name in self._deletes:  # The document is replaced, and keeps its children.
+                self._deletes[name].pop(key, None)
 
     # ---- The commit
 

@@ -1,6 +1,7 @@
 #include "reads/overlay.h"
 
 #include "reads/expansion.h"
+#include "reads/own_deletes.h"
 #include "tables/body_path.h"
 
 enum { SEARCH_UNITS = 128, OVERLAY_DOCUMENT_UNITS = 512 }; /* costs, as bytes of JSON parsed */
@@ -202,6 +203,28 @@ static bool parse_entries(struct overlay *o, const struct named_read *read, stru
   return is_fine;
 }
 
+/* The overlay does not show what its deletions do to their children. */
+static bool require_no_actions(const struct overlay *o, const struct named_read *read,
+                               const struct exchange *x, size_t *budget, struct error *error) {
+  /* A client that asks only for an own document wants to see the result of the writes to it. */
+  size_t at;
+  const bool expands = read->listing != NULL && read->listing->expansions != NULL;
+  if (read->id.at != NULL && !expands && find_entry(o, read->collection, read->id, &at, budget) != NULL)
+    return true;
+
+  struct delete_paths paths;
+  bool is_fine = true;
+  delete_paths_find(&paths, read, x, budget);
+  for (size_t i = 0; i < o->entries.n && is_fine; i++) {
+    const struct store_record *record = o->entries.at[i].record;
+    assert(o->entries.at[i].is_own); /* references come only with the read's result */
+    if (record->body_bytes == 0)
+      is_fine = delete_paths_require_none(&paths, store_record_collection(record), budget, error);
+  }
+  delete_paths_close(&paths);
+  return is_fine;
+}
+
 /* ---- The matches ---- */
 
 static void add_own_match(struct overlay *o, const struct selection *s, const struct store_record *record,
@@ -245,6 +268,9 @@ bool overlay_step(struct overlay *o, const struct named_read *read, struct readi
                   const struct exchange *x, size_t *budget) {
   r->has_failed = !parse_entries(o, read, r, x, budget);
   if (r->has_failed || *budget == 0) return false;
+  if (!o->is_parsed) r->has_failed = !require_no_actions(o, read, x, budget, &r->error);
+  o->is_parsed = true;
+  if (r->has_failed) return false;
   return read->id.at != NULL || find_matches(o, read, r, x, budget);
 }
 

@@ -8,7 +8,8 @@
  * documents, and take in the own matches. overlaid_read.h runs such a read, and adds its checks.
  *
  * An entry may have ordered writes in place of its document. Own documents are completed as their commit
- * would complete them, but not validated. */
+ * would complete them, but not validated. The overlay has no cascades or nulls, so a read that would miss
+ * them is refused (own_deletes.h). */
 #ifndef CORACLE_READS_OVERLAY_H
 #define CORACLE_READS_OVERLAY_H
 
@@ -49,7 +50,7 @@ struct overlay {
   struct bytes hashes; /* for each entry, those of its stored and its own version; owned */
 
   struct json_cursor unparsed;
-  bool has_begun;
+  bool has_begun, is_parsed;
   struct {
     struct bytes names; /* owned */
     bool is_checked;

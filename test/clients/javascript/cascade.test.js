@@ -82,3 +82,24 @@ test('1,000 documents are read and patched, and a deleteAll() that is not awaite
   await db.transaction((tx) => void tx.deleteAll(rows, { n: 2 }));
   assert.equal(await rows.count(), 0);
 });
+
+test('a read follows the cascades of a deleteAll() that is not awaited, but not of a later delete', async () => {
+  const db = connect();
+  const [albums, photos] = [db.collection('albums'), db.collection('photos')];
+  await albums.addAll([{ id: 1 }, { id: 2 }]);
+  await photos.reference('album', albums, { onDelete: 'cascade' });
+  await photos.addAll([{ album: 1 }, { album: 2 }]);
+  const countAfter = (tx) => {
+    tx.deleteAll(albums, { id: 1 });
+    return tx.count(photos);
+  };
+  await assert.rejects(db.transaction(countAfter), { code: 'invalid_read' });
+  const countBefore = (tx) => {
+    const counting = tx.count(photos);
+    tx.delete(albums, 1);
+    return counting;
+  };
+  assert.equal(await db.transaction(countBefore), 2);
+  const deleteBoth = (tx) => Promise.all([tx.deleteAll(albums, { id: 2 }), tx.count(photos)]);
+  assert.deepEqual(await db.transaction(deleteBoth), [1, 1]);
+});

@@ -91,6 +91,55 @@ def test_references(connect: Any, cluster: Any, proxy: Any, name: str) -> None:
     import_children_first(client, proxy, f"{name}-tree")
 
 
+def test_reads_after_a_cascading_delete(connect: Any, cluster: Any, name: str) -> None:
+    albums, photos, posts, totals = (f"{name}-{each}" for each in ("albums", "photos", "posts", "totals"))
+    client = connect(combine_writes=True)
+    client.transaction([
+        ["put", albums, 1, {}, {}], ["put", albums, 2, {}, {}], ["put", posts, "p", {"photo": "a"}, {}],
+        ["put", photos, "a", {"album": 1, "n": 900}, {}], ["put", photos, "b", {"album": 2, "n": 50}, {}],
+    ])
+    client.collection(photos, "reference", "album", albums, on_delete="cascade")
+    client.collection(posts, "reference", "photo", photos, on_delete="null")
+
+    def assert_refused(*call: Any, **options: Any) -> None:
+        problem = client.begin("tx", *call, **options).event()["problem"]
+        assert problem["code"] == "invalid_read" and f'deleted from "{albums}"' in problem["detail"], call
+
+    # Each kind of read is refused, also one that was made before, and one of a document that is written.
+    for combines in (False, True):
+        begin(client, combine_writes=combines).tx("get", photos, "a")
+        client.tx("put", posts, "p", {"photo": "a"})
+        client.tx("delete", albums, 1)
+        for collection, id in ((photos, "a"), (posts, "p")):
+            assert_refused("get", collection, id)
+            assert_refused("get_many", collection, [id])
+            assert_refused("list", collection, {})
+            assert_refused("count", collection, {})
+            assert_refused("groups", collection, {}, sum="n")
+        assert_refused("list", totals, {}, expand={"photo": photos})
+        assert client.tx("get", albums, 1) is None and client.tx("count", albums, {}) == 1
+        assert client.tx("list", totals, {}) == []
+
+        # A parent that is created again keeps its children.
+        if combines:
+            client.tx("put", albums, 1, {})
+            assert client.tx("count", photos, {}) == 2
+        assert end(client) == DONE
+        client.transaction([
+            ["put", albums, 1, {}, {}], ["put", photos, "a", {"album": 1, "n": 900}, {}],
+            ["put", posts, "p", {"photo": "a"}, {}],
+        ])
+
+    # The form that the refusal names. The earlier read is still checked, and a new child needs no read.
+    [group] = begin(client).tx("groups", photos, {"album": {"ne": 1}}, sum="n")
+    client.tx("delete", albums, 1)
+    client.tx("put", totals, "me", group["sum"])
+    assert client.tx("insert", photos, {"id": "c", "album": 2}) == {"id": "c", "album": 2}
+    assert client.tx("count", albums, {}) == 1 and end(client) == DONE
+    assert stored(cluster, totals) == [{"id": "me", "n": 50}]
+    assert [each["id"] for each in stored(cluster, photos)] == ["b", "c"]
+
+
 def declare_and_obey(client: Any, cluster: Any, proxy: Any, lists: str, cards: str) -> None:
     (call, fail), (call_lists, fail_lists) = methods_of(client, cards), methods_of(client, lists)
     call("put", "a", {"list": 1})
@@ -114,12 +163,11 @@ def declare_and_obey(client: Any, cluster: Any, proxy: Any, lists: str, cards: s
     problem = end(client)["problem"]
     assert (problem["operation"], problem["problem"]["code"]) == (2, "still_referenced")
 
-    # A replaced parent keeps its children. A transaction does not see its own cascade.
+    # A replaced parent keeps its children.
     call("reference", "list", lists, on_delete="cascade")
     client.transaction([["delete", lists, 1, {}], ["put", lists, 1, {}, {}]])
     begin(client)
     client.tx("delete", lists, 1)
-    assert client.tx("count", cards, {}) == 1
     assert end(client) == DONE and stored(cluster, cards) == []
 
     # Another client's cascade is a conflict.
