@@ -354,7 +354,23 @@ const struct parameter drop_parameters[] = {
     {0},
 };
 
+/* Returns true for a query such as "?", "?&" or "?wait_ms=5&". The parser skips its empty parts. */
+static bool query_has_empty_part(const struct http_request *request) {
+  const struct slice target = request->target;
+  size_t parts_n = target.n > request->path.n;
+  for (size_t i = request->path.n; i < target.n; i++) parts_n += target.at[i] == '&';
+  return parts_n > request->parameters_n;
+}
+
 bool collection_drop_validate(struct exchange *x) {
+  /* A script's filter may have been empty. A follower checks this itself, so no older leader gets it. */
+  if (!deletes_by_filter(x) && query_has_empty_part(x->request))
+    return reject_request(
+        x, PROBLEM_INVALID_PARAMETER,
+        "Nothing was deleted: the URL has nothing behind a ? or &, so a filter may be missing. To delete "
+        "some documents, write ?FIELD:eq=VALUE&limit=all. To drop the whole collection, leave that ? or & "
+        "out.");
+
   /* Even the body "" is rejected: the client may have meant to name the ids to delete. */
   if (!(deletes_by_filter(x) && list_has_filter_in_body(x)) &&
       (!body_is_blank(x) || slice_is(json_trim(x->body), "\"\"")))

@@ -118,3 +118,31 @@ TEST(it_is_a_write) {
   assert_problem(&c, 504, "outcome_unknown");
   client_close(&c);
 }
+
+TEST(an_empty_query_drops_nothing) {
+  static const char *const targets[] = {ITEMS "?",  ITEMS "?&",          ITEMS "?&&",
+                                        ITEMS "?=", ITEMS "?wait_ms=5&", ITEMS "?&wait_ms=5"};
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  put(&c, ITEMS "/a");
+  for (size_t i = 0; i < sizeof targets / sizeof *targets; i++) {
+    ask(&c, "DELETE", targets[i], NULL, NULL);
+    assert_problem(&c, 400, "invalid_parameter");
+    assert_int_equal(store_documents(replica_store(c.replica)), 1);
+  }
+  ask(&c, "DELETE", ITEMS "?wait_ms=5", NULL, NULL);
+  assert_int_equal(c.status, 204);
+  assert_int_equal(store_documents(replica_store(c.replica)), 0);
+  client_close(&c);
+}
+
+/* A leader of the last release would drop the collection, and a client may lose the ? of a redirect. */
+TEST(a_follower_refuses_an_empty_query_itself) {
+  for (int redirects = 0; redirects <= 1; redirects++) {
+    struct client c;
+    client_open(&c, FOLLOWER, redirects ? API_REDIRECT : API_FORWARD_WRITES);
+    ask(&c, "DELETE", ITEMS "?", NULL, NULL);
+    assert_problem(&c, 400, "invalid_parameter");
+    client_close(&c);
+  }
+}

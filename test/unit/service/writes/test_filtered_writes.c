@@ -182,9 +182,8 @@ TEST(doubtful_requests_change_nothing) {
   expect(&c, "PATCH", READY "&limit=all", JSON, "{\"op\":\"include\",\"path\":\"/tags\",\"value\":1}", 400,
          "inside an array");
   expect(&c, "PATCH", ITEMS "?", JSON, RUN, 400, "invalid_parameter");
+  expect(&c, "DELETE", ITEMS "?", NULL, NULL, 400, "invalid_parameter");
   assert_count(&c, READY, "3");
-  expect(&c, "DELETE", ITEMS "?", NULL, NULL, 204, ""); /* an empty query is no query, so this is a drop */
-  assert_count(&c, ITEMS, "0");
   client_close(&c);
 }
 
