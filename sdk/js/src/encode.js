@@ -136,16 +136,13 @@ function hasChange(value) {
   return false;
 }
 
-// The patch {lines: {1: {n: 3}}} changes an element if `lines` is an array. Only the node knows whether it is, so the
-// client adds one of two marks.
-// - A merge patch gets "$elements":null in each object whose names are all positions. If the stored value is an array
-//   with all these positions, the node merges each value into its element. Otherwise, or with the content type
-//   application/merge-patch+json, it applies an ordinary merge patch.
-// - A JSON patch gets "merge":N beside "parents":true. In an array, `add` then replaces an existing element, and
-//   `remove` fails. If the path cannot continue through one of its last N parents, such as a string, the node replaces
-//   that parent with an object. It never replaces a nonempty array if the next step is a position or `-`. N counts the
-//   objects around the value from the inside out, and stops at the first that has an increment or a similar change.
+// The patch {lines: {1: {n: 3}}} changes an element if `lines` is an array. The client adds one of two marks.
+// - A merge patch gets "$elements":null in each object whose names are all positions. Without it, a leader of the last
+//   release would replace the array.
+// - A JSON patch gets "merge":0 beside "parents":true, so that the node applies the rules of a merge patch. In an
+//   array, `add` then replaces an existing element, and `remove` fails. At the top, only a dotted name needs them.
 export const ELEMENTS = '$elements';
+const MERGES = { parents: true, merge: 0 };
 export const isPosition = (/** @type {string} */ name) => /^(0|[1-9]\d{0,18})$/.test(name);
 
 /** How other libraries write a change of a field, and its form here. @type {Map<string, string>} */
@@ -168,7 +165,7 @@ function givenFields(changes, isRoot) {
   return fields;
 }
 
-/** Returns the patch, or a copy without objects like `{ 0: undefined }`. As `{}`, they would replace an array.
+/** Returns the patch, or a copy without objects like `{ 0: undefined }`. As `{}`, they would not fit an array.
  *  @param {any} value @returns {any} */
 function withoutUnsetElements(value, isRoot = false) {
   if (!isRecord(value) || typeof value.toJSON === 'function') return value;
@@ -202,23 +199,20 @@ export const pointerStep = (field) =>
   `/${/[~/]/.test(field) ? field.replaceAll('~', '~0').replaceAll('/', '~1') : field}`;
 
 /** Appends the operations of a JSON patch that have the effect of a merge patch.
- *  @param {api.Operation[]} operations @param {Record<string, any>} changes @param {string} parent
- *  @param {number} merge how many of the objects down to `changes` have no change such as increment() */
-function appendOperations(operations, changes, parent, merge) {
-  const nested = parent && { parents: true, merge };
+ *  @param {api.Operation[]} operations @param {Record<string, any>} changes @param {string} parent */
+function appendOperations(operations, changes, parent) {
   const fields = givenFields(changes, !parent);
-  // A name makes an object of an array, which must happen before a position is set.
-  if (merge > 0) fields.sort((a, b) => Number(isPosition(a)) - Number(isPosition(b)));
   // An empty object needs an operation that only makes its parents.
-  if (fields.length === 0) operations.push({ op: 'exclude', path: `${parent}/${ELEMENTS}`, value: null, ...nested });
+  if (fields.length === 0) operations.push({ op: 'exclude', path: `${parent}/${ELEMENTS}`, value: null, ...MERGES });
   for (const field of fields) {
     const path = parent + pointerStep(field);
+    const nested = parent || field.includes('.') ? MERGES : {};
     let value = changes[field];
     // An instance of a class is merged in its JSON form, as it is in a patch without changes.
     const isPlain = typeof value === 'object' && !(value instanceof ExactNumber) && !hasChange(value);
     if (isPlain) value = copyAsJson(value, field);
     if (value instanceof Change) operations.push(Object.assign({}, value.operation, { path }, nested));
-    else if (isRecord(value)) appendOperations(operations, value, path, isPlain ? merge + 1 : 0);
+    else if (isRecord(value)) appendOperations(operations, value, path);
     else if (value !== undefined) operations.push({ op: 'add', path, value, ...nested });
     // To remove a missing field is an error, so it was added first.
     if (value === null) operations.push({ op: 'remove', path, ...nested });
@@ -227,7 +221,7 @@ function appendOperations(operations, changes, parent, merge) {
 }
 
 /** @param {Record<string, any>} patch a merge patch, as it is sent */
-export const operationsOfMerge = (patch) => (Object.keys(patch).length > 0 ? appendOperations([], patch, '', 0) : []);
+export const operationsOfMerge = (patch) => (Object.keys(patch).length > 0 ? appendOperations([], patch, '') : []);
 
 /** An array from a user would run as a JSON patch, which can set any field. @template P @param {P} changes */
 export function mergePatch(changes) {
@@ -247,7 +241,7 @@ export function encodePatch(changes) {
   if (isRecord(changes)) {
     if (!hasInnerObject(changes)) return changes;
     const given = withoutUnsetElements(changes, true);
-    return hasChange(given) ? appendOperations([], given, '', 0) : markElements(given, true);
+    return hasChange(given) ? appendOperations([], given, '') : markElements(given, true);
   }
   const advice = 'an object such as { status: "open", replies: increment(1) }, or an array of operations';
   throw new TypeError(`The patch is ${describeValue(changes)}, but must be ${advice}.`);

@@ -23,19 +23,11 @@ export function childOf(holder, step) {
   return canHold && Object.hasOwn(holder, step) ? holder[step] : undefined;
 }
 
-/** Tells whether a merge replaces the value by an object, to take these further steps.
- *  @param {unknown} value @param {string[]} steps */
-function isReplaced(value, [next, ...later]) {
-  if (!Array.isArray(value)) return value !== undefined && !isPlainObject(value);
-  return isPosition(next) ? value.length === 0 && (next !== '0' || later.length > 0) : next !== '-';
-}
-
-/** Like childOf(), but a missing or null field becomes an object.
- *  @param {any} holder @param {string[]} steps the step and all later ones @param {number} merged */
-function parentOf(holder, [step, ...later], merged) {
+/** Like childOf(), but a missing or null field becomes an object. In a merge, so does an element that is null.
+ *  @param {any} holder @param {string} step @param {boolean} merges */
+function parentOf(holder, step, merges) {
   const child = childOf(holder, step);
-  const isUnset = isPlainObject(holder) && (child ?? null) === null;
-  if (isUnset || (later.length <= merged && isReplaced(child, later))) setField(holder, step, {});
+  if (isPlainObject(holder) ? (child ?? null) === null : merges && child === null) setField(holder, step, {});
   return childOf(holder, step);
 }
 
@@ -84,16 +76,18 @@ const failForElement = () => failPatch('null removes no element of an array');
 /** @param {any} target @param {any} patch @returns {any} */
 function merge(target, patch) {
   if (!isPlainObject(patch)) return patch;
-  if (Array.isArray(target) && patch[ELEMENTS] === null) {
-    const names = Object.keys(patch).filter((name) => name !== ELEMENTS);
-    if (names.length > 0 && names.every((name) => isPosition(name) && Number(name) < target.length)) {
-      return target.map((element, i) => {
-        if (patch[i] === undefined) return element;
-        return patch[i] === null ? failForElement() : merge(element, patch[i]);
-      });
+  if (Array.isArray(target)) {
+    const names = Object.keys(patch).filter((name) => name !== ELEMENTS || patch[name] !== null);
+    if (names.length === 0 || !names.every((name) => isPosition(name) && Number(name) < target.length)) {
+      failPatch('an object for an array must name existing elements. To replace the array, use setTo()');
     }
+    return target.map((element, i) => {
+      if (patch[i] === undefined) return element;
+      return patch[i] === null ? failForElement() : merge(element, patch[i]);
+    });
   }
-  const merged = isPlainObject(target) ? target : {};
+  const merged = target ?? {};
+  if (!isPlainObject(merged)) failPatch('it has an object for a value that is no object. To replace that, use setTo()');
   for (const [field, value] of Object.entries(patch)) {
     if (value === null) delete merged[field];
     else setField(merged, field, merge(childOf(merged, field), value));
@@ -112,13 +106,11 @@ class Slot {
     this.pointer = pointer;
     this.step = steps[steps.length - 1];
     const makesParents = parents === true && op !== 'copy' && op !== 'move';
-    this.merges = makesParents && Number.isInteger(merged) && merged >= 0;
+    this.merges = makesParents && isNumber(merged);
     /** @type {any} */
     this.holder = root;
     for (let i = 0; i < steps.length - 1; i++) {
-      this.holder = makesParents
-        ? parentOf(this.holder, steps.slice(i), this.merges ? merged : 0)
-        : childOf(this.holder, steps[i]);
+      this.holder = makesParents ? parentOf(this.holder, steps[i], this.merges) : childOf(this.holder, steps[i]);
     }
     this.value = childOf(this.holder, this.step);
   }
@@ -158,7 +150,7 @@ class Slot {
 
 /** @type {Record<string, (slot: Slot, operation: Record<string, any>, root: {document: unknown}) => void>} */
 const PATCH_OPERATIONS = {
-  add: (slot, { value }) => (slot.merges && slot.value !== undefined ? slot.set(value) : slot.add(value)),
+  add: (slot, { value }) => (slot.merges ? slot.set(value) : slot.add(value)),
   remove: (slot) => (slot.merges && Array.isArray(slot.holder) ? failForElement() : slot.remove()),
   replace(slot, { value }) {
     if (slot.existing !== value) slot.set(value);

@@ -94,30 +94,27 @@ class _EncodedPatch:
         if not isinstance(changes, (dict, Mapping, list, tuple)):
             raise _wrong("The patch", changes, 'a dict such as {"n": increment(1)}, or a list of operations')
         self.dotted: list[_DottedName] = []
-        self.body: object = list(self._operations(changes, (), 0)) if _has_change(changes) else _marked(changes, True)
+        self.body: object = list(self._operations(changes, ())) if _has_change(changes) else _marked(changes, True)
 
-    def _operations(self, value: Any, steps: tuple[str, ...], merge: int) -> Iterator[Document]:
-        """Yields the JSON patch that has the effect of a merge patch. `merge` counts the objects around the value
-        that have no change such as increment()."""
-        nested = {"parents": True, "merge": merge} if len(steps) > 1 else {}
+    def _operations(self, value: Any, steps: tuple[str, ...]) -> Iterator[Document]:
+        """Yields the JSON patch that has the effect of a merge patch. With "merge", the node applies the rules of a
+        merge patch. At the top, only a dotted name needs them."""
+        nested = {"parents": True, "merge": 0} if len(steps) > 1 or "." in "".join(steps) else {}
         if value is _REMOVAL:  # To remove a missing field is an error.
             yield {"op": "add", "path": _pointer(steps), "value": False, **nested}
         if _kind_of(value) == "change":
             yield {**value.operation, "path": _pointer(steps), **nested}
         elif _is_model(type(value)):
-            yield from self._operations(_dump_model(value), steps, merge)
+            yield from self._operations(_dump_model(value), steps)
         elif isinstance(value, Mapping):
             if steps:
                 _warn_of_operator(value)
-            merge = 0 if _has_change(value) else merge + 1
             fields = [(_field_name(field), inner) for field, inner in value.items()]
-            if merge:  # A name makes an object of an array, which must happen before a position is set.
-                fields.sort(key=lambda field: bool(_is_position(field[0])))
             # An empty object needs an operation that only makes its parents.
             for name, inner in fields or [(_ELEMENTS, exclude(None))]:
                 if path := _match_path(name):
                     self.dotted.append(_DottedName(steps, name, path[1]))
-                yield from self._operations(inner, (*steps, name), merge)
+                yield from self._operations(inner, (*steps, name))
         else:
             yield {"op": "add", "path": _pointer(steps), "value": value, **nested}
             if value is None:  # To remove a missing field is an error, so it was added first.
@@ -127,7 +124,7 @@ class _EncodedPatch:
 def _operations_of_merge(body: Document) -> tuple[list[Document], list[_DottedName]]:
     """Returns the JSON patch for a merge patch as it is sent, and its dotted names."""
     patch = _EncodedPatch({})
-    operations = list(patch._operations(body, (), -1)) if body else []  # `merge` does not count the document itself.
+    operations = list(patch._operations(body, ())) if body else []
     return operations, patch.dotted
 
 

@@ -41,15 +41,18 @@ def _is_equal(a: object, b: object) -> bool:
 def _merge(target: object, patch: object) -> Any:
     if not isinstance(patch, dict):
         return patch
-    if isinstance(target, list) and patch.get(_ELEMENTS, _MISSING) is None:
-        elements = {name: value for name, value in patch.items() if name != _ELEMENTS}
-        if elements and all(_child(target, name) is not _MISSING for name in elements):
-            for name, value in elements.items():
-                if value is None:
-                    raise _patch_error(_NULL_FOR_ELEMENT)
-                target[int(name)] = _merge(target[int(name)], value)
-            return target
-    merged = target if isinstance(target, dict) else {}
+    if isinstance(target, list):
+        elements = {name: value for name, value in patch.items() if name != _ELEMENTS or value is not None}
+        if not elements or any(_child(target, name) is _MISSING for name in elements):
+            raise _patch_error("a dict for an array must name existing elements. To replace the array, use set_to()")
+        for name, value in elements.items():
+            if value is None:
+                raise _patch_error(_NULL_FOR_ELEMENT)
+            target[int(name)] = _merge(target[int(name)], value)
+        return target
+    merged = {} if target is None else target
+    if not isinstance(merged, dict):
+        raise _patch_error("it has a dict for a value that is no dict. To replace that, use set_to()")
     for field, value in patch.items():
         if value is None:
             merged.pop(field, None)
@@ -64,13 +67,6 @@ def _child(holder: object, step: str) -> Any:
     return holder.get(step, _MISSING) if isinstance(holder, dict) else _MISSING
 
 
-def _is_replaced(value: object, steps: list[str]) -> bool:
-    """Tells whether a merge replaces the value by an object, to take these further steps."""
-    if not isinstance(value, list):
-        return value is not _MISSING and not isinstance(value, dict)
-    return not value and steps != ["0"] if _is_position(steps[0]) else steps[0] != "-"
-
-
 class _Slot:
     """The place that a JSON pointer names, and its value before any change. `root` has the document under ""."""
 
@@ -80,13 +76,13 @@ class _Slot:
         steps = [step.replace("~1", "/").replace("~0", "~") for step in pointer.split("/")]
         given = operation or {}
         makes_parents = given.get("parents") is True and given.get("op") not in ("copy", "move")
-        merged = given["merge"] if makes_parents and type(given.get("merge")) is int else -1
-        self._step, self.merges = steps[-1], merged >= 0
+        self._step, self.merges = steps[-1], makes_parents and _as_decimal(given.get("merge")) is not None
         self._holder: Any = root
-        for at, step in enumerate(steps[:-1], 1):
-            is_unset = makes_parents and isinstance(self._holder, dict) and self._holder.get(step) is None
-            if is_unset or (len(steps) - at <= merged and _is_replaced(_child(self._holder, step), steps[at:])):
-                self._holder[int(step) if isinstance(self._holder, list) else step] = {}
+        for step in steps[:-1]:
+            if makes_parents and isinstance(self._holder, dict) and self._holder.get(step) is None:
+                self._holder[step] = {}
+            elif self.merges and _child(self._holder, step) is None:
+                self._holder[int(step)] = {}
             self._holder = _child(self._holder, step)
         self.pointer, self.value = pointer, _child(self._holder, self._step)
 
@@ -150,7 +146,7 @@ def _operate(document: Document, patch: list[Any], parse: Callable[[bytes], Any]
         if "value" not in operation and op not in ("remove", "copy", "move"):
             raise _patch_error(f"the operation {op!r} has no value", "invalid_patch")
         if op == "add":
-            (slot.set if slot.merges and slot.is_element() else slot.add)(value)
+            (slot.set if slot.merges else slot.add)(value)
         elif op == "remove":
             if slot.merges and slot.is_element():
                 raise _patch_error(_NULL_FOR_ELEMENT)

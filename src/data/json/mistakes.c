@@ -127,7 +127,7 @@ void mistake_explain_path(const struct walker *walkers, size_t depth, struct byt
   }
   append_short(advice, item->name);
   bytes_append_string(advice, " is read as the name of one field, not as a path. Send ");
-  if (has_index) { /* a merge patch would replace the whole array */
+  if (has_index) { /* a merge patch cannot remove an element, and would make an object of a missing array */
     const bool removes = json_type(item->value) == JSON_NULL;
     bytes_append_string(advice, "[");
     append_operation(advice, removes ? "remove" : "replace", slice_of_bytes(&pointer),

@@ -70,7 +70,6 @@ struct operations {
   } members;
   enum operation_type type;
   bool merges;             /* it has "parents" and "merge" */
-  uint64_t merged_parents; /* the value of "merge" */
   struct bytes path, from; /* decoded; owned */
   struct slice value;      /* the new one */
   size_t levels_max;       /* of objects and arrays in the value, as far as is known without looking */
@@ -90,10 +89,8 @@ struct merger {
   struct walker members[JSON_DEPTH_MAX]; /* of the patch, for each of these objects */
   struct bytes name;                     /* owned */
   struct value *fresh; /* an object that has just come out of the patch, and may contain nulls; NULL: none */
-  struct slice elements_patch; /* the patch for an array that is being opened; .at is NULL: none */
-  size_t last_position;        /* the greatest name in that patch */
-  bool is_seeking;             /* the element for the current member is not found yet */
-  const char *null;            /* in the patch: there is no null from the last search up to here */
+  bool is_seeking;     /* the element for the current member is not found yet */
+  const char *null;    /* in the patch: there is no null from the last search up to here */
 };
 
 struct json_patch {
@@ -107,15 +104,24 @@ struct json_patch {
   bool changed;     /* the tree has all changes, and is being written */
   size_t work_left; /* units */
   bool rejects_mistakes;
+  struct json_patch_names names; /* all zero if any dotted name may be new */
   struct json_patch_rules rules; /* all zero if there are none */
   struct bytes pointer, scratch; /* for the rules; owned */
   size_t new_object_bytes;       /* of all objects that the rules have given */
   struct json_patch_fault fault;
-  struct bytes advice; /* the fault's detail, if it quotes the patch; owned */
+  struct bytes advice; /* the fault's detail or path, if that is computed; owned */
 };
 
 static const char NULL_FOR_ELEMENT[] = "In a patch, null removes a field, but no element of an array. Use "
                                        "exclude, or the operation \"remove\" of a JSON patch.";
+
+#define HOW_TO_REPLACE                                                                                       \
+  "To replace the whole value, use the operation \"replace\" of a JSON patch, setTo() in JavaScript, or "    \
+  "set_to() in Python."
+static const char NO_OBJECT[] = "The patch has an object for a value that is no object. " HOW_TO_REPLACE;
+static const char NO_ELEMENT[] =
+    "The patch has an object for an array, so it must name existing elements by their positions, as in "
+    "{\"0\":...}. To append an element, use the operation \"add\" of a JSON patch. " HOW_TO_REPLACE;
 
 /* ---- JSON Patch: reading an operation ---- */
 
@@ -127,11 +133,24 @@ static enum json_patch_progress fail(struct json_patch *p, enum json_patch_fault
   return JSON_PATCH_FAILED;
 }
 
+/* Fails an operation that stands for a part of a merge patch. */
+static enum json_patch_progress fail_to_merge(struct json_patch *p, const char *detail) {
+  fail(p, JSON_PATCH_NO_TARGET, detail);
+  p->fault.path = p->operations.members.path;
+  return JSON_PATCH_FAILED;
+}
+
 static enum json_patch_progress fail_with_advice(struct json_patch *p) {
   bytes_append(&p->advice, "", 1);
   fail(p, JSON_PATCH_INVALID, (const char *)p->advice.data);
   p->fault.is_valid_elsewhere = p->operations.phase != PHASE_READ;
   return JSON_PATCH_FAILED;
+}
+
+/* Returns true if a name that the document lacks at its top is probably meant as a path. */
+static bool is_undeclared_dotted_name(const struct json_patch *p, struct slice name, size_t *budget) {
+  return p->names.is_declared != NULL && memchr(name.at, '.', name.n) != NULL &&
+         mistake_first_step(name).n > 0 && !p->names.is_declared(p->names.context, name, budget);
 }
 
 static enum json_patch_progress go_to(struct json_patch *p, enum phase phase) {
@@ -240,7 +259,7 @@ static enum json_patch_progress begin_operation(struct json_patch *p) {
                 "\"min\" and \"max\" apply only to \"op\":\"increment\". Use that operation, or leave the "
                 "limits out.");
   o->merges = is_a(o->members.parents, JSON_TRUE) && is_a(o->members.merge, JSON_NUMBER) &&
-              !operation_types[type].has_from && slice_to_u64(o->members.merge, &o->merged_parents);
+              !operation_types[type].has_from;
   o->value = o->members.value;
   o->levels_max = JSON_DEPTH_MAX - 2; /* the value is in an object in an array */
   if (p->rules.context != NULL) o->levels_max = JSON_DEPTH_MAX;
@@ -367,26 +386,6 @@ static enum json_patch_progress put(struct json_patch *p, size_t *budget) {
   return place(p, p->operations.value, budget) == JSON_PATCH_FAILED ? JSON_PATCH_FAILED : next_operation(p);
 }
 
-/* Returns true if "merge" lets an object replace the value at which the path has ended, and then moves the
- * locator to that value. An array with elements is not given up for a position that it lacks. */
-static bool find_merged_parent(struct operations *o) {
-  struct locator *l = &o->locator;
-  if (!o->merges) return false;
-  const bool is_array = value_type(l->value) == JSON_ARRAY;
-  const struct slice token = slice_of_bytes(&l->token);
-  size_t steps_left = is_array, index;
-  for (size_t i = 0; i < l->rest.n; i++) steps_left += l->rest.at[i] == '/';
-  if (value_type(l->value) == JSON_OBJECT || steps_left > o->merged_parents ||
-      l->path.depth == (size_t)is_array)
-    return false;
-  if (!is_array) return true;
-  if (slice_is(token, "-") || (pointer_token_index(token, &index) && l->value->parts->values > 0))
-    return false;
-  l->part = CONTAINER_OF(l->value, struct part, value);
-  l->path.depth--;
-  return true;
-}
-
 /* Sets *object if the rules have a new object for the pointer, which has `depth` steps. */
 static enum json_patch_progress ask_for_object(struct json_patch *p, struct slice pointer, size_t depth,
                                                struct slice *object, size_t *budget) {
@@ -407,15 +406,17 @@ static enum json_patch_progress ask_for_object(struct json_patch *p, struct slic
 }
 
 /* The path has led nowhere. If it ended at a missing or null field, "parents" lets it continue in a new
- * object. */
+ * object. With "merge", so does an element that is null. */
 static enum json_patch_progress make_parent(struct json_patch *p, size_t *budget) {
   struct operations *o = &p->operations;
   struct locator *l = &o->locator;
-  const bool is_field = l->path.depth > 0 && l->path.values[l->path.depth - 1]->parts->is_object;
-  const bool replaces = find_merged_parent(o);
-  if (!replaces && (!is_a(o->members.parents, JSON_TRUE) || operation_types[o->type].has_from || !is_field ||
-                    (l->part != NULL && value_type(l->value) != JSON_NULL)))
+  if (!is_a(o->members.parents, JSON_TRUE) || operation_types[o->type].has_from || l->path.depth == 0)
     return fail(p, JSON_PATCH_NO_TARGET, l->detail);
+  const bool is_field = l->path.values[l->path.depth - 1]->parts->is_object;
+  const bool is_null = l->part != NULL && value_type(l->value) == JSON_NULL;
+  if (!(is_field ? is_null || l->part == NULL : is_null && o->merges))
+    return o->merges ? fail_to_merge(p, is_field || l->part != NULL ? NO_OBJECT : NO_ELEMENT)
+                     : fail(p, JSON_PATCH_NO_TARGET, l->detail);
   if (l->path.depth == JSON_DEPTH_MAX)
     return fail(p, JSON_PATCH_TOO_DEEP, "The document would be nested too deeply.");
   struct slice object = slice_of("{}");
@@ -428,7 +429,6 @@ static enum json_patch_progress make_parent(struct json_patch *p, size_t *budget
   }
   if (place(p, object, budget) == JSON_PATCH_FAILED) return JSON_PATCH_FAILED;
   l->value = &l->part->value;
-  if (replaces) locator_begin(l, &p->tree, slice_of_bytes(&o->path));
   return JSON_PATCH_MORE;
 }
 
@@ -530,6 +530,20 @@ static enum json_patch_progress find_path(struct json_patch *p, size_t *budget) 
   const enum found found = locator_step(&o->locator, &p->tree, budget);
   if (found == FOUND_MORE) return JSON_PATCH_MORE;
   if (found == FOUND_NOWHERE) return make_parent(p, budget);
+
+  /* A part of a merge patch adds no element, and no field that is meant as a path. */
+  if (found == FOUND_FREE && o->merges) {
+    const struct locator *l = &o->locator;
+    if (!l->path.values[l->path.depth - 1]->parts->is_object) return fail_to_merge(p, NO_ELEMENT);
+    if (l->path.depth == 1 && is_undeclared_dotted_name(p, slice_of_bytes(&l->token), budget)) {
+      o->name.n = 0;
+      name_quote(slice_of_bytes(&l->token), &o->name);
+      const struct walker field = {.item = {.name = slice_of_bytes(&o->name), .value = slice_of("...")}};
+      mistake_explain_path(&field, 1, &p->advice);
+      return fail_with_advice(p);
+    }
+  }
+
   if (o->type == OPERATION_INCREMENT) return increment(p, found == FOUND_VALUE, budget);
   if (o->type == OPERATION_INCLUDE || o->type == OPERATION_EXCLUDE)
     return begin_set_operation(p, found == FOUND_VALUE);
@@ -604,6 +618,7 @@ static enum json_patch_progress end_seek(struct json_patch *p) {
   if (o->has_element == (o->type == OPERATION_INCLUDE)) return next_operation(p); /* nothing to change */
   if (o->type == OPERATION_INCLUDE) {
     bytes_append_string(&o->path, "/-");
+    o->merges = false; /* which would forbid a new element */
     return continue_as(p, OPERATION_ADD);
   }
   bytes_append_string(&o->computed, "]");
@@ -702,9 +717,14 @@ static bool clear_nulls(struct merger *m, size_t *budget) {
   return true;
 }
 
-/* True if a name that the object does not have is a path into one of its objects or arrays. */
-static bool is_path(const struct json_patch *p, const struct parts *object, struct slice name,
-                    size_t *budget) {
+/* True if a name that the innermost object lacks is meant as a path. At the top, a dot suffices. Further down
+ * are the keys of maps, such as host names, so the name must lead into an object or array beside it. */
+static bool is_path(const struct json_patch *p, struct slice name, size_t *budget) {
+  const struct path *path = &p->merger.path;
+  const struct parts *object = path->values[path->depth - 1]->parts;
+  if (path->depth == 1 && p->names.is_declared != NULL && memchr(name.at, '.', name.n) != NULL)
+    return is_undeclared_dotted_name(p, name, budget);
+
   const struct slice first = mistake_first_step(name);
   if (first.n == 0) return false;
   const struct part *part = parts_member(object, first, name_hash_decoded(first, p->seed), budget);
@@ -712,25 +732,6 @@ static bool is_path(const struct json_patch *p, const struct parts *object, stru
   const char next = name.at[first.n + 1];
   return value_type(&part->value) == JSON_OBJECT ||
          (value_type(&part->value) == JSON_ARRAY && next >= '0' && next <= '9');
-}
-
-/* Returns true if the object has JSON_MERGE_ELEMENTS, and otherwise only positions. Sets the greatest. */
-static bool names_elements(struct slice patch, size_t *last, size_t *budget) {
-  struct slice name, value;
-  bool has_mark = false, has_position = false;
-  *last = 0;
-  for (struct json_cursor cursor = json_open(patch); json_next_member(&cursor, &name, &value);) {
-    size_t index;
-    budget_spend(budget, 1 + (name.n + value.n) / 4);
-    if (slice_is(name, JSON_MERGE_ELEMENTS) && json_type(value) == JSON_NULL) {
-      has_mark = true;
-      continue;
-    }
-    if (!pointer_token_index((struct slice){name.at + 1, name.n - 2}, &index)) return false;
-    has_position = true;
-    if (index > *last) *last = index;
-  }
-  return has_mark && has_position;
 }
 
 /* Returns the pointer to the current member of the patch. */
@@ -743,6 +744,14 @@ static struct slice current_pointer(struct json_patch *p, size_t *budget) {
   }
   budget_spend(budget, 4 * p->pointer.n);
   return slice_of_bytes(&p->pointer);
+}
+
+/* Fails, and names the current member of the patch. */
+static enum json_patch_progress fail_at_member(struct json_patch *p, const char *detail, size_t *budget) {
+  name_quote(current_pointer(p, budget), &p->advice);
+  fail(p, JSON_PATCH_NO_TARGET, detail);
+  p->fault.path = slice_of_bytes(&p->advice);
+  return JSON_PATCH_FAILED;
 }
 
 /* The part has just got a value of the patch. If the rules have a new object there, it is merged into that.
@@ -772,27 +781,16 @@ static enum json_patch_progress merge_part(struct json_patch *p, struct part *pa
     expect_nulls(m, &part->value);
   } else if (type == JSON_OBJECT) {
     descend(m, &part->value, patch);
-  } else if (type == JSON_ARRAY && p->rejects_mistakes && names_elements(patch, &m->last_position, budget)) {
-    m->elements_patch = patch;
+  } else if (type != JSON_NULL && p->rejects_mistakes) {
+    /* The RFC would replace the value, although the patch seems to change only a part of it. */
+    if (type != JSON_ARRAY) return fail_at_member(p, NO_OBJECT, budget);
+    if (!json_merge_names_positions(patch, budget)) return fail_at_member(p, NO_ELEMENT, budget);
     descend(m, &part->value, patch);
   } else {
     parts_replace(m->path.values[m->path.depth - 1]->parts, part, patch);
     return begin_new_value(p, part, budget);
   }
   return JSON_PATCH_MORE;
-}
-
-/* The array has just been opened. If it lacks a position, the patch replaces it, as the RFC says. */
-static void check_positions(struct merger *m) {
-  struct value *array = m->path.values[m->path.depth - 1];
-  if (array->parts->values <= m->last_position) {
-    const struct value *around = m->path.values[--m->path.depth - 1];
-    const size_t bytes_before = value_bytes(around);
-    parts_replace(around->parts, CONTAINER_OF(array, struct part, value), m->elements_patch);
-    path_resized(&m->path, m->path.depth, bytes_before);
-    expect_nulls(m, array);
-  }
-  m->elements_patch = (struct slice){0};
 }
 
 static enum json_patch_progress merge_element(struct json_patch *p, struct slice name, struct slice patch,
@@ -804,6 +802,7 @@ static enum json_patch_progress merge_element(struct json_patch *p, struct slice
   if (!pointer_token_index((struct slice){name.at + 1, name.n - 2}, &index))
     return JSON_PATCH_MORE; /* the mark */
   if (json_type(patch) == JSON_NULL) return fail(p, JSON_PATCH_NO_TARGET, NULL_FOR_ELEMENT);
+  if (index >= array->parts->values) return fail_at_member(p, NO_ELEMENT, budget);
   struct part *part = parts_element(&p->tree, array->parts, index, budget);
   m->is_seeking = part == NULL;
   if (part == NULL) return JSON_PATCH_MORE;
@@ -825,7 +824,7 @@ static enum json_patch_progress merge_member(struct json_patch *p, struct slice 
   const struct slice decoded = slice_of_bytes(&m->name);
   const uint32_t hash = name_hash_decoded(decoded, p->seed);
   struct part *part = parts_member(parts, decoded, hash, budget);
-  if (part == NULL && p->rejects_mistakes && is_path(p, parts, decoded, budget)) {
+  if (part == NULL && p->rejects_mistakes && is_path(p, decoded, budget)) {
     mistake_explain_path(m->members, depth, &p->advice);
     return fail_with_advice(p);
   }
@@ -856,10 +855,6 @@ static enum json_patch_progress merge(struct json_patch *p, size_t *budget) {
     struct value *object = m->path.values[m->path.depth - 1];
     struct walker *members = &m->members[m->path.depth - 1];
     if (!value_open(&p->tree, object, budget)) return JSON_PATCH_MORE;
-    if (m->elements_patch.at != NULL) {
-      check_positions(m);
-      continue;
-    }
     switch (m->is_seeking ? WALKED_ITEM : walker_next(members, budget)) {
     case WALKED_MORE:
       return JSON_PATCH_MORE;
@@ -879,6 +874,19 @@ static enum json_patch_progress merge(struct json_patch *p, size_t *budget) {
     }
   }
   return JSON_PATCH_DONE;
+}
+
+bool json_merge_names_positions(struct slice object, size_t *budget) {
+  struct slice name, value;
+  bool has_position = false;
+  for (struct json_cursor cursor = json_open(object); json_next_member(&cursor, &name, &value);) {
+    size_t index;
+    budget_spend(budget, 1 + (name.n + value.n) / 4);
+    if (slice_is(name, JSON_MERGE_ELEMENTS) && json_type(value) == JSON_NULL) continue;
+    if (!pointer_token_index((struct slice){name.at + 1, name.n - 2}, &index)) return false;
+    has_position = true;
+  }
+  return has_position;
 }
 
 /* ---- Both ---- */
@@ -926,6 +934,11 @@ void json_patch_free(struct json_patch *p) {
 
 void json_patch_reject_mistakes(struct json_patch *p) {
   p->rejects_mistakes = true;
+}
+
+void json_patch_reject_dotted_names(struct json_patch *p, struct json_patch_names names) {
+  assert(p->rejects_mistakes);
+  p->names = names;
 }
 
 void json_patch_set_rules(struct json_patch *p, struct json_patch_rules rules) {

@@ -2,10 +2,10 @@
  * "include" and "exclude", and JSON Merge Patch (RFC 7396). An operation with "parents":true first makes an
  * object of each missing or null field that its path leads through.
  *
- * The clients write {lines: {1: {n: 3}}} for an element of an array, in either kind of patch. They send
- * one of two marks for it. An object of a merge patch has JSON_MERGE_ELEMENTS. An
- * operation has "merge":N beside "parents", so that it replaces an element and does not insert one, and so
- * that its last N parents become objects as they would in a merge patch.
+ * With json_patch_reject_mistakes(), an object of a merge patch merges only into an object, null or nothing.
+ * If it has only positions, as in {"lines":{"1":{"n":3}}}, it also merges into an array's existing elements.
+ * The clients send a merge patch that has an increment as operations. These have a number "merge" beside
+ * "parents", and then follow the same rules: they replace an element, and never insert one.
  *
  * The parts of a document that a patch does not touch keep their bytes: spelling of numbers, escapes, order
  * of members, and white space within values. New values have the bytes that they have in the patch.
@@ -29,8 +29,8 @@ enum {
   JSON_PATCH_WORK_MAX = 1024,
 };
 
-/* An object with this name, whose value is null, is merged into the elements of an array if all its other
- * names are positions in it. That needs json_patch_reject_mistakes(). */
+/* The clients add this name, with the value null, to an object of positions. Only with that mark does a
+ * leader of the last release merge it into an array. This release skips the mark. */
 #define JSON_MERGE_ELEMENTS "\"$elements\""
 
 enum json_patch_kind { JSON_PATCH, JSON_MERGE_PATCH };
@@ -54,7 +54,7 @@ struct json_patch_fault {
   size_t operation;   /* index of the operation, of a JSON_PATCH; else 0 */
   const char *detail; /* a sentence; borrowed until the patch is freed */
   struct slice
-      path; /* a string in quotes, in the patch: the fault is about the value there; .n is 0: see `detail` */
+      path; /* a borrowed string in quotes: the fault is about the value there; .n is 0: see `detail` */
   /* Of OUT_OF_RANGE: the number there (.n is 0: none yet), and the limit. Borrowed until the patch is freed.
    */
   struct slice number, limit;
@@ -77,8 +77,20 @@ struct json_patch *json_patch_new(enum json_patch_kind, struct slice document, s
 void json_patch_free(struct json_patch *); /* NULL is fine */
 /* Makes a new patch fail as INVALID where the RFCs would do something that the sender hardly means: a
  * "remove" with a value other than the one it removes, a limit on another operation than "increment", and a
- * path such as "address.city" as the name of a new field. The fault shows the patch that works. */
+ * new field "address.city" beside an object "address". The fault shows the patch that works. An object that
+ * cannot be merged into its value fails as NO_TARGET. */
 void json_patch_reject_mistakes(struct json_patch *);
+
+struct json_patch_names {
+  const void *context;
+  /* Returns true if the schema has a top-level field of that decoded name. Takes its work off the budget. */
+  bool (*is_declared)(const void *context, struct slice name, size_t *budget);
+};
+/* Also rejects each dotted name at the top of a merge, unless the document has it or it is declared. */
+void json_patch_reject_dotted_names(struct json_patch *, struct json_patch_names);
+
+/* Returns true if an object of a merge patch has positions, and nothing else but JSON_MERGE_ELEMENTS. */
+bool json_merge_names_positions(struct slice object, size_t *budget);
 
 /* A table's schema changes two things about a patch. Each function gets `context` and a JSON pointer. */
 struct json_patch_rules {

@@ -172,6 +172,27 @@ static bool keeps_frozen_fields(const struct patcher *p, const struct exchange *
                                    error);
 }
 
+/* A plain schema is not compiled for a patch, so only its own "properties" count. */
+static bool is_declared(const void *patcher, struct slice name, size_t *budget) {
+  const struct patcher *p = patcher;
+  const struct schema *strict = p->binding.held.schema;
+  if (strict != NULL) return field_type_lists_field(strict, schema_document_type(strict), name);
+
+  struct slice properties, field, rules;
+  budget_spend(budget, p->schema_text.n);
+  if (p->schema_text.n == 0 || json_type(p->schema_text) != JSON_OBJECT ||
+      !json_member(p->schema_text, "properties", &properties) || json_type(properties) != JSON_OBJECT)
+    return false;
+  struct bytes quoted = {0};
+  name_quote(name, &quoted);
+  bool is_listed = false;
+  for (struct json_cursor cursor = json_open(properties);
+       !is_listed && json_next_member(&cursor, &field, &rules);)
+    is_listed = json_strings_equal(field, slice_of_bytes(&quoted));
+  bytes_close(&quoted);
+  return is_listed;
+}
+
 enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *x,
                                       const struct patch_input *input, struct bytes *result, size_t *budget,
                                       struct error *error) {
@@ -190,7 +211,10 @@ enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *
     if (bound != SCHEMA_VALID) return bound == SCHEMA_MORE ? JSON_PATCH_MORE : JSON_PATCH_FAILED;
     p->patch = patch_binding_start(&p->binding, x->api);
     if (input->is_plain) json_patch_reject_mistakes(p->patch);
+    if (input->is_plain && !x->call->is_lenient)
+      json_patch_reject_dotted_names(p->patch, (struct json_patch_names){p, is_declared});
   }
+  p->schema_text = stored_schema_json(replica_newest_schema(x->replica, input->collection).body);
   enum json_patch_progress progress = json_patch_step(p->patch, budget);
   if (progress == JSON_PATCH_MORE) return progress;
   bool has_inserted_id = false;

@@ -39,6 +39,7 @@ struct patcher {
   struct reservation memory;
   struct patch_binding binding;
   struct json_patch *patch; /* the patch in progress; NULL until it is bound; owned */
+  struct slice schema_text; /* of the collection, or empty; valid only during a step; not owned */
   size_t text_bytes;        /* size of the document and the patch together */
   bool has_inserted_id; /* after JSON_PATCH_DONE: neither the document nor the patch has supplied the id */
 };

@@ -1,8 +1,12 @@
 /* Checks whether a write means something else to a node of the last release. These checks read the body, so
- * they run only beside such a node (cluster_find_older_node()). That release differs in two ways:
+ * they run only beside such a node (cluster_find_older_node()). That release differs in three ways:
  *
  *   - It takes $and, $or or $not for the name of a field, if its value looks like a field's condition.
- *   - It stores a JSON patch's include or exclude as fields, if the operation lacks its array. */
+ *   - It stores a JSON patch's include or exclude as fields, if the operation lacks its array.
+ *   - It replaces an array by a merge patch's object of positions, unless that has the clients' mark.
+ *
+ * It also accepts some merge patches that this release refuses, such as an object for a string. Only the
+ * stored document tells these from ordinary patches, so they are passed on. */
 #include "api/content.h"
 #include "api/leader.h"
 #include "api/parameters.h"
@@ -90,7 +94,7 @@ static bool reject_filter(const struct exchange *x) {
          "field's operator, as in {\"$not\":{\"exists\":{\"eq\":false}}}");
 }
 
-bool change_check_leader(struct exchange *x) {
+static bool check_change_filter(struct exchange *x) {
   struct slice body;
   if (list_has_filter_in_body(x)) return !read_body(x, &body) || !query_differs(body) || reject_filter(x);
 
@@ -102,12 +106,47 @@ bool change_check_leader(struct exchange *x) {
 
 /* ---- Patches ---- */
 
+/* Takes an object of a merge patch, and looks at the objects within it. */
+static bool has_unmarked_positions(struct slice object, size_t *budget) {
+  struct slice name, value, mark;
+  budget_spend(budget, object.n / 4);
+  for (struct json_cursor cursor = json_open(object); json_next_member(&cursor, &name, &value);) {
+    if (json_type(value) != JSON_OBJECT) continue;
+    if (json_merge_names_positions(value, budget) && !json_member(value, "$elements", &mark)) return true;
+    if (has_unmarked_positions(value, budget)) return true;
+  }
+  return false;
+}
+
+/* Takes a patch that was sent as plain application/json. A leader of this release runs it itself. */
+static bool check_positions(const struct exchange *x, struct slice patch) {
+  if (x->view->role == CORACLE_RAFT_LEADER || json_type(patch) != JSON_OBJECT) return true;
+  size_t budget = SIZE_MAX;
+  const bool differs = has_unmarked_positions(patch, &budget);
+  x->call->units += SIZE_MAX - budget;
+  return !differs ||
+         require_current_nodes(
+             x,
+             "would replace an array by this patch's object of positions. Upgrade that node, or send a JSON "
+             "patch. If the numbers are names of fields, PATCH with Content-Type: "
+             "application/merge-patch+json");
+}
+
+bool change_check_leader(struct exchange *x) {
+  struct slice patch;
+  if (!check_change_filter(x)) return false;
+  if (x->route->method != HTTP_PATCH_ || !content_type_is_one_of(x->request, "application/json") ||
+      !read_body(x, &patch))
+    return true;
+  return (list_has_filter_in_body(x) && !json_member(patch, "patch", &patch)) || check_positions(x, patch);
+}
+
 /* A leader of this release checks the patch when it runs it, and names its operation. */
 static bool check_merge_patch(const struct exchange *x, struct slice patch) {
   struct error error;
   if (x->view->role == CORACLE_RAFT_LEADER ||
       patch_check_is_merge(patch, "add the field with a JSON patch", &error))
-    return true;
+    return check_positions(x, patch);
   respond_error(&x->response, &error);
   return false;
 }
@@ -117,7 +156,7 @@ bool patch_check_leader(struct exchange *x) {
   enum json_patch_kind kind;
   bool is_plain;
   if (x->view->role == CORACLE_RAFT_LEADER || cluster_find_older_node(x->view) == NULL) return true;
-  return patch_read_body(x, &kind, &is_plain);
+  return patch_read_body(x, &kind, &is_plain) && (!is_plain || check_positions(x, json_trim(x->body)));
 }
 
 /* ---- Transactions ---- */

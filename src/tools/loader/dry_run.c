@@ -70,6 +70,7 @@ static bool validate_write(struct dry_run *dry_run, const struct import_target *
 
   struct json_patch *patch = json_patch_new(JSON_MERGE_PATCH, stored.n > 0 ? stored : slice_of("{}"), written,
                                             target->document_bytes_max, target->seed);
+  if (stored.n > 0) json_patch_reject_mistakes(patch);
   if (target->schema != NULL && schema_is_table(target->schema))
     json_patch_set_rules(patch, (struct json_patch_rules){target->schema, stores_null, append_no_defaults});
   enum json_patch_progress progress = JSON_PATCH_MORE;

@@ -164,13 +164,9 @@ test('a merge patch does not turn an array into an object', options, async (t) =
   const page = await view(t, 'carts');
   await pick(page, 'Change all 1');
   await label(page, 'Action').selectOption('Apply a patch');
-  await type(page, 'Merge patch or JSON patch', '{"lines": {"1": {"n": 3}}}');
-  await press(page, 'Change 1 document');
-  await see(page, 'This would replace the array lines by an object.');
-  await type(page, 'Merge patch or JSON patch', '{"years": {"2026": 2}}');
-  await see(page, 'If years is an array in a document');
+  await type(page, 'Merge patch or JSON patch', '{"lines": {"1": {"n": 3}}, "years": {"2026": 2}}');
   await save(page, 'Change 1 document');
-  assert.equal(await stored('carts/c'), '{"id":"c","lines":[{"n":1},{"n":2}],"years":{"2026":2}}');
+  assert.equal(await stored('carts/c'), '{"id":"c","lines":[{"n":1},{"n":3}],"years":{"2026":2}}');
 });
 
 test('a token does not get back the rights that somebody else has taken away', options, async (t) => {

@@ -12,7 +12,7 @@ from test_transactions import begin, end
 
 REFUSED = "refused"
 LINES = [{"sku": "oar", "n": 1}, {"sku": "sail", "n": 2}]
-# Each case has a field's value, its patch, the result, and the result beside an increment if that is another.
+# Each case has a field's value, its patch, and the result.
 CASES = [
     (LINES, {"1": {"n": 3}}, [LINES[0], {"sku": "sail", "n": 3}]),
     (LINES, {"1": {"n": None}, "0": 7}, [7, {"sku": "sail"}]),
@@ -21,21 +21,25 @@ CASES = [
     (LINES, {"1": {"n": increment(1), "sku": "jib"}}, [LINES[0], {"sku": "jib", "n": 3}]),
     (LINES, {"1": {}}, LINES),
     ([[1, 2], [3]], {"0": {"1": 5}}, [[1, 5], [3]]),
-    ([None, "a"], {"0": {"k": 1}, "1": {"k": {"1": 2}}}, [{"k": 1}, {"k": {"1": 2}}]),
+    ([None, None], {"0": {"k": 1}, "1": {"k": {"1": 2}}}, [{"k": 1}, {"k": {"1": 2}}]),
     (list(range(200)), {"199": "z", "70": "m"}, [*range(70), "m", *range(71, 199), "z"]),
     (["a", "b"], {"0": None}, REFUSED),
     ({"1": "a"}, {"1": "b", "2024": {"7": None}}, {"1": "b", "2024": {}}),
     (None, {"0": "a"}, {"0": "a"}),
     (None, {}, {}),
     ({"a": 1}, {"b": {"c": {}}}, {"a": 1, "b": {"c": {}}}),
-    ("text", {"a": {"b": 1}}, {"a": {"b": 1}}),
-    ({"a": 5}, {"a": {}}, {"a": {}}),
-    ([], {"2024": 5}, {"2024": 5}),
-    (["a"], {"0": "b", "name": "c"}, {"0": "b", "name": "c"}),
-    (["a"], {"01": "b"}, {"01": "b"}),
-    (["a"], {"0": "b", "5": "c"}, {"0": "b", "5": "c"}, REFUSED),
-    (["a"], {"1": "b"}, {"1": "b"}, ["a", "b"]),
-    (["a"], {"-": "b"}, {"-": "b"}, ["a", "b"]),
+    ([None], {"0": {"n": increment(1)}}, [{"n": 1}]),
+    ("text", {"a": {"b": 1}}, REFUSED),
+    ({"a": 5}, {"a": {}}, REFUSED),
+    (["a"], {}, REFUSED),
+    (["a"], {"0": {"k": 1}}, REFUSED),
+    ([], {"2024": 5}, REFUSED),
+    (["a"], {"0": "b", "name": "c"}, REFUSED),
+    (["a"], {"01": "b"}, REFUSED),
+    (["a"], {"0": "b", "5": "c"}, REFUSED),
+    (["a"], {"1": "b"}, REFUSED),
+    (["a"], {"-": "b"}, REFUSED),
+    (["a"], {"$setTo": {"k": 1}}, {"k": 1}),
     (["a"], {"n": increment(1)}, REFUSED),
     (5, {"n": increment(1)}, REFUSED),
 ]
@@ -50,8 +54,7 @@ def test_what_a_patch_means(connect, cluster, name, beside):
         event = client.begin(*command).event()
         return event["result"]["field"] if "result" in event else event["code"] == "patch_not_applicable" and REFUSED
 
-    for id, (old, patch, *results) in enumerate(CASES):
-        wanted = results[-1 if beside else 0]
+    for id, (old, patch, wanted) in enumerate(CASES):
         begin(client).tx("patch", name, id, {"field": patch, **beside})
         assert outcome("tx", "get", name, id) == wanted, (old, patch)
         assert end(client, fail="Undo.")["message"] == "Undo."
@@ -72,13 +75,22 @@ def test_every_call_with_a_patch(connect, cluster, name):
     assert [document["tags"] for document in stored(cluster, name)] == [[1, 2, 3, 4], {"x": 0, "0": 1, "2": 3}]
 
 
-def test_a_merge_patch_over_http_replaces_the_array(cluster, name):
+@pytest.mark.parametrize("beside", [{}, {"count": increment(1)}], ids=["alone", "beside-increment"])
+def test_a_new_dotted_name_is_refused(connect, cluster, name, beside):
+    fill(cluster.leader, name, [{"id": "a"}, {"id": "b", "address.city": "Oban"}])
+    client = connect()
+    patch = {"address.city": "Rye", **beside}
+    assert client.begin("collection", name, "patch", "a", patch).event()["code"] == "invalid_patch"
+    assert client.collection(name, "patch", "b", patch)["address.city"] == "Rye"
+    assert stored(cluster, name)[0] == {"id": "a"}
+
+
+def test_only_the_type_of_the_rfc_replaces_the_array(cluster, name):
     path = f"/v1/collections/{name}/a"
-    for media, mark in ("json", {}), ("merge-patch+json", {"$elements": None}):
+    for media, wanted in ("json", [LINES[0], 3]), ("merge-patch+json", {"1": 3}):
         cluster.leader.request("PUT", path, json.dumps({"lines": LINES}))
-        patch = json.dumps({"lines": {"1": 3, **mark}})
-        reply = cluster.leader.request("PATCH", path, patch, {"Content-Type": f"application/{media}"})
-        assert reply.json()["lines"] == {"1": 3}
+        reply = cluster.leader.request("PATCH", path, '{"lines":{"1":3}}', {"Content-Type": f"application/{media}"})
+        assert reply.json()["lines"] == wanted
 
 
 def test_an_undefined_element_leaves_its_array(cluster, name):

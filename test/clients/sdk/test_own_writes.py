@@ -105,11 +105,19 @@ def test_combined_patches_equal_separate_ones(connect, cluster, name):
     ]
     pairs = [(first, second) for first in patches for second in patches]
     client = connect(combine_writes=True)
-    for collection, commits in ((name, [[0, 1]]), (f"{name}-apart", [[0], [1]])):
+    for collection in name, f"{name}-apart":
         fill(cluster.leader, collection, [{"id": id, "a": [1, 2], "exact": 1.0} for id in range(len(pairs))])
-        for steps in commits:
-            client.transaction([["patch", collection, id, pair[i], {}] for id, pair in enumerate(pairs) for i in steps])
-    assert stored(cluster, name) == stored(cluster, f"{name}-apart")
+
+    def commits(collection, id, patches):
+        writes = [["patch", collection, id, each, {}] for each in patches]
+        return "result" in client.begin("transaction", writes).event()
+
+    # Many of these objects do not fit their value. Then both ways must fail.
+    fitting = {id for id, pair in enumerate(pairs) if commits(name, id, pair)}
+    assert fitting == {id for id, pair in enumerate(pairs) if all(commits(f"{name}-apart", id, [one]) for one in pair)}
+    assert len(fitting) > len(pairs) / 3
+    combined, apart = ([one for one in stored(cluster, at) if one["id"] in fitting] for at in (name, f"{name}-apart"))
+    assert combined == apart
     assert all(isinstance(each["exact"], float) for each in stored(cluster, name))
 
 

@@ -170,9 +170,7 @@ UNDERSTOOD = [
     Call("patch_all", ADA, {"n": 0}, q="ham").gives(1),
     Call("patch", "b", {"address": {"$instance": {"city": "Bergen"}}, "n": increment(1)}).gives(
         {**DOCUMENTS[1], "n": 3, "address": {"city": "Bergen", "zip": "0150"}}),
-    Call("patch", "c", {"hits": {"example.com": increment(1)}, "http.get": increment(1)}).gives(
-        {**DOCUMENTS[2], "hits": {"example.com": 2}, "http.get": 1}),
-    Call("patch_all", {"user": "bob"}, {"http.get": increment(1), "address.city": "x"}).gives(1),
+    Call("patch", "c", {"hits": {"example.com": increment(1)}}).gives({**DOCUMENTS[2], "hits": {"example.com": 2}}),
     *js(
         # One object of options serves several calls, and may have fields of the program's own.
         Call("get", "c", expires_in=60, sort="n", trace_id=7, signal=None).gives(DOCUMENTS[2]),

@@ -258,3 +258,9 @@ def test_no_row_is_doubled(make_cluster: Maker, tmp_path: Path) -> None:
     table.node = followers[0]
     stored = sorted((a, b, email.lower()) for a, b, email in table.rows("a", "b", "email"))
     assert stored == [(n, n, f"u{n}@x") for n in range(count)]
+
+
+def test_a_merge_adds_a_column_with_a_dot(table: Keyed) -> None:
+    table.index("no").send("POST", no=1)
+    table.upsert('{"no":1,"Art.-Nr.":"a7"}\n', "no", status=0)
+    assert table.rows("no", "Art.-Nr.") == [(1, "a7")]

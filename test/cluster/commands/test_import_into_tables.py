@@ -345,7 +345,7 @@ def test_a_proposed_table_compares_its_stored_times(server: Any, tmp_path: Path)
     table.run("schema", table.name, "--set", "-", "--table", "--fill", input=proposal.stdout, status=0)
     for path in ("at", "log.*.at", "local"):
         assert len(table.documents(f"{path}:eq=2026-03-01T06:00:00-05:00")) == 1
-    for value in (MOMENT, {"by": [1]}):
+    for value in ({"by": [1]}, MOMENT):
         table.run("patch", table.name, "a", json.dumps({"gone": value}), status=0)
 
 

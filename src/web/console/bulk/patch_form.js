@@ -1,7 +1,7 @@
 // The form that says how to change several documents. It makes a patch of what the user has entered.
 
 import { make, set } from '../shared/dom.js';
-import { looksLikeJson, pathTo, stepsOf } from '../shared/fields.js';
+import { looksLikeJson, stepsOf } from '../shared/fields.js';
 import { suggest } from '../grid/filters.js';
 import { compact, pointerTo, read } from '../shared/json.js';
 
@@ -17,15 +17,6 @@ const ACTIONS = {
   expire: ['Set the time to live', 'seconds'],
   patch: ['Apply a patch', 'patch'],
 };
-
-/** Yields the paths of the objects in a merge patch whose names are all numbers, with the first of these.
- * @param {Value} patch @param {string[]} steps @returns {Generator<{steps: string[], position: string}>} */
-function* positionsIn({ members }, steps = []) {
-  const names = [...(members?.keys() ?? [])];
-  if (steps.length > 0 && names.length > 0 && names.every((name) => POSITION.test(name)))
-    yield { steps, position: names[0] };
-  for (const [name, part] of members ?? []) yield* positionsIn(part, [...steps, name]);
-}
 
 export class PatchForm {
   /** @param {import('../shared/fields.js').Fields} fields */
@@ -94,22 +85,7 @@ export class PatchForm {
     const patch = this.patch.value.trim() ? read(this.patch.value) : undefined;
     if (!patch?.members?.size && !patch?.items?.length) throw new Error('Enter an object, or an array of operations.');
     const words = patch.members ? 'Sets these fields; null removes a field.' : 'Applies these operations in order.';
-    return { json: compact(patch), isRepeatable: !patch.items, words: words + this.checkArrays(patch) };
-  }
-
-  /** The merge patch {"lines": {"1": …}} does not change an element: it replaces the array by an object. Throws if the
-   * field is known to hold arrays. For any other field it returns a warning, since not all documents are loaded.
-   * @param {Value} patch */
-  checkArrays(patch) {
-    let warning = '';
-    for (const { steps, position } of positionsIn(patch)) {
-      const name = steps.join('.');
-      const example = `[{"op": "replace", "path": ${JSON.stringify(pointerTo([...steps, position]))}, "value": …}]`;
-      if (this.fields.has(pathTo(...steps), 'array'))
-        throw new Error(`This would replace the array ${name} by an object. To change an element, write ${example}.`);
-      warning ||= ` If ${name} is an array in a document, it is replaced by an object.`;
-    }
-    return warning;
+    return { json: compact(patch), isRepeatable: !patch.items, words };
   }
 
   /** @param {string} action @returns {Edit} */
@@ -124,8 +100,9 @@ export class PatchForm {
       throw new Error('To change an element of an array, choose "Apply a patch".');
     const operation = (/** @type {string} */ op, rest = '') =>
       `{"op":"${op}","path":${JSON.stringify(pointerTo(steps))}${rest}}`;
-    // A merge patch is easier to read. But it cannot set null, and replaces what is in the way of a nested field.
-    const merge = (/** @type {string} */ json) => steps.length === 1 && `{${JSON.stringify(steps[0])}:${json}}`;
+    // A merge patch is easier to read. But it cannot set null, makes missing parents, and refuses a new dotted name.
+    const isPlainName = steps.length === 1 && !steps[0].includes('.');
+    const merge = (/** @type {string} */ json) => isPlainName && `{${JSON.stringify(steps[0])}:${json}}`;
     if (action === 'remove') {
       // In a table, a merge patch would store null in a nullable field.
       const json = `[${operation('remove')}]`;

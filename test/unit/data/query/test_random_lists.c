@@ -222,9 +222,9 @@ static void write_document(struct world *w) {
   if (one_in(w, 10)) {
     write_both(w, "DELETE", text_of(&target), NULL);
   } else if (one_in(w, 10)) {
-    bytes_append_string(&body, "{\"b\":");
+    bytes_append_string(&body, "[{\"op\":\"add\",\"path\":\"/b\",\"value\":");
     add_value(w, &body, 10);
-    bytes_append_string(&body, "}");
+    bytes_append_string(&body, "}]");
     write_both(w, "PATCH", text_of(&target), text_of(&body));
   } else {
     add_document(w, &body, number);

@@ -95,6 +95,11 @@ TEST(mistakes_in_plain_json_get_advice) {
       {"{'home':{'geo.lat':5}}", "{'home':{'geo':{'lat':5}}}", "'geo':{'lat':5}"},
       {"{'tags.0':'x'}", "[{'op':'replace','path':'/tags/0','value':'x'}]", "['x','new'"},
       {"{'tags[2].k':null}", "[{'op':'remove','path':'/tags/2/k'}]", "'new',{},"},
+      {"{'work.city':'B'}", "{'work':{'city':'B'}}", "'work':{'city':'B'}"},
+      {"{'work.city':null}", "{'work':{'city':null}}", NULL},
+      {"{'n.b':2}", "{'n':{'b':2}}", NULL},
+      {"[{'op':'add','path':'/work.city','value':1,'parents':true,'merge':0}]", "{'work':{'city':...}}",
+       NULL},
       {"{'$addToSet':{'tags':'x'}}", "'op':'include'", NULL},
   };
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -159,10 +164,76 @@ TEST(patches_that_mean_what_they_do_pass) {
       {REMOVE("/home", "{'city':'before'}"), "],'home.zip'"},
       {REMOVE("/n", "7"), "'id':'a','tags'"},
       {"{'home.zip':2}", "'home.zip':2"},
-      {"{'example.com':1,'n.b':2,'tags.txt':3,'home.':4,'.home':5}",
-       "'n.b':2,'tags.txt':3,'home.':4,'.home':5"},
+      {"{'home.':4,'.home':5,'work[0]':6}", "'home.':4,'.home':5,'work[0]':6"},
+      {"{'home':{'example.com':1}}", "'example.com':1"},
+      {"[{'op':'add','path':'/example.com','value':1}]", "'example.com':1"},
+      {"[{'op':'add','path':'/home.zip','value':2,'parents':true,'merge':0}]", "'home.zip':2"},
+      {"{'tags':{'2':{'k':{'0':5}}}}", "['old','new',{'k':[5]},'']"},
       {"{'fresh':{'a':{},'a.b':1,'c':null}}", "'fresh':{'a':{},'a.b':1}"},
   };
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
     for (int way = 0; way < WAYS; way++) assert_accepted(way, JSON, rows[i][0], rows[i][1]);
+}
+
+TEST(every_kind_of_patch_follows_the_rules_for_objects_and_dots) {
+  static const char *const requests[][4] = {
+      {"PATCH", A, "", ""},
+      {"PATCH", ITEMS "?id:eq=a&limit=all", "", ""},
+      {"POST", "/v1/transactions", "{'operations':[{'method':'patch','path':'items/a','body':", "}]}"},
+      {"POST", "/v1/transactions",
+       "{'operations':[{'method':'patch','path':'items/a','writes':[{'method':'patch','body':", "}]}]}"},
+      {"POST", "/v1/transactions",
+       "{'operations':[{'method':'upsert','path':'items','key':{'id':'a'},'create':{},'update':", "}]}"},
+  };
+  static const struct {
+    const char *patch, *stored;
+    int status;
+  } rows[] = {
+      {"{'tags':{'1':'x'}}", "['old','x',{", 200}, {"{'tags':{'4':'x'}}", BEFORE, 422},
+      {"{'tags':{'k':'x'}}", BEFORE, 422},         {"{'n':{'increment':1}}", BEFORE, 422},
+      {"{'work.city':'B'}", BEFORE, 400},
+  };
+  for (size_t r = 0; r < sizeof requests / sizeof *requests; r++)
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+      struct client c;
+      char body[TEXT_BYTES], text[TEXT_BYTES];
+      open_with(&c, with_quotes(BEFORE, text));
+      snprintf(body, sizeof body, "%s%s%s", requests[r][2], rows[i].patch, requests[r][3]);
+      ask(&c, requests[r][0], requests[r][1], JSON, with_quotes(body, text));
+
+      /* A failed transaction has the operation's problem within its own. */
+      snprintf(text, sizeof text, "\"status\":%d", rows[i].status);
+      if (c.status != rows[i].status && strstr(c.body, text) == NULL) fail_msg("%s: %s", body, c.body);
+      ask(&c, "GET", A, NULL, NULL);
+      assert_non_null(strstr(c.body, with_quotes(rows[i].stored, text)));
+      client_close(&c);
+    }
+  assert_accepted(0, MERGE, "{'tags':{'1':'x'},'n':{'a':1}}", "'n':{'a':1},'tags':{'1':'x'}");
+}
+
+TEST(a_dotted_name_may_be_new_if_the_schema_has_it) {
+  static const char *const targets[] = {ITEMS "/schema/current", ITEMS "/schema/current?strict=true",
+                                        ITEMS "/schema/current?table=true"};
+  for (size_t i = 0; i < sizeof targets / sizeof *targets; i++) {
+    struct client c;
+    client_open(&c, LEADER, API_REDIRECT);
+    ask(&c, "PUT", targets[i], JSON, "{\"properties\":{\"a.b\":{\"type\":\"number\"}}}");
+    assert_int_equal(c.status, 201);
+    ask(&c, "PATCH", A "?create=true", JSON, "{\"a.c\":1}");
+    assert_problem(&c, 400, "invalid_patch");
+    ask(&c, "PATCH", A "?create=true", JSON, "{\"a.b\":1}");
+    assert_int_equal(c.status, 201);
+    assert_non_null(strstr(c.body, "\"a.b\":1"));
+    client_close(&c);
+  }
+}
+
+TEST(an_import_may_add_a_column_with_a_dot) {
+  struct client c;
+  open_with(&c, "{}");
+  ask(&c, "POST", ITEMS "?existing=merge", "Content-Type: application/x-ndjson\r\n",
+      "{\"id\":\"a\",\"Art.-Nr.\":1}\n");
+  ask(&c, "PATCH", A, JSON "Prefer: handling=lenient\r\n", "{\"Sepal.Width\":2}");
+  assert_string_equal(c.body, "{\"id\":\"a\",\"Art.-Nr.\":1,\"Sepal.Width\":2}");
+  client_close(&c);
 }

@@ -218,6 +218,25 @@ TEST(other_writes_with_op_and_path_are_passed_on) {
   expect(PASSED_ON, "PATCH", ITEMS "?limit=all&n:eq=1", JSON, quoted(LONE_INCLUDE));
 }
 
+static void expect_of_merge(enum treatment wanted, const char *patch) {
+  expect(wanted, "PATCH", ITEMS "/a", JSON, quoted("%s", patch));
+  expect(wanted, "PATCH", ITEMS "?limit=all&n:eq=1", JSON, quoted("%s", patch));
+  expect(wanted, "PATCH", BULK "body", JSON, quoted("{'filter':{'n':1},'patch':%s}", patch));
+  expect_of_operation(wanted, quoted("{'method':'patch','path':'items/a','body':%s}", patch));
+  expect_of_operation(
+      wanted, quoted("{'method':'upsert','path':'items','key':{'n':1},'create':{},'update':%s}", patch));
+  expect(PASSED_ON, "PATCH", ITEMS "/a", MERGE, quoted("%s", patch));
+  expect(PASSED_ON, "PATCH", ITEMS "?limit=all&n:eq=1", MERGE, quoted("%s", patch));
+}
+
+TEST(only_a_merge_patch_with_unmarked_positions_is_refused) {
+  expect_of_merge(TOO_OLD, "{'lines':{'1':{'n':5}}}");
+  expect_of_merge(TOO_OLD, "{'a':{'lines':{'1':{'0':5},'$elements':null}}}");
+  expect_of_merge(PASSED_ON, "{'lines':{'1':{'n':5},'$elements':null}}");
+  expect_of_merge(PASSED_ON, "{'1':{'a':{},'2':3},'list':[{'1':2}],'a.b':1}");
+  expect_of_merge(PASSED_ON, "[{'op':'add','path':'/a','value':{'1':2}}]");
+}
+
 /* ---- Malformed bodies ---- */
 
 TEST(malformed_bodies_are_passed_on) {
