@@ -91,6 +91,11 @@ size_t index_name_fields(struct slice name, struct slice fields[INDEX_FIELDS_MAX
   return 1;
 }
 
+bool index_name_is_invalid_list(struct slice name) {
+  struct slice fields[INDEX_FIELDS_MAX];
+  return memchr(name.at, ',', name.n) != NULL && split_compound_index_name(name, fields) == 0;
+}
+
 struct declaration *declaration_new(struct slice collection, struct slice member) {
   struct declaration *d = memory_alloc(sizeof *d + collection.n + member.n);
   struct slice fields[INDEX_FIELDS_MAX] = {0};

@@ -10,6 +10,8 @@
  * INDEX_FIELDS_MAX distinct, comma-separated fields name a compound index. "*" names the word index, which
  * has no fields. Any other name is a single field. */
 size_t index_name_fields(struct slice name, struct slice fields[INDEX_FIELDS_MAX]);
+/* Returns true for a name such as "a,a" or "a,b,c,d,e", which counts as a single field with commas. */
+bool index_name_is_invalid_list(struct slice name);
 
 /* Returns true if store_build_indexes_step() can do anything now. Builds wait for a staged
  * transaction, and a follower that lacks memory may stop in the middle of one. */

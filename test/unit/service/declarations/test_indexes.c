@@ -102,6 +102,32 @@ TEST(only_new_indexes_must_have_no_direction) {
   client_close(&c);
 }
 
+TEST(only_new_indexes_must_have_up_to_four_different_fields) {
+  static const char *const wrong[] = {ITEMS "/indexes/a,b,c,d,e", ITEMS "/indexes/a,a",
+                                      ITEMS "/indexes/a,b,"};
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+    ask(&c, "PUT", wrong[i], NULL, NULL);
+    assert_problem(&c, 400, "invalid_member");
+    assert_non_null(strstr(c.body, "1 to 4 different fields"));
+  }
+  ask(&c, "PUT", ITEMS "/indexes/a,b,c,d", NULL, NULL);
+  assert_int_equal(c.status, 201);
+
+  ask(&c, "POST", "/v1/collections", "Content-Type: " NDJSON "\r\n",
+      "{\"coracle_backup\":2,\"documents\":0}\n{\"collection\":\"items\",\"index\":\"a,b,c,d,e\"}\n"
+      "{\"end\":true,\"documents\":0}\n");
+  assert_int_equal(c.status, 200);
+  ask(&c, "PUT", wrong[0], NULL, NULL);
+  assert_int_equal(c.status, 200);
+  ask(&c, "DELETE", wrong[0], NULL, NULL);
+  assert_int_equal(c.status, 204);
+  ask(&c, "PUT", wrong[0], "Prefer: change=1, change-kind=undo\r\n", NULL);
+  assert_int_equal(c.status, 201);
+  client_close(&c);
+}
+
 TEST(a_backup_has_them) {
   struct client from, to;
   client_open(&from, LEADER, API_REDIRECT);
