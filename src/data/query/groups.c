@@ -399,6 +399,22 @@ static void append_string(struct groups *g, struct slice string, size_t characte
   }
 }
 
+/* Objects and arrays have no order, and many spellings. Only the empty object is simple enough for a group.
+ */
+static void append_container(struct groups *g, struct slice value, struct bytes *out) {
+  struct json_cursor cursor = json_open(value);
+  struct slice name, inner;
+  if (json_type(value) == JSON_ARRAY)
+    bytes_append_string(begin_error(g), "an array within an array there. To group by the inner elements, add "
+                                        ".* to the path. Or leave the document out with a filter.");
+  else if (json_next_member(&cursor, &name, &inner))
+    bytes_append_string(begin_error(g),
+                        "an object there. Group by the object's fields, as in "
+                        "group=place.city,place.zip. Or leave the document out with a filter.");
+  else
+    bytes_append_string(out, "{}");
+}
+
 /* Adds a value to the current field's texts. Equal values get the same text, whatever their spelling. */
 static void collect_field_text(struct groups *g, struct slice value, size_t *budget) {
   struct bytes *out = &g->texts[g->column];
@@ -406,7 +422,7 @@ static void collect_field_text(struct groups *g, struct slice value, size_t *bud
   if (type == JSON_STRING) {
     append_string(g, value, g->grouping->columns[g->column].characters, out);
   } else if (type == JSON_ARRAY || type == JSON_OBJECT) {
-    bytes_append_string(out, "{}");
+    append_container(g, value, out);
   } else if (type != JSON_NUMBER ||
              (value.n <= DECIMAL_DIGITS_MAX && json_is_integer(value) && !slice_is(value, "-0"))) {
     bytes_append_slice(out, value);

@@ -51,20 +51,22 @@ test('each bar selects its documents, whatever the values and the name of the fi
   const field = '<i>a.b,c:d</i>';
   const markup = '<img src=x onerror="document.title=1">';
   const values = [10, '10', null, 'null', undefined, undefined, 'a,b', '"', '', markup, 'bug', 'debug', ['bug', 'x']];
-  values.push({ a: 1 });
+  values.push({});
   await fillWith(cluster.leader, 'odd', values.length, (id) => ({ id, [field]: values[id - 1], count: 1 }));
   const page = await open(t, address('odd?count:gt=0&group=count'));
   await hasGroup(page, '1', '14');
   await label(page, 'Group by').selectOption({ label: field });
   const wanted = { 10: [1], '"10"': [2], null: [3], '"null"': [4], 'no value': [5, 6], 'a,b': [7], '"': [8], '""': [9] };
   for (const [name, ids] of Object.entries({ ...wanted, [markup]: [10], bug: [11, 13], x: [13] })) {
-    await hasGroup(page, 'objects', '1');
+    await hasGroup(page, 'empty object', '1');
     await button(groups(page), name).click();
     await shows(page, ids.map(String));
-    await groups(page).getByText('objects').waitFor({ state: 'detached' });
+    await groups(page).getByText('empty object').waitFor({ state: 'detached' });
     await page.goBack();
   }
   assert.equal(await page.locator('main img, main i:not(:empty)').count(), 0);
+  await put('odd/15', JSON.stringify({ [field]: { a: 1 }, count: 1 }));
+  await label(page, 'Summary').getByText(/has an object there/).waitFor();
 });
 
 test('sums are exact and live, and many groups are cut', OPTIONS, async (t) => {

@@ -204,7 +204,7 @@ def expected_groups(database, condition, groups, total):
 def typed(value):
     if isinstance(value, (Decimal, str)):
         return NUMBER if isinstance(value, Decimal) else STRING, value
-    return CONTAINER if value == {} else str(WORDS.index(json.dumps(value))), ""
+    return str(WORDS.index(json.dumps(value))), ""
 
 
 def actual_groups(body, groups, total):
@@ -257,6 +257,16 @@ def test_filters_and_groups_agree_with_sqlite(shared_trio, seed):
         parameters = filters + [(name, total) for name in ("sum", "min", "max", "avg")]
         if groups:
             parameters.append(("group", ",".join(f"{field}:{n}" if n else field for field, n in groups)))
+
+        # Objects and inner arrays are refused. The groups of the other documents are compared.
+        for field, _ in groups:
+            rows = database.execute(f"""select rowid from documents where {condition} and rowid in
+                (select document from ({opened(field)}) where type in ('object', 'array'))""")
+            if refused := [f"d{row - 1:04}" for (row,) in rows]:
+                for path in (plain, indexed):
+                    assert node.get(f"{path}?{urlencode(parameters)}").status == 400, parameters
+                parameters.append(("id:notIn", ",".join(refused)))
+                condition += f" and documents.rowid not in ({','.join(str(int(id[1:]) + 1) for id in refused)})"
         body = get(node, plain, parameters)
         expected = list(expected_groups(database, condition, groups, total))
         assert list(actual_groups(body, groups, total)) == expected, parameters

@@ -23,7 +23,7 @@ const amountOf = ({ count, sum }) => (sum === undefined ? written(count) : withC
 function nameOf({ value, name }) {
   if (name) return name;
   if (!value) return 'no value';
-  if (value.members) return 'objects';
+  if (value.members) return 'empty object';
   return looksLikeJson(value.text ?? '') ? value.source : textOf(value);
 }
 

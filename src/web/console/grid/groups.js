@@ -73,7 +73,7 @@ export async function withNames(parent, groups) {
 export const loadTotal = async (collection, filters, sum, signal) =>
   (await loadGroups(collection, [...ofDocuments(filters), ['sum', itemOf(sum)]], signal)).groups[0];
 
-/** No filter selects the group of objects. @param {Group} group */
+/** No filter selects the group of empty objects. @param {Group} group */
 export const canFilter = ({ value }) => !value?.members;
 
 /** Returns the ways to select a group, the likeliest first. A field may be an array in only some documents. Each way

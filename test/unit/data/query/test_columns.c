@@ -224,8 +224,14 @@ static size_t run(struct world *w, const struct selection *s, struct scan_goal g
   if (walk != NULL) {
     size_t budget = SIZE_MAX;
     char count[U64_DIGITS_MAX];
-    assert_true(groups.error.n == 0 && groups_sort(&groups, &budget));
-    for (const struct group *group; (group = groups_take_first(&groups, &budget)) != NULL;)
+    const bool is_refused = groups.error.n > 0;
+    if (is_refused) {
+      assert_non_null(strstr(bytes_text(&groups.error), "has an object there"));
+      out->n = 0; /* the read may stop at any of the objects */
+      bytes_append_string(out, "refused");
+    }
+    assert_true(is_refused || groups_sort(&groups, &budget));
+    for (const struct group *group; !is_refused && (group = groups_take_first(&groups, &budget)) != NULL;)
       for (size_t i = 0; i < s->grouping->columns_n; i++) {
         bytes_append_string(out, i == 0 ? "; " : " ");
         bytes_append_slice(out, group_value(&groups, group, i, count));

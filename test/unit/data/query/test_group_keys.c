@@ -99,7 +99,7 @@ TEST(other_indexes_decide_the_filters) {
 TEST(arrays_are_counted_by_their_elements) {
   struct client c;
   open_with_indexes(&c);
-  ask(&c, "POST", ITEMS, NDJSON, "{\"tags\":[]}\n{\"tags\":\"x\"}\n{\"tags\":[\"x\",[0]]}\n{}\n");
+  ask(&c, "POST", ITEMS, NDJSON, "{\"tags\":[]}\n{\"tags\":\"x\"}\n{\"tags\":[\"x\",{}]}\n{}\n");
   expect(&c, "group=tags", 2,
          "[{'group':{'tags':0},'count':1500},{'group':{'tags':1},'count':1500},{'group':{'tags':'x'},'count':"
          "3002},"

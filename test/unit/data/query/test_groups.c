@@ -78,9 +78,8 @@ TEST(groups_have_counts_and_totals) {
          "[{'group':{'tags':'p'},'count':1,'sum':{'billed':19.99}},"
          "{'group':{'tags':'q'},'count':2,'sum':{'billed':19.99}},"
          "{'group':{},'count':3,'sum':{'billed':40.28}}]");
-  expect(&c, "id=b&group=notes.*.by,notes",
-         "[{'group':{'notes.*.by':'u1','notes':{}},'count':1},{'group':{'notes.*.by':'u2','notes':{}},'count'"
-         ":1}]");
+  expect_refusal(&c, "id=b&group=notes.*.by,notes",
+                 "group=notes: the document \\\"b\\\" has an object there");
   client_close(&c);
 }
 
@@ -149,6 +148,24 @@ static void put_numbers(struct client *c, size_t first, size_t n, const char *b)
   assert_int_equal(c->status / 100, 2);
   bytes_close(&target);
   bytes_close(&body);
+}
+
+TEST(different_objects_or_inner_arrays_are_never_one_group) {
+  struct client c;
+  open_with(&c, "{'id':'x','place':{'city':'Rye'},'grid':[[1],[2]],'none':{ }}\n"
+                "{'id':'y','place':{'city':'Oban'},'grid':[[1]],'none':{}}\n");
+  expect_refusal(&c, "group=place", "has an object there");
+  expect_refusal(&c, "group=grid", "has an array within an array");
+  expect(&c, "group=place.city",
+         "[{'group':{'place.city':'Oban'},'count':1},{'group':{'place.city':'Rye'},'count':1}]");
+  expect(&c, "group=grid.*", "[{'group':{'grid.*':1},'count':2},{'group':{'grid.*':2},'count':1}]");
+  expect(&c, "group=none", "[{'group':{'none':{}},'count':2}]");
+
+  ask(&c, "PUT", ITEMS "/indexes/place", NULL, NULL);
+  ask(&c, "PUT", ITEMS "/indexes/grid", NULL, NULL);
+  expect_refusal(&c, "group=place", "has an object there");
+  expect_refusal(&c, "group=grid", "has an array within an array");
+  client_close(&c);
 }
 
 TEST(limits_hold) {

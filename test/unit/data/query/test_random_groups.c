@@ -144,10 +144,8 @@ static const char *pick_value(struct world *w) {
                                         ("'" X120 "xxxxxx'")};
   static const char *const odd[] = {"[]",
                                     "{}",
-                                    "{'*':1}",
-                                    "{'*':['a',2]}",
                                     "[1,1.0,'a']",
-                                    "[null,[1],{}]",
+                                    "[null,1,{}]",
                                     "['ab',-999,'\\uffff']",
                                     "[3,25,26]",
                                     "[" TEN("5,8,5,9,") "6]",
@@ -197,7 +195,12 @@ static void append_array(struct world *w, const char *name, const char *before, 
   bytes_printf(out, ",'%s':[", name);
   for (size_t n = below(w, 50) == 0 ? 40 : below(w, 4); n > 0; n--) {
     bytes_append_string(out, before);
+    const size_t start = out->n;
     append_value(w, out);
+    if (*before == '\0' && out->data[start] == '[') { /* test_groups.c has the refusal of an inner array */
+      out->n = start;
+      bytes_append_string(out, "{}");
+    }
     bytes_printf(out, "%s%s", after, n > 1 ? "," : "");
   }
   bytes_append_string(out, "]");
