@@ -400,25 +400,18 @@ bool foreign_query_reject(const struct exchange *x, struct slice name, struct sl
   return false;
 }
 
-/* ---- Warnings ---- */
+/* ---- Valid parameters that probably mean something else ---- */
 
-/* Ends the warning with the translated request, adds it to the response, and releases it. */
-static void warn_with_translation(const struct exchange *x, struct bytes *warning) {
-  struct translation t = {.x = x};
-  /* The header encodes each % once more, and clients print it so. Such a URL would mean something else. */
-  const bool is_translated =
-      translate_query(&t) && memchr(t.target.data, '%', t.target.n) == NULL &&
-      advice_append_request(x, x->request->method_name, slice_of_bytes(&t.target), warning);
-  if (!is_translated)
-    bytes_append_string(warning, " Write filters and options as in price:gt=20&sort=-price&limit=20.");
-  response_add_warning(x->call, slice_of_bytes(warning));
-  bytes_close(&t.target);
-  bytes_close(warning);
-}
+enum { QUOTED_BYTES_MAX = 100 }; /* of the client's text, so that the advice fits into the error */
 
-/* One warning translates the whole request, so a second one would only cost time. */
-static bool may_warn(const struct exchange *x) {
-  return has_url(x) && x->call->warnings.n == 0;
+/* Rejects the request with the message and the translated request, and releases the message. */
+static bool reject_with_translation(const struct exchange *x, struct bytes *message) {
+  if (!foreign_query_advise(x, message))
+    bytes_append_string(message,
+                        " Otherwise write filters and options as in price:gt=20&sort=-price&limit=20.");
+  reject_request(x, PROBLEM_INVALID_PARAMETER, "%s", bytes_text(message));
+  bytes_close(message);
+  return false;
 }
 
 /* Returns true for price_gte and the like, which a json-server request reads as they are meant. */
@@ -428,32 +421,36 @@ static bool has_json_server_suffix(struct slice name) {
   return is_one_of((struct slice){underscore, (size_t)(name.at + name.n - underscore)}, "gte,lte,ne,like");
 }
 
-void foreign_query_warn_of_filter(const struct exchange *x, struct slice name, struct slice value) {
-  if (!may_warn(x) || has_json_server_suffix(name)) return;
+bool foreign_query_check_filter(const struct exchange *x, struct slice name, struct slice value) {
+  if (has_json_server_suffix(name)) return true;
   const bool is_option = !slice_is(name, "id") && purpose_of(x, name, value) != FOR_OTHER;
-  if (!is_option && foreign_filter_kind(name, value) == FOREIGN_FILTER_NONE) return;
+  if (!is_option && foreign_filter_kind(name, value) == FOREIGN_FILTER_NONE) return true;
 
-  struct bytes warning = {0};
-  bytes_printf(&warning, "The parameter %.*s compares a field of that name with \"%.*s\". Is that not meant?",
-               (int)name.n, name.at, (int)value.n, value.n > 0 ? value.at : "");
-  warn_with_translation(x, &warning);
+  struct bytes message = {0};
+  bytes_printf(&message, "The parameter %.*s would compare a field of that name with \"%.*s\".",
+               (int)smaller_of(name.n, QUOTED_BYTES_MAX), name.at, (int)smaller_of(value.n, QUOTED_BYTES_MAX),
+               value.n > 0 ? value.at : "");
+  bytes_append_string(&message, " If that is meant, add :eq to the name.");
+  return reject_with_translation(x, &message);
 }
 
-void foreign_query_warn_of_order(const struct exchange *x, struct slice name, struct slice value) {
-  if (!may_warn(x)) return;
+bool foreign_query_check_order(const struct exchange *x, struct slice name, struct slice value) {
   const bool reads_minus = slice_is(name, "sort");
   bool is_first = true;
   for (struct slice key; query_next_item(&value, &key); is_first = false) {
     struct slice field = key;
     const bool has_unread_minus = !reads_minus && key.n > 0 && key.at[0] == '-';
     const bool has_direction = take_direction(&field).n > 0 || (!is_first && is_direction(key));
-    const bool is_pointer = key.n > 0 && key.at[0] == '/';
+    const bool is_pointer = key.n > 0 && key.at[reads_minus && key.n > 1 && key.at[0] == '-'] == '/';
     if (is_pointer || (!has_unread_minus && !has_direction)) continue;
 
-    struct bytes warning = {0};
-    bytes_printf(&warning, "The parameter %.*s sorts by a field called \"%.*s\". Is that not meant?",
-                 (int)name.n, name.at, (int)key.n, key.at);
-    warn_with_translation(x, &warning);
-    return;
+    struct bytes message = {0};
+    bytes_printf(
+        &message,
+        "The parameter %.*s would sort by a field called \"%.*s\". If that is meant, write its path as a "
+        "JSON pointer, such as /item/desc.",
+        (int)name.n, name.at, (int)smaller_of(key.n, QUOTED_BYTES_MAX), key.at);
+    return reject_with_translation(x, &message);
   }
+  return true;
 }

@@ -1,6 +1,6 @@
 """A likely guess at a path, a method or a parameter gets advice that works.
 
-Each test sends a guess, takes the advised request out of the error or warning, sends that, and checks that it
+Each test sends a guess, takes the advised request out of the error, sends that, and checks that it
 does what the guess meant. The expected documents are computed here, without Coracle's filters.
 """
 
@@ -9,7 +9,7 @@ import os
 import random
 import re
 import subprocess
-from urllib.parse import quote, unquote
+from urllib.parse import quote
 
 import pytest
 from client import wait_until
@@ -141,38 +141,32 @@ def test_a_refused_query_is_translated(node, query):
 
 # Each is valid as it is written: its result, and what it means.
 MISREAD_QUERIES = {
-    "_page=1&perPage=20": ([], DOCUMENTS[:20]),
-    "_limit=50&price>20": ([], DEAR),
-    "_limit=50&price_gt=20": ([], DEAR),
-    "_limit=50&price__gte=20": ([], FROM_20),
-    "_start=1&_end=3&price[gt]=20": ([], DEAR[1:3]),
-    "_limit=50&price=gt.20": ([], DEAR),
-    "_limit=5&page=2": (DOCUMENTS[2::3][:5], DOCUMENTS[5:10]),
-    "id=eq.p03": ([], DOCUMENTS[3:4]),
-    "id=in.(p03,p04)": ([], DOCUMENTS[3:5]),
-    "_sort=-price": (DOCUMENTS, by_price(True)),
-    "sort=price.desc": (DOCUMENTS, by_price(True)),
-    "sort=price,desc": (by_price(), by_price(True)),
+    "_page=1&perPage=20": DOCUMENTS[:20],
+    "_limit=50&price>20": DEAR,
+    "_limit=50&price_gt=20": DEAR,
+    "_limit=50&price__gte=20": FROM_20,
+    "_start=1&_end=3&price[gt]=20": DEAR[1:3],
+    "_limit=50&price=gt.20": DEAR,
+    "_limit=5&page=2": DOCUMENTS[5:10],
+    "id=eq.p03": DOCUMENTS[3:4],
+    "id=in.(p03,p04)": DOCUMENTS[3:5],
+    "_sort=-price": by_price(True),
+    "sort=price.desc": by_price(True),
+    "sort=price,desc": by_price(True),
 }
 
 
 @pytest.mark.parametrize("query", MISREAD_QUERIES)
-def test_a_misread_query_keeps_its_result_and_warns(node, query):
-    result, meant = MISREAD_QUERIES[query]
-    answer = node.get(f"{POSTS}?{query}")
-    assert (answer.status, answer.json()) == (200, result)
-
-    # Programs decode the header, and the commands print it as it is.
-    warning = answer.header("coracle-warning")
-    assert obey(node, unquote(warning)).json() == meant
-    assert obey(node, warning).json() == meant
+def test_a_query_that_could_be_misread_is_refused(node, query):
+    assert obey(node, detail(node.get(f"{POSTS}?{query}"), 400)).json() == MISREAD_QUERIES[query]
 
 
 @pytest.mark.parametrize("query", [
     "page:eq=1", "id=p01&id=p02", "id=a.b", "sort=-price,name", "sort=desc", "sort=/price.desc",
+    "sort=-/item/desc", "sort=-/price.desc", "_limit=5&page:eq=2", "id:eq=eq.p03",
     "_page=1&_limit=5&_sort=price&_order=desc&price_gte=3&name_like=o&name=Oar&size=42&logged_in=true&order=5",
 ])
-def test_a_good_query_gets_no_warning(node, query):
+def test_a_good_query_is_answered(node, query):
     answer = node.get(f"{POSTS}?{query}")
     assert answer.status == 200 and not answer.header("coracle-warning")
 
@@ -469,7 +463,6 @@ def test_any_text_stays_text(node):
         path = chance.choice([POSTS + "?", POSTS + "?_page=1&", POSTS + "?sort=price.desc&", POSTS + "/schema?"])
         answer = node.get(path + query)
         assert answer.status in (200, 400, 404) and not answer.header("x-added"), query
-        assert re.fullmatch("[ -~]*", answer.header("coracle-warning") or ""), query
         if answer.status == 400 and " instead." in answer.json()["detail"] and "schema" not in path:
             assert re.fullmatch(r"[\w%+,:/*@.~=&?-]+", advised(answer.json()["detail"])[1], re.ASCII), query
 
