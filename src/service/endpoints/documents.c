@@ -208,7 +208,7 @@ static enum api_action store_document(struct exchange *x, struct slice id) {
   struct error error;
   enum api_action action = API_RESPONDED;
   if (!body_require_json(x)) return API_RESPONDED;
-  if (!is_post) wrong_path_warn_of_put(x);
+  if (!is_post && !wrong_path_check_put(x)) return API_RESPONDED;
   if (!new_document_prepare(x, json_trim(x->body), x->body_id, x->collection, id, &document, &error)) {
     body_reject(x, &error);
   } else {

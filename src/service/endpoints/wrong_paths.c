@@ -133,24 +133,30 @@ static bool has_field(struct slice object, const char *name) {
   return json_member(object, name, &value);
 }
 
-void wrong_path_warn_of_put(const struct exchange *x) {
+bool wrong_path_check_put(const struct exchange *x) {
   const bool is_schema = slice_is(x->id, "schema"), is_search = slice_is(x->id, "search");
-  if (!is_schema && !is_search) return;
+  if (!is_schema && !is_search) return true;
 
   /* Looking into a large body would delay other requests. */
   const struct slice body = json_trim(x->body);
-  if (body.n > BODY_SMALL_BYTES || json_type(body) != JSON_OBJECT) return;
+  if (body.n > BODY_SMALL_BYTES || json_type(body) != JSON_OBJECT) return true;
   const bool looks_declared =
       is_schema ? has_field(body, "properties") || has_field(body, "required") || has_field(body, "$schema")
                 : has_field(body, "fields");
-  if (!looks_declared) return;
 
-  struct bytes warning = {0};
-  bytes_append_string(&warning, "This request declares nothing.");
-  wrong_path_advise_for_document(x, x->collection, x->id, &warning);
-  bytes_append_string(&warning, " Then delete the document if it was stored.");
-  response_add_warning(x->call, slice_of_bytes(&warning));
-  bytes_close(&warning);
+  /* A document is meant if the body has its id, as in an undo, or if it is stored already. */
+  if (!looks_declared || has_field(body, "id") ||
+      store_get(replica_store(x->replica), x->collection, x->id) != NULL)
+    return true;
+
+  struct bytes advice = {0};
+  wrong_path_advise_for_document(x, x->collection, x->id, &advice);
+  reject_request(
+      x, PROBLEM_INVALID_ID,
+      "Nothing was stored or declared.%s To store such a document, add \"id\":\"%.*s\" to the body.",
+      bytes_text(&advice), (int)x->id.n, x->id.at);
+  bytes_close(&advice);
+  return false;
 }
 
 /* ---- Unknown paths ---- */

@@ -377,15 +377,17 @@ def test_an_index_and_a_reference_are_declared_and_not_stored(node):
 
 
 @pytest.mark.parametrize("word, body", [("schema", SCHEMA), ("search", '{"fields":{"name":1}}')])
-def test_a_declaration_that_is_stored_as_a_document_warns(node, word, body):
+def test_a_declaration_is_not_stored_as_a_document(node, word, body):
     path = f"/v1/collections/stored/{word}"
-    answer = node.request("PUT", path, body)
-    assert answer.status == 201 and node.get(path).json() == {"id": word, **json.loads(body)}
-    obey(node, answer.header("coracle-warning"), body)
-    assert node.get(path + "/current").status == 200
+    obey(node, detail(node.request("PUT", path, body), 400), body)
+    assert node.get(path).status == 404 and node.get(path + "/current").status == 200
 
-    answer = node.request("PUT", path, '{"name":"an ordinary document"}')
-    assert answer.status == 200 and not answer.header("coracle-warning")
+    # A document may have that id. With the id in its body it can be created, and afterwards also without.
+    document = {"id": word, **json.loads(body)}
+    assert node.request("PUT", path, json.dumps(document)).status == 201
+    assert node.request("PUT", path, body).status == 200 and node.get(path).json() == document
+    assert node.request("DELETE", path).status == 204
+    assert node.request("PUT", path, '{"name":"an ordinary document"}').status == 201
 
 
 def test_an_index_stays_unique(node):
@@ -400,14 +402,14 @@ def test_a_table_that_refuses_its_schema_as_a_document_names_the_path(node):
     path = "/v1/collections/memos"
     assert node.request("PUT", path + "/schema/current?table=true", SCHEMA).status == 201
     wider = json.dumps({"type": "object", "properties": {"name": {"type": "string"}, "text": {"type": "string"}}})
-    obey(node, detail(node.request("PUT", path + "/schema", wider), 422), wider)
+    obey(node, detail(node.request("PUT", path + "/schema", wider), 400), wider)
     assert [node.request("POST", path, body).status for body in ('{"text":"a"}', '{"other":1}')] == [201, 422]
     assert "instead" not in detail(node.request("PUT", path + "/other", wider), 422)
 
 
 def test_a_refused_schema_names_its_stray_copy(node):
     path = "/v1/collections/strays"
-    assert node.request("PUT", path + "/schema", SCHEMA).status == 201
+    assert node.request("PUT", path + "/schema", json.dumps({"id": "schema", **json.loads(SCHEMA)})).status == 201
     answer = node.request("PUT", path + "/schema/current?table=true", SCHEMA)
     assert 'the id "schema"' in detail(answer, 409) and 'the id "schema"' in answer.json()["warnings"][-1]
     assert node.request("DELETE", path + "/schema").status == 204
@@ -428,10 +430,10 @@ def test_the_curl_example_works_in_a_closed_cluster(make_cluster):
     assert json.loads(printed)["name"] == "value"
 
 
-def test_a_follower_passes_the_warning_on(make_cluster):
+def test_a_follower_passes_the_advice_on(make_cluster):
     _, (follower,) = make_cluster(2, ["--follower-writes=forward"]).start().wait_formed()
     answer = follower.request("PUT", "/v1/collections/boats/schema", SCHEMA)
-    assert advised(answer.header("coracle-warning")) == ("PUT", "/v1/collections/boats/schema/current")
+    assert advised(detail(answer, 400)) == ("PUT", "/v1/collections/boats/schema/current")
 
 
 def test_a_collection_may_be_called_health(node):
