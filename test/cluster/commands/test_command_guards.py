@@ -62,7 +62,7 @@ def test_fields_with_spaces(coracle):
             assert "no document has the field" in coracle(command, "spaced", "--fields", fields, status=USAGE)
     exported = coracle("export", "spaced", "--fields", 'id, odd,last name,middle name," absent"')
     assert json.loads(exported) == {"id": "a", " odd": 1, "last name": "Byron"}
-    assert coracle("export", "empty", "--fields", "id, odd") == ""
+    assert coracle("export", "empty", "--fields", "id, odd", "--allow-empty") == ""
 
 
 @pytest.mark.parametrize("name", ["users.ndjson", "users.csv"])
@@ -75,7 +75,7 @@ def test_a_misspelt_collection_empties_no_file(coracle, tmp_path, name):
     assert "Ada" in file.read_text() and list(tmp_path.glob("users*")) == [file]
     coracle("export", "users", "name:eq=Nobody", *options)
     assert "Ada" not in file.read_text()
-    coracle("export", "usres", *options)  # now there is nothing to lose
+    assert "usres has no documents" in coracle("export", "usres", *options, status=MISSING)
 
 
 @pytest.mark.parametrize("options", [[], ["--fields", "n,text"], ["--fields", "n,text", "--with-revision"]])
@@ -134,6 +134,20 @@ def test_an_emptied_collection_is_exported_on_request(coracle, tmp_path, file):
     assert "--allow-empty" in coracle(*export, status=MISSING) and "ada" in (tmp_path / file).read_text()
     assert json.loads(coracle(*export, "--allow-empty"))["documents"] == 0
     assert "ada" not in (tmp_path / file).read_text()
+
+
+def test_the_export_of_a_misspelt_collection_fails(coracle, tmp_path):
+    file, schema = tmp_path / "new.ndjson", tmp_path / "schema.json"
+    for target in [], ["--file", file]:
+        assert "--allow-empty" in coracle("export", "misspelt", *target, status=MISSING) and not file.exists()
+    assert coracle("export", "misspelt", "--allow-empty") == ""
+
+    # Neither an empty collection with a schema nor a filter without matches is a mistake in the name.
+    schema.write_text('{"properties":{"n":{"type":"number"}}}')
+    coracle("schema", "declared", "--set", schema)
+    assert coracle("export", "declared") == ""
+    coracle("put", "filled", "ada", '{"n":1}')
+    assert coracle("export", "filled", "n:eq=2") == ""
 
 
 def test_a_path_without_its_star(coracle, tmp_path, node):

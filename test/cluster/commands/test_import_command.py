@@ -158,7 +158,7 @@ def test_an_empty_export(shared_trio, tmp_path):
     for name, fields, options in [("a.ndjson", [], []), ("b.csv", [], ["--exported"]),
                                   ("c.csv", ["--fields=id,n"], ["--exported"])]:
         process.run(tmp_path, "export", "nothing", "--file", tmp_path / name, *fields, "--node", leader.address,
-                    status=0)
+                    "--allow-empty", status=0)
         assert run(leader, tmp_path / name, *options, status=0).stdout == counts()
     assert b"--allow-empty" in run(leader, "-", "--collection=nothing", input=b"", status=1).stderr
     assert run(leader, "-", "--collection=nothing", "--allow-empty", input=b"", status=0).stdout == counts()

@@ -118,7 +118,7 @@ def test_match_is_refused_where_it_has_no_meaning(coracle):
 
 @pytest.mark.parametrize(
     "words, status, output",
-    [(["list"], 0, ""), (["count"], 0, "0\n"), (["export"], 0, ""), (["get", "a"], MISSING, "")],
+    [(["list"], 0, ""), (["count"], 0, "0\n"), (["export"], MISSING, ""), (["get", "a"], MISSING, "")],
 )
 def test_people_get_a_hint_about_a_misspelt_collection(coracle, words, status, output):
     words = [words[0], "ordres", *words[1:]]

@@ -12,6 +12,7 @@
 #include "filter/query.h"
 #include "requests/command.h"
 #include "requests/hints.h"
+#include "requests/schemas.h"
 #include "store/command.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
@@ -158,18 +159,27 @@ static bool has_file(const struct document_options *options) {
   return options->file != NULL && strcmp(options->file, "-") != 0;
 }
 
-/* To a node, a misspelt collection is an empty one. Its export must not replace a file that has documents. */
+/* To a node, a misspelt collection is an empty one. Only a schema shows that its name is right. Even then,
+ * its export must not replace a file that has documents. */
 static enum outcome check_empty_export(struct client *client, const struct document_options *options,
                                        const struct sink *sink) {
-  struct stat old;
+  const char *collection = options->arguments.at[0];
   bool has_documents;
-  if (stat(options->file, &old) != 0 || (uint64_t)old.st_size <= sink->bytes) return OUTCOME_DONE;
-  const enum outcome outcome = look_for_field(client, options, slice_of("id"), &has_documents);
+  if (count_documents(sink) > 0 || options->allow_empty) return OUTCOME_DONE;
+  enum outcome outcome = look_for_field(client, options, slice_of("id"), &has_documents);
   if (outcome != OUTCOME_DONE || has_documents) return outcome;
+
+  struct stat old;
+  const bool shrinks_file =
+      has_file(options) && stat(options->file, &old) == 0 && (uint64_t)old.st_size > sink->bytes;
+  if (!shrinks_file) {
+    outcome = request_schema(client, collection, options->timeout_ms, "GET", "", NULL);
+    if (outcome != OUTCOME_MISSING) return outcome;
+  }
   client_fail(client,
-              "the collection %s has no documents, so the file stays as it is. Check the name with 'coracle "
-              "list'. To export an empty collection, add --allow-empty",
-              options->arguments.at[0]);
+              "the collection %s has no documents%s. Check the name with 'coracle list'. To export an empty "
+              "collection, add --allow-empty",
+              collection, shrinks_file ? ", so the file stays as it is" : " and no schema");
   return OUTCOME_MISSING;
 }
 
@@ -179,8 +189,7 @@ static enum outcome export_to_file(struct client *client, const struct document_
   if (!whole_file_open_nameless(client, &file, options->file, options->overwrite)) return OUTCOME_FAILED;
   struct sink sink = {.fd = file.fd, .is_csv = wants_csv(options)};
   enum outcome outcome = fetch(client, options, path, &sink);
-  if (outcome == OUTCOME_DONE && count_documents(&sink) == 0 && !options->allow_empty)
-    outcome = check_empty_export(client, options, &sink);
+  if (outcome == OUTCOME_DONE) outcome = check_empty_export(client, options, &sink);
   if (outcome != OUTCOME_DONE) {
     whole_file_drop(&file);
     client_fail(client, "nothing was saved: %s", client->error);
@@ -203,7 +212,11 @@ static enum outcome export_to_stdout(struct client *client, const struct documen
       .fd = STDOUT_FILENO, .is_csv = wants_csv(options), .is_terminal = isatty(STDOUT_FILENO)};
   const enum outcome outcome = fetch(client, options, path, &sink);
   bytes_close(&sink.line);
-  if (outcome == OUTCOME_DONE && count_documents(&sink) == 0) hint_about_selection(client, options);
+  if (outcome == OUTCOME_DONE && count_documents(&sink) == 0) {
+    const enum outcome checked = check_empty_export(client, options, &sink);
+    if (checked == OUTCOME_DONE) hint_about_selection(client, options);
+    return checked;
+  }
   if (outcome == OUTCOME_DONE || sink.bytes == 0 || sink.error != 0) return outcome;
   if (!sink.is_terminal)
     printf("%s%s\"This export is incomplete\n", sink.is_in_quotes ? "\"" : "", sink.is_in_line ? "\n" : "");
@@ -294,10 +307,12 @@ int export_command(int argc, char **argv) {
           .help = "Write to this file, which appears only when the export is complete. Only you may read it.",
       },
       SWITCH_OPTION("overwrite", overwrite, "Replace FILE if it exists, once the new export is complete."),
-      SWITCH_OPTION("allow-empty", allow_empty,
-                    "With --overwrite: replace FILE even if the collection has no documents. Without this, "
-                    "FILE stays, since the name may be misspelt. For SQLite and PostgreSQL, it also gives an "
-                    "unknown collection an empty table."),
+      SWITCH_OPTION(
+          "allow-empty", allow_empty,
+          "Export a collection that has no documents. Without this, the name may be misspelt, so the "
+          "command fails unless there is a schema, and never empties FILE. "
+          "For SQLite and PostgreSQL, it also gives an "
+          "unknown collection an empty table."),
       {
           CHOICE_OPTION("format", FIELD(format)),
           .choices = "auto|ndjson|csv|sqlite|postgresql",
