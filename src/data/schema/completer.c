@@ -142,6 +142,35 @@ static bool overwrite_timestamp(struct completer *c, const struct automatic_fiel
   return true;
 }
 
+/* Returns false if the document has no time in that top-level field. */
+static bool find_time(struct slice document, struct slice quoted_name, char time[TIME_BYTES + 1]) {
+  struct slice name, value;
+  for (struct json_cursor cursor = json_open(document); json_next_member(&cursor, &name, &value);) {
+    if (!json_strings_equal(name, quoted_name)) continue;
+    if (json_type(value) != JSON_STRING) return false;
+    struct bytes text = {0};
+    json_decode(value, &text);
+    const bool is_time = time_convert(slice_of_bytes(&text), time) > 0;
+    bytes_close(&text);
+    return is_time;
+  }
+  return false;
+}
+
+struct slice schema_find_changed_creation(const struct schema *s, struct slice before, struct slice after) {
+  if (!schema_has_timestamps(s)) return (struct slice){0};
+  const struct field_type *document = schema_document_type(s);
+  for (uint32_t i = 0; i < document->n_automatic; i++) {
+    const struct automatic_field *field = &s->automatic.at[document->first_automatic + i];
+    if (field->timestamp != TIMESTAMP_CREATED) continue;
+    const struct slice name = tape_source(&s->tape, field->name);
+    char old[TIME_BYTES + 1], new[TIME_BYTES + 1];
+    if (find_time(before, name, old) && find_time(after, name, new) && memcmp(old, new, TIME_BYTES) != 0)
+      return name;
+  }
+  return (struct slice){0};
+}
+
 /* ---- Missing fields ---- */
 
 /* Writes the name of a new last field of the object. White space before the closing brace stays there. */

@@ -20,6 +20,9 @@ struct schema *schema_new_table(struct slice text);
 /* These take any schema that has compiled. */
 bool schema_is_table(const struct schema *);
 bool schema_has_timestamps(const struct schema *);
+/* Returns the quoted name of a `created` timestamp that has different times in the two documents, or an empty
+ * slice. The name lives as long as the schema. */
+struct slice schema_find_changed_creation(const struct schema *, struct slice before, struct slice after);
 
 /* How a write treats the timestamps. A missing one that gets no time is null, if the schema requires it and
  * allows null. */

@@ -172,6 +172,24 @@ static bool keeps_frozen_fields(const struct patcher *p, const struct exchange *
                                    error);
 }
 
+/* The table would put the stored time back, and the patch would seem to have worked. An undo may change that
+ * time, and the rows of an import may come with their own. */
+static bool keeps_creation_time(const struct patcher *p, const struct exchange *x, struct slice result,
+                                struct error *error) {
+  const struct schema *schema = p->binding.held.schema;
+  if (schema == NULL || x->call->is_lenient) return true;
+  const enum timestamp_rule rule = timestamp_rule_of_request(x);
+  if (rule != TIMESTAMPS_SET && rule != TIMESTAMPS_OF_BASE) return true;
+
+  const struct slice name = schema_find_changed_creation(schema, p->binding.document, result);
+  return name.n == 0 ||
+         error_set(
+             error, PROBLEM_PATCH_NOT_APPLICABLE,
+             "The timestamp %.*s tells when the document was created, and a patch cannot change it. Leave "
+             "it out, or import the document with its new time and existing=replace.",
+             (int)name.n, name.at);
+}
+
 /* A plain schema is not compiled for a patch, so only its own "properties" count. */
 static bool is_declared(const void *patcher, struct slice name, size_t *budget) {
   const struct patcher *p = patcher;
@@ -221,7 +239,8 @@ enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *
   if (progress == JSON_PATCH_FAILED)
     explain_fault(p, input->kind, error);
   else if (!copy_result(p, input, result, &has_inserted_id, error) ||
-           !keeps_frozen_fields(p, x, input, slice_of_bytes(result), error))
+           !keeps_frozen_fields(p, x, input, slice_of_bytes(result), error) ||
+           !keeps_creation_time(p, x, slice_of_bytes(result), error))
     progress = JSON_PATCH_FAILED;
   patcher_close(p);
   p->has_inserted_id = has_inserted_id;

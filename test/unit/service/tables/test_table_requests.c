@@ -307,3 +307,29 @@ TEST(a_running_change_takes_no_new_view_of_a_filling) {
   assert_answer(&c, "the deletion", "field_being_filled");
   client_close(&c);
 }
+
+TEST(a_patch_cannot_change_the_time_of_creation) {
+  static const struct {
+    const char *headers, *patch;
+    int status;
+  } rows[] = {
+      {JSON, "{'n':2,'made':'2020-01-01T00:00:00Z'}", 422},
+      {JSON, "[{'op':'replace','path':'/made','value':'2020-01-01T00:00:00Z'}]", 422},
+      {JSON, "{'n':2,'made':" STORED "}", 200},
+      {JSON, "{'n':2,'made':" SENT "}", 200},
+      {JSON, "[{'op':'replace','path':'','value':{'n':2}}]", 200},
+      {JSON "Prefer: handling=lenient\r\n", "{'n':2,'made':'2020-01-01T00:00:00Z'}", 200},
+  };
+  for (size_t i = 0; i < COUNT(rows); i++) {
+    struct client c;
+    client_open(&c, LEADER, API_REDIRECT);
+    declare(&c, TABLE_MARK "{'properties':{'n':{'type':'integer'},"
+                           "'made':{'type':'string','format':'date-time','x-timestamp':'created'}}}");
+    ask(&c, "PUT", ITEMS "/a", JSON, quoted("{'n':1,'made':" STORED "}"));
+    ask(&c, "PATCH", ITEMS "/a", rows[i].headers, quoted("%s", rows[i].patch));
+    assert_int_equal(c.status, rows[i].status);
+    ask(&c, "GET", ITEMS "/a", NULL, NULL);
+    assert_string_equal(c.body, quoted("{'id':'a','n':%d,'made':" STORED "}", rows[i].status == 200 ? 2 : 1));
+    client_close(&c);
+  }
+}
