@@ -342,9 +342,13 @@ static void check_export(struct table_clients *c, struct table_call *call, const
 static bool may_refuse(const struct table_clients *c, const struct table_call *call,
                        const struct answer_seen *answer) {
   if (answer->status == 503 || answer->status == 504 || answer->status == 507) return !c->is_calm;
-  if (call->kind != CALL_WRITE)
-    return strstr((const char *)answer->body.data, "needs a declared search") != NULL;
-  if (strstr((const char *)answer->body.data, "not_unique") != NULL) return false;
+  const char *body = (const char *)answer->body.data;
+  if (call->kind != CALL_WRITE) {
+    const bool is_nested = strstr(body, "an object there") != NULL || strstr(body, "an array within") != NULL;
+    return is_nested ? table_has_nested_values(&c->table) : strstr(body, "needs a declared search") != NULL;
+  }
+  if (strstr(body, "not_unique") != NULL) return false;
+  if (answer_is(answer, "patch_not_applicable")) return strstr(body, "The patch has an object for") != NULL;
   return answer->status == 404 || answer->status == 409 || answer_is(answer, "invalid_parameter");
 }
 

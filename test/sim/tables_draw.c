@@ -119,15 +119,21 @@ static void draw_odd_scalar(struct table *t, enum column column, struct bytes *o
                                     "\"val1\"", "\"VAL1\"", "-7.5", "1e-50", "12345678901", "\"a\\\"b\""));
 }
 
+bool table_has_nested_values(const struct table *t) {
+  return t->sim->plan.seed % 3 == 0;
+}
+
 static void draw_value(struct table *t, enum column column, unsigned row, struct bytes *out) {
   const unsigned values = t->columns[column].values;
   if (!happens(t->sim, t->columns[column].messy_percent)) {
     const bool ascends = t->columns[column].ascends && column != TAGS;
     write_value(t, column, ascends ? row * values / t->rows_n : skewed_below(t, values), out);
-  } else if (happens(t->sim, 60)) {
+  } else if (happens(t->sim, 60) || (column == TAGS && !table_has_nested_values(t))) {
     draw_odd_scalar(t, column, out);
   } else if (happens(t->sim, 40)) {
-    bytes_append_string(out, ONE_OF(t->sim, "{}", "[]", "{\"x\":1}", "[[1]]", "[1,1.0,\"1\"]", "{\"*\":1}"));
+    const bool nests = table_has_nested_values(t) && happens(t->sim, 50);
+    bytes_append_string(out, nests ? ONE_OF(t->sim, "{\"x\":1}", "[[1]]", "{\"*\":1}")
+                                   : ONE_OF(t->sim, "{}", "[]", "[1,1.0,\"1\"]"));
   } else {
     bytes_append_string(out, "[");
     write_value(t, column, skewed_below(t, values), out);
