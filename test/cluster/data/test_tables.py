@@ -93,8 +93,9 @@ def test_only_imports_and_undos_change_created(items):
     first = items.send("PUT", "/a", {"created": None, "updated": LONG_AGO}).json()
     assert first["created"] == first["updated"] > LONG_AGO
     old = {"id": "a", "created": LONG_AGO, "updated": LONG_AGO}
-    for write in (lambda: items.send("PUT", "/a", old), lambda: items.send("PATCH", "/a", old),
-                  lambda: items.send("PATCH", "?id:eq=a&limit=all", old), lambda: items.commit("put", body=old),
+    assert {items.send("PATCH", path, old).status for path in ("/a", "?id:eq=a&limit=all")} == {422}
+    assert items.send("GET", "/a").json() == first
+    for write in (lambda: items.send("PUT", "/a", old), lambda: items.commit("put", body=old),
                   lambda: items.commit("put", writes=[PUT_EMPTY | {"body": one} for one in ({"created": 5}, old)]),
                   lambda: items.add_all([old], "existing=merge"),
                   lambda: items.add_all([{"id": "a"}, {"id": "a"}], "existing=replace")):
@@ -120,7 +121,7 @@ def test_timestamps_keep_leaves_updated_alone(items):
         lambda n: items.send("PUT", "/a?timestamps=keep", n | old),
         lambda n: items.send("PUT", "/a?timestamps=keep", n | other | {"text": "x" * 100_000}),
         lambda n: items.send("PUT", "/a?timestamps=keep", n),
-        lambda n: items.send("PATCH", "/a?timestamps=keep", n | other),
+        lambda n: items.send("PATCH", "/a?timestamps=keep", n | {"updated": other["updated"]}),
         lambda n: items.send("PATCH", "?id=a&limit=1&timestamps=keep", n),
         lambda n: items.send("PATCH", "?id=a&limit=all&timestamps=keep", n),
         lambda n: commit("put", body=n),

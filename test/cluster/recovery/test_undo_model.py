@@ -26,6 +26,7 @@ VALUES = {
 }
 FIELDS = [*VALUES, "hours"]  # the last is the time to live
 MISSING = "(missing)"
+MERGE = {"Content-Type": "application/merge-patch+json"}  # so that an object may replace a text
 
 
 def nest(fields):
@@ -138,7 +139,7 @@ class Story:
             self.random.shuffle(fields)
             self.send("PUT", f"/{name}", json.dumps(nest(dict(fields)), indent=1))
         else:
-            self.send("PATCH", f"/{name}?{self.expiry()}", self.patch(list(VALUES)))
+            self.send("PATCH", f"/{name}?{self.expiry()}", self.patch(list(VALUES)), MERGE)
 
     def bulk_write(self, drops):
         """The change is large enough to be told from single writes."""
@@ -148,7 +149,7 @@ class Story:
             self.send("DELETE")
         elif kind < 0.6 and len(present) >= least:
             last = self.random.choice(present[least - 1:])
-            self.send("PATCH", f"?id:lte={last}&limit=all&{self.expiry()}", self.patch(list(VALUES)[:-1]))
+            self.send("PATCH", f"?id:lte={last}&limit=all&{self.expiry()}", self.patch(list(VALUES)[:-1]), MERGE)
         elif kind < 0.75 and len(present) >= 5:
             self.send("DELETE", f"?id:in={','.join(self.random.sample(present, 5))}&limit=all")
         else:
