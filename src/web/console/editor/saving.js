@@ -43,7 +43,8 @@ export class Saver {
     if (!isPatch)
       return { method: 'PUT', path: base.expires ? `${path}?expires_in=keep` : path, json, headers: unchanged(base) };
     // As plain JSON, a new field with a dot in its name could be refused as a likely mistake.
-    const headers = { 'Content-Type': 'application/json-patch+json' };
+    // The preference has an edited creation time ignored, as a PUT does. The editor then says so.
+    const headers = { 'Content-Type': 'application/json-patch+json', Prefer: 'handling=lenient' };
     return { method: 'PATCH', path, json: patchOf(editsOf(read(base.text), read(json))), headers };
   }
 
