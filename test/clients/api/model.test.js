@@ -8,7 +8,7 @@ import fc from 'fast-check';
 import { ask, JSON_PATCH, MERGE_PATCH } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
 import { equal } from '../lib/json.js';
-import { mergePatched, patched } from '../lib/oracles.js';
+import { mergePatched, patched, plainPatched } from '../lib/oracles.js';
 import { SEED } from '../lib/random.js';
 
 const cluster = withCluster();
@@ -221,7 +221,7 @@ class Transaction extends Command {
       ...conditionOf(step.condition, model.get(step.id), real),
     }));
     for (const one of judged.filter(({ method }) => method === 'patch'))
-      one.value = one.now && mergePatched(one.now.value, one.body);
+      one.value = one.now && plainPatched(one.now.value, one.body);
     const operations = judged.map(({ id, method, body, operation }) => ({
       method,
       path: `${real.collection}/${pathOf(id)}`,
@@ -229,8 +229,8 @@ class Transaction extends Command {
       ...(method === 'delete' ? {} : { body }),
     }));
     await this.ask(real, 'POST', '/v1/transactions', { body: { operations } });
-    const failed = judged.flatMap(({ holds, method, now }, i) =>
-      !holds || (method !== 'put' && now === undefined) ? [i] : [],
+    const failed = judged.flatMap(({ holds, method, now, value }, i) =>
+      !holds || (method !== 'put' && now === undefined) || (method === 'patch' && value === undefined) ? [i] : [],
     );
     if (failed.length > 0) {
       this.is(409, `operations ${failed} fail`);

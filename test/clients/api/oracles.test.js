@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { ask, each, JSON_PATCH, MERGE_PATCH } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
 import { equal, spellings } from '../lib/json.js';
-import { mergePatched, patched } from '../lib/oracles.js';
+import { mergePatched, patched, plainPatched } from '../lib/oracles.js';
 import { Dice, SEED } from '../lib/random.js';
 
 const cluster = withCluster();
@@ -164,9 +164,9 @@ test(`${CASES} random merge patches do what json-merge-patch says`, (t) =>
     return [document, patch, MERGE_PATCH, mergePatched(JSON.parse(document), JSON.parse(patch))];
   }));
 
-test('a merge patch as plain JSON is the same', (t) =>
+test('a merge patch as plain JSON replaces no value with an object', (t) =>
   run(t, 'plain', (dice, number) => {
     const document = `{"id":"${number}","v":${text(dice, 2)}}`;
     const patch = `{"v":${text(dice, 2)}}`;
-    return [document, patch, {}, mergePatched(JSON.parse(document), JSON.parse(patch))];
+    return [document, patch, {}, plainPatched(JSON.parse(document), JSON.parse(patch))];
   }));

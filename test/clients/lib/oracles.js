@@ -51,3 +51,22 @@ export function patched(value, patch) {
 export function mergePatched(value, patch) {
   return mergePatch.apply(structuredClone(value), patch);
 }
+
+const isObject = (value) => value !== null && typeof value === 'object' && !Array.isArray(value);
+
+/** A merge patch that is sent as plain JSON, by the rules of docs/api.md. Returns undefined if it is refused. */
+export function plainPatched(value, patch) {
+  if (!isObject(patch)) return patch;
+  if (value === undefined || value === null) return mergePatched({}, patch);
+  if (typeof value !== 'object') return undefined;
+
+  const isArray = Array.isArray(value);
+  if (isArray && Object.keys(patch).length === 0) return undefined;
+  const result = structuredClone(value);
+  for (const [name, part] of Object.entries(patch)) {
+    if (isArray && (part === null || !Object.keys(value).includes(name))) return undefined;
+    if (part === null) delete result[name];
+    else if ((result[name] = plainPatched(value[name], part)) === undefined) return undefined;
+  }
+  return result;
+}

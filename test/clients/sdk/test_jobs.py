@@ -51,11 +51,11 @@ def started(client, count):
 def test_a_job_that_notes_its_progress_ends_once(connect, cluster, name):
     node, worker = cluster.leader, connect()
     for id in "abc":
-        put_job(node, name, id)
+        put_job(node, name, id, data={"progress": 0} if id == "b" else id)
     assert worker.begin("work", name, tries=1).event()["job"] == "a"
     edit(node, name, "a", progress=50)
     worker.finish([["patch", f"{name}.sent", "n", {"n": {"$increment": [1, {}]}}, {"create": True}]])
-    assert worker.begin("end").event()["job"] == "b"
+    assert worker.begin("end").event()["job"] == {"progress": 0}
     edit(node, name, "b", data={"progress": 50})
     assert worker.begin("end").event()["job"] == "c"
     edit(node, name, "c", progress=50)
