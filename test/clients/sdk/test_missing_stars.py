@@ -42,7 +42,8 @@ def test_a_migration_goes_on(connect, cluster, name, is_in_transaction):
         return changed
 
     assert change("patch_all", {**WITHOUT_USERS, "members.0": {"exists": True}}, {"old": True}) == 1
-    assert change("patch_all", WITHOUT_USERS, {"members": {"user": "bo", "since": {"$date": "2026-01-01"}}}) == 2
+    member = {"user": "bo", "since": {"$date": "2026-01-01"}}
+    assert change("patch_all", WITHOUT_USERS, {"members": {"$setTo": member}}) == 2
     assert [team["members"]["user"] for team in stored(cluster, name)] == ["bo", "bo"]
 
 
