@@ -110,7 +110,7 @@ def test_a_model_refuses_only_fields(cluster, name):
 
 
 def test_changes_by_filter_commit_beside_a_counter(connect, cluster, name):
-    fill(cluster.leader, name, [{"id": id, "post": 1, "likes": 0} for id in "ab"])
+    fill(cluster.leader, name, [{"id": id, "post": 1, "likes": 0, "example.org": 0} for id in "ab"])
     client = connect()
     call, _ = methods_of(client, name)
     for changes in ({"hidden": True}, {"example.org": increment(1)}):
