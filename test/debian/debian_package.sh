@@ -71,6 +71,10 @@ mkdir "$root/packages"
 cp "$folder/$release.deb" "$root/packages/new.deb"
 cp "$folder/$release-old.deb" "$root/packages/old.deb"
 cp "$here/in_debian.sh" "$root/packages/"
+if [ "$release" != "$own_release" ]; then # the old program was built here, and utf8proc has another soname there
+  library=$(ldd "$old_program" | awk '/libutf8proc/ { print $3 }')
+  cp -L "$library" "$root$library"
+fi
 sqlite3 "$root/packages/shop.db" "CREATE TABLE goods AS SELECT 1 AS id, 'rope' AS name"
 run_in "$root" bash /packages/in_debian.sh install
 run_alone_in "$root" bash /packages/in_debian.sh use
