@@ -12,6 +12,8 @@ const METHODS = ['get', 'head', 'post', 'put', 'patch', 'delete', 'options'];
 const UNSEEN = {
   'GET /v1/replication 101':
     'takes the write token of a node, which only nodes tell each other (the unit tests have it)',
+  'GET /v1/collections/{collection}/{id} 409': 'takes a filter on a field of an unfinished table',
+  'HEAD /v1/collections/{collection}/{id} 409': 'likewise',
   'PUT /v1/cluster/size 409': 'takes a temporary node (test_temporary.py has one)',
   'PUT /v1/collections/{collection}/search/current 409': 'takes 256 searches (test_declarations.py has them)',
   'POST /v1/cluster/forget 507': 'takes a full disk (test_forget.py has one)',

@@ -17,7 +17,7 @@ from conftest import ROOT
 
 sys.path.append(str(ROOT / "sdk/python"))
 
-from coracle import Coracle  # noqa: E402
+from coracle import Coracle, CoracleError  # noqa: E402
 from random_models import IS_NEW, program, run  # noqa: E402
 
 CHOSEN = os.environ.get("CORACLE_MODELS", "60")
@@ -171,7 +171,11 @@ def test_a_merging_import_is_read_back(db):
         for earlier in ({}, {"version": 1, "amount": 20})[:1 + hasattr(given, "to_cents")]:
             models.put("a", generated.first)
             stored, found = plain.patch("a", earlier), None
-            plain.add_all([all_fields], existing="merge")
+            try:
+                plain.add_all([all_fields], existing="merge")
+            except CoracleError as error:  # An object does not merge into a value of another type.
+                assert "patch_not_applicable" in repr(error) and plain.get("a") == stored
+                continue
             with suppress(TypeError, ValueError):
                 found = models.get("a")
             if comparable(found) == comparable(given):
