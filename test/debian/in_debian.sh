@@ -120,7 +120,7 @@ use_package() {
   [ "$(cat /etc/coracle/secret)" = "$secret" ] || fail "the upgrade has replaced the secret"
   start_node
   expect '"name":"oar"' GET /v1/collections/boats/oar
-  expect '"name":"ferry"' GET /v1/cluster
+  wait_for "the new name is committed" eval 'request GET /v1/cluster | grep -q "\"name\":\"ferry\""'
   expect 201 PUT /v1/collections/boats/sail '{"name":"sail"}'
   check_tokens
   sleep 1
