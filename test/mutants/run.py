@@ -36,7 +36,7 @@ PLACE = re.compile(r"scenario \w+|unit test_[a-z]+_\w+|sim( \w+)?|process \w+/te
 CHANGE = re.compile(r"^<<<<\n(.*?)^====\n(.*?)^>>>>$", re.M | re.S)
 OUTPUT = re.compile(r" (?:-o|qc) (\S+)")  # in a command of the compiler, the linker or ar
 DEPENDENCY_FILE = re.compile(r" -MD -MT \S+ -MF \S+| (?:-Wl,|-Xlinker )--dependency-file=\S+")
-# What a failed simulator, unit test, scenario or process test says.
+# This pattern finds the failure in the output of the simulator, a unit test, a scenario or a process test.
 REASON = re.compile(r"^seed \d+, after .*|(?<=\[  FAILED  \] )[a-z]\w+$|\w+\.txt:\d+|(?<=\.py::)test_\S+", re.M)
 
 

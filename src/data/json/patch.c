@@ -412,11 +412,15 @@ static enum json_patch_progress make_parent(struct json_patch *p, size_t *budget
   struct locator *l = &o->locator;
   if (!is_a(o->members.parents, JSON_TRUE) || operation_types[o->type].has_from || l->path.depth == 0)
     return fail(p, JSON_PATCH_NO_TARGET, l->detail);
+
   const bool is_field = l->path.values[l->path.depth - 1]->parts->is_object;
-  const bool is_null = l->part != NULL && value_type(l->value) == JSON_NULL;
-  if (!(is_field ? is_null || l->part == NULL : is_null && o->merges))
-    return o->merges ? fail_to_merge(p, is_field || l->part != NULL ? NO_OBJECT : NO_ELEMENT)
-                     : fail(p, JSON_PATCH_NO_TARGET, l->detail);
+  const bool is_missing = l->part == NULL;
+  const bool is_null = !is_missing && value_type(l->value) == JSON_NULL;
+  const bool has_room = is_field ? is_missing || is_null : is_null && o->merges;
+  if (!has_room && !o->merges) return fail(p, JSON_PATCH_NO_TARGET, l->detail);
+  /* The client wrote a merge patch, so the error speaks of that and not of a pointer. */
+  if (!has_room) return fail_to_merge(p, is_missing ? NO_ELEMENT : NO_OBJECT);
+
   if (l->path.depth == JSON_DEPTH_MAX)
     return fail(p, JSON_PATCH_TOO_DEEP, "The document would be nested too deeply.");
   struct slice object = slice_of("{}");

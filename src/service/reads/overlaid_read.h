@@ -1,8 +1,7 @@
 /* Evaluates a read that has an overlay (overlay.h), as result.h does for other reads.
  *
  * A commit knows no overlays. So the result has no etag, but the field "checks": plain reads with their etags
- * in the same view. While they all hold, the same overlay gives the
- * same result. */
+ * in the same view. While they all hold, the same overlay gives the same result. */
 #ifndef CORACLE_READS_OVERLAID_READ_H
 #define CORACLE_READS_OVERLAID_READ_H
 

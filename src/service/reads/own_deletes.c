@@ -3,11 +3,12 @@
 #include "api/access.h"
 #include "reads/expansion.h"
 #include "reads/related.h"
+#include "store/command.h"
 #include "store/references.h"
 
 enum {
-  DELETED_MAX = 1000, /* a transaction has no more writes */
-  NAME_UNITS = 4,     /* cost of comparing two names, as bytes of JSON parsed */
+  DELETED_MAX = COMMAND_TRANSACTION_MAX, /* a transaction has no more writes */
+  NAME_UNITS = 4,                        /* cost of comparing two names, as bytes of JSON parsed */
 };
 
 static const struct delete_path *find_path(const struct delete_paths *paths, struct slice parents,

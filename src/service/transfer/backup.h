@@ -37,10 +37,11 @@
  * the last release refuses such backups before it has stored anything. Every version is read. Older releases
  * wrote the lowest one that had all of a backup's lines:
  *
- *   1  documents        4  tokens          7  searches, caseless orders, or more indexes   10  counters,
- *   2  indexes          5  unique indexes  8  strict schemas                                   references or
- *   3  times to live    6  schemas         9  tables                                           extended
- * tables
+ *   1  documents         6  schemas
+ *   2  indexes           7  searches, caseless orders, or more indexes
+ *   3  times to live     8  strict schemas
+ *   4  tokens            9  tables
+ *   5  unique indexes   10  counters, references, or extended tables
  *
  * From version 5 on, the first line of a backup with tokens also has "tokens":true. */
 #ifndef CORACLE_TRANSFER_BACKUP_H

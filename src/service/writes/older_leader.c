@@ -62,6 +62,7 @@ static bool query_differs(struct slice query);
 /* Takes a filter, or an array of filters. Both releases read the filter of `any` alike. */
 static bool filter_differs(struct slice filter) {
   struct slice name, value;
+  /* An array is the list of $and or $or. */
   if (json_type(filter) == JSON_ARRAY)
     for (struct json_cursor cursor = json_open(filter); json_next_element(&cursor, &value);)
       if (filter_differs(value)) return true;
@@ -70,7 +71,9 @@ static bool filter_differs(struct slice filter) {
   for (struct json_cursor cursor = json_open(filter); json_next_member(&cursor, &name, &value);) {
     const bool is_logical =
         is_text(name, "\"$not\"") || is_text(name, "\"$and\"") || is_text(name, "\"$or\"");
+    /* The last release reads such a condition as one on a field called $not, $and or $or, at any depth. */
     if (is_logical && (looks_like_condition(value) || filter_differs(value))) return true;
+    /* $has holds a query of its own, with a filter and joins. */
     if (is_text(name, "\"$has\"") && query_differs(value)) return true;
   }
   return false;
@@ -108,8 +111,9 @@ static bool check_change_filter(struct exchange *x) {
 
 /* Takes an object of a merge patch, and looks at the objects within it. */
 static bool has_unmarked_positions(struct slice object, size_t *budget) {
+  enum { WALKED_BYTES_PER_UNIT = 4 }; /* as in json_merge_names_positions() */
   struct slice name, value, mark;
-  budget_spend(budget, object.n / 4);
+  budget_spend(budget, object.n / WALKED_BYTES_PER_UNIT);
   for (struct json_cursor cursor = json_open(object); json_next_member(&cursor, &name, &value);) {
     if (json_type(value) != JSON_OBJECT) continue;
     if (json_merge_names_positions(value, budget) && !json_member(value, "$elements", &mark)) return true;

@@ -2,9 +2,8 @@
  * tests. The write is proposed on condition of that version. */
 #include "writes/transaction.h"
 
-enum {
-  CHAIN_BYTES_MAX = 2 * 1024 * 1024
-}; /* a patch waits while its document's pending patches are this large */
+/* A patch waits while its document's pending patches are this large. */
+enum { CHAIN_BYTES_MAX = 2 * 1024 * 1024 };
 
 struct document_version operation_newest_version(struct exchange *x, const struct operation *op) {
   return replica_newest_version(x->replica, op->command.collection, op->command.id);

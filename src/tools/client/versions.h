@@ -20,7 +20,7 @@
   "For any other, make a backup with the old program, stop all nodes, and start the new program on each"
 #define UNFINISHED_UPGRADE_REMEDY "Run 'coracle upgrade --finish'"
 
-/* What a command needs. */
+/* The oldest node and cluster that a command works with. */
 enum version_need {
   NEEDS_OWN_RELEASE, /* a node of PROTOCOL_VERSION or later, in a cluster of PROTOCOL_OLDEST_PEER or later */
   NEEDS_RECENT_NODE, /* a node of PROTOCOL_OLDEST_PEER or later, in any cluster */

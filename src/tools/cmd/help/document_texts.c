@@ -68,8 +68,7 @@ const struct command_help PUT_HELP = {
 const struct command_help PATCH_HELP = {
     .about = "Updates some fields of a document. An object sets fields, and null removes one. An array is a "
              "JSON patch. With --where and no ID it is a bulk update, which counts the matches, asks, and "
-             "prints the "
-             "command that undoes it.",
+             "prints the command that undoes it.",
     .examples =
         {
             {"Set one field", "coracle patch products 1 '{\"price\": 14}'"},
@@ -92,8 +91,7 @@ const struct command_help PATCH_HELP = {
 
 const struct command_help DELETE_HELP = {
     .about = "Deletes one document. With --where and no ID it counts the matches, asks, deletes them, and "
-             "prints the "
-             "command that brings them back. To empty a collection, use 'coracle drop'.",
+             "prints the command that brings them back. To empty a collection, use 'coracle drop'.",
     .examples =
         {
             {"Delete one order", "coracle delete orders 1"},
