@@ -6,7 +6,6 @@
 #include "fuzz.h"
 
 #include "filter/overreach.h"
-#include "filter/stars.h"
 
 #define PICK(from) (from)[fuzz_byte(in) % (sizeof(from) / sizeof *(from))]
 

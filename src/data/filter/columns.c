@@ -1,5 +1,6 @@
 #include "filter/columns.h"
 
+#include "filter/bound.h"
 #include "filter/internal.h"
 
 enum {
@@ -41,10 +42,80 @@ static struct filtered_rows look_up_texts(const struct condition *c, const struc
   return (struct filtered_rows){met, rows & ~met};
 }
 
+/* Returns those of the rows with strings that come before the cut. */
+static uint64_t rows_before_cut(const struct json_column *column, const void *bases, uint64_t rows,
+                                struct text_cut cut, size_t *budget) {
+  if (cut.text.n == 0 && cut.side != CUT_AFTER) return cut.side == CUT_BEFORE ? 0 : rows;
+  charge_comparison(rows, cut.text.n, budget);
+  const struct compared_rows compared = column_compare_texts(
+      column, bases, rows, cut.text, cut.side == CUT_AFTER_PREFIX ? cut.text.n : SIZE_MAX);
+  return cut.side == CUT_BEFORE ? compared.less : compared.less | compared.equal;
+}
+
+static uint64_t rows_in_range(const struct json_column *column, const void *bases, uint64_t rows,
+                              const struct text_range *range, size_t *budget) {
+  if (!range->exists || rows == 0) return 0;
+  rows = rows_before_cut(column, bases, rows, range->to, budget);
+  return rows & ~rows_before_cut(column, bases, rows, range->from, budget);
+}
+
+/* Returns the rows whose strings are either no times with zones, or have their seconds in UTC. */
+static uint64_t find_utc_rows(const struct json_column *column, const void *bases, uint64_t rows) {
+  static const char offset[] = "+00:00\"";
+  uint64_t found = 0;
+  FOR_EACH_BIT (i, rows) {
+    const struct slice string = column_value(column, bases, i);
+    const char *end = string.at + string.n;
+    if (string.n < 1 + ISO_SECOND_BYTES + strlen("Z\"") || string.at[1 + ISO_DAY_BYTES] != 'T') continue;
+    const bool is_utc = end[-2] == 'Z' || (string.n > ISO_SECOND_BYTES + strlen(offset) &&
+                                           memcmp(end - strlen(offset), offset, strlen(offset)) == 0);
+    found |= (uint64_t)is_utc << i;
+  }
+  return found;
+}
+
+/* Decides times in UTC by their bytes, unless they are within the bound's second. */
+static struct filtered_rows compare_utc_rows(const struct condition *c, const struct json_column *column,
+                                             const void *bases, uint64_t rows, size_t *budget) {
+  const struct slice text = slice_of_bytes(&c->operands[0].text);
+  char second[ISO_SECOND_BYTES + 1];
+  if (text.at[ISO_DAY_BYTES] != 'T' || !bound_write_utc_second(c, second)) return (struct filtered_rows){0};
+  rows = find_utc_rows(column, bases, rows);
+  charge_comparison(rows, ISO_SECOND_BYTES, budget);
+  struct compared_rows compared =
+      column_compare_texts(column, bases, rows, (struct slice){second, ISO_SECOND_BYTES}, ISO_SECOND_BYTES);
+
+  /* A string that only looks like a time compares with the bound as it is written, so both must agree. */
+  if (c->bound.time.form >= FORM_ZONED) {
+    const struct compared_rows as_written = column_compare_texts(column, bases, rows, text, SIZE_MAX);
+    compared.less &= as_written.less;
+    compared.greater &= as_written.greater;
+  }
+  return comparison_holds(c->op, -1) ? (struct filtered_rows){compared.less, compared.greater}
+                                     : (struct filtered_rows){compared.greater, compared.less};
+}
+
+/* Decides a comparison for those strings whose bytes are enough, though its rule is another. */
+static struct filtered_rows compare_texts_by_rule(const struct condition *c, const struct json_column *column,
+                                                  const void *bases, uint64_t rows, size_t *budget) {
+  struct filtered_rows result = {0};
+  if (c->bound.rule == BOUND_INSTANT && rows != 0) result = compare_utc_rows(c, column, bases, rows, budget);
+  rows &= ~(result.matches | result.failures);
+  if (rows == 0) return result;
+
+  struct text_division division;
+  bound_divide_texts(c, FORMS_ALL, &division);
+  const uint64_t sure = rows_in_range(column, bases, rows, &division.sure, budget);
+  result.matches |= sure;
+  result.failures |= rows & ~sure & ~rows_in_range(column, bases, rows & ~sure, &division.open, budget);
+  return result;
+}
+
 /* Decides the positive form of a condition for those rows with a value that need no evaluator. */
 static struct filtered_rows test_whole_column(const struct condition *c, const struct json_column *column,
                                               const void *bases, uint64_t rows, size_t *budget) {
   enum { OPERANDS_MAX = 16 }; /* a hash table finds a number among more of them sooner */
+  struct filtered_rows texts = {0};
   uint64_t met = 0;
   switch (c->op) {
   case OPERATOR_EXISTS:
@@ -67,6 +138,10 @@ static struct filtered_rows test_whole_column(const struct condition *c, const s
      * long operands are left to the evaluator. */
     if (c->operands_n * c->text_bytes_max > COMPARED_BYTES_MAX) rows = 0;
     rows &= column->rows[ROWS_TEXTS] | column_numbers(column) | column->rows[ROWS_WORDS];
+    if (!condition_compares_bytes(c)) {
+      texts = compare_texts_by_rule(c, column, bases, rows & column->rows[ROWS_TEXTS], budget);
+      rows &= ~column->rows[ROWS_TEXTS];
+    }
     for (size_t i = 0; i < c->operands_n && met != rows; i++) {
       charge_comparison(rows & ~met, c->operands[i].text.n, budget);
       met |= compare_with_operand(c->op, &c->operands[i], column, bases, rows & ~met);
@@ -83,7 +158,7 @@ static struct filtered_rows test_whole_column(const struct condition *c, const s
     rows = 0;
     break;
   }
-  return (struct filtered_rows){met, rows & ~met};
+  return (struct filtered_rows){met | texts.matches, (rows & ~met) | texts.failures};
 }
 
 /* Returns rows that lack a folded text. One search runs through all copies. */
@@ -110,6 +185,8 @@ static struct filtered_rows test_condition(struct evaluator *e, const struct con
   const struct json_column *column = columns.by_path[c->path];
   const uint64_t present = rows & column->rows[ROWS_PRESENT];
   struct filtered_rows result = {0};
+  /* The values within an array are in no column, so such rows stay open. */
+  if (c->test == NULL) rows &= ~column->rows[ROWS_IN_ARRAYS];
   /* A test that reads documents may scan, which would move the columns in their cache. */
   if (*budget == 0 || (c->op == OPERATOR_ID_TEST && !c->test->is_quick)) return result;
   budget_spend(budget, ROW_UNITS);

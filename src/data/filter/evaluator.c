@@ -1,6 +1,7 @@
 /* Decides whether a document meets the conditions of a query. Searches of strings come first. */
 #include "base/memory.h"
-#include "filter/dates.h"
+#include "filter/ambiguity.h"
+#include "filter/bound.h"
 #include "filter/internal.h"
 
 #include <assert.h>
@@ -352,15 +353,13 @@ static bool meets(const struct condition *c, struct slice value, size_t *budget)
   case OPERATOR_PREFIX:
     return json_type(value) == JSON_STRING &&
            compare_beginning(value, o->text.n, slice_of_bytes(&o->text)) == 0;
-  /* A value that cannot be compared with the operand fails all four comparisons. */
   case OPERATOR_LT:
-    return compare(o, value, &difference) && difference < 0;
   case OPERATOR_LTE:
-    return compare(o, value, &difference) && difference <= 0;
   case OPERATOR_GT:
-    return compare(o, value, &difference) && difference > 0;
   case OPERATOR_GTE:
-    return compare(o, value, &difference) && difference >= 0;
+    if (c->bound.rule != BOUND_BYTES && json_type(value) == JSON_STRING) return bound_is_met(c, value);
+    /* A value that cannot be compared with the operand fails all four comparisons. */
+    return compare(o, value, &difference) && comparison_holds(c->op, difference);
   case OPERATOR_CONTAINS:
   case OPERATOR_STARTS_WITH:
   case OPERATOR_ENDS_WITH:
@@ -424,7 +423,9 @@ static bool lacks_value(struct slice document, const struct json_path *path, con
     const char *colon = scan_white(at + name.n + 1, end);
     if (*colon != ':') continue;
     const char *value = scan_white(colon + 1, end);
-    if (meets(c, (struct slice){value, (size_t)(scan_value(value, end) - value)}, budget)) return false;
+    const struct slice found = {value, (size_t)(scan_value(value, end) - value)};
+    if (meets(c, found, budget) || (c->ambiguities != 0 && condition_find_ambiguity(c, found) != 0))
+      return false;
     at = value - 1;
   }
   return true;
@@ -539,6 +540,7 @@ static enum evaluation evaluate_filter(struct evaluator *, size_t *budget);
 
 static void begin_element(struct evaluator *e, const struct condition *any, struct slice element) {
   e->document = element;
+  e->ambiguity.condition = NULL;
   e->is_within = false;
   e->has_values = false;
   begin_filter(e, any->filters);
@@ -554,7 +556,7 @@ static enum evaluation evaluate_elements(struct evaluator *e, const struct condi
   if (!e->is_within) {
     json_values_begin(&any->elements, (struct json_path){c->field.steps, 0}, array, true);
     any->has_element = false;
-    any->evaluator.strict = e->strict;
+    any->evaluator.is_strict = e->is_strict;
   }
   enum evaluation evaluation = EVALUATION_FAILS;
   while (evaluation == EVALUATION_FAILS) {
@@ -567,74 +569,25 @@ static enum evaluation evaluate_elements(struct evaluator *e, const struct condi
     evaluation = json_finder_step(&any->evaluator.finder, budget) ? evaluate_filter(&any->evaluator, budget)
                                                                   : EVALUATION_MORE;
     any->has_element = evaluation == EVALUATION_MORE;
+    if (any->evaluator.ambiguity.condition != NULL) e->ambiguity = any->evaluator.ambiguity;
   }
   e->is_within = evaluation == EVALUATION_MORE;
   return evaluation;
 }
 
-/* Returns true if the text is a number with a decimal fraction. Digits alone are often a date or a code. */
-static bool is_decimal(struct slice text) {
-  static const uint8_t no_seed[JSON_SEED_BYTES];
-  struct json_error error;
-  return text.n <= FILTER_NUMBER_BYTES_MAX && memchr(text.at, '.', text.n) != NULL &&
-         strchr("-0123456789", text.at[0]) != NULL && json_check(text, no_seed, &error);
-}
-
-static void set_ambiguity(struct evaluator *strict, const struct condition *c, uint64_t stars) {
-  strict->ambiguity = c;
-  strict->missing_stars = stars;
-  strict->is_ambiguous_date = false;
-}
-
-/* Returns true if the text is an ISO time, and no reading of the bound has the same result as its text.
- * A vague bound would excuse up to a whole year, so then one reading with another result is enough. */
-static bool differs_as_date(enum query_operator op, const struct other_date *bound, struct slice text,
-                            bool meets_as_text) {
-  int64_t differences[2];
-  if (!other_date_compare(bound, op == OPERATOR_LTE || op == OPERATOR_GT, text, differences)) return false;
-  size_t differing_n = 0;
-  for (size_t i = 0; i < 2; i++) {
-    const bool meets_as_date = differences[i] == 0
-                                   ? op == OPERATOR_LTE || op == OPERATOR_GTE
-                                   : (differences[i] < 0) == (op == OPERATOR_LT || op == OPERATOR_LTE);
-    differing_n += meets_as_date != meets_as_text;
-  }
-  return differing_n >= (bound->is_vague ? 1 : 2);
-}
-
-/* Tests a string against an ambiguous condition. Sets the ambiguity if the usual test has another result. */
-static bool meets_strictly(const struct condition *c, struct slice string, struct evaluator *strict,
-                           size_t *budget) {
-  if (c->op == OPERATOR_CONTAINS) {
-    set_ambiguity(strict, c, 0);
-    return false;
-  }
-  const struct slice text = {string.at + 1, string.n - 2};
-  const bool meets_as_text = meets(c, string, budget);
-  budget_spend(budget, (size_t)smaller_of(text.n, FILTER_NUMBER_BYTES_MAX));
-  struct other_date date;
-  if (other_date_read(slice_of_bytes(&c->operands[0].text), &date)) {
-    budget_spend(budget, OTHER_DATE_BYTES_MAX);
-    if (differs_as_date(c->op, &date, text, meets_as_text)) {
-      set_ambiguity(strict, c, 0);
-      strict->is_ambiguous_date = true;
-      return !meets_as_text;
-    }
-  }
-  if (!c->is_number_as_text || !is_decimal(text)) return meets_as_text;
-  struct operand number = {.type = JSON_NUMBER, .scalar = json_trim(slice_of_bytes(&c->operands[0].text))};
-  const struct condition numeric = {.op = c->op, .operands = &number, .operands_n = 1};
-  const bool meets_as_number = meets(&numeric, json_trim(text), budget);
-  if (meets_as_number != meets_as_text) set_ambiguity(strict, c, 0);
-  return meets_as_number;
-}
-
-/* Tests one value against the positive form of a condition. */
+/* Tests one value against the positive form of a condition. value.at is NULL for a missing field. */
 static enum evaluation evaluate_value(struct evaluator *e, const struct condition *c, struct slice value,
                                       size_t *budget) {
+  /* An ambiguous value first lets its document match, and counts against it in the strict evaluation. */
+  const enum ambiguity ambiguity =
+      c->ambiguities != 0 && !e->is_within ? condition_find_ambiguity(c, value) : 0;
+  if (ambiguity != 0) {
+    budget_spend(budget, CONDITION_UNITS);
+    e->ambiguity = (struct found_ambiguity){c, ambiguity, value};
+    return evaluation_of(e->is_strict == c->excludes);
+  }
   if (value.at == NULL) return EVALUATION_FAILS;
-  if (e->strict != NULL && c->is_ambiguous && json_type(value) == JSON_STRING)
-    return evaluation_of(meets_strictly(c, value, e->strict, budget));
+
   /* Operators that walk through a string or a container may pause. meets() decides the others at once. */
   switch (c->op) {
   case OPERATOR_EQ_CONTAINER:
@@ -670,36 +623,39 @@ static enum evaluation evaluate_value(struct evaluator *e, const struct conditio
   return evaluation_of(meets(c, value, budget));
 }
 
-/* Returns true if the strict evaluation must look into arrays. A path that has found its one value has met
- * none that it could not enter. */
-static bool implies_stars(const struct evaluator *e, const struct condition *c) {
-  return e->strict != NULL && c->stars != 0 && (c->rest.n > 0 || e->finder.found[c->path].at == NULL);
+/* Returns true if a name in the condition's path has met an array, whose elements it then tests. */
+static bool has_entered_array(const struct evaluator *e, const struct condition *c) {
+  return e->finder.in_arrays != 0 && c->field.n > 0 && (e->finder.in_arrays >> c->path & 1) != 0 &&
+         c->test == NULL;
 }
 
-/* Tests the values of a field with * in its path, until one meets the positive form of the condition. */
+/* Tests the values of a field whose path leads through an array, until one meets the positive form of the
+ * condition. */
 static enum evaluation evaluate_any_value(struct evaluator *e, const struct condition *c, size_t *budget) {
   enum evaluation evaluation = EVALUATION_FAILS;
-  if (!e->has_values && implies_stars(e, c)) {
-    json_values_begin(&e->values, c->field, e->document, false);
-    e->values.implied_stars = c->stars;
-  } else if (!e->has_values) {
-    json_values_begin(&e->values, c->rest, e->finder.found[c->path], false);
+  if (!e->has_values) {
+    e->has_met_value = false;
+    if (has_entered_array(e, c))
+      json_values_begin_in_arrays(&e->values, c->field, e->document, false);
+    else if (c->test == NULL)
+      json_values_begin_in_arrays(&e->values, c->rest, e->finder.found[c->path], false);
+    else
+      json_values_begin(&e->values, c->rest, e->finder.found[c->path], false);
   }
   while (evaluation == EVALUATION_FAILS) {
     const enum json_values_result next =
         e->is_within ? JSON_VALUES_NEXT : json_values_next(&e->values, budget);
     if (next == JSON_VALUES_END) break;
+    e->has_met_value |= next == JSON_VALUES_NEXT;
     evaluation = next == JSON_VALUES_MORE ? EVALUATION_MORE : evaluate_value(e, c, e->values.value, budget);
   }
-  if (evaluation == EVALUATION_HOLDS && c->widens_without_star && json_values_used_stars(&e->values) != 0)
-    set_ambiguity(e->strict, c, json_values_used_stars(&e->values));
   e->has_values = evaluation == EVALUATION_MORE;
-  return evaluation;
+  return e->has_values || e->has_met_value ? evaluation : evaluate_value(e, c, (struct slice){0}, budget);
 }
 
 static enum evaluation evaluate_condition(struct evaluator *e, const struct condition *c, size_t *budget) {
   const enum evaluation positive =
-      c->rest.n > 0 || implies_stars(e, c)
+      c->rest.n > 0 || has_entered_array(e, c)
           ? evaluate_any_value(e, c, budget)
           : evaluate_value(e, c, c->field.n > 0 ? e->finder.found[c->path] : e->document, budget);
   if (positive == EVALUATION_MORE) return positive;
@@ -715,8 +671,11 @@ enum evaluation evaluate_field(struct evaluator *e, const struct condition *c, s
     return EVALUATION_FAILS;
   evaluator_begin(e, (struct slice){0});
   e->finder.found[c->path] = value;
+  e->finder.in_arrays = 0;
   budget_spend(budget, 1);
-  return c->rest.n > 0 ? evaluate_any_value(e, c, budget) : evaluate_value(e, c, value, budget);
+  const enum evaluation evaluation =
+      c->rest.n > 0 ? evaluate_any_value(e, c, budget) : evaluate_value(e, c, value, budget);
+  return e->ambiguity.condition == NULL ? evaluation : EVALUATION_MORE;
 }
 
 static void begin_filter(struct evaluator *e, const struct filter *filter) {
@@ -733,7 +692,7 @@ static enum evaluation evaluate_filter(struct evaluator *e, size_t *budget) {
     if (c == NULL) {
       /* All conditions of this filter hold. If it is an alternative, its choice holds too. */
       if (filter->choice == NULL) return EVALUATION_HOLDS;
-      e->held[filter->number / 64] |= UINT64_C(1) << filter->number % 64;
+      if (!e->is_strict) e->held[filter->number / 64] |= UINT64_C(1) << filter->number % 64;
       e->filter = filter->choice->within;
       e->condition = filter->choice->next;
       continue;
@@ -767,7 +726,8 @@ static enum json_values_result next_searched_value(struct evaluator *e, size_t *
     e->rest = next == JSON_VALUES_NEXT ? e->values.value : (struct slice){0};
     if (next != JSON_VALUES_END || e->searched == e->query->searched_n) return next;
     const struct query_field *field = &e->query->searched[e->searched++];
-    json_values_begin(&e->values, field->rest, e->finder.found[field->path], false);
+    json_values_begin_found(&e->values, &e->finder, &e->query->paths, field->path, field->rest, e->document,
+                            false);
   }
 }
 
@@ -826,7 +786,8 @@ __attribute__((hot)) void evaluator_begin(struct evaluator *e, struct slice docu
   e->is_likely = false;
   e->is_sifted = false;
   e->has_values = false;
-  e->strict = NULL;
+  e->is_strict = false;
+  e->ambiguity.condition = NULL;
 }
 
 void evaluator_begin_match(struct evaluator *e, struct slice document) {
@@ -839,7 +800,7 @@ void evaluator_begin_match(struct evaluator *e, struct slice document) {
 
 void evaluator_begin_at(struct evaluator *e, struct slice document, const struct condition *first) {
   uint64_t paths = 0;
-  assert(first->within == e->query->filter && e->query->words_n == 0 && !e->checks_ambiguities);
+  assert(first->within == e->query->filter && e->query->words_n == 0);
   for (const struct condition *c = first; c != NULL; c = c->next) {
     assert(c->op != OPERATOR_OR);
     paths |= UINT64_C(1) << c->path;
@@ -857,22 +818,22 @@ void evaluator_begin_with_fields(struct evaluator *e, struct slice document) {
 }
 
 /* Begins or continues the strict evaluation of a match. */
-static enum evaluation look_for_ambiguity(struct evaluator *e, size_t *budget) {
-  if (e->strict == NULL) {
-    e->strict = e;
-    e->ambiguity = NULL;
+static enum evaluation evaluate_strictly(struct evaluator *e, size_t *budget) {
+  if (!e->is_strict) {
+    e->is_strict = true;
+    e->ambiguity.condition = NULL;
     begin_filter(e, e->query->filter);
   }
   const enum evaluation strictly = evaluate_filter(e, budget);
   if (strictly == EVALUATION_MORE) return EVALUATION_MORE;
-  assert(strictly == EVALUATION_HOLDS || e->ambiguity != NULL);
-  if (strictly == EVALUATION_HOLDS) e->ambiguity = NULL;
+  assert(strictly == EVALUATION_HOLDS || e->ambiguity.condition != NULL);
+  if (strictly == EVALUATION_HOLDS) e->ambiguity.condition = NULL;
   return EVALUATION_HOLDS;
 }
 
 __attribute__((hot)) enum evaluation evaluator_step(struct evaluator *e, size_t *budget) {
   const struct query *q = e->query;
-  if (e->strict != NULL) return look_for_ambiguity(e, budget);
+  if (e->is_strict) return evaluate_strictly(e, budget);
   if (!e->is_sifted) {
     if (!sift(e, budget)) return EVALUATION_FAILS;
     e->is_sifted = true;
@@ -889,7 +850,7 @@ __attribute__((hot)) enum evaluation evaluator_step(struct evaluator *e, size_t 
     e->is_within = false;
     e->is_likely = false;
   }
-  if (e->checks_ambiguities && q->has_ambiguous_condition) return look_for_ambiguity(e, budget);
+  if (e->checks_ambiguities && e->ambiguity.condition != NULL) return evaluate_strictly(e, budget);
   return EVALUATION_HOLDS;
 }
 

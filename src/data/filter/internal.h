@@ -20,6 +20,9 @@ void condition_set_operator(struct condition *, const struct operator_row *);
 struct operand *condition_add_operand(struct query *, struct condition *, struct slice text);
 /* `path` is the number of the field's path in `paths`, and `rest` was split off it. */
 void condition_set_field(struct condition *, const struct json_paths *paths, struct query_field);
+/* Call this for the last condition of its filter, once that has its operands. If it is `ne` or `notIn` with a
+ * null, a missing field then counts as that null. Returns the number of conditions that it has added. */
+size_t condition_count_missing_as_null(struct query *, struct condition *);
 /* Replaces a choice that has one alternative with that alternative's conditions, if it has any. */
 void choice_simplify(struct condition *choice);
 void filter_free(struct filter *); /* with its later alternatives; accepts NULL */
@@ -86,6 +89,14 @@ const struct operator_row *operator_find(struct slice name);
 /* Appends the operator that `given` may mean, and the list of all operators, which ends with a comma. */
 void operator_suggest(struct slice given, bool is_in_json, struct bytes *fault);
 
+/* Every string meets such a condition. */
+static inline bool condition_contains_empty_text(const struct condition *c) {
+  return c->op == OPERATOR_CONTAINS && c->operands_n == 1 && c->operands[0].text.n == 0;
+}
+#define EMPTY_CONTAINS_ADVICE                                                                                \
+  "every string contains the empty string. Give contains a value. To find only empty elements of arrays, "   \
+  "write FIELD.*:eq=\"\"."
+
 /* ---- Fields: query.c ---- */
 
 /* Adds a path, or explains what is wrong with it. `parameter` begins that sentence. */
@@ -94,7 +105,7 @@ bool query_add_path(struct json_paths *, const char *parameter, struct slice fie
 /* ---- evaluator.c ---- */
 
 /* Tests the positive form of a condition, between two documents. `value` is at the condition's path, up to
- * its first *. EVALUATION_MORE means that the test was given up. */
+ * its first *. EVALUATION_MORE means that the test was given up, as it is for an ambiguous value. */
 enum evaluation evaluate_field(struct evaluator *, const struct condition *, struct slice value,
                                size_t *budget);
 

@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/heap.h"
+#include "filter/bound.h"
 #include "filter/internal.h"
 
 #include <assert.h>
@@ -388,7 +389,7 @@ size_t ranges_of_condition(const struct condition *c) {
   case OPERATOR_LTE:
   case OPERATOR_GT:
   case OPERATOR_GTE:
-    return 2;
+    return condition_compares_bytes(c) ? COMPARISON_OPEN_TEXTS : COMPARISON_OPEN_TEXTS + 1;
   case OPERATOR_STARTS_WITH:
   case OPERATOR_EQ_CASELESS:
     if (c->operands_n != 1) return 0;
@@ -430,16 +431,26 @@ static void range_of_prefix(struct slice text, size_t capitals, struct key_range
   go_to_end(&range->to);
 }
 
-/* A comparison matches only values of its operand's type, so its range ends with the strings or the numbers.
- * Even for < and >, the range includes the operand's key, since long values can differ and share a key. */
-static bool range_of_comparison(const struct condition *c, bool as_text, struct key_range *range) {
+/* A comparison matches only values of its operand's type. Its strings depend on those that an index has, so
+ * query/key_filter.c narrows their range. Even for < and >, the range of numbers includes the operand's key,
+ * since long ones can differ and share a key. */
+static bool range_of_comparison(const struct condition *c, size_t i, struct key_range *range) {
   const struct operand *operand = &c->operands[0];
-  if (!as_text && operand->type != JSON_NUMBER) return false; /* true, false and null have no order */
-  value_key_first(&range->from, as_text ? KEY_STRING : KEY_NUMBER);
+  /* true, false and null have no order. */
+  if (i == COMPARISON_NUMBERS ? operand->type != JSON_NUMBER
+                              : !operand->is_text || i == COMPARISON_OPEN_TEXTS)
+    return false;
+  value_key_first(&range->from, i == COMPARISON_NUMBERS ? KEY_NUMBER : KEY_STRING);
   range->to = range->from;
   go_to_end(&range->to);
   const bool is_lower_bound = c->op == OPERATOR_GT || c->op == OPERATOR_GTE;
-  return key_of_operand(operand, as_text, is_lower_bound ? &range->from : &range->to);
+  if (i == COMPARISON_NUMBERS) value_key_of(is_lower_bound ? &range->from : &range->to, operand->scalar);
+  return true;
+}
+
+void value_key_of_prefix_end(struct value_key *key, struct slice prefix) {
+  value_key_of_text(key, prefix);
+  go_to_end(key);
 }
 
 bool range_of_condition(const struct condition *c, size_t i, struct key_range *range) {
@@ -457,7 +468,7 @@ bool range_of_condition(const struct condition *c, size_t i, struct key_range *r
   case OPERATOR_LTE:
   case OPERATOR_GT:
   case OPERATOR_GTE:
-    return range_of_comparison(c, as_text, range);
+    return range_of_comparison(c, i, range);
   case OPERATOR_PREFIX:
     range_of_prefix(slice_of_bytes(&c->operands[0].text), 0, range);
     return true;

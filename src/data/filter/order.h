@@ -109,6 +109,8 @@ void value_key_of(struct value_key *, struct slice value);
 void value_key_in_order(struct value_key *, struct slice value, bool is_caseless);
 /* Makes the key of a string from its meaning. */
 void value_key_of_text(struct value_key *, struct slice text);
+/* Makes the last key that a string with this beginning can have. */
+void value_key_of_prefix_end(struct value_key *, struct slice prefix);
 
 static inline struct slice value_key_slice(const struct value_key *key) {
   return (struct slice){(const char *)key->bytes, key->n};
@@ -121,6 +123,9 @@ bool value_key_is_exact(struct slice key);
 struct key_range {
   struct value_key from, to;
 };
+
+/* The numbers of a comparison's ranges. Those of strings are the two of filter/bound.h. */
+enum { COMPARISON_SURE_TEXTS, COMPARISON_NUMBERS, COMPARISON_OPEN_TEXTS };
 
 /* Returns the number of ranges that have the keys of all values that meet the condition's operator, whether
  * or not the condition is negated; 0: keys say nothing about it. */

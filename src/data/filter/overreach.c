@@ -1,17 +1,9 @@
 #include "filter/overreach.h"
 
-#include <assert.h>
-
-#include "base/calendar.h"
-#include "filter/dates.h"
+#include "filter/ambiguity.h"
 #include "filter/internal.h"
-#include "filter/stars.h"
 
 /* ---- Mistaken values ---- */
-
-static const char EMPTY_CONTAINS[] =
-    "every string contains the empty string. Give contains a value. To find only "
-    "empty elements of arrays, write FIELD.*:eq=\"\".";
 
 /* Returns true if the text has nothing but white space and, with `ignores_commas`, commas. */
 static bool is_blank(struct slice text, bool ignores_commas) {
@@ -49,19 +41,11 @@ static bool operand_is_blank(const struct condition *c, const struct operand *o)
   return refused != BLANK_NONE && (refused & blank_kind_of(o)) != 0;
 }
 
-static void append_field(const struct condition *c, struct bytes *out) {
-  if (c->field.n == 0) bytes_append_string(out, "an element");
-  for (size_t i = 0; i < c->field.n; i++) {
-    if (i > 0) bytes_append_string(out, ".");
-    bytes_append_slice(out, c->field.steps[i].name);
-  }
-}
-
 static bool has_blank_operand(const struct condition *c, struct bytes *message) {
   for (size_t i = 0; i < c->operands_n; i++) {
     if (!operand_is_blank(c, &c->operands[i])) continue;
     bytes_append_string(message, "the filter on ");
-    append_field(c, message);
+    condition_append_field(c, message);
     bytes_printf(message,
                  " has an empty or blank %s, so it might select more documents than you mean. %s. To compare "
                  "with the empty string, write eq=\"\" or ne=\"\".",
@@ -80,10 +64,24 @@ static bool excludes_no_id(const struct condition *c, struct bytes *message) {
   return true;
 }
 
+/* Only a URL has a string without quotes. */
+static bool takes_list_for_value(const struct condition *c, struct bytes *message) {
+  if (c->op != OPERATOR_EQ || !c->is_negated || operator_has(c->row, OP_LIST)) return false;
+  const struct operand *o = &c->operands[0];
+  if (!o->is_text || o->is_quoted || memchr(o->text.data, ',', o->text.n) == NULL) return false;
+  bytes_append_string(message, "the value of ne on ");
+  condition_append_field(c, message);
+  bytes_append_string(message,
+                      " has a comma, but ne takes only one value. For several values, write notIn. If "
+                      "the comma is a part of the value, put the value in double quotes.");
+  return true;
+}
+
 /* An element's field named id may be anything, unlike a document's id. */
 static bool has_mistaken_value(const struct filter *filter, bool is_in_any, struct bytes *message) {
   for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
-    if (has_blank_operand(c, message) || (!is_in_any && excludes_no_id(c, message))) return true;
+    if (has_blank_operand(c, message) || takes_list_for_value(c, message)) return true;
+    if (!is_in_any && excludes_no_id(c, message)) return true;
     for (const struct filter *inner = c->filters; inner != NULL; inner = inner->next)
       if (has_mistaken_value(inner, is_in_any || c->op == OPERATOR_ANY, message)) return true;
   }
@@ -92,8 +90,8 @@ static bool has_mistaken_value(const struct filter *filter, bool is_in_any, stru
 
 static bool has_empty_contains(const struct filter *filter, struct bytes *message) {
   for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
-    if (c->op == OPERATOR_CONTAINS && c->is_ambiguous) {
-      bytes_append_string(message, EMPTY_CONTAINS);
+    if (condition_contains_empty_text(c)) {
+      bytes_append_string(message, EMPTY_CONTAINS_ADVICE);
       return true;
     }
     for (const struct filter *inner = c->filters; inner != NULL; inner = inner->next)
@@ -105,50 +103,6 @@ static bool has_empty_contains(const struct filter *filter, struct bytes *messag
 bool query_has_mistaken_value(const struct query *q, struct bytes *message) {
   return q->filter != NULL &&
          (has_mistaken_value(q->filter, false, message) || has_empty_contains(q->filter, message));
-}
-
-static void explain_missing_star(const struct json_path *path, uint64_t stars, struct bytes *message) {
-  const struct json_path array = {path->steps, (size_t)__builtin_ctzll(stars)};
-  path_append_with_stars(&array, 0, message);
-  bytes_append_string(message, " is an array, so the path ");
-  path_append_with_stars(path, 0, message);
-  bytes_append_string(message, " finds nothing. With ");
-  path_append_with_stars(path, stars, message);
-  bytes_append_string(message,
-                      ", which tests the elements, the document would not match. Write that path. If you "
-                      "do mean such documents, add the condition that ");
-  path_append_with_stars(&array, 0, message);
-  bytes_append_string(message, " exists.");
-}
-
-void evaluator_explain_ambiguity(const struct evaluator *evaluator, struct bytes *message) {
-  const struct condition *c = evaluator->ambiguity;
-  if (evaluator->missing_stars != 0) {
-    explain_missing_star(&c->field, evaluator->missing_stars, message);
-    return;
-  }
-  assert(c->is_ambiguous);
-  append_field(c, message);
-  if (c->op == OPERATOR_CONTAINS) {
-    bytes_printf(message, " is a string, and %s", EMPTY_CONTAINS);
-    return;
-  }
-  const struct slice bound = slice_of_bytes(&c->operands[0].text);
-  struct other_date date;
-  if (evaluator->is_ambiguous_date && other_date_read(bound, &date)) {
-    bytes_printf(message,
-                 " is an ISO date or time, which the filter compares with \"%.*s\" as text. As a date it "
-                 "%s not match. Write the bound as %s, or with a time in UTC as YYYY-MM-DDThh:mm:ss.000Z.",
-                 (int)bound.n, bound.at, date.is_vague ? "might" : "would",
-                 date.first_ms == date.last_ms ? UTC_TEXT(date.first_ms, "YYYY-MM-DD") : "YYYY-MM-DD");
-    return;
-  }
-  bytes_printf(
-      message,
-      " is a decimal number in a string, which the filter compares with %.*s as text. As a number it "
-      "would not match. Store it as a number, or put the filter's value in quotes if you mean the order of "
-      "text.",
-      (int)bound.n, bound.at);
 }
 
 static bool has_blank_word(const struct query *q) {
@@ -189,7 +143,7 @@ static bool has_covering_alternatives(const struct condition *choice, struct byt
     for (const struct filter *b = choice->filters; b != NULL && a->conditions_n == 1; b = b->next) {
       if (a == b || !alternatives_cover_all(a->conditions, b)) continue;
       bytes_append_string(message, "the alternatives on ");
-      append_field(a->conditions, message);
+      condition_append_field(a->conditions, message);
       bytes_append_string(message, " match nearly every document. If all these filters must match, leave out "
                                    ":or, or write $and. To select all documents, write only id:exists=true.");
       return true;

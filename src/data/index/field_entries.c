@@ -114,6 +114,7 @@ size_t field_values_find_in(struct field_values *values, const struct json_paths
   values->unknown =
       scan_for_values(&finder, text.at + (text.n < WALK_STEPS_MAX ? text.n : WALK_STEPS_MAX), &units);
   if (values->unknown != 0) values->unknown = scan_for_values(&finder, find_scan_limit(text), &units);
+  values->unknown |= finder.in_arrays; /* a filter finds values there, and a sort does not */
   memcpy(values->found, finder.found, paths->n * sizeof *values->found);
   return units / OPERATION_UNITS;
 }
@@ -131,17 +132,24 @@ bool field_values_are_same(const struct field_values *a, const struct field_valu
   return true;
 }
 
-/* Returns the value at a path in which * is a name. .at is NULL if there is none. */
-static struct slice follow_names(struct slice value, struct json_path path, size_t *units) {
+/* Returns the value at a path in which * is a name. .at is NULL if there is none. *is_in_array then tells
+ * whether a name has met an array. */
+static struct slice follow_names(struct slice value, struct json_path path, bool *is_in_array,
+                                 size_t *units) {
   struct json_paths paths;
   struct json_finder finder;
+  *is_in_array = false;
   if (path.n == 0) return value;
   if (value.at == NULL || json_type(value) < JSON_ARRAY) return (struct slice){0};
-  if (json_type(value) == JSON_ARRAY && path.steps[0].index == SIZE_MAX) return (struct slice){0};
+  if (json_type(value) == JSON_ARRAY && path.steps[0].index == SIZE_MAX) {
+    *is_in_array = json_step_is_name(&path.steps[0]);
+    return (struct slice){0};
+  }
   paths.paths[0] = path;
   paths.n = 1;
   json_finder_begin(&finder, &paths, value);
   scan_for_values(&finder, finder.end, units);
+  *is_in_array = finder.in_arrays != 0;
   return finder.found[0];
 }
 
@@ -282,22 +290,27 @@ static void set_placeholder(struct key_set *keys, enum key_rank rank) {
   if (rank == KEY_DEFERRED) keys->array = ARRAY_DEFERRED;
 }
 
-/* Adds each value that the path leads to. Returns false once there are more than `max`, or if a * meets a
- * field of that name: a filter on the path finds that field, but `any` and `contains` do not. */
+/* Adds each value that the path leads to. Returns false once there are more than `max`, or if the filters
+ * that the index serves would find different values:
+ *
+ *   - A name meets an array.
+ *   - A * meets an object with a field of that name, which `any` and `contains` do not find.
+ *   - A * before a name meets any object, where the filter without the * may find that name. */
 static bool add_elements(struct key_set *keys, struct slice value, struct json_path path, size_t max) {
   enum { BYTES_PER_UNIT = 4 };
   size_t names = 0;
   while (names < path.n && !slice_is(path.steps[names].name, "*")) names++;
-  value = follow_names(value, (struct json_path){path.steps, names}, &keys->units);
-  if (value.at == NULL) return true;
+  bool is_in_array;
+  value = follow_names(value, (struct json_path){path.steps, names}, &is_in_array, &keys->units);
+  if (value.at == NULL) return !is_in_array;
   if (names == path.n) {
     value_key_of((void *)bytes_reserve(&keys->elements, sizeof(struct value_key)), value);
     keys->elements.n += sizeof(struct value_key);
     return ++keys->n <= max;
   }
-  if (json_type(value) != JSON_ARRAY)
-    return follow_names(value, (struct json_path){path.steps + names, 1}, &keys->units).at == NULL;
-  const struct json_path rest = {path.steps + names + 1, path.n - names - 1};
+  const struct json_path star = {path.steps + names, 1}, rest = {star.steps + 1, path.n - names - 1};
+  if (json_type(value) == JSON_OBJECT && rest.n > 0 && json_step_is_name(rest.steps)) return false;
+  if (json_type(value) != JSON_ARRAY) return follow_names(value, star, &is_in_array, &keys->units).at == NULL;
   struct json_cursor cursor = json_open(value);
   for (struct slice element; json_next_element(&cursor, &element);) {
     keys->units += 1 + element.n / BYTES_PER_UNIT;
@@ -365,8 +378,8 @@ static void find_keys(struct key_set *keys, enum index_tree tree, struct field_s
   if (has_elements && !find_elements(keys, tree, fields, values, defers)) return;
   keys->parts_n = fields.n;
   for (size_t i = 0; i < fields.n; i++) {
-    const struct slice value =
-        follow_names(values->found[fields.first + i], field_wildcard_steps(fields.paths[i]), &keys->units);
+    const struct slice value = follow_names(
+        values->found[fields.first + i], field_wildcard_steps(fields.paths[i]), &(bool){false}, &keys->units);
     value_key_in_order(&keys->parts[i], value, tree == TREE_CASELESS);
     if (tree == TREE_CASELESS) keys->units += order_caseless_units(value);
   }

@@ -41,7 +41,7 @@ struct field_values {
   const struct store_record *record;  /* NULL if there is no document, or it has no record yet */
   bool exists;                        /* there is a document */
   struct slice found[JSON_PATHS_MAX]; /* one value per path; .at is NULL if the field is missing */
-  uint64_t unknown;                   /* bit mask of the paths that were unresolved when the scan stopped */
+  uint64_t unknown; /* bits: the paths that the scan did not reach, or whose names met an array */
 };
 
 /* The range of the scanned paths that are the fields of one index. */

@@ -47,6 +47,15 @@ bool field_key_is_exact(struct slice key) {
   return field_key_take_part(&key, &part) && value_key_is_exact(value_key_slice(&part));
 }
 
+/* An escape stands for a control character, which has the same effect on the form. */
+void field_key_add_forms(struct slice key, uint32_t forms[INDEX_FIELDS_MAX]) {
+  for (size_t i = 0; key.n > 0; i++) {
+    const size_t n = field_key_prefix_bytes(key, 1);
+    if (key.at[0] == KEY_STRING) forms[i] |= forms_of_text((struct slice){key.at + 1, n - 2});
+    key = (struct slice){key.at + n, key.n - n};
+  }
+}
+
 bool field_key_take_part(struct slice *rest, struct value_key *part) {
   if (rest->n == 0) return false;
   const uint8_t *bytes = (const uint8_t *)rest->at;

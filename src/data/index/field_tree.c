@@ -383,6 +383,7 @@ size_t field_tree_new_leaf_entries(void) {
 void field_tree_append_leaf(struct field_tree *tree, const struct field_group *groups, size_t groups_n,
                             const uint32_t *numbers) {
   struct field_node *leaf = new_leaf_from_groups(tree, groups, groups_n, numbers);
+  for (size_t i = 0; i < groups_n; i++) field_key_add_forms(groups[i].key, tree->forms);
   if (tree->root == NULL) {
     tree->root = leaf;
     tree->entries = leaf->n;
@@ -595,10 +596,12 @@ void field_batch_apply(struct field_batch *batch) {
   if (batch->n > 1) guess_positions(batch, probes);
   for (size_t i = 0; i < batch->n; i++) {
     const struct field_change *c = &batch->changes[i];
-    if (c->removes)
+    if (c->removes) {
       remove_entry(c->tree, &probes[i], c->record->number);
-    else
+    } else {
       insert_entry(c->tree, &probes[i], c->record->number);
+      field_key_add_forms(field_key_slice(&c->key), c->tree->forms);
+    }
   }
   batch->n = 0;
 }

@@ -68,7 +68,10 @@ void column_fill(struct json_column *c, const void *bases, const struct value_po
     memset(copies, 0, n * width);
     for (size_t i = first; i < first + n; i++) {
       c->positions[i] = positions[i];
-      if (positions[i].bytes == 0) continue;
+      if (positions[i].bytes == 0) {
+        if (position_is_in_array(positions[i])) c->rows[ROWS_IN_ARRAYS] |= bit_at(i);
+        continue;
+      }
       const struct slice value = {column_base(bases, i) + positions[i].offset, positions[i].bytes};
       bool is_ascii = false;
       c->rows[classify(value, copies + (i - first) * width, &is_ascii)] |= bit_at(i);

@@ -17,9 +17,10 @@ enum {
 };
 
 enum column_rows {
-  ROWS_KNOWN,    /* only these rows are in the other sets */
-  ROWS_TOO_LONG, /* the text is too long for positions, so nothing else is known */
-  ROWS_PRESENT,  /* the path leads to a value */
+  ROWS_KNOWN,     /* only these rows are in the other sets */
+  ROWS_TOO_LONG,  /* the text is too long for positions, so nothing else is known */
+  ROWS_PRESENT,   /* the path leads to a value */
+  ROWS_IN_ARRAYS, /* it does not, but may in the elements of an array; see struct json_finder */
   ROWS_COPIED,
   ROWS_ASCII,    /* copies without escapes and without other scripts */
   ROWS_TEXTS,    /* strings without escapes */
@@ -30,8 +31,14 @@ enum column_rows {
 };
 
 struct value_position {
-  uint16_t offset, bytes; /* no bytes: the value is missing */
+  uint16_t offset, bytes; /* no bytes: the value is missing, and the offset is 1 for ROWS_IN_ARRAYS */
 };
+
+#define POSITION_IN_ARRAY ((struct value_position){.offset = 1})
+
+static inline bool position_is_in_array(struct value_position position) {
+  return position.bytes == 0 && position.offset != 0;
+}
 
 struct json_column {
   uint64_t rows[ROW_SETS];

@@ -352,6 +352,15 @@ FOR_EACH_VARIANT void find_in_array(compare_function *compare, struct pass *p, c
   }
 }
 
+/* Notes the paths whose next step is one of these names, which have met an array. */
+static void note_paths_in_array(struct field_set *set, uint64_t names) {
+  FOR_EACH_BIT (k, names) {
+    if (slice_is(set->names[k].name, "*")) continue;
+    for (size_t i = 0; i < set->paths.n; i++)
+      if ((set->names_of_path[i] & bit_at(k)) != 0) set->finder.in_arrays |= bit_at(i);
+  }
+}
+
 /* Returns the bytes that it has passed, or 0 if the object needs the finder. */
 FOR_EACH_VARIANT size_t find_in_blocks(compare_function *compare, struct field_set *set, struct slice text) {
   char padded[BLOCK_BYTES];
@@ -363,6 +372,7 @@ FOR_EACH_VARIANT size_t find_in_blocks(compare_function *compare, struct field_s
   p.passed_bytes = p.containers_n = 0;
   if (text.n < BLOCK_BYTES) p.last_block = memcpy(memset(padded, ' ', sizeof padded), text.at, text.n);
   for (size_t i = 0; i < set->paths.n; i++) set->finder.found[i].at = NULL;
+  set->finder.in_arrays = 0;
   set->head_bytes = 0;
   set->tail_bytes = 0;
 
@@ -377,10 +387,12 @@ FOR_EACH_VARIANT size_t find_in_blocks(compare_function *compare, struct field_s
   const size_t outer_bytes = p.passed_bytes;
   for (size_t i = 0; i < p.containers_n; i++) {
     const struct container inner = p.containers[i];
-    if (*inner.at == '[')
+    if (*inner.at == '[') {
+      note_paths_in_array(set, inner.wanted & ~set->indexes);
       find_in_array(compare, &p, inner.at, inner.wanted & set->indexes);
-    else if (!find_in_object(compare, &p, inner.at, inner.wanted, false))
+    } else if (!find_in_object(compare, &p, inner.at, inner.wanted, false)) {
       return 0;
+    }
   }
   set->head_bytes += p.passed_bytes - outer_bytes;
   return p.passed_bytes;

@@ -43,7 +43,7 @@ size_t field_set_add(struct field_set *, const struct json_path *);
 /* Lets field_set_find() ignore all other paths, whose values are then undefined. `paths` has a bit for each.
  * A new path is selected. */
 void field_set_select(struct field_set *, uint64_t paths);
-/* Sets finder.found, and returns about how many bytes of the object it has passed. */
+/* Sets finder.found and finder.in_arrays, and returns about how many bytes of the object it has passed. */
 size_t field_set_find(struct field_set *, struct slice object);
 
 #endif

@@ -124,7 +124,43 @@ bool json_path_equal(const struct json_path *a, const struct json_path *b) {
   return true;
 }
 
+bool json_path_may_enter_arrays(const struct json_path *path) {
+  for (size_t i = 1; i < path->n; i++)
+    if (json_step_is_name(&path->steps[i])) return true;
+  return false;
+}
+
+void json_path_append(const struct json_path *path, uint64_t stars, struct bytes *out) {
+  _Static_assert(JSON_DEPTH_MAX <= 64, "each step has a bit");
+  bool is_pointer = false;
+  for (size_t i = 0; i < path->n; i++) {
+    const struct slice name = path->steps[i].name;
+    is_pointer |= name.n == 0 || memchr(name.at, '.', name.n) != NULL || (i == 0 && name.at[0] == '/');
+  }
+  for (size_t i = 0; i < path->n; i++) {
+    const struct slice name = path->steps[i].name;
+    if ((stars >> i & 1) != 0) bytes_append_string(out, is_pointer ? "/*" : ".*");
+    if (!is_pointer && i > 0) bytes_append_string(out, ".");
+    if (is_pointer)
+      pointer_append_token(out, name);
+    else
+      bytes_append_slice(out, name);
+  }
+}
+
 /* ---- The walk ---- */
+
+/* Returns the step of a path that chooses among the items of the innermost level. An array in which a copy
+ * looks for a name uses up no step. */
+static inline size_t current_step(const struct json_finder *f, size_t path) {
+  size_t step = f->depth - 1;
+  for (size_t i = 0; f->repeated != 0 && i + 1 < f->depth; i++) step -= f->levels[i].named >> path & 1;
+  return step;
+}
+
+static inline const struct json_step *step_of(const struct json_finder *f, size_t path) {
+  return &f->paths->paths[path].steps[current_step(f, path)];
+}
 
 static void copy_bracket(struct json_finder *f, bool closes) {
   const bool is_object = f->levels[f->depth - 1].is_object;
@@ -134,7 +170,7 @@ static void copy_bracket(struct json_finder *f, bool closes) {
     bytes_append(f->copy, is_object ? "{" : "[", 1);
 }
 
-/* A path with a * for an open array stays missing, since each further element may match it. */
+/* A path into every element of an open array stays missing, since each further element may match it. */
 static void stop_looking_for(struct json_finder *f, uint64_t paths) {
   f->missing &= ~paths | f->repeated;
 }
@@ -146,11 +182,17 @@ static void found(struct json_finder *f, uint64_t ends, const char *begin) {
     f->found[__builtin_ctzll(ends)] = (struct slice){begin, (size_t)(f->at - begin)};
 }
 
-/* Finds the paths that have a * for the array which the walk has just entered. */
-static void repeat_paths_with_star(struct json_finder *f, struct finder_level *level) {
-  for (uint64_t left = level->live; left != 0; left &= left - 1)
-    if (slice_is(f->paths->paths[__builtin_ctzll(left)].steps[f->depth - 1].name, "*"))
-      level->every |= left & -left;
+/* Finds the paths that have no position for the array which the walk has just entered. A copy follows them
+ * into every element. */
+static void note_paths_without_position(struct json_finder *f, struct finder_level *level) {
+  for (uint64_t left = level->live; left != 0; left &= left - 1) {
+    const struct json_step *step = step_of(f, (size_t)__builtin_ctzll(left));
+    if (step->index != SIZE_MAX) continue;
+    if (json_step_is_name(step)) f->in_arrays |= left & -left;
+    if (f->copy == NULL) continue;
+    level->every |= left & -left;
+    if (json_step_is_name(step)) level->named |= left & -left;
+  }
   f->repeated |= level->every;
 }
 
@@ -160,9 +202,8 @@ static void enter(struct json_finder *f) {
       .live = f->deeper, .ends = f->ends, .begin = f->value, .is_object = *f->value == '{'};
   f->at = f->value + 1;
   f->place = FINDER_ITEM;
-  if (f->copy == NULL) return;
-  copy_bracket(f, false);
-  if (*f->value == '[') repeat_paths_with_star(f, &f->levels[f->depth - 1]);
+  if (f->copy != NULL) copy_bracket(f, false);
+  if (*f->value == '[') note_paths_without_position(f, &f->levels[f->depth - 1]);
 }
 
 /* Chooses the paths that lead to the level's next item. `name` has its quotes; an array ignores it. */
@@ -171,7 +212,8 @@ static inline void choose_paths(struct json_finder *f, struct finder_level *leve
   uint64_t ends = 0, deeper = 0;
   for (uint64_t left = level->live & f->missing; left != 0; left &= left - 1) {
     const struct json_path *path = &f->paths->paths[__builtin_ctzll(left)];
-    const struct json_step *step = &path->steps[f->depth - 1];
+    const size_t at = current_step(f, (size_t)__builtin_ctzll(left));
+    const struct json_step *step = &path->steps[at];
     const size_t wanted_n = step->name.n + 2; /* with quotes */
     bool leads_on;
     if (!level->is_object)
@@ -181,7 +223,7 @@ static inline void choose_paths(struct json_finder *f, struct finder_level *leve
     else
       leads_on = name.n == wanted_n && memcmp(name.at + 1, step->name.at, step->name.n) == 0;
     if (!leads_on) continue;
-    if (path->n == f->depth)
+    if (at + 1 == path->n && (level->named & left & -left) == 0)
       ends |= left & -left;
     else
       deeper |= left & -left;
@@ -267,7 +309,7 @@ static void pass_simple_fields(struct json_finder *f, const char *stop) {
   struct finder_level *level = &f->levels[f->depth - 1];
   uint64_t lengths = 0; /* bit n % 64: a path wants a name of n bytes */
   for (uint64_t left = level->live & f->missing; left != 0; left &= left - 1)
-    lengths |= UINT64_C(1) << f->paths->paths[__builtin_ctzll(left)].steps[f->depth - 1].name.n % 64;
+    lengths |= UINT64_C(1) << step_of(f, (size_t)__builtin_ctzll(left))->name.n % 64;
   for (const char *at = f->at; f->missing != 0;) {
     /* f->at moves only past whole fields, so after any return walk() reads the current field again. */
     if (*at == ',') at++;
@@ -309,7 +351,7 @@ static bool are_wanted_fields_sparse(const struct json_finder *f) {
 static void pass_other_fields(struct json_finder *f, const char *stop) {
   struct json_names names = {.is_outermost = f->depth == 1};
   for (uint64_t left = f->levels[f->depth - 1].live & f->missing; left != 0; left &= left - 1)
-    json_names_add(&names, f->paths->paths[__builtin_ctzll(left)].steps[f->depth - 1].name);
+    json_names_add(&names, step_of(f, (size_t)__builtin_ctzll(left))->name);
   if (!json_skip_fields(&f->skip, &f->at, stop, &names)) return;
   if (f->skip.levels == 0) f->at--; /* back to the object's bracket */
   f->place = FINDER_ITEM;
@@ -367,6 +409,7 @@ void json_finder_begin(struct json_finder *f, const struct json_paths *paths, st
   f->walked_bytes = 0;
   f->ends = 0;
   f->repeated = 0;
+  f->in_arrays = 0;
   f->value = object.at;
   enter(f);
 }

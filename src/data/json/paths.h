@@ -20,6 +20,11 @@ struct json_step {
   size_t index; /* in an array; SIZE_MAX: the name is no index */
 };
 
+/* Returns false for a position in an array, and for a *. Only a name looks into the elements of an array. */
+static inline bool json_step_is_name(const struct json_step *step) {
+  return step->index == SIZE_MAX && !slice_is(step->name, "*");
+}
+
 struct json_path {
   struct json_step *steps; /* owned, with their text */
   size_t n;
@@ -40,12 +45,17 @@ bool json_path_looks_like_expression(struct slice path);
 void json_paths_close(struct json_paths *);
 /* True if both lead to the same place, however they were written. */
 bool json_path_equal(const struct json_path *, const struct json_path *);
+/* Returns true if the path has a name behind its first step, which may meet an array. */
+bool json_path_may_enter_arrays(const struct json_path *);
+/* Appends the path, with a * before each step whose bit is in `stars`. */
+void json_path_append(const struct json_path *, uint64_t stars, struct bytes *out);
 
 /* An object or array that the walk is in. */
 struct finder_level {
   uint64_t live;  /* bits: the paths that lead into it */
   uint64_t ends;  /* bits: the paths that end with it */
-  uint64_t every; /* bits: the paths whose * leads to each element of this array; only in a copy */
+  uint64_t every; /* bits: the paths that lead to each element of this array; only in a copy */
+  uint64_t named; /* bits: those of them that do so by a name, which then applies to the element */
   const char *begin;
   size_t index; /* of the next element */
   bool is_object;
@@ -54,8 +64,11 @@ struct finder_level {
 
 struct json_finder {
   struct slice found[JSON_PATHS_MAX]; /* by path; .at is NULL: the path leads nowhere */
-  const struct json_paths *paths;     /* not owned */
-  struct bytes *copy;                 /* the output during a call of json_finder_copy(); else NULL */
+  /* Bits: the paths that lead nowhere because a name has met an array. Its elements may have that name, and
+   * json/values.h finds those values. */
+  uint64_t in_arrays;
+  const struct json_paths *paths; /* not owned */
+  struct bytes *copy;             /* the output during a call of json_finder_copy(); else NULL */
   bool has_begun_copy;
   const char *at, *end;
   uint64_t missing;  /* bits: the paths that may still be found */
@@ -86,7 +99,7 @@ static inline void json_finder_end(struct json_finder *f) {
 }
 /* Use this instead of json_finder_step() to append a copy of the object that has only the values of the
  * paths and what is around them, in the text's own bytes and order. Here a step * leads to every element
- * of an array. Each call may have another `out`. */
+ * of an array, and a name looks into every element. Each call may have another `out`. */
 bool json_finder_copy(struct json_finder *, struct bytes *out, size_t *budget);
 
 /* ---- JSON pointers (RFC 6901) ---- */

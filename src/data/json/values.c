@@ -9,7 +9,7 @@ struct values_level {
   struct walker walker;
   size_t index;    /* of the next element */
   size_t step;     /* the number of the path's step that chooses among the items */
-  bool is_implied; /* a * that the path lacks chooses all items instead */
+  bool is_implied; /* the step is a name in an array, so a * is implied before it */
 };
 
 struct json_path json_path_split(struct json_path *path) {
@@ -27,12 +27,29 @@ void json_values_begin(struct json_values *v, struct json_path path, struct slic
   v->has_arrived = from.at != NULL;
   v->depth = 0;
   v->steps_n = 0;
-  v->implied_stars = 0;
+  v->names_enter_arrays = false;
+}
+
+void json_values_begin_in_arrays(struct json_values *v, struct json_path path, struct slice from,
+                                 bool opens_arrays) {
+  json_values_begin(v, path, from, opens_arrays);
+  v->names_enter_arrays = true;
+}
+
+void json_values_begin_found(struct json_values *v, const struct json_finder *finder,
+                             const struct json_paths *paths, size_t path, struct json_path rest,
+                             struct slice document, bool opens_arrays) {
+  /* The finder has stopped at the array, so the walk starts again with the whole path. */
+  const struct json_path whole = {paths->paths[path].steps, paths->paths[path].n + rest.n};
+  if ((finder->in_arrays >> path & 1) != 0)
+    json_values_begin_in_arrays(v, whole, document, opens_arrays);
+  else
+    json_values_begin_in_arrays(v, rest, finder->found[path], opens_arrays);
 }
 
 static void enter_value(struct json_values *v, bool is_array) {
-  const bool is_implied = is_array && v->steps_n < v->path.n && (v->implied_stars >> v->steps_n & 1) != 0 &&
-                          (v->depth == 0 || !v->levels[v->depth - 1].is_implied);
+  const bool is_implied = is_array && v->names_enter_arrays && v->steps_n < v->path.n &&
+                          json_step_is_name(&v->path.steps[v->steps_n]);
   ARRAY_GROW(v->levels, v->capacity, v->depth + 1);
   v->levels[v->depth++] =
       (struct values_level){.walker = walker_of(v->value), .step = v->steps_n, .is_implied = is_implied};

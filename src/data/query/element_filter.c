@@ -20,6 +20,18 @@ static struct json_path steps_after(struct json_path path, size_t n) {
   return (struct json_path){path.steps + n, path.n - n};
 }
 
+/* Takes a field off the front of `rest`. The field may lack each * that comes before a name. Returns false if
+ * `rest` begins otherwise. */
+static bool take_field(struct json_path *rest, struct json_path field) {
+  for (size_t i = 0; i < field.n; i++) {
+    if (i > 0 && begins_with_wildcard(*rest) && json_step_is_name(&field.steps[i]))
+      *rest = steps_after(*rest, 1);
+    if (rest->n == 0 || !slice_equal(rest->steps[0].name, field.steps[i].name)) return false;
+    *rest = steps_after(*rest, 1);
+  }
+  return true;
+}
+
 static bool add_condition(struct element_filter *, const struct condition *, struct json_path rest,
                           bool is_in_choice);
 
@@ -54,9 +66,7 @@ static bool add_condition(struct element_filter *f, const struct condition *c, s
   if (c->op == OPERATOR_OR) return add_choice(f, c, rest);
   /* {"any":{"gt":1}} is a choice between a test of the element and a test of its field "gt". */
   if (rest.n == 0 && c->field.n > 0) return add_term(f, NULL);
-  if (c->field.n > rest.n || !json_path_equal(&c->field, &(struct json_path){rest.steps, c->field.n}))
-    return false;
-  rest = steps_after(rest, c->field.n);
+  if (!take_field(&rest, c->field)) return false;
   if (c->op == OPERATOR_ANY)
     return begins_with_wildcard(rest) && add_filter(f, c->filters, steps_after(rest, 1), is_in_choice);
   return rest.n == 0 && ranges_of_condition(c) > 0 && add_term(f, c);
@@ -69,7 +79,7 @@ bool element_filter_of(struct element_filter *f, const struct condition *c, cons
   f->is_exact = true;
   if (condition_is(c, OPERATOR_CONTAINS))
     return condition_is_on_value(c) && json_path_equal(&c->field, field) && add_term(f, c);
-  if (c->op != OPERATOR_ANY && c->rest.n == 0) return false;
+  if (c->op != OPERATOR_ANY && c->rest.n == 0 && !condition_may_enter_arrays(c)) return false;
   if (field_wildcard_steps(path).n == 0) { /* the elements of tags are those of tags.* */
     path.steps = memcpy(steps, field->steps, field->n * sizeof *steps);
     steps[path.n++] = (struct json_step){slice_of("*"), SIZE_MAX};

@@ -1,5 +1,5 @@
 /* Says what a condition demands of the elements in an index (store/field_index.h). Three kinds of conditions
- * demand something: `contains`, those on a path with *, and `any`.
+ * demand something: `contains`, those on a path through an array, and `any`.
  *
  * The result is a list of clauses, each with one or more terms. A document that meets the condition has an
  * element that meets a term of every clause. */

@@ -497,19 +497,49 @@ static void collect_total_value(struct groups *g, union group_total *totals, str
   }
 }
 
+/* Returns the path to the array whose elements give a column its current value. It is empty if there is none.
+ */
+static struct json_path array_of_value(const struct groups *g, const struct group_column *column) {
+  struct json_path path = g->grouping->paths.paths[column->field.path];
+  if ((g->finder.in_arrays >> column->field.path & 1) != 0)
+    path.n = lowest_bit(json_values_used_stars(&g->values));
+  else if (column->field.rest.n == 0)
+    path.n = 0;
+  return path;
+}
+
+/* grouping.c refuses two paths with a * for the same array. Without the *, only a document shows the array.
+ */
+static void reject_shared_elements(struct groups *g) {
+  for (size_t i = 0; i < g->grouping->fields_n && i < g->column && g->arrays[g->column].n > 0; i++) {
+    if (!json_path_equal(&g->arrays[i], &g->arrays[g->column])) continue;
+    const struct bytes *field = &g->grouping->columns[i].name;
+    bytes_printf(
+        begin_error(g),
+        "an array there, which group=%.*s also looks into. A group holds whole documents, so the fields of "
+        "one element do not stay together. Store the elements as documents of their own.",
+        (int)field->n, field->data);
+    return;
+  }
+}
+
 /* Collects the values of g->column. Returns false if the budget ran out. */
 static bool collect_column(struct groups *g, size_t *budget) {
   const struct group_column *column = &g->grouping->columns[g->column];
   if (column->kind == COLUMN_COUNT) return true;
   if (*budget == 0) return false;
-  const struct slice found = g->finder.found[column->field.path];
-  if (!g->has_values) json_values_begin(&g->values, column->field.rest, found, true);
+  if (!g->has_values) {
+    g->arrays[g->column].n = 0;
+    json_values_begin_found(&g->values, &g->finder, &g->grouping->paths, column->field.path,
+                            column->field.rest, g->document, true);
+  }
   g->has_values = true;
   while (g->error.n == 0) {
     const enum json_values_result next = json_values_next(&g->values, budget);
     if (next == JSON_VALUES_MORE) return false;
     if (next == JSON_VALUES_END) break;
     const struct slice value = g->values.value;
+    if (g->finder.in_arrays != 0) g->arrays[g->column] = array_of_value(g, column);
     if (column->kind == COLUMN_GROUP)
       collect_field_value(g, value, budget);
     else
@@ -518,6 +548,7 @@ static bool collect_column(struct groups *g, size_t *budget) {
     budget_spend(budget, VALUE_UNITS + read_bytes);
   }
   g->has_values = false;
+  if (g->error.n == 0) reject_shared_elements(g);
   if (column->kind == COLUMN_GROUP) end_field(g);
   return true;
 }
@@ -534,6 +565,7 @@ static void clear_values(struct groups *g) {
 
 void groups_begin_document(struct groups *g, struct slice id, struct slice document) {
   g->id = id;
+  g->document = document;
   g->documents++;
   g->is_collecting = false;
   json_finder_begin(&g->finder, &g->grouping->paths, document);
@@ -555,7 +587,7 @@ static bool add_to_cached_group(struct groups *g, size_t *budget) {
   size_t units = 0;
   values[grouping->fields_n] = (struct slice){0}; /* the count */
   g->can_remember = false;
-  if (g->subtracts) return false;
+  if (g->subtracts || g->finder.in_arrays != 0) return false;
   for (size_t i = 0; i < grouping->columns_n; i++) {
     const struct group_column *column = &grouping->columns[i];
     if (i == grouping->fields_n) continue;
@@ -690,6 +722,7 @@ static uint64_t find_simple_rows(const struct grouping *grouping, struct json_co
     if (c == grouping->fields_n) continue;
     if (grouping->columns[c].field.rest.n > 0) return 0;
     const struct json_column *column = columns.by_path[grouping->columns[c].field.path];
+    rows &= ~column->rows[ROWS_IN_ARRAYS];
     FOR_EACH_BIT (i, rows & column->rows[ROWS_TEXTS] & ~column->rows[ROWS_COPIED])
       if (column->positions[i].bytes > ROW_KEY_BYTES) rows &= ~bit_at(i);
     rows &= ~column->rows[ROWS_PRESENT] | column->rows[ROWS_TEXTS] | column_numbers(column) |

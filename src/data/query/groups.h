@@ -86,13 +86,14 @@ struct groups {
   unsigned by_key_bits;            /* it has 2^by_key_bits slots */
 
   /* The current document. Its values and totals are collected first, and then added to each of its groups. */
-  struct slice id;
+  struct slice id, document;
   uint64_t documents; /* number of documents so far, including this one */
   struct json_finder finder;
   struct json_values values;
-  bool is_collecting;                   /* the cache lacks its group */
-  size_t column;                        /* the column whose values are being collected */
-  bool has_values;                      /* `values` is under way for that column */
+  bool is_collecting;                         /* the cache lacks its group */
+  size_t column;                              /* the column whose values are being collected */
+  bool has_values;                            /* `values` is under way for that column */
+  struct json_path arrays[GROUP_COLUMNS_MAX]; /* see array_of_value() */
   struct bytes texts[GROUP_FIELDS_MAX]; /* each field's values in one spelling, each ending in NUL; owned */
   size_t texts_n[GROUP_FIELDS_MAX];
   size_t at[GROUP_FIELDS_MAX]; /* offsets in `texts` of the next combination */

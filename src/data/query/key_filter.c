@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "filter/bound.h"
 
 enum {
   CONDITION_BITS = 63,
@@ -54,7 +55,34 @@ uint64_t query_condition_bit(const struct query *query, const struct condition *
   return 0;
 }
 
-bool key_bounds_of_condition(const struct condition *c, size_t i, bool is_caseless, struct key_bounds *b) {
+static void key_of_cut(struct value_key *key, struct text_cut cut) {
+  if (cut.side == CUT_AFTER_PREFIX)
+    value_key_of_prefix_end(key, cut.text);
+  else
+    value_key_of_text(key, cut.text);
+}
+
+static bool key_bounds_of_texts(const struct condition *c, size_t i, uint32_t forms, struct key_bounds *b) {
+  struct text_division division;
+  bound_divide_texts(c, forms, &division);
+  const struct text_range *range = i == COMPARISON_SURE_TEXTS ? &division.sure : &division.open;
+  if (!range->exists) return false;
+  key_of_cut(&b->keys.from, range->from);
+  key_of_cut(&b->keys.to, range->to);
+
+  /* A long text is cut in its key, which then also stands for strings on the other side of it. */
+  const bool is_exact =
+      range->from.text.n < VALUE_KEY_BYTES_MAX - 1 && range->to.text.n < VALUE_KEY_BYTES_MAX - 1;
+  b->is_sure = is_exact && i == COMPARISON_SURE_TEXTS;
+  b->excludes_from = is_exact && range->from.side == CUT_AFTER;
+  b->excludes_to = is_exact && range->to.side == CUT_BEFORE;
+  return true;
+}
+
+bool key_bounds_of_condition(const struct condition *c, size_t i, bool is_caseless, uint32_t forms,
+                             struct key_bounds *b) {
+  if (condition_is_comparison(c) && i != COMPARISON_NUMBERS && !is_caseless)
+    return key_bounds_of_texts(c, i, forms, b);
   const struct key_range *keys = &b->keys;
   const bool has_range =
       is_caseless ? caseless_range_of_condition(c, i, &b->keys) : range_of_condition(c, i, &b->keys);
@@ -106,7 +134,7 @@ static bool add_test(struct key_filter *f, const struct index_use *use, const st
   const size_t ranges_n = is_list ? 0 : n;
   for (size_t i = 0; i < ranges_n; i++) {
     struct key_bounds b;
-    if (!key_bounds_of_condition(c, i, use->is_caseless, &b)) continue;
+    if (!key_bounds_of_condition(c, i, use->is_caseless, index_use_tree(use)->forms[part], &b)) continue;
     struct interval *interval = &f->intervals[f->intervals_n++];
     *interval = (struct interval){.at = (uint16_t)f->bounds.n,
                                   .excludes_from = b.excludes_from,

@@ -25,8 +25,9 @@ struct key_bounds {
   bool excludes_from, excludes_to;
   bool is_sure; /* all its values meet the operator */
 };
-/* Like range_of_condition(), or caseless_range_of_condition(). */
-bool key_bounds_of_condition(const struct condition *, size_t i, bool is_caseless, struct key_bounds *);
+/* Like range_of_condition(), or caseless_range_of_condition(). `forms` are those of the keys' part. */
+bool key_bounds_of_condition(const struct condition *, size_t i, bool is_caseless, uint32_t forms,
+                             struct key_bounds *);
 
 /* Returns a filter for the keys of the use's tree, or NULL if they can decide nothing. It leaves out the
  * conditions in `ignored`, and ignores use->filter. The query must outlive it. */

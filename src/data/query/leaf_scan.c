@@ -170,6 +170,7 @@ static void parse_rows(struct leaf_scan *l, uint64_t rows, size_t *budget) {
     const size_t bytes = field_set_find(&l->fields, store_record_body(record));
     for (size_t c = 0; c < columns_n; c++)
       l->own[c]->positions[row] = position_of_value(record, l->fields.finder.found[c]);
+    FOR_EACH_BIT (c, l->fields.finder.in_arrays) l->own[c]->positions[row] = POSITION_IN_ARRAY;
     if (l->prefetching.needs_length) units += LENGTH_UNITS;
     parsed_n++;
     document_bytes += record->body_bytes;
@@ -379,8 +380,12 @@ void leaf_scan_take_batch(struct leaf_scan *l, struct range_reader *r, const str
 
 static void give_fields(const struct leaf_scan *l, const uint8_t columns[], size_t n,
                         struct json_finder *finder) {
-  for (size_t i = 0; i < n; i++)
-    finder->found[i] = value_at_position(l->records[l->row], l->own[columns[i]]->positions[l->row]);
+  finder->in_arrays = 0;
+  for (size_t i = 0; i < n; i++) {
+    const struct value_position position = l->own[columns[i]]->positions[l->row];
+    finder->found[i] = value_at_position(l->records[l->row], position);
+    if (position_is_in_array(position)) finder->in_arrays |= bit_at(i);
+  }
   json_finder_end(finder);
 }
 

@@ -42,9 +42,10 @@ struct scan_goal {
   const struct slice *after_values; /* for a sorted list, that document's QUERY_KEYS_MAX sort values */
   bool only_counts;                 /* no match is needed; only with `counts` */
   unsigned disabled;                /* a set of enum plan_switch, for a check's second try and for tests */
-  bool is_unordered;  /* the matches may come in any order; only without sort keys and a cursor */
-  bool defers_values; /* a match may come without its sort values; see scan_find_values() */
-  bool is_long;       /* a sorted list of any length, which is sorted in passes; only without `counts` */
+  bool is_unordered;      /* the matches may come in any order; only without sort keys and a cursor */
+  bool defers_values;     /* a match may come without its sort values; see scan_find_values() */
+  bool ends_at_ambiguity; /* the scan ends at a match by accident; only for AMBIGUITIES_OF_RANGES */
+  bool is_long;           /* a sorted list of any length, which is sorted in passes; only without `counts` */
 };
 
 /* One piece of the work of finding sources. */

@@ -277,6 +277,9 @@ void scan_open_view(struct scan *scan, struct store_view *view, const struct sto
                                       .indexes = scan->plan.indexes};
   scan->best.query = query;
   evaluator_open(&scan->evaluator, query);
+  scan->evaluator.checks_ambiguities = goal->ends_at_ambiguity || query->ends_at_ambiguity;
+  /* Ranges and columns leave only those ambiguous values to the evaluator. */
+  assert(!scan->evaluator.checks_ambiguities || (query->ambiguities & ~(unsigned)AMBIGUITIES_OF_RANGES) == 0);
   if (goal->after.n > 0) scan->report.place.id = goal->after;
   if (goal->after.n > 0 && query->keys_n > 0)
     memcpy(scan->report.place.values, goal->after_values, sizeof scan->report.place.values);
@@ -612,6 +615,12 @@ static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget
   scan->is_evaluating = evaluation == EVALUATION_MORE;
   if (evaluation == EVALUATION_FAILS && scan->stage == SCAN_SEARCHING) scan->intersects_after--;
   if (evaluation != EVALUATION_HOLDS) return SCAN_MORE;
+  if (scan->evaluator.checks_ambiguities && scan->evaluator.ambiguity.condition != NULL) {
+    scan->report.error = "A document matches the filter only by accident.";
+    scan->report.ambiguity = scan->evaluator.ambiguity;
+    scan->stage = SCAN_FINISHED;
+    return SCAN_MORE;
+  }
   return handle_match(scan, budget);
 }
 

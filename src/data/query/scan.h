@@ -45,6 +45,7 @@ struct scan_report {
   size_t kept_n, kept_capacity;      /* of the matches that this pass has kept for sorting */
   bool has_ended;
   const char *error; /* if not NULL, why the scan has ended without a plan or results; static */
+  struct found_ambiguity ambiguity; /* if that is the error, `record` has it */
 
   struct plan_choice choice;
   const struct source *source;       /* of the current pass; NULL before the choice */

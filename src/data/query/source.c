@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "filter/bound.h"
 #include "query/element_filter.h"
 #include "query/id_prefix.h"
 #include "query/key_filter.h"
@@ -220,10 +221,6 @@ void source_open_lookup(struct source *source, const struct lookup *lookup, cons
                                    .decides_order = lookup->is_in_order && query->keys_n == 0});
 }
 
-static bool is_comparison(const struct condition *c) {
-  return c->op == OPERATOR_LT || c->op == OPERATOR_LTE || c->op == OPERATOR_GT || c->op == OPERATOR_GTE;
-}
-
 /* ---- The tree of documents ---- */
 
 struct id_search {
@@ -260,32 +257,31 @@ static uint64_t rank_after_prefix(struct id_search *s, struct slice prefix) {
   return rank_after_id(s, slice_of_bytes(&s->id));
 }
 
+static uint64_t rank_of_cut(struct id_search *s, struct text_cut cut) {
+  if (cut.text.n == 0) return cut.side == CUT_AFTER_PREFIX ? s->whole.end : s->whole.at; /* no id is empty */
+  if (cut.side == CUT_AFTER_PREFIX) return rank_after_prefix(s, cut.text);
+  return cut.side == CUT_BEFORE ? rank_of_id(s, cut.text) : rank_after_id(s, cut.text);
+}
+
+static struct span span_of_id_texts(struct id_search *s, const struct text_range *range) {
+  if (!range->exists) return (struct span){0};
+  return (struct span){.at = rank_of_cut(s, range->from), .end = rank_of_cut(s, range->to)};
+}
+
 /* The tree orders all ids as text, but an id that begins with a minus or a digit may be a JSON number in its
  * document. Such an id is compared numerically with a number, and never matches a text operand. */
 static void spans_of_id_comparison(struct id_search *s, const struct condition *c, struct spans *spans) {
-  const struct operand *operand = &c->operands[0];
-  const struct slice text = slice_of_bytes(&operand->text);
-  const bool is_least = c->op == OPERATOR_GT || c->op == OPERATOR_GTE;
-  const uint64_t bound =
-      c->op == OPERATOR_GT || c->op == OPERATOR_LTE ? rank_after_id(s, text) : rank_of_id(s, text);
-  /* These borders make five spans. The second and the fourth have the ids that may be numbers. */
-  const uint64_t borders[] = {s->whole.at,
-                              rank_of_id(s, slice_of("-")),
-                              rank_after_prefix(s, slice_of("-")),
-                              rank_of_id(s, slice_of("0")),
-                              rank_after_prefix(s, slice_of("9")),
-                              s->whole.end};
-  for (size_t i = 0; i + 1 < sizeof borders / sizeof *borders; i++) {
-    const bool has_numbers = i % 2 == 1;
-    uint64_t at = borders[i], end = borders[i + 1];
-    if (!has_numbers && !operand->is_text) continue;
-    /* The bound is a position in the order of texts, so it cannot narrow a comparison of numbers. */
-    if (!has_numbers || operand->type != JSON_NUMBER) {
-      if (is_least && at < bound) at = bound;
-      if (!is_least && end > bound) end = bound;
-    }
-    spans_add(spans, at, end, !has_numbers);
-  }
+  const uint64_t numbers_at = rank_of_id(s, slice_of("-")), numbers_end = rank_after_prefix(s, slice_of("9"));
+  struct text_division division;
+  bound_divide_texts(c, FORMS_ALL, &division);
+
+  const struct span sure = span_of_id_texts(s, &division.sure);
+  spans_add(spans, sure.at, smaller_of(sure.end, numbers_at), true);
+  spans_add(spans, sure.at > numbers_at ? sure.at : numbers_at, smaller_of(sure.end, numbers_end), false);
+  spans_add(spans, sure.at > numbers_end ? sure.at : numbers_end, sure.end, true);
+  spans_append(spans, span_of_id_texts(s, &division.open));
+  if (c->operands[0].type == JSON_NUMBER) spans_add(spans, numbers_at, numbers_end, false);
+  spans_sort(spans);
 }
 
 /* A numeric id never matches a prefix filter, so an id that begins like this must be checked. */
@@ -315,7 +311,7 @@ static void spans_of_id_prefix(struct id_search *s, struct slice prefix, struct 
 bool condition_narrows_ids(const struct condition *c) {
   const bool is_prefix = c->op == OPERATOR_PREFIX || c->op == OPERATOR_STARTS_WITH;
   return condition_is_on_id(c) && !c->is_negated &&
-         (is_prefix ? c->operands[0].text.n > 0 : is_comparison(c));
+         (is_prefix ? c->operands[0].text.n > 0 : condition_is_comparison(c));
 }
 
 void source_open_collection(struct source *source, const struct store_view *view, struct slice collection,
@@ -333,7 +329,7 @@ void source_open_collection(struct source *source, const struct store_view *view
     struct spans own = {0};
     if (!condition_narrows_ids(c)) continue;
     const struct slice text = slice_of_bytes(&c->operands[0].text);
-    if (is_comparison(c))
+    if (condition_is_comparison(c))
       spans_of_id_comparison(&s, c, &own);
     else if (c->op == OPERATOR_PREFIX)
       spans_add(&own, rank_of_id(&s, text), rank_after_prefix(&s, text), !may_begin_number(text));
@@ -417,9 +413,9 @@ static uint64_t rank_of_value(struct index_search *s, const struct field_key *pr
 
 /* Returns the span of the keys that start with `prefix` and continue within the filter's i-th key range. */
 static struct span span_of_key_range(struct index_search *s, const struct field_key *prefix,
-                                     const struct condition *c, size_t i, size_t *budget) {
+                                     const struct condition *c, size_t i, uint32_t forms, size_t *budget) {
   struct key_bounds b;
-  if (!key_bounds_of_condition(c, i, s->use->is_caseless, &b)) return (struct span){0};
+  if (!key_bounds_of_condition(c, i, s->use->is_caseless, forms, &b)) return (struct span){0};
   if (s->use->is_caseless) budget_spend(budget, order_caseless_units(value_key_slice(&b.keys.from)));
   budget_spend(budget, 2 * (size_t)TREE_SEARCH_UNITS);
   return (struct span){.at = rank_of_value(s, prefix, &b.keys.from, b.excludes_from),
@@ -553,12 +549,13 @@ static bool is_worth_looking_up(const struct index_search *s, const struct searc
 /* Looks up the filter's key ranges as far as the budget reaches, and then narrows the level's spans. */
 static void apply_filter(struct index_search *s, struct search_level *level, size_t *budget) {
   const size_t terms = count_terms(s, level->filter);
+  const uint32_t forms = s->cursor.tree->forms[s->depth - 1];
   if (level->term > 0 || level->key > 0 || is_worth_looking_up(s, level, terms)) {
     for (; level->term < terms; level->term++, level->key = 0) {
       const struct condition test = test_of_term(s, level, level->term);
       for (const size_t n = count_key_ranges(s, test); level->key < n; level->key++, s->key_ranges++) {
         if (*budget == 0) return;
-        spans_append(&level->own, span_of_key_range(s, &level->prefix, &test, level->key, budget));
+        spans_append(&level->own, span_of_key_range(s, &level->prefix, &test, level->key, forms, budget));
       }
       if (is_at_elements(s) && !s->elements.terms[level->term].ends_clause) continue;
       spans_sort(&level->own);
@@ -619,6 +616,13 @@ static void pass_span_on(struct index_search *s, struct search_level *level) {
     add_span_with_order(s, span, s->depth - 1, level->answered);
 }
 
+const struct field_tree *index_use_tree(const struct index_use *use) {
+  const struct field_index *index = use->index;
+  if (use->on_elements == NULL) return use->is_caseless ? index->caseless : index->values;
+  return use->element_field < field_of_elements(index->fields, index->fields_n) ? index->first_elements
+                                                                                : index->elements;
+}
+
 static struct index_search *index_search_new(struct source *source, const struct index_use *use,
                                              const struct query *query) {
   struct index_search *s = memory_alloc(sizeof *s);
@@ -639,15 +643,14 @@ static struct index_search *index_search_new(struct source *source, const struct
     struct operand no_text = {.type = JSON_STRING, .is_text = true};
     size_t uncharged = 0;
     const struct condition any_string = {.op = OPERATOR_GTE, .operands = &no_text, .operands_n = 1};
-    const struct span strings = span_of_key_range(s, &empty, &any_string, 0, &uncharged);
+    const struct span strings =
+        span_of_key_range(s, &empty, &any_string, COMPARISON_SURE_TEXTS, 0, &uncharged);
     add_unsure_range(s, index->values, strings.at, strings.end);
   }
   if (use->on_elements != NULL) {
     s->element_field = use->element_field;
     element_filter_of(&s->elements, use->on_elements, &index->fields[s->element_field]);
-    s->cursor = (struct field_cursor){.tree = index->elements};
-    if (s->element_field < field_of_elements(index->fields, index->fields_n))
-      s->cursor.tree = index->first_elements;
+    s->cursor = (struct field_cursor){.tree = index_use_tree(use)};
   }
   const uint64_t unknown = field_tree_unknown_key_count(s->cursor.tree);
   add_unsure_range(s, s->cursor.tree, 0, unknown);

@@ -121,6 +121,9 @@ struct index_use {
   size_t skipped_values_max;
 };
 
+/* Returns the tree that the use searches. */
+const struct field_tree *index_use_tree(const struct index_use *);
+
 /* Finds the ranges of an index that can satisfy the query's filters. That takes steps, since a filter may
  * have thousands of values. *search is NULL before the first step and after the last, which returns true.
  * The source and the use must stay in place until then. Any budget but 0 makes progress. */

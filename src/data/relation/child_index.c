@@ -1,5 +1,4 @@
 /* Chooses the index in which a part finds the children of an id, searches it, and advises a better one. */
-#include "filter/stars.h"
 #include "index/field_entries.h"
 #include "index/field_prefixes.h"
 #include "relation/internal.h"
@@ -278,7 +277,7 @@ struct slice part_advise_index(const struct part *part, struct bytes *name) {
     if (i > 0) bytes_append_string(name, ",");
     const size_t from = name->n;
     if (field_wildcard_steps(fields.paths[i]).n == 1) fields.paths[i].n--; /* tags serves more than tags.* */
-    path_append_with_stars(&fields.paths[i], 0, name);
+    json_path_append(&fields.paths[i], 0, name);
     if (strcspn(bytes_text(name) + from, ",") < name->n - from) can_be_named = false;
   }
   if (!can_be_named || !can_declare(part->all->run->store, collection, slice_of_bytes(name))) name->n = 0;

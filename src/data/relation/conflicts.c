@@ -11,6 +11,7 @@ struct write_judge {
   bool is_at_new; /* the old version is done */
   bool is_within; /* the budget ran out in the middle of a version */
   bool old_concerns;
+  bool old_in_arrays; /* a filter has tested values within an array, which `old_values` lack */
   /* The values at the paths of the part's query, if the old version concerns it. */
   struct slice old_values[JSON_PATHS_MAX];
 };
@@ -75,6 +76,7 @@ static enum evaluation judge_part(struct write_judge *j, struct part *part, cons
     if (old == EVALUATION_MORE) return old;
     j->old_concerns = old == EVALUATION_HOLDS;
     memcpy(j->old_values, values, values_n * sizeof *values);
+    j->old_in_arrays = part->run->evaluator.finder.in_arrays != 0;
     j->is_at_new = true;
   }
   const enum evaluation new = evaluate_version(j, part, write->new_body, budget);
@@ -84,6 +86,7 @@ static enum evaluation judge_part(struct write_judge *j, struct part *part, cons
   if (new == EVALUATION_FAILS || (part->outer != NULL && part_returns_documents(part)))
     return EVALUATION_HOLDS;
   /* A count and a $has depend only on the tested fields. The caller judges what the root returns. */
+  if (j->old_in_arrays || part->run->evaluator.finder.in_arrays != 0) return EVALUATION_HOLDS;
   for (size_t i = 0; i < values_n; i++) {
     budget_spend(budget, values[i].n / COMPARED_PER_UNIT);
     if (!slice_equal(j->old_values[i], values[i])) return EVALUATION_HOLDS;

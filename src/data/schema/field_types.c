@@ -76,6 +76,20 @@ const struct field_type *field_type_of_step(const struct schema *s, const struct
   return field->kinds == 0 ? element : &s->field_types.at[FIELD_TYPE_FREE];
 }
 
+const struct field_type *field_type_of_name(const struct schema *s, const struct field_type *of,
+                                            struct slice name) {
+  const struct field_type *found = field_type_of_field(s, of, name);
+  for (size_t depth = 0; (of->kinds & KIND_ARRAY) != 0 && depth < JSON_DEPTH_MAX; depth++) {
+    const struct field_type *element = field_type_of_element(s, of, FIELD_TYPE_ANY_ELEMENT);
+    if (element == of) break; /* as in a free value, whose elements are free again */
+    const struct field_type *field = field_type_of_field(s, element, name);
+    if (field->kinds != 0 && found->kinds != 0 && field != found) return &s->field_types.at[FIELD_TYPE_FREE];
+    if (field->kinds != 0) found = field;
+    of = element;
+  }
+  return found;
+}
+
 bool field_type_append_new_object(const struct schema *s, const struct field_type *of, struct bytes *out) {
   const bool is_free =
       of->n_fields == 0 && field_type_of_other_fields(s, of) == &s->field_types.at[FIELD_TYPE_FREE];

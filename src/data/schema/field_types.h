@@ -53,6 +53,10 @@ const struct field_type *field_type_of_element(const struct schema *, const stru
 const struct field_type *field_type_of_step(const struct schema *, const struct field_type *,
                                             const struct json_step *, bool takes_star);
 
+/* Like field_type_of_field(), but the name also looks into the elements of arrays. */
+const struct field_type *field_type_of_name(const struct schema *, const struct field_type *,
+                                            struct slice name);
+
 /* Returns true if the schema lists that name there, which it does not for the keys of a map. */
 bool field_type_lists_field(const struct schema *, const struct field_type *, struct slice name);
 /* Returns true if a merge patch's null is stored in that field, which only a table does. */

@@ -4,6 +4,7 @@
 
 #include "api/reads.h"
 #include "base/array.h"
+#include "filter/ambiguity.h"
 #include "reads/expansion.h"
 #include "reads/index_advice.h"
 #include "reads/mismatches.h"
@@ -12,7 +13,7 @@
 #include "relation/parts.h"
 #include "schema/completion.h"
 #include "tables/conditions.h"
-#include "tables/id_operands.h"
+#include "tables/id_bounds.h"
 #include "tables/stale_names.h"
 
 /* These amounts of work are rough estimates. */
@@ -63,9 +64,8 @@ bool filter_has_convertible_value(const struct filter *filter) {
       if (filter_has_convertible_value(c->filters)) return true;
       for (size_t i = 0; i < c->operands_n; i++) {
         if (convert(&c->operands[i], time) > 0) return true;
-        if (!condition_is_on_id(c)) continue;
-        if (id_operand_lacks_type(c, i, JSON_NUMBER) || id_operand_lacks_type(c, i, JSON_STRING)) return true;
       }
+      if (condition_is_on_id(c) && id_bound_is_quoted_integer(c)) return true;
     }
   }
   return false;
@@ -90,18 +90,19 @@ static void convert_times(struct binding *b, struct condition *c, const uint8_t 
   budget_spend(budget, c->operands_n * CONVERSION_UNITS);
 }
 
-static void convert_ids(struct binding *b, struct condition *c, const uint8_t *seed, size_t *budget) {
-  const enum json_type type = id_operands_wanted_type(b->strict.held.schema, budget);
-  const size_t before = b->originals.n;
-  if (type == JSON_NULL) return;
-  budget_spend(budget, c->operands_n * CONVERSION_UNITS);
-  for (size_t i = 0; i < c->operands_n; i++)
-    if (id_operand_lacks_type(c, i, type))
-      *ARRAY_PUSH(b->originals) = (struct original){.condition = c, .operand = i};
-  if (b->originals.n == before) return;
-  for (size_t i = before; i < b->originals.n; i++) id_operand_convert(c, b->originals.at[i].operand);
+static void convert_id(struct binding *b, struct condition *c, const uint8_t *seed, size_t *budget) {
+  if (!id_bound_is_quoted_integer(c) || !schema_has_integer_ids(b->strict.held.schema, budget)) return;
+  *ARRAY_PUSH(b->originals) = (struct original){.condition = c};
+  id_bound_convert(c);
   condition_refresh(c, seed);
   add_part(&b->converted, b->at);
+}
+
+/* The schema has checked the condition's field and values, unless it allows anything there. But it does not
+ * know whether a text is a number or a time. */
+static unsigned ambiguities_left(const struct leaf *leaf) {
+  if ((leaf->values->kinds | KIND_TIME | KIND_DATE) == KIND_ANY) return AMBIGUITIES_ALL;
+  return (leaf->values->kinds & KIND_TEXT) != 0 ? AMBIGUITIES_OF_RANGES | AMBIGUITY_EMPTY : AMBIGUITY_EMPTY;
 }
 
 static void convert_leaf(struct binding *b, const struct leaf *leaf, const uint8_t *seed, size_t *budget) {
@@ -109,7 +110,7 @@ static void convert_leaf(struct binding *b, const struct leaf *leaf, const uint8
   if (leaf_compares_times(schema, leaf))
     convert_times(b, leaf->condition, seed, budget);
   else if (leaf->scope == schema_document_type(schema) && condition_is_on_id(leaf->condition))
-    convert_ids(b, leaf->condition, seed, budget);
+    convert_id(b, leaf->condition, seed, budget);
 }
 
 static void unbind(struct binding *b, const uint8_t *seed, size_t *budget) {
@@ -117,7 +118,7 @@ static void unbind(struct binding *b, const uint8_t *seed, size_t *budget) {
   while (b->originals.n > 0) {
     struct original *o = &b->originals.at[--b->originals.n];
     if (o->text.n == 0) {
-      id_operand_restore(o->condition, o->operand);
+      id_bound_restore(o->condition);
     } else {
       struct bytes converted = condition_replace_string(o->condition, o->operand, slice_of_bytes(&o->text));
       bytes_close(&converted);
@@ -126,6 +127,8 @@ static void unbind(struct binding *b, const uint8_t *seed, size_t *budget) {
     /* The values of one condition lie together, so it is refreshed once, after all are restored. */
     if (b->originals.n == 0 || o[-1].condition != o->condition) condition_refresh(o->condition, seed);
   }
+  for (size_t i = 0; i < b->leaves.n; i++)
+    condition_keep_ambiguities(b->leaves.at[i].condition, AMBIGUITIES_ALL);
   b->stage = BINDING_NEW;
   b->at = 0;
   b->leaves.n = 0;
@@ -150,7 +153,7 @@ static void add_leaves(struct binding *b, const struct filter *filter, const str
   const struct path_check silent = {.schema = b->strict.held.schema};
   for (; filter != NULL; filter = filter->next) {
     for (struct condition *c = filter->conditions; c != NULL; c = c->next) {
-      const struct field_type *values = path_follow(&silent, scope, c->field, true);
+      const struct field_type *values = path_follow(&silent, scope, c->field, condition_path_way(c));
       budget_spend(budget, c->field.n * STEP_UNITS);
       if (c->op != OPERATOR_OR) *ARRAY_PUSH(b->leaves) = (struct leaf){c, scope, values};
       if (c->op == OPERATOR_ANY)
@@ -184,7 +187,7 @@ static bool column_fits(const struct path_check *p, const struct grouping *g, si
   const struct group_column *column = &g->columns[number];
   if (column->kind == COLUMN_COUNT) return true;
   const struct json_path path = path_joined(&g->paths.paths[column->field.path], column->field.rest);
-  const struct field_type *values = path_follow(p, schema_document_type(p->schema), path, true);
+  const struct field_type *values = path_follow(p, schema_document_type(p->schema), path, PATH_BY_NAME);
   const unsigned kinds =
       values->kinds | field_type_of_element(p->schema, values, FIELD_TYPE_ANY_ELEMENT)->kinds;
   if (kinds == 0) return false;
@@ -202,7 +205,7 @@ static bool column_fits(const struct path_check *p, const struct grouping *g, si
 static bool expansion_fits(const struct path_check *p, const struct expansions *all, size_t number) {
   const struct query_field field = all->all[number].field;
   const struct json_path path = path_joined(&all->paths.paths[field.path], field.rest);
-  const unsigned kinds = path_follow(p, schema_document_type(p->schema), path, true)->kinds;
+  const unsigned kinds = path_follow(p, schema_document_type(p->schema), path, PATH_BY_STAR)->kinds;
   if (kinds == 0) return false; /* path_follow() has refused the path. */
   if ((kinds & (KIND_STRING | KIND_NUMBER)) != 0) return true;
   const char *text = PATH_TEXT(path);
@@ -230,14 +233,14 @@ static bool check_part(const struct list_parameters *listing, const struct path_
     *fits = related_condition_fits(p, b->leaves.at[i].condition) &&
             leaf_fits(p, b->leaves.at, b->leaves.n, i, seed, budget);
   else if (is_among(&i, q->keys_n))
-    *fits = path_follow(p, document, q->paths.paths[q->keys[i].path], false)->kinds != 0;
+    *fits = path_follow(p, document, q->paths.paths[q->keys[i].path], PATH_BY_POSITION)->kinds != 0;
   else if (is_among(&i, q->fields.n))
     *fits = part_find_join(listing->part, &q->fields.paths[i]) != NULL ||
-            path_follow(p, document, q->fields.paths[i], true)->kinds != 0;
+            path_follow(p, document, q->fields.paths[i], PATH_BY_NAME)->kinds != 0;
   else if (is_among(&i, q->searched_n))
-    *fits =
-        path_follow(p, document, path_joined(&q->paths.paths[q->searched[i].path], q->searched[i].rest), true)
-            ->kinds != 0;
+    *fits = path_follow(p, document, path_joined(&q->paths.paths[q->searched[i].path], q->searched[i].rest),
+                        PATH_BY_NAME)
+                ->kinds != 0;
   else if (grouping != NULL && is_among(&i, grouping->columns_n))
     *fits = column_fits(p, grouping, i, budget);
   else if (listing->expansions != NULL && is_among(&i, listing->expansions->n))
@@ -274,7 +277,10 @@ static enum schema_result check_parts(struct list_parameters *listing, const str
     budget_spend(budget, PART_UNITS);
     /* An invalid part that may not be refused stays in use, so its times are converted too. */
     if (!fits) add_part(&b->invalid_parts, b->at);
-    if (b->at < b->leaves.n) convert_leaf(b, &b->leaves.at[b->at], x->api->secret, budget);
+    if (b->at >= b->leaves.n) continue;
+    const struct leaf *leaf = &b->leaves.at[b->at];
+    convert_leaf(b, leaf, x->api->secret, budget);
+    if (fits) condition_keep_ambiguities(leaf->condition, ambiguities_left(leaf));
   }
   return SCHEMA_MORE;
 }
@@ -309,6 +315,7 @@ enum schema_result list_bind_parts(struct list_parameters *listing, const struct
     result = check_parts(listing, x, collection, refusable, budget, error);
   if (result != SCHEMA_VALID) return result;
   b->stage = BINDING_DONE;
+  query_gather_ambiguities(&listing->selection.query);
   strict_schema_close(&b->strict);
   return SCHEMA_VALID;
 }

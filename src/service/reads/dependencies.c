@@ -139,6 +139,7 @@ bool read_key_find(struct read_key *key, const struct named_read *read) {
   for (const struct condition *c = query_conditions(&s->query); c != NULL; c = c->next) {
     const bool is_equality = condition_is(c, OPERATOR_EQ) || condition_is(c, OPERATOR_EQ_CASELESS);
     if (!is_equality || !condition_is_on_value(c) || c->operands_n > KEY_OPERANDS_MAX) continue;
+    if (condition_may_enter_arrays(c)) continue; /* a document could have any number of values */
     if (c->operands_n != 1)
       with_several = c;
     else if (key->conditions_n < READ_KEY_FIELDS_MAX - 1)

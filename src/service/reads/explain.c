@@ -182,8 +182,7 @@ size_t explain_write_plan(const struct exchange *x, const struct scan_report *sc
     for (size_t i = 1; i < related->n; i++) append_part(body, x, related->parts[i]);
     bytes_append_string(body, "]");
   }
-  size_t units = warn_of_selection(x, scan->collection, scan->selection, &warning);
-  units += mismatches_append(listing, x, scan->collection, &warning);
+  const size_t units = mismatches_append(listing, x, scan->collection, &warning);
   write_warning_field(body, &warning);
   bytes_append_string(body, "}");
   bytes_close(&advice);

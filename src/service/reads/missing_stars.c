@@ -1,7 +1,6 @@
 #include "reads/missing_stars.h"
 
 #include "api/call.h"
-#include "filter/stars.h"
 #include "search/declaration.h"
 #include "store/field_index.h"
 #include "tables/paths.h"
@@ -24,17 +23,16 @@ struct sample {
 /* Returns the steps before which a * finds a value in one of the first documents, or 0. */
 static uint64_t find_missing_stars(struct sample *s, const struct json_path *path) {
   const struct store *store = replica_store(s->x->replica);
-  const uint64_t possible = path_possible_stars(path);
   struct json_values values = {0};
   struct slice after = {0};
   uint64_t stars = 0;
-  for (size_t i = 0; i < SAMPLE_DOCUMENTS_MAX && possible != 0 && stars == 0 && s->budget > 0; i++) {
+  for (size_t i = 0;
+       i < SAMPLE_DOCUMENTS_MAX && json_path_may_enter_arrays(path) && stars == 0 && s->budget > 0; i++) {
     const struct store_record *document = store_after(store, s->collection, after);
     if (document == NULL) break;
     after = store_record_id(document);
     budget_spend(&s->budget, SAMPLED_DOCUMENT_UNITS);
-    json_values_begin(&values, *path, store_record_body(document), false);
-    values.implied_stars = possible;
+    json_values_begin_in_arrays(&values, *path, store_record_body(document), false);
     if (json_values_next(&values, &s->budget) == JSON_VALUES_NEXT) stars = json_values_used_stars(&values);
   }
   json_values_close(&values);
@@ -46,9 +44,9 @@ static bool warn_of_path(struct sample *s, const struct json_path *path) {
   const uint64_t stars = find_missing_stars(s, path);
   if (stars == 0) return false;
   bytes_append_string(s->warning, "The path ");
-  path_append_with_stars(path, 0, s->warning);
+  json_path_append(path, 0, s->warning);
   bytes_append_string(s->warning, " finds nothing where it leads through an array. For the elements, write ");
-  path_append_with_stars(path, stars, s->warning);
+  json_path_append(path, stars, s->warning);
   bytes_append_string(s->warning, ".");
   return true;
 }
@@ -96,47 +94,12 @@ static bool warn_of_spelling(struct sample *s, const struct json_path *path) {
   const bool warns = !is_found && similar.n > 0;
   if (warns) {
     bytes_append_string(s->warning, "The first documents lack the field ");
-    path_append_with_stars(path, 0, s->warning);
+    json_path_append(path, 0, s->warning);
     bytes_printf(s->warning, ". Did you mean %s instead of %s?", bytes_text(&similar), name);
   }
   json_values_close(&values);
   bytes_close(&similar);
   return warns;
-}
-
-static bool warn_of_filter(struct sample *s, const struct filter *filter, struct json_path path) {
-  const size_t before = path.n;
-  for (; filter != NULL; filter = filter->next) {
-    for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
-      path.n = before;
-      if (path.n + c->field.n >= JSON_DEPTH_MAX) continue;
-      for (size_t i = 0; i < c->field.n; i++) path.steps[path.n++] = c->field.steps[i];
-      if (c->field.n > 0 && warn_of_path(s, &path)) return true;
-      if (c->op == OPERATOR_ANY) path.steps[path.n++] = (struct json_step){slice_of("*"), SIZE_MAX};
-      if (warn_of_filter(s, c->filters, path)) return true;
-    }
-  }
-  return false;
-}
-
-static bool warn_of_field(struct sample *s, const struct json_paths *paths, struct query_field field) {
-  const struct json_path *path = &paths->paths[field.path];
-  return warn_of_path(s, &(struct json_path){path->steps, path->n + field.rest.n});
-}
-
-size_t warn_of_selection(const struct exchange *x, struct slice collection, const struct selection *selection,
-                         struct bytes *warning) {
-  const struct query *query = &selection->query;
-  const struct grouping *grouping = selection->grouping;
-  struct sample s = {x, collection, warning, SAMPLE_UNITS};
-  struct json_step steps[JSON_DEPTH_MAX];
-  bool has_warned = warn_of_filter(&s, query->filter, (struct json_path){steps, 0});
-  for (size_t i = 0; i < query->searched_n && !has_warned; i++)
-    has_warned = warn_of_field(&s, &query->paths, query->searched[i]);
-  for (size_t i = 0; grouping != NULL && i < grouping->columns_n && !has_warned; i++)
-    if (grouping->columns[i].kind != COLUMN_COUNT)
-      has_warned = warn_of_field(&s, &grouping->paths, grouping->columns[i].field);
-  return SAMPLE_UNITS - s.budget;
 }
 
 /* Returns true if it has warned of a field that a strict schema lacks. It waits for no compilation. */

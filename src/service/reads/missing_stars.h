@@ -1,15 +1,11 @@
-/* Points out a path that leads through an array without a *, and so finds nothing there. Plans, indexes and
- * searches have this as their field "warning". Indexes and searches also get it for a misspelt field. Only
+/* Points out a path that leads through an array without a *, and so finds nothing there. Indexes and
+ * searches have this as their field "warning". They also get it for a misspelt field. Only
  * the first documents of the collection are examined. */
 #ifndef CORACLE_READS_MISSING_STARS_H
 #define CORACLE_READS_MISSING_STARS_H
 
 #include "api/exchange.h"
-#include "query/selection.h"
 
-/* Sets an empty text to the warning, if one of the paths lacks a *. Returns its units of work. */
-size_t warn_of_selection(const struct exchange *, struct slice collection, const struct selection *,
-                         struct bytes *warning);
 /* Appends the field to an open object, unless the warning is empty. Releases the warning. */
 void write_warning_field(struct bytes *out, struct bytes *warning);
 /* These append the field to an open object, if there is a warning. */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "filter/ambiguity.h"
 #include "query/reader.h"
 #include "reads/overlay.h"
 #include "reads/ranked_cursor.h"
@@ -164,6 +165,18 @@ static bool try_joins(struct page *p, struct reading *r, const struct exchange *
   return true;
 }
 
+static bool fail_for_ambiguous_order(const struct scan_report *scan, struct reading *r) {
+  const struct slice id = store_record_id(scan->record);
+  struct bytes message = {0};
+  ambiguity_explain(&scan->ambiguity, &message);
+  reading_fail(
+      r,
+      "The list is ordered by a field that its range compares in another way. In the document \"%.*s\", %s",
+      (int)id.n, id.at, bytes_text(&message));
+  bytes_close(&message);
+  return false;
+}
+
 bool page_find(struct page *p, struct reading *r, const struct exchange *x, size_t *budget) {
   related_resume(p->listing, x);
   if (!search_check_scan(&p->scan, &r->error)) r->has_failed = true;
@@ -181,6 +194,7 @@ bool page_find(struct page *p, struct reading *r, const struct exchange *x, size
     if (!p->has_rows || !relations_have_joins(p->listing->relations)) continue;
     for (size_t i = 0; i < p->rows_n; i++) relations_add_row(p->listing->relations, p->rows[i].document);
   }
+  if (p->scan.report.ambiguity.condition != NULL) return fail_for_ambiguous_order(&p->scan.report, r);
   if (p->scan.report.error != NULL) return reading_fail(r, "%s", p->scan.report.error);
   return !p->listing->explains || try_joins(p, r, x, budget);
 }

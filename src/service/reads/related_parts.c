@@ -17,7 +17,7 @@ static void explain_direction(struct error *error) {
 }
 
 static bool holds_ids(const struct path_check *p, struct json_path path) {
-  const unsigned kinds = path_follow(p, schema_document_type(p->schema), path, true)->kinds;
+  const unsigned kinds = path_follow(p, schema_document_type(p->schema), path, PATH_BY_STAR)->kinds;
   if (kinds == 0) { /* path_follow() has refused the path. */
     explain_direction(p->error);
     return false;

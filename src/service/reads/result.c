@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "filter/overreach.h"
+#include "reads/change_check.h"
 #include "reads/explain.h"
 #include "reads/overlay.h"
 #include "reads/page.h"
@@ -19,21 +19,16 @@ struct document_result {
   struct selected_row row; /* it comes last, since a new result does not clear it */
 };
 
-/* Evaluates the rows of a guarded page again, to find one that matches only by accident. */
-struct guard {
-  struct evaluator evaluator;
-  size_t passed_n;
-  bool is_within; /* the budget ran out in the middle of a row */
-};
-
 struct read_result {
   const struct named_read *read; /* not owned */
   enum { RESULT_DOCUMENT, RESULT_PAGE, RESULT_GROUPS } kind;
-  bool keeps_run;                  /* see reading.is_for_checks */
-  bool has_begun;                  /* the beginning of the result is written */
-  uint64_t schema_revision;        /* if the etag covers the schema; 0 without one */
-  size_t text_from;                /* the offset in the reading's text at which the result begins */
-  struct guard *guard;             /* owned, or NULL */
+  bool keeps_run;             /* see reading.is_for_checks */
+  bool has_begun;             /* the beginning of the result is written */
+  uint64_t schema_revision;   /* if the etag covers the schema; 0 without one */
+  size_t text_from;           /* the offset in the reading's text at which the result begins */
+  struct change_check *guard; /* of a guarded page's rows; owned, or NULL */
+  size_t guarded_n;           /* the rows that have passed it */
+  enum check_verdict guard_verdict;
   bool is_written;                 /* all is written, except a content etag and the closing brace */
   size_t documents_to;             /* the offset at which a list's documents end */
   size_t digested_to;              /* the offset up to which a content etag covers the text */
@@ -165,26 +160,25 @@ static void append_next_cursor(const struct exchange *x, const struct page *page
 }
 
 static bool guard_rows(struct read_result *result, struct reading *r, size_t *budget) {
-  const struct query *query = &result->read->listing->selection.query;
-  if (!result->read->is_guarded || !query->has_ambiguous_condition) return true;
-  if (result->guard == NULL) {
-    result->guard = memory_alloc(sizeof *result->guard);
-    *result->guard = (struct guard){.evaluator = {.query = query, .checks_ambiguities = true}};
+  const struct selection *s = &result->read->listing->selection;
+  const struct page *page = &result->page;
+  if (!result->read->is_guarded || s->query.ambiguities == 0 || result->guard_verdict == CHECK_PASSES)
+    return true;
+  if (result->guard == NULL) result->guard = change_check_new(&s->query);
+
+  enum check_verdict verdict = CHECK_PASSES;
+  while (verdict == CHECK_PASSES && result->guarded_n < page->rows_n) {
+    verdict = change_check_match(result->guard, page->rows[result->guarded_n].document, budget, &r->error);
+    if (verdict == CHECK_PASSES) result->guarded_n++;
   }
-  for (struct guard *g = result->guard; g->passed_n < result->page.rows_n; g->passed_n++) {
-    if (*budget == 0) return false;
-    if (!g->is_within)
-      evaluator_begin(&g->evaluator, store_record_body(result->page.rows[g->passed_n].document));
-    g->is_within = evaluator_step(&g->evaluator, budget) == EVALUATION_MORE;
-    if (g->is_within) return false;
-    if (g->evaluator.ambiguity == NULL) continue;
-    struct bytes message = {0};
-    evaluator_explain_ambiguity(&g->evaluator, &message);
-    reading_fail(r, "The change is refused because of a document in which %s", bytes_text(&message));
-    bytes_close(&message);
-    return false;
-  }
-  return true;
+  /* An overlay adds rows and hides others, so its page says nothing about the stored matches. */
+  const bool has_all = page->rows_n < s->limit && s->offset == 0 && s->after.n == 0 && r->overlay == NULL;
+  if (verdict == CHECK_PASSES)
+    verdict =
+        change_check_finish(result->guard, r->view, result->read->collection, has_all, budget, &r->error);
+  result->guard_verdict = verdict;
+  if (verdict == CHECK_REFUSES) r->has_failed = true;
+  return verdict == CHECK_PASSES;
 }
 
 static bool write_page(struct read_result *result, struct reading *r, const struct exchange *x,
@@ -333,7 +327,7 @@ size_t read_result_rows(const struct read_result *result) {
 }
 
 bool read_result_failed_guard(const struct read_result *result) {
-  return result->guard != NULL && !result->guard->is_within && result->guard->evaluator.ambiguity != NULL;
+  return result->guard_verdict == CHECK_REFUSES;
 }
 
 bool read_result_failed_grouping(const struct read_result *result) {
@@ -341,7 +335,8 @@ bool read_result_failed_grouping(const struct read_result *result) {
 }
 
 size_t read_result_memory_bytes(const struct read_result *result) {
-  if (result->kind == RESULT_PAGE) return sizeof *result + page_memory_bytes(&result->page);
+  if (result->kind == RESULT_PAGE)
+    return sizeof *result + page_memory_bytes(&result->page) + change_check_memory_bytes(result->guard);
   if (result->kind == RESULT_GROUPS) return sizeof *result + group_page_memory_bytes(&result->groups);
   return sizeof *result + relations_run_bytes(related_parts(result->read->listing));
 }
@@ -355,8 +350,7 @@ void read_result_free(struct read_result *result) {
   if (result->kind == RESULT_DOCUMENT) expander_close(&result->document.expander);
   if (result->kind == RESULT_PAGE) page_close(&result->page);
   if (result->kind == RESULT_GROUPS) group_page_close(&result->groups);
-  if (result->guard != NULL) evaluator_close(&result->guard->evaluator);
   if (!result->keeps_run) relations_end(related_parts(result->read->listing));
-  free(result->guard);
+  change_check_free(result->guard);
   free(result);
 }

@@ -319,7 +319,7 @@ static bool stars_fit(const struct path_check *p, const struct field_type *at, s
       return path_refuse(p, (struct json_path){path.steps, i}, at->kinds,
                          "Name one of its keys, since * is for arrays. If a key is really named \"*\", add "
                          "it to the schema's properties.");
-    at = field_type_of_step(p->schema, at, step, i > 0);
+    at = path_follow_step(p->schema, at, path, i, PATH_BY_NAME);
   }
   return true;
 }
@@ -331,7 +331,7 @@ static bool fits_alone(const struct path_check *p, const struct leaf *leaves, si
   if (leaf->values->kinds == 0) {
     if (c->field.n == 0) return path_refuse(p, c->field, 0, "Add the array's items to the schema.");
     /* The path is followed again only to write the error. */
-    path_follow(p, leaf->scope, c->field, true);
+    path_follow(p, leaf->scope, c->field, condition_path_way(c));
     return false;
   }
   if (!stars_fit(p, leaf->scope, c->field)) return false;

@@ -21,6 +21,10 @@ struct leaf {
   const struct field_type *values; /* where its path ends */
 };
 
+static inline enum path_way condition_path_way(const struct condition *c) {
+  return condition_may_enter_arrays(c) ? PATH_BY_NAME : PATH_BY_STAR;
+}
+
 /* Checks leaves[at], and takes the work off the budget. `seed` is as for json_check(). */
 bool leaf_fits(const struct path_check *, const struct leaf *leaves, size_t n, size_t at, const uint8_t *seed,
                size_t *budget);

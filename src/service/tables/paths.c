@@ -4,13 +4,12 @@
 #include <stdio.h>
 
 #include "base/node.h"
-#include "filter/stars.h"
 #include "search/declaration.h"
 #include "store/field_index.h"
 
 const char *path_fill_text(struct json_path path, char text[PATH_TEXT_BYTES]) {
   struct bytes whole = {0};
-  path_append_with_stars(&path, 0, &whole);
+  json_path_append(&path, 0, &whole);
   snprintf(text, PATH_TEXT_BYTES, "%s", bytes_text(&whole));
   bytes_close(&whole);
   return text;
@@ -93,14 +92,22 @@ static void refuse_unknown(const struct path_check *p, const struct field_type *
   bytes_close(&names);
 }
 
+const struct field_type *path_follow_step(const struct schema *schema, const struct field_type *from,
+                                          struct json_path path, size_t step, enum path_way way) {
+  const struct json_step *next = &path.steps[step];
+  if (way == PATH_BY_NAME && step > 0 && json_step_is_name(next))
+    return field_type_of_name(schema, from, next->name);
+  return field_type_of_step(schema, from, next, way != PATH_BY_POSITION && step > 0);
+}
+
 const struct field_type *path_follow(const struct path_check *p, const struct field_type *from,
-                                     struct json_path path, bool takes_stars) {
+                                     struct json_path path, enum path_way way) {
   const struct field_type *at = from;
   for (size_t i = 0; i < path.n; i++) {
     const struct field_type *last = at;
-    at = field_type_of_step(p->schema, last, &path.steps[i], takes_stars && i > 0);
+    at = path_follow_step(p->schema, last, path, i, way);
     if (at->kinds != 0) continue;
-    if (p->error != NULL) refuse_unknown(p, from, path, takes_stars, last, i);
+    if (p->error != NULL) refuse_unknown(p, from, path, way != PATH_BY_POSITION, last, i);
     break;
   }
   return at;
@@ -116,7 +123,8 @@ bool paths_fit_index(const struct path_check *p, struct slice name) {
   for (size_t i = 0, n = index_name_fields(name, fields); i < n && fits; i++) {
     const char *syntax_error = json_paths_add(&paths, fields[i]);
     if (syntax_error != NULL) continue;
-    fits = path_follow(p, schema_document_type(p->schema), paths.paths[paths.n - 1], true)->kinds != 0;
+    fits =
+        path_follow(p, schema_document_type(p->schema), paths.paths[paths.n - 1], PATH_BY_STAR)->kinds != 0;
   }
   json_paths_close(&paths);
   return fits;
@@ -129,7 +137,7 @@ bool paths_fit_search(const struct path_check *p, struct slice text) {
   bool fits = true;
   for (size_t i = 0; is_valid && i < search.paths.n && fits; i++)
     fits = path_follow(p, schema_document_type(p->schema),
-                       path_joined(&search.paths.paths[i], search.rests[i]), true)
+                       path_joined(&search.paths.paths[i], search.rests[i]), PATH_BY_STAR)
                ->kinds != 0;
   search_declaration_close(&search);
   bytes_close(&fault);

@@ -11,10 +11,20 @@ struct path_check {
   struct error *error; /* NULL if a refusal needs no message */
 };
 
+/* How a path leads into arrays. Each way includes those before it. */
+enum path_way {
+  PATH_BY_POSITION, /* as in sort */
+  PATH_BY_STAR,     /* as in an index, a search or a relation */
+  PATH_BY_NAME,     /* as in a filter, where a name also looks into the elements */
+};
+
+/* Follows one step. The first step of a path is always a name, and looks into no array. */
+const struct field_type *path_follow_step(const struct schema *, const struct field_type *from,
+                                          struct json_path, size_t step, enum path_way);
 /* Returns the field type of the path's values. If that has no kinds, the path is refused. `from` is the field
  * type of the document, or that of the elements within an `any`. */
 const struct field_type *path_follow(const struct path_check *, const struct field_type *from,
-                                     struct json_path, bool takes_stars);
+                                     struct json_path, enum path_way);
 /* Refuses with "In the strict schema of COLLECTION, PATH is KINDS. ADVICE", and returns false. */
 __attribute__((format(printf, 4, 5))) bool path_refuse(const struct path_check *, struct json_path,
                                                        unsigned kinds, const char *advice, ...);

@@ -193,11 +193,13 @@ static void add_field(struct csv_export *e, const struct json_path *path) {
   bytes_close(&name);
 }
 
-/* Gathers the values of a field with * into an array. `from` is the value before the first *. If that is an
- * object, the * is a name, and one value stays as it is. False: the budget is used up. */
-static bool gather_values(struct csv_export *e, struct column *column, struct slice from, size_t *budget) {
+/* Gathers the values of the current column, whose path has a * or leads through an array. In an object a * is
+ * a name, and its one value stays as it is. False: the budget is used up. */
+static bool gather_values(struct csv_export *e, struct column *column, size_t *budget) {
+  const struct slice from = e->finder.found[e->found_n];
   if (!e->has_values) {
-    json_values_begin(&e->values, column->rest, from, false);
+    json_values_begin_found(&e->values, &e->finder, &e->paths, e->found_n, column->rest,
+                            store_record_body(e->record), false);
     column->array.n = 0;
     e->values_n = 0;
     bytes_append_string(&column->array, "[");
@@ -213,7 +215,8 @@ static bool gather_values(struct csv_export *e, struct column *column, struct sl
     column->value = e->values.value;
   }
   bytes_append_string(&column->array, "]");
-  if (e->values_n > 1 || json_type(from) == JSON_ARRAY) column->value = slice_of_bytes(&column->array);
+  if (e->values_n > 1 || from.at == NULL || json_type(from) == JSON_ARRAY)
+    column->value = slice_of_bytes(&column->array);
   e->has_values = false;
   return true;
 }
@@ -224,9 +227,10 @@ static bool find_selected_values(struct csv_export *e, size_t *budget) {
   for (; e->found_n < e->columns_n; e->found_n++) {
     struct column *column = &e->columns[e->found_n];
     const struct slice found = e->finder.found[e->found_n];
-    if (column->rest.n == 0 || found.at == NULL)
+    const bool is_in_array = (e->finder.in_arrays >> e->found_n & 1) != 0;
+    if (!is_in_array && (column->rest.n == 0 || found.at == NULL))
       column->value = found;
-    else if (!gather_values(e, column, found, budget))
+    else if (!gather_values(e, column, budget))
       return false;
   }
   e->found_n = 0;

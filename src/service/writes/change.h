@@ -3,6 +3,7 @@
  *
  *   filtered_writes.c  the endpoint, and the job's loop
  *   change_claim.c     a claim's attempts, and its replay
+ *   change_checking.c  checks the matches before the first write
  *   change_batch.c     waits and failures; proposes a batch, and counts its outcomes
  *   change_response.c  what the change has done so far, and the response
  *   change_scan.c      scans views for matches, and makes candidates of them */
@@ -12,6 +13,7 @@
 #include "api/job.h"
 #include "api/refusal.h"
 #include "query/scan.h"
+#include "reads/change_check.h"
 #include "reads/list_parameters.h"
 #include "writes/bulk_delete.h"
 #include "writes/claims.h"
@@ -29,7 +31,7 @@ struct change_progress {
   bool has_effect;          /* with atomic=false, this may come before the first match is written */
 };
 
-enum phase { PHASE_BINDING, PHASE_CHANGING, PHASE_REPLAYING, PHASE_RESPONDING };
+enum phase { PHASE_BINDING, PHASE_CHECKING, PHASE_CHANGING, PHASE_REPLAYING, PHASE_RESPONDING };
 enum awaited { AWAITED_READ, AWAITED_ENTRY, AWAITED_OUTCOME };
 
 struct change_job {
@@ -51,11 +53,15 @@ struct change_job {
   uint64_t schema_index; /* the applied index at the last look at the schema */
   bool was_bound_again;  /* earlier matches may no longer match, even if they are unchanged */
 
+  struct change_check *check; /* owned; NULL outside of PHASE_CHECKING */
+  bool has_unchecked_match;   /* the check has not finished with the scan's latest match */
+  uint64_t checked_revision;  /* no version of a document up to this revision matches by accident */
+
   struct claim_permit permit;
   unsigned attempts, waits;   /* races that the claim has lost, and its waits for pending writes */
   bool has_skipped;           /* this attempt has skipped a match that has a pending write */
   bool has_skipped_ambiguity; /* this attempt has skipped a document that matches by accident */
-  bool stops_at_ambiguity;    /* such a document ends the change with an error */
+  bool stops_at_ambiguity;    /* such a document ends the claim with an error */
   struct store_result replay; /* the outcome of the original request with this idempotency key */
 
   struct scan scan;
@@ -113,6 +119,11 @@ enum api_action claim_replay(struct exchange *, struct change_job *, size_t *bud
 enum api_action claim_handle_outcome(struct exchange *, struct change_job *, const struct store_result *);
 /* Continues a claim whose attempt has found nothing to write. */
 enum api_action claim_handle_no_match(struct exchange *, struct change_job *);
+
+/* ---- change_checking.c ---- */
+
+/* Takes a step of PHASE_CHECKING. */
+enum api_action change_check_step(struct exchange *, struct change_job *, size_t *budget);
 
 /* ---- change_batch.c ---- */
 

@@ -16,8 +16,4 @@ extern const struct parameter bulk_delete_parameters[];
  * the body. `kind` and `is_plain` are as for patch_read_body(). */
 bool change_read_body(struct exchange *, struct slice *patch, enum json_patch_kind *kind, bool *is_plain);
 
-/* Call this after EVALUATION_HOLDS of an evaluator with `checks_ambiguities`. Returns false, with the error,
- * if the document matches only by accident. The change must then stop before it. */
-bool change_check_match(const struct evaluator *, struct error *);
-
 #endif

@@ -40,7 +40,8 @@ void change_update_candidate(struct exchange *x, struct change_job *c, uint64_t 
   /* The filter is evaluated again if the document or the schema has changed since the match. That is also the
    * only way to learn whether the document matches by accident. */
   const bool still_matches = next->base->revision == matched_revision && !c->was_bound_again;
-  if (still_matches && !c->selection->query.has_ambiguous_condition) return;
+  if (still_matches && (c->selection->query.ambiguities == 0 || matched_revision <= c->checked_revision))
+    return;
   w->stage = STAGE_MATCHING;
   evaluator_begin(&c->evaluator, store_record_body(next->base));
 }

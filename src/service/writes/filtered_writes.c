@@ -57,16 +57,16 @@ static enum api_action match_candidate(struct exchange *x, struct change_job *c,
   if (evaluation == EVALUATION_FAILS) writer_drop_next(w);
   if (evaluation != EVALUATION_HOLDS) return API_WORKING;
 
-  /* A claim skips a document that matches by accident, as long as it may find another. */
-  if (c->evaluator.ambiguity != NULL && !c->stops_at_ambiguity) {
+  /* A document that matches by accident is left out. A claim that has found no other one reports it. */
+  if (c->evaluator.ambiguity.condition != NULL && c->stops_at_ambiguity) {
+    change_check_refuse_match(&error, writer_next(w)->base, &c->evaluator.ambiguity);
+    return refuse_candidate(x, c, &error);
+  }
+  if (c->evaluator.ambiguity.condition != NULL) {
     c->has_skipped_ambiguity = true;
     writer_drop_next(w);
     return API_WORKING;
   }
-
-  /* Otherwise such a document stops the change, once the documents before it are written. */
-  if (!change_check_match(&c->evaluator, &error))
-    return w->ready_n > 0 ? change_propose(x, c) : refuse_candidate(x, c, &error);
   w->stage = STAGE_HAS_BASE;
   return API_WORKING;
 }
@@ -129,7 +129,10 @@ static enum api_action bind_filter(struct exchange *x, struct change_job *c, siz
   if (bound == SCHEMA_MORE) return API_WORKING;
   if (bound == SCHEMA_INVALID || !keeps_its_names(x, c, &error))
     return c->is_claim ? refuse_candidate(x, c, &error) : change_fail(x, c, NULL, &error);
-  c->phase = PHASE_CHANGING;
+
+  /* A claim pays for no second scan, and a change that has begun was checked before. */
+  const bool is_checked = c->selection->query.ambiguities != 0 && !c->is_claim && !c->was_bound_again;
+  c->phase = is_checked ? PHASE_CHECKING : PHASE_CHANGING;
   return API_WORKING;
 }
 
@@ -151,6 +154,7 @@ static enum api_action bind_again(struct exchange *x, struct change_job *c) {
   change_pause_scan(x->replica, c);
   writer_restart(&c->writer);
   c->was_bound_again = true;
+  c->checked_revision = 0;
   c->phase = PHASE_BINDING;
   return API_WORKING;
 }
@@ -227,7 +231,7 @@ static enum api_action change_documents(struct exchange *x, struct change_job *c
   /* If no large entry is worthwhile, an ordinary batch takes the matches. */
   if (may_take_large_entry(x, c)) {
     const enum large_delete_status status =
-        large_delete_step(&c->large_delete, x, &c->matches, &c->evaluator, budget);
+        large_delete_step(&c->large_delete, x, &c->matches, &c->evaluator, c->checked_revision, budget);
     if (status == LARGE_DELETE_MORE) return API_WORKING;
     if (status == LARGE_DELETE_PROPOSED) return change_await_outcome(x, c);
   }
@@ -278,6 +282,8 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   while (action == API_WORKING && *budget > 0 && !x->call->ends_turn && c->phase != PHASE_RESPONDING) {
     if (c->phase == PHASE_BINDING)
       action = bind_filter(x, c, budget);
+    else if (c->phase == PHASE_CHECKING)
+      action = change_check_step(x, c, budget);
     else if (c->phase == PHASE_CHANGING)
       action = change_documents(x, c, budget);
     else
@@ -290,7 +296,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   job->bytes = sizeof *c + c->patch.capacity + c->matches.capacity * c->matches.item_bytes +
                writer_memory_bytes(&c->writer) + c->writer.bytes + c->documents_bytes + c->body.capacity +
                (c->row != NULL ? sizeof *c->row : 0) + (c->is_scanning ? scan_memory_bytes(&c->scan) : 0);
-  job->bytes += bulk_delete_memory_bytes(&c->deletion);
+  job->bytes += bulk_delete_memory_bytes(&c->deletion) + change_check_memory_bytes(c->check);
   return action;
 }
 
@@ -332,6 +338,7 @@ static void release(struct job *job) {
   queue_close(&c->matches);
   free(c->documents);
   free(c->row);
+  change_check_free(c->check);
   evaluator_close(&c->evaluator);
   refusal_close(&c->refusal);
   for (size_t i = 0; i < sizeof buffers / sizeof *buffers; i++) bytes_close(buffers[i]);
@@ -381,7 +388,6 @@ enum api_action filtered_write(struct exchange *x) {
   c->deletion.allows_parts = change_is_delete(c) && parameter_equals(x, "atomic", "false");
   c->deletion.is_dry_run = change_is_delete(c) && parameter_equals(x, "dry_run", "true");
   c->matches = QUEUE_OF(struct store_record *);
-  c->stops_at_ambiguity = !c->is_claim;
   /* Even the minimal response to a claim needs its document, for the headers. */
   if (claims || (limit <= CHANGE_LISTED_MAX && !x->call->minimal))
     c->documents = memory_alloc((size_t)limit * sizeof(struct store_record *));

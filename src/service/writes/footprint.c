@@ -211,7 +211,7 @@ static bool texts_differ(const struct slice *old, const struct slice *new, size_
 static bool stays_in_place(const struct footprint *f, const struct footprint_list *list,
                            const struct place *new_place, size_t *budget) {
   const size_t keys_n = list->read->listing->selection.query.keys_n;
-  if (list->read->is_guarded && list->evaluator->ambiguity != NULL) return false;
+  if (list->read->is_guarded && list->evaluator->ambiguity.condition != NULL) return false;
   return !texts_differ(f->old_place.values, new_place->values, keys_n, budget);
 }
 
@@ -323,7 +323,9 @@ static bool compare_with_list(struct footprint *f, size_t *budget) {
     if (used == NULL) break;
     if (!find_fields(f, 1, used, f->write.body, budget)) return false;
     if (texts_differ(f->finders[0].found, f->finders[1].found, used->n, budget)) return true;
-    if (s->grouping != NULL) return end_list(f, false, budget);
+    /* A group also takes values from within an array, which the finders have not compared. */
+    if (s->grouping != NULL)
+      return end_list(f, (f->finders[0].in_arrays | f->finders[1].in_arrays) != 0, budget);
     break;
   case COMPARES_OLD_COPY:
     if (!copy_fields(f, 0, returned, old, budget)) return false;

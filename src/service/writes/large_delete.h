@@ -27,9 +27,11 @@ enum large_delete_status {
 };
 
 /* Works towards an entry that deletes the first matches, each on condition of its revision. The queue holds
- * references to records of one collection, to which no reference points. The evaluator has their filter. */
+ * references to records of one collection, to which no reference points. The evaluator has their filter.
+ * No record up to `checked_revision` matches that by accident. */
 enum large_delete_status large_delete_step(struct large_delete *, struct exchange *,
-                                           const struct queue *matches, struct evaluator *, size_t *budget);
+                                           const struct queue *matches, struct evaluator *,
+                                           uint64_t checked_revision, size_t *budget);
 /* Call this when a batch takes the first match. */
 void large_delete_forget_checks(struct large_delete *);
 /* Takes the result of that entry. Returns the number of deleted matches, which are all or none. */

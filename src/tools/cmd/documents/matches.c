@@ -3,8 +3,8 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "client/reply.h"
+#include "filter/ambiguity.h"
 #include "filter/overreach.h"
-#include "filter/stars.h"
 #include "requests/hints.h"
 
 #include <sodium.h>
@@ -51,7 +51,7 @@ static void warn_of_absent_fields(struct client *client, const struct document_o
   struct bytes field = {0};
   for (size_t i = 0; i < smaller_of(query->paths.n, CHECKED_FIELDS_MAX); i++) {
     field.n = 0;
-    path_append_with_stars(&query->paths.paths[i], 0, &field);
+    json_path_append(&query->paths.paths[i], 0, &field);
     describe_absent_field(client, options, (struct slice){0}, slice_of_bytes(&field), "warning: ", warnings);
   }
   bytes_close(&field);
@@ -64,11 +64,11 @@ static void warn_of_absent_fields(struct client *client, const struct document_o
 static void append_needed_fields(const struct query *query, struct bytes *fields) {
   struct bytes name = {0};
   bytes_append_string(fields, "id");
-  for (size_t i = 0; query->has_ambiguous_condition && i < query->paths.n; i++) {
+  for (size_t i = 0; query->ambiguities != 0 && i < query->paths.n; i++) {
     struct json_path outermost = query->paths.paths[i];
     outermost.n = smaller_of(outermost.n, 1);
     name.n = 0;
-    path_append_with_stars(&outermost, 0, &name);
+    json_path_append(&outermost, 0, &name);
     bytes_append_string(fields, ",");
     name_quote(slice_of_bytes(&name), fields);
   }
@@ -76,11 +76,11 @@ static void append_needed_fields(const struct query *query, struct bytes *fields
 }
 
 static bool matches_by_accident(struct evaluator *evaluator, struct slice document) {
-  if (!evaluator->query->has_ambiguous_condition) return false;
+  if (evaluator->query->ambiguities == 0) return false;
   enum evaluation evaluation = EVALUATION_MORE;
   evaluator_begin(evaluator, document);
   while (evaluation == EVALUATION_MORE) evaluation = evaluator_step(evaluator, &(size_t){SIZE_MAX});
-  return evaluation == EVALUATION_HOLDS && evaluator->ambiguity != NULL;
+  return evaluation == EVALUATION_HOLDS && evaluator->ambiguity.condition != NULL;
 }
 
 /* Adds the documents of the last response. */
@@ -95,7 +95,7 @@ static enum outcome add_page(struct client *client, struct evaluator *evaluator,
       return fail_on_response(client);
     if (matches_by_accident(evaluator, document)) {
       struct bytes why = {0};
-      evaluator_explain_ambiguity(evaluator, &why);
+      ambiguity_explain(&evaluator->ambiguity, &why);
       client_fail(client, "nothing was changed, because --where selects the document %.*s, in which %s",
                   (int)id.n, id.at, bytes_text(&why));
       bytes_close(&why);
@@ -137,7 +137,7 @@ enum outcome matches_find(struct client *client, const struct document_options *
   enum outcome outcome = OUTCOME_INVALID;
   /* The evaluator's query lacks --search, which would need all fields, and never matches by accident. */
   if (check_reach(options, &why) && read_query(options, NULL, query, &why)) {
-    query_mark_missing_stars(query, patch != NULL ? json_trim(slice_of(patch)) : (struct slice){0});
+    query_mark_ambiguities(query, patch != NULL ? json_trim(slice_of(patch)) : (struct slice){0});
     outcome = read_pages(client, options, query, matches);
   } else {
     client_fail(client, "nothing was changed: %s", bytes_text(&why));

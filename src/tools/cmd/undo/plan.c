@@ -2,7 +2,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
-#include "filter/overreach.h"
+#include "filter/ambiguity.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -22,10 +22,10 @@ bool undo_selects(const struct undo_rules *rules, const struct store_record *rec
   evaluator_begin(rules->where, slice_of_bytes(&text));
   while (evaluation == EVALUATION_MORE) evaluation = evaluator_step(rules->where, &(size_t){SIZE_MAX});
   const bool matches = evaluation == EVALUATION_HOLDS;
-  /* A document may match by accident, as when a path lacks its star. The first such reason is kept, and later
-   * stops the undo before it writes. */
-  if (matches && rules->where->ambiguity != NULL && rules->ambiguity->n == 0)
-    evaluator_explain_ambiguity(rules->where, rules->ambiguity);
+  /* A document may match by accident, as when its value has another type. The first such reason is kept, and
+   * later stops the undo before it writes. */
+  if (matches && rules->where->ambiguity.condition != NULL && rules->ambiguity->n == 0)
+    ambiguity_explain(&rules->where->ambiguity, rules->ambiguity);
   bytes_close(&text);
   return matches;
 }

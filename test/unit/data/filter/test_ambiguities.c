@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "filter/overreach.h"
-#include "filter/stars.h"
 #include "unit.h"
 
 /* Returns the text with double quotes in place of single ones. It lasts until the next call. */

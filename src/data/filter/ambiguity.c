@@ -1,0 +1,299 @@
+#include "filter/ambiguity.h"
+
+#include <assert.h>
+
+#include "filter/bound.h"
+#include "filter/internal.h"
+
+/* ---- Fields that a patch writes ---- */
+
+static bool is_written_by_merge(struct slice patch, struct json_path path) {
+  if (json_type(patch) != JSON_OBJECT || path.n == 0 || !json_step_is_name(path.steps)) return true;
+  struct bytes wanted = {0};
+  struct slice name, value;
+  bool is_written = false;
+  name_quote(path.steps[0].name, &wanted);
+  for (struct json_cursor cursor = json_open(patch); !is_written && json_next_member(&cursor, &name, &value);)
+    is_written = json_strings_equal(name, slice_of_bytes(&wanted)) &&
+                 is_written_by_merge(value, (struct json_path){path.steps + 1, path.n - 1});
+  bytes_close(&wanted);
+  return is_written;
+}
+
+/* Returns true if one of the two leads into the other. Positions in arrays do not count. */
+static bool pointer_overlaps_path(struct slice pointer, struct json_path path, struct bytes *token) {
+  size_t at = 0, index;
+  while (pointer.n > 0) {
+    pointer_next_token(&pointer, token);
+    const struct slice name = slice_of_bytes(token);
+    while (at > 0 && at < path.n && !json_step_is_name(&path.steps[at])) at++;
+    if (at > 0 && (slice_is(name, "-") || pointer_token_index(name, &index))) continue;
+    if (at == path.n) return true;
+    if (!slice_equal(name, path.steps[at++].name)) return false;
+  }
+  return true;
+}
+
+static bool is_written_by_operations(struct slice patch, struct json_path path) {
+  struct bytes pointer = {0}, token = {0};
+  struct slice operation, value;
+  bool is_written = false;
+  for (struct json_cursor cursor = json_open(patch); !is_written && json_next_element(&cursor, &operation);) {
+    if (json_type(operation) != JSON_OBJECT || !json_member(operation, "path", &value)) continue;
+    if (json_type(value) != JSON_STRING) continue;
+    pointer.n = 0;
+    json_decode(value, &pointer);
+    is_written = pointer_is_valid(slice_of_bytes(&pointer)) &&
+                 pointer_overlaps_path(slice_of_bytes(&pointer), path, &token);
+  }
+  bytes_close(&pointer);
+  bytes_close(&token);
+  return is_written;
+}
+
+/* ---- Marking a change ---- */
+
+struct marking {
+  struct slice patch;
+  struct json_step steps[JSON_DEPTH_MAX]; /* from the document's root to the current field */
+  size_t units;
+};
+
+/* The filter of the query, or of an `any`. Its conditions and those of its choices name the same fields. */
+struct scope {
+  struct filter *filter;
+  size_t steps_n;  /* the steps to the element or document that it tests */
+  bool is_negated; /* by the `any` conditions around it */
+};
+
+/* What all conditions on one field say together. */
+struct field_use {
+  bool tests_presence; /* the client has written exists or isNull, and so has thought of odd documents */
+  unsigned types;      /* of the operands that the conditions negate */
+};
+
+/* Returns the types of values that the condition's operator can match, with a bit for each. */
+static unsigned matched_types(const struct condition *c) {
+  enum { BOOLEANS = 1 << JSON_FALSE | 1 << JSON_TRUE };
+  unsigned types = c->op == OPERATOR_ANY || c->op == OPERATOR_CONTAINS ? 1 << JSON_ARRAY : 0;
+  for (size_t i = 0; i < c->operands_n; i++) {
+    const struct operand *o = &c->operands[i];
+    if (o->type == JSON_NULL) continue;
+    if (o->is_text) types |= 1 << JSON_STRING;
+    if (c->op != OPERATOR_CONTAINS) types |= 1U << o->type;
+  }
+  return (types & BOOLEANS) != 0 ? types | BOOLEANS : types;
+}
+
+static bool tests_presence(const struct condition *c) {
+  return c->op == OPERATOR_EXISTS || c->op == OPERATOR_NOT_NULL;
+}
+
+static void find_use(const struct filter *filter, const struct condition *of, struct field_use *use) {
+  for (; filter != NULL; filter = filter->next) {
+    for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
+      if (c->op == OPERATOR_OR) find_use(c->filters, of, use);
+      if (c->op == OPERATOR_OR || !json_path_equal(&c->field, &of->field)) continue;
+      if (tests_presence(c) && !c->stands_for_null) use->tests_presence = true;
+      if (c->is_negated == of->is_negated && c->op == of->op) use->types |= c->matched_types;
+    }
+  }
+}
+
+static bool patch_writes(struct marking *m, struct json_path path) {
+  enum { BYTES_PER_UNIT = 4, UNITS_MAX = 4 * 1024 * 1024 };
+  /* This work cannot pause. Beyond the limit, a field counts as not written, which can only refuse more. */
+  if (m->patch.n == 0 || m->units > UNITS_MAX) return false;
+  m->units += m->patch.n / BYTES_PER_UNIT;
+  return json_type(m->patch) == JSON_ARRAY ? is_written_by_operations(m->patch, path)
+                                           : is_written_by_merge(m->patch, path);
+}
+
+static unsigned ambiguities_of_negation(struct marking *m, struct condition *c, struct scope scope) {
+  enum { SEARCH_UNITS = FILTER_CONDITIONS_MAX };
+  struct field_use use = {0};
+  find_use(scope.filter, c, &use);
+  m->units += SEARCH_UNITS;
+  if (use.tests_presence) return 0;
+  if (tests_presence(c)) return c->stands_for_null ? AMBIGUITY_MISSING : 0;
+
+  /* A negation of only null, or of an empty list, has no type of its own. */
+  if (c->matched_types == 0) return 0;
+  c->negated_types = use.types;
+  const bool is_id = scope.steps_n == 0 && condition_is_on_id(c);
+  const struct json_path path = {m->steps, scope.steps_n + c->field.n};
+  if (is_id || c->field.n == 0 || patch_writes(m, path)) return AMBIGUITY_TYPE;
+  return AMBIGUITY_TYPE | AMBIGUITY_ABSENT;
+}
+
+static unsigned ambiguities_of_range(const struct condition *c) {
+  const enum iso_kind kind = c->bound.time.kind;
+  /* A number in JSON meets no string, and the empty string is the usual bound for any text. */
+  if (!c->operands[0].is_text || c->operands[0].text.n == 0) return 0;
+  unsigned ambiguities = c->bound.rule == BOUND_VALUE ? AMBIGUITY_NUMBER : 0;
+  if (kind == ISO_NONE || kind == ISO_OTHER) ambiguities |= AMBIGUITY_NO_TIME;
+  if (kind == ISO_LOCAL || kind == ISO_ZONED) ambiguities |= AMBIGUITY_SEPARATOR;
+  if (c->bound.covers_period) ambiguities |= AMBIGUITY_PERIOD;
+  return ambiguities;
+}
+
+static void note_matched_types(struct filter *filter) {
+  for (; filter != NULL; filter = filter->next) {
+    for (struct condition *c = filter->conditions; c != NULL; c = c->next) {
+      c->matched_types = matched_types(c);
+      note_matched_types(c->filters);
+    }
+  }
+}
+
+static void mark_filters(struct marking *m, struct filter *filter, struct scope scope) {
+  for (; filter != NULL; filter = filter->next) {
+    for (struct condition *c = filter->conditions; c != NULL; c = c->next) {
+      if (c->op == OPERATOR_OR) {
+        mark_filters(m, c->filters, scope);
+        continue;
+      }
+      struct scope inner = {c->filters, scope.steps_n + c->field.n, c->is_negated != scope.is_negated};
+      if (inner.steps_n >= JSON_DEPTH_MAX) continue; /* no document is so deep */
+      for (size_t i = 0; i < c->field.n; i++) m->steps[scope.steps_n + i] = c->field.steps[i];
+
+      c->excludes = inner.is_negated;
+      c->marked_ambiguities = c->excludes ? ambiguities_of_negation(m, c, scope) : 0;
+      if (condition_is_comparison(c)) c->marked_ambiguities |= ambiguities_of_range(c);
+      if (!c->excludes && condition_contains_empty_text(c)) c->marked_ambiguities |= AMBIGUITY_EMPTY;
+      c->ambiguities = c->marked_ambiguities;
+
+      if (c->op != OPERATOR_ANY) continue;
+      m->steps[inner.steps_n++] = (struct json_step){slice_of("*"), SIZE_MAX};
+      mark_filters(m, c->filters, inner);
+    }
+  }
+}
+
+size_t query_mark_ambiguities(struct query *query, struct slice patch) {
+  struct marking m = {.patch = patch};
+  note_matched_types(query->filter);
+  mark_filters(&m, query->filter, (struct scope){.filter = query->filter});
+  query_gather_ambiguities(query);
+  return m.units;
+}
+
+static unsigned gather(const struct filter *filter) {
+  unsigned ambiguities = 0;
+  for (; filter != NULL; filter = filter->next)
+    for (const struct condition *c = filter->conditions; c != NULL; c = c->next)
+      ambiguities |= c->ambiguities | gather(c->filters);
+  return ambiguities;
+}
+
+void query_gather_ambiguities(struct query *query) {
+  query->ambiguities = gather(query->filter);
+}
+
+/* ---- Marking a list ---- */
+
+static bool is_ordered_by(const struct query *query, const struct condition *c) {
+  for (size_t i = 0; i < query->keys_n; i++)
+    if (json_path_equal(&c->field, &query->paths.paths[query->keys[i].path])) return true;
+  /* A list without `sort` ascends by id, so only a lower bound can continue it. */
+  return query->keys_n == 0 && !query->has_match && condition_is_on_id(c) &&
+         (c->op == OPERATOR_GT || c->op == OPERATOR_GTE);
+}
+
+static void mark_order(struct query *query, struct filter *filter) {
+  for (; filter != NULL; filter = filter->next) {
+    for (struct condition *c = filter->conditions; c != NULL; c = c->next) {
+      if (c->op == OPERATOR_OR) mark_order(query, c->filters);
+      if (c->bound.rule != BOUND_VALUE || !is_ordered_by(query, c)) continue;
+      assert(!c->is_negated); /* only a URL has such a bound, and it has no $not */
+      query->ambiguities = c->ambiguities = c->marked_ambiguities = AMBIGUITY_NUMBER;
+      query->ends_at_ambiguity = true;
+    }
+  }
+}
+
+void query_mark_ambiguous_order(struct query *query) {
+  mark_order(query, query->filter);
+}
+
+/* ---- Values ---- */
+
+enum ambiguity condition_find_ambiguity(const struct condition *c, struct slice value) {
+  if (value.at == NULL) return c->ambiguities & AMBIGUITY_MISSING;
+  const enum json_type type = json_type(value);
+  if ((c->ambiguities & AMBIGUITY_TYPE) != 0 && type != JSON_NULL && (c->negated_types >> type & 1) == 0)
+    return AMBIGUITY_TYPE;
+  if (type != JSON_STRING) return 0;
+  if ((c->ambiguities & AMBIGUITIES_OF_RANGES) != 0) return bound_find_ambiguity(c, value);
+  return c->ambiguities & AMBIGUITY_EMPTY;
+}
+
+/* ---- Messages ---- */
+
+void condition_append_field(const struct condition *c, struct bytes *out) {
+  if (c->field.n == 0) bytes_append_string(out, "an element");
+  json_path_append(&c->field, 0, out);
+}
+
+static void append_short(struct slice text, struct bytes *out) {
+  enum { SHOWN_BYTES = 60 };
+  size_t n = (size_t)smaller_of(text.n, SHOWN_BYTES);
+  while (n < text.n && n > 0 && ((uint8_t)text.at[n] & 0xc0) == 0x80) n--; /* it would split a character */
+  bytes_append(out, text.at, n);
+  if (n < text.n) bytes_append_string(out, "...");
+}
+
+static void explain_type(const struct condition *c, struct slice value, struct bytes *message) {
+  const enum json_type type = json_type(value);
+  bytes_append_string(message,
+                      ". The filter negates values of another type, so it would not spare this one. ");
+  if (type == JSON_ARRAY)
+    bytes_append_string(message, "To spare arrays with an element, use notContains. ");
+  else if (type == JSON_OBJECT)
+    bytes_append_string(message, "Filter by one of the object's fields. ");
+  else if (type == JSON_TRUE || type == JSON_FALSE)
+    bytes_append_string(message, "Write true or false, in lower case and without quotes. ");
+  else
+    bytes_append_string(message, "Write the filter's value in the stored type. ");
+  if (c->field.n > 0)
+    bytes_append_string(message, "If you do mean values of any type, add exists or isNull on that field.");
+}
+
+void ambiguity_explain(const struct found_ambiguity *found, struct bytes *message) {
+  const struct condition *c = found->condition;
+  condition_append_field(c, message);
+  if (found->kind == AMBIGUITY_MISSING) {
+    bytes_append_string(message,
+                        " is missing, and the filter has null for it. Is a variable unset? Write "
+                        "{\"isNull\":true} for null or a missing field, or {\"eq\":null} for null alone.");
+    return;
+  }
+  bytes_append_string(message, " is ");
+  append_short(found->value, message);
+  if (found->kind == AMBIGUITY_TYPE) {
+    explain_type(c, found->value, message);
+    return;
+  }
+  if (found->kind == AMBIGUITY_EMPTY) {
+    bytes_append_string(message, ", and " EMPTY_CONTAINS_ADVICE);
+    return;
+  }
+
+  bytes_append_string(message, ". The bound ");
+  append_short(slice_of_bytes(&c->operands[0].text), message);
+  if (found->kind == AMBIGUITY_NUMBER)
+    bytes_append_string(message,
+                        " gives one result by that string's value, and another by its text. For the order "
+                        "of text, put the bound in double quotes. For the order of numbers, store numbers.");
+  else if (found->kind == AMBIGUITY_NO_TIME)
+    bytes_append_string(message,
+                        " is no ISO date or time. Write it as 2026-03-01, or as 2026-03-01T09:30:00Z.");
+  else if (found->kind == AMBIGUITY_SEPARATOR)
+    bytes_append_string(message,
+                        " has another character between its day and its time, so the hours would not "
+                        "count. Write the bound in the form of the stored times.");
+  else
+    bytes_append_string(message,
+                        " is a period that includes this value, so lte and gt could mean its start or its "
+                        "end. Use lt or gte, with the start of this period or of the next.");
+}
