@@ -136,7 +136,7 @@ target_include_directories(coracle_schema_case PUBLIC ${CMAKE_CURRENT_SOURCE_DIR
 target_link_libraries(coracle_schema_case PUBLIC Coracle::schema)
 coracle_compile(coracle_schema_case)
 
-coracle_unit(MODULE base USES base)
+coracle_unit(MODULE base USES base LIBRARIES PkgConfig::libutf8proc)
 
 # data/
 coracle_unit(MODULE json SUPPORT json_patch_case.c USES json LIBRARIES coracle_json_judge PkgConfig::jansson)

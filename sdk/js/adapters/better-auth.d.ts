@@ -31,8 +31,7 @@ export interface CoracleAdapterOptions {
  *    to a deleted row.
  *  - When a node fails, an update or deletion gets up to three attempts. `updateMany` and `deleteMany` count only the
  *    last attempt's rows.
- *  - `contains` always ignores case and accents, and `ends_with` always ignores the case of ASCII letters. `lt`, `lte`,
- *    `gt` and `gte` never ignore case. Other comparisons with `mode: 'insensitive'` ignore only the case of ASCII
- *    letters.
+ *  - `contains` always ignores case and accents, and `ends_with` always ignores case. `lt`, `lte`, `gt` and `gte` never
+ *    ignore case.
  *  - `ne` and `not_in` also match `null`. */
 export function coracleAdapter(db: Coracle, options?: CoracleAdapterOptions): (options: BetterAuthOptions) => DBAdapter;

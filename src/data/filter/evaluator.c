@@ -2,6 +2,7 @@
 #include "base/memory.h"
 #include "filter/ambiguity.h"
 #include "filter/bound.h"
+#include "filter/caseless.h"
 #include "filter/internal.h"
 
 #include <assert.h>
@@ -9,10 +10,6 @@
 #include <utf8proc.h>
 
 /* ---- Folding ---- */
-
-void search_lower(uint8_t *text, size_t n) {
-  for (size_t i = 0; i < n; i++) text[i] |= (uint8_t)(((uint8_t)(text[i] - 'A') < 26) << 5);
-}
 
 /* Returns the common spelling of a character that Unicode does not decompose, and that keyboards type in
  * several ways; NULL: there is none. */
@@ -127,22 +124,9 @@ static void fold_character(utf8proc_int32_t character, struct bytes *out) {
   }
 }
 
-/* Makes the text lower case as long as it is ASCII. Returns the number of bytes done. */
-static size_t lower_ascii(uint8_t *text, size_t n) {
-  size_t i = 0;
-  /* Compilers use vector instructions for blocks of a fixed size. */
-  for (uint64_t block[4]; n - i >= sizeof block; i += sizeof block) {
-    memcpy(block, text + i, sizeof block);
-    if (((block[0] | block[1] | block[2] | block[3]) & SCAN_HIGHS) != 0) break;
-    search_lower(text + i, sizeof block);
-  }
-  for (; i < n && text[i] < 0x80; i++) search_lower(text + i, 1);
-  return i;
-}
-
 size_t search_fold(struct bytes *text, size_t from) {
   if (text->n == from) return 0;
-  from += lower_ascii(text->data + from, text->n - from);
+  from += case_fold_leading_ascii(text->data + from, text->n - from);
   if (text->n == from) return 0;
   size_t others = 0;
   struct bytes rest = {0};
@@ -150,7 +134,7 @@ size_t search_fold(struct bytes *text, size_t from) {
   text->n = from;
   for (uint8_t *at = rest.data, *end = rest.data + rest.n; at < end;) {
     if (*at < 0x80) {
-      const size_t n = lower_ascii(at, (size_t)(end - at));
+      const size_t n = case_fold_leading_ascii(at, (size_t)(end - at));
       bytes_append(text, at, n);
       at += n;
       continue;
@@ -196,12 +180,10 @@ static size_t broken_bytes(const uint8_t *text, size_t n) {
 /* Decodes and folds the next piece of the string. Returns the number of characters that were not ASCII. */
 static size_t decode_piece(struct search *s) {
   enum { PIECE_BYTES = 4096 };
+  if (s->place == SEARCH_BEGINNING) return caseless_decode_step(&s->rest, s->wanted.n, &s->decoded);
+  if (s->place == SEARCH_END) return caseless_decode_step(&s->rest, s->wanted.n + PIECE_BYTES, &s->decoded);
   const size_t before = s->decoded.n;
   json_decode_step(&s->rest, s->wanted.n + PIECE_BYTES, &s->decoded);
-  if (s->place != SEARCH_ANYWHERE) {
-    search_lower(s->decoded.data + before, s->decoded.n - before);
-    return 0;
-  }
   if (s->rest.n > 0) { /* a character that the piece cuts goes to the next one; escapes are never cut */
     const size_t broken = broken_bytes(s->decoded.data + before, s->decoded.n - before);
     s->decoded.n -= broken;
@@ -313,16 +295,13 @@ bool condition_has_operand(const struct condition *c, struct slice value) {
   return false;
 }
 
-/* Folds the string as a caseless unique index does (store/unique_values.c), which is only its ASCII letters.
- */
 static bool has_caseless_operand(const struct condition *c, struct slice value, size_t *budget) {
-  enum { FOLDED_PER_UNIT = 8 };
+  enum { FOLDED_PER_UNIT = 8, OTHER_UNITS = 3 /* for a character that is not ASCII */ };
   if (json_type(value) != JSON_STRING) return false;
   struct bytes lower = {0};
   struct slice inner = {value.at + 1, value.n - 2};
-  json_decode_step(&inner, c->text_bytes_max + 1, &lower);
-  search_lower(lower.data, lower.n);
-  budget_spend(budget, lower.n / FOLDED_PER_UNIT);
+  const size_t others = caseless_decode_step(&inner, c->text_bytes_max + 1, &lower);
+  budget_spend(budget, lower.n / FOLDED_PER_UNIT + others * OTHER_UNITS);
   const struct slice text = slice_of_bytes(&lower);
   bool has = c->set != NULL && operand_set_has_text(c->set, text);
   for (size_t i = 0; c->set == NULL && i < c->operands_n; i++)

@@ -109,9 +109,6 @@ bool query_add_path(struct json_paths *, const char *parameter, struct slice fie
 enum evaluation evaluate_field(struct evaluator *, const struct condition *, struct slice value,
                                size_t *budget);
 
-/* Makes ASCII letters lower case. */
-void search_lower(uint8_t *text, size_t n);
-
 /* ---- Looking at bytes: sieve.c ---- */
 
 enum { SIEVE_BYTES_MIN = 16 }; /* of a text */

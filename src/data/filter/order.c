@@ -3,7 +3,9 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/heap.h"
+#include "base/utf8.h"
 #include "filter/bound.h"
+#include "filter/caseless.h"
 #include "filter/internal.h"
 
 #include <assert.h>
@@ -45,9 +47,10 @@ int order_compare_values(struct slice a, struct slice b, bool descends) {
   return descends ? -difference : difference;
 }
 
+/* The case is folded first, so that strings which eqCaseless takes for equal are cut at the same place. */
 static void fold_beginning(struct slice string, struct bytes *folded) {
   struct slice inner = {string.at + 1, string.n - 2};
-  json_decode_step(&inner, ORDER_CASELESS_BYTES_MAX, folded);
+  caseless_decode_step(&inner, ORDER_CASELESS_BYTES_MAX, folded);
   if (folded->n > ORDER_CASELESS_BYTES_MAX) folded->n = ORDER_CASELESS_BYTES_MAX;
   search_fold(folded, 0);
 }
@@ -62,7 +65,7 @@ static int compare_folded(struct slice a, struct slice b) {
     uint8_t pair[] = {(uint8_t)a.at[i], (uint8_t)b.at[i]};
     if (!is_plain_ascii(a.at[i]) || !is_plain_ascii(b.at[i])) break;
     if (!is_plain_ascii(a.at[i + 1]) || !is_plain_ascii(b.at[i + 1])) break;
-    if (pair[0] != pair[1]) search_lower(pair, sizeof pair);
+    if (pair[0] != pair[1]) case_fold_leading_ascii(pair, sizeof pair);
     if (pair[0] != pair[1]) return pair[0] - pair[1];
   }
   struct bytes folded_a = {0}, folded_b = {0};
@@ -365,22 +368,7 @@ static bool key_of_operand(const struct operand *o, bool as_text, struct value_k
   return true;
 }
 
-/* Returns the part of a `startsWith` or `eqCaseless` that the ranges use. Each of its letters has two cases
- * and so doubles the number of ranges, so it has LETTERS_MAX at most. */
-static struct slice beginning_of_condition(const struct condition *c, size_t *letters) {
-  enum { LETTERS_MAX = 4 };
-  const struct bytes *folded = &c->operands[0].folded;
-  size_t n = 0;
-  for (*letters = 0; n < folded->n; n++) {
-    if (folded->data[n] < 'a' || folded->data[n] > 'z') continue;
-    if (*letters == LETTERS_MAX) break;
-    ++*letters;
-  }
-  return (struct slice){(const char *)folded->data, n};
-}
-
 size_t ranges_of_condition(const struct condition *c) {
-  size_t letters;
   switch (c->op) {
   case OPERATOR_EQ:
     /* Each operand has one range as a text, and one as a number or a word such as true. */
@@ -393,8 +381,7 @@ size_t ranges_of_condition(const struct condition *c) {
   case OPERATOR_STARTS_WITH:
   case OPERATOR_EQ_CASELESS:
     if (c->operands_n != 1) return 0;
-    beginning_of_condition(c, &letters);
-    return (size_t)1 << letters; /* each letter may be small or capital */
+    return caseless_count_prefixes(slice_of_bytes(&c->operands[0].folded), VALUE_KEY_BYTES_MAX);
   case OPERATOR_PREFIX:
   case OPERATOR_EXISTS:
   case OPERATOR_NOT_NULL:
@@ -417,18 +404,24 @@ static void range_of_ranks(enum key_rank first, enum key_rank last, struct key_r
   value_key_first(&range->to, last);
 }
 
-/* Makes the range of the strings that begin with `text`. If bit k of `capitals` is set, the text's k-th small
- * letter is taken as a capital. */
-static void range_of_prefix(struct slice text, size_t capitals, struct key_range *range) {
+/* Makes the range of the strings that begin with `text`. */
+static void range_of_prefix(struct slice text, struct key_range *range) {
   value_key_of_text(&range->from, text);
-  for (size_t at = 1; at < range->from.n; at++) { /* the first byte of a key is its rank */
-    uint8_t *letter = &range->from.bytes[at];
-    if (*letter < 'a' || *letter > 'z') continue;
-    if (capitals & 1) *letter = (uint8_t)(*letter - 'a' + 'A');
-    capitals >>= 1;
-  }
   range->to = range->from;
   go_to_end(&range->to);
+}
+
+/* The operator ignores case, but the keys do not. Each `i` is one way to spell the first few letters. */
+static void range_of_spelling(const struct condition *c, size_t i, struct key_range *range) {
+  struct bytes prefix = {0};
+  caseless_append_prefix(slice_of_bytes(&c->operands[0].folded), VALUE_KEY_BYTES_MAX, i, &prefix);
+  range_of_prefix(slice_of_bytes(&prefix), range);
+  bytes_close(&prefix);
+}
+
+bool range_spells_operand(const struct condition *c, const struct key_range *range) {
+  const struct slice prefix = {(const char *)range->from.bytes + 1, range->from.n - 1U};
+  return case_fold_compare(prefix, slice_of_bytes(&c->operands[0].folded)) == 0;
 }
 
 /* A comparison matches only values of its operand's type. Its strings depend on those that an index has, so
@@ -436,10 +429,8 @@ static void range_of_prefix(struct slice text, size_t capitals, struct key_range
  * since long ones can differ and share a key. */
 static bool range_of_comparison(const struct condition *c, size_t i, struct key_range *range) {
   const struct operand *operand = &c->operands[0];
-  /* true, false and null have no order. */
-  if (i == COMPARISON_NUMBERS ? operand->type != JSON_NUMBER
-                              : !operand->is_text || i == COMPARISON_OPEN_TEXTS)
-    return false;
+  if (i == COMPARISON_OPEN_TEXTS) return false; /* the first range has all strings here */
+  if (i == COMPARISON_NUMBERS ? operand->type != JSON_NUMBER : !operand->is_text) return false;
   value_key_first(&range->from, i == COMPARISON_NUMBERS ? KEY_NUMBER : KEY_STRING);
   range->to = range->from;
   go_to_end(&range->to);
@@ -458,7 +449,6 @@ bool range_of_condition(const struct condition *c, size_t i, struct key_range *r
   /* The 7 in a URL matches both "7" and 7. So an operand of an equality or a comparison has two ranges: the
    * even one takes it as a text, and the odd one as any other value. */
   const bool as_text = i % 2 == 0;
-  size_t letters;
   switch (c->op) {
   case OPERATOR_EQ:
     if (!key_of_operand(&c->operands[i / 2], as_text, &range->from)) return false;
@@ -470,12 +460,11 @@ bool range_of_condition(const struct condition *c, size_t i, struct key_range *r
   case OPERATOR_GTE:
     return range_of_comparison(c, i, range);
   case OPERATOR_PREFIX:
-    range_of_prefix(slice_of_bytes(&c->operands[0].text), 0, range);
+    range_of_prefix(slice_of_bytes(&c->operands[0].text), range);
     return true;
   case OPERATOR_STARTS_WITH:
   case OPERATOR_EQ_CASELESS:
-    /* These ignore case, but the keys do not. Each `i` is one way to capitalise the first few letters. */
-    range_of_prefix(beginning_of_condition(c, &letters), i, range);
+    range_of_spelling(c, i, range);
     return true;
   /* The ranks ascend from null and false to the containers. All arrays and objects share one key. */
   case OPERATOR_EXISTS:
@@ -499,20 +488,31 @@ bool range_of_condition(const struct condition *c, size_t i, struct key_range *r
 
 /* ---- Ranges of caseless keys ---- */
 
-static void caseless_key_of_text(struct value_key *key, struct slice text) {
-  struct bytes folded = {0};
-  bytes_append(&folded, text.at, (size_t)smaller_of(text.n, ORDER_CASELESS_BYTES_MAX));
-  search_fold(&folded, 0);
-  value_key_of_text(key, slice_of_bytes(&folded));
-  bytes_close(&folded);
+/* Returns true if a mark after this character cannot change how search_fold() writes it. Marks join <, = and
+ * >, and otherwise only characters from the Indic scripts on. Accents are dropped. */
+static bool is_settled(uint32_t character) {
+  enum { DEVANAGARI = 0x900 };
+  return character < DEVANAGARI && (character < '<' || character > '>');
 }
 
-/* Returns the leading characters that fold the same whatever follows. A mark can join <, = and >, but no
- * other character of ASCII. */
-static struct slice stable_beginning(struct slice text) {
-  size_t n = 0;
-  while (n < text.n && (uint8_t)text.at[n] < 0x80 && (text.at[n] < '<' || text.at[n] > '>')) n++;
-  return (struct slice){text.at, n};
+/* Makes the key of the strings that equal the text, apart from case. With `is_prefix`, it makes the bytes
+ * with which the keys of all strings begin that begin with the text. */
+static void caseless_key_of_text(struct value_key *key, struct slice text, bool is_prefix) {
+  struct bytes folded = {0};
+  bytes_append(&folded, text.at,
+               (size_t)smaller_of(text.n, (size_t)CASE_FOLD_SHRINKS *
+                                              (ORDER_CASELESS_BYTES_MAX + CHARACTER_BYTES_MAX)));
+  case_fold(&folded, 0);
+  if (folded.n > ORDER_CASELESS_BYTES_MAX) folded.n = ORDER_CASELESS_BYTES_MAX;
+  search_fold(&folded, 0);
+
+  if (is_prefix && folded.n > 0) {
+    size_t last = folded.n - 1;
+    while (last > 0 && (folded.data[last] & 0xc0) == 0x80) last--;
+    if (!is_settled(utf8_code_point((const char *)folded.data + last, folded.n - last))) folded.n = last;
+  }
+  value_key_of_text(key, slice_of_bytes(&folded));
+  bytes_close(&folded);
 }
 
 size_t caseless_ranges_of_condition(const struct condition *c) {
@@ -528,11 +528,9 @@ bool caseless_range_of_condition(const struct condition *c, size_t i, struct key
   }
   const bool is_equality = c->op == OPERATOR_EQ || c->op == OPERATOR_EQ_CASELESS;
   struct slice text = slice_of_bytes(&c->operands[i].text);
-  if (c->op == OPERATOR_PREFIX || c->op == OPERATOR_STARTS_WITH)
-    text = stable_beginning(text);
-  else if (!is_equality)
-    text.n = 0; /* comparisons go by bytes, so any string may meet them */
-  caseless_key_of_text(&range->from, text);
+  const bool is_prefix = c->op == OPERATOR_PREFIX || c->op == OPERATOR_STARTS_WITH;
+  if (!is_equality && !is_prefix) text.n = 0; /* comparisons go by bytes, so any string may meet them */
+  caseless_key_of_text(&range->from, text, is_prefix);
   range->to = range->from;
   if (!is_equality) go_to_end(&range->to);
   return true;

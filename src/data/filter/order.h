@@ -133,7 +133,9 @@ size_t ranges_of_condition(const struct condition *);
 /* Makes the i-th range, or returns false if there is none of that number. Ranges are in no order, and may be
  * the same. */
 bool range_of_condition(const struct condition *, size_t i, struct key_range *);
-/* The same two for caseless keys. A range of strings also has values that do not meet the operator. */
+/* Returns true if such a range of a startsWith spells the whole operand, and not only its first letters. */
+bool range_spells_operand(const struct condition *, const struct key_range *);
+/* The first two, for caseless keys. A range of strings also has values that do not meet the operator. */
 size_t caseless_ranges_of_condition(const struct condition *);
 bool caseless_range_of_condition(const struct condition *, size_t i, struct key_range *);
 

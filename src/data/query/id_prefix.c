@@ -1,37 +1,55 @@
 #include "query/id_prefix.h"
 
-/* Returns the prefix's i-th byte in upper case, which sorts before lower case. */
-static uint8_t uppercase_byte_at(struct slice prefix, size_t i) {
-  const uint8_t c = (uint8_t)prefix.at[i];
-  return c >= 'a' && c <= 'z' ? (uint8_t)(c - 'a' + 'A') : c;
-}
+#include "base/case_fold.h"
+#include "store/command.h"
 
-static size_t caseless_common_prefix_length(struct slice prefix, struct slice id) {
-  size_t n = 0;
-  while (n < prefix.n && n < id.n &&
-         (id.at[n] == prefix.at[n] || (uint8_t)id.at[n] == uppercase_byte_at(prefix, n)))
-    n++;
-  return n;
-}
+/* The last character at which a spelling can rise above the id from which the search starts. */
+struct rise {
+  size_t at;                     /* in that id */
+  struct case_spelling spelling; /* of the character; empty if there is no such character */
+  struct slice rest;             /* of the prefix, after the character */
+};
 
-bool id_prefix_next_candidate(struct slice prefix, struct slice from, struct bytes *next) {
-  size_t n = caseless_common_prefix_length(prefix, from);
-  uint8_t c;
+bool id_prefix_next_spelling(struct slice prefix, struct slice from, struct bytes *next) {
   next->n = 0;
-  if (n == prefix.n) {
-    bytes_append_slice(next, from);
+  if (prefix.n > (size_t)CASE_FOLD_SHRINKS * DOCUMENT_ID_BYTES_MAX) return false; /* no id has such a fold */
+
+  /* Follow `from` for as long as it spells the prefix. */
+  struct rise rise = {0};
+  size_t at = 0;
+  bool is_spelled = true;
+  while (is_spelled && prefix.n > 0) {
+    const struct case_spellings spellings = case_take_spellings(&prefix);
+    const size_t begin = at;
+    for (size_t i = spellings.n; i-- > 0 && at == begin;) {
+      const struct slice text = case_spelling_text(&spellings.all[i]);
+      const size_t n = (size_t)smaller_of(text.n, from.n - begin);
+      const int difference = n > 0 ? slice_compare(text, (struct slice){from.at + begin, n}) : 1;
+      if (difference > 0) rise = (struct rise){begin, spellings.all[i], prefix};
+      if (difference == 0) at += n;
+    }
+    is_spelled = at > begin;
+  }
+  if (is_spelled) {
+    bytes_append(next, from.at, at);
     return true;
   }
-  /* Find the last byte that can be increased: the first byte that differs, or an earlier one. */
-  for (;; n--) {
-    const uint8_t upper = uppercase_byte_at(prefix, n), lower = (uint8_t)prefix.at[n];
-    c = n == from.n || (uint8_t)from.at[n] < upper ? upper : lower;
-    if (n == from.n || (uint8_t)from.at[n] < c) break;
-    if (n == 0) return false;
+
+  /* After the character that rises, the lowest spellings come first. */
+  if (rise.spelling.n == 0) return false;
+  bytes_append(next, from.at, rise.at);
+  bytes_append_slice(next, case_spelling_text(&rise.spelling));
+  while (rise.rest.n > 0) {
+    const struct case_spellings spellings = case_take_spellings(&rise.rest);
+    bytes_append_slice(next, case_spelling_text(&spellings.all[0]));
   }
-  bytes_append(next, from.at, n);
-  for (;; c = uppercase_byte_at(prefix, n)) {
-    bytes_append(next, &c, 1);
-    if (++n == prefix.n) return true;
+  return true;
+}
+
+void id_prefix_last_spelling(struct slice prefix, struct bytes *last) {
+  last->n = 0;
+  while (prefix.n > 0) {
+    const struct case_spellings spellings = case_take_spellings(&prefix);
+    bytes_append_slice(last, case_spelling_text(&spellings.all[spellings.n - 1]));
   }
 }

@@ -90,7 +90,7 @@ bool key_bounds_of_condition(const struct condition *c, size_t i, bool is_casele
   const bool has_upper_bound = c->op == OPERATOR_LT || c->op == OPERATOR_LTE;
   b->is_sure = value_key_is_exact(value_key_slice(has_upper_bound ? &keys->to : &keys->from));
   /* A long starts-with operand is truncated in the key, so the range may include non-matches. */
-  if (c->op == OPERATOR_STARTS_WITH && keys->from.n != 1 + c->operands[0].folded.n) b->is_sure = false;
+  if (c->op == OPERATOR_STARTS_WITH && !range_spells_operand(c, keys)) b->is_sure = false;
   if (c->op == OPERATOR_EQ_CASELESS || c->op == OPERATOR_EQ_CONTAINER) b->is_sure = false;
   if (is_caseless && keys->from.bytes[0] == KEY_STRING) b->is_sure = false;
   b->excludes_from = b->is_sure && c->op == OPERATOR_GT;
@@ -122,7 +122,7 @@ static bool add_test(struct key_filter *f, const struct index_use *use, const st
   if (part == SIZE_MAX) return false;
   const size_t n = use->is_caseless ? caseless_ranges_of_condition(c) : ranges_of_condition(c);
   /* With too many ranges, a key is looked up among the operands. That works only for exact equality. */
-  const bool is_list = n > INTERVALS_OF_ONE_MAX;
+  const bool is_list = n > INTERVALS_OF_ONE_MAX && c->operands_n > 1;
   if (is_list && (c->op != OPERATOR_EQ || use->is_caseless)) return false;
   if (!is_list && (n == 0 || f->intervals_n + n > INTERVALS_MAX)) return false;
   struct test_node *node = &f->nodes[f->nodes_n++];

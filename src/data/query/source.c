@@ -295,12 +295,13 @@ static bool may_begin_number(struct slice prefix) {
 static void spans_of_id_prefix(struct id_search *s, struct slice prefix, struct spans *spans) {
   struct bytes target = {0};
   uint64_t at = s->whole.at;
-  for (size_t i = 0; at < s->whole.end && id_prefix_next_candidate(prefix, id_at(s, at), &target); i++) {
-    if (i == SPELLINGS_MAX) { /* one unsure span covers the rest, up to the lower case spelling */
-      spans_add(spans, at, rank_after_prefix(s, prefix), false);
+  for (size_t i = 0; at < s->whole.end && id_prefix_next_spelling(prefix, id_at(s, at), &target); i++) {
+    if (i == SPELLINGS_MAX) { /* one unsure span covers the rest, up to the last spelling */
+      id_prefix_last_spelling(prefix, &target);
+      spans_add(spans, at, rank_after_prefix(s, slice_of_bytes(&target)), false);
       break;
     }
-    const struct slice spelling = {(const char *)target.data, prefix.n};
+    const struct slice spelling = slice_of_bytes(&target);
     const uint64_t begin = rank_of_id(s, spelling);
     at = rank_after_prefix(s, spelling);
     spans_add(spans, begin, at, !may_begin_number(prefix));

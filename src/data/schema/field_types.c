@@ -1,4 +1,5 @@
 /* Looks paths up in the field types, and checks documents against them. type_builder.c builds them. */
+#include "base/case_fold.h"
 #include "schema/internal.h"
 #include "schema/times.h"
 
@@ -183,15 +184,8 @@ enum { VALUE_UNITS = 8 };
 
 /* Strings that differ only in case are neighbours in this order, so one list serves both kinds of search. */
 static int compare_strings(struct slice a, struct slice b, bool ignores_case) {
-  if (a.n != b.n) return a.n < b.n ? -1 : 1;
-  int order_by_case = 0;
-  for (size_t i = 0; i < a.n; i++) {
-    const uint8_t x = (uint8_t)a.at[i], y = (uint8_t)b.at[i];
-    if (x == y) continue;
-    if (tolower(x) != tolower(y)) return tolower(x) - tolower(y);
-    if (order_by_case == 0) order_by_case = x - y;
-  }
-  return ignores_case ? 0 : order_by_case;
+  const int difference = case_fold_compare(a, b);
+  return difference != 0 || ignores_case ? difference : slice_compare(a, b);
 }
 
 int constant_compare(const struct tape *tape, uint32_t constant, enum json_type type, struct slice text,

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "base/case_fold.h"
 #include "reads/expansion.h"
 #include "reads/page.h"
 #include "relation/parts.h"
@@ -17,7 +18,7 @@ enum {
 
 /* Clients compare the hashes of different nodes only if the keys are equal. So a version that computes any
  * hash differently must have other seeds for its keys. */
-enum { SEED_LIST_KEY = 1, SEED_DOCUMENT_KEY, SEED_COLLECTION, SEED_RELATED_KEY };
+enum { SEED_DOCUMENT_KEY = 2, SEED_COLLECTION, SEED_RELATED_KEY, SEED_LIST_KEY };
 
 /* ---- Hashes ---- */
 
@@ -54,8 +55,7 @@ static uint64_t hash_of_number(const char *text, double number, uint64_t seed) {
 static uint64_t hash_of_value(const struct condition *c, struct slice text, size_t *budget) {
   struct bytes lower = {0};
   if (text.n > 0) bytes_append_slice(&lower, json_trim(text));
-  for (size_t i = 0; i < lower.n; i++)
-    if (lower.data[i] >= 'A' && lower.data[i] <= 'Z') lower.data[i] += 'a' - 'A';
+  case_fold(&lower, 0);
   budget_spend(budget, HASH_UNITS + text.n);
 
   const char *begin = bytes_text(&lower);

@@ -36,8 +36,8 @@ TEST(the_next_one_is_the_first_that_there_could_be) {
     for (size_t i = n; i-- > 0;) {
       const bool is_one = strncasecmp(texts[i], beginnings[b], beginning.n) == 0;
       if (is_one) expected = texts[i];
-      assert_int_equal(id_prefix_next_candidate(beginning, slice_of(texts[i]), &next), expected != NULL);
-      if (expected != NULL && !slice_is(slice_of_bytes(&next), expected))
+      assert_int_equal(id_prefix_next_spelling(beginning, slice_of(texts[i]), &next), expected != NULL);
+      if (expected != NULL && !slice_equal(slice_of_bytes(&next), (struct slice){expected, beginning.n}))
         fail_msg("%s from %s: not %s", beginnings[b], texts[i], expected);
     }
   }

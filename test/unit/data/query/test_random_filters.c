@@ -37,7 +37,7 @@ static bool one_in(struct world *w, size_t n) {
   return below(w, n) == 0;
 }
 
-/* ---- The model. Its strings are ASCII, except that É is never folded, and only eq may meet it. ---- */
+/* ---- The model. Its strings are ASCII, except for a leading É or é, which only equalities meet. ---- */
 
 static bool filter_holds(json_t *filter, json_t *document, bool is_element);
 
@@ -59,6 +59,11 @@ static bool is(const char *op, const char *name) {
   return strcmp(op, name) == 0;
 }
 
+static bool equal_apart_from_case(const char *a, const char *b) {
+  const size_t accented = a[0] == '\xc3' && b[0] == '\xc3' ? 2 : 0;
+  return strcasecmp(a + accented, b + accented) == 0;
+}
+
 static bool value_meets(json_t *value, const char *op, json_t *operand) {
   const char *text = json_string_value(value), *wanted = json_string_value(operand);
   const bool are_strings = text != NULL && wanted != NULL;
@@ -78,7 +83,7 @@ static bool value_meets(json_t *value, const char *op, json_t *operand) {
   if (is(op, "eq")) return equal(value, operand);
   if (is(op, "exists")) return true;
   if (is(op, "isNull")) return !json_is_null(value);
-  if (is(op, "eqCaseless")) return are_strings && strcasecmp(text, wanted) == 0;
+  if (is(op, "eqCaseless")) return are_strings && equal_apart_from_case(text, wanted);
   if (is(op, "contains")) return are_strings && strcasestr(text, wanted) != NULL;
   if (is(op, "prefix")) return are_strings && strncmp(text, wanted, strlen(wanted)) == 0;
   if (is(op, "startsWith")) return are_strings && strncasecmp(text, wanted, strlen(wanted)) == 0;
