@@ -5,6 +5,7 @@
  * the input's bytes, or is the JSON text up to the next NUL. */
 #include "fuzz.h"
 
+#include "filter/ambiguity.h"
 #include "filter/overreach.h"
 
 #define PICK(from) (from)[fuzz_byte(in) % (sizeof(from) / sizeof *(from))]
@@ -74,7 +75,8 @@ static bool take_json(struct fuzz_input *in, void (*build)(struct fuzz_input *, 
 }
 
 /* Returns EVALUATION_MORE if the filter is refused. */
-static enum evaluation evaluate(struct slice filter, struct slice document, size_t slice_units) {
+static enum evaluation evaluate(struct slice filter, struct slice document, bool is_marked,
+                                size_t slice_units) {
   struct query query = {0};
   struct evaluator evaluator = {.query = &query, .checks_ambiguities = true};
   struct bytes fault = {0};
@@ -86,7 +88,7 @@ static enum evaluation evaluate(struct slice filter, struct slice document, size
     FUZZ_CHECK(query.alternatives_n <= QUERY_ALTERNATIVES_MAX);
     const bool overreaches = query_overreaches(&query, &fault);
     FUZZ_CHECK(overreaches == (fault.n > 0));
-    query_mark_missing_stars(&query, (struct slice){0});
+    if (is_marked) query_mark_ambiguities(&query, (struct slice){0});
     evaluator_begin(&evaluator, document);
   }
   while (is_right && evaluation == EVALUATION_MORE) {
@@ -103,14 +105,17 @@ static enum evaluation evaluate(struct slice filter, struct slice document, size
 static void check_filter(struct slice filter, struct slice document, size_t slice_units) {
   struct json_error error;
   struct bytes opposite = {0};
-  const enum evaluation evaluation = evaluate(filter, document, SIZE_MAX);
-  FUZZ_CHECK(evaluate(filter, document, slice_units) == evaluation);
+  const enum evaluation evaluation = evaluate(filter, document, false, SIZE_MAX);
+  FUZZ_CHECK(evaluate(filter, document, false, slice_units) == evaluation);
+  /* The marks of a change can only add matches. */
+  const enum evaluation marked = evaluate(filter, document, true, slice_units);
+  FUZZ_CHECK(marked == evaluation || marked == EVALUATION_HOLDS);
   /* Directly under $not, {"gt":1} would be a condition on a field of that name. */
   bytes_append_string(&opposite, "{\"$not\":{\"$and\":[");
   bytes_append_slice(&opposite, filter);
   bytes_append_string(&opposite, "]}}");
   if (evaluation != EVALUATION_MORE && json_check(slice_of_bytes(&opposite), seed, &error))
-    FUZZ_CHECK(evaluate(slice_of_bytes(&opposite), document, slice_units) != evaluation);
+    FUZZ_CHECK(evaluate(slice_of_bytes(&opposite), document, false, slice_units) != evaluation);
   bytes_close(&opposite);
 }
 

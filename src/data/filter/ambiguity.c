@@ -69,7 +69,8 @@ struct scope {
 /* What all conditions on one field say together. */
 struct field_use {
   bool tests_presence; /* the client has written exists or isNull, and so has thought of odd documents */
-  unsigned types;      /* of the operands that the conditions negate */
+  unsigned types;      /* of the operands of the conditions that are like the given one */
+  bool has_its_number; /* one of those has the given one's text as a number */
 };
 
 /* Returns the types of values that the condition's operator can match, with a bit for each. */
@@ -95,7 +96,11 @@ static void find_use(const struct filter *filter, const struct condition *of, st
       if (c->op == OPERATOR_OR) find_use(c->filters, of, use);
       if (c->op == OPERATOR_OR || !json_path_equal(&c->field, &of->field)) continue;
       if (tests_presence(c) && !c->stands_for_null) use->tests_presence = true;
-      if (c->is_negated == of->is_negated && c->op == of->op) use->types |= c->matched_types;
+      if (c->is_negated != of->is_negated || c->op != of->op) continue;
+      use->types |= c->matched_types;
+      if (condition_is_comparison(c) && c->operands[0].type == JSON_NUMBER &&
+          slice_equal(slice_of_bytes(&c->operands[0].text), slice_of_bytes(&of->operands[0].text)))
+        use->has_its_number = true;
     }
   }
 }
@@ -109,11 +114,8 @@ static bool patch_writes(struct marking *m, struct json_path path) {
                                            : is_written_by_merge(m->patch, path);
 }
 
-static unsigned ambiguities_of_negation(struct marking *m, struct condition *c, struct scope scope) {
-  enum { SEARCH_UNITS = FILTER_CONDITIONS_MAX };
-  struct field_use use = {0};
-  find_use(scope.filter, c, &use);
-  m->units += SEARCH_UNITS;
+static unsigned ambiguities_of_negation(struct marking *m, struct condition *c, struct scope scope,
+                                        struct field_use use) {
   if (use.tests_presence) return 0;
   if (tests_presence(c)) return c->stands_for_null ? AMBIGUITY_MISSING : 0;
 
@@ -126,15 +128,28 @@ static unsigned ambiguities_of_negation(struct marking *m, struct condition *c, 
   return AMBIGUITY_TYPE | AMBIGUITY_ABSENT;
 }
 
-static unsigned ambiguities_of_range(const struct condition *c) {
+static unsigned ambiguities_of_range(const struct condition *c, struct field_use use) {
   const enum iso_kind kind = c->bound.time.kind;
   /* A number in JSON meets no string, and the empty string is the usual bound for any text. */
   if (!c->operands[0].is_text || c->operands[0].text.n == 0) return 0;
-  unsigned ambiguities = c->bound.rule == BOUND_VALUE ? AMBIGUITY_NUMBER : 0;
+  /* In a URL, one bound is both a number and a text. In JSON, two conditions can say the same. */
+  unsigned ambiguities = use.has_its_number ? AMBIGUITY_NUMBER : 0;
   if (kind == ISO_NONE || kind == ISO_OTHER) ambiguities |= AMBIGUITY_NO_TIME;
   if (kind == ISO_LOCAL || kind == ISO_ZONED) ambiguities |= AMBIGUITY_SEPARATOR;
   if (c->bound.covers_period) ambiguities |= AMBIGUITY_PERIOD;
   return ambiguities;
+}
+
+static unsigned ambiguities_of_condition(struct marking *m, struct condition *c, struct scope scope) {
+  enum { SEARCH_UNITS = FILTER_CONDITIONS_MAX };
+  if (!c->excludes && !condition_is_comparison(c))
+    return condition_contains_empty_text(c) ? AMBIGUITY_EMPTY : 0;
+
+  struct field_use use = {0};
+  find_use(scope.filter, c, &use);
+  m->units += SEARCH_UNITS;
+  const unsigned of_range = condition_is_comparison(c) ? ambiguities_of_range(c, use) : 0;
+  return c->excludes ? of_range | ambiguities_of_negation(m, c, scope, use) : of_range;
 }
 
 static void note_matched_types(struct filter *filter) {
@@ -158,10 +173,7 @@ static void mark_filters(struct marking *m, struct filter *filter, struct scope 
       for (size_t i = 0; i < c->field.n; i++) m->steps[scope.steps_n + i] = c->field.steps[i];
 
       c->excludes = inner.is_negated;
-      c->marked_ambiguities = c->excludes ? ambiguities_of_negation(m, c, scope) : 0;
-      if (condition_is_comparison(c)) c->marked_ambiguities |= ambiguities_of_range(c);
-      if (!c->excludes && condition_contains_empty_text(c)) c->marked_ambiguities |= AMBIGUITY_EMPTY;
-      c->ambiguities = c->marked_ambiguities;
+      c->ambiguities = c->marked_ambiguities = ambiguities_of_condition(m, c, scope);
 
       if (c->op != OPERATOR_ANY) continue;
       m->steps[inner.steps_n++] = (struct json_step){slice_of("*"), SIZE_MAX};

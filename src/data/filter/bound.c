@@ -122,7 +122,7 @@ static bool has_other_separator(const struct condition *c, struct slice text, co
 static enum ambiguity ambiguity_of_text(const struct condition *c, struct slice text) {
   const struct slice bound = text_of_bound(c);
   int by_value;
-  if ((c->ambiguities & AMBIGUITY_NUMBER) != 0 && compare_by_value(text, c->operands[0].scalar, &by_value)) {
+  if ((c->ambiguities & AMBIGUITY_NUMBER) != 0 && compare_by_value(text, json_trim(bound), &by_value)) {
     const bool differs =
         comparison_holds(c->op, by_value) != comparison_holds(c->op, slice_compare(text, bound));
     return differs ? AMBIGUITY_NUMBER : 0;
@@ -253,12 +253,14 @@ void bound_divide_texts(const struct condition *c, uint32_t forms, struct text_d
     divide_at(c, all, cut_of_operator(c->op, text), d);
   }
 
-  /* Every date is ambiguous, wherever the bound is. So one open range has the dates and all that matches. */
-  if (refuses_dates) {
-    const bool is_after_dates = slice_compare(text, slice_of(":")) >= 0, is_before_dates = text.at[0] < '+';
-    d->open = d->sure;
+  /* A date or a number may be ambiguous wherever the bound is. One open range then has them and all matches.
+   */
+  if (refuses_dates || (has_others && (c->ambiguities & AMBIGUITY_NUMBER) != 0)) {
+    d->open = ALL_TEXTS;
     d->sure.exists = false;
-    if (is_upper(c->op) && !is_after_dates) d->open.to = NUMBER_TEXTS.to;
-    if (!is_upper(c->op) && (is_after_dates || !is_before_dates)) d->open.from = NUMBER_TEXTS.from;
+    if (is_upper(c->op))
+      d->open.to = (uint8_t)text.at[0] > '9' ? cut_of_operator(c->op, text) : NUMBER_TEXTS.to;
+    else
+      d->open.from = (uint8_t)text.at[0] < '+' ? cut_of_operator(c->op, text) : NUMBER_TEXTS.from;
   }
 }

@@ -156,6 +156,21 @@ static bool is_quick(const struct caseless_index *index, const struct condition 
   return bytes * caseless->operands_n <= FILTER_BYTES_MAX;
 }
 
+/* A filter also finds a nested name within an array, where a unique index has no value. The index's tree has
+ * an unknown key for each such document. */
+static bool has_all_values(const struct caseless_index *index, const struct store_view *view,
+                           struct slice collection, size_t *budget) {
+  bool is_nested = false;
+  for (size_t i = 0; i < index->fields_n; i++) is_nested |= json_path_may_enter_arrays(&index->fields[i]);
+  if (!is_nested) return true;
+
+  struct field_index built[STORE_INDEXES_OF_ONE_MAX];
+  budget_spend(budget, TREE_SEARCH_UNITS);
+  for (size_t i = store_view_field_indexes(view, collection, built); i-- > 0;)
+    if (slice_equal(built[i].name, index->name)) return field_tree_unknown_key_count(built[i].values) == 0;
+  return false;
+}
+
 bool lookup_caseless(struct lookup *l, const struct filter *filter, const struct store_view *view,
                      const struct store *store, struct slice collection, size_t *budget) {
   const struct condition *conditions[INDEX_FIELDS_MAX];
@@ -164,6 +179,7 @@ bool lookup_caseless(struct lookup *l, const struct filter *filter, const struct
     if (!condition_is(c, OPERATOR_EQ_CASELESS)) continue;
     for (size_t position = 0; store_next_caseless_index(store, view, collection, &position, &index);) {
       if (!cover_fields(&index, c, conditions) || !is_quick(&index, c, conditions)) continue;
+      if (!has_all_values(&index, view, collection, budget)) continue;
       look_up_values(l, store, &index, c, conditions, budget);
       return true;
     }

@@ -87,6 +87,23 @@ static void add_element_fields(struct proposals *p, struct json_step steps[JSON_
         (struct tested_field){.filter = whole->within, .on_elements = whole, .is_equality = names_values(c)});
 }
 
+/* A nested name may lie within an array, and then only an index with the * serves it. The sample shows that.
+ */
+static void add_fields_with_star(struct proposals *p, const struct condition *c) {
+  struct json_step steps[JSON_DEPTH_MAX];
+  const size_t n = c->field.n;
+  for (size_t at = 1; at < n && n < JSON_DEPTH_MAX && condition_may_enter_arrays(c); at++) {
+    memcpy(steps, c->field.steps, at * sizeof *steps);
+    steps[at] = (struct json_step){slice_of("*"), SIZE_MAX};
+    memcpy(steps + at + 1, c->field.steps + at, (n - at) * sizeof *steps);
+    const struct json_path field = {steps, n + 1};
+    if (elements_serve_condition(&field, c))
+      add_tested(
+          p, &field,
+          (struct tested_field){.filter = c->within, .on_elements = c, .is_equality = names_values(c)});
+  }
+}
+
 static void add_condition_fields(struct proposals *p, const struct condition *c) {
   struct json_step steps[JSON_DEPTH_MAX];
   struct tested_field tested = {.filter = c->within, .is_equality = names_values(c)};
@@ -96,6 +113,7 @@ static void add_condition_fields(struct proposals *p, const struct condition *c)
     if (ranges_of_condition(c) > 0) add_tested(p, &c->field, tested);
     tested.index.is_caseless = true;
     if (c->op == OPERATOR_EQ_CASELESS || c->op == OPERATOR_STARTS_WITH) add_tested(p, &c->field, tested);
+    add_fields_with_star(p, c);
   }
 }
 

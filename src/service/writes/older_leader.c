@@ -1,12 +1,14 @@
 /* Checks whether a write means something else to a node of the last release. These checks read the body, so
- * they run only beside such a node (cluster_find_older_node()). That release differs in three ways:
+ * they run only beside such a node (cluster_find_older_node()). That release differs in these ways:
  *
+ *   - Its `ne null` takes a missing field, and its `ne` on the id spares only one spelling of a number.
  *   - It takes $and, $or or $not for the name of a field, if its value looks like a field's condition.
  *   - It stores a JSON patch's include or exclude as fields, if the operation lacks its array.
  *   - It replaces an array by a merge patch's object of positions, unless that has the clients' mark.
  *
  * It also accepts some merge patches that this release refuses, such as an object for a string. Only the
- * stored document tells these from ordinary patches, so they are passed on. */
+ * stored document tells these from ordinary patches, so they are passed on. The same goes for filters whose
+ * meaning differs only for some stored values, such as times with offsets. */
 #include "api/content.h"
 #include "api/leader.h"
 #include "api/parameters.h"
@@ -97,14 +99,58 @@ static bool reject_filter(const struct exchange *x) {
          "field's operator, as in {\"$not\":{\"exists\":{\"eq\":false}}}");
 }
 
+/* Returns true for a negated number on the id that the filter has not written in both spellings. In a URL, a
+ * number without quotes is both. */
+static bool negates_one_spelling(const struct condition *c) {
+  if (c->op != OPERATOR_EQ || !c->is_negated || !condition_is_on_id(c)) return false;
+  size_t quoted_n = 0, bare_n = 0;
+  for (const struct operand *o = c->operands; o < c->operands + c->operands_n; o++) {
+    quoted_n += o->has_added_type && o->is_quoted;
+    bare_n += o->has_added_type && !o->is_quoted;
+  }
+  return quoted_n != bare_n;
+}
+
+static bool spares_fewer_there(const struct filter *filter) {
+  for (; filter != NULL; filter = filter->next) {
+    for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
+      const bool skips_missing = c->stands_for_null && !c->is_negated;
+      if (skips_missing || negates_one_spelling(c) || spares_fewer_there(c->filters)) return true;
+    }
+  }
+  return false;
+}
+
+/* Takes the filter of the URL, or else that of the body. A leader of this release runs the change itself. */
+static bool check_negations(struct exchange *x, struct slice body) {
+  if (x->view->role == CORACLE_RAFT_LEADER) return true;
+  struct query of_body = {0};
+  struct bytes ignored = {0};
+  struct slice filter;
+  if (body.n > 0 && json_member(body, "filter", &filter) && query_add_json(&of_body, filter, &ignored))
+    query_finish(&of_body, x->api->secret);
+  const bool differs =
+      spares_fewer_there(list_parameters_of(x)->selection.query.filter) || spares_fewer_there(of_body.filter);
+  x->call->units += of_body.filter_units;
+  query_close(&of_body);
+  bytes_close(&ignored);
+  return !differs ||
+         require_current_nodes(
+             x, "would change more documents by this filter: there, ne null takes a missing field, and "
+                "17 is another id than \"17\". Upgrade that node, or write isNull=false, and each id in "
+                "both spellings");
+}
+
 static bool check_change_filter(struct exchange *x) {
-  struct slice body;
-  if (list_has_filter_in_body(x)) return !read_body(x, &body) || !query_differs(body) || reject_filter(x);
+  struct slice body = {0};
+  if (cluster_find_older_node(x->view) == NULL) return true;
+  if (list_has_filter_in_body(x))
+    return !read_body(x, &body) || ((!query_differs(body) || reject_filter(x)) && check_negations(x, body));
 
   /* This node has parsed the filter of the URL, so that is valid JSON. */
   const struct slice filter = parameter_text(x, "filter");
-  return filter.n == 0 || cluster_find_older_node(x->view) == NULL || !filter_differs(json_trim(filter)) ||
-         reject_filter(x);
+  return (filter.n == 0 || !filter_differs(json_trim(filter)) || reject_filter(x)) &&
+         check_negations(x, body);
 }
 
 /* ---- Patches ---- */

@@ -39,6 +39,11 @@ static int model_compare(json_t *value, const char *operand) {
   const bool is_quoted = *operand == '"';
   char text[16], *end;
   snprintf(text, sizeof text, "%.*s", (int)strlen(operand) - (is_quoted ? 2 : 0), operand + is_quoted);
+  if (json_is_string(value) && !is_quoted && strspn(text, "-0123456789") > 0) {
+    const char *stored = json_string_value(value);
+    const bool is_number = *stored != '\0' && stored[strspn(stored, "-0123456789.")] == '\0';
+    return is_number ? sign(strtod(stored, NULL) - strtod(text, NULL)) : 2;
+  }
   if (json_is_string(value)) {
     const int difference = strcmp(json_string_value(value), text);
     return (difference > 0) - (difference < 0);
@@ -69,7 +74,7 @@ bool model_holds(const char *document, const char *path, const char *operator, c
   if (strcmp(operator, "eq") == 0 || strcmp(operator, "in") == 0)
     holds = value != NULL && model_equals(value, operand);
   else if (strcmp(operator, "ne") == 0)
-    holds = value == NULL || !model_equals(value, operand);
+    holds = value == NULL ? strcmp(operand, "null") != 0 : !model_equals(value, operand);
   else if (strcmp(operator, "contains") == 0)
     holds = value != NULL && model_contains(value, operand);
   else if (difference == 2)

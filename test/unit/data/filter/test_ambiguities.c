@@ -1,9 +1,12 @@
-/* Goal: a change by filter stops before a document that matches by accident, and before no other. Method:
- * each row's filter must pass the guard, and match its document in the smallest steps. */
+/* Goal: a filter for a change finds each document that matches by accident, and no other. Method: each row's
+ * filter is marked, and evaluated in the smallest steps and in one. */
 #include <stdio.h>
 
+#include "filter/ambiguity.h"
 #include "filter/overreach.h"
 #include "unit.h"
+
+enum { FAILS = -1, HOLDS = 0 }; /* the other outcomes are those of enum ambiguity */
 
 /* Returns the text with double quotes in place of single ones. It lasts until the next call. */
 static const char *requoted(const char *text) {
@@ -13,206 +16,203 @@ static const char *requoted(const char *text) {
   return copy;
 }
 
-TEST(only_a_match_by_accident_has_a_ambiguity) {
-  static const struct {
-    const char *filter, *document;
-    bool has_ambiguity;
-  } rows[] = {
-      {"p:lt=5", "{'p':'19.90'}", true},
-      {"p:gte=10", "{'p':'9.5'}", true},
-      {"p:gt=5", "{'p':'5.00'}", true},
-      {"p:lte=-5", "{'p':'-1.5'}", true},
-      {"p.*:lt=5", "{'p':[7,'19.90']}", true},
-      {"filter={'$or':[{'p':{'lt':5}},{'p':{'lt':'5'}}]}", "{'p':'19.90'}", true},
-      {"filter={'$not':{'$or':[{'p':{'gt':5}},{'p':{'gt':'5'}}]}}", "{'p':'19.90'}", true},
-      {"filter={'p':{'any':{'$or':[{'lt':5},{'lt':'5'}]}}}", "{'p':['19.90']}", true},
-      {"p:contains=''", "{'p':'oar'}", true},
-      {"filter={'p':{'any':{'contains':''}}}", "{'p':['oar']}", true},
-      {"p:lt=Sun Mar  1 00:00:00 UTC 2026", "{'p':'2026-03-15T10:00:00.000Z'}", true},
-      {"p:lt=Sun Mar  1 00:00:00 UTC 2026", "{'p':'2026-02-15T10:00:00.000Z'}", false},
-      {"p:lt=Sun Mar  1 00:30:00 +04 2026", "{'p':'2026-02-28T23:00:00Z'}", true},
-      {"p:lt=Sun, 01 Mar 2026 00:00:00 GMT", "{'p':'2026-04-01'}", true},
-      {"p:lt=Do 1. Okt 00:00:00 CEST 2026", "{'p':'2026-11-01'}", true},
-      {"p:lt=March 1st, 2026", "{'p':'2026-03-01'}", true},
-      {"p:lte=March 1st, 2026", "{'p':'2026-03-01'}", false},
-      {"p:lte=March 1st, 2026", "{'p':'2026-03-01T23:00:00Z'}", false},
-      {"p:lte=March 1st, 2026", "{'p':'2026-03-02'}", true},
-      {"p:lt=Sun Mar  1 12:00:00 UTC 2026", "{'p':'2026-03-01T11:59:59.999Z'}", false},
-      {"p:lt=Sun Mar  1 12:00:00 UTC 2026", "{'p':'2026-03-01T12:00:00.000Z'}", true},
-      {"p:lt=Sun Mar  1 12:00:00 UTC 2026", "{'p':'2026-03-01T14:00:00+03:00'}", false},
-      {"p:lt=Sun Mar  1 12:00:00 UTC 2026", "{'p':'2026-03-01 12:01'}", true},
-      {"p:lt=Sun 01 Mar 2026 03:00:00 PM UTC", "{'p':'2026-03-01T14:59:00Z'}", false},
-      {"p:lt=Sun 01 Mar 2026 12:30:00 AM UTC", "{'p':'2026-03-01T00:30:00Z'}", true},
-      {"p:lt=Sun Mar 01 2026 10:00:00 GMT-0530 (X)", "{'p':'2026-03-01T15:29:00Z'}", false},
-      {"p:lt=Sun Mar 01 2026 10:00:00 GMT-0530 (X)", "{'p':'2026-03-01T15:30:00Z'}", true},
-      {"p:lt=Sun Mar  1 22:00:00 PST 2026", "{'p':'2026-03-02T05:00:00Z'}", false},
-      {"p:lt=Sun Mar  1 22:00:00 PST 2026", "{'p':'2026-03-03T00:00:00Z'}", true},
-      {"p:lt=3/1/2026", "{'p':'2026-03-01'}", true},
-      {"p:lt=3/1/2026", "{'p':'2026-02-01'}", false},
-      {"p:lt=3/1/2026", "{'p':'2026-01-02'}", false},
-      {"p:lt=3/1/2026", "{'p':'2/1/2027'}", false},
-      {"p:gt=03/01/26", "{'p':'2001-01-01'}", true},
-      {"p:gte=01.03.2026", "{'p':'2025-12-31'}", true},
-      {"p:lt=2026-3-1", "{'p':'2026-12-01'}", true},
-      {"p:lt=2026/03/01", "{'p':'2026-02-28T23:59:59Z'}", false},
-      {"p:lt=20260301", "{'p':'2026-12-01'}", true},
-      {"p:gt=2026-03-01 10:00", "{'p':'2026-03-01T09:00:00Z'}", false},
-      {"p:gt=2026-03-01 10:00:00+00:00", "{'p':'2026-03-01T09:00:00Z'}", true},
-      {"p:gt=2026-03-01 10:00:00+00:00", "{'p':'2026-03-01T10:00:01Z'}", false},
-      {"p:gt=2026-03-01 10:00:00+00:00", "{'p':'2026-03-01 11:00:00+09:00'}", false},
-      {"p:gt=2026-03-01 10:00:00 UTC", "{'p':'2026-03-01T10:00:00.500Z'}", false},
-      {"p:lt=2026-03-01 10:00:00.900Z", "{'p':'2026-02-28T10:00:00Z'}", false},
-      {"p:lt=Sun Mar  1 12:00:00.9 UTC 2026", "{'p':'2026-03-01T12:00:00.500Z'}", false},
-      {"p:lt=Mai 1 2026", "{'p':'2026-06-01'}", true},
-      {"p:lt=Mai 1 2026", "{'p':'2025-12-31'}", false},
-      {"p:gt=1. März 2026", "{'p':'2020-06-01'}", true},
-      {"p:gt=1 de marzo de 2026", "{'p':'2027-01-01'}", false},
-      {"p:lt=March 2026", "{'p':'2026-03-15'}", true},
-      {"p:lt=March 2026", "{'p':'2026-02-28T23:00:00Z'}", false},
-      {"p:lt=2026-3", "{'p':'2026-12-01'}", true},
-      {"p:lt=2026-3", "{'p':'2026-02-01'}", false},
-      {"p:gt=03/2026", "{'p':'2025-01-01'}", true},
-      {"p:gt=01/Mar/2026:09:30:00 +0100", "{'p':'2026-03-01T08:29:00Z'}", true},
-      {"p:gt=01/Mar/2026:09:30:00 +0100", "{'p':'2026-03-01T08:31:00Z'}", false},
-      {"p:lt=2026/03/01 09:30:00 UTC", "{'p':'2026-03-01T09:30:00Z'}", true},
-      {"p:lt=2026/03/01 09:30:00 UTC", "{'p':'2026-03-01T09:29:00Z'}", false},
-      {"p:lt=3/1/2026 9:30 PM -0500", "{'p':'2026-03-02T02:29:00Z'}", false},
-      {"p:lt=3/1/2026 9:30 PM -0500", "{'p':'2026-03-02T02:31:00Z'}", true},
-      {"p:lt=Sun Mar 1 09:30:00 2026 +0100", "{'p':'2026-03-01T08:31:00Z'}", true},
-      {"p:lt=Sun Mar 1 09:30:00 2026 +0100", "{'p':'2026-03-01T08:29:00Z'}", false},
-      {"p:lt=20260301T093000Z", "{'p':'2026-03-01T09:31:00Z'}", true},
-      {"p:lt=20260301T093000Z", "{'p':'2026-03-01T09:29:00Z'}", false},
-      {"p:lt=20260301093000", "{'p':'2026-12-01'}", true},
-      {"p:lt=20260301093000", "{'p':'2026-03-01T20:00:00Z'}", false},
-      {"p:lt=260301", "{'p':'2030-06-01'}", true},
-      {"p:lt=260301 09:30", "{'p':'2030-06-01'}", true},
-      {"p:lt=999999", "{'p':'2030-06-01'}", false},
-      {"p:gt=1772357400", "{'p':'2026-03-01T09:29:00Z'}", true},
-      {"p:gt=1772357400000", "{'p':'2026-03-01T09:29:00Z'}", true},
-      {"p:gt=1772357400000", "{'p':'2026-03-01T09:31:00Z'}", false},
-      {"p:lt=9999999999", "{'p':'2030-06-01'}", false},
-      {"p:lt=20000101", "{'p':'100000000.50'}", true},
-      {"p:lt='20000101'", "{'p':'100000000.50'}", false},
-      {"p:lt=2026-03-2", "{'p':'2026-03-19'}", false},
-      {"p:lt=2026-03-2 10:00", "{'p':'2026-03-19'}", true},
-      {"p:gt=2026-03", "{'p':'2026-03-01'}", false},
-      {"p:lt=9999", "{'p':'2026-03-01'}", false},
-      {"filter={'$not':{'p':{'gte':'3/1/2026'}}}", "{'p':'2026-04-01'}", true},
-      {"p:lt=5", "{'p':'4.90'}", false},
-      {"p:lt='5'", "{'p':'19.90'}", false},
-      {"p:lt=2025", "{'p':'20240301'}", false},
-      {"p:lt=5", "{'p':'19.9.0'}", false},
-      {"p:lt=5", "{'p':''}", false},
-      {"p.*:lt=5", "{'p':['19.90',3]}", false},
-      {"filter={'$or':[{'q':{'lt':5}},{'p':{'lt':'5'}}]}", "{'p':'19.90'}", false},
-      {"filter={'$or':[{'p':{'lt':5}},{'p':{'lt':'5'}},{'q':1}]}", "{'p':'19.90','q':1}", false},
-      {"p:contains=''", "{'p':['oar','']}", false},
-      {"filter={'p':{'ne':[]}}", "{'p':[1]}", false},
-      {"filter={'p':{'any':{'id':{'ne':[1]}}}}", "{'p':[{'id':[2]}]}", false},
-  };
+/* Takes a filter in JSON, or the conditions of a URL. */
+static struct query read_query(const char *text) {
   static const uint8_t seed[JSON_SEED_BYTES];
+  struct query query = {0};
+  struct bytes fault = {0};
+  text = requoted(text);
+  if (*text == '{') assert_true(query_add_json(&query, slice_of(text), &fault));
+  while (*text != '{' && *text != '\0') {
+    const size_t name_n = strcspn(text, "="), n = strcspn(text, "&");
+    assert_true(query_add_condition(&query, (struct slice){text, name_n},
+                                    (struct slice){text + name_n + 1, n - name_n - 1}, &fault));
+    text += n + (text[n] == '&');
+  }
+  query_finish(&query, seed);
+  return query;
+}
+
+static int evaluate(const struct query *query, const char *document, size_t slice_units,
+                    struct bytes *message) {
+  struct evaluator evaluator = {.query = query, .checks_ambiguities = true};
+  enum evaluation evaluation = EVALUATION_MORE;
+  evaluator_begin(&evaluator, slice_of(requoted(document)));
+  while (evaluation == EVALUATION_MORE) evaluation = evaluator_step(&evaluator, &(size_t){slice_units});
+  const bool is_ambiguous = evaluation == EVALUATION_HOLDS && evaluator.ambiguity.condition != NULL;
+  if (is_ambiguous) ambiguity_explain(&evaluator.ambiguity, message);
+  evaluator_close(&evaluator);
+  if (is_ambiguous) return (int)evaluator.ambiguity.kind;
+  return evaluation == EVALUATION_HOLDS ? HOLDS : FAILS;
+}
+
+static const struct {
+  const char *filter, *document;
+  int in_read, in_change;
+} rows[] = {
+    /* null */
+    {"{'p':null}", "{'p':null}", HOLDS, HOLDS},
+    {"{'p':null}", "{}", HOLDS, AMBIGUITY_MISSING},
+    {"{'p':null}", "{'p':'null'}", FAILS, FAILS},
+    {"{'p.q':null}", "{'p':[{}]}", HOLDS, AMBIGUITY_MISSING},
+    {"{'p':{'isNull':true}}", "{}", HOLDS, HOLDS},
+    {"{'$or':[{'p':null},{'p':{'exists':false}}]}", "{}", HOLDS, HOLDS},
+    {"{'$or':[{'p':null},{'q':1}]}", "{'q':1}", HOLDS, HOLDS},
+    {"{'$not':{'p':null}}", "{}", FAILS, FAILS},
+    {"{'p':{'eq':null}}", "{}", FAILS, FAILS},
+    {"{'p':{'in':[null,1]}}", "{}", FAILS, FAILS},
+    {"{'p':{'ne':null}}", "{}", FAILS, FAILS},
+    {"{'p':{'ne':null}}", "{'p':[1]}", HOLDS, HOLDS},
+    {"p:ne=null", "{}", FAILS, FAILS},
+    {"p:ne=null", "{'p':5}", HOLDS, HOLDS},
+    {"p:ne='null'", "{}", HOLDS, HOLDS},
+    {"p:notIn=a,null", "{}", FAILS, FAILS},
+    {"p:notIn=a,null", "{'p':5}", HOLDS, AMBIGUITY_TYPE},
+    {"p:ne:or=null&q:eq:or=1", "{'q':2}", FAILS, FAILS},
+    {"{'$not':{'p':{'ne':null}}}", "{}", HOLDS, AMBIGUITY_MISSING},
+    {"{'p':{'any':{'eq':null}}}", "{'p':[{}]}", FAILS, FAILS},
+    {"{'p':{'any':{'eq':null}}}", "{'p':[1,null]}", HOLDS, HOLDS},
+
+    /* ids */
+    {"{'id':17}", "{'id':'17'}", HOLDS, HOLDS},
+    {"{'id':{'notIn':['17','18']}}", "{'id':17}", FAILS, FAILS},
+    {"{'id':{'notIn':[17]}}", "{'id':'18'}", HOLDS, HOLDS},
+    {"{'id':'017'}", "{'id':17}", FAILS, FAILS},
+    {"{'id':{'ne':17.0}}", "{'id':'17'}", HOLDS, AMBIGUITY_TYPE},
+    {"{'p':{'any':{'id':17}}}", "{'p':[{'id':'17'}]}", FAILS, FAILS},
+
+    /* values of another type */
+    {"p:ne=True", "{'p':true}", HOLDS, AMBIGUITY_TYPE},
+    {"p:ne=true", "{'p':false}", HOLDS, HOLDS},
+    {"p:ne=keep", "{'p':['keep']}", HOLDS, AMBIGUITY_TYPE},
+    {"p:ne=keep", "{'p':null}", HOLDS, HOLDS},
+    {"p:ne=keep&p:exists=true", "{'p':['keep']}", HOLDS, HOLDS},
+    {"p:ne=keep&q:eq=1", "{'p':['keep'],'q':2}", FAILS, FAILS},
+    {"p:notContains=keep", "{'p':['old']}", HOLDS, HOLDS},
+    {"p:notContains=5", "{'p':5}", HOLDS, AMBIGUITY_TYPE},
+    {"{'p':{'ne':5}}", "{'p':'5'}", HOLDS, AMBIGUITY_TYPE},
+    {"{'$and':[{'p':{'ne':5}},{'p':{'ne':'5'}}]}", "{'p':'6'}", HOLDS, HOLDS},
+    {"{'$not':{'p':{'gte':5}}}", "{'p':'9'}", HOLDS, AMBIGUITY_TYPE},
+    {"{'$not':{'p':{'any':{'q':1}}}}", "{'p':[{'q':'1'}]}", HOLDS, AMBIGUITY_TYPE},
+    {"{'$not':{'p':{'any':{'q':1}}}}", "{'p':{'q':1}}", HOLDS, AMBIGUITY_TYPE},
+    {"{'$not':{'p':{'any':{'q':{'ne':1}}}}}", "{'p':[{'q':'1'}]}", FAILS, FAILS},
+    {"{'p':{'ne':[]}}", "{'p':[1]}", HOLDS, HOLDS},
+    {"p:contains=''", "{'p':'oar'}", HOLDS, AMBIGUITY_EMPTY},
+    {"p:contains=''", "{'p':['oar','']}", HOLDS, HOLDS},
+
+    /* numbers in strings */
+    {"p:lt=5", "{'p':'19.90'}", FAILS, AMBIGUITY_NUMBER},
+    {"p:gt=5", "{'p':'10'}", HOLDS, AMBIGUITY_NUMBER},
+    {"p:gt=5", "{'p':'5.00'}", FAILS, AMBIGUITY_NUMBER},
+    {"p:lte=-5", "{'p':'-1.5'}", FAILS, AMBIGUITY_NUMBER},
+    {"p:lt=5", "{'p':'4.90'}", HOLDS, HOLDS},
+    {"p:lt=5", "{'p':'+.5'}", HOLDS, HOLDS},
+    {"p:lt=5", "{'p':'00\\u0034'}", HOLDS, HOLDS},
+    {"p:lt=5", "{'p':'1e0'}", FAILS, FAILS},
+    {"p:lt=5", "{'p':'-'}", FAILS, FAILS},
+    {"p:gt=5", "{'p':'n/a'}", FAILS, FAILS},
+    {"p:lt='5'", "{'p':'19.90'}", HOLDS, HOLDS},
+    {"p.*:lt=5", "{'p':['19.90',3]}", HOLDS, HOLDS},
+    {"{'p':{'lt':5}}", "{'p':'4'}", FAILS, FAILS},
+    {"{'$or':[{'p':{'lt':5}},{'p':{'lt':'5'}}]}", "{'p':'19.90'}", HOLDS, AMBIGUITY_NUMBER},
+    {"{'$or':[{'q':{'lt':5}},{'p':{'lt':'5'}}]}", "{'p':'19.90'}", HOLDS, HOLDS},
+
+    /* times */
+    {"p:lt=2026-03-01T12:00:00Z", "{'p':'2026-03-01T08:00:00-05:00'}", FAILS, FAILS},
+    {"p:lt=2026-03-01T12:00:00Z", "{'p':'2026-03-01T14:00:00\\u002B03:00'}", HOLDS, HOLDS},
+    {"p:lt=2026-03-01T12:00:00Z", "{'p':'2026-03-01 08:00:00-05'}", FAILS, FAILS},
+    {"p:lt=2026-03-01T12:00:00Z", "{'p':'2026-03-01T12:30+01:00[Europe/Paris]'}", HOLDS, HOLDS},
+    {"p:lt=2026-03-01T13:00:00 01:00", "{'p':'2026-03-01T12:30:00Z'}", FAILS, FAILS},
+    {"p:gt=2026-03-01T12:00:00Z", "{'p':'2026-03-01T12:00:00.001Z'}", HOLDS, HOLDS},
+    {"p:gte=2026-03-01T12:00:00Z", "{'p':'2026-03-01T12:00:00.000Z'}", HOLDS, HOLDS},
+    {"p:lt=2026-03-01T12:00:00Z", "{'p':'2026-03-01 15:00:00'}", HOLDS, AMBIGUITY_SEPARATOR},
+    {"p:lt=2026-03-01T12:00:00Z", "{'p':'2026-02-28 15:00:00'}", HOLDS, HOLDS},
+    {"p:gt=2026-03-01 10:00", "{'p':'2026-03-01T09:00:00Z'}", HOLDS, AMBIGUITY_SEPARATOR},
+    {"p:lte=2026-01-31", "{'p':'2026-01-31T15:00:00Z'}", HOLDS, AMBIGUITY_PERIOD},
+    {"p:gt=2026-01-31", "{'p':'2026-01-31T15:00:00Z'}", FAILS, AMBIGUITY_PERIOD},
+    {"p:lte=2026-01-31", "{'p':'2026-01-31'}", HOLDS, HOLDS},
+    {"p:gt=2026-01-31", "{'p':'2026-01-31-b'}", HOLDS, HOLDS},
+    {"p:lte=2026", "{'p':'2026-12-31'}", HOLDS, AMBIGUITY_PERIOD},
+    {"p:gt='1000'", "{'p':'10001'}", HOLDS, HOLDS},
+    {"p:lt=2026", "{'p':'2025-12-31'}", HOLDS, HOLDS},
+    {"p:lt=now", "{'p':'2030-01-01'}", HOLDS, AMBIGUITY_NO_TIME},
+    {"p:gt=now", "{'p':'2030-01-01'}", FAILS, AMBIGUITY_NO_TIME},
+    {"p:lt=3/1/2026", "{'p':'2026-02-01'}", HOLDS, AMBIGUITY_NO_TIME},
+    {"p:lt=2026-3-1", "{'p':'2026-12-01'}", HOLDS, AMBIGUITY_NO_TIME},
+    {"p:lt=2026-02-30", "{'p':'2026-01-01'}", HOLDS, AMBIGUITY_NO_TIME},
+    {"p:gt=1772357400", "{'p':'2026-03-01T09:29:00Z'}", FAILS, AMBIGUITY_NO_TIME},
+    {"p:lt=3/1/2026", "{'p':'2/1/2027'}", HOLDS, HOLDS},
+    {"{'p':{'gt':''}}", "{'p':'2026-01-01'}", HOLDS, HOLDS},
+    {"{'$not':{'p':{'gte':'3/1/2026'}}}", "{'p':'2026-04-01'}", HOLDS, AMBIGUITY_NO_TIME},
+
+    /* names in arrays */
+    {"m.user:eq=ada", "{'m':[{'role':1},{'user':'ada'}]}", HOLDS, HOLDS},
+    {"m.user:ne=ada", "{'m':[{'user':'bo'},{'user':'ada'}]}", FAILS, FAILS},
+    {"m.user:exists=false", "{'m':[{'user':'ada'}]}", FAILS, FAILS},
+    {"m.to.k:eq=1", "{'m':[[{'to':[{'k':1}]}]]}", HOLDS, HOLDS},
+    {"m.*.to.k:eq=1", "{'m':[{'to':[{'k':1}]}]}", HOLDS, HOLDS},
+    {"m.0:eq=1", "{'m':[[1]]}", FAILS, FAILS},
+    {"{'m.to':{'any':{'k':1}}}", "{'m':[{'to':[{'k':1}]}]}", HOLDS, HOLDS},
+};
+
+TEST(only_a_match_by_accident_is_ambiguous) {
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-    struct query query = {0};
-    struct evaluator evaluator = {.query = &query, .checks_ambiguities = true};
-    struct bytes fault = {0};
-    const char *filter = requoted(rows[i].filter);
-    const struct slice name = {filter, strcspn(filter, "=")}, value = slice_of(filter + name.n + 1);
-    assert_true(slice_is(name, "filter") ? query_add_json(&query, value, &fault)
-                                         : query_add_condition(&query, name, value, &fault));
-    query_finish(&query, seed);
-    assert_false(query_overreaches(&query, &fault));
-    evaluator_begin(&evaluator, slice_of(requoted(rows[i].document)));
-    enum evaluation evaluation = EVALUATION_MORE;
-    while (evaluation == EVALUATION_MORE) evaluation = evaluator_step(&evaluator, &(size_t){1});
-    if (evaluation != EVALUATION_HOLDS || (evaluator.ambiguity != NULL) != rows[i].has_ambiguity)
-      fail_msg("%s of %s", rows[i].filter, rows[i].document);
-    evaluator_close(&evaluator);
+    struct query query = read_query(rows[i].filter);
+    struct bytes message = {0};
+    assert_false(query_overreaches(&query, &message));
+    const int in_read = evaluate(&query, rows[i].document, 1, &message);
+    query_mark_ambiguities(&query, slice_of(""));
+    const int in_steps = evaluate(&query, rows[i].document, 1, &message);
+    if (in_read != rows[i].in_read || in_steps != rows[i].in_change ||
+        evaluate(&query, rows[i].document, SIZE_MAX, &message) != in_steps)
+      fail_msg("%s of %s: %d and %d", rows[i].filter, rows[i].document, in_read, in_steps);
+    assert_int_equal(message.n > 0, in_steps > HOLDS);
+    bytes_close(&message);
     query_close(&query);
   }
 }
 
-#define TEAM "{'id':1,'m':[{'role':'x'},{'user':'ada','to':[{'k':1}]}],'in':{'m':[{'user':'bo'}]}}"
-#define NO_USER "{'m.user':{'exists':false}}"
-
-/* Returns the message about a filter that matches TEAM, or an empty text if the change may go on. */
-static struct bytes explain_change(const char *filter, const char *patch, size_t slice_units) {
-  static const uint8_t seed[JSON_SEED_BYTES];
-  struct query query = {0};
-  struct evaluator evaluator = {.query = &query, .checks_ambiguities = true};
-  struct bytes message = {0};
-  assert_true(query_add_json(&query, slice_of(requoted(filter)), &message));
-  query_finish(&query, seed);
-  query_mark_missing_stars(&query, slice_of(requoted(patch)));
-  evaluator_begin(&evaluator, slice_of(requoted(TEAM)));
-  enum evaluation evaluation = EVALUATION_MORE;
-  while (evaluation == EVALUATION_MORE) evaluation = evaluator_step(&evaluator, &(size_t){slice_units});
-  if (evaluation != EVALUATION_HOLDS) fail_msg("%s does not match", filter);
-  if (evaluator.ambiguity != NULL) evaluator_explain_ambiguity(&evaluator, &message);
-  evaluator_close(&evaluator);
-  query_close(&query);
-  return message;
-}
-
-TEST(a_path_without_its_star_has_a_ambiguity_unless_the_array_is_named) {
+TEST(a_field_that_the_patch_writes_may_be_new) {
   static const struct {
-    const char *filter, *patch, *meant; /* `meant` is NULL if the change may go on */
-  } rows[] = {
-      {NO_USER, "", "m.*.user"},
-      {"{'m.user':{'isNull':true}}", "", "m.*.user"},
-      {"{'m.user':{'ne':'ada'}}", "", "m.*.user"},
-      {"{'/m/user':{'notIn':['ada','bo']}}", "", "m.*.user"},
-      {"{'m.user':{'notContains':'AD'}}", "", "m.*.user"},
-      {"{'$not':{'m.user':'ada','id':1}}", "", "m.*.user"},
-      {"{'$not':{'m.to':{'any':{'k':1}}}}", "", "m.*.to"},
-      {"{'$not':{'m':{'any':{'to.k':1}}}}", "", "to.*.k"},
-      {"{'m':{'any':{'user':'ada','to.k':{'ne':1}}}}", "", "to.*.k"},
-      {"{'m.to.k':{'ne':1}}", "", "m.*.to.*.k"},
-      {"{'m.*.to.k':{'ne':1}}", "", "m.*.to.*.k"},
-      {"{'m.1.to.k':{'ne':1}}", "", "m.1.to.*.k"},
-      {"{'$or':[{'m':{'exists':false}}," NO_USER "]}", "", "m.*.user"},
-      {"{'m.user':{'exists':false},'m.none':{'exists':false}}", "", "m.*.user"},
-      {"{'in':{'exists':true},'in.m.user':{'ne':'bo'}}", "", "in.m.*.user"},
-      {NO_USER, "{'idle':true,'in':{'m':1}}", "m.*.user"},
-      {"{'in.m.user':{'ne':'bo'}}", "{'in':{'idle':true}}", "in.m.*.user"},
-      {NO_USER, "[{'op':'add','path':'/m/-','value':1}]", "m.*.user"},
-      {NO_USER, "[{'op':'include','path':'/m','value':1}]", "m.*.user"},
-      {NO_USER, "[{'op':'exclude','path':'/m','value':1}]", "m.*.user"},
-      {NO_USER, "[1,{'path':2},{'path':'m'},{'op':'remove','path':'/mm'}]", "m.*.user"},
-
-      {"{'m.user':{'ne':'bo'}}", "", NULL},
-      {"{'m.none':{'exists':false}}", "", NULL},
-      {"{'m.0.user':{'exists':false}}", "", NULL},
-      {"{'m':{'ne':'ada'}}", "", NULL},
-      {"{'$or':[" NO_USER ",{'id':1}]}", "", NULL},
-      {"{'$or':[" NO_USER ",{'m.user':'ada'}]}", "", NULL},
-      {"{'m':{'exists':true},'m.user':{'exists':false}}", "", NULL},
-      {"{'m.0':{'exists':true},'$or':[" NO_USER ",{'id':2}]}", "", NULL},
-      {"{'m':{'any':{'role':'x'}},'m.user':{'exists':false}}", "", NULL},
-      {"{'m':{'any':{'to':{'exists':true}}},'m.*.to.k':{'ne':1}}", "", NULL},
-      {NO_USER, "{'m':{'user':'ada'}}", NULL},
-      {NO_USER, "{'\\u006d':null}", NULL},
-      {"{'in.m.user':{'ne':'bo'}}", "{'in':null}", NULL},
-      {"{'m':{'any':{'user':'ada','to.k':{'ne':1}}}}", "{'m':[]}", NULL},
-      {NO_USER, "[{'op':'move','from':'/m/1','path':'/owner'}]", NULL},
-      {NO_USER, "[{'op':'replace','path':'','value':{}}]", NULL},
+    const char *filter, *patch;
+    bool must_exist;
+  } patches[] = {
+      {"done:ne=true", "", true},
+      {"done:ne=true", "{'other':1}", true},
+      {"done:ne=true", "{'\\u0064one':true}", false},
+      {"done:ne=true", "[{'op':'add','path':'/done','value':true}]", false},
+      {"done:ne=true", "[1,{'path':2},{'path':'done'},{'op':'remove','path':'/don'}]", true},
+      {"a.done:ne=true", "{'a':{'other':1}}", true},
+      {"a.done:ne=true", "{'a':{'done':true}}", false},
+      {"a.done:ne=true", "{'a':[{'done':true}]}", false},
+      {"a.*.done:ne=true", "[{'op':'add','path':'/a/0/done','value':true}]", false},
+      {"a.done:ne=true", "[{'op':'add','path':'/a/0/other','value':true}]", true},
+      {"done:ne=true&done:isNull=true", "", false},
+      {"id:ne=7", "", false},
   };
-  for (size_t i = 0; i < 2 * sizeof rows / sizeof *rows; i++) {
-    struct bytes message = explain_change(rows[i / 2].filter, rows[i / 2].patch, i % 2 == 0 ? 1 : SIZE_MAX);
-    char wanted[64];
-    snprintf(wanted, sizeof wanted, "With %s,", rows[i / 2].meant != NULL ? rows[i / 2].meant : "");
-    if (rows[i / 2].meant != NULL ? strstr(bytes_text(&message), wanted) == NULL : message.n > 0)
-      fail_msg("%s and %s: %s", rows[i / 2].filter, rows[i / 2].patch, bytes_text(&message));
-    bytes_close(&message);
+  for (size_t i = 0; i < sizeof patches / sizeof *patches; i++) {
+    struct query query = read_query(patches[i].filter);
+    query_mark_ambiguities(&query, slice_of(requoted(patches[i].patch)));
+    if (((query.ambiguities & AMBIGUITY_ABSENT) != 0) != patches[i].must_exist)
+      fail_msg("%s and %s", patches[i].filter, patches[i].patch);
+    query_close(&query);
   }
 }
 
-TEST(an_ordinary_change_evaluates_no_match_again) {
-  static const uint8_t seed[JSON_SEED_BYTES];
-  struct query query = {0};
-  struct bytes fault = {0};
-  assert_true(query_add_json(&query, slice_of(requoted("{'a':{'ne':1},'b.c':1,'d.*':{'ne':1}}")), &fault));
-  query_finish(&query, seed);
-  assert_int_equal(query_mark_missing_stars(&query, slice_of("{}")), 0);
-  assert_false(query.has_ambiguous_condition);
+TEST(an_ordinary_change_needs_no_check) {
+  struct query query = read_query("{'a':1,'b.c':{'lt':5},'d':{'ne':null},'e':{'isNull':true}}");
+  query_mark_ambiguities(&query, slice_of("{}"));
+  assert_int_equal(query.ambiguities, 0);
   query_close(&query);
+}
+
+TEST(ne_takes_no_list) {
+  static const char *const filters[] = {"p:ne=a,b", "p:ne='a,b'", "p:notIn=a,b", "{'p':{'ne':'a,b'}}"};
+  for (size_t i = 0; i < sizeof filters / sizeof *filters; i++) {
+    struct query query = read_query(filters[i]);
+    struct bytes message = {0};
+    assert_int_equal(query_overreaches(&query, &message), i == 0);
+    bytes_close(&message);
+    query_close(&query);
+  }
 }

@@ -181,6 +181,24 @@ TEST(filters_that_both_releases_refuse_are_passed_on) {
   for (size_t i = 0; i < COUNT(filters); i++) expect_in_bodies(PASSED_ON, filters[i]);
 }
 
+TEST(a_negation_that_would_spare_fewer_documents_is_refused) {
+  static const struct {
+    enum treatment treatment;
+    const char *filter;
+  } rows[] = {
+      {TOO_OLD, "{'gone':{'ne':null}}"},   {TOO_OLD, "{'$or':[{'n':1},{'$not':{'gone':null}}]}"},
+      {TOO_OLD, "{'id':{'notIn':[1,2]}}"}, {TOO_OLD, "{'id':{'ne':'1'}}"},
+      {PASSED_ON, "{'gone':null}"},        {PASSED_ON, "{'gone':{'isNull':false}}"},
+      {PASSED_ON, "{'id':{'in':[1,2]}}"},  {PASSED_ON, "{'id':{'notIn':[1,'1','a']}}"},
+  };
+  for (size_t i = 0; i < COUNT(rows); i++) {
+    expect_in_urls(rows[i].treatment, rows[i].filter);
+    expect(rows[i].treatment, "DELETE", BULK "body", JSON, quoted("{'filter':%s}", rows[i].filter));
+  }
+  expect(TOO_OLD, "DELETE", "/v1/collections/items?gone:ne=null&limit=all", NULL, NULL);
+  expect(PASSED_ON, "DELETE", "/v1/collections/items?id:notIn=1,2&limit=all", NULL, NULL);
+}
+
 /* ---- Patches ---- */
 
 TEST(a_lone_include_or_exclude_is_refused) {
