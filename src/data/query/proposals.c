@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "query/array_paths.h"
 #include "query/element_filter.h"
 
 /* ---- Names ---- */
@@ -87,43 +88,50 @@ static void add_element_fields(struct proposals *p, struct json_step steps[JSON_
         (struct tested_field){.filter = whole->within, .on_elements = whole, .is_equality = names_values(c)});
 }
 
-/* A nested name may lie within an array, and then only an index with the * serves it. The sample shows that.
+/* The documents in which the advice looks for arrays. */
+struct stored_documents {
+  const struct store *store;
+  struct slice collection;
+  size_t budget;
+};
+
+/* Only an index with the * serves a name within an array. Returns false if the documents show no such array.
  */
-static void add_fields_with_star(struct proposals *p, const struct condition *c) {
-  struct json_step steps[JSON_DEPTH_MAX];
-  const size_t n = c->field.n;
-  for (size_t at = 1; at < n && n < JSON_DEPTH_MAX && condition_may_enter_arrays(c); at++) {
-    memcpy(steps, c->field.steps, at * sizeof *steps);
-    steps[at] = (struct json_step){slice_of("*"), SIZE_MAX};
-    memcpy(steps + at + 1, c->field.steps + at, (n - at) * sizeof *steps);
-    const struct json_path field = {steps, n + 1};
-    if (elements_serve_condition(&field, c))
-      add_tested(
-          p, &field,
-          (struct tested_field){.filter = c->within, .on_elements = c, .is_equality = names_values(c)});
+static bool add_field_with_stars(struct proposals *p, struct stored_documents *d, const struct condition *c) {
+  struct json_step steps[2 * JSON_DEPTH_MAX];
+  struct json_path field = {steps, 0};
+  if (!condition_may_enter_arrays(c)) return false;
+  const uint64_t stars = store_find_missing_stars(d->store, d->collection, &c->field, &d->budget);
+  for (size_t i = 0; i < c->field.n; i++) {
+    if ((stars >> i & 1) != 0) steps[field.n++] = (struct json_step){slice_of("*"), SIZE_MAX};
+    steps[field.n++] = c->field.steps[i];
   }
+  if (stars == 0 || field.n >= JSON_DEPTH_MAX || !elements_serve_condition(&field, c)) return false;
+  add_tested(p, &field,
+             (struct tested_field){.filter = c->within, .on_elements = c, .is_equality = names_values(c)});
+  return true;
 }
 
-static void add_condition_fields(struct proposals *p, const struct condition *c) {
+static void add_condition_fields(struct proposals *p, struct stored_documents *d, const struct condition *c) {
   struct json_step steps[JSON_DEPTH_MAX];
   struct tested_field tested = {.filter = c->within, .is_equality = names_values(c)};
+  if (add_field_with_stars(p, d, c)) return;
   if (c->op == OPERATOR_ANY || c->op == OPERATOR_CONTAINS || c->rest.n > 0) {
     add_element_fields(p, steps, 0, c, c);
   } else if (condition_is_on_value(c) && !(condition_is_on_id(c) && p->has_text_ids)) {
     if (ranges_of_condition(c) > 0) add_tested(p, &c->field, tested);
     tested.index.is_caseless = true;
     if (c->op == OPERATOR_EQ_CASELESS || c->op == OPERATOR_STARTS_WITH) add_tested(p, &c->field, tested);
-    add_fields_with_star(p, c);
   }
 }
 
-static void add_filter_fields(struct proposals *p, const struct filter *filter) {
+static void add_filter_fields(struct proposals *p, struct stored_documents *d, const struct filter *filter) {
   if (filter == NULL || filter_ids(filter) != NULL) return;
   for (const struct condition *c = filter->conditions; c != NULL; c = c->next)
-    if (c->op != OPERATOR_OR) add_condition_fields(p, c);
+    if (c->op != OPERATOR_OR) add_condition_fields(p, d, c);
   for (const struct condition *c = filter->conditions; c != NULL; c = c->next)
     for (const struct filter *f = c->op == OPERATOR_OR ? c->filters : NULL; f != NULL; f = f->next)
-      add_filter_fields(p, f);
+      add_filter_fields(p, d, f);
 }
 
 void proposals_begin(struct proposals *p, const struct scan_report *scan, const struct store *store) {
@@ -134,7 +142,8 @@ void proposals_begin(struct proposals *p, const struct scan_report *scan, const 
     memcpy(p->declared[p->declared_n].name, index.member.at, index.member.n);
     p->declared[p->declared_n].is_caseless = index.has_caseless_order;
   }
-  add_filter_fields(p, scan->selection->query.filter);
+  struct stored_documents documents = {store, scan->collection, ARRAY_PATHS_UNITS};
+  add_filter_fields(p, &documents, scan->selection->query.filter);
 }
 
 /* ---- Composing an index ---- */

@@ -82,7 +82,9 @@ const struct field_type *field_type_of_name(const struct schema *s, const struct
   const struct field_type *found = field_type_of_field(s, of, name);
   for (size_t depth = 0; (of->kinds & KIND_ARRAY) != 0 && depth < JSON_DEPTH_MAX; depth++) {
     const struct field_type *element = field_type_of_element(s, of, FIELD_TYPE_ANY_ELEMENT);
-    if (element == of) break; /* as in a free value, whose elements are free again */
+    /* A subschema that describes an object without its type also allows any array. Its names still count. */
+    const bool is_free = element == &s->field_types.at[FIELD_TYPE_FREE];
+    if (element == of || (is_free && (of->kinds & KIND_OBJECT) != 0)) break;
     const struct field_type *field = field_type_of_field(s, element, name);
     if (field->kinds != 0 && found->kinds != 0 && field != found) return &s->field_types.at[FIELD_TYPE_FREE];
     if (field->kinds != 0) found = field;

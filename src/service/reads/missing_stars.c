@@ -1,16 +1,14 @@
 #include "reads/missing_stars.h"
 
 #include "api/call.h"
+#include "query/array_paths.h"
 #include "search/declaration.h"
 #include "store/field_index.h"
 #include "tables/paths.h"
 
 enum {
-  SAMPLE_DOCUMENTS_MAX = 100,
-  SAMPLED_DOCUMENT_UNITS = 128,
-  NAME_BYTES_MIN = 4,        /* shorter names all resemble each other */
-  NAME_BYTES_MAX = 40,       /* the limit of nearest_word() */
-  SAMPLE_UNITS = 256 * 1024, /* for all paths together, since this work cannot pause */
+  NAME_BYTES_MIN = 4,  /* shorter names all resemble each other */
+  NAME_BYTES_MAX = 40, /* the limit of nearest_word() */
 };
 
 struct sample {
@@ -20,28 +18,10 @@ struct sample {
   size_t budget;
 };
 
-/* Returns the steps before which a * finds a value in one of the first documents, or 0. */
-static uint64_t find_missing_stars(struct sample *s, const struct json_path *path) {
-  const struct store *store = replica_store(s->x->replica);
-  struct json_values values = {0};
-  struct slice after = {0};
-  uint64_t stars = 0;
-  for (size_t i = 0;
-       i < SAMPLE_DOCUMENTS_MAX && json_path_may_enter_arrays(path) && stars == 0 && s->budget > 0; i++) {
-    const struct store_record *document = store_after(store, s->collection, after);
-    if (document == NULL) break;
-    after = store_record_id(document);
-    budget_spend(&s->budget, SAMPLED_DOCUMENT_UNITS);
-    json_values_begin_in_arrays(&values, *path, store_record_body(document), false);
-    if (json_values_next(&values, &s->budget) == JSON_VALUES_NEXT) stars = json_values_used_stars(&values);
-  }
-  json_values_close(&values);
-  return stars;
-}
-
 /* Returns true if it has appended the warning. */
 static bool warn_of_path(struct sample *s, const struct json_path *path) {
-  const uint64_t stars = find_missing_stars(s, path);
+  const uint64_t stars =
+      store_find_missing_stars(replica_store(s->x->replica), s->collection, path, &s->budget);
   if (stars == 0) return false;
   bytes_append_string(s->warning, "The path ");
   json_path_append(path, 0, s->warning);
@@ -77,11 +57,11 @@ static bool warn_of_spelling(struct sample *s, const struct json_path *path) {
   struct bytes similar = {0};
   struct slice after = {0};
   bool is_found = false;
-  for (size_t i = 0; i < SAMPLE_DOCUMENTS_MAX && !is_found && s->budget > 0; i++) {
+  for (size_t i = 0; i < ARRAY_PATHS_DOCUMENTS_MAX && !is_found && s->budget > 0; i++) {
     const struct store_record *document = store_after(replica_store(s->x->replica), s->collection, after);
     if (document == NULL) break;
     after = store_record_id(document);
-    budget_spend(&s->budget, SAMPLED_DOCUMENT_UNITS);
+    budget_spend(&s->budget, ARRAY_PATHS_DOCUMENT_UNITS);
     json_values_begin(&values, *path, store_record_body(document), false);
     is_found = json_values_next(&values, &s->budget) == JSON_VALUES_NEXT;
     if (is_found || similar.n > 0 || s->budget == 0) continue;
@@ -126,7 +106,7 @@ void write_warning_field(struct bytes *out, struct bytes *warning) {
 
 void warn_of_index(const struct exchange *x, struct slice collection, struct slice name, struct bytes *out) {
   struct bytes warning = {0};
-  struct sample s = {x, collection, &warning, SAMPLE_UNITS};
+  struct sample s = {x, collection, &warning, ARRAY_PATHS_UNITS};
   struct slice fields[INDEX_FIELDS_MAX];
   struct json_paths paths = {0};
   for (size_t i = 0, n = index_name_fields(name, fields); i < n; i++) json_paths_add(&paths, fields[i]);
@@ -137,7 +117,7 @@ void warn_of_index(const struct exchange *x, struct slice collection, struct sli
 
 void warn_of_search(const struct exchange *x, struct slice collection, struct slice text, struct bytes *out) {
   struct bytes warning = {0};
-  struct sample s = {x, collection, &warning, SAMPLE_UNITS};
+  struct sample s = {x, collection, &warning, ARRAY_PATHS_UNITS};
   struct search_declaration declaration;
   struct bytes fault = {0};
   struct json_path paths[SEARCH_FIELDS_MAX] = {{0}};

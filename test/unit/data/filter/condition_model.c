@@ -7,16 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-static json_t *follow(json_t *value, const char *path) {
-  for (; *path != '\0'; path += path[1] == '.' ? 2 : 1) {
-    const char name[2] = {*path, '\0'};
-    value = json_is_array(value)
-                ? json_array_get(value, strspn(name, "012") ? (size_t)(*path - '0') : SIZE_MAX)
-                : json_object_get(value, name);
-  }
-  return value;
-}
-
 static bool model_equals(json_t *value, const char *operand) {
   const bool is_quoted = *operand == '"';
   char text[16];
@@ -66,23 +56,32 @@ static bool model_contains(json_t *value, const char *operand) {
   return any;
 }
 
-bool model_holds(const char *document, const char *path, const char *operator, const char * operand) {
-  json_t *tree = json_loads(document, 0, NULL), *value = follow(tree, path);
-  const int difference = value != NULL ? model_compare(value, operand) : 2;
-  bool holds = false;
+static bool model_meets(json_t *value, const char *name, const char *operand) {
+  if (strcmp(name, "eq") == 0 || strcmp(name, "in") == 0) return model_equals(value, operand);
+  if (strcmp(name, "contains") == 0) return model_contains(value, operand);
+  if (strcmp(name, "exists") == 0) return true;
+  const int difference = model_compare(value, operand);
+  if (difference == 2) return false;
+  return difference == 0 ? name[2] == 'e' : name[0] == (difference < 0 ? 'l' : 'g');
+}
+
+static bool some_value_meets(json_t *value, const char *path, const char *name, const char *operand) {
+  if (value == NULL || *path == '\0') return value != NULL && model_meets(value, name, operand);
+  const char key[2] = {*path, '\0'}, *rest = path + (path[1] == '.' ? 2 : 1);
+  if (!json_is_array(value)) return some_value_meets(json_object_get(value, key), rest, name, operand);
+  if (strspn(key, "012") > 0)
+    return some_value_meets(json_array_get(value, (size_t)(*path - '0')), rest, name, operand);
+  for (size_t i = 0; i < json_array_size(value); i++)
+    if (some_value_meets(json_array_get(value, i), path, name, operand)) return true;
+  return false;
+}
+
+bool model_holds(const char *document, const char *path, const char *name, const char *operand) {
+  json_t *tree = json_loads(document, 0, NULL);
   assert(tree != NULL);
-  if (strcmp(operator, "eq") == 0 || strcmp(operator, "in") == 0)
-    holds = value != NULL && model_equals(value, operand);
-  else if (strcmp(operator, "ne") == 0)
-    holds = value == NULL ? strcmp(operand, "null") != 0 : !model_equals(value, operand);
-  else if (strcmp(operator, "contains") == 0)
-    holds = value != NULL && model_contains(value, operand);
-  else if (difference == 2)
-    holds = false;
-  else if (difference == 0)
-    holds = operator[2] == 'e';
-  else
-    holds = operator[0] ==(difference < 0 ? 'l' : 'g');
+  const bool is_negated = strcmp(name, "ne") == 0;
+  bool holds = some_value_meets(tree, path, is_negated ? "eq" : name, operand) != is_negated;
+  if (is_negated && strcmp(operand, "null") == 0) holds = holds && some_value_meets(tree, path, "exists", "");
   json_decref(tree);
   return holds;
 }

@@ -6,6 +6,6 @@
 #include <stdbool.h>
 
 /* `path` has names and indexes of one letter, with dots between them. */
-bool model_holds(const char *document, const char *path, const char *operator, const char * operand);
+bool model_holds(const char *document, const char *path, const char *name, const char *operand);
 
 #endif

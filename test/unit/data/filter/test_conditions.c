@@ -28,7 +28,9 @@ static void add(struct query *query, const char *name, const char *value) {
 
 static bool meets(const char *document, const char *name, const char *value) {
   struct query query = {0};
+  static const uint8_t seed[JSON_SEED_BYTES];
   add(&query, name, value);
+  query_finish(&query, seed);
   const bool holds = evaluate(&query, document, SIZE_MAX);
   assert_int_equal(evaluate(&query, document, 1), holds);
   query_close(&query);
@@ -49,9 +51,9 @@ TEST(types_and_operators) {
       {"eq", "", "\"\"", "null 0 []"},
       {"eq", "12345678901234567890.10", "12345678901234567890.1", "12345678901234567891"},
       {"ne", "5", "6 \"6\" true null [5]", "5 5.0 \"5\""},
-      {"lt", "5", "4 -1e400 4.999 \"10\"", "5 6 \"6\" true null []"},
+      {"lt", "5", "4 -1e400 4.999 \"04\"", "5 6 \"6\" \"10\" \"!\" true null []"},
       {"lte", "5", "5 5.0 4 \"5\"", "5.001 1e400 \"50\" false"},
-      {"gt", "5", "6 1e400 \"6\" \"50\"", "5 \"10\" true {}"},
+      {"gt", "5", "6 1e400 \"6\" \"10\"", "5 \"5.0\" \"a\" true {}"},
       {"gte", "b", "\"b\" \"ba\" \"\\u0062\" \"\\u00e9\"", "\"a\" \"B\" 5"},
       {"in", "5,\"a,b\",c", "5 \"5\" \"a,b\" \"c\"", "\"a\" 6 null"},
       {"contains", "Oar", "\"an_OAR\" \"oar\" \"o\\u0061r\" [1,\"Oar\"]", "\"roa\" [\"OAR\"] [\"an_Oar\"] 1"},

@@ -92,6 +92,8 @@ TEST(untouched_values_are_the_same) {
     untouched++;
     field_values_find_in(&a, &paths, before);
     field_values_find_in(&b, &paths, after);
+    assert_int_equal(a.unknown, b.unknown); /* where a name meets an array */
+    a.unknown = b.unknown = 0;
     assert_true(field_values_are_same(&a, &b, (struct field_span){.n = paths.n}));
   }
   assert_in_range(untouched, ROUNDS / 5, ROUNDS / 2);

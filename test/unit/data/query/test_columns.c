@@ -226,7 +226,9 @@ static size_t run(struct world *w, const struct selection *s, struct scan_goal g
     char count[U64_DIGITS_MAX];
     const bool is_refused = groups.error.n > 0;
     if (is_refused) {
-      assert_non_null(strstr(bytes_text(&groups.error), "has an object there"));
+      const char *error = bytes_text(&groups.error);
+      assert_true(strstr(error, "has an object there") != NULL ||
+                  strstr(error, "has an array there") != NULL);
       out->n = 0; /* the read may stop at any of the objects */
       bytes_append_string(out, "refused");
     }

@@ -56,7 +56,8 @@ TEST(values_have_types) {
       {"{'v':5}", "a"},
       {" { '$or' : [ { 'v' : { 'in' : [ 5 , null ] } } , { 'v' : { 'eq' : [ ] } } ] } ", "ac"},
       {"{'v':'5'}", "b"},
-      {"{'v':null}", "c"},
+      {"{'v':null}", "ce"},
+      {"{'v':{'eq':null}}", "c"},
       {"{'v':{'in':[0,-5,50e-1,0.5,'nul',true]}}", "a"},
       {"{'v':{'isNull':true}}", "ce"},
       {"{'o':{'eq':{'y':{},'x':[1,'a']}}}", "e"},
@@ -390,14 +391,14 @@ TEST(nested_filters_read_only_their_matches) {
   client_close(&c);
 }
 
-/* So many documents are not sorted by the lookup. Some ids name the same one, and some have the wrong type.
+/* So many documents are not sorted by the lookup. Some ids name the same one, and some have the other type.
  */
 TEST(thousands_of_ids_are_looked_up) {
   struct client c;
   open_with_users(&c);
   c.budget = 500;
   delete_by_long_filter(&c, "{\"id\":{\"in\":[\"2\",\"3\",\"2998\",", "%d,", 2500, "1]}}");
-  assert_non_null(strstr(c.body, "\"changed\":1252"));
+  assert_non_null(strstr(c.body, "\"changed\":2501"));
   client_close(&c);
 }
 

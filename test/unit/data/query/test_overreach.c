@@ -162,7 +162,7 @@ TEST(an_array_or_object_in_place_of_an_id_is_refused) {
 }
 
 TEST(a_claim_skips_accidental_matches_until_no_other_is_left) {
-  static const char *const filters[] = {"body.type:ne=ping", "price:lt=5", "tags:contains=%22%22"};
+  static const char *const filters[] = {"type:ne=ping", "price:lt=5", "tags:contains=%22%22"};
   static const char *const orders[] = {"", "&sort=due"};
   static const char *const methods[] = {"DELETE", "PATCH"};
   EACH(filter, filters) EACH(order, orders) EACH(method, methods) {
@@ -172,8 +172,8 @@ TEST(a_claim_skips_accidental_matches_until_no_other_is_left) {
     client_open(&c, LEADER, API_REDIRECT);
     for (int i = 10; i < 50; i++)
       bytes_printf(&lines, "{\"id\":\"j%d\",\"due\":%d,%s}\n", i, i,
-                   i % 20 == 0 ? "\"body\":{\"type\":\"paid\"},\"price\":3,\"tags\":[\"\"]"
-                               : "\"body\":[{\"type\":\"ping\"}],\"price\":\"19.90\",\"tags\":\"t\"");
+                   i % 20 == 0 ? "\"type\":\"paid\",\"price\":3,\"tags\":[\"\"]"
+                               : "\"type\":[\"ping\"],\"price\":\"19.90\",\"tags\":\"t\"");
     ask(&c, "POST", ITEMS, "Content-Type: application/x-ndjson\r\n", bytes_text(&lines));
     bytes_printf(&target, ITEMS "?limit=1&done:exists=false&%s%s", *filter, *order);
     static const char *const ids[] = {"\"id\":\"j20\"", "\"id\":\"j40\"", "\"id\":\"j10\""};

@@ -235,8 +235,8 @@ TEST(a_second_plan_counts_from_the_start) {
   static const char *const filters[] = {"buyer:eq:or=7&recipient:eq:or=7&email:eqCaseless:or=c7@example.org",
                                         "buyer:eq:or=7&recipient:lt:or=9",
                                         "buyer:lt=9&recipient:gt=5",
-                                        "mixed:lt=5",
-                                        "mixed:gte=15",
+                                        "filter=%7B%22mixed%22:%7B%22lt%22:5%7D%7D",
+                                        "mixed:gte=%2215%22",
                                         "mixed:ne=3",
                                         "mixed:contains=3"};
   static const char *const orders[] = {"", "&sort=-buyer", "&sort=email,-mixed", "&sort=none,buyer"};
@@ -431,9 +431,9 @@ TEST(ranges_of_ids_need_no_index) {
   bytes_append_string(&lines, "{\"id\":10}\n{\"id\":\"11\"}\n{\"id\":-3}\n{\"id\":\"95\"}\n{\"id\":8}\n");
   import(p, &lines);
   static const char *const cases[][2] = {
-      {"id:gte=9&id:lt=o&fields=id", "[{\"id\":\"95\"}]"},
-      {"id:gte=9&limit=2&fields=id", "[{\"id\":10},{\"id\":\"95\"}]"},
-      {"id:lte=9&fields=id", "[{\"id\":-3},{\"id\":\"11\"},{\"id\":8}]"},
+      {"id:gte=%229%22&id:lt=o&fields=id", "[{\"id\":\"95\"}]"},
+      {"id:gte=9&sort=none&fields=id", "[{\"id\":10},{\"id\":\"11\"},{\"id\":\"95\"}]"},
+      {"id:lte=9&fields=id", "[{\"id\":-3},{\"id\":8}]"},
       {"id:startsWith=1&fields=id", "[{\"id\":\"11\"}]"},
       {"id:gt=o06998&fields=id", "[{\"id\":\"o06999\"}]"},
   };

@@ -105,6 +105,7 @@ static bool some_value_meets(json_t *value, const char *path, const char *op, js
   json_array_foreach(value, i, element) {
     if ((*path == '*' || (size_t)(*path - '0') == i) && some_value_meets(element, rest, op, operand))
       return true;
+    if (*path >= 'a' && some_value_meets(element, path, op, operand)) return true; /* a name */
   }
   char key[64];
   snprintf(key, sizeof key, "%.*s", (int)n, path);
@@ -118,6 +119,18 @@ static bool condition_holds(json_t *document, const char *path, const char *op, 
                                                  : op;
   const bool is_negated = positive != op || (is(op, "exists") && json_is_false(operand)) ||
                           (is(op, "isNull") && json_is_true(operand));
+  if (is(op, "ne") || is(op, "notIn")) {
+    /* With a null, ne and notIn skip a missing field. */
+    const bool has_null = value_meets(json_null(), positive, operand);
+    if (has_null && !some_value_meets(document, path, "exists", NULL)) return false;
+  }
+  if (is(path, "id") && (is(positive, "eq") || is(positive, "in")) &&
+      json_is_integer(json_object_get(document, "id"))) {
+    json_t *text = json_sprintf("%d", (int)json_integer_value(json_object_get(document, "id")));
+    const bool has_text = value_meets(text, positive, operand);
+    json_decref(text);
+    if (has_text) return !is_negated;
+  }
   return some_value_meets(document, path, positive, operand) != is_negated;
 }
 

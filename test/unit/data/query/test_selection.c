@@ -64,7 +64,7 @@ TEST(documents_are_selected) {
     assert_list(&c, "offset=18446744073709551615&sort=name", "4", "[]");
     assert_list(&c, "fields=price,id&limit=1&after=7", "4", "[{\"id\":\"a\",\"price\":12.50}]");
     assert_list(&c, "id:in=b,7,x,b&fields=id", "2", "[{\"id\":7},{\"id\":\"b\"}]");
-    assert_list(&c, "id:eq=%227%22", "0", "[]");
+    assert_list(&c, "id:eq=%227%22&fields=id", "1", "[{\"id\":7}]");
     assert_list(&c, "with=revision&fields=id&id=b", "1", "[{\"revision\":18,\"document\":{\"id\":\"b\"}}]");
     assert_header(&c, "Coracle-Revision", "20");
   }

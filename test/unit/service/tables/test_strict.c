@@ -136,7 +136,7 @@ static void make_plain_between(struct client *c) {
   if (c->slices == change_at_slice) declare(c, FIELDS);
 }
 
-/* As text, 11:00Z is before 12:00+03:00. */
+/* As text, 11:00Z does not equal 14:00+03:00. */
 TEST(times_are_converted_only_if_the_schema_of_the_view_is_strict) {
   bool saw_plain = true;
   for (change_at_slice = 0; saw_plain; change_at_slice++) {
@@ -146,7 +146,7 @@ TEST(times_are_converted_only_if_the_schema_of_the_view_is_strict) {
     const uint64_t before = replica_applied(c.replica);
     c.between = make_plain_between;
     ask(&c, "POST", "/v1/reads", JSON,
-        "{\"reads\":[{\"path\":\"items\",\"where\":[\"at:lt=2026-03-01T12:00:00+03:00\",\"n:ne=1\"]}]}");
+        "{\"reads\":[{\"path\":\"items\",\"where\":[\"at:ne=2026-03-01T14:00:00+03:00\",\"n:ne=1\"]}]}");
     json_t *answer = body_json(&c);
     saw_plain = (uint64_t)json_integer_value(json_object_get(answer, "revision")) > before;
     assert_int_equal(strstr(c.body, "11:00") != NULL, saw_plain);

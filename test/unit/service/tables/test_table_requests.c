@@ -302,7 +302,7 @@ TEST(a_running_change_takes_no_new_view_of_a_filling) {
   for (int i = 0; i < DOCUMENTS; i++)
     put(&c, quoted(ITEMS "/b%d", i), quoted("{'s':'%*s'}", PADDING_BYTES, ""));
   c.between = begin_filling_after_first_deletion;
-  ask(&c, "DELETE", ITEMS "?paid:ne=false&limit=all", NULL, NULL);
+  ask(&c, "DELETE", ITEMS "?paid:isNull=true&limit=all", NULL, NULL);
   assert_answer(&c, "the deletion", "change_incomplete");
   assert_answer(&c, "the deletion", "field_being_filled");
   client_close(&c);

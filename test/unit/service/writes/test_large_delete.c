@@ -135,16 +135,20 @@ TEST(a_match_that_changes_meanwhile_is_evaluated_again) {
   delete_old(&c, OLD_DOCUMENTS);
 }
 
-TEST(it_stops_at_a_document_that_matches_by_accident) {
+TEST(a_document_that_matches_by_accident_refuses_it_or_is_left_out) {
   const struct command text = put_of("d999", "{\"id\":\"d999\",\"n\":\"10000.5\"}");
   struct client c;
   open_with_items(&c, true);
   fake_replica_write(c.replica, &text);
   ask(&c, "DELETE", OLD "&limit=all", NULL, NULL);
-  assert_non_null(strstr(c.body, "change_incomplete"));
-  assert_non_null(strstr(c.body, "\"id\":\"d999\",\"changed\":1499"));
-  assert_non_null(store_get(store_of(&c), text.collection, text.id));
+  assert_problem(&c, 400, "invalid_parameter");
+  assert_int_equal(store_count(store_of(&c), text.collection), DOCUMENTS);
   client_close(&c);
+
+  /* Here it is written after the check. */
+  open_with_items(&c, true);
+  fake_replica_overtake(c.replica, &text, 1);
+  delete_old(&c, OLD_DOCUMENTS - 1);
 }
 
 TEST(a_dry_run_and_an_entry_of_unknown_outcome_count_nothing_as_deleted) {

@@ -1,0 +1,151 @@
+/* Goal: a change by filter is refused before its first write, or runs to its end. A read with `guard` and a
+ * dry run give the same verdict. Method: requests to a leader, in the smallest slices. */
+#include <stdio.h>
+
+#include "api_client.h"
+#include "http/response.h"
+
+#define COUNT(array) (sizeof(array) / sizeof *(array))
+#define NDJSON "Content-Type: application/x-ndjson\r\n"
+#define TICKETS                                                                                              \
+  "{'id':'a','team':1,'status':'open','paid':true,'lines':[{'sku':'oar'}]}\n"                                \
+  "{'id':'b','team':1,'status':'done','paid':false,'lines':[{'sku':'sail'}]}\n"                              \
+  "{'id':'c','team':2,'status':'done','paid':'no','rare':1}\n"
+
+/* Returns the text with double quotes in place of single ones. It lasts until the next call. */
+__attribute__((format(printf, 1, 2))) static const char *quoted(const char *format, ...) {
+  static char text[1024];
+  va_list arguments;
+  va_start(arguments, format);
+  vsnprintf(text, sizeof text, format, arguments);
+  va_end(arguments);
+  for (char *at = text; (at = strchr(at, '\'')) != NULL;) *at = '"';
+  return text;
+}
+
+static void open_with(struct client *c, const char *lines) {
+  client_open(c, LEADER, API_REDIRECT);
+  ask(c, "POST", ITEMS, NDJSON, quoted("%s", lines));
+  assert_int_equal(c->status, 200);
+  c->budget = 1;
+}
+
+static void change(struct client *c, const char *filter, const char *options, const char *patch) {
+  struct bytes target = {0};
+  bytes_printf(&target, ITEMS "?%s&filter=", options);
+  percent_encode(&target, slice_of(quoted("%s", filter)));
+  ask(c, patch != NULL ? "PATCH" : "DELETE", bytes_text(&target), patch != NULL ? JSON : NULL,
+      patch != NULL ? quoted("%s", patch) : NULL);
+  bytes_close(&target);
+}
+
+static void assert_says(const struct client *c, const char *what, const char *words) {
+  if (strstr(c->body, words) == NULL) fail_msg("%s lacks %s: %s", what, words, c->body);
+}
+
+TEST(each_way_to_ask_gives_the_same_verdict) {
+  static const struct {
+    const char *filter;
+    int limit;
+    const char *patch, *refusal; /* NULL for a delete, and if it passes */
+  } rows[] = {
+      {"{'stauts':{'ne':'open'}}", 9, NULL, "Did you mean status instead of stauts?"},
+      {"{'Status':{'ne':'open'},'team':1}", 9, NULL, "Did you mean status"},
+      {"{'statu':{'notIn':['open']},'team':1}", 2, "{'seen':true}", "Did you mean status"},
+      {"{'lines.skus':{'ne':'oar'},'team':1}", 9, NULL, "Did you mean sku instead of skus?"},
+      {"{'$not':{'lines':{'any':{'ksu':'oar'}}},'team':1}", 9, NULL, "the field lines.*.ksu"},
+      {"{'colour':{'ne':'red'}}", 9, NULL, "would take every document"},
+      {"{'colour':{'ne':'red'}}", 2, NULL, "would take every document"},
+      {"{'colour':{'ne':'red'},'team':1}", 9, NULL, NULL},
+      {"{'colour':{'ne':'red'},'team':1}", 2, NULL, NULL},
+      {"{'colour':{'ne':'red'}}", 9, "{'colour':'red'}", NULL},
+      {"{'$or':[{'colour':{'isNull':true}},{'colour':{'ne':'red'}}]}", 9, NULL, NULL},
+      {"{'stauts':{'ne':'open'},'team':3}", 9, NULL, NULL},
+      {"{'rare':{'ne':2}}", 2, NULL, NULL},
+      {"{'paid':{'ne':true}}", 9, NULL, "paid is \\\"no\\\""},
+      {"{'paid':{'ne':true},'team':1}", 9, NULL, NULL},
+      {"{'paid':{'ne':5}}", 9, "{'paid':5}", "another type"},
+      {"{'$or':[{'paid':{'ne':true}},{'team':1}]}", 2, NULL, NULL},
+      {"{'rare':null}", 9, NULL, "rare is missing"},
+      {"{'rare':{'isNull':true}}", 9, NULL, NULL},
+  };
+  for (size_t i = 0; i < COUNT(rows); i++) {
+    const char *filter = rows[i].filter, *patch = rows[i].patch, *refusal = rows[i].refusal;
+    char options[64];
+    struct client c;
+    open_with(&c, TICKETS);
+    const uint64_t before = replica_applied(c.replica);
+
+    ask(&c, "POST", "/v1/reads", JSON,
+        quoted("{'reads':[{'path':'items','filter':%s,'limit':%d,'guard':%s}]}", filter, rows[i].limit,
+               patch != NULL ? patch : "'delete'"));
+    assert_says(&c, filter, refusal != NULL ? refusal : "\"documents\"");
+    snprintf(options, sizeof options, "dry_run=true&limit=%d", rows[i].limit);
+    if (patch == NULL) change(&c, filter, options, NULL);
+    if (patch == NULL) assert_says(&c, filter, refusal != NULL ? refusal : "\"changed\"");
+
+    change(&c, filter, rows[i].limit == 9 ? "limit=all" : options + strlen("dry_run=true&"), patch);
+    if (c.status != (refusal != NULL ? 400 : 200)) fail_msg("%s: %s", filter, c.body);
+    if (refusal != NULL) {
+      assert_says(&c, filter, refusal);
+      assert_int_equal(replica_applied(c.replica), before);
+    }
+    client_close(&c);
+  }
+}
+
+TEST(a_claim_takes_a_field_that_no_document_has) {
+  struct client c;
+  open_with(&c, TICKETS);
+  change(&c, "{'locked':{'ne':true}}", "limit=1", NULL);
+  assert_says(&c, "the claim", "\"changed\":1");
+  client_close(&c);
+}
+
+TEST(a_strict_schema_checks_its_fields_itself) {
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  ask(&c, "PUT", ITEMS "/schema/current?strict=true", JSON,
+      quoted("{'properties':{'done':{'type':'boolean'},'code':{'type':'string'},'free':{}}}"));
+  ask(&c, "POST", ITEMS, NDJSON, quoted("{'id':'a','code':'10','free':[1]}\n{'id':'b'}\n"));
+  static const char *const filters[][2] = {{"done:ne=true", "\"changed\":2"},
+                                           {"filter=%7B%22done%22:null%7D", "\"changed\":2"},
+                                           {"free:ne=1", "another type"},
+                                           {"free.x:ne=1", "which no document has"},
+                                           {"code:lt=5", "by that string's value"}};
+  for (size_t i = 0; i < COUNT(filters); i++) {
+    char target[128];
+    snprintf(target, sizeof target, ITEMS "?limit=all&dry_run=true&%s", filters[i][0]);
+    ask(&c, "DELETE", target, NULL, NULL);
+    assert_says(&c, filters[i][0], filters[i][1]);
+  }
+  client_close(&c);
+}
+
+static size_t written_at_slice;
+
+static void write_text_once(struct client *c) {
+  const struct command put = {.type = COMMAND_PUT,
+                              .collection = slice_of("items"),
+                              .id = slice_of("b"),
+                              .body = slice_of("{\"id\":\"b\",\"paid\":\"yes\"}")};
+  if (c->slices == written_at_slice) fake_replica_write(c->replica, &put);
+}
+
+TEST(a_document_that_becomes_ambiguous_is_spared_at_any_moment) {
+  size_t spared_n = 0;
+  for (written_at_slice = 0;; written_at_slice++) {
+    struct client c;
+    open_with(&c, "{'id':'a','paid':false}\n{'id':'b','paid':false}\n{'id':'c','paid':false}\n");
+    c.between = write_text_once;
+    change(&c, "{'paid':{'ne':true}}", "limit=all", NULL);
+    const uint64_t left_n = store_count(replica_store(c.replica), slice_of("items"));
+    const bool has_text = store_get(replica_store(c.replica), slice_of("items"), slice_of("b")) != NULL;
+    const int status = c.status;
+    client_close(&c);
+    if (!has_text) break; /* the write came too late */
+    assert_int_equal(left_n, status == 400 ? 3 : 1);
+    spared_n += status == 200;
+  }
+  assert_true(spared_n > 3);
+}
