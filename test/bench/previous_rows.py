@@ -9,6 +9,7 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import quote
@@ -28,7 +29,8 @@ READINGS = "/v1/collections/readings"
 SENSORS = 50  # fields of a reading
 LIKES = 800  # of a post
 VOCABULARY = 5000  # words
-VISITS = "/v1/collections/visits"
+VISITS, EVENTS = "/v1/collections/visits", "/v1/collections/events"
+FIRST_EVENT = datetime(2026, 1, 1, tzinfo=timezone.utc)
 STEADY_S = 0.7  # a node looks for memory to give back with each heartbeat
 FILES_LOCK = threading.Lock()
 
@@ -124,6 +126,28 @@ def write_readings(path: Path, readings: int) -> None:
     dice = random.Random(1)
     lines = ({"id": n} | {f"s{k}": dice.randrange(1000) for k in range(SENSORS)} for n in range(readings))
     path.write_text("".join(json.dumps(line) + "\n" for line in lines))
+
+
+def utc_text(day: float) -> str:
+    return (FIRST_EVENT + timedelta(days=day)).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+
+
+def write_events(path: Path, events: int) -> None:
+    """The events are spread over a year. Each has its time in UTC, and also in one of 24 zones."""
+    dice = random.Random(1)
+    with path.open("w") as file:
+        for n in range(events):
+            day, zone = dice.uniform(0, 365), timezone(timedelta(hours=dice.randrange(-11, 13)))
+            local = (FIRST_EVENT + timedelta(days=day)).astimezone(zone).isoformat(timespec="milliseconds")
+            print(json.dumps({"id": n, "utc": utc_text(day), "local": local}), file=file)
+
+
+def events_with(*indexes: str) -> Data:
+    def load(nodes: Nodes) -> None:
+        nodes.load("events", write_events, nodes.documents)
+        nodes.declare(EVENTS, *indexes)
+
+    return Data(load)
 
 
 def orders_with(*indexes: str) -> Data:
@@ -340,6 +364,26 @@ def restart(nodes: Nodes, _: range) -> object:
     return [ask(node, "GET", orders.OPEN.target) for node in nodes.cluster.nodes]
 
 
+def events_since(field: str) -> Work:
+    """Only the pages in UTC are compared, since the last release compares the other times as text."""
+    work = page(lambda n: f"{field}:gte={utc_text(n % 360)}&sort={field}", collection=EVENTS)
+    return work if field == "utc" else lambda nodes, numbers: bool(work(nodes, numbers))
+
+
+def load_copies(nodes: Nodes) -> None:
+    nodes.load("copies", orders.write_orders, nodes.documents)
+
+
+def delete_copies(filter: str) -> Work:
+    """The filter takes all documents."""
+
+    def work(nodes: Nodes, _: range) -> None:
+        if ask(nodes.leader, "DELETE", f"/v1/collections/copies?{filter}&limit=all")["changed"] != nodes.documents:
+            raise Failure("some orders were not deleted")
+
+    return work
+
+
 def delete_nine_in_ten(nodes: Nodes) -> None:
     """The totals are spread evenly below 1,000, so the remaining orders are scattered over the memory."""
     if ask(nodes.leader, "DELETE", f"{ORDERS}?total:gte=100&limit=all")["changed"] < 0.8 * nodes.documents:
@@ -365,6 +409,7 @@ SCANNED, WIDE = orders_with(), Data(lambda nodes: nodes.load("readings", write_r
 TABLE = Data(load_table, since=(0, 7))
 RELATED, WITH_USER = Data(load_relations, since=(0, 8)), quote('{"buyer":{"one":"users","by":"user"}}')
 SERIAL = Data(load_serial_table, since=(0, 8))
+EMPTY, TIMES, INDEXED_TIMES = Data(lambda _: None), events_with(), events_with("utc", "local")
 
 ROWS = [
     Row("memory of documents", PLAIN),
@@ -384,6 +429,13 @@ ROWS = [
     Row("patch", PLAIN, send(count_view), 500),
     Row("transaction of two writes", PLAIN, send(sale), 300),
     Row("import and drop", PLAIN, import_and_drop),
+    Row("bulk delete without a check", EMPTY, delete_copies("status:exists=true"), between=load_copies),
+    Row("bulk delete by a range", EMPTY, delete_copies("total:gte=0"), between=load_copies),
+    Row("bulk delete by a negation", EMPTY, delete_copies("status:ne=none"), between=load_copies),
+    Row("scan of times in UTC", TIMES, events_since("utc"), 10),
+    Row("scan of times with offsets", TIMES, events_since("local"), 10),
+    Row("page of times in UTC", INDEXED_TIMES, events_since("utc"), 500),
+    Row("page of times with offsets", INDEXED_TIMES, events_since("local"), 100),
     Row("write between scans", SCANNED, send(put), 500, between=scan_fields),
     Row("patch between scans", SCANNED, send(count_view), 500, between=scan_fields),
     Row("insert between scans", SCANNED, send(insert), 500, between=scan_fields),
