@@ -2,13 +2,14 @@
 refused exactly where the manual says, and has then changed nothing. Method: each round stores untidy documents
 without indexes and with random ones, and compares random filters with a small model of the rules.
 
-    CORACLE_FILTERS=20000    filters (400)"""
+    CORACLE_FILTERS=20000    filters (400; make torture NAME=filters)"""
 
 import json
 import os
 import random
 from collections import Counter
 
+import pytest
 from client import wait_until
 from filter_model import (INDEXES, RANGES, as_query, conditions_of, differs_as_text, draw_documents, draw_filter,
                           is_refused, matches, values_at)
@@ -136,6 +137,7 @@ def check_change(r, node, collection, query, refused, documents, wanted, seen):
         store(r, node, collection, taken)
 
 
+@pytest.mark.limit_s(300 + FILTERS)
 def test_filters_agree_with_the_model(make_cluster, measured):
     node, seen = make_cluster(1, ["--storage=memory"]).start().wait_leader(), Counter()
     for number in range(max(1, FILTERS // ROUND)):
