@@ -366,7 +366,12 @@ export interface Collection<T, Read = T> {
 }
 
 export interface IndexOptions extends Abortable {
-  unique?: boolean | 'caseless';
+  /** `'unicode'` ignores case in every alphabet, and `'ascii'` only that of A to Z. `'caseless'` keeps whichever of
+   *  the two the index has, and otherwise means `'unicode'`. */
+  unique?: boolean | 'caseless' | 'ascii' | 'unicode';
+  /** What a unique index does with a document in which a path meets an array without `*`. Without this, the index
+   *  keeps its rule, and a new one refuses. */
+  arrays?: 'refuse' | 'skip';
   /** The index also serves lists with this collation. */
   collation?: 'caseless';
 }
@@ -624,7 +629,7 @@ export interface Operators<V> {
   exists?: boolean;
   /** Null or missing. */
   isNull?: boolean;
-  /** Equal but for the case of ASCII letters, as in an index with `unique: 'caseless'`. */
+  /** Equal but for case, in every alphabet. Accents count. */
   eqCaseless?: string;
   inCaseless?: Values<string>;
   /** One element of the array meets this whole filter. Operators without a field test the element itself. */

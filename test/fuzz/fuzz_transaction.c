@@ -32,7 +32,7 @@ static void open_filled(struct node *node) {
   store(node->replica, "7", "{\"id\" : 7}");
   apply(node->replica,
         (struct command){
-            .type = COMMAND_DECLARE_UNIQUE, .id = slice_of("x"), .unique = UNIQUE_CASELESS, .work = 100});
+            .type = COMMAND_DECLARE_UNIQUE, .id = slice_of("x"), .unique = UNIQUE_ASCII, .work = 100});
   apply(node->replica,
         (struct command){
             .type = COMMAND_DECLARE_UNIQUE, .id = slice_of("y.0,w.v"), .unique = UNIQUE_EXACT, .work = 100});

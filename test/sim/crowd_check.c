@@ -271,7 +271,7 @@ static bool has_duplicates(const struct crowd *crowd, enum uniqueness kind, uint
   for (int i = 0; i < CROWD_DOCUMENTS; i++)
     for (int k = 0; k < i; k++) {
       const char a = crowd_state_at(crowd, i, index).email, b = crowd_state_at(crowd, k, index).email;
-      if (a != 0 && (kind == UNIQUE_CASELESS ? tolower(a) == tolower(b) : a == b)) return true;
+      if (a != 0 && (kind == UNIQUE_ASCII ? tolower(a) == tolower(b) : a == b)) return true;
     }
   return false;
 }

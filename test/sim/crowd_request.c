@@ -129,7 +129,7 @@ static void draw_signup(struct sim *s, struct crowd_request *r) {
   } else {
     r->form = happens(s, 5) ? CROWD_DROP : happens(s, 75) ? CROWD_DECLARE_INDEX : CROWD_REMOVE_INDEX;
     r->field = "email";
-    if (r->form == CROWD_DECLARE_INDEX) r->unique = (enum uniqueness)sim_dice(s, UNIQUE_CASELESS + 1);
+    if (r->form == CROWD_DECLARE_INDEX) r->unique = (enum uniqueness)sim_dice(s, UNIQUE_ASCII + 1);
   }
 }
 

@@ -33,6 +33,9 @@ import { queryWithWhere } from './where.js';
 
 /** @typedef {api.Collection<any>} Methods */
 
+const CASELESS_KINDS = ['caseless', 'ascii', 'unicode'];
+const UNIQUE = CASELESS_KINDS.reduce(orWord, FLAG);
+const ARRAYS = orWord({ takes: "'refuse'", test: (value) => value === 'refuse' }, 'skip');
 const CALLS = {
   read: optionsOf('read()', { ...NO_JOINS, ...WHERE }),
   timeLeft: optionsOf('timeLeft()', WHERE),
@@ -47,7 +50,7 @@ const CALLS = {
     ifRevision: refused('Use put() to write only over one revision'),
   }),
   drop: optionsOf('drop()', {}, 'It deletes all documents, and takes no filter. Use deleteAll() to delete some.'),
-  index: optionsOf('index()', { unique: orWord(FLAG, 'caseless'), collation: SORTING.collation }),
+  index: optionsOf('index()', { unique: UNIQUE, arrays: ARRAYS, collation: SORTING.collation }),
 };
 
 /** In ids.map(collection.get, collection), an index and the array follow the first argument.
@@ -268,9 +271,10 @@ export class Collection {
 
   /** @type {Methods['index']} */
   async index(fields, options) {
-    const { unique, collation, signal } = checkOptions(CALLS.index, options);
+    const { unique, arrays, collation, signal } = checkOptions(CALLS.index, options);
     const name = segment(String(check('The first argument of index()', FIELD_NAMES, fields)));
-    const parameters = query({ unique: unique === 'caseless' ? unique : isOn(unique) || undefined, collation });
+    const kind = CASELESS_KINDS.find((each) => each === unique) ?? (isOn(unique) || undefined);
+    const parameters = query({ unique: kind, arrays, collation });
     const reply = await this.#db.request('PUT', `${this.path}/indexes/${name}${parameters}`, { retry: 'plain', signal });
     if (reply.body?.warning) warnOnce(`index() in "${this.name}": ${reply.body.warning}`);
   }

@@ -463,11 +463,15 @@ export class Transaction {
   /** A caseless index allows no other spelling beside an exact match, so only a miss needs to know the indexes.
    *  @param {string} name @param {UpsertKey} key */
   async #findByKey(name, key) {
-    const list = (/** @type {string[]} */ caseless) =>
-      this.#list({ name, selection: key.selection(caseless), parameters: { count: false }, limit: 2 });
-    let matches = await list([]);
-    const caseless = matches.length > 0 ? [] : await key.caselessNames(this.#db, name, this.#signal);
-    if (caseless.length > 0) matches = await list(caseless);
+    const list = async (/** @type {import('./upsert_key.js').Foldings} */ foldings) => {
+      // Other spellings may come before the one that an ascii index means.
+      const limit = [...foldings.values()].includes('ascii') ? undefined : 2;
+      const found = await this.#list({ name, selection: key.selection(foldings), parameters: { count: false }, limit });
+      return found.filter((document) => key.isKeyOf(document, foldings));
+    };
+    let matches = await list(new Map());
+    const foldings = matches.length > 0 ? new Map() : await key.foldings(this.#db, name, this.#signal);
+    if (foldings.size > 0) matches = await list(foldings);
     if (matches.length < 2) return matches[0];
     const ids = matches.map(({ id }) => id);
     const detail =

@@ -17,6 +17,8 @@ import { readUnlessHidden } from './schema_kinds.js';
 /** @import { Kind } from './options.js' */
 
 /** `value` is in its JSON form. @typedef {{name: string, steps: string[], value: any}} KeyField */
+/** The names of the fields that ignore case, each with the letters that it folds.
+ *  @typedef {Map<string, 'ascii' | 'unicode'>} Foldings */
 
 export const UPSERT = optionsOf('upsert()', { create: ANY, update: ANY }, 'Put the fields into create or update.');
 const UPDATE_WITHOUT_CREATE =
@@ -55,7 +57,10 @@ const isKeyValue = (field, value) => (isIdField(field) ? `${field.value}` === `$
 const isTime = (value) => typeof value === 'string' && BEGINS_AS_TIME.test(value);
 
 /** @param {KeyField} field */
-const hasCase = ({ value }) => typeof value === 'string' && /[a-z]/i.test(value) && !isTime(value);
+const hasCase = ({ value }) => typeof value === 'string' && /[a-z\x80-\uffff]/i.test(value) && !isTime(value);
+
+/** @param {unknown} value */
+const foldAscii = (value) => `${value}`.replace(/[A-Z]/g, (letter) => letter.toLowerCase());
 
 /** @param {[string, unknown]} entry @returns {KeyField} */
 function keyFieldOf([name, value]) {
@@ -87,31 +92,42 @@ export class UpsertKey {
   }
 
   /** Unlike a program's filter, this one takes no number as text.
-   *  @param {string[]} [caseless] the names of the fields that ignore case @returns {Selection} */
-  selection(caseless = []) {
+   *  @param {Foldings} foldings @returns {Selection} */
+  selection(foldings) {
     const conditionOf = (/** @type {KeyField} */ field) => {
       const { name, value } = field;
-      if (caseless.includes(name)) return { eqCaseless: value };
+      if (foldings.has(name)) return { eqCaseless: value };
       return isIdField(field) ? { in: [`${value}`, idValue(`${value}`)] } : { eq: value };
     };
     const whole = Object.fromEntries(this.#fields.map((field) => [keyOfField(field.name), conditionOf(field)]));
     return { conditions: [], rest: whole, whole };
   }
 
-  /** Returns the names of the fields that ignore case: those of each caseless unique index that has only fields of the
+  /** The filter ignores case in every alphabet, so it also finds documents that an `ascii` index tells from the key.
+   *  @param {unknown} document one that selection() has found @param {Foldings} foldings */
+  isKeyOf(document, foldings) {
+    const inAscii = this.#fields.filter(({ name }) => foldings.get(name) === 'ascii');
+    return inAscii.every(({ steps, value }) => foldAscii(valueAt(document, steps)) === foldAscii(value));
+  }
+
+  /** Returns the fields that ignore case: those of each caseless unique index that has only fields of the
    *  key. The answer is not kept, since an outdated one could choose another user's document. If a proxy hides the
    *  indexes, there are none, and the commit refuses another spelling as not unique.
-   *  @param {Coracle} db @param {string} collection @param {AbortSignal} [signal] */
-  async caselessNames(db, collection, signal) {
-    if (!this.#fields.some(hasCase)) return [];
+   *  @param {Coracle} db @param {string} collection @param {AbortSignal} [signal] @returns {Promise<Foldings>} */
+  async foldings(db, collection, signal) {
+    /** @type {Foldings} */
+    const foldings = new Map();
+    if (!this.#fields.some(hasCase)) return foldings;
     const rows = await readUnlessHidden(db, collection, 'GET', '/v1/indexes', { signal });
     const ownField = (/** @type {string} */ name) =>
       this.#fields.find(({ steps }) => isSamePath(steps, stepsOfPath(name)));
-    const indexed = (Array.isArray(rows) ? rows : [])
-      .filter((index) => index?.collection === collection && index.unique === 'caseless')
-      .map((index) => index.fields.map(ownField))
-      .filter((fields) => !fields.includes(undefined));
-    return indexed.flat().filter(hasCase).map(({ name }) => name);
+    for (const index of Array.isArray(rows) ? rows : []) {
+      if (index?.collection !== collection || index.unique !== 'caseless') continue;
+      const fields = index.fields.map(ownField);
+      for (const { name } of fields.includes(undefined) ? [] : fields.filter(hasCase))
+        if (foldings.get(name) !== 'unicode') foldings.set(name, index.folding ?? 'ascii');
+    }
+    return foldings;
   }
 
   /** Returns a copy of `create` with the key. A null there is no value. @param {unknown} create */

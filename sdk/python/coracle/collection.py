@@ -580,13 +580,19 @@ class _Collection(_Named[T]):
 
     @_call
     async def index(
-        self, fields: str | Sequence[str], *, unique: bool | Literal["caseless"] = False, collation: Collation = None
+        self, fields: str | Sequence[str], *, unique: bool | Literal["caseless", "ascii", "unicode"] = False,
+        arrays: Literal["refuse", "skip"] | None = None, collation: Collation = None,
     ) -> None:
-        """Declares an index, unless it exists. "*" is the index of words. With `collation` it serves that order too."""
+        """Declares an index, unless it exists. "*" is the index of words. With `collation` it serves that order too.
+
+        unique="caseless" keeps the stored one of "ascii" and "unicode", and otherwise means "unicode". `arrays` says
+        what a unique index does with a document in which a path meets an array without *; a new one refuses."""
         name = _segment(_name(_fields("The index's list of fields", fields), "The index's list of fields"))
         _unstored_names(self._model, _listed_paths(_fields("fields", fields)))  # It warns of an alias.
-        uniqueness = unique if unique == "caseless" else _flag("unique", unique) or None
-        query = _query(unique=uniqueness, **_order(None, collation))
+        uniqueness = unique if unique in ("caseless", "ascii", "unicode") else _flag("unique", unique) or None
+        if arrays not in (None, "refuse", "skip"):
+            raise _wrong("arrays", arrays, '"refuse", "skip" or None')
+        query = _query(unique=uniqueness, arrays=arrays, **_order(None, collation))
         reply = await self._db._request("PUT", f"{self._path}/indexes/{name}{query}", retry="plain")
         _pass_on_warning(self.name, reply.body)
 

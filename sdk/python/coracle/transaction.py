@@ -402,13 +402,15 @@ class _Transaction:
 
     async def _find_by_key(self, name: str, key: _UpsertKey) -> Any:
         """A caseless index allows no other spelling beside an exact match, so only a miss needs to know the indexes."""
-        async def find(caseless: set[str]) -> builtins.list[Document]:
-            query = _Query(name, key.selection(caseless), {"count": False}, limit=2)
-            return (await self._list(name, query, {})).documents
+        async def find(foldings: dict[str, str]) -> builtins.list[Document]:
+            # Other spellings may come before the one that an ascii index means.
+            limit = None if "ascii" in foldings.values() else 2
+            query = _Query(name, key.selection(foldings), {"count": False}, limit=limit)
+            return [each for each in (await self._list(name, query, {})).documents if key.is_key_of(each, foldings)]
 
-        matches = await find(set())
-        if not matches and (caseless := await key.caseless_names(name)):
-            matches = await find(caseless)
+        matches = await find({})
+        if not matches and (foldings := await key.foldings(name)):
+            matches = await find(foldings)
         if len(matches) < 2:
             return next(iter(matches), None)
         ids = [each["id"] for each in matches]

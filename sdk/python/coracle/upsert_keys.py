@@ -29,7 +29,7 @@ from .values import _is_uuid, _parse_exactly, _stringify
 Key = Mapping[str, Any]
 
 _begins_as_time = re.compile(r"\d{4}-\d\d-\d\d[Tt ]\d\d:", re.ASCII).match
-_find_letter = re.compile("[A-Za-z]").search
+_find_letter = re.compile(r"[A-Za-z\x80-\U0010ffff]").search
 _KEY_VALUES = 'a string, a number, a boolean or a time. Name a nested field by its path, such as "address.city"'
 
 
@@ -134,20 +134,31 @@ class _UpsertKey:
         whole = {_key_of_field(field.name): condition(field) for field in self._fields}
         return _Selection([], whole, whole)
 
-    async def caseless_names(self, collection: str) -> set[str]:
-        """Returns the fields that ignore case: those of each caseless unique index that has only fields of the key.
+    def is_key_of(self, document: Document, foldings: Mapping[str, str]) -> bool:
+        """The filter ignores case in every alphabet, so it also finds documents that an ascii index tells from the
+        key. Only ASCII letters have a case in bytes."""
+        def fold(value: object) -> bytes:
+            return str(value).encode(errors="surrogatepass").lower()
+
+        in_ascii = (field for field in self._fields if foldings.get(field.name) == "ascii")
+        return all(fold(_nested_value(document, field.steps)) == fold(field.value) for field in in_ascii)
+
+    async def foldings(self, collection: str) -> dict[str, str]:
+        """Returns "ascii" or "unicode" for the fields of each caseless unique index that has only fields of the key.
         The answer is not kept, since an outdated one could choose another user's document. If a proxy hides the
         indexes, there are none, and the commit refuses another spelling as not unique."""
+        foldings: dict[str, str] = {}
         if not any(field.has_case() for field in self._fields):
-            return set()
+            return foldings
         rows = await _read_unless_hidden(self._db, collection, "GET", "/v1/indexes")
-        own = {field.steps for field in self._fields}
-        caseless: set[_Steps] = set()
+        own = {field.steps: field for field in self._fields}
         for index in rows if isinstance(rows, list) else ():
             if isinstance(index, dict) and (index.get("collection"), index.get("unique")) == (collection, "caseless"):
                 indexed = set(map(_steps, index["fields"]))
-                caseless.update(indexed if indexed <= own else ())
-        return {field.name for field in self._fields if field.steps in caseless and field.has_case()}
+                for field in (own[steps] for steps in indexed if indexed <= own.keys()):
+                    if field.has_case() and foldings.get(field.name) != "unicode":
+                        foldings[field.name] = index.get("folding", "ascii")
+        return foldings
 
     async def new_document(self, collection: str, create: object) -> Document:
         """Returns the fields of `create` with the key. A dict also gets the defaults of the collection's model."""

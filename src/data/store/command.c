@@ -526,7 +526,7 @@ bool caseless_order_is_valid(struct slice member) {
 
 bool unique_index_is_valid(struct slice member, unsigned kind) {
   struct slice fields[INDEX_FIELDS_MAX];
-  if ((kind != UNIQUE_EXACT && kind != UNIQUE_CASELESS) || !index_member_is_valid(member)) return false;
+  if (!uniqueness_is_valid(kind) || !index_member_is_valid(member)) return false;
   /* A name with commas that is no valid compound would mean one field, which no document has. */
   const size_t n = index_name_fields(member, fields);
   return n > 1 || (n == 1 && memchr(member.at, ',', member.n) == NULL);

@@ -122,6 +122,7 @@
 #include "base/error.h"
 #include "base/protocol.h"
 #include "store/stored_schema.h"
+#include "store/uniqueness.h"
 
 enum { COLLECTION_BYTES_MAX = 128, DOCUMENT_ID_BYTES_MAX = 512, MEMBER_BYTES_MAX = 255 };
 
@@ -195,9 +196,6 @@ enum command_condition {
    * Only in a transaction, from PROTOCOL_UPSERTS on. */
   COMMAND_UNCHANGED = 6,
 };
-
-/* The kinds of unique indexes. The numbers stand in the log and in images. */
-enum uniqueness { UNIQUE_NONE = 0, UNIQUE_EXACT = 1, UNIQUE_CASELESS = 2 };
 
 /* With this bit in its time to live, a PUT keeps the deadline of the document that it replaces. The other
  * bits are the milliseconds for a new document. If they are all clear, a missing document is not created

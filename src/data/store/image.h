@@ -33,7 +33,8 @@
  *             8      revision of the command: above the previous key's, and at most that of the header
  *             1      enum store_outcome, but not BASE_MOVED, KEY_REUSED or FULL
  *             1      enum store_outcome of the operation that failed, if that is REFUSED, else 0. It is
- *                    EXISTS, NOT_FOUND, PRECONDITION_FAILED, NOT_UNIQUE or TOO_MANY_VALUES
+ *                    EXISTS, NOT_FOUND, PRECONDITION_FAILED, NOT_UNIQUE, TOO_MANY_VALUES or
+ *                    ARRAY_IN_PATH
  *             2      the operation that failed, if that is REFUSED, else 0. It is at most 9,999; below
  *                    protocol version 15 at most 999, and below 12 at most 127
  *                  clock, protocol version, marks and indexes, i bytes:
@@ -52,7 +53,7 @@
  *             1      1 if it has a caseless order, else 0; only from version 8 on
  *                  and from version 7 on, of each unique index (store/unique.h), oldest first:
  *             2+n+m  the lengths, collection and member, as above
- *             1      enum uniqueness
+ *             1      enum uniqueness; above 2 only from protocol version 17 on
  *             1      1 if the index is removed when its check fails, else 0
  *             8      revision of the declaration while its check runs, else 0
  *             2      c = length of the id up to which the check has come; 0 if no check runs

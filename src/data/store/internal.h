@@ -308,10 +308,11 @@ enum {
 struct unique_values {
   struct digest all[UNIQUE_VALUES_MAX]; /* in the order of the document; some may be equal */
   size_t n;
+  bool has_unfolded; /* UNIQUE_ASCII has left a character as it is that UNIQUE_UNICODE would fold */
 };
-/* Returns false if the document has too many values. */
-bool unique_values_find(struct unique_values *, const struct declaration *, enum uniqueness,
-                        const uint8_t key[STORE_HASH_KEY_BYTES], struct slice document);
+/* Returns STORE_DONE, or why the index refuses the document: STORE_TOO_MANY_VALUES or STORE_ARRAY_IN_PATH. */
+enum store_outcome unique_values_find(struct unique_values *, const struct declaration *, enum uniqueness,
+                                      const uint8_t key[STORE_HASH_KEY_BYTES], struct slice document);
 /* Counts the same values, repeated ones too, without their digests. Returns 0 for too many. */
 size_t unique_values_count(const struct declaration *, const uint8_t key[STORE_HASH_KEY_BYTES],
                            struct slice document);

@@ -129,12 +129,12 @@ static void add_rule(struct partial *p, struct slice collection, struct slice in
     *ARRAY_PUSH(c->rules) = (struct unique_rule){declaration_new(collection, index), kind};
 }
 
-/* Returns false, with no values, if the document has too many. */
-static bool find_values(const struct partial *p, struct unique_rule rule, struct slice body,
-                        struct unique_values *values) {
-  if (unique_values_find(values, rule.declaration, rule.kind, p->hash_key, body)) return true;
-  values->n = 0;
-  return false;
+/* Like unique_values_find(), but a document that the index refuses has no values. */
+static enum store_outcome find_values(const struct partial *p, struct unique_rule rule, struct slice body,
+                                      struct unique_values *values) {
+  const enum store_outcome found = unique_values_find(values, rule.declaration, rule.kind, p->hash_key, body);
+  if (found != STORE_DONE) values->n = 0;
+  return found;
 }
 
 /* The same value in another collection or index is another mention. */
@@ -308,7 +308,7 @@ struct store_record *partial_reduce(const struct store *store, struct store_reco
   for (size_t i = 0; c != NULL && i < c->rules.n; i++) {
     struct unique_values values;
     if (i == 0) put_u32(&body, whole->body_bytes);
-    put_u8(&body, find_values(p, c->rules.at[i], store_record_body(whole), &values));
+    put_u8(&body, (uint8_t)find_values(p, c->rules.at[i], store_record_body(whole), &values));
     put_u8(&body, (uint8_t)values.n);
     bytes_append(&body, values.all, values.n * sizeof *values.all);
   }
@@ -330,9 +330,9 @@ size_t partial_body_bytes(const struct store *store, const struct store_record *
   return wanted_of(store->partial, record) == HOLD_BODY ? record->body_bytes : get_u32(&r);
 }
 
-bool partial_unique_values(const struct store *store, const struct store_record *record,
-                           const struct declaration *index, enum uniqueness kind,
-                           struct unique_values *values) {
+enum store_outcome partial_unique_values(const struct store *store, const struct store_record *record,
+                                         const struct declaration *index, enum uniqueness kind,
+                                         struct unique_values *values) {
   const struct partial *p = store->partial;
   const struct slice body = store_record_body(record);
   if (wanted_of(p, record) == HOLD_BODY) return unique_values_find(values, index, kind, p->hash_key, body);
@@ -341,12 +341,13 @@ bool partial_unique_values(const struct store *store, const struct store_record 
   get_u32(&r);
   assert(c != NULL);
   for (size_t rules_before = find_rule(c, declaration_member(index), kind);; rules_before--) {
-    const bool is_within_limit = get_u8(&r);
+    const enum store_outcome found = get_u8(&r);
     values->n = get_u8(&r);
+    values->has_unfolded = true; /* a stub does not say, and a partial store serves no filters */
     const uint8_t *digests = get_raw(&r, values->n * sizeof *values->all);
     assert(reader_ok(&r)); /* the index was foreseen */
     if (rules_before > 0) continue;
     memcpy(values->all, digests, values->n * sizeof *values->all);
-    return is_within_limit;
+    return found;
   }
 }

@@ -53,8 +53,8 @@ void partial_end_command(struct store *, const struct command *, const struct st
 /* Takes over a whole record, and returns it or its stub. */
 struct store_record *partial_reduce(const struct store *, struct store_record *);
 /* Does unique_values_find() for a record that may be a stub. */
-bool partial_unique_values(const struct store *, const struct store_record *, const struct declaration *,
-                           enum uniqueness, struct unique_values *);
+enum store_outcome partial_unique_values(const struct store *, const struct store_record *,
+                                         const struct declaration *, enum uniqueness, struct unique_values *);
 /* Returns the length of the real body. The collection must have a unique index. */
 size_t partial_body_bytes(const struct store *, const struct store_record *);
 /* Counts a new idempotency key, and returns true if the store must hold it. *evicts tells whether a whole

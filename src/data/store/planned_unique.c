@@ -35,7 +35,8 @@ static bool has_seen(struct planned_unique *p, struct digest value) {
 
 bool planned_unique_add(struct planned_unique *p, const struct store *store, struct slice body) {
   struct unique_values values;
-  if (!unique_values_find(&values, p->declaration, p->kind, store->table.hash_key, body)) return false;
+  if (unique_values_find(&values, p->declaration, p->kind, store->table.hash_key, body) != STORE_DONE)
+    return false;
   for (size_t i = 0; i < values.n; i++)
     if (has_seen(p, values.all[i])) return false;
   /* A document may repeat its own values. */

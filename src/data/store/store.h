@@ -63,12 +63,13 @@ enum store_outcome {
   STORE_NOT_UNIQUE = 12,      /* another document has the same value in a unique index */
   STORE_TOO_MANY_VALUES = 13, /* the document has more than UNIQUE_VALUES_MAX values in a unique index */
   STORE_UNCHANGED = 14,       /* of an operation with COMMAND_UNCHANGED; its record is the stored document */
+  STORE_ARRAY_IN_PATH = 15,   /* a path of a unique index meets an array without a * */
 };
 
 enum { UNIQUE_VALUES_MAX = 128 };
 
 static inline bool outcome_is_violation(enum store_outcome outcome) {
-  return outcome == STORE_NOT_UNIQUE || outcome == STORE_TOO_MANY_VALUES;
+  return outcome == STORE_NOT_UNIQUE || outcome == STORE_TOO_MANY_VALUES || outcome == STORE_ARRAY_IN_PATH;
 }
 /* The record of such an outcome is no document. It has the collection and id of the rejected document, and
  * these details as its body. */

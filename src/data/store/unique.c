@@ -14,6 +14,7 @@
 struct claim {
   const struct store_record *document; /* borrowed from the store */
   uint8_t n, capacity;
+  bool has_unfolded;      /* as in struct unique_values */
   struct digest values[]; /* all different */
 };
 _Static_assert(UNIQUE_VALUES_MAX <= UINT8_MAX, "a claim counts its values in one byte");
@@ -25,6 +26,7 @@ struct unique_index {
   uint64_t number;     /* ascends in the order of the declarations */
   struct table *table; /* of claims, which it owns; owned */
   uint64_t bytes;      /* of the claims and their entries */
+  uint64_t unfolded_n; /* claims with has_unfolded; no part of the replicated state */
   /* The claims that a staged transaction has released, for lookups; the journal owns them. Owned, or NULL. */
   struct table *released;
   bool lacks_released; /* there was no memory for that, so the index serves no lookups meanwhile */
@@ -44,6 +46,12 @@ enum {
 
 static bool is_checking(const struct unique_index *u) {
   return u->since != 0;
+}
+
+/* Caseless filters fold every alphabet. A table that folds only ASCII would miss Émile for émile, so it
+ * serves them only while it has no such value. */
+static bool serves_filters(const struct unique_index *u) {
+  return uniqueness_ignores_case(u->kind) && u->unfolded_n == 0;
 }
 
 /* Returns the position at which the collection's indexes begin, or would begin. */
@@ -66,8 +74,8 @@ static size_t cost_of_parsing(const struct store *store, const struct store_reco
   return bytes / BYTES_LIKE_ONE_DOCUMENT;
 }
 
-static bool find_values(const struct store *store, const struct unique_index *u,
-                        const struct store_record *document, struct unique_values *values) {
+static enum store_outcome find_values(const struct store *store, const struct unique_index *u,
+                                      const struct store_record *document, struct unique_values *values) {
   if (store->partial != NULL) return partial_unique_values(store, document, u->declaration, u->kind, values);
   return unique_values_find(values, u->declaration, u->kind, store->table.hash_key,
                             store_record_body(document));
@@ -102,6 +110,7 @@ static bool claim_is_of_document(const void *item, const void *document) {
 static void claim_link(struct unique_indexes *m, struct unique_index *u, uint64_t hash, struct claim *claim) {
   table_insert(u->table, hash, claim);
   for (size_t i = 0; i < claim->n; i++) table_insert(u->table, claim->values[i].low, claim);
+  u->unfolded_n += claim->has_unfolded;
   u->bytes += memory_for_values(claim->n);
   m->bytes += memory_for_values(claim->n);
 }
@@ -111,6 +120,7 @@ static void claim_unlink(struct unique_indexes *m, struct unique_index *u, uint6
   for (size_t i = 0; i < claim->n; i++) table_prefetch(u->table, claim->values[i].low);
   table_remove(u->table, hash, claim);
   for (size_t i = 0; i < claim->n; i++) table_remove(u->table, claim->values[i].low, claim);
+  u->unfolded_n -= claim->has_unfolded;
   u->bytes -= memory_for_values(claim->n);
   m->bytes -= memory_for_values(claim->n);
 }
@@ -137,9 +147,9 @@ static bool claim_values(struct store *store, struct unique_index *u, uint64_t h
   *claimed = NULL;
   table_prefetch(u->table, hash);
   store->indexes.work += document->body_bytes / WALKED_BYTES_PER_OPERATION;
-  if (!find_values(store, u, document, &values)) {
-    *violation =
-        (struct store_operation){STORE_TOO_MANY_VALUES, violation_new(u, document, (struct slice){0})};
+  const enum store_outcome found = find_values(store, u, document, &values);
+  if (found != STORE_DONE) {
+    *violation = (struct store_operation){found, violation_new(u, document, (struct slice){0})};
     return false;
   }
   if (values.n == 0) return true;
@@ -147,7 +157,8 @@ static bool claim_values(struct store *store, struct unique_index *u, uint64_t h
   for (size_t i = 0; i < values.n; i++) table_prefetch(u->table, values.all[i].low);
 
   struct claim *claim = slab_alloc(SLAB_DOCUMENTS, claim_bytes(values.n));
-  *claim = (struct claim){.document = document, .capacity = (uint8_t)values.n};
+  *claim = (struct claim){
+      .document = document, .capacity = (uint8_t)values.n, .has_unfolded = values.has_unfolded};
   for (size_t i = 0; i < values.n; i++) {
     const struct digest *value = &values.all[i];
     const struct claim *other = table_search(u->table, value->low, claim_has_value, value);
@@ -196,9 +207,10 @@ bool unique_forecast_add(struct unique_forecast *f, const struct store *store,
   struct unique_values values;
   for (size_t i = first_position(m, collection); is_on_collection(m, i, collection); i++) {
     const struct unique_index *u = &m->all[i];
-    if (!unique_values_find(&values, u->declaration, u->kind, store->table.hash_key, body)) {
-      *violation =
-          (struct store_operation){STORE_TOO_MANY_VALUES, violation_new(u, document, (struct slice){0})};
+    const enum store_outcome found =
+        unique_values_find(&values, u->declaration, u->kind, store->table.hash_key, body);
+    if (found != STORE_DONE) {
+      *violation = (struct store_operation){found, violation_new(u, document, (struct slice){0})};
       return false;
     }
     for (size_t v = 0; v < values.n; v++) {
@@ -241,10 +253,10 @@ static void add_to_journal(struct unique_indexes *m, struct journal_entry entry)
 
 /* Returns false if no lookup needs the released claim, or if there is no memory to keep it. */
 static bool keep_for_lookups(struct store *store, struct unique_index *u, struct claim *claim) {
-  if (store->staged == NULL || u->kind != UNIQUE_CASELESS || u->lacks_released) return false;
+  if (store->staged == NULL || !uniqueness_ignores_case(u->kind) || u->lacks_released) return false;
   /* Ready indexes must not lose their memory to this, so it counts as a build. After a restart, the real
-   * builds need all that is left. */
-  u->lacks_released = store->memory.account.is_rebuilding ||
+   * builds need all that is left. A lookup would miss a released value that is not folded. */
+  u->lacks_released = claim->has_unfolded || store->memory.account.is_rebuilding ||
                       !memory_draw(store, MEMORY_FOR_BUILDS, memory_for_values(claim->n));
   if (u->lacks_released) return false;
   if (u->released == NULL) u->released = memory_zalloc(sizeof *u->released);
@@ -462,6 +474,7 @@ static void discard_table(struct unique_indexes *m, struct unique_index *u) {
   u->table = NULL;
   m->bytes -= u->bytes;
   u->bytes = 0;
+  u->unfolded_n = 0;
 }
 
 static void remove_index(struct store *store, struct unique_index *u) {
@@ -586,6 +599,9 @@ enum store_outcome store_check_unique(struct store *store, const struct command 
 }
 
 enum store_outcome store_declare_unique(struct store *store, const struct command *c, uint64_t revision) {
+  /* The version keeps older nodes from reading an image with such an index. A leader has raised it already.
+   */
+  if (uniqueness_is_new(c->unique)) store_raise_protocol(store, PROTOCOL_UNIQUE_KINDS, revision);
   const struct store_unique before = store_find_unique(store, c->collection, c->id);
   if (before.enforced == c->unique || before.checking != UNIQUE_NONE) return STORE_EXISTS;
   const enum store_outcome plain = store_declare_index(store, c->collection, c->id, c->has_high_limits);
@@ -630,7 +646,7 @@ bool store_next_caseless_index(const struct store *store, const struct store_vie
   while (is_on_collection(&store->unique, first + *position, collection)) {
     const struct unique_index *u = &store->unique.all[first + (*position)++];
     const struct declaration *d = u->declaration;
-    if (u->kind != UNIQUE_CASELESS || is_checking(u) || u->lacks_released) continue;
+    if (!serves_filters(u) || is_checking(u) || u->lacks_released) continue;
     const struct declared_index *in_view =
         declared_indexes_find(&view->indexes, collection, declaration_member(d));
     if (in_view == NULL || in_view->declaration != d) continue;
@@ -647,7 +663,7 @@ void store_find_by_unique_values(const struct store *store, const struct caseles
   uint64_t hashes[STORE_LOOKUPS_MAX] = {0};
   assert(n <= STORE_LOOKUPS_MAX);
   for (size_t i = 0; i < n; i++) {
-    digests[i] = unique_values_digest(values + i * index->fields_n, index->fields_n, UNIQUE_CASELESS,
+    digests[i] = unique_values_digest(values + i * index->fields_n, index->fields_n, index->table->kind,
                                       store->table.hash_key);
     hashes[i] = digests[i].low;
   }
@@ -754,7 +770,8 @@ static size_t count_different_values(const struct store *store, const struct uni
                                      struct slice body) {
   struct unique_values values;
   size_t n = 0;
-  if (!unique_values_find(&values, u->declaration, u->kind, store->table.hash_key, body)) return 0;
+  if (unique_values_find(&values, u->declaration, u->kind, store->table.hash_key, body) != STORE_DONE)
+    return 0;
   for (size_t i = 0; i < values.n; i++) {
     size_t first = 0;
     while (memcmp(&values.all[first], &values.all[i], sizeof *values.all) != 0) first++;
@@ -842,6 +859,7 @@ bool unique_indexes_read(struct store *store, struct reader *r) {
     const size_t cursor_bytes = get_u16(r);
     const struct slice cursor = {(const char *)get_raw(r, cursor_bytes), cursor_bytes};
     if (!reader_ok(r) || !unique_index_is_valid(name, kind) || is_provisional > 1) return false;
+    if (uniqueness_is_new(kind) && store->protocol.version < PROTOCOL_UNIQUE_KINDS) return false;
     /* `since` is 0 for an enforced index. Only a running check has a cursor, or is provisional. */
     if (since > store->revision || (since == 0 && (is_provisional || cursor.n > 0))) return false;
     if (cursor.n > 0 && !document_id_is_valid(cursor)) return false;

@@ -58,7 +58,8 @@ bool unique_forecast_add(struct unique_forecast *, const struct store *, const s
 size_t unique_forecast_memory_bytes(const struct unique_forecast *);
 void unique_forecast_clear(struct unique_forecast *);
 
-/* An enforced caseless index, in whose table a list can look values up. */
+/* An enforced caseless index, in whose table a list can look values up. One that folds only ASCII counts
+ * while all its values are folded as UNIQUE_UNICODE would fold them. */
 struct caseless_index {
   const struct unique_index *table; /* valid until the store changes */
   struct slice name;                /* like `fields`, it lives as long as the view */
@@ -70,11 +71,12 @@ struct caseless_index {
 bool store_next_caseless_index(const struct store *, const struct store_view *, struct slice collection,
                                size_t *position, struct caseless_index *);
 /* Makes up to STORE_LOOKUPS_MAX lookups. For each, `values` has the JSON values of the index's fields, and
- * `found` gets the document that has them, or NULL. */
+ * `found` gets the document that has them, or NULL. Only a folded string is sure to find all its spellings.
+ */
 void store_find_by_unique_values(const struct store *, const struct caseless_index *,
                                  const struct slice values[], size_t n, const struct store_record *found[]);
 
-/* An enforced index of either kind, in which an upsert finds its document. It is valid until the store
+/* An enforced index of any kind, in which an upsert finds its document. It is valid until the store
  * changes.
  */
 struct enforced_index {

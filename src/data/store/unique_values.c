@@ -1,7 +1,7 @@
 /* Finds the values that a document has in a unique index, and computes a digest of each.
  *
  * These rules decide what the log's commands do, so they must never change, and must not depend on the host.
- * That is why this file has its own walk over the JSON, and folds ASCII letters only. The walk accepts any
+ * That is why this file has its own walk over the JSON, and folds case by a fixed table. The walk accepts any
  * bytes, because version 0.1.0 could store corrupt documents. It cannot pause, so it only moves forward: its
  * time does not grow with the depth of a value.
  *
@@ -9,6 +9,8 @@
  * on which values are equal: nobody can aim at a collision, and among a billion values its chance is 2^-69.
  */
 #include "store/internal.h"
+
+#include "base/case_fold.h"
 
 #include <sodium.h>
 
@@ -18,7 +20,9 @@ _Static_assert((int)STORE_HASH_KEY_BYTES == (int)crypto_shorthash_siphashx24_KEY
 /* The state of a walk for one field. */
 struct walk {
   const uint8_t *key;
-  bool is_caseless;
+  enum uniqueness comparison;
+  bool has_unfolded;  /* as in struct unique_values */
+  bool meets_array;   /* a step that is neither a * nor a position has met one */
   bool only_counts;   /* `found` stays empty */
   struct slice rest;  /* the part of the document that is not read yet */
   struct bytes *text; /* scratch space */
@@ -99,14 +103,24 @@ static struct digest digest_pair(const struct walk *w, struct digest first, stru
 
 static struct digest digest_string(struct walk *w, struct slice token) {
   struct slice text = decode_string(w, token);
-  if (w->is_caseless && text.n > 0) {
+  if (w->comparison == UNIQUE_UNICODE && text.n > 0) {
+    if (text.at != (const char *)w->text->data) {
+      w->text->n = 0;
+      bytes_append_slice(w->text, text);
+    }
+    case_fold(w->text, 0);
+    text = slice_of_bytes(w->text);
+  } else if (w->comparison == UNIQUE_ASCII && text.n > 0) {
     w->text->n = 0;
     uint8_t *lower = bytes_reserve(w->text, text.n); /* does not move a text that lies there already */
+    uint8_t bits = 0;
     for (size_t i = 0; i < text.n; i++) {
       const uint8_t c = (uint8_t)text.at[i];
+      bits |= c;
       lower[i] = c >= 'A' && c <= 'Z' ? (uint8_t)(c - 'A' + 'a') : c;
     }
     text.at = (const char *)lower;
+    if (bits >= 0x80 && !case_is_folded(text)) w->has_unfolded = true;
   }
   return digest_bytes(w, '"', text.at, text.n);
 }
@@ -178,6 +192,9 @@ static void follow_path(struct walk *w, const struct json_path *path, size_t dep
     take_token(w);
     return;
   }
+  if (is_array && depth < path->n && path->steps[depth].index == SIZE_MAX &&
+      !slice_is(path->steps[depth].name, "*"))
+    w->meets_array = true;
   skip_byte(w);
   bool is_found = false;
   for (size_t i = 0; w->seen <= UNIQUE_VALUES_MAX && has_item(w, is_object, &name); i++) {
@@ -204,7 +221,7 @@ struct digest unique_values_digest(const struct slice values[], size_t n, enum u
   struct digest all = {0};
   struct walk w; /* not zeroed as a whole, since it is large */
   w.key = key;
-  w.is_caseless = kind == UNIQUE_CASELESS;
+  w.comparison = uniqueness_comparison(kind);
   w.text = &text;
   for (size_t field = 0; field < n; field++) {
     w.seen = 0;
@@ -216,14 +233,17 @@ struct digest unique_values_digest(const struct slice values[], size_t n, enum u
   return all;
 }
 
-bool unique_values_find(struct unique_values *values, const struct declaration *index, enum uniqueness kind,
-                        const uint8_t key[STORE_HASH_KEY_BYTES], struct slice document) {
+enum store_outcome unique_values_find(struct unique_values *values, const struct declaration *index,
+                                      enum uniqueness kind, const uint8_t key[STORE_HASH_KEY_BYTES],
+                                      struct slice document) {
   struct bytes text = {0};
   struct walk w; /* not zeroed as a whole, since it is large */
   bool is_within_limit = true;
   w.key = key;
-  w.is_caseless = kind == UNIQUE_CASELESS;
+  w.comparison = uniqueness_comparison(kind);
   w.only_counts = false;
+  w.meets_array = false;
+  w.has_unfolded = false;
   w.text = &text;
   values->n = 0;
   for (size_t field = 0; field < index->fields_n; field++) {
@@ -231,6 +251,8 @@ bool unique_values_find(struct unique_values *values, const struct declaration *
     w.found_n = 0;
     w.rest = document;
     if (has_token(&w)) follow_path(&w, &index->fields[field], 0, false);
+    /* An earlier field has no value, so the document has none. The walk only looked for arrays. */
+    if (field > 0 && values->n == 0) continue;
     const size_t n = field == 0 ? w.found_n : values->n * w.found_n;
     is_within_limit = w.seen <= UNIQUE_VALUES_MAX && n <= UNIQUE_VALUES_MAX;
     if (!is_within_limit) break;
@@ -239,10 +261,12 @@ bool unique_values_find(struct unique_values *values, const struct declaration *
       values->all[i] =
           field == 0 ? w.found[i] : digest_pair(&w, values->all[i / w.found_n], w.found[i % w.found_n]);
     values->n = n;
-    if (n == 0) break;
+    if (n == 0 && !uniqueness_refuses_arrays(kind)) break;
   }
   bytes_close(&text);
-  return is_within_limit;
+  values->has_unfolded = w.has_unfolded;
+  if (!is_within_limit) return STORE_TOO_MANY_VALUES;
+  return w.meets_array && uniqueness_refuses_arrays(kind) ? STORE_ARRAY_IN_PATH : STORE_DONE;
 }
 
 size_t unique_values_count(const struct declaration *index, const uint8_t key[STORE_HASH_KEY_BYTES],

@@ -52,6 +52,26 @@ static bool read_schema_kind(struct slice *rest, struct backup_schema *schema) {
   return (schema->is_serial || take(rest, "true")) && take(rest, ",");
 }
 
+/* Reads the value of "unique", and the field "arrays" if it follows. */
+static bool read_uniqueness(struct slice *rest, enum uniqueness *kind) {
+  if (!take(rest, ":")) return false;
+  if (take(rest, "true"))
+    *kind = UNIQUE_EXACT;
+  else if (take(rest, "\"caseless\"") || take(rest, "\"ascii\""))
+    *kind = UNIQUE_ASCII;
+  else if (take(rest, "\"unicode\""))
+    *kind = UNIQUE_UNICODE;
+  if (*kind == UNIQUE_NONE || !take(rest, ",")) return false;
+
+  if (!take(rest, "\"arrays\"")) return true;
+  if (!take(rest, ":")) return false;
+  if (take(rest, "\"refuse\""))
+    *kind |= UNIQUE_REFUSES_ARRAYS;
+  else if (!take(rest, "\"skip\""))
+    return false;
+  return take(rest, ",");
+}
+
 /* Reads the line of a document, index, schema or search. Its value is all before the last brace, unchecked.
  */
 static bool read_document(struct slice text, struct backup_line *line) {
@@ -65,16 +85,7 @@ static bool read_document(struct slice text, struct backup_line *line) {
     line->expires_in = json_trim(line->expires_in);
     if (line->expires_in.n == 0) return false;
   }
-  if (take(&rest, "\"unique\"")) {
-    if (!take(&rest, ":")) return false;
-    if (take(&rest, "true"))
-      line->unique = UNIQUE_EXACT;
-    else if (take(&rest, "\"caseless\""))
-      line->unique = UNIQUE_CASELESS;
-    else
-      return false;
-    if (!take(&rest, ",")) return false;
-  }
+  if (take(&rest, "\"unique\"") && !read_uniqueness(&rest, &line->unique)) return false;
   line->has_caseless_order = take(&rest, "\"collation\"");
   if (line->has_caseless_order && !take_value(&rest, "\"caseless\"")) return false;
   if (!read_schema_kind(&rest, &line->schema)) return false;

@@ -7,7 +7,8 @@
  *     {"collection":"items","text":"{\n  \"id\": 17\n}"}
  *     {"collection":"items","expires_in":27,"document":{"id":"b"}}
  *     {"collection":"items","index":"price"}
- *     {"collection":"users","unique":"caseless","index":"email"}
+ *     {"collection":"users","unique":"unicode","index":"email"}
+ *     {"collection":"teams","unique":true,"arrays":"refuse","index":"lead.email"}
  *     {"collection":"users","collation":"caseless","index":"name"}
  *     {"collection":"users","schema":"{\"required\":[\"email\"]}"}
  *     {"collection":"notes","strict":true,"schema":"{\"properties\":{\"text\":true}}"}
@@ -43,6 +44,10 @@
  *   4  tokens            9  tables
  *   5  unique indexes   10  counters, references, or extended tables
  *
+ * Version 11 names the kind of a unique index exactly (store/uniqueness.h), and is written once the cluster
+ * has PROTOCOL_UNIQUE_KINDS. In every version, "caseless" means "ascii", and an index without "arrays" skips
+ * them.
+ *
  * From version 5 on, the first line of a backup with tokens also has "tokens":true. */
 #ifndef CORACLE_TRANSFER_BACKUP_H
 #define CORACLE_TRANSFER_BACKUP_H
@@ -52,7 +57,8 @@
 enum {
   BACKUP_VERSION_TOKENS = 4,
   BACKUP_VERSION_SCHEMAS = 6,
-  BACKUP_VERSION = 10,
+  BACKUP_VERSION_RELATIONS = 10,
+  BACKUP_VERSION = 11,
   BACKUP_FRAME_BYTES_MAX = 256, /* of the line of a document, beside the document */
 };
 

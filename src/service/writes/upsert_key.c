@@ -56,9 +56,9 @@ static bool is_same_value(struct slice a, struct slice b) {
 }
 
 /* Only the index defines which letters have a case. */
-static bool is_same_caseless(const struct api *api, struct slice a, struct slice b) {
-  const struct digest first = unique_values_digest(&a, 1, UNIQUE_CASELESS, api->secret);
-  const struct digest second = unique_values_digest(&b, 1, UNIQUE_CASELESS, api->secret);
+static bool is_same_caseless(const struct api *api, enum uniqueness kind, struct slice a, struct slice b) {
+  const struct digest first = unique_values_digest(&a, 1, kind, api->secret);
+  const struct digest second = unique_values_digest(&b, 1, kind, api->secret);
   return first.low == second.low && first.high == second.high;
 }
 
@@ -68,7 +68,8 @@ const struct key_field *upsert_key_find_mismatch(const struct upsert_key *key, c
     const struct slice value = key_value_at(document, &field->path);
     if (value.at == NULL) return field;
     if (is_same_value(value, field->value)) continue;
-    if (!field->is_caseless || !is_same_caseless(api, value, field->value)) return field;
+    if (field->comparison == UNIQUE_EXACT || !is_same_caseless(api, field->comparison, value, field->value))
+      return field;
   }
   return NULL;
 }
@@ -119,7 +120,7 @@ bool upsert_key_parse(struct upsert_key *key, struct slice object, struct error 
                        "other fields into create.",
                        INDEX_FIELDS_MAX);
     struct key_field *field = &key->fields[key->fields_n++];
-    *field = (struct key_field){.name = name, .given = value, .value = value};
+    *field = (struct key_field){.name = name, .given = value, .value = value, .comparison = UNIQUE_EXACT};
     const char *wrong = parse_path(field);
     if (wrong == NULL && find_field(key, &field->path) < key->fields_n - 1) wrong = "is named twice";
     if (wrong == NULL && !is_key_value(value))
@@ -306,23 +307,25 @@ static bool explain_missing_index(const struct upsert_key *key, struct slice col
 bool upsert_key_choose_index(struct upsert_key *key, const struct store *store, struct slice collection,
                              struct enforced_index *chosen, struct slice values[INDEX_FIELDS_MAX],
                              struct error *error) {
-  bool has_whole_index = false, has_caseless_index = false;
+  bool has_whole_index = false;
+  enum uniqueness widest = UNIQUE_EXACT;
   struct enforced_index index;
-  for (size_t i = 0; i < key->fields_n; i++) key->fields[i].is_caseless = false;
+  for (size_t i = 0; i < key->fields_n; i++) key->fields[i].comparison = UNIQUE_EXACT;
   for (size_t position = 0; store_next_enforced_index(store, collection, &position, &index);) {
     if (!is_within_key(key, &index)) continue;
     has_whole_index = has_whole_index || index.fields_n == key->fields_n;
 
-    /* An exact index would miss the other spellings. Any caseless one finds each match, even if it has only
-     * some of the fields. */
-    if (index.kind == UNIQUE_CASELESS) {
-      for (size_t i = 0; i < index.fields_n; i++)
-        key->fields[find_field(key, &index.fields[i])].is_caseless = true;
-      has_caseless_index = true;
-      *chosen = index;
-    } else if (!has_caseless_index && index.fields_n == key->fields_n) {
-      *chosen = index;
+    const enum uniqueness comparison = uniqueness_comparison(index.kind);
+    for (size_t i = 0; i < index.fields_n; i++) {
+      struct key_field *field = &key->fields[find_field(key, &index.fields[i])];
+      field->comparison = uniqueness_of_both(field->comparison, comparison);
     }
+
+    /* An index that folds fewer letters than another would miss spellings. A caseless one that folds the most
+     * finds each match, even if it has only some of the fields. */
+    if (comparison < widest || (comparison == UNIQUE_EXACT && index.fields_n < key->fields_n)) continue;
+    widest = comparison;
+    *chosen = index;
   }
   if (!has_whole_index) return explain_missing_index(key, collection, error);
 

@@ -19,7 +19,7 @@ struct key_field {
   struct slice given;    /* the value as it was sent; likewise */
   struct slice value;    /* the value as it would be stored: `given`, or the content of `time` */
   char time[1 + TIME_BYTES + 1];
-  bool is_caseless; /* set by upsert_key_choose_index() */
+  enum uniqueness comparison; /* the widest of its indexes; set by upsert_key_choose_index() */
 };
 
 /* An all-zero struct is closed. It must not move. */

@@ -302,7 +302,9 @@ static void print_command(const struct log_record *record, FILE *out) {
             ", the whole collection ('coracle undo %s%" PRIu64 "' brings it back; "
             "'coracle recover --until %" PRIu64 "' takes all collections back)",
             origin_names_whole_change(&command.origin) ? "" : "--change ", record->index, record->index - 1);
-  if (command.unique == UNIQUE_CASELESS) fputs(", caseless", out);
+  if (uniqueness_ignores_case(command.unique))
+    fprintf(out, ", caseless (%s)", uniqueness_word(command.unique));
+  if (uniqueness_refuses_arrays(command.unique)) fputs(", refuses arrays", out);
   if (command.protocol != 0) fprintf(out, "to version %" PRIu64, command.protocol);
   if (command.type == COMMAND_RAISE_COUNTER) fprintf(out, " to %" PRIu64, command.counter);
   if (command.type == COMMAND_MARK) fprintf(out, "%016" PRIx64, command.mark.id);
@@ -612,7 +614,11 @@ static void set_command(json_t *object, const struct log_record *record) {
     }
     set(object, "operations", operations);
   }
-  if (command.unique != UNIQUE_NONE) set(object, "caseless", json_boolean(command.unique == UNIQUE_CASELESS));
+  if (command.unique != UNIQUE_NONE)
+    set(object, "caseless", json_boolean(uniqueness_ignores_case(command.unique)));
+  if (uniqueness_ignores_case(command.unique))
+    set(object, "folding", json_string(uniqueness_word(command.unique)));
+  if (uniqueness_refuses_arrays(command.unique)) set(object, "arrays", json_string("refuse"));
   if (command.protocol != 0) set(object, "protocol_version", number(command.protocol));
   if (command.clock_ms != 0) set(object, "clock_ms", number(command.clock_ms));
   if (command.origin.kind != ORIGIN_NONE) set(object, "origin", origin_to_json(&command.origin));

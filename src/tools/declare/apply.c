@@ -149,13 +149,12 @@ static enum outcome put_reference(struct applier *a, const struct declared *item
 }
 
 /* The check for duplicates may outlast --timeout, as long as it advances. */
-static enum outcome put_index(struct applier *a, enum uniqueness unique, bool has_caseless_order) {
-  struct document_options options = *a->options;
-  options.unique = unique != UNIQUE_NONE;
-  options.caseless = unique == UNIQUE_CASELESS;
-  options.caseless_order = has_caseless_order;
+static enum outcome put_index(struct applier *a, const struct declared *index, bool is_unique,
+                              bool has_caseless_order) {
+  const struct unique_request unique = is_unique ? declared_uniqueness(index) : (struct unique_request){0};
   for (uint64_t left_before = UINT64_MAX;;) {
-    const enum outcome outcome = index_declare(a->client, &options, bytes_text(&a->path));
+    const enum outcome outcome = index_declare(a->client, a->options, slice_of(index->collection),
+                                               slice_of(index->name), unique, has_caseless_order);
     if (outcome == OUTCOME_DONE) print_index_warning(a->client);
     /* The message of index_declare() says that nothing was changed, which ignores the earlier steps. */
     if (json_type(field_of(response_of(a->client, JSON_OBJECT), "documents")) == JSON_ARRAY)
@@ -185,7 +184,7 @@ static enum outcome remove_declared(struct applier *a, const struct declared *it
 
 static enum outcome put_plain_index(struct applier *a, const struct declared *index) {
   turn_to(a, index);
-  return put_index(a, UNIQUE_NONE, false);
+  return put_index(a, index, false, false);
 }
 
 static enum outcome replace_index(struct applier *a, const struct declared *old,
@@ -218,10 +217,10 @@ static enum outcome take_step(struct applier *a, const struct step *step) {
   if (wanted->kind == DECLARED_REFERENCE) return put_reference(a, wanted, false);
   if (wanted->kind == DECLARED_SCHEMA) return put_schema(a, step, false);
   if (wanted->kind == DECLARED_SEARCH) return put_search(a, wanted);
-  if (step->action == STEP_ADD) return put_index(a, wanted->unique, wanted->has_caseless_order);
-  if (step->action == STEP_SET_UNIQUE) return put_index(a, wanted->unique, false);
+  if (step->action == STEP_ADD) return put_index(a, wanted, true, wanted->has_caseless_order);
+  if (step->action == STEP_SET_UNIQUE) return put_index(a, wanted, true, false);
   const enum outcome outcome = step->action == STEP_RECREATE ? remove_index(a, step->present) : OUTCOME_DONE;
-  return outcome == OUTCOME_DONE ? put_index(a, UNIQUE_NONE, wanted->has_caseless_order) : outcome;
+  return outcome == OUTCOME_DONE ? put_index(a, wanted, false, wanted->has_caseless_order) : outcome;
 }
 
 static enum outcome run_phase(struct applier *a, enum phase phase) {

@@ -227,6 +227,34 @@ static bool is_caseless(struct slice value) {
   return json_type(value) == JSON_STRING && json_strings_equal(value, slice_of("\"caseless\""));
 }
 
+static bool read_uniqueness(const struct declarations *file, struct slice settings, struct declared *index) {
+  const struct slice unique = field_of(settings, "unique"), arrays = field_of(settings, "arrays");
+  if (unique.n == 0 || json_type(unique) == JSON_FALSE)
+    return arrays.n == 0 || declarations_complain(file, arrays.at, "\"arrays\" needs \"unique\".");
+
+  struct unique_request request;
+  struct bytes text = {0};
+  const bool is_true = json_type(unique) == JSON_TRUE;
+  const bool is_kind = unique_request_read(&request, is_true ? unique : text_of(settings, "unique", &text)) &&
+                       (is_true || uniqueness_ignores_case(request.kind));
+  const bool is_rule =
+      is_kind && (arrays.n == 0 || unique_request_read_arrays(&request, text_of(settings, "arrays", &text)));
+  bytes_close(&text);
+  if (!is_kind)
+    return declarations_complain(file, unique.at,
+                                 "\"unique\" must be true, false, \"caseless\", \"ascii\" or \"unicode\".");
+  if (!is_rule)
+    return declarations_complain(file, arrays.at,
+                                 "\"arrays\" must be \"refuse\" or \"skip\", or be left out.");
+  if (!unique_index_is_valid(slice_of(index->name), request.kind))
+    return declarations_complain(file, unique.at,
+                                 "A unique index has one to four different fields, and cannot be *.");
+  index->unique = request.kind;
+  index->is_folding_open = request.is_folding_open;
+  index->are_arrays_open = request.are_arrays_open;
+  return true;
+}
+
 static bool read_index(struct declarations *file, const char *collection, struct slice quoted,
                        struct slice settings) {
   struct bytes name = {0};
@@ -242,17 +270,10 @@ static bool read_index(struct declarations *file, const char *collection, struct
         "paths with commas between them, or *. It has at most %d bytes.",
         (int)quoted.n, quoted.at, MEMBER_BYTES_MAX);
   index->at = quoted.at;
-  if (!check_object(file, settings, "An index", "\"unique\" and \"collation\"")) return false;
+  if (!check_object(file, settings, "An index", "\"unique\", \"arrays\" and \"collation\"")) return false;
 
+  if (!read_uniqueness(file, settings, index)) return false;
   struct slice value;
-  if (json_member(settings, "unique", &value) && json_type(value) != JSON_FALSE) {
-    if (json_type(value) != JSON_TRUE && !is_caseless(value))
-      return declarations_complain(file, value.at, "\"unique\" must be true, false or \"caseless\".");
-    index->unique = is_caseless(value) ? UNIQUE_CASELESS : UNIQUE_EXACT;
-    if (!unique_index_is_valid(slice_of(index->name), index->unique))
-      return declarations_complain(file, value.at,
-                                   "A unique index has one to four different fields, and cannot be *.");
-  }
   if (json_member(settings, "collation", &value)) {
     if (!is_caseless(value))
       return declarations_complain(file, value.at, "\"collation\" must be \"caseless\", or be left out.");
@@ -489,10 +510,17 @@ static void append_name(struct bytes *out, const char *name) {
 static void append_index(const struct declared *index, struct bytes *out) {
   append_name(out, index->name);
   bytes_append_string(out, "{");
-  if (index->has_caseless_order) bytes_append_string(out, "\"collation\":\"caseless\"");
+  const char *arrays =
+      index->are_arrays_open ? NULL : uniqueness_arrays_word(index->unique, slice_of(index->name));
+  if (arrays != NULL) bytes_printf(out, "\"arrays\":\"%s\"", arrays);
+  if (index->has_caseless_order) {
+    append_name(out, "collation");
+    bytes_append_string(out, "\"caseless\"");
+  }
   if (index->unique != UNIQUE_NONE) {
+    const char *word = index->is_folding_open ? "caseless" : uniqueness_word(index->unique);
     append_name(out, "unique");
-    bytes_append_string(out, index->unique == UNIQUE_CASELESS ? "\"caseless\"" : "true");
+    bytes_printf(out, uniqueness_ignores_case(index->unique) ? "\"%s\"" : "%s", word);
   }
   bytes_append_string(out, "}");
 }

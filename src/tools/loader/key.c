@@ -11,12 +11,6 @@ enum { SHOWN_COLUMNS_MAX = 40 };
 
 /* ---- The index ---- */
 
-enum uniqueness import_index_uniqueness(struct slice index) {
-  const struct slice unique = field_of(index, "unique");
-  if (slice_is(unique, "\"caseless\"")) return UNIQUE_CASELESS;
-  return json_type(unique) == JSON_TRUE ? UNIQUE_EXACT : UNIQUE_NONE;
-}
-
 /* Returns false for a path that leads to every element of an array. */
 static bool describe_field(struct import_key_field *field, const struct json_path *path,
                            const struct schema *schema) {
@@ -40,7 +34,7 @@ static bool describe_field(struct import_key_field *field, const struct json_pat
 
 bool import_key_open(struct import_key *key, struct slice index, const struct schema *schema,
                      const uint8_t seed[STORE_HASH_KEY_BYTES]) {
-  *key = (struct import_key){.uniqueness = import_index_uniqueness(index)};
+  *key = (struct import_key){.uniqueness = uniqueness_of_listed(index)};
   memcpy(key->seed, seed, sizeof key->seed);
   text_of(index, "member", &key->index);
   const struct slice names = field_of(index, "fields");
@@ -162,6 +156,6 @@ bool import_key_take(struct import_key *key, struct slice document, uint64_t lin
   bytes_append_string(why, "the key ");
   import_key_show(key, values, why);
   bytes_printf(why, " is already used in line %" PRIu64 "%s", earlier_line,
-               key->uniqueness == UNIQUE_CASELESS ? "; the index ignores case" : "");
+               uniqueness_ignores_case(key->uniqueness) ? "; the index ignores case" : "");
   return false;
 }

@@ -33,10 +33,8 @@ struct import_key {
   struct hash_table seen[IMPORT_KEY_TABLES];
 };
 
-/* Returns the kind of an index, which is a JSON object as a node shows it. */
-enum uniqueness import_index_uniqueness(struct slice index);
-/* Takes the key from such an index. Returns false unless it is unique, and has one value for each document.
- * The schema may be NULL. To be closed either way. */
+/* Takes the key from an index, which is a JSON object as a node shows it. Returns false unless it is unique,
+ * and has one value for each document. The schema may be NULL. To be closed either way. */
 bool import_key_open(struct import_key *, struct slice index, const struct schema *,
                      const uint8_t seed[STORE_HASH_KEY_BYTES]);
 void import_key_close(struct import_key *);

@@ -28,6 +28,7 @@ struct document_options {
   const char *sort, *collation, *fields, *expand, *join, *search, *match, *language;
   const char *group, *buckets, *sum, *min, *max, *avg, *since, *file;
   const char *to, *on_delete;
+  const char *folding, *arrays; /* of a unique index */
   bool remove, verify, declarations;
   enum atomicity atomic;
   uint64_t fields_since; /* no option: see FIELDS_SINCE_FORMAT */

@@ -4,6 +4,10 @@
 
 #include "api/replayed_writes.h"
 
+#define ARRAY_IN_PATH_REMEDY                                                                                 \
+  "Store an object there. To make the values in an array unique, use an index such as members.*.email "      \
+  "instead."
+
 int outcome_http_status(enum store_outcome);
 enum problem outcome_to_problem(enum store_outcome);
 /* Describes a failed outcome in the error, and returns false. `current` is the stored document, or NULL. */

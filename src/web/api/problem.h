@@ -86,6 +86,7 @@ struct store_record;
   X(DOCUMENTS_VIOLATE_SCHEMA, 409, "documents_violate_schema", "Stored documents violate the schema")        \
   X(NOT_UNIQUE, 409, "not_unique", "Two documents have the same value in a unique index")                    \
   X(TOO_MANY_VALUES, 409, "too_many_values", "A document has too many values for a unique index")            \
+  X(ARRAY_IN_PATH, 409, "array_in_path", "A path of a unique index meets an array")                          \
   X(CLUSTER_TOO_OLD, 409, "cluster_too_old", "A node in the cluster runs an older version")                  \
   X(IDEMPOTENCY_KEY_IN_FLIGHT, 409, "idempotency_key_in_flight",                                             \
     "A request with this idempotency key is in progress")                                                    \
@@ -154,10 +155,10 @@ struct error {
   bool has_current;                          /* the response has the field "current" */
   const struct store_record *current;        /* the document as it is now, or NULL; not owned */
   bool has_operation;                        /* `operation` is set */
-  size_t operation; /* the index of the failed operation in a JSON patch or transaction */
-  bool is_many;     /* the body should be one document, but seems to hold several */
-  bool is_valid_elsewhere;                  /* the invalid patch may be valid for another document */
-  char index[MEMBER_BYTES_MAX + 1];         /* the index that rejects the write or would help, or empty */
+  size_t operation;                 /* the index of the failed operation in a JSON patch or transaction */
+  bool is_many;                     /* the body should be one document, but seems to hold several */
+  bool is_valid_elsewhere;          /* the invalid patch may be valid for another document */
+  char index[MEMBER_BYTES_MAX + 1]; /* the index that rejects the write or would help, or empty */
   char other_id[DOCUMENT_ID_BYTES_MAX + 1]; /* the document that has the value already, or empty */
   const char *rule;                         /* the schema's keyword that is violated or refused, or NULL */
   char path[PROBLEM_PATH_BYTES_MAX]; /* with `rule`: a JSON pointer to the place, without a final NUL */

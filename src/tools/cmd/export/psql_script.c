@@ -178,7 +178,7 @@ static void create_keys(struct script *script, const struct export_table *table)
     const struct export_index *index = &table->indexes.at[i];
     append_name(script, index->is_unique ? "CREATE UNIQUE INDEX ON " : "CREATE INDEX ON ", &table->sql_name);
     for (size_t j = 0; j < index->columns_n; j++) {
-      /* With the collation C, lower() folds only ASCII letters, as Coracle does. */
+      /* With the collation C, lower() folds only ASCII letters, as unique=ascii does. */
       const bool is_folded = index->is_caseless && index->columns[j]->type == COLUMN_TEXT;
       bytes_append_string(&script->out, j == 0 ? " (" : ", ");
       append_name(script, is_folded ? "lower(" : "", &index->columns[j]->sql_name);

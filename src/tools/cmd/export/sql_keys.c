@@ -309,12 +309,14 @@ static void choose_index(struct export_plan *plan, struct export_table *table,
                 declared->name, obstacle);
     return;
   }
-  index.is_caseless = declared->unique == UNIQUE_CASELESS && has_text(&index, false);
+  index.is_caseless = uniqueness_ignores_case(declared->unique) && has_text(&index, false);
   if (index.is_caseless && has_text(&index, true)) {
     export_note(&plan->left_behind, table, "the caseless comparison of %s: SQLite's would end at U+0000",
                 declared->name);
     index.is_caseless = false;
   }
+  if (index.is_caseless && uniqueness_comparison(declared->unique) == UNIQUE_UNICODE)
+    export_note(&plan->left_behind, table, "the caseless comparison of %s beyond A to Z", declared->name);
   if (index.is_unique && has_duplicates(plan, table, &index)) {
     export_note(&plan->left_behind, table, "the uniqueness of %s: the rows have duplicates", declared->name);
     index.is_unique = false;

@@ -320,5 +320,5 @@ void import_describe_matching(const struct import *import, struct bytes *out) {
   bytes_append_string(out, "Existing documents with the same ");
   terminal_show(slice_of_bytes(&import->key.index), SIZE_MAX, out);
   bytes_printf(out, "%s will be %s, and the other rows added\n",
-               import->key.uniqueness == UNIQUE_CASELESS ? ", in any letter case," : "", verb);
+               uniqueness_ignores_case(import->key.uniqueness) ? ", in any letter case," : "", verb);
 }

@@ -48,7 +48,8 @@ void identity_add_unique_index(struct identity *identity, struct slice name, enu
   struct slice fields[INDEX_FIELDS_MAX];
   const size_t n = index_name_fields(name, fields);
   for (size_t i = 0; i < n; i++)
-    add_field(identity, fields[i], fields[i], kind == UNIQUE_CASELESS ? COMPARE_CASELESS : COMPARE_EXACTLY);
+    add_field(identity, fields[i], fields[i],
+              uniqueness_ignores_case(kind) ? COMPARE_CASELESS : COMPARE_EXACTLY);
 }
 
 void identity_follow_table(struct identity *identity, struct slice schema) {

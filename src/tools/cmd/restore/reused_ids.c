@@ -159,10 +159,9 @@ static void take_index_of_cluster(struct index_list *list, struct slice index) {
   struct bytes collection = {0}, name = {0};
   struct parent_table *parent = find_parent(list->context, text_of(index, "collection", &collection));
   const struct slice member = text_of(index, "member", &name);
-  const enum json_type unique = json_type(field_of(index, "unique")); /* true or "caseless" */
-  if (parent != NULL && (unique == JSON_TRUE || unique == JSON_STRING) && index_member_is_valid(member))
-    identity_add_unique_index(&parent->identity, member,
-                              unique == JSON_TRUE ? UNIQUE_EXACT : UNIQUE_CASELESS);
+  const enum uniqueness unique = uniqueness_of_listed(index);
+  if (parent != NULL && unique != UNIQUE_NONE && index_member_is_valid(member))
+    identity_add_unique_index(&parent->identity, member, unique);
   bytes_close(&collection);
   bytes_close(&name);
 }

@@ -134,7 +134,7 @@ static const char *carry_index(struct constraints *c, struct sql_index *index) {
   if (is_caseless || !is_id) {
     if (index->needs_check && has_duplicates(c->catalog->db, c->table, index->columns, index->n, is_caseless))
       return "converted values are equal";
-    if (!declare_index(c, name, is_caseless ? UNIQUE_CASELESS : UNIQUE_EXACT)) return NO_ROOM;
+    if (!declare_index(c, name, is_caseless ? UNIQUE_ASCII : UNIQUE_EXACT)) return NO_ROOM;
   }
   return !is_caseless && (index->has_nocase || index->has_other_collation) ? "only its collation" : NULL;
 }

@@ -30,8 +30,9 @@ const indexPath = (collection, name) => `${pathOf(collection)}/indexes/${encodeU
 const titleOf = (name) => (name === WORDS ? 'the index of words' : `the index on ${name}`);
 
 /** @param {Index} index */
-function kindOf({ member, fields, unique, check }) {
+function kindOf({ member, fields, unique, folding, check }) {
   if (check) return `being checked for duplicates, ${counted(check.documents_left, 'document')} left`;
+  if (folding === 'ascii') return 'unique, ignoring the case of A to Z';
   if (unique) return unique === 'caseless' ? 'unique, ignoring case' : 'unique';
   if (member === WORDS) return 'words, for the search';
   return fields && fields.length > 1 ? 'compound' : 'plain';
@@ -85,7 +86,8 @@ async function searchEntry(collection, search) {
 /** @param {Index} index @param {Parameters<typeof stateOn>[1][]} nodes */
 function indexEntry(index, nodes) {
   const { collection, member } = index;
-  const kind = kindOf(index) + (index.collation ? ', with caseless order' : '');
+  const arrays = index.arrays === 'skip' ? ', skips arrays' : '';
+  const kind = kindOf(index) + arrays + (index.collation ? ', with caseless order' : '');
   // refresh() keeps a button that looks the same, so the key has all that its dialog says.
   const key = `${member} ${index.unique}`;
   return make(
@@ -196,12 +198,13 @@ function fieldInputs(collection, given) {
 }
 
 /** The documents that keep an index from being unique, as links.
- * @param {string} collection @param {{id: string, other_id?: string}[]} documents */
-function duplicates(collection, documents) {
+ * @param {string} collection @param {{id: string, other_id?: string}[]} documents @param {boolean} meetsArray */
+function duplicates(collection, documents, meetsArray) {
+  const alone = meetsArray ? ' has an array where the path has no *, as in members.*.email' : ' has too many values';
   const { query } = route(); // the tab stays open behind the document
   const link = (/** @type {string} */ id) => make('a', { href: hashOf({ collection, id, query }) }, id);
   const items = documents.map(({ id, other_id }) =>
-    make('li', {}, link(id), ...(other_id ? [' has the same value as ', link(other_id)] : [' has too many values'])),
+    make('li', {}, link(id), ...(other_id ? [' has the same value as ', link(other_id)] : [alone])),
   );
   return [
     make('p', { class: 'wrong' }, 'The index was not made. Change these documents and try again; there may be more.'),
@@ -253,7 +256,7 @@ export function openNewIndex(collection, name = '', onMade, needsCaselessOrder =
         if (hasCode(error, 'outcome_unknown')) continue; // the check takes longer than one request
         const documents = error instanceof Problem ? error.body.documents : undefined;
         if (!documents?.length || dialog.closing.signal.aborted) throw error;
-        return dialog.say(...duplicates(collection, documents));
+        return dialog.say(...duplicates(collection, documents, hasCode(error, 'array_in_path')));
       }
     }
   };

@@ -141,6 +141,8 @@ interface Index {
   fields?: string[];
   memory_bytes?: number;
   unique?: true | 'caseless';
+  folding?: 'ascii' | 'unicode';
+  arrays?: 'refuse' | 'skip';
   collation?: 'caseless';
   check?: { documents_left: number };
 }

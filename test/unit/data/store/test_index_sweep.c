@@ -171,10 +171,8 @@ static void run_seed(uint64_t seed) {
   w.revision = 0;
   w.stepped = store_new(test_hash_key);
   w.twin = store_new(test_hash_key);
-  apply_to_both(&(struct command){.type = COMMAND_DECLARE_UNIQUE,
-                                  .collection = ITEMS,
-                                  .id = slice_of("mail"),
-                                  .unique = UNIQUE_CASELESS});
+  apply_to_both(&(struct command){
+      .type = COMMAND_DECLARE_UNIQUE, .collection = ITEMS, .id = slice_of("mail"), .unique = UNIQUE_ASCII});
   for (size_t i = 0; i < NAMES; i++) change_index(COMMAND_DECLARE_INDEX, names[i]);
   for (size_t round = 0; round < ROUNDS; round++) {
     if (below(12) == 0) apply_to_both(&(struct command){.type = COMMAND_DROP, .collection = ITEMS});

@@ -34,7 +34,7 @@ static struct store *filled_store(void) {
   const struct command declare = {.type = COMMAND_DECLARE_UNIQUE,
                                   .collection = slice_of("c"),
                                   .id = slice_of("v"),
-                                  .unique = UNIQUE_CASELESS};
+                                  .unique = UNIQUE_ASCII};
   assert_int_equal(outcome(store, 1, &declare), STORE_CREATED);
   assert_int_equal(outcome(store, FILLED, &fill), STORE_DONE);
   while (!store_index_work_is_done(store)) store_build_indexes_step(store, WORK);

@@ -92,7 +92,7 @@ TEST(values_are_compared_by_their_meaning) {
       {"v", "{\"v\":\"\\u00", "{\"v\":[{\"a\":\"\\", false, false}, /* corrupt documents */
   };
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-    for (enum uniqueness kind = UNIQUE_EXACT; kind <= UNIQUE_CASELESS; kind++) {
+    for (enum uniqueness kind = UNIQUE_EXACT; kind <= UNIQUE_ASCII; kind++) {
       struct store *store = store_with_index(rows[i].index, kind);
       const bool clashes = kind == UNIQUE_EXACT ? rows[i].clashes : rows[i].clashes_caseless;
       assert_int_equal(write_document(store, "a", rows[i].first), STORE_CREATED);
@@ -101,6 +101,91 @@ TEST(values_are_compared_by_their_meaning) {
       assert_int_equal(run(store, put_command("other", "b", rows[i].first)), STORE_CREATED);
       store_free(store);
     }
+  }
+}
+
+TEST(only_the_kind_unicode_folds_every_alphabet) {
+  static const struct {
+    const char *first, *second;
+    bool clashes;
+  } rows[] = {
+      {"{\"v\":\"Émile\"}", "{\"v\":\"\\u00e9MILE\"}", true},
+      {"{\"v\":\"ks\"}", "{\"v\":\"\\u212aſ\"}", true},
+      {"{\"v\":[{\"w\":\"ȺȺȺΣ\"}]}", "{\"v\":{\"w\":\"ⱥⱥⱥς\"}}", true},
+      {"{\"v\":\"é\"}", "{\"v\":\"e\"}", false},
+      {"{\"v\":\"ß\"}", "{\"v\":\"ss\"}", false},
+      {"{\"v\":\"\xc3\"}", "{\"v\":\"\xe3\"}", false}, /* corrupt documents */
+  };
+  for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+    for (enum uniqueness kind = UNIQUE_EXACT; kind <= UNIQUE_UNICODE; kind++) {
+      struct store *store = store_with_index("v", kind);
+      assert_int_equal(write_document(store, "a", rows[i].first), STORE_CREATED);
+      assert_int_equal(write_document(store, "b", rows[i].second),
+                       kind == UNIQUE_UNICODE && rows[i].clashes ? STORE_NOT_UNIQUE : STORE_CREATED);
+      store_free(store);
+    }
+}
+
+TEST(only_a_kind_with_the_flag_refuses_an_array_without_a_star) {
+  static const struct {
+    const char *index, *body;
+    bool meets_array;
+  } rows[] = {
+      {"v.w", "{\"v\":[{\"w\":1}]}", true},
+      {"v.w", "{\"v\":[]}", true},
+      {"v.w", "{\"v\":{\"w\":[1,2]},\"x\":[]}", false},
+      {"v.w", "{\"v\":7}", false},
+      {"v.0.w", "{\"v\":[{\"w\":1},[]]}", false},
+      {"v.0.w", "{\"v\":[[{\"w\":1}]]}", true},
+      {"v.*.w", "{\"v\":[{\"w\":1},{\"w\":2}]}", false},
+      {"v.*.w.x", "{\"v\":[{\"w\":{\"x\":1}},{\"w\":[{\"x\":2}]}]}", true},
+      {"v.w,missing", "{\"v\":[]}", true},
+      {"missing,v.w", "{\"v\":[]}", true},
+      {"missing,v.w", "{\"v\":{\"w\":1}}", false},
+  };
+  for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    struct store *skips = store_with_index(rows[i].index, UNIQUE_EXACT);
+    struct store *refuses = store_with_index(rows[i].index, UNIQUE_EXACT | UNIQUE_REFUSES_ARRAYS);
+    assert_int_equal(write_document(skips, "a", rows[i].body), STORE_CREATED);
+    assert_int_equal(write_document(refuses, "a", rows[i].body),
+                     rows[i].meets_array ? STORE_ARRAY_IN_PATH : STORE_CREATED);
+
+    /* The check of the stored documents decides alike, and a failed one leaves the old kind. */
+    index_command(skips, COMMAND_DECLARE_UNIQUE, rows[i].index, UNIQUE_EXACT | UNIQUE_REFUSES_ARRAYS,
+                  ALL_AT_ONCE);
+    const enum uniqueness kind = store_find_unique(skips, slice_of("c"), slice_of(rows[i].index)).enforced;
+    assert_int_equal(kind, rows[i].meets_array ? UNIQUE_EXACT : UNIQUE_EXACT | UNIQUE_REFUSES_ARRAYS);
+    store_free(skips);
+    store_free(refuses);
+  }
+}
+
+TEST(an_open_part_of_a_request_keeps_what_is_stored) {
+  enum { REFUSES = UNIQUE_REFUSES_ARRAYS };
+  static const struct {
+    const char *name, *unique, *arrays;
+    unsigned stored, protocol, expected;
+  } rows[] = {
+      {"v", "caseless", NULL, UNIQUE_NONE, 17, UNIQUE_UNICODE},
+      {"v", "caseless", NULL, UNIQUE_NONE, 16, UNIQUE_ASCII},
+      {"v", "caseless", NULL, UNIQUE_ASCII, 17, UNIQUE_ASCII},
+      {"v", "caseless", NULL, UNIQUE_EXACT, 17, UNIQUE_UNICODE},
+      {"v", "unicode", NULL, UNIQUE_ASCII, 17, UNIQUE_UNICODE},
+      {"v.*,w.0", "true", "refuse", UNIQUE_NONE, 17, UNIQUE_EXACT},
+      {"v.w", "true", NULL, UNIQUE_NONE, 17, UNIQUE_EXACT | REFUSES},
+      {"v.w", "true", NULL, UNIQUE_NONE, 16, UNIQUE_EXACT},
+      {"v.w", "ascii", NULL, UNIQUE_EXACT, 17, UNIQUE_ASCII},
+      {"v.w", "caseless", NULL, UNIQUE_ASCII | REFUSES, 17, UNIQUE_ASCII | REFUSES},
+      {"v.w", "true", "skip", UNIQUE_EXACT | REFUSES, 17, UNIQUE_EXACT},
+      {"x,v.w", "true", "refuse", UNIQUE_EXACT, 17, UNIQUE_EXACT | REFUSES},
+  };
+  for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    struct unique_request request;
+    assert_true(unique_request_read(&request, slice_of(rows[i].unique)));
+    assert_true(rows[i].arrays == NULL || unique_request_read_arrays(&request, slice_of(rows[i].arrays)));
+    assert_int_equal(
+        unique_request_resolve(request, slice_of(rows[i].name), rows[i].stored, rows[i].protocol),
+        rows[i].expected);
   }
 }
 
@@ -143,19 +228,19 @@ TEST(values_are_limited) {
 /* ---- Checks ---- */
 
 TEST(another_kind_takes_over_only_when_it_is_checked) {
-  struct store *store = store_with_index("v", UNIQUE_CASELESS);
+  struct store *store = store_with_index("v", UNIQUE_ASCII);
   write_document(store, "a", "{\"v\":\"x\"}");
   assert_int_equal(index_command(store, COMMAND_DECLARE_INDEX, "v", UNIQUE_NONE, 0), STORE_EXISTS);
-  assert_int_equal(index_command(store, COMMAND_DECLARE_UNIQUE, "v", UNIQUE_CASELESS, 0), STORE_EXISTS);
+  assert_int_equal(index_command(store, COMMAND_DECLARE_UNIQUE, "v", UNIQUE_ASCII, 0), STORE_EXISTS);
   assert_int_equal(index_command(store, COMMAND_DECLARE_UNIQUE, "v", UNIQUE_EXACT, 0), STORE_CREATED);
   assert_int_equal(write_document(store, "b", "{\"v\":\"X\"}"), STORE_NOT_UNIQUE);
-  assert_int_equal(index_command(store, COMMAND_CHECK_UNIQUE, "v", UNIQUE_CASELESS, 9), STORE_NOT_FOUND);
+  assert_int_equal(index_command(store, COMMAND_CHECK_UNIQUE, "v", UNIQUE_ASCII, 9), STORE_NOT_FOUND);
   assert_int_equal(index_command(store, COMMAND_CHECK_UNIQUE, "v", UNIQUE_EXACT, 9), STORE_DONE);
   assert_int_equal(write_document(store, "b", "{\"v\":\"X\"}"), STORE_CREATED);
 
   /* A failed check leaves the state as it was. */
   const struct state_hash before = store_state_hash(store);
-  index_command(store, COMMAND_DECLARE_UNIQUE, "v", UNIQUE_CASELESS, ALL_AT_ONCE);
+  index_command(store, COMMAND_DECLARE_UNIQUE, "v", UNIQUE_ASCII, ALL_AT_ONCE);
   const struct unique_failure *failure = store_unique_failure(store);
   assert_true(failure->n == 1 && slice_is(store_record_id(failure->violations[0]), "b") &&
               slice_is(store_record_violation(failure->violations[0]).other_id, "a"));
@@ -172,7 +257,7 @@ TEST(an_image_begins_with_the_check) {
   struct store *store = store_new(test_hash_key);
   write_document(store, "a", "{\"v\":1}");
   write_document(store, "b", "{\"v\":2}");
-  index_command(store, COMMAND_DECLARE_UNIQUE, "v", UNIQUE_CASELESS, 1);
+  index_command(store, COMMAND_DECLARE_UNIQUE, "v", UNIQUE_ASCII, 1);
   struct bytes image = encode_store(store);
   assert_int_equal(image.data[4], IMAGE_VERSION_UNIQUE);
   assert_int_equal(image.data[52], sizeof rest - 1);

@@ -15,7 +15,7 @@ static struct store *store_with_index(const char *name) {
   const struct command declare = {.type = COMMAND_DECLARE_UNIQUE,
                                   .collection = slice_of("c"),
                                   .id = slice_of(name),
-                                  .unique = UNIQUE_CASELESS};
+                                  .unique = UNIQUE_ASCII};
   assert_int_equal(outcome(store, 1, &declare), STORE_CREATED);
   return store;
 }

@@ -33,14 +33,14 @@ TEST(test_equal_indexes_need_no_step) {
 
 TEST(test_a_stricter_index_needs_no_pruning) {
   struct step step;
-  assert_int_equal(compare(UNIQUE_CASELESS, UNIQUE_EXACT, &step), 1);
+  assert_int_equal(compare(UNIQUE_ASCII, UNIQUE_EXACT, &step), 1);
   assert_int_equal(step.action, STEP_SET_UNIQUE);
   assert_false(step.needs_prune);
 }
 
 TEST(test_a_weaker_index_needs_pruning) {
   struct step step;
-  assert_int_equal(compare(UNIQUE_EXACT, UNIQUE_CASELESS, &step), 1);
+  assert_int_equal(compare(UNIQUE_EXACT, UNIQUE_ASCII, &step), 1);
   assert_int_equal(step.action, STEP_SET_UNIQUE);
   assert_true(step.needs_prune);
 
