@@ -194,11 +194,9 @@ function compareJson(a, b, isCaseless) {
   return Number(a > b) - Number(a < b);
 }
 
-/** Returns the part of a string that a node sorts by. @param {string} text @param {boolean} isCaseless */
+/** Returns the bytes by which a node sorts a string. @param {string} text @param {boolean} isCaseless */
 function sortedBytes(text, isCaseless) {
-  const bytes = utf8Of(text.slice(0, 1025)).subarray(0, isCaseless ? 256 : 1024);
-  if (!isCaseless) return bytes;
-  return utf8Of(new TextDecoder().decode(bytes).normalize('NFD').replace(/[\u0300-\u036f]/g, '').toLowerCase());
+  return utf8Of(isCaseless ? text.normalize('NFD').replace(/[\u0300-\u036f]/g, '').toLowerCase() : text);
 }
 
 /** @param {string} text */

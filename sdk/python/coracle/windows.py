@@ -154,8 +154,6 @@ def _sort_value(value: Any, steps: _Steps, is_caseless: bool) -> tuple[int, Any]
         return 0, (None, False, True).index(value)
     if not isinstance(value, str):
         return (3, 0) if isinstance(value, (list, dict)) else (1, value)
-    data = value[:1024].encode(errors="replace")[:256 if is_caseless else 1024]
     if is_caseless:
-        letters = unicodedata.normalize("NFD", data.decode(errors="replace"))
-        data = re.sub("[\u0300-\u036f]", "", letters).lower().encode()
-    return 2, data
+        value = re.sub("[\u0300-\u036f]", "", unicodedata.normalize("NFD", value)).lower()
+    return 2, value.encode(errors="replace")

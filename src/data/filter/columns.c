@@ -279,8 +279,6 @@ static struct compared_rows compare_by_key(const struct query *q, const struct q
   return result;
 }
 
-_Static_assert((int)COMPARED_BYTES_MAX < (int)ORDER_STRING_BYTES_MAX, "all of a bound counts in the order");
-
 struct compared_rows columns_compare(const struct query *q, struct json_columns columns, uint64_t rows,
                                      const struct place *place, size_t *budget) {
   struct compared_rows all = {.equal = rows};

@@ -7,27 +7,10 @@
 #include "filter/bound.h"
 #include "filter/caseless.h"
 #include "filter/internal.h"
+#include "filter/string_order.h"
 
 #include <assert.h>
 #include <stdlib.h>
-
-/* Returns the meaning of a string, as far as it counts. */
-static struct slice beginning(struct slice string, struct bytes *decoded) {
-  struct slice inner = {string.at + 1, string.n - 2};
-  const size_t n = inner.n < ORDER_STRING_BYTES_MAX ? inner.n : ORDER_STRING_BYTES_MAX;
-  if (memchr(inner.at, '\\', n) == NULL) return (struct slice){inner.at, n};
-  json_decode_step(&inner, ORDER_STRING_BYTES_MAX, decoded);
-  if (decoded->n > ORDER_STRING_BYTES_MAX) decoded->n = ORDER_STRING_BYTES_MAX;
-  return slice_of_bytes(decoded);
-}
-
-static int compare_strings(struct slice a, struct slice b) {
-  struct bytes decoded_a = {0}, decoded_b = {0};
-  const int difference = slice_compare(beginning(a, &decoded_a), beginning(b, &decoded_b));
-  bytes_close(&decoded_a);
-  bytes_close(&decoded_b);
-  return difference;
-}
 
 _Static_assert(JSON_NULL < JSON_FALSE && JSON_FALSE < JSON_TRUE && JSON_TRUE < JSON_NUMBER &&
                    JSON_NUMBER < JSON_STRING && JSON_STRING < JSON_ARRAY,
@@ -38,64 +21,35 @@ static int rank_of(struct slice value) {
   return type == JSON_OBJECT ? JSON_ARRAY : (int)type;
 }
 
-int order_compare_values(struct slice a, struct slice b, bool descends) {
+static inline int compare_values(struct slice a, struct slice b, bool descends, bool is_caseless,
+                                 size_t *budget) {
   if (a.at == NULL || b.at == NULL) return (a.at == NULL) - (b.at == NULL);
   const int rank = rank_of(a);
   int difference = rank - rank_of(b);
   if (difference == 0 && rank == JSON_NUMBER) difference = json_numbers_compare(a, b);
-  if (difference == 0 && rank == JSON_STRING) difference = compare_strings(a, b);
+  if (difference == 0 && rank == JSON_STRING)
+    difference = is_caseless ? strings_compare_folded(a, b, budget) : strings_compare(a, b, budget);
   return descends ? -difference : difference;
 }
 
-/* The case is folded first, so that strings which eqCaseless takes for equal are cut at the same place. */
-static void fold_beginning(struct slice string, struct bytes *folded) {
-  struct slice inner = {string.at + 1, string.n - 2};
-  caseless_decode_step(&inner, ORDER_CASELESS_BYTES_MAX, folded);
-  if (folded->n > ORDER_CASELESS_BYTES_MAX) folded->n = ORDER_CASELESS_BYTES_MAX;
-  search_fold(folded, 0);
-}
-
-static bool is_plain_ascii(char c) {
-  return (uint8_t)c < 0x80 && c != '\\';
-}
-
-static int compare_folded(struct slice a, struct slice b) {
-  /* Most strings differ within their leading ASCII. A mark after a character may still change it. */
-  for (size_t i = 1; i + 1 < a.n && i + 1 < b.n && i <= ORDER_CASELESS_BYTES_MAX; i++) {
-    uint8_t pair[] = {(uint8_t)a.at[i], (uint8_t)b.at[i]};
-    if (!is_plain_ascii(a.at[i]) || !is_plain_ascii(b.at[i])) break;
-    if (!is_plain_ascii(a.at[i + 1]) || !is_plain_ascii(b.at[i + 1])) break;
-    if (pair[0] != pair[1]) case_fold_leading_ascii(pair, sizeof pair);
-    if (pair[0] != pair[1]) return pair[0] - pair[1];
-  }
-  struct bytes folded_a = {0}, folded_b = {0};
-  fold_beginning(a, &folded_a);
-  fold_beginning(b, &folded_b);
-  const int difference = slice_compare(slice_of_bytes(&folded_a), slice_of_bytes(&folded_b));
-  bytes_close(&folded_a);
-  bytes_close(&folded_b);
-  return difference;
-}
-
-static bool is_string(struct slice value) {
-  return value.at != NULL && json_type(value) == JSON_STRING;
+int order_compare_values(struct slice a, struct slice b, bool descends) {
+  return compare_values(a, b, descends, false, &(size_t){0});
 }
 
 int order_compare_caseless(struct slice a, struct slice b, bool descends) {
-  if (!is_string(a) || !is_string(b)) return order_compare_values(a, b, descends);
-  return descends ? compare_folded(b, a) : compare_folded(a, b);
+  return compare_values(a, b, descends, true, &(size_t){0});
 }
 
 size_t order_caseless_units(struct slice value) {
-  enum { UNITS_PER_BYTE = 3 };
-  return UNITS_PER_BYTE * (size_t)smaller_of(value.n, ORDER_CASELESS_BYTES_MAX);
+  enum { UNITS_PER_BYTE = 3, USUAL_BYTES_MAX = 256 /* most comparisons and keys need no more */ };
+  return UNITS_PER_BYTE * (size_t)smaller_of(value.n, USUAL_BYTES_MAX);
 }
 
 /* Not inlined, so that the usual order does not pay for its registers. */
 __attribute__((noinline)) static int compare_places_caseless(const struct query *q, const struct place *a,
                                                              const struct place *b, size_t *budget) {
   for (size_t i = 0; i < q->keys_n; i++) {
-    const int difference = order_compare_caseless(a->values[i], b->values[i], q->keys[i].descends);
+    const int difference = compare_values(a->values[i], b->values[i], q->keys[i].descends, true, budget);
     budget_spend(budget, order_caseless_units(a->values[i]) + order_caseless_units(b->values[i]));
     if (difference != 0) return difference;
   }
@@ -107,7 +61,7 @@ static inline int compare_places(const struct query *q, const struct place *a, c
   if (query_is_ranked(q) && a->score != b->score) return a->score < b->score ? 1 : -1;
   if (q->is_caseless) return compare_places_caseless(q, a, b, budget);
   for (size_t i = 0; i < q->keys_n; i++) {
-    const int difference = order_compare_values(a->values[i], b->values[i], q->keys[i].descends);
+    const int difference = compare_values(a->values[i], b->values[i], q->keys[i].descends, false, budget);
     if (difference != 0) return difference;
   }
   return slice_compare(a->id, b->id);
@@ -122,17 +76,6 @@ void evaluator_place(const struct evaluator *e, struct place *place) {
   for (size_t i = 0; i < e->query->keys_n; i++) place->values[i] = e->finder.found[e->query->keys[i].path];
 }
 
-/* Appends the part of a long string that counts, up to the end of its last character. */
-static void write_beginning(struct slice string, struct bytes *out) {
-  struct slice inner = {string.at + 1, string.n - 2};
-  struct bytes decoded = {0};
-  json_decode_step(&inner, ORDER_STRING_BYTES_MAX + CHARACTER_BYTES_MAX, &decoded);
-  size_t n = (size_t)smaller_of(decoded.n, ORDER_STRING_BYTES_MAX);
-  while (n < decoded.n && (decoded.data[n] & 0xc0) == 0x80) n++;
-  name_quote((struct slice){(const char *)decoded.data, n}, out);
-  bytes_close(&decoded);
-}
-
 void order_write(const struct query *q, const struct place *place, struct bytes *out) {
   bytes_append_string(out, "[");
   for (size_t i = 0; i < q->keys_n; i++) {
@@ -141,8 +84,6 @@ void order_write(const struct query *q, const struct place *place, struct bytes 
       bytes_append_string(out, "{}");
     else if (rank_of(value) == JSON_ARRAY)
       bytes_append_string(out, "[]");
-    else if (rank_of(value) == JSON_STRING && value.n > ORDER_STRING_BYTES_MAX)
-      write_beginning(value, out);
     else
       bytes_append_slice(out, value);
     bytes_append_string(out, ",");
@@ -331,12 +272,12 @@ void value_key_of(struct value_key *key, struct slice value) {
 }
 
 void value_key_in_order(struct value_key *key, struct slice value, bool is_caseless) {
-  if (!is_caseless || !is_string(value)) {
+  if (!is_caseless || value.at == NULL || json_type(value) != JSON_STRING) {
     value_key_of(key, value);
     return;
   }
   struct bytes folded = {0};
-  fold_beginning(value, &folded);
+  string_fold_beginning(value, VALUE_KEY_BYTES_MAX, &folded);
   value_key_of_text(key, slice_of_bytes(&folded));
   bytes_close(&folded);
 }
@@ -498,13 +439,10 @@ static bool is_settled(uint32_t character) {
 /* Makes the key of the strings that equal the text, apart from case. With `is_prefix`, it makes the bytes
  * with which the keys of all strings begin that begin with the text. */
 static void caseless_key_of_text(struct value_key *key, struct slice text, bool is_prefix) {
-  struct bytes folded = {0};
-  bytes_append(&folded, text.at,
-               (size_t)smaller_of(text.n, (size_t)CASE_FOLD_SHRINKS *
-                                              (ORDER_CASELESS_BYTES_MAX + CHARACTER_BYTES_MAX)));
-  case_fold(&folded, 0);
-  if (folded.n > ORDER_CASELESS_BYTES_MAX) folded.n = ORDER_CASELESS_BYTES_MAX;
-  search_fold(&folded, 0);
+  struct bytes string = {0}, folded = {0};
+  name_quote(text, &string);
+  string_fold_beginning(slice_of_bytes(&string), VALUE_KEY_BYTES_MAX, &folded);
+  bytes_close(&string);
 
   if (is_prefix && folded.n > 0) {
     size_t last = folded.n - 1;

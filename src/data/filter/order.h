@@ -8,11 +8,6 @@
 
 #include "filter/query.h"
 
-enum {
-  ORDER_STRING_BYTES_MAX = 1024,  /* only so much of a string counts */
-  ORDER_CASELESS_BYTES_MAX = 256, /* the same in a caseless order, where a comparison folds both strings */
-};
-
 /* The place of a document in the order. */
 struct place {
   struct slice id;
@@ -26,13 +21,13 @@ int order_compare_values(struct slice a, struct slice b, bool descends);
 /* Strings that search_fold() makes equal are equal here. */
 int order_compare_caseless(struct slice a, struct slice b, bool descends);
 int order_compare(const struct query *, const struct place *, const struct place *);
-/* Returns the extra work of order_compare_caseless() for one of its values. */
+/* Returns the usual extra work of order_compare_caseless() for one of its values. */
 size_t order_caseless_units(struct slice value);
 /* Sets the values of the document that the evaluator has found to hold. The caller sets the id. */
 void evaluator_place(const struct evaluator *, struct place *);
 
 /* Appends the place as a JSON array of the values and the id, so that a list can continue behind it. An array
- * or object is written as [], a missing value as {}, and a string only as far as it counts. */
+ * or object is written as [], and a missing value as {}. Strings are whole, so the text may be long. */
 void order_write(const struct query *, const struct place *, struct bytes *out);
 /* Reads such an array. The place points into the text, and for the id to `id`. False: it does not fit these
  * keys. */

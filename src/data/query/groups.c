@@ -15,7 +15,6 @@ enum {
   VALUE_UNITS = 8,     /* cost of handling one value, apart from its bytes */
   DECIMAL_UNITS = 256, /* cost of writing a struct decimal as text */
 };
-_Static_assert((int)GROUP_VALUE_BYTES_MAX <= (int)ORDER_STRING_BYTES_MAX, "the order tells all groups apart");
 
 /* The totals are followed by the key: the text of each field and a NUL. A missing field has no text. */
 struct group {

@@ -176,8 +176,6 @@ CONSTANTS = {
 IN_TEXT = {
     "32 together, in ": "RELATION_LEVELS_MAX",
     "a page also ends at ": "PAGE_BYTES_MAX",
-    "A sort compares the first ": "ORDER_STRING_BYTES_MAX",
-    "bytes of a string, or ": "ORDER_CASELESS_BYTES_MAX",
     "returns its documents up to `limit=": "CHANGE_LISTED_MAX",
     "A cluster may have ": "SCHEMAS_MAX",
     "if its check takes ": "SCHEMA_WORK_MAX",

@@ -199,13 +199,13 @@ TEST(every_match_comes_once) {
   client_close(&c);
 }
 
-/* The four fields are equal in all documents, and the limit of the order cuts one of their characters. */
+/* The four fields are equal in all documents. */
 static void put_long_values(struct client *c, const char *id, const char *first) {
   struct bytes body = {0};
   bytes_printf(&body, "{\"id\":\"%s\"", id);
   for (const char *field = "abcd"; *field != '\0'; field++) {
     bytes_printf(&body, ",\"%c\":\"%s", *field, first);
-    for (int i = 0; i < 2000; i++) bytes_append_string(&body, *field == 'a' ? "\\u0434" : "д");
+    for (int i = 0; i < 500; i++) bytes_append_string(&body, *field == 'a' ? "\\u0434" : "д");
     bytes_append_string(&body, "\"");
   }
   bytes_append_string(&body, "}");
@@ -237,6 +237,34 @@ TEST(long_sort_values_do_not_shift_pages) {
       assert_non_null(strstr(c.body, is_short ? "Start again" : "[{\"id\":\"3\"},{\"id\":\"4\"}]"));
     }
     bytes_close(&next);
+    client_close(&c);
+  }
+}
+
+/* The strings differ only after thousands of bytes, in an order that is not that of the ids. */
+TEST(the_ends_of_long_strings_decide_across_pages) {
+  static const char *const indexes[] = {NULL, ITEMS "/indexes/a", ITEMS "/indexes/a?collation=caseless"};
+  static const char *const orders[][2] = {
+      {"sort=a", "2341"}, {"sort=-a", "1432"}, {"sort=a&collation=caseless", "4123"}};
+  for (size_t i = 0; i < 18; i++) {
+    struct client c;
+    struct bytes text = {0}, ids = {0};
+    client_open(&c, LEADER, API_REDIRECT);
+    if (indexes[i % 3] != NULL) ask(&c, "PUT", indexes[i % 3], NULL, NULL);
+    for (char id[] = "1"; id[0] <= '4'; id[0]++, text.n = 0) {
+      bytes_printf(&text, "{\"a\":\"%0*d%c\"}", i < 9 ? 3000 : 9000, 0, "bEGa"[id[0] - '1']);
+      put(&c, id, bytes_text(&text));
+    }
+    bytes_printf(&text, ITEMS "?limit=1&fields=id&%s", orders[i / 3 % 3][0]);
+    for (size_t page = 0; page < 4; page++) {
+      if (page > 0) take_long_link(&c, &text);
+      ask(&c, "GET", bytes_text(&text), NULL, NULL);
+      bytes_append(&ids, c.body + strlen("[{\"id\":\""), 1);
+    }
+    assert_string_equal(bytes_text(&ids), orders[i / 3 % 3][1]);
+    assert_header(&c, "Link", NULL);
+    bytes_close(&text);
+    bytes_close(&ids);
     client_close(&c);
   }
 }
