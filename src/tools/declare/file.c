@@ -228,9 +228,10 @@ static bool is_caseless(struct slice value) {
 }
 
 static bool read_uniqueness(const struct declarations *file, struct slice settings, struct declared *index) {
-  const struct slice unique = field_of(settings, "unique"), arrays = field_of(settings, "arrays");
-  if (unique.n == 0 || json_type(unique) == JSON_FALSE)
-    return arrays.n == 0 || declarations_complain(file, arrays.at, "\"arrays\" needs \"unique\".");
+  struct slice unique, arrays;
+  const bool has_arrays = json_member(settings, "arrays", &arrays);
+  if (!json_member(settings, "unique", &unique) || json_type(unique) == JSON_FALSE)
+    return !has_arrays || declarations_complain(file, arrays.at, "\"arrays\" needs \"unique\".");
 
   struct unique_request request;
   struct bytes text = {0};
@@ -238,7 +239,7 @@ static bool read_uniqueness(const struct declarations *file, struct slice settin
   const bool is_kind = unique_request_read(&request, is_true ? unique : text_of(settings, "unique", &text)) &&
                        (is_true || uniqueness_ignores_case(request.kind));
   const bool is_rule =
-      is_kind && (arrays.n == 0 || unique_request_read_arrays(&request, text_of(settings, "arrays", &text)));
+      is_kind && (!has_arrays || unique_request_read_arrays(&request, text_of(settings, "arrays", &text)));
   bytes_close(&text);
   if (!is_kind)
     return declarations_complain(file, unique.at,

@@ -106,6 +106,17 @@ def test_only_a_caseless_index_within_the_key_ignores_case(connect, cluster, nam
     assert call("upsert", {"team": 1, "nick": "ADA"})["id"] != ada["id"]
 
 
+@pytest.mark.parametrize("unique", ["ascii", "unicode"])
+def test_a_key_is_matched_by_the_rule_of_its_index(connect, cluster, name, unique):
+    """The key has a field beside the index, so the client itself looks for the document."""
+    call, _ = methods_of(connect(), name)
+    call("index", "nick", unique=unique)
+    nicks = ["ÉÖa", "Éöa", "éÖa", "éöA", "éöa", "Ив", "ив"]
+    ids = [call("upsert", {"nick": nick, "site": 1})["id"] for nick in nicks]
+    assert [ids.index(each) for each in ids] == ([0, 1, 2, 3, 3, 5, 6] if unique == "ascii" else [0, 0, 0, 0, 0, 5, 5])
+    assert [call("upsert", {"nick": nick})["id"] for nick in nicks] == ids
+
+
 def test_two_matches_are_an_error(connect, cluster, name):
     call, fail = methods_of(connect(), name)
     call("add_all", twins := [{"id": "a", **ADA}, {"id": "b", **ADA}])

@@ -393,4 +393,4 @@ def test_backups_of_releases(export: Export) -> None:
     for file in sorted(OLD_DATA.glob("*.backup")):
         formats.add(json.loads(file.read_bytes().splitlines()[0])["coracle_backup"])
         assert not export_and_compare(export, file).has_note("cannot read", "left_behind")
-    assert formats == set(range(1, 11))
+    assert formats == set(range(1, 12))

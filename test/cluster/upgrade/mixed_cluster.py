@@ -147,3 +147,23 @@ def test_a_write_that_an_old_leader_would_misread_is_refused(make_cluster):
     assert delete({"$not": {"exists": False}}).code == "cluster_too_old"
     assert wait_same(cluster.nodes) == before
     assert delete({"$not": {"id": "other"}}).json()["changed"] == len(before) == 1
+
+
+def test_unique_indexes_keep_the_old_kinds_beside_an_old_leader(make_cluster):
+    cluster = make_cluster(3, FORWARD)
+    start_old_cluster(cluster)
+    leader, (follower, _) = cluster.wait_formed()
+    restart_as(cluster, follower, BINARY)
+    assert cluster.wait_leader() is leader
+    assert follower.request("PUT", "/v1/collections/users/indexes/a.b?unique=unicode").code == "cluster_too_old"
+
+    # A dump names the exact kind, but the command must not send that to the old leader.
+    exact = {"collections": {"users": {"indexes": {"a.b": {"arrays": "skip", "unique": "ascii"}}}}}
+    command(follower, "declarations", "apply", "-", input=json.dumps(exact))
+    assert json.loads(command(follower, "declarations", "dump").stdout) == exact
+
+    cluster.make_leader(follower)
+    assert follower.request("PUT", "/v1/collections/users/indexes/c.d?unique=caseless").json()["folding"] == "ascii"
+    assert follower.request("PUT", "/v1/collections/users/indexes/c.d?unique=unicode").code == "cluster_too_old"
+    compare_states(follower)
+    cluster.check_alive()

@@ -1,5 +1,6 @@
 """Data directories of an older version (old_data/make.py) are read whole, and gone on with."""
 
+import itertools
 import json
 import tarfile
 from functools import partial
@@ -12,7 +13,7 @@ from documents import documents, wait_same
 from lines import export_lines
 from node import Node
 from old_data.make import ARTICLES, BINS, MANAGER, ON_DELETE, SCHEMA, SHIP_SCHEMA, STRICT_SCHEMA, TABLE_SCHEMA, TOKEN
-from old_data.make import CREW, CREW_MISTAKES, CREW_SCHEMA, POSITIONS, WITH_EVERY_FEATURE
+from old_data.make import CREW, CREW_MISTAKES, CREW_SCHEMA, POSITIONS, UNIQUE_KINDS, WITH_EVERY_FEATURE
 from old_data.make import add_standby, documents_of, matches, send
 from process import BINARY, run
 from recovery.test_undo import undo
@@ -112,6 +113,7 @@ def check_unique_index(node):
     for name in ("ada", "grace"):
         refused = node.put("other", json.dumps({"mail": f"{name.upper()}@example.org"}), "users")
         assert (refused.code, refused.json()["other_id"]) == ("not_unique", name)
+    assert node.get("/v1/collections/users/indexes/mail").json()["folding"] == "ascii"
 
 
 def test_a_directory_with_a_history(make_cluster):
@@ -380,6 +382,25 @@ def test_a_directory_with_upserts_and_undo_numbers(make_cluster, is_finished):
             check_crew(node, f"crew-{mistake}-{noted['part']}")
 
 
+def check_unique_kinds(node):
+    for (unique, arrays), part in itertools.product(UNIQUE_KINDS, ("first", "second")):
+        leads = [{"name": "Émile"}, {"name": "ÉmIlE"}, {"name": "éMile"}, {"name": "Öz"}, {"name": "öz"}, []]
+        name = f"{unique}-{arrays}-{part}"
+        codes = [node.put(f"new-{i}", json.dumps({"lead": lead}), name).code for i, lead in enumerate(leads)]
+        in_ascii, in_unicode = ("not_unique" if holds else None for holds in (unique != "true", unique == "unicode"))
+        in_path = "array_in_path" if arrays == "refuse" else None
+        assert codes == ["not_unique", in_ascii, in_ascii, None, in_unicode, in_path], name
+
+
+def test_a_directory_with_each_kind_of_unique_index(make_cluster):
+    cluster = make_cluster(1)
+    then, expected = unpack("kinds", cluster.nodes[0].data_dir)
+    node, _ = cluster.start().wait_formed()
+    assert documents(node) == expected
+    check_keys(node, then["keyed"])
+    check_unique_kinds(node)
+
+
 BACKUP_CHECKS = {
     **{name: partial(check_first_features, name=name) for name in ("log", "indexes", "expiring", "tokens")},
     "history": check_unique_index,
@@ -391,12 +412,13 @@ BACKUP_CHECKS = {
     "relations": check_relations,
     "repaired": check_repaired,
     "upserts": check_all_schemas,
+    "kinds": check_unique_kinds,
 }
 
 
 def test_every_format_has_a_backup():
     heads = [json.loads((FOLDER / f"{name}.backup").read_bytes().splitlines()[0]) for name in BACKUP_CHECKS]
-    assert {head["coracle_backup"] for head in heads} == set(range(1, 11))
+    assert {head["coracle_backup"] for head in heads} == set(range(1, 12))
 
 
 @pytest.mark.parametrize("name", BACKUP_CHECKS)

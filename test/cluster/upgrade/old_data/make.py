@@ -24,6 +24,8 @@ Writes to this folder, of a node that was alone:
                history and once in the log. The running node has rewritten its damaged snapshot and meta files
     upserts    of 0.10.0: all of undos, strict, tables and relations, and what use_protocol_16() writes, once in the
                history and once in the log. The image is of version 11
+    kinds      of 0.11.0: like snapshot, with each kind of unique index, once in the snapshot and once in the log.
+               The backup is of version 11
 
 and of three nodes with certificates, each in a folder of its name:
 
@@ -68,7 +70,7 @@ from storage.test_scrub import SCRUBS, flip, newest, wait_repaired, zero  # noqa
 
 SMALL_LOG = ["--compact-bytes", "16384"]
 OPTIONS: dict[str, list[str]] = {"log": [], "snapshot": SMALL_LOG, "indexes": SMALL_LOG, "expiring": SMALL_LOG}
-OPTIONS["tokens"] = OPTIONS["closed"] = OPTIONS["history"] = OPTIONS["standby"] = SMALL_LOG
+OPTIONS["tokens"] = OPTIONS["closed"] = OPTIONS["history"] = OPTIONS["standby"] = OPTIONS["kinds"] = SMALL_LOG
 WITH_EVERY_FEATURE = ("search", "undos", "strict", "tables", "relations", "repaired", "upserts")
 OPTIONS |= dict.fromkeys(WITH_EVERY_FEATURE, SMALL_LOG)
 TOKEN = "made-elsewhere-for-a-test-of-old-data"
@@ -140,6 +142,7 @@ QUERIES = [
     )),
     "match=oar+stern+daily&words=any", "match=ro&words=typing", "sort=title&collation=caseless",
 ]  # fmt: skip
+UNIQUE_KINDS = [(unique, arrays) for unique in ("true", "ascii", "unicode") for arrays in ("skip", "refuse")]
 BINS = 130  # more operations than a small transaction has
 Write = tuple[str, str, str, dict[str, str]]  # method, path, body, headers
 
@@ -435,6 +438,17 @@ def use_protocol_16(node: Node, part: str) -> dict[str, object]:
     return noted | reuse_removed_field(node, f"contacts-{part}")
 
 
+def declare_unique_kinds(node: Node, part: str) -> list[dict[str, object]]:
+    """Gives each kind a collection. Returns writes with keys, of which the kinds refuse different ones."""
+    writes: list[Write] = []
+    for unique, arrays in UNIQUE_KINDS:
+        name = f"{unique}-{arrays}-{part}"
+        Database(node).put(f"{name}/indexes/lead.name?unique={unique}&arrays={arrays}")
+        leads = [{"name": "Émile"}, {"name": "ÉMILE"}, {"name": "émile"}, [{"name": "Émile"}]]
+        writes += [("PUT", document_path(name, str(i)), json.dumps({"lead": lead}), {}) for i, lead in enumerate(leads)]
+    return send_twice(node, writes, f"kinds-{part}")
+
+
 def damage_and_repair(node: Node) -> None:
     """Runs a stopped node until it has repaired its snapshot and meta files."""
     options = node.options
@@ -481,6 +495,8 @@ def make(name: str, folder: Path) -> None:
         assert node.put("ada", '{"mail": "ada@example.org"}', "users").status == 201
         keyed += claim(node, "first")
         move_log_to_history(node)
+    if name == "kinds":
+        keyed += declare_unique_kinds(node, "first")
     declare_features(node, name, "first")
     bulk = [use_bulk_commands(node, "first")] if name == "repaired" else []
     numbered = [use_protocol_16(node, "first")] if name == "upserts" else []
@@ -510,13 +526,15 @@ def make(name: str, folder: Path) -> None:
         declare_schema(node, "oars")
     if name in WITH_EVERY_FEATURE:
         parts.append(use_every_feature(node, "second", keyed))
+    if name == "kinds":
+        keyed += declare_unique_kinds(node, "second")
     declare_features(node, name, "second")
     if name == "repaired":
         bulk.append(use_bulk_commands(node, "second"))
     if name == "upserts":
         numbered.append(use_protocol_16(node, "second"))
     undone = make_and_undo_mistakes(node) if name in ("undos", "repaired", "upserts") else []
-    if name in ("history", "standby", *WITH_EVERY_FEATURE):
+    if name in ("history", "standby", "kinds", *WITH_EVERY_FEATURE):
         run(folder, "backup", "--node", node.address, "--overwrite", HERE / f"{name}.backup", status=0)
     wait_same(cluster.nodes)
     found = rows_of(documents(node))
