@@ -26,8 +26,9 @@ class Break(NamedTuple):
 
 BREAKS = [
     Break(
-        "reference/cluster-api", '{"coracle_backup":1,', '{"coracle_backup":10,',
-        "Backups always have format 10, so a script that reads `coracle_backup` must accept that number.",
+        "reference/cluster-api", '{"coracle_backup":1,', '{"coracle_backup":11,',
+        "Backups have format 10, or 11 once the upgrade is finished, so a script that reads `coracle_backup` must "
+        "accept both numbers.",
     ),
     Break(
         "terminal", '"undo":"coracle undo --change …"', '"undo":"coracle undo …"',
