@@ -465,7 +465,7 @@ export class Transaction {
   async #findByKey(name, key) {
     const list = async (/** @type {import('./upsert_key.js').Foldings} */ foldings) => {
       // Other spellings may come before the one that an ascii index means.
-      const limit = [...foldings.values()].includes('ascii') ? undefined : 2;
+      const limit = [...foldings.values()].includes('ascii') ? Infinity : 2;
       const found = await this.#list({ name, selection: key.selection(foldings), parameters: { count: false }, limit });
       return found.filter((document) => key.isKeyOf(document, foldings));
     };

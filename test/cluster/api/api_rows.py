@@ -118,7 +118,7 @@ READS = both(
     Row("export", "GET", COLLECTION, 200, headers={"Accept": NDJSON}, expected={"content-type": NDJSON},
         shows=r'^\{"id":"{id}","n": 1,"price":0.10\}\n$'),
     Row("backup", "GET", ALL, 200, headers={"Accept": NDJSON}, expected={"content-type": NDJSON},
-        shows=r'^\{"coracle_backup":10,[^$]*\{"collection":"backup[^"]*",'
+        shows=r'^\{"coracle_backup":11,[^$]*\{"collection":"backup[^"]*",'
         r'"document":\{"id":"{id}","n": 1,"price"'
         r':0.10\}\}\n([^$]*\n)?\{"end":true,"documents":\d+,"checksum":"[0-9a-f]{16}"\}\n$'),
     Row("collections, head", "HEAD", "/v1/collections", 200, expected={"content-length": r"\d+"}),

@@ -48,8 +48,8 @@ SAMPLE = r"""{
     },
     "users": {
       "indexes": {
-        "email": {"unique": "caseless"},
-        "login": {"collation": "caseless", "unique": "caseless"},
+        "email": {"unique": "unicode"},
+        "login": {"collation": "caseless", "unique": "unicode"},
         "name": {"collation": "caseless", "unique": true}
       }
     }
@@ -221,7 +221,7 @@ def test_files_without_collections(site):
 def test_every_change_of_an_index(site):
     """Goal: without --prune an index only gets stronger. With it, the index becomes as the file says, unless a unique
     index would be gone for a moment. A run without --prune never makes that impossible."""
-    rules = [{}, UNIQUE, CASELESS]
+    rules = [{}, UNIQUE, {"unique": "ascii"}, {"unique": "unicode"}]
     kinds = [(rule, order) for rule in range(3) for order in (False, True)]
     pairs = {f"c{n}": pair for n, pair in enumerate((old, new) for old in kinds for new in kinds)}
 

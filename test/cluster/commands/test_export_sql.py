@@ -79,7 +79,7 @@ def test_a_shop_continues(export: Export, make_cluster: Maker) -> None:
     shop.load("orders", [{"user": 1, "total": 5}, {"user": 2, "seller": 1, "day": "2026-03-01"}])
     shop.load("notes", [{"id": "a", "order": 2, "text": "Oars"}])
     shop.put("sessions/s?expires_in=3600", {})
-    for index in ("users/indexes/email?unique=caseless", "orders/indexes/day,total", "orders/indexes/tags"):
+    for index in ("users/indexes/email?unique=ascii", "orders/indexes/day,total", "orders/indexes/tags"):
         shop.put(index)
     command(node, "index", "add", "notes", "text", "--ranked")
     shop.refer("orders", "user", "users", "cascade")
@@ -386,6 +386,11 @@ def test_balances_add_up(export: Export, trio: Cluster) -> None:
             assert sum(sums) == 200_000
             seen.add(sums[0])
     assert len(seen) == 3
+
+
+def test_sql_folds_only_ascii_and_says_so(export: Export, backup: Any) -> None:
+    db = export(backup({"collection": "users", "unique": "unicode", "index": "email"}, *rows("users", {"email": "É"})))
+    assert db.has_note("the caseless comparison of email beyond A to Z", "left_behind")
 
 
 def test_backups_of_releases(export: Export) -> None:

@@ -107,7 +107,7 @@ def test_merge_and_replace(table: Keyed, text: str) -> None:
 
 
 def test_keys_match_as_in_the_index(table: Keyed) -> None:
-    table.index("key", "caseless")
+    table.index("key", "ascii")
     for number, key in enumerate(["Ada", "É", 7, "8", True]):
         table.send("POST", id=number, key=key)
     text = as_json([{"id": None, "key": key, "v": 1} for key in ("ADA", "é", 7.0, "7", 8, True)])

@@ -199,7 +199,7 @@ def test_a_restore_raises_the_counter_first_and_never_lowers_it(make_cluster: Ma
     source.post()
     source.reserve("count=19")
     text = backup(source.node)
-    assert text.startswith('{"coracle_backup":10,')
+    assert text.startswith('{"coracle_backup":11,')
     assert restore(target.node, text.replace('"counter":20', '"counter":-1')).code == "invalid_backup"
     assert restore(target.node, text[:text.index('{"collection":"items","document"')]).code == "incomplete_backup"
     assert '"counter":20' in backup(target.node)

@@ -266,7 +266,7 @@ def test_backup_restore_restart_and_undo(make_cluster):
     send(source, "PUT", "bills/a", {"n": 1, "created": STORED})
     declare(source, "bills", "?strict=true&existing=keep", n={"minimum": 2}, created=TIME)
     backup = send(source, "GET", "/v1/collections", headers={"Accept": NDJSON}).body.decode()
-    assert backup.startswith('{"coracle_backup":10,')
+    assert backup.startswith('{"coracle_backup":11,')
 
     restore = ("POST", "/v1/collections?existing=replace", backup, {"Content-Type": NDJSON})
     send(target, "PUT", "bills/b", {"created": OFFSET})

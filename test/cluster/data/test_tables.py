@@ -236,7 +236,7 @@ def test_backups_and_restarts_keep_a_table_as_it_is(make_cluster):
     items.declare(COUNTER | STAMPS, "table=true&existing=fill")
     items.send("PUT", "/new", {"n": 1})
     text = backup(items.node)
-    assert text.startswith('{"coracle_backup":10,')
+    assert text.startswith('{"coracle_backup":11,')
     for query in ("", "existing=replace"):
         assert restore(copy.node, text, query).status == 200
         assert (copy.all(), copy.marks()) == (items.all(), ["strict", "table"])

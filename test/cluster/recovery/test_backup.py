@@ -219,7 +219,7 @@ def test_what_is_no_whole_backup(make_cluster, tmp_path):
         "array": (b'[{"id":1}]\n', "not a backup"),
         "empty": (b"", "empty"),
         "utf-16": (whole.decode().encode("utf-16"), "UTF-16"),
-        "newer": (b"".join(make_backup(1)).replace(b'"coracle_backup":1', b'"coracle_backup":11'), "newer version"),
+        "newer": (b"".join(make_backup(1)).replace(b'"coracle_backup":1', b'"coracle_backup":12'), "newer version"),
     }
     for name, (data, wanted) in cases.items():
         (tmp_path / "file").write_bytes(data)

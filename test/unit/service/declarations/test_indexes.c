@@ -136,7 +136,7 @@ TEST(a_backup_has_them) {
   ask(&from, "PUT", ITEMS "/indexes/price", NULL, NULL);
   ask(&from, "GET", "/v1/collections", "Accept: " NDJSON "\r\n", NULL);
   assert_string_equal(without_time_and_checksum(&from),
-                      "{\"coracle_backup\":10,\"revision\":19,\"documents\":1}\n"
+                      "{\"coracle_backup\":11,\"revision\":19,\"documents\":1}\n"
                       "{\"collection\":\"items\",\"index\":\"/\\\".b\"}\n"
                       "{\"collection\":\"items\",\"index\":\"price\"}\n"
                       "{\"collection\":\"items\",\"document\":{\"id\":\"a\"}}\n"

@@ -176,9 +176,9 @@ TEST(a_backup_keeps_uniqueness) {
   open_with_index(&from);
   ask_while(&from, "PUT", ITEMS "/indexes/a,b?unique=true", NULL, "", take_step);
   ask(&from, "GET", "/v1/collections", "Accept: application/x-ndjson\r\n", NULL);
-  assert_body_has(&from, "{\"coracle_backup\":10,");
+  assert_body_has(&from, "{\"coracle_backup\":11,");
   assert_body_has(&from, "{\"collection\":\"items\",\"unique\":true,\"index\":\"a,b\"}\n"
-                         "{\"collection\":\"items\",\"unique\":\"caseless\",\"index\":\"mail\"}\n");
+                         "{\"collection\":\"items\",\"unique\":\"unicode\",\"index\":\"mail\"}\n");
   client_open(&to, LEADER, API_REDIRECT);
   for (int round = 0; round < 2; round++) { /* into an empty cluster, and then over documents to be checked */
     ask_while(&to, "POST", "/v1/collections?existing=replace", NDJSON, from.body, take_step);

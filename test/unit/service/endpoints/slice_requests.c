@@ -244,6 +244,8 @@ static const struct slice_request indexes[] = {
     {201, "PUT", ITEMS "/indexes/n?unique=true", NULL, NULL},
     {201, "PUT", ITEMS "/indexes/title?unique=caseless", NULL, NULL},
     {409, "PUT", ITEMS "/indexes/state?unique=true", NULL, NULL},
+    {409, "PUT", ITEMS "/indexes/state?unique=ascii&arrays=skip", NULL, NULL},
+    {409, "PUT", ITEMS "/indexes/state?unique=unicode&arrays=refuse", NULL, NULL},
     {409, "PUT", ITEMS "/x", JSON, "{" LARGE ",\"title\":\"TITLE 1\"}"},
     {409, "PATCH", ITEMS "?n:gt=1&sort=n&limit=all", JSON, "{\"title\":\"same\"}"},
     GET(200, ITEMS "/indexes/n?" READ),

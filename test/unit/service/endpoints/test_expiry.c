@@ -222,7 +222,7 @@ TEST(a_backup_has_what_is_left) {
   from.view.now_ms += 10500;
   send_to(&from, "GET", ALL, ACCEPT, NULL, 200);
   assert_string_equal(without_time_and_checksum(&from),
-                      "{\"coracle_backup\":10,\"revision\":19,\"documents\":3}\n"
+                      "{\"coracle_backup\":11,\"revision\":19,\"documents\":3}\n"
                       "{\"collection\":\"items\",\"expires_in\":20,\"document\":{\"id\":\"a\"}}\n"
                       "{\"collection\":\"items\",\"expires_in\":30,\"text\":\"{\\n\\\"id\\\":\\\"b\\\"}\"}\n"
                       "{\"collection\":\"items\",\"document\":{\"id\":\"c\"}}\n"

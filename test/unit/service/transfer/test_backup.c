@@ -50,7 +50,7 @@ TEST(a_line_a_document) {
   assert_header(&c, "Content-Type", "application/x-ndjson");
   assert_header(&c, "Coracle-Revision", "19");
   assert_string_equal(without_time_and_checksum(&c),
-                      "{\"coracle_backup\":10,\"revision\":19,\"documents\":3}\n"
+                      "{\"coracle_backup\":11,\"revision\":19,\"documents\":3}\n"
                       "{\"collection\":\"a\",\"text\":\"{\\n\\t\\\"id\\\":\\\"z\\\",\\r\\n\\\"x\\\":"
                       "\\\"\\\\\\\"\\\\\\\\\\\"}\"}\n"
                       "{\"collection\":\"items\",\"document\":{\"id\": 17}}\n"
@@ -68,7 +68,7 @@ TEST(of_nothing_it_is_whole_too) {
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "GET", ALL, ACCEPT, NULL);
   assert_string_equal(without_time_and_checksum(&c),
-                      "{\"coracle_backup\":10,\"revision\":16,\"documents\":0}\n"
+                      "{\"coracle_backup\":11,\"revision\":16,\"documents\":0}\n"
                       "{\"end\":true,\"documents\":0}\n");
   restore(&c, "", c.body);
   assert_int_equal(c.status, 200);
@@ -189,7 +189,7 @@ TEST(what_is_no_whole_backup_is_told) {
       {"\x1f\x8b\x08 ...", "invalid_backup", "gunzip", 400, 0},
       {"\xff\xfe{", "invalid_backup", "UTF-16", 400, 0},
       {LINE_A LINE_B LAST, "invalid_backup", "beginning", 400, 0},
-      {"{\"coracle_backup\":11,\"documents\":0}\n{\"end\":true,\"documents\":0}\n", "invalid_backup",
+      {"{\"coracle_backup\":12,\"documents\":0}\n{\"end\":true,\"documents\":0}\n", "invalid_backup",
        "newer version", 400, 0},
       {FIRST LINE_A LINE_B, "incomplete_backup", "last line is missing", 400, 2},
       {FIRST LINE_A "{\"collection\":\"d\",\"docu", "incomplete_backup", "2 documents, but received 1", 400,
@@ -272,7 +272,7 @@ TEST(tokens_are_in_it_on_request) {
   char admin[128], shop[128], headers[256];
   back_up_closed(&c, admin, shop, &lines);
   const char *text = (const char *)lines.data;
-  assert_non_null(strstr(text, "{\"coracle_backup\":10,\"revision\":20,\"documents\":1,"));
+  assert_non_null(strstr(text, "{\"coracle_backup\":11,\"revision\":20,\"documents\":1,"));
   assert_non_null(strstr(text, ",\"tokens\":true}\n{\"token\":"));
   assert_non_null(strstr(text, "}\n{\"token\":\"admin\",\"record\":\""));
   assert_non_null(strstr(text, "\"}\n{\"token\":\"anyone\",\"record\":\""));
@@ -285,7 +285,7 @@ TEST(tokens_are_in_it_on_request) {
   for (int i = 0; i < 2; i++) {
     ask(&c, "GET", i == 0 ? ALL : ALL "?tokens=false", headers, NULL);
     assert_string_equal(without_time_and_checksum(&c),
-                        "{\"coracle_backup\":10,\"revision\":20,\"documents\":1}\n"
+                        "{\"coracle_backup\":11,\"revision\":20,\"documents\":1}\n"
                         "{\"collection\":\"items\",\"document\":{\"id\":\"a\"}}\n"
                         "{\"end\":true,\"documents\":1}\n");
   }

@@ -11,11 +11,11 @@
 
 /* The checksum is from `head -n -1 | xxhsum`. */
 #define FIRST                                                                                                \
-  "{\"coracle_backup\":10,\"revision\":18,\"documents\":2,\"time\":\"2027-01-15T08:00:00.000Z\","            \
+  "{\"coracle_backup\":11,\"revision\":18,\"documents\":2,\"time\":\"2027-01-15T08:00:00.000Z\","            \
   "\"checksum\":\"xxh64\"}"
 #define LINE_A "{\"collection\":\"items\",\"document\":{\"id\":\"a\"}}"
 #define LINE_B "{\"collection\":\"items\",\"document\":{\"id\":\"b\"}}"
-#define LAST "{\"end\":true,\"documents\":2,\"checksum\":\"4182aa9b379324cd\"}"
+#define LAST "{\"end\":true,\"documents\":2,\"checksum\":\"b3508326585de92c\"}"
 #define BACKUP FIRST "\n" LINE_A "\n" LINE_B "\n" LAST "\n"
 
 static const uint64_t NOW_MS = 1800000000000;

@@ -196,7 +196,7 @@ TEST(a_backup_has_the_schemas_that_its_client_may_read) {
   client_open(&c, LEADER, API_REDIRECT);
   declare(&c, ITEMS SCHEMA, NEEDS_N);
   ask(&c, "GET", "/v1/collections", ACCEPT, NULL);
-  assert_body_has(&c, "{\"coracle_backup\":10,");
+  assert_body_has(&c, "{\"coracle_backup\":11,");
   assert_body_has(&c, "}\n" NEEDS_N_LINE "{\"end\":true,\"documents\":0,");
 
   ask(&c, "POST", "/v1/tokens", JSON, "{\"name\":\"t\",\"may\":\"write\",\"collections\":[\"other\"]}");
@@ -205,14 +205,14 @@ TEST(a_backup_has_the_schemas_that_its_client_may_read) {
            json_string_value(json_object_get(made, "token")));
   json_decref(made);
   ask(&c, "GET", "/v1/collections", headers, NULL);
-  assert_body_has(&c, "{\"coracle_backup\":10,");
+  assert_body_has(&c, "{\"coracle_backup\":11,");
   assert_null(strstr(c.body, "items"));
   ask(&c, "POST", REPLACE, headers + strlen(ACCEPT), FIRST NEEDS_N_LINE LAST);
   assert_problem(&c, 403, "not_allowed");
 
   ask(&c, "DELETE", ITEMS SCHEMA, NULL, NULL);
   ask(&c, "GET", "/v1/collections", ACCEPT, NULL);
-  assert_body_has(&c, "{\"coracle_backup\":10,");
+  assert_body_has(&c, "{\"coracle_backup\":11,");
   assert_null(strstr(c.body, "items"));
   client_close(&c);
 }
