@@ -146,7 +146,7 @@ def test_differences(user):
     assert {query: user.ids(query) for query in expected} == expected
     user.store("orders", {"id": 3, "name": "Öl"})
     queries = ("name:contains=ol", "name:eqCaseless=öl", "name:startsWith=ö", "tags:contains=NEW")
-    assert [user.ids(query) for query in queries] == [[3], [], [], []]
+    assert [user.ids(query) for query in queries] == [[3], [3], [3], []]
     assert user.get("misspelt") == []
     assert user.get("orders?sum=total")[0]["sum"] == {"total": LARGE + Decimal("0.3")}
     assert user.send("PATCH", "orders/10", [{"op": "add", "path": "/note", "value": None}]).json()["note"] is None
