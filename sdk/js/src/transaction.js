@@ -35,6 +35,7 @@ import { Writes } from './writes.js';
 /** @import { Query } from './queries.js' */
 /** @import { UpsertKey } from './upsert_key.js' */
 /** @import { Overlay } from './writes.js' */
+/** @import { Foldings } from './upsert_key.js' */
 
 /** @typedef {{name: string, deletes: boolean, work: Promise<number>, given: {isUsed: boolean}}} RunningChange */
 /** The moment of a call: its number, how many writes it follows, and the changes by filter that were still reading.
@@ -463,7 +464,7 @@ export class Transaction {
   /** A caseless index allows no other spelling beside an exact match, so only a miss needs to know the indexes.
    *  @param {string} name @param {UpsertKey} key */
   async #findByKey(name, key) {
-    const list = async (/** @type {import('./upsert_key.js').Foldings} */ foldings) => {
+    const list = async (/** @type {Foldings} */ foldings) => {
       // Other spellings may come before the one that an ascii index means.
       const limit = [...foldings.values()].includes('ascii') ? Infinity : 2;
       const found = await this.#list({ name, selection: key.selection(foldings), parameters: { count: false }, limit });
