@@ -20,12 +20,13 @@ static struct json_path steps_after(struct json_path path, size_t n) {
   return (struct json_path){path.steps + n, path.n - n};
 }
 
-/* Takes a field off the front of `rest`. The field may lack each * that comes before a name. Returns false if
- * `rest` begins otherwise. */
-static bool take_field(struct json_path *rest, struct json_path field) {
+/* Takes a condition's field off the front of `rest`. A name that looks into arrays needs no * before it.
+ * Returns false if `rest` begins otherwise. */
+static bool take_field(struct json_path *rest, const struct condition *c) {
+  const struct json_path field = c->field;
   for (size_t i = 0; i < field.n; i++) {
-    if (i > 0 && begins_with_wildcard(*rest) && json_step_is_name(&field.steps[i]))
-      *rest = steps_after(*rest, 1);
+    const bool implies_star = i > 0 && json_step_is_name(&field.steps[i]) && condition_may_enter_arrays(c);
+    if (implies_star && begins_with_wildcard(*rest)) *rest = steps_after(*rest, 1);
     if (rest->n == 0 || !slice_equal(rest->steps[0].name, field.steps[i].name)) return false;
     *rest = steps_after(*rest, 1);
   }
@@ -66,7 +67,7 @@ static bool add_condition(struct element_filter *f, const struct condition *c, s
   if (c->op == OPERATOR_OR) return add_choice(f, c, rest);
   /* {"any":{"gt":1}} is a choice between a test of the element and a test of its field "gt". */
   if (rest.n == 0 && c->field.n > 0) return add_term(f, NULL);
-  if (!take_field(&rest, c->field)) return false;
+  if (!take_field(&rest, c)) return false;
   if (c->op == OPERATOR_ANY)
     return begins_with_wildcard(rest) && add_filter(f, c->filters, steps_after(rest, 1), is_in_choice);
   return rest.n == 0 && ranges_of_condition(c) > 0 && add_term(f, c);
