@@ -59,7 +59,7 @@ TEST(reads_look_into_elements) {
     if (indexes[k] != NULL) build_index(&c, indexes[k]);
     for (c.budget = 0; c.budget <= 1; c.budget++)
       for (size_t i = 0; i < COUNT(rows); i++) expect(&c, rows[i][0], NULL, rows[i][1]);
-    expect(&c, "fields=id,m.n", "Accept: text/csv\r\n", "'a','[1,2,4]'\n'b',8\n");
+    expect(&c, "fields=id,m.n", "Accept: text/csv\r\n", "'a','[1,2,4]'\r\n'b',8\r\n");
     client_close(&c);
   }
 }

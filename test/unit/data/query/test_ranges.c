@@ -36,7 +36,7 @@ TEST(an_index_counts_by_its_ranks_where_its_forms_allow) {
       {".000Z", "soon", "lte=2026", 480, 0},
       {".000Z", "soon", "lt=5", 0, 0},
       {"", "soon", "lt=2026-01-10T00:00:00Z", 217, 0},
-      {".000Z", "2027-01-01T00:00:00Z", "lte=2026-01-10T00:00:00Z", 217, 2},
+      {".000Z", "2027-01-01T00:00:00Z", "lte=2026-01-10T00:00:00Z", 217, 1},
       {"+02:00", "soon", "lt=2026-01-10T00:00:00Z", 218, 3 * EACH_DAY},
       {".000Z", "2026-01-09-b", "lte=2026-01-09", 216, EACH_DAY + 1},
   };
@@ -49,8 +49,8 @@ TEST(an_index_counts_by_its_ranks_where_its_forms_allow) {
     ask(&c, "GET", target, NULL, NULL);
     assert_header(&c, "X-Total-Count", count);
     json_t *plan = body_json(&c);
-    enum { PAGE_AND_NEXT = 2 };
-    if (json_integer_value(json_object_get(plan, "examined")) > rows[i].examined_max + PAGE_AND_NEXT)
+    enum { FOR_PAGE = 3 }; /* its document, the next one, and the first of the open range */
+    if (json_integer_value(json_object_get(plan, "examined")) > rows[i].examined_max + FOR_PAGE)
       fail_msg("%s in times with %s: %s", rows[i].filter, rows[i].ending, c.body);
     json_decref(plan);
     client_close(&c);
