@@ -7,6 +7,7 @@
 #include "store/counters.h"
 #include "store/creations.h"
 #include "store/partial.h"
+#include "store/progress.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -363,6 +364,7 @@ static int apply_command(struct store *store, const struct command *command, str
     deletions_forget(&store->deletions);
     unique_indexes_forget_deleted_ids(store);
     if (store_protocol(store) >= PROTOCOL_CLAIMS_WITHOUT_IDS) keys_erase_claimed_ids(store);
+    progress_erase_places(store);
     result->outcome = STORE_DONE;
     return 0;
   case COMMAND_MARK:
@@ -372,6 +374,7 @@ static int apply_command(struct store *store, const struct command *command, str
     result->outcome = STORE_DONE;
     return 0;
   case COMMAND_CLOCK:
+  case COMMAND_PROGRESS:
     result->outcome = STORE_DONE;
     return 0;
   case COMMAND_ONCE:
@@ -411,6 +414,30 @@ static bool scan_ahead(struct store *store, const struct command *command, size_
   return true;
 }
 
+/* Returns true, and sets the outcome, if the command must have no effect because of its idempotency key. */
+static bool is_stopped_by_key(const struct store *store, const struct command_once *once,
+                              const struct command *c, struct store_result *result) {
+  if (c->progress.n == 0) return store_replay_outcome(store, once, c->shared_key, result);
+  if (progress_is_next(store, once, c)) return false;
+  result->outcome = STORE_OUT_OF_TURN;
+  return true;
+}
+
+static void remember_outcome(struct store *store, struct command_once *once, const struct command *c,
+                             struct store_result *result) {
+  /* A transaction that has failed leaves its change where it was. */
+  if (c->progress.n > 0) {
+    /* Only an image of this protocol version can hold the progress. A leader has raised it already. */
+    store_raise_protocol(store, PROTOCOL_KEYED_CHANGES, result->revision);
+    if (result->outcome == STORE_DONE) progress_advance(store, once, c, result);
+    return;
+  }
+  const bool has_statuses = c->type == COMMAND_TRANSACTION && result->outcome == STORE_DONE;
+  if (has_statuses && store_protocol(store) >= PROTOCOL_STATUSES) creations_write_note(c, result, once->note);
+  /* BASE_MOVED is not final: the leader recomputes the patch and proposes it with the same key. */
+  if (result->outcome != STORE_BASE_MOVED) keys_remember_result(store, once, result);
+}
+
 int store_apply(struct store *store, uint64_t index, const void *command, size_t bytes,
                 struct store_result *result) {
   return store_apply_in_steps(store, index, command, bytes, SIZE_MAX, result);
@@ -427,7 +454,7 @@ int store_apply_in_steps(struct store *store, uint64_t index, const void *comman
   if (error != 0) return error;
   assert(index > store->revision); /* each entry is applied once, in log order */
 
-  if (!has_once || !store_replay_outcome(store, &once, c.shared_key, &r)) {
+  if (!has_once || !is_stopped_by_key(store, &once, &c, &r)) {
     const bool may_pause = store->indexes.n > 0 && work_max < SIZE_MAX && store->staged == NULL;
     const bool stages = may_pause && staged_is_needed(store, &c);
     if (may_pause && !stages && !scan_ahead(store, &c, work_max)) return CORACLE_EBUSY;
@@ -442,11 +469,7 @@ int store_apply_in_steps(struct store *store, uint64_t index, const void *comman
     }
     counters_follow_result(store, &r);
     if (c.clock_ms != 0) r.clock_ms = store_clock_ms(store);
-    const bool has_statuses = c.type == COMMAND_TRANSACTION && r.outcome == STORE_DONE;
-    if (has_once && has_statuses && store_protocol(store) >= PROTOCOL_STATUSES)
-      creations_write_note(&c, &r, once.note);
-    /* BASE_MOVED is not final: the leader recomputes the patch and proposes it with the same key. */
-    if (has_once && r.outcome != STORE_BASE_MOVED) keys_remember_result(store, &once, &r);
+    if (has_once) remember_outcome(store, &once, &c, &r);
     if (store->partial != NULL) partial_end_command(store, &c, &r);
   }
   store->revision = index;

@@ -19,9 +19,12 @@ enum {
   MARK_COMMAND_BYTES = 1 + 8 + 8,
   ORIGIN_FIXED_BYTES = 1 + 1 + 1,
   CHANGE_BYTES = 8 + 8,
+  PROGRESS_FIXED_BYTES = 1 + 4,
 };
 /* The byte with the kind of an origin. */
 enum { KIND_MASK = 0x1f, KEEPS_TIMESTAMPS = 0x20, NAMES_DECLARATIONS = 0x40, HAS_CHANGE = 0x80 };
+/* The flags of a progress. */
+enum { CONTINUES_BATCH = 1, IS_LAST = 2 };
 _Static_assert(sizeof(struct command_once) == ONCE_BYTES - 1, "it is copied as a whole");
 
 /* ---- The table of types ---- */
@@ -141,6 +144,49 @@ static bool origin_is_valid(const struct command *c) {
          c->origin.token.n <= ORIGIN_TOKEN_BYTES_MAX;
 }
 
+/* ---- The progress of a change ---- */
+
+void command_progress_encode(const struct command_progress *p, struct bytes *out) {
+  assert(p->counted_n <= COMMAND_CASCADE_MAX && p->summary.n <= COMMAND_PROGRESS_BYTES_MAX);
+  put_u64(out, p->previous);
+  put_u8(out, (p->continues_batch ? CONTINUES_BATCH : 0) | (p->is_last ? IS_LAST : 0));
+  put_u16(out, (uint16_t)p->counted_n);
+  put_u32(out, (uint32_t)p->summary.n);
+  bytes_append_slice(out, p->summary);
+  bytes_append_slice(out, p->place);
+}
+
+static struct slice read_slice(struct reader *r, size_t n) {
+  const uint8_t *at = get_raw(r, n);
+  return at != NULL ? (struct slice){(const char *)at, n} : (struct slice){NULL, 0};
+}
+
+static bool read_progress(struct slice encoded, struct command_progress *p) {
+  struct reader r = reader_of(encoded.at, encoded.n);
+  p->previous = get_u64(&r);
+  const unsigned flags = get_u8(&r);
+  p->continues_batch = (flags & CONTINUES_BATCH) != 0;
+  p->is_last = (flags & IS_LAST) != 0;
+  p->counted_n = get_u16(&r);
+  p->summary = read_slice(&r, get_u32(&r));
+  p->place = read_slice(&r, reader_left(&r));
+  return reader_ok(&r) && flags <= (CONTINUES_BATCH | IS_LAST);
+}
+
+static bool progress_is_valid(const struct command *c) {
+  struct command_progress p;
+  if (c->type != COMMAND_PROGRESS && types[c->type].layout != LAYOUT_OPERATIONS) return false;
+  return c->progress.n <= COMMAND_PROGRESS_BYTES_MAX && read_progress(c->progress, &p) &&
+         p.counted_n <= c->operations_n;
+}
+
+struct command_progress command_progress_of(const struct command *c) {
+  struct command_progress p;
+  const bool is_valid = read_progress(c->progress, &p);
+  assert(is_valid);
+  return p;
+}
+
 /* ---- Encoding ---- */
 
 static size_t document_command_size(const struct command *c) {
@@ -158,6 +204,7 @@ static bool carries_clock(const struct command *c) {
 size_t command_size(const struct command *c) {
   size_t size = c->once != NULL ? ONCE_BYTES : 0;
   if (c->shared_key != NULL) size += COMMAND_DIGEST_BYTES;
+  if (c->progress.n > 0) size += PROGRESS_FIXED_BYTES + c->progress.n;
   if (carries_clock(c)) size += CLOCK_BYTES;
   if (c->origin.kind != ORIGIN_NONE) size += ORIGIN_FIXED_BYTES + c->origin.token.n;
   if (c->origin.change != 0) size += CHANGE_BYTES;
@@ -233,6 +280,10 @@ void command_encode(const struct command *c, uint8_t *out) {
     if (c->shared_key != NULL)
       out = write_slice(out, (struct slice){(const char *)c->shared_key, COMMAND_DIGEST_BYTES});
   }
+  if (c->progress.n > 0) {
+    assert(c->once != NULL && progress_is_valid(c));
+    out = write_slice(write_uint(write_uint(out, COMMAND_PROGRESS, 1), c->progress.n, 4), c->progress);
+  }
   if (carries_clock(c)) {
     assert(c->clock_ms != 0 && (c->type != COMMAND_CLOCK || c->once == NULL));
     out = write_uint(write_uint(out, COMMAND_CLOCK, 1), c->clock_ms, 8);
@@ -298,17 +349,13 @@ void command_encode(const struct command *c, uint8_t *out) {
     out = write_uint(out, c->type, 1);
     break;
   case LAYOUT_PREFIX:
-    assert(c->type == COMMAND_CLOCK); /* the only prefix that is a command by itself */
+    /* Only these prefixes are commands by themselves. */
+    assert(c->type == COMMAND_CLOCK || (c->type == COMMAND_PROGRESS && c->progress.n > 0));
   }
   assert((size_t)(out - start) == command_size(c));
 }
 
 /* ---- Decoding ---- */
-
-static struct slice read_slice(struct reader *r, size_t n) {
-  const uint8_t *at = get_raw(r, n);
-  return at != NULL ? (struct slice){(const char *)at, n} : (struct slice){NULL, 0};
-}
 
 /* Reads the type, and the time that precedes it where a document expires. */
 static void read_type(struct reader *r, struct command *c) {
@@ -408,6 +455,15 @@ int command_decode(const void *data, size_t bytes, struct command *command, stru
     if (c.type == COMMAND_SCOPED_ONCE) c.shared_key = get_raw(&r, COMMAND_DIGEST_BYTES);
     read_type(&r, &c);
   }
+  const bool has_progress = c.type == COMMAND_PROGRESS;
+  if (has_progress) {
+    c.progress = read_slice(&r, get_u32(&r));
+    if (!is_once) return CORACLE_EMALFORMED;
+    if (reader_left(&r) == 0)
+      is_valid = true; /* the entry writes nothing */
+    else
+      read_type(&r, &c);
+  }
   if (c.type == COMMAND_CLOCK) {
     c.clock_ms = get_u64(&r);
     if (c.clock_ms == 0) return CORACLE_EMALFORMED;
@@ -467,6 +523,7 @@ int command_decode(const void *data, size_t bytes, struct command *command, stru
     break;
   }
   if (!reader_ok(&r) || !is_valid || (has_origin && !origin_is_valid(&c))) return CORACLE_EMALFORMED;
+  if (has_progress && !progress_is_valid(&c)) return CORACLE_EMALFORMED;
 
   *command = c;
   *has_once = is_once;

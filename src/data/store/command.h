@@ -102,6 +102,20 @@
  *   49      16     digest of the key without the name, under which a first try may have been written
  *   65      rest   the command
  *
+ * COMMAND_PROGRESS makes the command one entry of a change that takes several (store/progress.h). It follows
+ * a ONCE or SCOPED_ONCE, and needs PROTOCOL_KEYED_CHANGES. See struct command_progress:
+ *
+ *   0       1      enum command_type
+ *   1       4      n = bytes of the progress, at most COMMAND_PROGRESS_BYTES_MAX
+ *   5       n      the progress:
+ *           8      previous
+ *           1      1 for `continues_batch`, plus 2 for `is_last`
+ *           2      counted_n, at most the number of operations
+ *           4      s = bytes of the summary
+ *           s      summary
+ *           rest   place
+ *   5+n     rest   a TRANSACTION or BATCH, which may be in a CLOCK; or nothing
+ *
  * COMMAND_MORE_INDEXES is one byte before a DECLARE_INDEX or DECLARE_UNIQUE, and gives it the higher limits
  * on indexes (store.h).
  *
@@ -132,6 +146,7 @@ enum {
   COMMAND_SMALL_TRANSACTION_MAX = 128, /* more operations need PROTOCOL_LARGE_TRANSACTIONS */
   COMMAND_BATCH_MAX = 256,             /* operations, in order; a document may come in several */
   COMMAND_DIGEST_BYTES = 16,
+  COMMAND_PROGRESS_BYTES_MAX = 512 * 1024,
 };
 
 /* JavaScript cannot tell greater integers apart. */
@@ -168,7 +183,8 @@ enum {
   X(RAISE_COUNTER, 25, LAYOUT_COUNTER, "raise-counter")                                                      \
   X(DECLARE_REFERENCES, 26, LAYOUT_SETTING, "declare-references")                                            \
   X(REMOVE_REFERENCES, 27, LAYOUT_SETTING, "remove-references")                                              \
-  X(HUGE_TRANSACTION, 28, LAYOUT_OPERATIONS, "huge-transaction")
+  X(HUGE_TRANSACTION, 28, LAYOUT_OPERATIONS, "huge-transaction") \
+  X(PROGRESS, 29, LAYOUT_PREFIX, "progress")
 
 enum command_type {
 #define X(type, number, layout, name) COMMAND_##type = (number),
@@ -212,6 +228,18 @@ struct command_once {
   uint8_t request[COMMAND_DIGEST_BYTES]; /* digest of everything in the request that its effect depends on */
   uint8_t note[COMMAND_DIGEST_BYTES];    /* of the proposer, kept with the outcome */
 };
+
+/* How far a change with an idempotency key has come with this entry. The store does not read the texts. */
+struct command_progress {
+  uint64_t previous;    /* the revision of the change's previous entry; 0 if this is the first */
+  bool continues_batch; /* the previous entry is the command just before this one, whatever `previous` is */
+  bool is_last;         /* the change ends with this entry, unless an operation of its batch fails */
+  size_t counted_n;     /* the first so many operations count; the others are the actions of references */
+  struct slice summary; /* what a replay needs beside the counts; it must hold nothing of a document */
+  struct slice place;   /* what a retry needs to continue; empty if it cannot */
+};
+/* Appends the bytes for the field `progress` of a command. */
+void command_progress_encode(const struct command_progress *, struct bytes *out);
 
 /* The kinds of requests: the name, the number in the log, and the name that users see. */
 #define ORIGIN_KINDS(X)                                                                                      \
@@ -273,7 +301,7 @@ bool origin_is_lone_declaration(const struct command_origin *);
 #define CHANGE_ID_USUAL_BIT (UINT64_C(1) << 63)
 
 struct command {
-  enum command_type type;           /* never a prefix, except for a CLOCK by itself */
+  enum command_type type;           /* never a prefix, except for a CLOCK or PROGRESS by itself */
   enum command_condition condition; /* PUT, DELETE */
   uint64_t revision;                /* if command_has_revision() */
   struct slice collection;          /* not owned; not TRANSACTION, BATCH */
@@ -293,6 +321,7 @@ struct command {
   /* If the key belongs to one token: the COMMAND_DIGEST_BYTES of the same key without the token's name, not
    * owned. Otherwise NULL. */
   const uint8_t *shared_key;
+  struct slice progress; /* an encoded struct command_progress, not owned; empty if there is none */
   uint64_t protocol; /* RAISE_PROTOCOL: the cluster's new protocol version */
   uint64_t counter;  /* RAISE_COUNTER: the least value that the counter has afterwards */
   struct {
@@ -321,6 +350,9 @@ static inline bool command_is_large_transaction(const struct command *c) {
   return c->type == COMMAND_TRANSACTION && c->operations_n > COMMAND_SMALL_TRANSACTION_MAX;
 }
 
+/* The command must have a progress. The texts point into that. */
+struct command_progress command_progress_of(const struct command *);
+
 /* Returns true for a write of documents or a drop. */
 bool command_writes_documents(const struct command *);
 /* Returns true for those, and for a declaration or a counter. Other commands are recognised by their first
@@ -348,16 +380,18 @@ bool command_next(struct slice *encoded, struct command *operation);
 /* A collection's name is 1 to 128 bytes of letters, digits, '-', '_' and '.', and not "." or "..". An id is 1
  * to 512 bytes of UTF-8 without control characters (below 0x20, 0x7f), and not "." or "..". */
 bool collection_name_is_valid(struct slice);
-/* Counters, declarations and tokens are documents too, in hidden collections that no client can name.
+/* Counters, declarations, tokens and the progress of changes are documents too, in hidden collections that no client can name.
  * These come after all others. Functions that go over documents or collections end before them; store_get(),
  * store_after() and store_count() find what is in them. The id of a counter or of a declaration is the
  * name of its collection. */
+#define CHANGES_COLLECTION "~changes"
 #define COUNTERS_COLLECTION "~counters"
 #define REFERENCES_COLLECTION "~references"
 #define RENAMES_COLLECTION "~renames"
 #define SCHEMAS_COLLECTION "~schemas"
 #define SEARCHES_COLLECTION "~searches"
 #define TOKENS_COLLECTION "~tokens"
+#define UNFINISHED_COLLECTION "~running"
 static inline bool collection_is_hidden(struct slice name) {
   return name.n > 0 && name.at[0] == '~';
 }

@@ -141,6 +141,8 @@ void store_record_past_deletions(struct store *store, uint64_t index, const void
   bool has_once;
   struct store_result first = {0};
   if (command_decode(command, bytes, &c, &once, &has_once) != 0) return;
+  /* The key of a change says nothing about one of its entries. Those count as entries without a key do. */
+  if (c.progress.n > 0) has_once = false;
   if (has_once && !store_replay_outcome(store, &once, c.shared_key, &first)) {
     /* The idempotency key was evicted, so the entry's effect is unknown. Restart the history after it. */
     store_restart_deletion_history(store, index);

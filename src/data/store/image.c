@@ -8,6 +8,7 @@
 #include "store/internal.h"
 #include "store/marks.h"
 #include "store/partial.h"
+#include "store/progress.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -62,6 +63,9 @@ static bool has_extended_table(const struct store_view *view) {
 }
 
 static uint32_t version_for(const struct store_view *view) {
+  if (store_view_count(view, slice_of(CHANGES_COLLECTION)) > 0 ||
+      store_view_count(view, slice_of(UNFINISHED_COLLECTION)) > 0)
+    return IMAGE_VERSION_PROGRESS;
   if (store_view_count(view, slice_of(RENAMES_COLLECTION)) > 0) return IMAGE_VERSION_RENAMES;
   if (store_view_count(view, slice_of(COUNTERS_COLLECTION)) > 0 ||
       store_view_count(view, slice_of(REFERENCES_COLLECTION)) > 0 || has_extended_table(view))
@@ -265,7 +269,7 @@ static int read_header(struct image_decoder *d) {
   d->keys = get_u32(&r);
   d->rest_bytes = get_u32(&r);
   /* Each version has the features of those before it. An unknown version has none. */
-  d->has_unique = version >= IMAGE_VERSION_UNIQUE && version <= IMAGE_VERSION_RENAMES;
+  d->has_unique = version >= IMAGE_VERSION_UNIQUE && version <= IMAGE_VERSION_PROGRESS;
   d->has_protocol = version == IMAGE_VERSION_PROTOCOL || d->has_unique;
   d->has_tokens = version == IMAGE_VERSION_TOKENS || d->has_protocol;
   d->has_clock = version == IMAGE_VERSION_EXPIRY || d->has_tokens;
@@ -340,8 +344,10 @@ static int end_record(struct image_decoder *d) {
        (slice_is(collection, COUNTERS_COLLECTION) || slice_is(collection, REFERENCES_COLLECTION))) ||
       (d->version >= IMAGE_VERSION_RENAMES && slice_is(collection, RENAMES_COLLECTION));
   /* The id of a declaration, a counter or a list of renames is the name of its collection. */
-  if ((!is_token && !collection_name_is_valid(is_setting ? id : collection)) || !document_id_is_valid(id))
-    return CORACLE_EMALFORMED;
+  const bool has_valid_name = d->version >= IMAGE_VERSION_PROGRESS && collection_holds_progress(collection)
+                                  ? progress_record_is_valid(d->record)
+                                  : is_token || collection_name_is_valid(is_setting ? id : collection);
+  if (!has_valid_name || !document_id_is_valid(id)) return CORACLE_EMALFORMED;
   if (d->record->expires && store_record_expires_ms(d->record) == 0) return CORACLE_EMALFORMED;
   /* Records ascend strictly by collection and id, so no document comes twice. */
   if (d->last != NULL) {
@@ -370,6 +376,12 @@ static int read_key(struct image_decoder *d) {
   if (!key_decode(d->head, &key)) return CORACLE_EMALFORMED;
   if (key.revision <= d->last_key || key.revision > d->store->revision) return CORACLE_EMALFORMED;
   if (store_find_idempotency_key(d->store, key.once.key, &known)) return CORACLE_EMALFORMED;
+  /* A key has a progress only if its change has ended, and then always. */
+  struct stored_progress progress;
+  const bool has_progress = store_find_progress(d->store, key.once.key, &progress);
+  if (has_progress != (key.outcome == STORE_CHANGE_ENDED) ||
+      (has_progress && progress.state == PROGRESS_UNFINISHED))
+    return CORACLE_EMALFORMED;
   if (!store_add_idempotency_key(d->store, d->head)) {
     d->keys--;
     state_hash_subtract(&d->state_hash, state_hash_of(d->head, KEY_BYTES));

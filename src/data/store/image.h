@@ -7,7 +7,8 @@
  *
  *   offset  bytes
  *   0       4      "CRCI"
- *   4       4      version of the format: 11 with a list of renames; else
+ *   4       4      version of the format: 12 with the progress of a change; else
+ *                  11 with a list of renames; else
  *                  10 with a counter, a reference or an extended table; else
  *                  9 with marks; else 8 from protocol version 12 on; else 7 with
  *                  unique indexes; else 6 with a raised protocol version; else 5 with tokens; else 4 with a
@@ -31,7 +32,8 @@
  *             16     digest of the request
  *             16     note
  *             8      revision of the command: above the previous key's, and at most that of the header
- *             1      enum store_outcome, but not BASE_MOVED, KEY_REUSED or FULL
+ *             1      enum store_outcome, but not BASE_MOVED, KEY_REUSED, FULL, UNCHANGED or OUT_OF_TURN.
+ *                    It is CHANGE_ENDED only if the key has a document in ~changes
  *             1      enum store_outcome of the operation that failed, if that is REFUSED, else 0. It is
  *                    EXISTS, NOT_FOUND, PRECONDITION_FAILED, NOT_UNIQUE, TOO_MANY_VALUES or
  *                    ARRAY_IN_PATH
@@ -65,7 +67,7 @@
  * Schemas, search declarations and tokens are documents (store/command.h). An image with a schema has a
  * protocol version of at least PROTOCOL_SCHEMAS. Search declarations, and the higher limits on indexes, need
  * version 8. Counters and references are documents too, and need version 10. Lists of renames
- * (store/renames.h) need version 11.
+ * (store/renames.h) need version 11, and the progress of changes (store/progress.h) needs version 12.
  * A node refuses a version, of the format or of the protocol, that it does not know.
  *
  * There is no checksum at the end. The state hash is the sum of the hashes of exactly these parts, so it
@@ -87,6 +89,7 @@ enum {
   IMAGE_VERSION_MARKS = 9,
   IMAGE_VERSION_RELATIONS = 10,
   IMAGE_VERSION_RENAMES = 11,
+  IMAGE_VERSION_PROGRESS = 12,
   IMAGE_HEADER_BYTES = 64,
   IMAGE_KEY_BYTES = 60,
   IMAGE_RECORD_BYTES = 15,                /* of a document, beside its collection, id and body */

@@ -3,6 +3,7 @@
  *   command.c       log entries: encoding, decoding, the rules for names
  *   apply.c         applies commands
  *   keys.c          idempotency keys, and the outcomes of their commands
+ *   progress.c      how far the bulk changes and imports with such a key have come
  *   deletions.c     recent deletions, for clients that follow changes
  *   old_names.c     recently removed and renamed fields, for requests that ran meanwhile
  *   renames.c       the part of them that images hold
@@ -600,6 +601,8 @@ struct store {
   uint64_t revision;             /* log index of the last command */
   uint64_t documents;            /* in `index` */
   uint64_t bytes;                /* of all documents */
+  uint64_t progress_bytes;       /* the part of the documents of store/progress.h in that */
+  uint64_t unfinished_changes_n; /* while this is 0, a key need not be looked up among them */
   uint64_t outdated_bytes;       /* of all documents that were replaced or deleted */
   struct state_hash state_hash;  /* of everything that an image holds */
   struct state_hash tokens_hash; /* the part of the tokens in it */

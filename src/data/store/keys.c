@@ -5,6 +5,7 @@
 #include "base/codec.h"
 #include "base/memory.h"
 #include "store/partial.h"
+#include "store/progress.h"
 
 #include <assert.h>
 #include <sodium.h>
@@ -22,7 +23,7 @@ bool key_decode(const uint8_t bytes[KEY_BYTES], struct store_key *key) {
   if (key->outcome == STORE_REFUSED)
     return outcome_is_failure(key->failed_outcome) && key->failed < COMMAND_CASCADE_MAX;
   if (key->failed != 0 || (int)key->failed_outcome != 0) return false;
-  return outcome_is_violation(key->outcome) ||
+  return outcome_is_violation(key->outcome) || key->outcome == STORE_CHANGE_ENDED ||
          (key->outcome < STORE_REFUSED && key->outcome != STORE_BASE_MOVED);
 }
 
@@ -52,7 +53,7 @@ static struct key_entry *entry_at(const struct keys *keys, uint64_t number) {
   return &keys->table->chunks[slot / KEYS_PER_CHUNK]->entries[slot % KEYS_PER_CHUNK];
 }
 
-enum { NOTE_OFFSET = offsetof(struct command_once, note) };
+enum { NOTE_OFFSET = offsetof(struct command_once, note), OUTCOME_OFFSET = sizeof(struct command_once) + 8 };
 
 /* An id has no control characters. All other notes begin with one: they are empty, or begin with a zero byte
  * or with the highest byte of a generated id's time. */
@@ -143,7 +144,9 @@ bool store_add_idempotency_key(struct store *store, const uint8_t bytes[KEY_BYTE
   bool evicts = store_idempotency_key_count(store) == STORE_KEYS_MAX, is_held = true;
   if (store->partial != NULL && key_decode(bytes, &key)) is_held = partial_add_key(store, &key, &evicts);
   if (evicts) {
-    state_hash_subtract(&store->state_hash, state_hash_of(entry_at(keys, keys->first)->bytes, KEY_BYTES));
+    const uint8_t *oldest = entry_at(keys, keys->first)->bytes;
+    if (oldest[OUTCOME_OFFSET] == STORE_CHANGE_ENDED) progress_forget_key(store, oldest);
+    state_hash_subtract(&store->state_hash, state_hash_of(oldest, KEY_BYTES));
     forget_oldest_key(keys);
   }
   if (!is_held) return false;
@@ -294,8 +297,9 @@ static bool find_original_outcome(const struct store *store, const struct comman
 bool store_replay_outcome(const struct store *store, const struct command_once *once,
                           const uint8_t *shared_key, struct store_result *result) {
   struct store_key first;
-  if (!find_original_outcome(store, once, shared_key, &first)) return false;
-  if (!is_same_request(&first, once)) {
+  const bool is_known = find_original_outcome(store, once, shared_key, &first);
+  if (!is_known && !store_has_unfinished_change(store, once->key)) return false;
+  if (!is_known || !is_same_request(&first, once) || first.outcome == STORE_CHANGE_ENDED) {
     result->outcome = STORE_KEY_REUSED;
     return true;
   }

@@ -4,6 +4,7 @@
 #include "base/array.h"
 #include "store/index_build.h"
 #include "store/internal.h"
+#include "store/progress.h"
 
 #include <xxhash.h>
 
@@ -215,8 +216,10 @@ void store_make_partial(struct store *store, struct partial *p) {
 /* ---- Omitting ---- */
 
 static enum partial_hold wanted_of(const struct partial *p, const struct store_record *r) {
-  if (slice_is(store_record_collection(r), COUNTERS_COLLECTION)) return HOLD_BODY; /* writes read it */
-  return p->options.wants(p->options.argument, store_record_collection(r), store_record_id(r), r->revision);
+  const struct slice collection = store_record_collection(r);
+  /* Writes read these documents. */
+  if (slice_is(collection, COUNTERS_COLLECTION) || collection_holds_progress(collection)) return HOLD_BODY;
+  return p->options.wants(p->options.argument, collection, store_record_id(r), r->revision);
 }
 
 bool partial_omit_document(struct store *store, const struct store_record *r, struct slice body) {
@@ -273,7 +276,9 @@ bool partial_add_key(struct store *store, const struct store_key *key, bool *evi
   const uint64_t number = p->keys_n++, *oldest = queue_at(&p->key_numbers, 0);
   *evicts = oldest != NULL && number - *oldest == STORE_KEYS_MAX;
   if (*evicts) queue_pop(&p->key_numbers);
-  if (!is_mentioned_elsewhere(p, hash_of(p, key->once.key, sizeof key->once.key), key->revision))
+  /* The progress of a change must go when its key does. */
+  if (key->outcome != STORE_CHANGE_ENDED &&
+      !is_mentioned_elsewhere(p, hash_of(p, key->once.key, sizeof key->once.key), key->revision))
     return false;
   *(uint64_t *)queue_push(&p->key_numbers) = number;
   return true;

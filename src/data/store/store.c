@@ -3,6 +3,7 @@
 
 #include "base/codec.h"
 #include "base/memory.h"
+#include "store/progress.h"
 #include "base/slab.h"
 #include "store/column_cache.h"
 
@@ -263,6 +264,9 @@ static void count_change(struct store *store, const struct store_record *old, st
   if (collection_is_tokens(collection)) state_hash_add(&store->tokens_hash, change.hash);
   if (slice_is(collection, SCHEMAS_COLLECTION)) store->has_had_schema = true;
   if (slice_is(collection, COUNTERS_COLLECTION)) store->has_counters = true;
+  if (collection_holds_progress(collection)) store->progress_bytes += change.bytes;
+  if (slice_is(collection, UNFINISHED_COLLECTION))
+    store->unfinished_changes_n += (uint64_t)(record != NULL) - (old != NULL);
   store->bytes += change.bytes;
   store->expiring.n += change.expiring;
 
@@ -444,6 +448,10 @@ uint64_t visible_documents(const struct record_tree *tree) {
 
 uint64_t store_client_documents(const struct store *store) {
   return visible_documents(&store->index);
+}
+
+uint64_t store_data_bytes(const struct store *store) {
+  return store->bytes - store->progress_bytes;
 }
 
 uint64_t store_bytes(const struct store *store) {

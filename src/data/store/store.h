@@ -64,6 +64,8 @@ enum store_outcome {
   STORE_TOO_MANY_VALUES = 13, /* the document has more than UNIQUE_VALUES_MAX values in a unique index */
   STORE_UNCHANGED = 14,       /* of an operation with COMMAND_UNCHANGED; its record is the stored document */
   STORE_ARRAY_IN_PATH = 15,   /* a path of a unique index meets an array without a * */
+  STORE_CHANGE_ENDED = 16,    /* only of a key: its change has ended, and store/progress.h has the result */
+  STORE_OUT_OF_TURN = 17,     /* the entry is not the next one of its change, so nothing was changed */
 };
 
 enum { UNIQUE_VALUES_MAX = 128 };
@@ -108,6 +110,7 @@ struct store_result {
    * none. */
   struct store_operation *operations;
   size_t operations_n;
+  bool has_ended_change; /* the entry had a progress, and was the last of its change */
   uint64_t clock_ms; /* store_clock_ms() after a command that carried a count, unless replayed; else 0 */
 };
 /* Drops the references to the records and frees the operations. A result that is all zero is fine, and a
@@ -181,6 +184,8 @@ bool store_collection_after(const struct store *, struct slice after, struct sli
 uint64_t store_documents(const struct store *);        /* their number, with the hidden collections */
 uint64_t store_client_documents(const struct store *); /* their number without those */
 uint64_t store_bytes(const struct store *);            /* of all documents: collection, id, body and time */
+/* Likewise without the progress of changes, which no client can delete. --max-data-bytes limits this. */
+uint64_t store_data_bytes(const struct store *);
 /* The bytes of all documents that were replaced or deleted so far. Views may still hold some of them. */
 uint64_t store_outdated_bytes(const struct store *);
 uint64_t store_revision(const struct store *); /* log index of the last command applied; 0: none was */
@@ -268,7 +273,8 @@ size_t store_expired(const struct store *, uint64_t clock_ms, struct store_recor
 /* The store remembers the newest commands with a key, in log order. They are part of the replicated state, of
  * its hash and of its image. When there are STORE_KEYS_MAX, the oldest makes room for the next; time plays no
  * part. The outcomes BASE_MOVED and KEY_REUSED are not remembered, since nothing was decided. Nor are
- * replays: the first command stays in its place. */
+ * replays: the first command stays in its place. The key of a bulk change or an import comes here only when
+ * that has ended (store/progress.h). */
 enum { STORE_KEYS_MAX = 1000000 };
 
 struct store_key {
@@ -282,7 +288,7 @@ struct store_key {
 bool store_find_idempotency_key(const struct store *, const uint8_t key[COMMAND_DIGEST_BYTES],
                                 struct store_key *);
 /* Returns whether a command with this key was applied before. If so, *result gets the original outcome, or
- * STORE_KEY_REUSED if the request differs. `shared_key` is as in struct command, and may be NULL. */
+ * STORE_KEY_REUSED if the request differs or the key is that of a change with a progress. `shared_key` is as in struct command, and may be NULL. */
 bool store_replay_outcome(const struct store *, const struct command_once *, const uint8_t *shared_key,
                           struct store_result *result);
 uint64_t store_idempotency_key_count(const struct store *);

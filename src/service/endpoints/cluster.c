@@ -270,7 +270,7 @@ struct health_report_inputs health_gather_inputs(const struct exchange *x, bool 
   const struct store *store = replica_store(x->replica);
   struct health_report_inputs facts = {
       .writes_refused = x->view->role == CORACLE_RAFT_LEADER ? writes_refused_reason(x, error) : NULL,
-      .data_bytes = sees_all ? store_bytes(store) : 0,
+      .data_bytes = sees_all ? store_data_bytes(store) : 0,
       .data_bytes_max = x->api->data_bytes_max,
       .key_bytes = store_idempotency_key_bytes(store),
       .undo_lacks_bytes = sees_all ? undo_forecast_lacking_bytes(x) : 0,

@@ -320,7 +320,8 @@ static void append_document_metrics(const struct exchange *x, struct bytes *out)
   append_gauge(out, "coracle_documents", "Number of documents stored on this node.",
                store_client_documents(store));
   append_gauge(out, "coracle_documents_bytes",
-               "Total size of all documents, including their ids and collection names.", store_bytes(store));
+               "Total size of all documents, including their ids and collection names.",
+               store_data_bytes(store));
   append_gauge(out, "coracle_idempotency_keys", "Number of idempotency keys that this node remembers.",
                store_idempotency_key_count(store));
   append_gauge(out, "coracle_idempotency_key_memory_bytes", "Memory that idempotency keys take on this node.",

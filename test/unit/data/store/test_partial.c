@@ -152,6 +152,7 @@ static struct command random_command(struct run *run, uint64_t revision) {
   case COMMAND_TRANSACTION:
   case COMMAND_LARGE_TRANSACTION:
   case COMMAND_HUGE_TRANSACTION:
+  case COMMAND_PROGRESS:
   case COMMAND_BATCH:
   case COMMAND_DROP:
   case COMMAND_ONCE:
