@@ -425,10 +425,10 @@ static bool is_stopped_by_key(const struct store *store, const struct command_on
 
 static void remember_outcome(struct store *store, struct command_once *once, const struct command *c,
                              struct store_result *result) {
-  /* A transaction that has failed leaves its change where it was. */
   if (c->progress.n > 0) {
     /* Only an image of this protocol version can hold the progress. A leader has raised it already. */
     store_raise_protocol(store, PROTOCOL_KEYED_CHANGES, result->revision);
+    /* A transaction that has failed leaves its change where it was. */
     if (result->outcome == STORE_DONE) progress_advance(store, once, c, result);
     return;
   }

@@ -23,8 +23,6 @@ enum {
 };
 /* The byte with the kind of an origin. */
 enum { KIND_MASK = 0x1f, KEEPS_TIMESTAMPS = 0x20, NAMES_DECLARATIONS = 0x40, HAS_CHANGE = 0x80 };
-/* The flags of a progress. */
-enum { CONTINUES_BATCH = 1, IS_LAST = 2 };
 _Static_assert(sizeof(struct command_once) == ONCE_BYTES - 1, "it is copied as a whole");
 
 /* ---- The table of types ---- */
@@ -147,9 +145,10 @@ static bool origin_is_valid(const struct command *c) {
 /* ---- The progress of a change ---- */
 
 void command_progress_encode(const struct command_progress *p, struct bytes *out) {
-  assert(p->counted_n <= COMMAND_CASCADE_MAX && p->summary.n <= COMMAND_PROGRESS_BYTES_MAX);
+  assert(p->batch_position <= COMMAND_BATCH_POSITION_MAX && p->counted_n <= COMMAND_CASCADE_MAX);
   put_u64(out, p->previous);
-  put_u8(out, (p->continues_batch ? CONTINUES_BATCH : 0) | (p->is_last ? IS_LAST : 0));
+  put_u16(out, (uint16_t)p->batch_position);
+  put_u8(out, p->is_last);
   put_u16(out, (uint16_t)p->counted_n);
   put_u32(out, (uint32_t)p->summary.n);
   bytes_append_slice(out, p->summary);
@@ -164,13 +163,13 @@ static struct slice read_slice(struct reader *r, size_t n) {
 static bool read_progress(struct slice encoded, struct command_progress *p) {
   struct reader r = reader_of(encoded.at, encoded.n);
   p->previous = get_u64(&r);
-  const unsigned flags = get_u8(&r);
-  p->continues_batch = (flags & CONTINUES_BATCH) != 0;
-  p->is_last = (flags & IS_LAST) != 0;
+  p->batch_position = get_u16(&r);
+  const uint8_t is_last = get_u8(&r);
+  p->is_last = is_last != 0;
   p->counted_n = get_u16(&r);
   p->summary = read_slice(&r, get_u32(&r));
   p->place = read_slice(&r, reader_left(&r));
-  return reader_ok(&r) && flags <= (CONTINUES_BATCH | IS_LAST);
+  return reader_ok(&r) && is_last <= 1 && p->batch_position <= COMMAND_BATCH_POSITION_MAX;
 }
 
 static bool progress_is_valid(const struct command *c) {

@@ -109,7 +109,8 @@
  *   1       4      n = bytes of the progress, at most COMMAND_PROGRESS_BYTES_MAX
  *   5       n      the progress:
  *           8      previous
- *           1      1 for `continues_batch`, plus 2 for `is_last`
+ *           2      batch_position, at most COMMAND_BATCH_POSITION_MAX
+ *           1      is_last, 0 or 1
  *           2      counted_n, at most the number of operations
  *           4      s = bytes of the summary
  *           s      summary
@@ -147,6 +148,7 @@ enum {
   COMMAND_BATCH_MAX = 256,             /* operations, in order; a document may come in several */
   COMMAND_DIGEST_BYTES = 16,
   COMMAND_PROGRESS_BYTES_MAX = 512 * 1024,
+  COMMAND_BATCH_POSITION_MAX = 4096,
 };
 
 /* JavaScript cannot tell greater integers apart. */
@@ -183,7 +185,7 @@ enum {
   X(RAISE_COUNTER, 25, LAYOUT_COUNTER, "raise-counter")                                                      \
   X(DECLARE_REFERENCES, 26, LAYOUT_SETTING, "declare-references")                                            \
   X(REMOVE_REFERENCES, 27, LAYOUT_SETTING, "remove-references")                                              \
-  X(HUGE_TRANSACTION, 28, LAYOUT_OPERATIONS, "huge-transaction") \
+  X(HUGE_TRANSACTION, 28, LAYOUT_OPERATIONS, "huge-transaction")                                             \
   X(PROGRESS, 29, LAYOUT_PREFIX, "progress")
 
 enum command_type {
@@ -231,12 +233,12 @@ struct command_once {
 
 /* How far a change with an idempotency key has come with this entry. The store does not read the texts. */
 struct command_progress {
-  uint64_t previous;    /* the revision of the change's previous entry; 0 if this is the first */
-  bool continues_batch; /* the previous entry is the command just before this one, whatever `previous` is */
-  bool is_last;         /* the change ends with this entry, unless an operation of its batch fails */
-  size_t counted_n;     /* the first so many operations count; the others are the actions of references */
-  struct slice summary; /* what a replay needs beside the counts; it must hold nothing of a document */
-  struct slice place;   /* what a retry needs to continue; empty if it cannot */
+  uint64_t previous;     /* the revision of the change's last entry before this batch; 0 if there is none */
+  size_t batch_position; /* a batch may span neighbouring entries; those before have so many operations */
+  bool is_last;          /* the change ends with this entry, unless an operation of its batch fails */
+  size_t counted_n;      /* the first so many operations count; the others are the actions of references */
+  struct slice summary;  /* what a replay needs beside the counts; it must hold nothing of a document */
+  struct slice place;    /* what a retry needs to continue; empty if it cannot */
 };
 /* Appends the bytes for the field `progress` of a command. */
 void command_progress_encode(const struct command_progress *, struct bytes *out);
@@ -380,10 +382,10 @@ bool command_next(struct slice *encoded, struct command *operation);
 /* A collection's name is 1 to 128 bytes of letters, digits, '-', '_' and '.', and not "." or "..". An id is 1
  * to 512 bytes of UTF-8 without control characters (below 0x20, 0x7f), and not "." or "..". */
 bool collection_name_is_valid(struct slice);
-/* Counters, declarations, tokens and the progress of changes are documents too, in hidden collections that no client can name.
- * These come after all others. Functions that go over documents or collections end before them; store_get(),
- * store_after() and store_count() find what is in them. The id of a counter or of a declaration is the
- * name of its collection. */
+/* Counters, declarations, tokens and the progress of changes are documents too, in hidden collections that no
+ * client can name. These come after all others. Functions that go over documents or collections end before
+ * them; store_get(), store_after() and store_count() find what is in them. The id of a counter or of a
+ * declaration is the name of its collection. */
 #define CHANGES_COLLECTION "~changes"
 #define COUNTERS_COLLECTION "~counters"
 #define REFERENCES_COLLECTION "~references"

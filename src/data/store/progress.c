@@ -36,6 +36,7 @@ static bool read_progress(const struct store_record *record, struct stored_progr
   p->first_revision = get_u64(&r);
   p->created_n = get_u64(&r);
   p->changed_n = get_u64(&r);
+  p->previous = get_u64(&r);
   p->batch_n = get_u16(&r);
   const size_t summary_bytes = get_u32(&r), place_bytes = get_u32(&r);
   p->summary = read_text(&r, summary_bytes);
@@ -63,6 +64,7 @@ static void write_progress(struct store *store, const uint8_t key[COMMAND_DIGEST
   put_u64(&body, p->first_revision);
   put_u64(&body, p->created_n);
   put_u64(&body, p->changed_n);
+  put_u64(&body, p->previous);
   put_u16(&body, (uint16_t)p->batch_n);
   put_u32(&body, (uint32_t)p->summary.n);
   put_u32(&body, is_unfinished ? (uint32_t)p->place.n : 0);
@@ -113,8 +115,7 @@ bool progress_record_is_valid(const struct store_record *record) {
   struct stored_progress p;
   if (record->expires || !key_of_id(store_record_id(record), key) || !read_progress(record, &p)) return false;
   const bool is_unfinished = slice_is(store_record_collection(record), UNFINISHED_COLLECTION);
-  return p.state <= PROGRESS_ABANDONED && (p.state == PROGRESS_UNFINISHED) == is_unfinished &&
-         p.batch_n <= PROGRESS_BATCH_OPERATIONS_MAX;
+  return p.state <= PROGRESS_ABANDONED && (p.state == PROGRESS_UNFINISHED) == is_unfinished;
 }
 
 /* ---- Applying an entry ---- */
@@ -124,13 +125,13 @@ bool progress_is_next(const struct store *store, const struct command_once *once
   struct stored_progress p;
   struct store_key other;
   if (store_find_idempotency_key(store, once->key, &other)) return false; /* ended, or of another request */
-  if (!store_find_progress(store, once->key, &p)) return step.previous == 0 && !step.continues_batch;
+  if (!store_find_progress(store, once->key, &p)) return step.previous == 0 && step.batch_position == 0;
   if (p.state != PROGRESS_UNFINISHED || memcmp(p.request, once->request, sizeof p.request) != 0) return false;
-  if (!step.continues_batch) return p.revision == step.previous;
+  if (step.batch_position == 0) return p.revision == step.previous;
 
-  /* The entries of one batch are neighbours in the log. If the one before was refused, the store's revision
-   * has moved on without the progress. */
-  return p.revision == store->revision && p.batch_n + c->operations_n <= PROGRESS_BATCH_OPERATIONS_MAX;
+  /* Two attempts may have equal batches behind the same entry. But the entries of one batch are neighbours in
+   * the log. If the one before was refused, the store's revision has moved on without the progress. */
+  return p.previous == step.previous && p.batch_n == step.batch_position && p.revision == store->revision;
 }
 
 /* Counts the entry's operations in *p, and appends those that have failed. */
@@ -184,6 +185,7 @@ static void read_own_record(const struct store_record *record, uint8_t key[COMMA
 /* Its key stays, so a retry of that change learns how far it has come, and repeats nothing. */
 static void abandon_oldest_change(struct store *store, uint64_t revision) {
   const struct store_record *oldest = next_unfinished(store, (struct slice){0});
+  assert(oldest != NULL);
   for (const struct store_record *r = oldest; r != NULL; r = next_unfinished(store, store_record_id(r)))
     if (r->revision < oldest->revision) oldest = r;
 
@@ -204,10 +206,9 @@ void progress_advance(struct store *store, const struct command_once *once, cons
   assert(p.state == PROGRESS_UNFINISHED);
 
   /* The proposer of a new batch knows the outcomes of the last one, and has them in its place. */
-  if (step.continues_batch)
-    bytes_append_slice(&failures, p.failures);
-  else
-    p.batch_n = 0;
+  if (step.batch_position > 0) bytes_append_slice(&failures, p.failures);
+  p.previous = step.previous;
+  p.batch_n = step.batch_position;
   count_operations(&p, c, step.counted_n, result, &failures);
   memcpy(p.request, once->request, sizeof p.request);
   p.revision = result->revision;

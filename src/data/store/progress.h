@@ -19,10 +19,11 @@
  *   17      8      first_revision
  *   25      8      created_n
  *   33      8      changed_n
- *   41      2      batch_n
- *   43      4      s = bytes of the summary
- *   47      4      p = bytes of the place
- *   51      s+p    summary, place
+ *   41      8      previous
+ *   49      2      batch_n
+ *   51      4      s = bytes of the summary
+ *   55      4      p = bytes of the place
+ *   59      s+p    summary, place
  *           rest   the failures:
  *           2      the operation's position in the batch
  *           1      enum store_outcome
@@ -33,8 +34,7 @@
 
 #include "store/store.h"
 
-/* These limits decide outcomes, so never change them. */
-enum { UNFINISHED_CHANGES_MAX = 1000, PROGRESS_BATCH_OPERATIONS_MAX = 4096 };
+enum { UNFINISHED_CHANGES_MAX = 1000 }; /* it decides outcomes, so never change it */
 
 enum progress_state {
   PROGRESS_UNFINISHED = 0,
@@ -50,6 +50,7 @@ struct stored_progress {
   uint64_t first_revision; /* of the first entry that has written anything; 0 if none has */
   uint64_t created_n;      /* the counted operations that have created a document */
   uint64_t changed_n;      /* those that have replaced or deleted one */
+  uint64_t previous;       /* as in the last entry */
   size_t batch_n;          /* the operations of the last batch, which may span several entries */
   struct slice summary;    /* as in the last entry */
   struct slice place;      /* likewise; empty after the end, and after a forget, since it may hold ids */

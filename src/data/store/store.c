@@ -3,9 +3,9 @@
 
 #include "base/codec.h"
 #include "base/memory.h"
-#include "store/progress.h"
 #include "base/slab.h"
 #include "store/column_cache.h"
+#include "store/progress.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -264,9 +264,11 @@ static void count_change(struct store *store, const struct store_record *old, st
   if (collection_is_tokens(collection)) state_hash_add(&store->tokens_hash, change.hash);
   if (slice_is(collection, SCHEMAS_COLLECTION)) store->has_had_schema = true;
   if (slice_is(collection, COUNTERS_COLLECTION)) store->has_counters = true;
-  if (collection_holds_progress(collection)) store->progress_bytes += change.bytes;
-  if (slice_is(collection, UNFINISHED_COLLECTION))
-    store->unfinished_changes_n += (uint64_t)(record != NULL) - (old != NULL);
+  if (collection_is_hidden(collection) && collection_holds_progress(collection)) {
+    store->progress_bytes += change.bytes;
+    if (slice_is(collection, UNFINISHED_COLLECTION))
+      store->unfinished_changes_n += (uint64_t)(record != NULL) - (old != NULL);
+  }
   store->bytes += change.bytes;
   store->expiring.n += change.expiring;
 

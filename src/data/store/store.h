@@ -288,7 +288,8 @@ struct store_key {
 bool store_find_idempotency_key(const struct store *, const uint8_t key[COMMAND_DIGEST_BYTES],
                                 struct store_key *);
 /* Returns whether a command with this key was applied before. If so, *result gets the original outcome, or
- * STORE_KEY_REUSED if the request differs or the key is that of a change with a progress. `shared_key` is as in struct command, and may be NULL. */
+ * STORE_KEY_REUSED if the request differs or the key is that of a change with a progress. `shared_key` is as
+ * in struct command, and may be NULL. */
 bool store_replay_outcome(const struct store *, const struct command_once *, const uint8_t *shared_key,
                           struct store_result *result);
 uint64_t store_idempotency_key_count(const struct store *);
