@@ -11,7 +11,7 @@
 enum { IMPORT_LINE_UNITS = 512 }; /* work budget charged per line, in addition to its bytes */
 
 /* Admits an import or restore, and prepares to stream its body. Returns false after an error response if the
- * request has preconditions or an Idempotency-Key, or too many imports are running. */
+ * request has preconditions, or too many imports are running. */
 bool import_admit_request(struct exchange *, size_t line_bytes_max);
 
 /* ---- CSV imports: import_csv.c ----

@@ -72,6 +72,16 @@ bool postponed_take_failure(struct postponed_lines *p, const struct exchange *x,
   return true;
 }
 
+bool postponed_next_kept(const struct postponed_lines *p, size_t *position, uint64_t *number) {
+  while (*position < p->lines.n) {
+    const struct postponed_line *line = p->lines.at[(*position)++];
+    if (line->state == LINE_DONE || line == p->current) continue;
+    *number = line->number;
+    return true;
+  }
+  return false;
+}
+
 bool postponed_next(struct postponed_lines *p, struct write *write) {
   p->is_replaying = true;
   if (p->current != NULL) p->current->state = LINE_DONE;

@@ -28,6 +28,10 @@ bool postponed_has_id(const struct postponed_lines *, const struct exchange *, s
 /* Copies a line. Returns false if too many are kept. */
 bool postponed_add(struct postponed_lines *, const struct exchange *, const struct write *);
 
+/* Finds the next line that is still kept, and is not the one that was given back last. *position starts at 0.
+ * Returns false at the end. */
+bool postponed_next_kept(const struct postponed_lines *, size_t *position, uint64_t *line);
+
 /* Fills in a write that has only its collection and time to live. Returns false if no line is left. */
 bool postponed_next(struct postponed_lines *, struct write *);
 void postponed_close(struct postponed_lines *);

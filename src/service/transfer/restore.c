@@ -34,6 +34,7 @@
 
 #include "api/access.h"
 #include "api/content.h"
+#include "api/idempotency.h"
 #include "api/leader.h"
 #include "api/outcomes.h"
 #include "api/parameters.h"
@@ -573,7 +574,10 @@ enum api_action backup_post(struct exchange *x) {
                            "given only with existing=keep");
     return API_RESPONDED;
   }
-  if (!import_admit_request(x, line_bytes_max(x->api))) return API_RESPONDED;
+  /* A restore stores no progress, so it could not keep the promise of a key. */
+  if (!idempotency_require_no_key(x, "A restore takes no Idempotency-Key; leave it out.") ||
+      !import_admit_request(x, line_bytes_max(x->api)))
+    return API_RESPONDED;
   struct restore *r = memory_zalloc(sizeof *r);
   rejections_init(&r->rejections);
   restored_references_init(&r->references);

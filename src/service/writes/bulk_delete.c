@@ -1,6 +1,7 @@
 #include "writes/bulk_delete.h"
 
 #include "api/proposals.h"
+#include "base/codec.h"
 
 /* ---- Preparing an entry ---- */
 
@@ -42,19 +43,29 @@ static bool make_smaller(struct bulk_delete *d, const struct error *error) {
   return true;
 }
 
-static bool propose(struct integrity *k, struct exchange *x, struct error *error) {
-  const struct command entry = {
+static enum integrity_verdict propose(struct bulk_delete *d, struct bulk_writer *w, struct exchange *x,
+                                      struct error *error) {
+  enum { ORIGIN_AND_KEY_BYTES_MAX = 160 };
+  struct integrity *k = &d->integrity;
+  struct command entry = {
       .type = COMMAND_TRANSACTION, .operations = k->operations, .operations_n = k->operations_n};
-  const bool is_proposed = write_is_accepted(x, error) && job_try_propose(x, x->call->job, &entry, 0, error);
+  enum integrity_verdict verdict = INTEGRITY_HOLDS;
+
+  /* With atomic=false, the entry may have only children, and no match yet. */
+  if (w->add_progress != NULL) w->add_progress(w, x, 0, k->has_writes ? d->matches.n : 0, &entry);
+  if (entry.progress.n > 0 && command_size(&entry) + ORIGIN_AND_KEY_BYTES_MAX > CORACLE_RAFT_ENTRY_BYTES_MAX)
+    verdict = cascade_refuse_too_large(CORACLE_RAFT_ENTRY_BYTES_MAX, "bytes", error);
+  else if (!write_is_accepted(x, error) || !job_try_propose(x, x->call->job, &entry, 0, error))
+    verdict = INTEGRITY_GIVES_UP;
   integrity_free_operations(k);
-  return is_proposed;
+  return verdict;
 }
 
 enum integrity_verdict bulk_delete_step(struct bulk_delete *d, struct bulk_writer *w, struct exchange *x,
                                         size_t *budget, struct error *error) {
   struct integrity *k = &d->integrity;
   enum integrity_verdict verdict = integrity_step(k, x, d->matches.at, d->matches.n, budget, error);
-  if (verdict == INTEGRITY_HOLDS && !d->is_dry_run && !propose(k, x, error)) verdict = INTEGRITY_GIVES_UP;
+  if (verdict == INTEGRITY_HOLDS && !d->is_dry_run) verdict = propose(d, w, x, error);
   if (verdict == INTEGRITY_HOLDS || verdict == INTEGRITY_MORE) return verdict;
 
   const bool is_refused = verdict == INTEGRITY_REFUSES;
@@ -81,16 +92,56 @@ enum integrity_verdict bulk_delete_step(struct bulk_delete *d, struct bulk_write
 
 /* ---- Counting ---- */
 
-static void count_action(struct bulk_delete *d, struct slice collection, enum target_fate fate) {
+static void add_count(struct action_counts *counts, struct slice collection, enum target_fate fate,
+                      uint64_t n) {
   size_t i = 0;
-  while (i < d->counts.n && (d->counts.at[i].fate != fate ||
-                             !slice_equal(slice_of_bytes(&d->counts.at[i].collection), collection)))
+  while (i < counts->all.n && (counts->all.at[i].fate != fate ||
+                               !slice_equal(slice_of_bytes(&counts->all.at[i].collection), collection)))
     i++;
-  if (i == d->counts.n) {
-    *ARRAY_PUSH(d->counts) = (struct action_count){.fate = fate};
-    bytes_append_slice(&d->counts.at[i].collection, collection);
+  if (i == counts->all.n) {
+    *ARRAY_PUSH(counts->all) = (struct action_count){.fate = fate};
+    bytes_append_slice(&counts->all.at[i].collection, collection);
   }
-  d->counts.at[i].n++;
+  counts->all.at[i].n += n;
+}
+
+static void count_actions(struct action_counts *counts, const struct integrity *k) {
+  for (size_t i = 0; i < k->actions.all.n; i++) {
+    const struct target *target = &k->cascade.targets.at[k->actions.all.at[i].target];
+    add_count(counts, store_record_collection(target->record), target->fate, 1);
+  }
+}
+
+static void close_counts(struct action_counts *counts) {
+  for (size_t i = 0; i < counts->all.n; i++) bytes_close(&counts->all.at[i].collection);
+  ARRAY_CLOSE(counts->all);
+}
+
+void bulk_delete_write_counts(const struct bulk_delete *d, struct bytes *out) {
+  struct action_counts sum = {0};
+  for (size_t i = 0; i < d->counts.all.n; i++) {
+    const struct action_count *count = &d->counts.all.at[i];
+    add_count(&sum, slice_of_bytes(&count->collection), count->fate, count->n);
+  }
+  if (bulk_delete_is_under_way(d)) count_actions(&sum, &d->integrity);
+  for (size_t i = 0; i < sum.all.n; i++) {
+    const struct action_count *count = &sum.all.at[i];
+    put_u8(out, count->fate == TARGET_NULLED);
+    put_u8(out, (uint8_t)count->collection.n);
+    bytes_append_slice(out, slice_of_bytes(&count->collection));
+    put_u64(out, count->n);
+  }
+  close_counts(&sum);
+}
+
+void bulk_delete_read_counts(struct bulk_delete *d, struct slice counts) {
+  for (struct reader r = reader_of(counts.at, counts.n); reader_left(&r) > 0;) {
+    const enum target_fate fate = get_u8(&r) != 0 ? TARGET_NULLED : TARGET_DELETED;
+    const struct slice collection = get_string8(&r);
+    const uint64_t n = get_u64(&r);
+    if (!reader_ok(&r)) return;
+    add_count(&d->counts, collection, fate, n);
+  }
 }
 
 /* A collection that refers to none is reached by no cascade, so its documents need not be remembered. */
@@ -108,10 +159,7 @@ static void pretend_deletes(struct bulk_delete *d, const struct api *api) {
 size_t bulk_delete_finish_entry(struct bulk_delete *d, const struct exchange *x) {
   struct integrity *k = &d->integrity;
   if (d->is_dry_run) pretend_deletes(d, x->api);
-  for (size_t i = 0; i < k->actions.all.n; i++) {
-    const struct target *target = &k->cascade.targets.at[k->actions.all.at[i].target];
-    count_action(d, store_record_collection(target->record), target->fate);
-  }
+  count_actions(&d->counts, k);
   if (!k->has_writes) {
     integrity_end_part(k, x->replica);
     return 0;
@@ -138,11 +186,11 @@ bool bulk_delete_has_counted(const struct bulk_delete *d, const struct exchange 
 static void append_counts(const struct bulk_delete *d, const char *name, enum target_fate fate,
                           struct bytes *out) {
   bool is_open = false;
-  for (size_t i = 0; i < d->counts.n; i++) {
-    if (d->counts.at[i].fate != fate) continue;
+  for (size_t i = 0; i < d->counts.all.n; i++) {
+    if (d->counts.all.at[i].fate != fate) continue;
     if (!is_open) field_open_nested(out, name, "{");
     is_open = true;
-    field_u64(out, bytes_text(&d->counts.at[i].collection), d->counts.at[i].n);
+    field_u64(out, bytes_text(&d->counts.all.at[i].collection), d->counts.all.at[i].n);
   }
   if (is_open) bytes_append_string(out, "}");
 }
@@ -161,8 +209,7 @@ size_t bulk_delete_memory_bytes(const struct bulk_delete *d) {
 
 void bulk_delete_close(struct bulk_delete *d, struct replica *replica) {
   integrity_close(&d->integrity, replica);
-  for (size_t i = 0; i < d->counts.n; i++) bytes_close(&d->counts.at[i].collection);
-  ARRAY_CLOSE(d->counts);
+  close_counts(&d->counts);
   ARRAY_CLOSE(d->matches);
   hash_table_close(&d->deleted);
 }

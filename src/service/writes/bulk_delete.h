@@ -15,6 +15,10 @@ struct action_count {
   uint64_t n;
 };
 
+struct action_counts {
+  ARRAY_OF(struct action_count) all;
+};
+
 /* The caller sets the first two fields, and zeroes the others. */
 struct bulk_delete {
   bool allows_parts; /* atomic=false */
@@ -26,7 +30,7 @@ struct bulk_delete {
   unsigned halvings; /* of the number of matches that share an entry */
   bool has_needed_parts;
   struct hash_table deleted; /* of struct ignored_document: what the dry run has deleted */
-  ARRAY_OF(struct action_count) counts;
+  struct action_counts counts;
 };
 
 static inline bool bulk_delete_is_under_way(const struct bulk_delete *d) {
@@ -51,6 +55,11 @@ bool bulk_delete_has_counted(const struct bulk_delete *, const struct exchange *
                              struct slice id);
 /* Appends the fields "cascaded", "nulled", "dry_run" and "too_large", as far as they apply. */
 void bulk_delete_append_fields(const struct bulk_delete *, struct bytes *out);
+/* Appends the counts of the actions, with those of the entry that is being proposed. Each is 1 byte that is
+ * 1 for nulls and 0 for cascades, the collection behind a length of 1 byte, and a number in 8 bytes. */
+void bulk_delete_write_counts(const struct bulk_delete *, struct bytes *out);
+/* Adds such counts of an earlier attempt. */
+void bulk_delete_read_counts(struct bulk_delete *, struct slice counts);
 size_t bulk_delete_memory_bytes(const struct bulk_delete *);
 void bulk_delete_close(struct bulk_delete *, struct replica *);
 

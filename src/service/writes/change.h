@@ -5,6 +5,7 @@
  *   change_claim.c     a claim's attempts, and its replay
  *   change_checking.c  checks the matches before the first write
  *   change_batch.c     waits and failures; proposes a batch, and counts its outcomes
+ *   change_progress.c  stores how far a change with an idempotency key has come, and continues from there
  *   change_response.c  what the change has done so far, and the response
  *   change_scan.c      scans views for matches, and makes candidates of them */
 #ifndef CORACLE_WRITES_CHANGE_H
@@ -17,6 +18,7 @@
 #include "reads/list_parameters.h"
 #include "writes/bulk_delete.h"
 #include "writes/claims.h"
+#include "writes/keyed_change.h"
 #include "writes/large_delete.h"
 #include "writes/writer.h"
 
@@ -29,10 +31,11 @@ struct change_progress {
   uint64_t changed_n;       /* the number of documents that have been written */
   uint64_t revision_before; /* the revision that undoes the change; it is 0 until the first write */
   bool has_effect;          /* with atomic=false, this may come before the first match is written */
+  bool has_key;             /* a retry continues the change, so an interruption is no unknown outcome */
 };
 
 enum phase { PHASE_BINDING, PHASE_CHECKING, PHASE_CHANGING, PHASE_REPLAYING, PHASE_RESPONDING };
-enum awaited { AWAITED_READ, AWAITED_ENTRY, AWAITED_OUTCOME };
+enum awaited { AWAITED_READ, AWAITED_ENTRY, AWAITED_OUTCOME, AWAITED_END };
 
 struct change_job {
   struct job job;
@@ -56,6 +59,15 @@ struct change_job {
   struct change_check *check; /* owned; NULL outside of PHASE_CHECKING */
   bool has_unchecked_match;   /* the check has not finished with the scan's latest match */
   uint64_t checked_revision;  /* no version of a document up to this revision matches by accident */
+
+  struct keyed_change key;  /* all zero for a claim and for a dry run */
+  bool continues_attempt;   /* an earlier attempt with this key has begun the change */
+  uint64_t candidates_n;    /* each candidate from the scan has its number in the `line` of its write */
+  uint64_t position_number; /* the number of the candidate at `position` */
+  struct bytes position;    /* see change_progress.c; owned */
+  struct bytes leftovers;   /* the earlier attempt's, until they are candidates; owned */
+  struct error *stop;       /* the error that ends the change, while its last entry is in the log; owned */
+  struct store_record *stop_document; /* a reference to the document that it concerns, or NULL */
 
   struct claim_permit permit;
   unsigned attempts, waits;   /* races that the claim has lost, and its waits for pending writes */
@@ -136,6 +148,13 @@ enum api_action change_await_outcome(struct exchange *, struct change_job *);
 enum api_action change_fail(struct exchange *, struct change_job *, const struct store_record *document,
                             const struct error *);
 
+/* Ends the change with success. */
+enum api_action change_finish(struct exchange *, struct change_job *);
+/* Looks the key up, and then continues the change of an earlier attempt, or replays its response. */
+enum api_action change_follow_earlier_attempts(struct exchange *, struct change_job *);
+/* Takes the result of the entry that only ends a change with a key, and responds. */
+enum api_action change_handle_end(struct exchange *, struct change_job *);
+
 /* Proposes the candidates that are ready, or hands them to bulk_delete.h. */
 enum api_action change_propose(struct exchange *, struct change_job *);
 /* Counts a write of the batch as done. The response may list `document`. */
@@ -153,18 +172,29 @@ enum api_action change_handle_cascade_outcome(struct exchange *, struct change_j
 enum api_action change_handle_large_delete(struct exchange *, struct change_job *,
                                            const struct replica_result *);
 
+/* ---- change_progress.c ---- */
+
+/* Makes each entry of the change store its progress under the request's key. */
+void change_use_key(struct change_job *);
+void change_restore_counts(struct exchange *, struct change_job *, const struct stored_progress *);
+/* Makes the scan begin behind the stored position. Returns false, and sets *error, if it cannot. */
+bool change_restore_place(struct exchange *, struct change_job *, const struct stored_progress *,
+                          struct error *);
+/* Makes a candidate of the first of `leftovers`, unless that is deleted. */
+void change_take_leftover(struct exchange *, struct change_job *, size_t *budget);
+
 /* ---- change_response.c ---- */
 
 struct change_progress *change_progress_new(struct api_call *); /* the call owns it */
 /* Notes that the entry of this revision has changed something. Only the first call counts. */
 void change_note_effect(struct exchange *, struct change_job *, uint64_t revision);
 
-/* Responds with 504, and the number of documents that are known to have changed. */
+/* Responds with the number of documents that are known to have changed: 503 with a key, and otherwise 504. */
 enum api_action change_respond_interrupted(struct exchange *, struct change_job *);
 /* Responds with the error, which concerns `document` unless that is NULL. */
 enum api_action change_respond_error(struct exchange *, const struct change_job *,
                                      const struct store_record *document, const struct error *);
-/* Ends the change with success. The second function takes the steps of PHASE_RESPONDING. */
+/* Begins the response to a success. The second function takes the steps of PHASE_RESPONDING. */
 enum api_action change_begin_response(struct exchange *, struct change_job *);
 enum api_action change_write_response(struct exchange *, struct change_job *, size_t *budget);
 
@@ -175,6 +205,8 @@ enum api_action change_write_response(struct exchange *, struct change_job *, si
 enum api_action change_scan_step(struct exchange *, struct change_job *, size_t *budget);
 /* Makes a candidate of the first of `matches`. */
 void change_take_collected_match(struct exchange *, struct change_job *, size_t *budget);
+/* Makes a candidate of a document that has matched in an earlier attempt. */
+void change_add_leftover(struct exchange *, struct change_job *, const struct store_record *, size_t *budget);
 /* Gives the next candidate the current version of the document that has matched, or drops it. */
 void change_update_candidate(struct exchange *, struct change_job *, uint64_t matched_revision,
                              size_t *budget);

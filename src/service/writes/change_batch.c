@@ -5,6 +5,7 @@
 #include "api/leader.h"
 #include "api/outcomes.h"
 #include "api/proposals.h"
+#include "base/memory.h"
 #include "store/unique.h"
 #include "writes/audit.h"
 
@@ -12,7 +13,7 @@
 
 enum { ENTRY_WAIT_MS = 200 }; /* longest single wait for the next log entry */
 
-/* ---- Waits and failures ---- */
+/* ---- Waits ---- */
 
 enum api_action change_await(struct exchange *x, struct change_job *c, enum awaited what) {
   c->awaited = what;
@@ -29,6 +30,50 @@ enum api_action change_await_outcome(struct exchange *x, struct change_job *c) {
   return API_WAITING;
 }
 
+/* ---- The end of a change ---- */
+
+/* Responds with c->stop, or else with success. */
+static enum api_action respond(struct exchange *x, struct change_job *c) {
+  return c->stop != NULL ? change_respond_error(x, c, c->stop_document, c->stop)
+                         : change_begin_response(x, c);
+}
+
+/* Stores the end of a change with a key, and then responds. Otherwise a late copy of the request could
+ * continue the change after its response. */
+static enum api_action store_end(struct exchange *x, struct change_job *c) {
+  struct bytes summary = {0};
+  bulk_delete_abandon_entry(&c->deletion, x->replica);
+  change_close_scan(x->replica, c);
+  bulk_delete_write_counts(&c->deletion, &summary);
+  const enum end_status status =
+      keyed_change_propose_end(&c->key, x, slice_of_bytes(&summary), c->stop, c->progress->has_effect);
+  bytes_close(&summary);
+  if (status == END_INTERRUPTED) return change_respond_interrupted(x, c);
+  if (status == END_LEFT_OUT) return respond(x, c);
+  c->awaited = AWAITED_END;
+  return API_WAITING;
+}
+
+static enum api_action stop_for_good(struct exchange *x, struct change_job *c,
+                                     const struct store_record *document, const struct error *error) {
+  assert(c->stop == NULL);
+  c->stop = memcpy(memory_alloc(sizeof *error), error, sizeof *error);
+  /* The error does not own that document, which may be gone before the response. */
+  c->stop->has_current = false;
+  c->stop->current = NULL;
+  /* The record is constant, apart from its count of references. */
+  if (document != NULL) c->stop_document = store_record_ref((struct store_record *)(uintptr_t)document);
+  return store_end(x, c);
+}
+
+enum api_action change_handle_end(struct exchange *x, struct change_job *c) {
+  return c->key.has_ended ? respond(x, c) : change_respond_interrupted(x, c);
+}
+
+enum api_action change_finish(struct exchange *x, struct change_job *c) {
+  return c->key.has_key && !c->key.has_ended ? store_end(x, c) : change_begin_response(x, c);
+}
+
 enum api_action change_fail(struct exchange *x, struct change_job *c, const struct store_record *document,
                             const struct error *error) {
   /* A change that has begun cannot simply be sent again, so it waits for a busy leader for a while. */
@@ -36,7 +81,54 @@ enum api_action change_fail(struct exchange *x, struct change_job *c, const stru
     writer_restart(&c->writer);
     return change_await(x, c, AWAITED_ENTRY);
   }
-  return change_respond_error(x, c, document, error);
+  if (!c->key.has_key) return change_respond_error(x, c, document, error);
+
+  /* A retry continues the change, so a passing problem leaves it unfinished. */
+  if (problem_interrupts_change(error->problem))
+    return c->progress->has_effect ? change_respond_interrupted(x, c)
+                                   : change_respond_error(x, c, document, error);
+
+  /* As for a single write, only the stored documents make a refusal final. The client may correct its request
+   * under the same key, and may repeat it after a lost race. */
+  const bool is_conflict = problem_status(error->problem) == 409 && error->problem != PROBLEM_WRITE_CONFLICT;
+  const bool is_final = c->progress->has_effect || is_conflict || refusal_must_be_recorded(x, error);
+  return is_final ? stop_for_good(x, c, document, error) : change_respond_error(x, c, document, error);
+}
+
+/* ---- Retries ---- */
+
+enum api_action change_follow_earlier_attempts(struct exchange *x, struct change_job *c) {
+  const struct earlier_attempts earlier = keyed_change_look_up(&c->key, x);
+  struct error error;
+  change_restore_counts(x, c, &earlier.stored);
+  c->replay.replayed = c->key.has_ended;
+
+  switch (earlier.state) {
+  case EARLIER_NONE:
+    break;
+  case EARLIER_OTHER_REQUEST:
+    outcome_to_error(STORE_KEY_REUSED, NULL, &error);
+    return respond_error(&x->response, &error);
+  case EARLIER_RESUMABLE:
+    c->names_index = smaller_of(c->names_index, earlier.names_index);
+    if (!change_restore_place(x, c, &earlier.stored, &error)) return stop_for_good(x, c, NULL, &error);
+    break;
+  case EARLIER_STUCK:
+    /* If all its writes have lost their races, the change can simply begin again. */
+    if (!c->progress->has_effect) break;
+    keyed_change_explain_stuck(&error);
+    return stop_for_good(x, c, NULL, &error);
+  case EARLIER_COMPLETED:
+    return change_begin_response(x, c);
+  case EARLIER_STOPPED:
+    error_set(&error, earlier.problem,
+              "The original request with this Idempotency-Key failed with this error. To try again, use a "
+              "new key.");
+    /* The store may have abandoned a change before its first write. A 503 would invite retries for ever. */
+    if (problem_interrupts_change(error.problem)) c->progress->has_effect = true;
+    return change_respond_error(x, c, NULL, &error);
+  }
+  return API_WORKING;
 }
 
 /* ---- Proposing ---- */

@@ -26,11 +26,11 @@ static bool has_changed_documents(struct attachment *attachment) {
   return progress_of(attachment)->has_effect;
 }
 
-/* Responds with 504, and the number of documents that are known to have changed. */
 static enum api_action respond_interrupted(struct attachment *attachment, const struct response *r,
                                            const char *detail) {
   const uint64_t changed_n = progress_of(attachment)->changed_n;
   struct bytes body = {0};
+  if (progress_of(attachment)->has_key) return keyed_change_respond_interrupted(r, changed_n);
   if (detail != NULL)
     problem_begin_body(&body, PROBLEM_OUTCOME_UNKNOWN, "%s", detail);
   else
@@ -89,7 +89,10 @@ enum api_action change_respond_error(struct exchange *x, const struct change_job
   if (document != NULL) field_string(&body, "id", store_record_id(document));
   field_u64(&body, "changed", changed_n);
   x->response.is_half_done = has_effect;
-  return respond_problem_body(&x->response, problem, &body);
+  response_begin_problem(&x->response, problem);
+  if (c->replay.replayed) http_response_header(x->response.out, "Idempotency-Replayed", slice_of("true"));
+  response_end_problem(&x->response, &body);
+  return API_RESPONDED;
 }
 
 /* ---- Success ---- */
@@ -109,7 +112,7 @@ enum api_action change_begin_response(struct exchange *x, struct change_job *c) 
   bulk_delete_append_fields(&c->deletion, &c->body);
 
   /* The response lists all changed documents or none. A change with a high limit has not kept them, and a
-   * replayed delete no longer has its document. */
+   * retry lacks those of the earlier attempts. */
   const bool has_all_documents = c->documents != NULL && c->documents_n >= c->progress->changed_n;
   if (x->call->minimal || !has_all_documents)
     c->written_n = SIZE_MAX;

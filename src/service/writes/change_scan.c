@@ -46,15 +46,28 @@ void change_update_candidate(struct exchange *x, struct change_job *c, uint64_t 
   evaluator_begin(&c->evaluator, store_record_body(next->base));
 }
 
-static void add_candidate(struct exchange *x, struct change_job *c, const struct store_record *match,
-                          size_t *budget) {
+static void add_write(struct exchange *x, struct change_job *c, const struct store_record *match,
+                      uint64_t number) {
   writer_add(&c->writer, &(struct write){.kind = change_is_delete(c) ? WRITE_DELETE : WRITE_PATCH,
                                          .collection = slice_of_bytes(&c->collection),
                                          .id = store_record_id(match),
                                          .text = slice_of_bytes(&c->patch),
                                          .lasts_ms = c->lasts_ms,
+                                         .line = number,
                                          .draft.timestamps = timestamp_rule_of_request(x)});
+}
+
+static void add_candidate(struct exchange *x, struct change_job *c, const struct store_record *match,
+                          size_t *budget) {
+  add_write(x, c, match, ++c->candidates_n);
   change_update_candidate(x, c, match->revision, budget);
+}
+
+/* It lies before the position, so it gets no number. No revision is 0, so its filter is evaluated again. */
+void change_add_leftover(struct exchange *x, struct change_job *c, const struct store_record *document,
+                         size_t *budget) {
+  add_write(x, c, document, 0);
+  change_update_candidate(x, c, 0, budget);
 }
 
 void change_take_collected_match(struct exchange *x, struct change_job *c, size_t *budget) {

@@ -6,7 +6,8 @@
  * commands. Where a unique index may reject a write, a batch is proposed as a transaction, so that no
  * document behind the rejected one is changed. A delete of parents adds its actions (bulk_delete.h), and
  * another delete may take thousands of matches at once (large_delete.h). When the schema changes, the scan
- * pauses, and the filter is bound again.
+ * pauses, and the filter is bound again. With an idempotency key, each entry also stores how far the change
+ * has come, so that a retry can continue it (change_progress.c).
  *
  * This file has the endpoint and the job's loop. change.h lists the other files. */
 #include "api/idempotency.h"
@@ -34,7 +35,7 @@ enum { CLAIM_SMALL_BYTES = 16 * 1024 }; /* a claim keeps its permit only for a d
  * schema refuses the filter, there is no candidate. */
 static enum api_action refuse_candidate(struct exchange *x, struct change_job *c, const struct error *error) {
   /* A claim with an idempotency key must get the same refusal when it is repeated, so the log records it. */
-  if (c->is_current && refusal_must_be_recorded(x, error)) {
+  if (c->is_claim && c->is_current && refusal_must_be_recorded(x, error)) {
     c->awaited = AWAITED_OUTCOME;
     return refusal_record(x, &c->job, &c->refusal, error, REFUSAL_NO_OPERATION,
                           change_is_delete(c) ? REFUSED_DELETES : REFUSED_WRITES);
@@ -76,6 +77,12 @@ static enum api_action find_candidate(struct exchange *x, struct change_job *c, 
   assert(c->writer.ready_n == c->writer.n);
   if (c->is_scanning) return change_scan_step(x, c, budget);
 
+  /* The candidates that an earlier attempt has left come before the first scan. */
+  if (c->leftovers.n > 0) {
+    change_take_leftover(x, c, budget);
+    return API_WORKING;
+  }
+
   /* The matches that were collected from the last view come before a new scan. */
   if (c->matches.n > 0) {
     change_take_collected_match(x, c, budget);
@@ -112,7 +119,7 @@ static bool keeps_its_names(const struct exchange *x, struct change_job *c, stru
 
 /* A limit must take the documents that a page shows. A change that has begun keeps its order. */
 static bool choose_order(struct exchange *x, const struct change_job *c, struct error *error) {
-  if (c->limit == UINT64_MAX || c->was_bound_again) return true;
+  if (c->limit == UINT64_MAX || c->was_bound_again || c->continues_attempt) return true;
   return !serial_order_applies(x, slice_of_bytes(&c->collection)) ||
          serial_order_set(x, slice_of_bytes(&c->collection), &ensure_list_parameters(x)->selection, error);
 }
@@ -131,7 +138,8 @@ static enum api_action bind_filter(struct exchange *x, struct change_job *c, siz
     return c->is_claim ? refuse_candidate(x, c, &error) : change_fail(x, c, NULL, &error);
 
   /* A claim pays for no second scan, and a change that has begun was checked before. */
-  const bool is_checked = c->selection->query.ambiguities != 0 && !c->is_claim && !c->was_bound_again;
+  const bool is_checked =
+      c->selection->query.ambiguities != 0 && !c->is_claim && !c->was_bound_again && !c->continues_attempt;
   c->phase = is_checked ? PHASE_CHECKING : PHASE_CHANGING;
   return API_WORKING;
 }
@@ -206,7 +214,7 @@ static enum api_action continue_batch(struct exchange *x, struct change_job *c, 
 
   /* No match is left, or the limit is reached. A claim may have skipped a match, though. */
   if (c->is_claim && c->progress->changed_n == 0) return claim_handle_no_match(x, c);
-  return change_begin_response(x, c);
+  return change_finish(x, c);
 }
 
 /* Takes one step of PHASE_CHANGING. */
@@ -297,6 +305,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
                writer_memory_bytes(&c->writer) + c->writer.bytes + c->documents_bytes + c->body.capacity +
                (c->row != NULL ? sizeof *c->row : 0) + (c->is_scanning ? scan_memory_bytes(&c->scan) : 0);
   job->bytes += bulk_delete_memory_bytes(&c->deletion) + change_check_memory_bytes(c->check);
+  job->bytes += c->key.progress.capacity + c->leftovers.capacity;
   return action;
 }
 
@@ -308,9 +317,16 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   if (c->awaited == AWAITED_READ) {
     if (reply->verdict != REPLICA_READABLE) return job_respond_read_failed(x, reply->verdict);
     c->is_current = true;
+    if (c->key.has_key) return change_follow_earlier_attempts(x, c);
   }
+  keyed_change_note_result(&c->key, reply);
+  if (c->awaited == AWAITED_END) return change_handle_end(x, c);
+
   /* A claim has dropped its candidates before the wait, so it starts again. */
   if (c->awaited != AWAITED_OUTCOME) return c->is_claim ? claim_begin_attempt(x, c) : API_WORKING;
+
+  /* Another attempt has come further. This one cannot know how far, but the next retry will. */
+  if (c->key.is_out_of_turn) return job->proposals_n > 0 ? API_WAITING : change_respond_interrupted(x, c);
 
   if (c->large_delete.proposed_n > 0) return change_handle_large_delete(x, c, reply);
 
@@ -331,7 +347,8 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
 
 static void release(struct job *job) {
   struct change_job *c = CONTAINER_OF(job, struct change_job, job);
-  struct bytes *const buffers[] = {&c->collection, &c->patch, &c->after, &c->sorted_after, &c->body};
+  struct bytes *const buffers[] = {&c->collection, &c->patch,    &c->after,    &c->sorted_after,
+                                   &c->body,       &c->position, &c->leftovers};
   bulk_delete_close(&c->deletion, job->replica);
   change_discard_candidates(job->replica, c);
   while (c->documents_n > 0) store_record_unref(c->documents[--c->documents_n]);
@@ -341,6 +358,9 @@ static void release(struct job *job) {
   change_check_free(c->check);
   evaluator_close(&c->evaluator);
   refusal_close(&c->refusal);
+  keyed_change_close(&c->key);
+  free(c->stop);
+  store_record_unref(c->stop_document);
   for (size_t i = 0; i < sizeof buffers / sizeof *buffers; i++) bytes_close(buffers[i]);
   free(c);
 }
@@ -357,17 +377,10 @@ enum api_action filtered_write(struct exchange *x) {
                                      "filter, write the condition as a filter."))
     return API_RESPONDED;
 
-  /* A key stands for one log entry, and only a claim is sure to need no more. */
-  if (limit == 1 && !claims &&
-      !idempotency_require_no_key(x, "With atomic=false or dry_run=true, leave the Idempotency-Key out."))
-    return API_RESPONDED;
-  if (limit > 1 && !idempotency_require_no_key(
-                       x, "A change by filter supports Idempotency-Key only with limit=1. To make a larger "
-                          "change safe to repeat, use a filter that changed documents no longer match."))
-    return API_RESPONDED;
-
   if (!change_read_body(x, &patch, &kind, &is_plain)) return API_RESPONDED;
   if (claims && !idempotency_read_key_with_query(x)) return API_RESPONDED;
+  /* A dry run has no effect, so it leaves its key unused. */
+  if (!claims && !parameter_equals(x, "dry_run", "true") && !keyed_change_read_key(x)) return API_RESPONDED;
   if (!claims) x->call->job_kind = JOB_CHANGE;
 
   struct change_job *c = memory_zalloc(sizeof *c);
@@ -388,6 +401,7 @@ enum api_action filtered_write(struct exchange *x) {
   c->deletion.allows_parts = change_is_delete(c) && parameter_equals(x, "atomic", "false");
   c->deletion.is_dry_run = change_is_delete(c) && parameter_equals(x, "dry_run", "true");
   c->matches = QUEUE_OF(struct store_record *);
+  if (!claims && idempotency_get_key_and_hash(x->call) != NULL) change_use_key(c);
   /* Even the minimal response to a claim needs its document, for the headers. */
   if (claims || (limit <= CHANGE_LISTED_MAX && !x->call->minimal))
     c->documents = memory_alloc((size_t)limit * sizeof(struct store_record *));

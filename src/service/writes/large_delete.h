@@ -13,6 +13,10 @@
 
 /* An all-zero struct is one that has proposed nothing. */
 struct large_delete {
+  /* The caller of a request with a key sets this (keyed_change.h). It gives the progress to the command of an
+   * entry, whose last match is `last`. */
+  void (*add_progress)(struct large_delete *, const struct exchange *, const struct store_record *last,
+                       struct command *);
   size_t checked_n;   /* so many of the first matches are known to be no accident */
   bool is_evaluating; /* the evaluator has begun the next one */
   size_t proposed_n;  /* so many of the first matches are in the entry that is under way */

@@ -40,7 +40,7 @@ struct write {
   unsigned lost_races;               /* number of times that another write came first */
   struct slice collection, id, text; /* `text` is the document or the patch */
   uint64_t lasts_ms;                 /* the time to live that the request asks for */
-  uint64_t line;                     /* the number of the line in the request's body */
+  uint64_t line;                     /* the number of its line in the body, or of its candidate */
   bool has_generated_id;             /* the line of an import has no id */
   struct serial_id serial_id;        /* its number in a serial table; the writer releases it */
   struct store_record *base;         /* a reference to the version that is changed; NULL: none */
@@ -64,7 +64,11 @@ struct entry_end {
 struct bulk_writer {
   enum json_patch_kind patch_kind; /* set by the caller, as is `is_plain`; see struct patch_input */
   bool is_plain;
-  bool spans_entries;          /* set by the caller */
+  bool spans_entries; /* set by the caller */
+  /* The caller of a request with a key sets this (keyed_change.h). It gives the progress to the command of
+   * each entry, which has the writes from `start` up to `end`. */
+  void (*add_progress)(struct bulk_writer *, const struct exchange *, size_t start, size_t end,
+                       struct command *);
   uint64_t names_index;        /* if the caller sets it, writes must pass tables/stale_names.h since then */
   struct write *writes;        /* owned */
   size_t ready_n, n, capacity; /* the first ready_n are the batch; the next one is being prepared */
@@ -120,6 +124,10 @@ enum writer_status writer_propose(struct bulk_writer *, struct exchange *, enum 
 /* Returns false while further results are to come. Otherwise it turns *result into that of the whole batch.
  * If its verdict is not REPLICA_APPLIED, it still has the operations of the entries that were applied. */
 bool writer_gather_result(struct bulk_writer *, const struct job *, struct replica_result *result);
+/* Returns true if the write depends on the stored document, so that another write can overtake it. */
+bool write_needs_base(const struct write *);
+/* Returns true for an outcome by which such a write learns that it was overtaken. */
+bool outcome_is_overtaken(enum store_outcome);
 /* Returns true if the outcome says that the write's base has changed, and the write is to be tried again. */
 bool write_count_lost_race(struct write *, enum store_outcome);
 void writer_finish(struct bulk_writer *, struct write *);

@@ -1,7 +1,7 @@
 /* Keeps an abandoned attempt of a write from taking effect after a later attempt.
  *
- * A frozen node or a proxy may deliver a write long after its client has repeated it elsewhere. Imports and
- * declarations have no idempotency key, so their clients number the attempts instead:
+ * A frozen node or a proxy may deliver a write long after its client has repeated it elsewhere. Declarations
+ * and restores have no idempotency key, and an import needs none. Their clients number the attempts instead:
  *
  *     Prefer: attempt=ID.NUMBER.STAMP
  *

@@ -118,6 +118,7 @@ struct store_record;
   X(READ_TIMED_OUT, 504, "read_timed_out", "The leader did not confirm the read in time")                    \
   X(NOT_READY, 503, "not_ready", "This node is not ready")                                                   \
   X(WRITES_STOPPED, 503, "writes_stopped", "The leader currently does not accept writes")                    \
+  X(CHANGE_INTERRUPTED, 503, "change_interrupted", "The bulk change or import was interrupted") \
   X(BUSY, 503, "busy", "The node is too busy")                                                               \
   X(TOO_MANY_CONNECTIONS, 503, "too_many_connections", "This node has reached its connection limit")         \
   X(OUTCOME_UNKNOWN, 504, "outcome_unknown", "The outcome of the write is not known")                        \

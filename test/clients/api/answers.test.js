@@ -132,7 +132,9 @@ const REQUESTS = [
   ['GET', `${items}?where=n:gt=0`, { headers: { accept: 'text/csv' } }, 200],
   ['POST', items, { body: '{"id":"l1"}\n{"id":"l1"}\n{\n', headers: { 'content-type': LINES } }, 200],
   ['POST', `${items}?existing=replace`, { body: '{"id":"l1"}\n', headers: { 'content-type': LINES, ...minimal } }, 200],
-  ['POST', items, { body: '{}\n', headers: { 'content-type': LINES, ...key('three') } }, 400],
+  ['POST', items, { body: '{}\n', headers: { 'content-type': LINES, ...key('three') } }, 200],
+  ['POST', items, { body: '{}\n', headers: { 'content-type': LINES, ...key('three') } }, 200],
+  ['POST', items, { body: '{ }\n', headers: { 'content-type': LINES, ...key('three') } }, 422],
 
   ['PATCH', `${items}/a`, { body: { m: 1 } }, 200], ['PATCH', `${items}/a`, { body: { m: 2 }, headers: { ...patch('merge-patch'), ...minimal } }, 204],
   ['PATCH', `${items}/a`, { body: [{ op: 'test', path: '/m', value: 3 }], headers: patch('json-patch') }, 422],

@@ -113,7 +113,6 @@ def test_a_single_node_asks_first_and_takes_one_forget_at_a_time(make_cluster, t
     assert terminal.end(b"n\n")[0] == 1
     assert "never been told to forget" in run(tmp_path, "forget", "--check", "--node", node.address, status=1).stderr
     assert node.request("POST", FORGET, '{"collection":"users"}').status == 400
-    assert node.request("POST", FORGET, headers={"Idempotency-Key": "k"}).code == "invalid_idempotency_key"
     assert node.view()["forget"] is None and grep(node)
 
     with node.connect() as connection:

@@ -12,6 +12,7 @@ from client import LOOPBACK, document_path, wait_until
 from documents import documents, wait_same
 from lines import export_lines
 from node import Node
+from old_data import progress
 from old_data.make import ARTICLES, BINS, MANAGER, ON_DELETE, SCHEMA, SHIP_SCHEMA, STRICT_SCHEMA, TABLE_SCHEMA, TOKEN
 from old_data.make import CREW, CREW_MISTAKES, CREW_SCHEMA, POSITIONS, UNIQUE_KINDS, WITH_EVERY_FEATURE
 from old_data.make import add_standby, documents_of, matches, send
@@ -453,3 +454,20 @@ def test_a_closed_cluster_with_certificates(make_cluster, tmp_path):
     leader = wait_raised(cluster)
     assert wait_same(cluster.nodes) == expected
     check_keys(leader, then["keyed"])
+
+
+def test_interrupted_changes_of_stored_data_continue(make_cluster):
+    """Goal: the places and summaries in a snapshot of version 12, and in its log, keep their meaning."""
+    cluster = make_cluster(1)
+    with tarfile.open(FOLDER / "progress.tar.xz") as archive:
+        archive.extractall(cluster.nodes[0].data_dir)
+    node = cluster.start().wait_leader()
+
+    assert node.request(*progress.UPDATE).json() == {"changed": progress.INVOICES}
+    fees = node.get("/v1/collections/invoices?group=fee").json()
+    assert fees == [{"group": {"fee": 5}, "count": progress.INVOICES}]
+    for name in ("crew", "staff"):
+        summary = {"created": progress.LINES, "replaced": 0, "failed": 0}
+        assert node.request(*progress.import_of(name)).json() == {"summary": summary}
+    replay = node.request(*progress.DELETE)
+    assert (replay.json(), replay.header("idempotency-replayed")) == ({"changed": 1}, "true")

@@ -254,7 +254,7 @@ TEST(what_is_for_one_document_is_refused) {
   assert_header(&c, "Connection", "close");
   import(&c, "", "If-Match: \"17\"\r\n", "{}\n");
   assert_problem(&c, 400, "invalid_precondition");
-  import(&c, "", "Idempotency-Key: k\r\n", "{}\n");
+  import(&c, "", "Idempotency-Key: \"\r\n", "{}\n");
   assert_problem(&c, 400, "invalid_idempotency_key");
   assert_header(&c, "Connection", "close");
   assert_int_equal(store_documents(replica_store(c.replica)), 0);

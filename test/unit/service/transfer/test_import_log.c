@@ -38,6 +38,44 @@ static void import_with_verdict(struct client *c, enum replica_verdict verdict) 
   bytes_close(&lines);
 }
 
+/* The import has a key, and the outcome of its second batch is unknown. */
+static void interrupt_keyed_import(struct client *c, const char *headers, const struct bytes *lines) {
+  client_open(c, LEADER, API_REDIRECT);
+  ask_begin(c, "POST", ITEMS, headers, slice_of_bytes(lines));
+  for (int batches = 0; c->next != API_RESPONDED;) {
+    c->verdict = batches == 1 ? REPLICA_UNKNOWN : REPLICA_APPLIED;
+    if (c->next == API_WAITING) batches++;
+    assert_true(ask_on(c));
+  }
+  c->verdict = REPLICA_APPLIED;
+  assert_false(c->call.keep_alive);
+}
+
+TEST(with_a_key_it_is_interrupted_and_its_retry_continues) {
+  static const char headers[] = NDJSON "Idempotency-Key: k\r\nPrefer: return=minimal\r\n";
+  struct client c;
+  struct bytes lines = many_lines(1000);
+  interrupt_keyed_import(&c, headers, &lines);
+  ask_end(&c);
+  assert_problem(&c, 503, "change_interrupted");
+  assert_non_null(strstr(c.body, "\"changed\":256}"));
+  ask_bytes(&c, "POST", ITEMS, headers, slice_of_bytes(&lines));
+  assert_string_equal(c.body, "{\"summary\":{\"created\":1000,\"replaced\":0,\"failed\":0}}\n");
+  client_close(&c);
+  bytes_close(&lines);
+}
+
+TEST(with_a_key_a_response_that_has_begun_breaks_off) {
+  struct client c;
+  struct bytes lines = many_lines(1000);
+  interrupt_keyed_import(&c, NDJSON "Idempotency-Key: k\r\n", &lines);
+  assert_non_null(strstr(bytes_text(&c.answer), "\"status\":503,\"code\":\"change_interrupted\""));
+  assert_null(strstr(bytes_text(&c.answer), "\r\n0\r\n\r\n"));
+  api_call_close(&c.call);
+  client_close(&c);
+  bytes_close(&lines);
+}
+
 TEST(a_batch_of_unknown_outcome_ends_it) {
   struct client c;
   import_with_verdict(&c, REPLICA_UNKNOWN);

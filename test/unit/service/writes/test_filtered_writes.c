@@ -177,7 +177,7 @@ TEST(doubtful_requests_change_nothing) {
   expect(&c, "DELETE", READY "&limit=all", JSON, "[\"j1\"]", 400, "body");
   expect(&c, "DELETE", READY "&limit=all&expires_in=5", NULL, NULL, 400, "invalid_parameter");
   expect(&c, "DELETE", READY "&limit=all", "If-Match: *\r\n", NULL, 400, "invalid_precondition");
-  expect(&c, "DELETE", READY "&limit=2", KEY, NULL, 400, "invalid_idempotency_key");
+  expect(&c, "DELETE", READY "&limit=2", "Idempotency-Key: \"\r\n", NULL, 400, "invalid_idempotency_key");
   expect(&c, "PATCH", READY "&limit=all", JSON, "{\"$set\":{}}", 400, "invalid_patch");
   expect(&c, "PATCH", READY "&limit=all", JSON, "{\"op\":\"include\",\"path\":\"/tags\",\"value\":1}", 400,
          "inside an array");
