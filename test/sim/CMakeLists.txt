@@ -67,6 +67,7 @@ add_library(coracle_sim OBJECT
   faults.c faults_copy.c faults_loss.c faults_network.c faults_room.c faults_standby.c faults_store.c
   strangers.c
   heap.c
+  keyed_changes.c
   late_copies.c
   links.c
   lists.c
@@ -130,6 +131,8 @@ coracle_test(NAME sim_schemas LABEL sim COMMAND coracle-sim --workload schemas -
 coracle_test(NAME sim_references LABEL sim COMMAND coracle-sim --workload references --first 12)
 coracle_test(NAME sim_serial LABEL sim COMMAND coracle-sim --workload serial --first 6)
 coracle_test(NAME sim_upserts LABEL sim COMMAND coracle-sim --workload upserts --first 8)
+coracle_test(NAME sim_changes LABEL sim COMMAND coracle-sim --workload changes --first 4)
+coracle_test(NAME sim_changes_long LABEL sim LONG COMMAND coracle-sim --workload changes --seeds 5..40)
 coracle_test(NAME sim_reads LABEL sim COMMAND coracle-sim --workload reads --first 20)
 coracle_test(NAME sim_machines LABEL sim COMMAND coracle-sim --workload machines --first 20)
 # In this seed, a standby meets the leaders of two histories in one term.

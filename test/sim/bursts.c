@@ -45,7 +45,7 @@ static void begin_call(struct bursts *b) {
   call->first_value = s->values + 1;
   b->draw(b->workload, call);
   call->end_value = s->values + 1;
-  call->has_key = call->is_atomic && happens(s, s->plan.keyed_percent);
+  call->has_key = call->needs_key || (call->is_atomic && happens(s, s->plan.keyed_percent));
   if (call->has_key)
     bytes_printf(&call->headers, "Idempotency-Key: %" PRIu64 "\r\n", ++s->counts[COUNT_KEYS]);
   s->counts[COUNT_REQUESTS]++;
@@ -114,9 +114,9 @@ static void check_refusal(struct bursts *b, struct burst_call *call) {
   }
 }
 
-static bool is_interrupted(const struct answer_seen *answer) {
-  if (answer_is(answer, "change_incomplete"))
-    return strstr((const char *)answer->body.data, "\"status\":503") != NULL;
+static bool is_interrupted(const struct burst_call *call, const struct answer_seen *answer) {
+  if (answer_is(answer, "change_incomplete")) /* with a key, this is final */
+    return !call->has_key && strstr((const char *)answer->body.data, "\"status\":503") != NULL;
   return answer->status == 503 || answer->status == 504 || answer_is(answer, "idempotency_key_in_flight");
 }
 
@@ -126,7 +126,7 @@ static bool take_response(struct bursts *b, struct burst_call *call) {
   uint64_t *counts = b->sim->counts;
   world_trace(b->sim->world, call->client.node, "answers %s %s: %d %.400s", call->method,
               bytes_text(&call->target), answer->status, (const char *)answer->body.data);
-  if (!b->is_calm && is_interrupted(answer)) return false;
+  if (!b->is_calm && is_interrupted(call, answer)) return false;
   if (answer->status >= 500) burst_call_fail(call, "a request fails without a cause");
   if (answer->status >= 300) check_refusal(b, call);
   if (call->is_backup && answer->status == 200) {
@@ -168,6 +168,8 @@ static int serve_calls(struct bursts *b) {
   return n;
 }
 
+static void strike(struct sim *);
+
 static void await_responses(struct bursts *b, int open_max) {
   enum { LOOK_MS_MAX = 200 };
   struct world *w = b->sim->world;
@@ -176,6 +178,9 @@ static void await_responses(struct bursts *b, int open_max) {
     if (world_now_ms(w) > end_ms) world_fail(w, "requests stay undecided for %d ms", STEP_MS);
     world_run(w, ms);
     faults_due(b->sim);
+    if (b->late_faults_percent > 0 && !b->is_calm && ms < LOOK_MS_MAX &&
+        happens(b->sim, b->late_faults_percent))
+      strike(b->sim);
   }
 }
 

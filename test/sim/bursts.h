@@ -1,5 +1,5 @@
-/* The clients and faults of the workloads "references" (references.c), "serial" (serial_ids.c) and "upserts"
- * (upserts.c).
+/* The clients and faults of the workloads "references" (references.c), "serial" (serial_ids.c), "upserts"
+ * (upserts.c) and "changes" (keyed_changes.c).
  *
  * Requests come in bursts, a few events apart, so they meet each other in the leader's queue and log. In the
  * middle of some bursts the leader dies, is cut off, or hands over. Some clients hang up before their
@@ -25,6 +25,7 @@ struct burst_call {
   const char *method; /* NULL: this call is free */
   struct bytes target, headers, body;
   bool is_atomic; /* it may get an idempotency key */
+  bool needs_key; /* it always gets one, although it is not atomic */
   int kind;       /* the workload's own, as are the notes; 0 for backups and restores */
   uint64_t notes[2];
 
@@ -41,7 +42,8 @@ struct bursts {
   void (*draw)(void *workload, struct burst_call *);
   /* Gets each response below 500. `body` is NULL unless that is one JSON value. */
   void (*check)(void *workload, struct burst_call *, int status, json_t *body);
-  const char *const *refusals; /* the problem codes that may come, up to a NULL */
+  const char *const *refusals;  /* the problem codes that may come, up to a NULL */
+  unsigned late_faults_percent; /* for long requests: faults also strike while the clients only wait */
 
   const struct model *model;
   struct burst_call calls[BURST_CALLS_MAX];

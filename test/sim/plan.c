@@ -292,6 +292,7 @@ enum workload workload_of_seed(uint64_t seed) {
   if (seed >= READS_SEED_MIN && seed % 13 < 3) return seed % 13 == 0 ? WORKLOAD_SERIAL : WORKLOAD_REFERENCES;
   if (seed >= READS_SEED_MIN && seed % 11 == 1) return WORKLOAD_REPAIRS;
   if (seed >= READS_SEED_MIN && seed % 13 == 3) return WORKLOAD_UPSERTS;
+  if (seed >= READS_SEED_MIN && seed % 13 == 4) return WORKLOAD_CHANGES;
   if (one_in(&random, 2))
     return one_in(&random, 3) ? (enum workload)between(&random, WORKLOAD_BOOKINGS, WORKLOAD_SCHEMAS)
                               : WORKLOAD_MIXED;
@@ -304,7 +305,8 @@ const char *workload_name(enum workload workload) {
       [WORKLOAD_SIGNUPS] = "signups", [WORKLOAD_BOOKINGS] = "bookings", [WORKLOAD_SCHEMAS] = "schemas",
       [WORKLOAD_READS] = "reads",     [WORKLOAD_MACHINES] = "machines", [WORKLOAD_LINKS] = "links",
       [WORKLOAD_TABLES] = "tables",   [WORKLOAD_MEMORY] = "memory",     [WORKLOAD_REFERENCES] = "references",
-      [WORKLOAD_SERIAL] = "serial",   [WORKLOAD_REPAIRS] = "repairs",   [WORKLOAD_UPSERTS] = "upserts"};
+      [WORKLOAD_SERIAL] = "serial",   [WORKLOAD_REPAIRS] = "repairs",   [WORKLOAD_UPSERTS] = "upserts",
+      [WORKLOAD_CHANGES] = "changes"};
   return names[workload];
 }
 

@@ -24,7 +24,8 @@
  *   slow_reads.c  reads of every kind that wait at a node while it empties its store, in place of both phases
  *   links.c      links that stay broken for good, in place of both phases
  *   tables.c     lists on a large table, and nodes whose memory is counted (tables.h, heap.c)
- *   bursts.c     concurrent writes with references (references.h), serial ids (serial_ids.c) or upserts.c
+ *   bursts.c     concurrent writes with references (references.h), serial ids (serial_ids.c), upserts.c or
+ *                keyed_changes.c
  *   simulated.c  the constants that a seed draws, and the marks on rare paths
  *   run.c        the two phases
  *   coracle_sim.c  the program */
@@ -100,6 +101,7 @@ enum workload {
   WORKLOAD_SERIAL,     /* every way to get or give an id in a table with serial ids */
   WORKLOAD_REPAIRS, /* plain writes, while files are damaged under running nodes, and repairs are hindered */
   WORKLOAD_UPSERTS, /* upserts of a few keys, beside patches, deletes and changes of the key */
+  WORKLOAD_CHANGES, /* bulk changes and imports with idempotency keys, which retries continue */
   WORKLOADS_N,
 };
 
@@ -424,8 +426,12 @@ void serial_ids_run(struct sim *);
 /* upserts.c: runs a whole seed of WORKLOAD_UPSERTS */
 void upserts_run(struct sim *);
 
+/* keyed_changes.c: runs a whole seed of WORKLOAD_CHANGES */
+void keyed_changes_run(struct sim *);
+
 static inline bool workload_has_bursts(enum workload workload) {
-  return workload == WORKLOAD_REFERENCES || workload == WORKLOAD_SERIAL || workload == WORKLOAD_UPSERTS;
+  return workload == WORKLOAD_REFERENCES || workload == WORKLOAD_SERIAL || workload == WORKLOAD_UPSERTS ||
+         workload == WORKLOAD_CHANGES;
 }
 
 /* heap.c */

@@ -142,7 +142,7 @@ static void check(struct client *client, const struct asked *asked, const struct
   if (strstr(target, "/schema/") != NULL) return;  /* nor has a schema */
   if (strstr(target, "/search/") != NULL) return;  /* nor has a search */
   if (strstr(target, "/references/") != NULL || strstr(target, "/ids/next") != NULL) return;
-  if (strstr(target, "existing=") != NULL) return; /* an import has many */
+  if (strstr((const char *)asked->request.headers.data, "x-ndjson") != NULL) return; /* an import has many */
   if (strstr(target, "limit=") != NULL) return;    /* so has a change by filter */
   WORLD_CHECK(w, tag != NULL && tag[0] == '"');
   check_acknowledged(w, asked->cluster, strtoull(tag + 1, NULL, 10));

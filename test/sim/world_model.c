@@ -38,7 +38,7 @@ struct model_document {
 
 void model_init(struct model *m) {
   *m = (struct model){.documents = QUEUE_OF(struct model_document),
-                      .keys = QUEUE_OF(struct store_key),
+                      .keys = QUEUE_OF(struct store_key), .progresses = QUEUE_OF(struct model_progress),
                       .touched = QUEUE_OF(size_t),
                       .references = QUEUE_OF(size_t),
                       .expiring = QUEUE_OF(struct model_expiring)};
@@ -62,6 +62,8 @@ void model_close(struct model *m) {
   queue_close(&m->expiring);
   ledger_close(&m->places);
   ledger_close(&m->key_places);
+  queue_close(&m->progresses);
+  ledger_close(&m->progress_places);
   ledger_close(&m->values);
   ledger_close(&m->effects);
   ledger_close(&m->unique.history);
@@ -311,7 +313,7 @@ static enum store_outcome apply_batch(struct world *w, struct model *m, uint64_t
   struct slice left = c->encoded_operations;
   for (struct command operation; command_next(&left, &operation);) {
     check_expired(w, m, index, &operation);
-    apply_one(w, m, index, &operation);
+    if (!changes(apply_one(w, m, index, &operation))) m->has_failure = true;
   }
   return STORE_DONE;
 }
@@ -414,6 +416,41 @@ static void remember(struct world *w, struct model *m, const struct store_key *k
   *ledger_put(&m->key_places, digest_hash(key->once.key)) = m->keys.n;
 }
 
+/* Returns NULL before the change's first entry. The caller has ruled out that it has ended. */
+static struct model_progress *find_progress(const struct model *m, const struct command_once *once) {
+  const uint64_t *place = ledger_get(&m->progress_places, digest_hash(once->key));
+  return place != NULL ? queue_at(&m->progresses, (size_t)*place - 1) : NULL;
+}
+
+/* The key of a change admits only the next entry of that change. */
+static bool is_next_entry(const struct model *m, const struct command *c, const struct command_once *once,
+                          uint64_t last_command) {
+  const struct model_progress *p = find_progress(m, once);
+  if (c->progress.n == 0) return p == NULL;
+  const struct command_progress step = command_progress_of(c);
+  if (p == NULL) return step.previous == 0 && step.batch_position == 0;
+  if (memcmp(p->request, once->request, sizeof p->request) != 0) return false;
+  if (step.batch_position == 0) return step.previous == p->revision;
+  return p->revision == last_command && step.previous == p->previous && step.batch_position == p->batch_n;
+}
+
+static void advance(struct world *w, struct model *m, const struct command *c, struct store_key *key) {
+  const struct command_progress step = command_progress_of(c);
+  struct model_progress *p = find_progress(m, &key->once);
+  if (p == NULL) {
+    p = queue_push(&m->progresses);
+    *p = (struct model_progress){0};
+    *ledger_put(&m->progress_places, digest_hash(key->once.key)) = m->progresses.n;
+  }
+  memcpy(p->request, key->once.request, sizeof p->request);
+  p->revision = key->revision;
+  p->previous = step.previous;
+  p->batch_n = step.batch_position + (c->type == COMMAND_BATCH ? c->operations_n : 0);
+  p->has_failure = m->has_failure || (p->has_failure && step.batch_position > 0);
+  key->outcome = STORE_CHANGE_ENDED;
+  if (step.is_last && !p->has_failure) remember(w, m, key);
+}
+
 void model_apply(struct world *w, struct model *m, const struct coracle_raft_entry *entry) {
   struct command command;
   struct store_key key = {.revision = entry->index};
@@ -424,7 +461,10 @@ void model_apply(struct world *w, struct model *m, const struct coracle_raft_ent
   if (entry->type != CORACLE_RAFT_COMMAND) return;
   if (command_decode(entry->data, entry->bytes, &command, &key.once, &has_key) != 0)
     world_fail(w, "what was committed at %" PRIu64 " is no command", entry->index);
+  const uint64_t last_command = m->last_command;
+  m->last_command = entry->index;
   if (has_key && ledger_get(&m->key_places, digest_hash(key.once.key)) != NULL) return;
+  if (has_key && !is_next_entry(m, &command, &key.once, last_command)) return;
   /* A scoped key is also a retry if the same request was written under the shared key. */
   const uint64_t *place =
       command.shared_key != NULL ? ledger_get(&m->key_places, digest_hash(command.shared_key)) : NULL;
@@ -432,9 +472,12 @@ void model_apply(struct world *w, struct model *m, const struct coracle_raft_ent
   if (first != NULL && memcmp(first->once.request, key.once.request, COMMAND_DIGEST_BYTES) == 0) return;
   m->applying = command.type;
   m->origin = command.origin.kind;
+  m->change_id = command.origin.change;
+  m->has_failure = false;
   m->touched_before_n = m->touched.n;
   key.outcome = apply(w, m, entry->index, &command, &key);
-  if (has_key && key.outcome != STORE_BASE_MOVED) remember(w, m, &key);
+  if (command.progress.n > 0 && key.outcome == STORE_DONE) advance(w, m, &command, &key);
+  if (command.progress.n == 0 && has_key && key.outcome != STORE_BASE_MOVED) remember(w, m, &key);
   model_references_check(w, m);
   if (w->observe_entry != NULL) w->observe_entry(w->observer, m);
 }
@@ -498,8 +541,10 @@ void model_compare(struct world *w, int node, struct model *m, const struct stor
     compare_key(w, node, m, queue_at(&m->keys, m->compared_keys_n), store);
   model_unique_compare(w, node, m, store);
 
-  /* The model has no lists of renames. The state hash compares them between the nodes. */
-  const uint64_t documents_n = store_documents(store) - store_count(store, slice_of(RENAMES_COLLECTION));
+  /* The model has no lists of renames. The state hash compares them between the nodes. Each
+   * progress is a document too. */
+  const uint64_t documents_n =
+      store_documents(store) - store_count(store, slice_of(RENAMES_COLLECTION)) - m->progresses.n;
   if (documents_n != m->documents_n)
     world_fail(w, "%c has %" PRIu64 " documents at %" PRIu64 ", and there must be %" PRIu64, 'a' + node,
                documents_n, m->applied, m->documents_n);

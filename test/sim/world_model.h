@@ -35,11 +35,24 @@ struct model_unique {
   struct ledger history;                  /* of an index: the kind enforced after that entry, if any */
 };
 
+/* An unfinished change with an idempotency key (store/progress.h). */
+struct model_progress {
+  uint8_t request[COMMAND_DIGEST_BYTES];
+  uint64_t revision, previous;
+  size_t batch_n;
+  bool has_failure; /* in its last batch */
+};
+
 /* All zero but for the queues: of a cluster in which nothing was committed. */
 struct model {
   uint64_t applied;         /* index of the last entry that it has */
   enum command_type applying; /* the type of its command */
   enum origin_kind origin;    /* of that command */
+  uint64_t change_id;         /* of that command */
+  uint64_t last_command;      /* the index of the command before it */
+  bool has_failure;           /* an operation of that command, a batch, has failed */
+  struct queue progresses;    /* of struct model_progress */
+  struct ledger progress_places; /* of a key's digest: where it stands in that queue, from 1 */
   struct queue documents;   /* of struct model_document, in the order of their first being */
   struct ledger places;     /* of a document's name: where it stands in that queue, from 1 */
   uint64_t documents_n;     /* those that exist */
