@@ -322,9 +322,9 @@ export interface Collection<T, Read = T> {
     options?: LiveOptions<T>,
   ): Task;
 
-  /** Returns the number of changed documents. This is no transaction. Unlike other writes, it is not repeated if a node
-   *  fails meanwhile: it throws `outcome_unknown`. Like `claim`, it refuses a filter that selects too much, and warns
-   *  of a suspicious condition such as `notIn: null`. */
+  /** Returns the number of changed documents. This is no transaction. If a node fails, the call continues at another,
+   *  but a sorted one throws `change_incomplete`. Like `claim`, it refuses a filter that selects too much, and warns of
+   *  a suspicious condition such as `notIn: null`. */
   patchAll(filter: Filter<T>, changes: AnyPatch<T>, options?: PatchAllOptions<T> & Timestamps): Promise<number>;
   /** Like `patchAll`. An empty filter is an error. */
   deleteAll(filter: Filter<T>, options?: DeleteAllOptions<T>): Promise<number>;

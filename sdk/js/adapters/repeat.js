@@ -1,5 +1,5 @@
-// The client does not repeat a change by filter when a node fails, since it cannot know whether that is safe. The
-// adapters know it, and a sign-out must not fail because the leader has changed.
+// Until a cluster's upgrade is finished, a change by filter has no idempotency key, so the client does not repeat it.
+// The adapters know that theirs are safe to repeat, and a sign-out must not fail because the leader has changed.
 
 const ATTEMPTS_MAX = 3;
 

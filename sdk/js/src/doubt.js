@@ -1,6 +1,7 @@
 // Writes whose response means something else if an earlier attempt may have taken effect.
 
 import { CoracleError, Unavailable } from './errors.js';
+import { now } from './time.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -10,10 +11,12 @@ import { CoracleError, Unavailable } from './errors.js';
 export const unknownOutcome = (detail, cause) =>
   Object.assign(new Unavailable({ code: 'outcome_unknown', detail }, { cause }), { outcomeUnknown: true });
 
-/** Like request() with `retry: 'plain'`. `isRepeat` tells that an earlier attempt may have taken effect.
+/** Like request() with `retry: 'plain'`. `isRepeat` tells that an earlier attempt may have taken effect. The time for
+ *  retries begins at the first failure.
  *  @param {Coracle} db @param {string} method @param {string} path @param {Options} options
+ *  @param {number} [deadline] the time by now() at which the caller's timeout ends
  *  @returns {Promise<{reply: api.Reply, isRepeat: boolean}>} */
-export async function sendNotingDoubt(db, method, path, options) {
+export async function sendNotingDoubt(db, method, path, options, deadline = Infinity) {
   const callerRepeats = db.retrySeconds > 0;
   const repeat = { ...options };
   // The repeat gets the time that the first attempt has given up.
@@ -22,7 +25,11 @@ export async function sendNotingDoubt(db, method, path, options) {
     const reply = await db.request(method, path, { ...options, retry: 'never', callerRepeats, onLeave });
     return { reply, isRepeat: false };
   } catch (error) {
-    if (!(error instanceof Unavailable && error.outcomeUnknown && callerRepeats)) throw error;
+    if (!(error instanceof Unavailable && error.outcomeUnknown && callerRepeats && now() < deadline)) throw error;
+  }
+  if (deadline < Infinity) {
+    repeat.attemptSeconds = (deadline - now()) / 1000;
+    repeat.retrySeconds = Math.min(Number(db.retrySeconds), repeat.attemptSeconds);
   }
   try {
     return { reply: await db.request(method, path, { ...repeat, retry: 'plain' }), isRepeat: true };

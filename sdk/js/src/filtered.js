@@ -4,7 +4,7 @@ import { MINIMAL, findCurrentNode } from './cluster.js';
 import { hasDottedName, rejectPathsInMatches } from './dotted.js';
 import { sendNotingDoubt, unknownOutcome } from './doubt.js';
 import { encodePatch, writeParameters } from './encode.js';
-import { revisionOf } from './errors.js';
+import { hasCode, revisionOf } from './errors.js';
 import { encodeFilter } from './filter.js';
 import { guardChange } from './guards.js';
 import { relatedCollections } from './joins.js';
@@ -14,13 +14,14 @@ import { reviveDocument } from './model.js';
 import {
   COUNT, EXPIRY, FIELDS, FLAG, FUNCTION, KEEP, SEARCH, SORTING, TIMEOUT, checkOptions, isOn, optionsOf, orNull, orWord,
 } from './options.js';
-import { newId } from './time.js';
+import { newId, now } from './time.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
 /** @import { Collection } from './collection.js' */
 /** @import { Kind } from './options.js' */
 /** @import { Matches } from './matches.js' */
+/** @import { Options } from './request.js' */
 
 const SELECTION = { ...SEARCH, ...SORTING };
 /** @type {Record<string, Kind>} */
@@ -77,8 +78,21 @@ export async function patchMatches(db, collection, filter, changes, given) {
   return changeMatches(db, matches, patch, options);
 }
 
-/** A change by filter takes no idempotency key, so it is not repeated once it may have begun.
- *  @param {Coracle} db @param {Matches} matches @param {any} patch none to delete
+/** With its key, a retry continues the change. A cluster whose upgrade is not finished refuses the key, and gets one
+ *  attempt without.
+ *  @param {Coracle} db @param {string} method @param {string} path @param {Options} options */
+async function sendBulkChange(db, method, path, options) {
+  const deadline = now() + Number(options.attemptSeconds) * 1000;
+  try {
+    const headers = { ...MINIMAL, 'Idempotency-Key': newId() };
+    return (await sendNotingDoubt(db, method, path, { ...options, headers }, deadline)).reply;
+  } catch (error) {
+    if (!hasCode(error, 'invalid_idempotency_key')) throw error;
+  }
+  return db.request(method, path, { ...options, headers: MINIMAL, retry: 'never' });
+}
+
+/** @param {Coracle} db @param {Matches} matches @param {any} patch none to delete
  *  @param {api.PatchAllOptions<any> & api.DeleteAllOptions<any> & api.Timestamps} options
  *  @returns {Promise<number>} */
 async function changeMatches(db, matches, patch, options) {
@@ -87,10 +101,10 @@ async function changeMatches(db, matches, patch, options) {
   // The limit is always sent, since a DELETE without any parameter would drop the collection. The node refuses null.
   const parameters = { limit: String(limit), ...writeParameters(options), timestamps, atomic };
   const [method, body] = patch ? ['PATCH', stringify(patch)] : ['DELETE'];
-  const request = { headers: MINIMAL, attemptSeconds: +timeoutSeconds, signal };
+  const request = { attemptSeconds: +timeoutSeconds, signal };
   await findCurrentNode(db, matches.name, { signal });
   const reply = await sendChange(matches, parameters, body, (path, encoded) =>
-    db.request(method, path, { ...request, encoded, retry: 'never' }),
+    sendBulkChange(db, method, path, { ...request, encoded }),
   );
   return reply.body.changed;
 }

@@ -1,6 +1,6 @@
 // Stores many documents as an import.
 //
-// An import takes no idempotency key. So every document has its id before it is sent, and a repeated line cannot store
+// It has no idempotency key. So every document has its id before it is sent, and a repeated line cannot store
 // a second copy. The attempts are numbered, so that an abandoned one cannot undo later writes.
 //
 // A new id is a ULID, or a reserved number if the model or the node's refusal says that the ids are serial.

@@ -18,7 +18,7 @@ from .arguments import (
 from .buckets import Buckets
 from .calls import _Awaiting, _Blocking, _call, _loop
 from .clock import _backoff_seconds, _new_id
-from .cluster import _MINIMAL, _Cluster
+from .cluster import _Cluster
 from .commit import _operation
 from .cursors import _paginate
 from .decimals import _decimals_as_text, _PatchDecimal
@@ -37,7 +37,7 @@ from .layouts import _layout_of, _unknown_paths
 from .lists import Changes, _check_unstored, _DistinctPages, _find_current_node, _follow, _Pages
 from .live import Window, _live, _live_window, _window_query
 from .loading import _has_id_alias, _load_document
-from .matches import _changes_query, _collection_path, _send_change
+from .matches import _changes_query, _collection_path, _send_bulk_change, _send_change
 from .messages import Reply
 from .model_schemas import Schema
 from .models import _dump_model, _is_model, _with_own_forms
@@ -471,8 +471,8 @@ class _Collection(_Named[T]):
         limit: int | Literal["all"] = "all", q: str | None = None, search: Fields = None, expires_in: Expiry = None,
         renew: bool | None = None, timestamps: Timestamps = None, timeout_seconds: float = 300,
     ) -> int:
-        """Returns the number of changed documents. This is no transaction. Unlike other writes, it is not repeated if
-        a node fails meanwhile: it raises outcome_unknown."""
+        """Returns the number of changed documents. This is no transaction. If a node fails, the call continues at
+        another, but a sorted one raises change_incomplete."""
         query = _matches_to_change(self._db, self, filter, q, search, sort, collation, changes)
         query = query.with_parameters(**_write_options(expires_in, renew), **_timestamps_option(timestamps))
         _warn_of_unfit(self._db, self._model, changes)
@@ -492,7 +492,6 @@ class _Collection(_Named[T]):
         return await self._change_all(query, None, limit, timeout_seconds)
 
     async def _change_all(self, query: _Query, patch: _EncodedPatch | None, limit: object, seconds: float) -> int:
-        """A change by filter takes no idempotency key, so it is not repeated once it may have begun."""
         # The limit is always sent, since a DELETE without any parameter would drop the collection.
         limit = str(limit) if limit is None else limit if limit == "all" else _count("limit", limit, "all")
         seconds = _timeout("timeout_seconds", seconds)
@@ -500,7 +499,7 @@ class _Collection(_Named[T]):
         method, changes = ("PATCH", await self._checked_body(query, patch)) if patch else ("DELETE", None)
 
         def send(url: str, body: object) -> Awaitable[Reply]:
-            return self._db._request(method, url, body, headers=_MINIMAL, retry="never", attempt_seconds=seconds)
+            return _send_bulk_change(self._db, method, url, body, seconds)
 
         await _find_current_node(self._db, self.name)
         return int((await _send_change(query.with_parameters(limit=limit), changes, send)).body["changed"])

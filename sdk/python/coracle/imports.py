@@ -1,4 +1,4 @@
-"""Stores many documents as imports. An import takes no idempotency key, so the ids make its repetition safe.
+"""Stores many documents as imports. They have no idempotency key, so the ids make a repetition safe.
 The attempts are numbered, so that an abandoned one cannot undo later writes."""
 
 from __future__ import annotations

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import re
+import time
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
 from urllib.parse import unquote
 
 from .arguments import _query, _segment
 from .calls import _R
-from .cluster import _Cluster
-from .errors import CoracleError, Document
+from .clock import _new_id
+from .cluster import _MINIMAL, _Cluster
+from .errors import CoracleError, Document, Unavailable, _is_final, _unavailable
 from .fields_since import _FieldsSince
 from .filters import _refuse_has
+from .messages import Reply
 from .queries import _Query
 from .values import _Encoded, _stringify
 
@@ -104,6 +107,40 @@ async def _send_change(query: _Query, patch: object, send: Callable[[str, object
     if patch is not None:
         body["patch"] = patch
     return await send(path + _query(**query.parameters, filter="body"), body)
+
+
+async def _send_bulk_change(db: _Cluster, method: str, url: str, body: object, seconds: float) -> Reply:
+    """A cluster whose upgrade is not finished refuses the key, and gets one attempt without."""
+    try:
+        return await _send_with_key(db, method, url, body, seconds)
+    except CoracleError as error:
+        if error.code != "invalid_idempotency_key":
+            raise
+    return await db._request(method, url, body, headers=_MINIMAL, retry="never", attempt_seconds=seconds)
+
+
+async def _send_with_key(db: _Cluster, method: str, url: str, body: object, seconds: float) -> Reply:
+    """A retry continues the change. The time for retries begins at the first failure, since the change may have run
+    for minutes by then. It ends with the call's timeout."""
+    headers, deadline = {**_MINIMAL, "Idempotency-Key": _new_id()}, time.monotonic() + seconds
+    repeats = db.retry_seconds > 0
+    try:
+        return await db._request(
+            method, url, body, headers=headers, retry="never", attempt_seconds=seconds, caller_repeats=repeats
+        )
+    except Unavailable as error:
+        left = deadline - time.monotonic()
+        if not (error.outcome_unknown and repeats and left > 0):
+            raise
+    try:
+        return await db._request(
+            method, url, body, headers=headers, attempt_seconds=left, retry_seconds=min(db.retry_seconds, left)
+        )
+    except CoracleError as error:
+        if isinstance(error, Unavailable) and not error.outcome_unknown:
+            raise _unavailable(f"{method} {url.partition('?')[0]}", error, outcome_unknown=True) from error
+        error.outcome_unknown |= not _is_final(error)
+        raise
 
 
 def _changes_query(query: _Query) -> _Query:

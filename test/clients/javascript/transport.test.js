@@ -302,12 +302,14 @@ test('only a refusal that the cluster remembers ends the doubt about an earlier 
 for (const transport of TRANSPORTS) {
   test(`${transport}: only a node's own problem means that nothing was written`, async (t) => {
     const server = await scriptedServer(t);
-    const items = new Coracle(server.url, { ...PATIENT, transport }).collection('c');
+    const db = new Coracle(server.url, { ...PATIENT, transport });
+    const items = db.collection('c');
     const cases = [[503, 'no_leader', 2], [408, 'request_timeout', 2], [503], [503, 'upstream'], [408], [524], [302]];
     for (const [status, code, expected = 1] of cases) {
       let writes = 0;
       server.holds = (request) => request.method !== 'GET' && ++writes === 1 && request.answer(status, { code });
-      const error = await items.patchAll({ n: 1 }, { n: 2 }).catch((thrown) => thrown);
+      const write = db.request('PUT', '/v1/collections/c/a', { body: {}, retry: 'never' });
+      const error = await write.catch((thrown) => thrown);
       assert.deepEqual([writes, Boolean(error?.outcomeUnknown)], [expected, expected === 1], `${status} ${code}`);
       writes = 0;
       if (status !== 302) await items.put('has a key', {});

@@ -64,7 +64,6 @@ CALLS = {
     "declare_search": ("search", method("declare_search", {"new": 1})),
     "remove_search": ("search", method("remove_search")),
 }
-SENT_ONCE = ("patch_all", "delete_all")
 # Each command has its subject, its words, and its input. BACKUP is a file with that input as its document.
 COMMANDS = {
     "add": ("documents", "add NAME -", {"n": 1}),
@@ -229,8 +228,6 @@ def test_a_late_attempt_has_no_effect(language, fault, node, tmp_path):
     proxy = HoldingProxy(node, keeping(held, 1, loses=fault == "lost"))
     with proxy, contextlib.closing(Caller(language, [proxy], tmp_path)) as caller:
         for kind, (subject, *_) in caller.kinds.items():
-            if kind in SENT_ONCE:
-                continue
             collection = f"{language}-{fault}-{kind}"
             before = revert([node], subject, collection)
             assert caller.write(kind, collection) is None

@@ -181,7 +181,7 @@ def test_jest(project, node):
 
 
 def test_varnish_loses_responses(project, node, tmp_path):
-    """Goal: each write takes effect once, and a change by filter is not repeated."""
+    """Goal: each write takes effect once, also a change by filter."""
     port = free_port()
     (tmp_path / "lossy.vcl").write_text((FILES / "project/lossy.vcl").read_text().replace("NODE_PORT", str(node.port)))
     options = ["-j", "none", "-T", "none", "-n", tmp_path / "varnish", "-f", tmp_path / "lossy.vcl"]

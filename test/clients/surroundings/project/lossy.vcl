@@ -7,5 +7,6 @@ sub vcl_recv { return (pass); }
 
 # The node has done the write. Varnish drops the response, and answers 503 as it does after a broken connection.
 sub vcl_backend_response {
-  if (bereq.method != "GET" && (bereq.url ~ "/prices" || std.random(0, 3) < 1)) { return (abandon); }
+  if (bereq.method != "GET" && std.random(0, 3) < 1) { return (abandon); }
+  if (bereq.method == "PATCH" && bereq.url ~ "/prices" && !beresp.http.Idempotency-Replayed) { return (abandon); }
 }
