@@ -64,6 +64,7 @@ struct compiler {
     PHASE_PATTERNS,
     PHASE_REACH,
     PHASE_FIELD_TYPES,
+    PHASE_FOR_FILTERS,
     PHASE_DEFAULTS,
     PHASE_REVIEW,
     PHASE_WARN,
@@ -655,6 +656,31 @@ static bool step_field_types(struct schema *s) {
   return result == SCHEMA_VALID;
 }
 
+/* Returns the schema for schema_for_filters(), not yet compiled, or NULL if `s` can serve itself. */
+static struct schema *new_schema_for_filters(const struct schema *s) {
+  if (!s->is_strict || s->is_table) return NULL;
+  for (uint32_t i = 0; i < s->rules.n; i++) {
+    if (s->rules.at[i].keyword != KEYWORD_ENUM && s->rules.at[i].keyword != KEYWORD_CONST) continue;
+    struct schema *copy = schema_new_strict(slice_of_bytes(&s->text));
+    copy->is_for_filters = true;
+    return copy;
+  }
+  return NULL;
+}
+
+static uint64_t take_step(struct schema *);
+
+/* Returns true when the schema for filters is complete, or has been given up. */
+static bool step_for_filters(struct schema *s) {
+  struct schema *copy = s->for_filters;
+  s->compiler->work += take_step(copy);
+  if (copy->result != SCHEMA_INVALID) return copy->result == SCHEMA_VALID;
+  /* Only the listed values can have made the copy too large. A stored schema must compile all the same. */
+  schema_release(copy);
+  s->for_filters = NULL;
+  return true;
+}
+
 /* Does a short piece of the current phase. A case returns to stay in its phase, and breaks to begin the next
  * one. Compiling ends as soon as s->result is set, which schema_refuse() does too. */
 static void step(struct schema *s) {
@@ -697,7 +723,7 @@ static void step(struct schema *s) {
       break;
     return;
   case PHASE_PATTERNS:
-    if (s->patterns.list.n < c->patterns.n) {
+    if (s->patterns.list.n < c->patterns.n && !s->is_for_filters) {
       compile_pattern(s, c->patterns.at[s->patterns.list.n]);
       return;
     }
@@ -716,6 +742,11 @@ static void step(struct schema *s) {
     break;
   case PHASE_FIELD_TYPES:
     if (s->is_strict && !step_field_types(s)) return;
+    if (s->is_for_filters) s->result = SCHEMA_VALID;
+    if (s->result == SCHEMA_MORE) s->for_filters = new_schema_for_filters(s);
+    break;
+  case PHASE_FOR_FILTERS:
+    if (s->for_filters != NULL && !step_for_filters(s)) return;
     if (s->is_table) c->defaults_builder = defaults_builder_new(s);
     break;
   case PHASE_DEFAULTS:
@@ -751,6 +782,15 @@ static void end_compiling(struct schema *s) {
   bytes_close(&c->scratch);
   free(c);
   s->compiler = NULL;
+}
+
+/* Returns the step's work. */
+static uint64_t take_step(struct schema *s) {
+  s->compiler->work = 2;
+  step(s);
+  const uint64_t work = s->compiler->work;
+  if (s->result != SCHEMA_MORE) end_compiling(s);
+  return work;
 }
 
 static struct schema *new_schema(struct slice text, struct translation *translation) {
@@ -807,11 +847,7 @@ struct slice schema_translation(const struct schema *s) {
 }
 
 enum schema_result schema_compile(struct schema *s, size_t *budget) {
-  while (s->result == SCHEMA_MORE && *budget > 0) {
-    s->compiler->work = 2;
-    step(s);
-    budget_spend(budget, (size_t)s->compiler->work);
-  }
+  while (s->result == SCHEMA_MORE && *budget > 0) budget_spend(budget, (size_t)take_step(s));
   if (s->result != SCHEMA_MORE) end_compiling(s);
   return s->result;
 }
@@ -838,6 +874,7 @@ void schema_release(struct schema *s) {
   free(s->field_types.at);
   free(s->edges.at);
   bytes_close(&s->lost_time);
+  schema_release(s->for_filters);
   free(s->automatic.at);
   free(s->field_subschemas.at);
   free(s->constants.at);
@@ -871,6 +908,7 @@ size_t schema_memory(const struct schema *s) {
                  s->refusal.capacity + ARRAY_BYTES(s->field_types) + ARRAY_BYTES(s->edges) +
                  s->lost_time.capacity + ARRAY_BYTES(s->automatic) + ARRAY_BYTES(s->field_subschemas) +
                  ARRAY_BYTES(s->constants) + s->defaults.capacity + ARRAY_BYTES(s->old_fields);
+  if (s->for_filters != NULL) bytes += schema_memory(s->for_filters);
   if (s->timestamps != NULL) bytes += sizeof *s->timestamps;
   if (s->slots != NULL)
     bytes += (s->slot_mask + 1) * sizeof *s->slots + s->tape.tokens.n * sizeof *s->meanings;

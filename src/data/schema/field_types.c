@@ -15,6 +15,11 @@ static struct slice field_name_at(const struct schema *s, const struct field_typ
   return tape_text(&s->tape, s->edges.at[of->first_edge + i].name);
 }
 
+const struct schema *schema_for_filters(const struct schema *s) {
+  assert(s->is_strict && s->result == SCHEMA_VALID);
+  return s->for_filters != NULL ? s->for_filters : s;
+}
+
 const struct field_type *schema_document_type(const struct schema *s) {
   assert(s->is_strict && s->field_types.n > FIELD_TYPE_DOCUMENT);
   return &s->field_types.at[FIELD_TYPE_DOCUMENT];

@@ -36,13 +36,19 @@ struct field_type {
   unsigned kinds; /* none if the schema does not allow the path; at most one kind of string */
   /* Its edges lead to the named fields, the leading elements, and then those of enum last_edge. */
   uint32_t first_edge, n_fields, n_leading;
-  /* The rest is 0 unless the schema is a table. */
-  uint32_t first_automatic, n_automatic;
+  uint32_t first_automatic, n_automatic; /* only in a table */
+  /* The rest is 0 unless the schema is a table, or comes from schema_for_filters(). */
   unsigned listed_types; /* Bit 1 << json_type: `enum` and `const` list all values of that type. */
   uint32_t first_constant, n_constants;
 };
 
 /* These take a strict schema that has compiled, and never return NULL. The schema owns the results. */
+
+/* Returns the schema to check filters with. Its field types list the values of `enum` and `const`, and it
+ * cannot validate. A table returns itself. Any other schema keeps those lists apart from its own field types,
+ * since `existing=keep` may have left documents with other values, which must still restore. If the lists
+ * exceed the limits of type_builder.c, the schema does without them. */
+const struct schema *schema_for_filters(const struct schema *);
 const struct field_type *schema_document_type(const struct schema *);
 const struct field_type *field_type_of_field(const struct schema *, const struct field_type *,
                                              struct slice name);
@@ -64,7 +70,7 @@ bool field_type_has_nullable(const struct schema *, const struct field_type *, s
 /* Appends an object that has only the defaults and nulls of a table. Returns false, and appends nothing, if
  * the field type describes no fields. */
 bool field_type_append_new_object(const struct schema *, const struct field_type *, struct bytes *out);
-/* Returns false if a table's `enum` and `const` rule the value out in every alternative. `text` is a decoded
+/* Returns false if the field type lists its values, and no alternative has this one. `text` is a decoded
  * string or a number, and is not read for other types. */
 bool field_type_allows(const struct schema *, const struct field_type *, enum json_type, struct slice text);
 /* Likewise for a string whose ASCII letters may have any case. */

@@ -207,7 +207,9 @@ struct schema {
   bool is_strict;
   ARRAY_OF(struct field_type) field_types;
   ARRAY_OF(struct type_edge) edges;
-  struct bytes lost_time; /* the quoted path for schema_warn_of_lost_time(), or empty */
+  struct bytes lost_time;     /* the quoted path for schema_warn_of_lost_time(), or empty */
+  struct schema *for_filters; /* owned; see schema_for_filters(). NULL if this schema serves itself */
+  bool is_for_filters;        /* Another schema has this one as `for_filters`. */
 
   bool is_table;
   ARRAY_OF(struct automatic_field) automatic;

@@ -9,7 +9,8 @@
  * neither allows further fields nor turns a time field into a plain string.
  *
  * A table tells more values apart: its terms keep `enum` and `const`, and one term gets a field type for each
- * list of certain subschemas (placement.h) that it comes with. */
+ * list of certain subschemas (placement.h) that it comes with. The result of schema_for_filters() also keeps
+ * `enum` and `const`. */
 #include "schema/placement.h"
 
 enum {
@@ -237,7 +238,7 @@ static uint32_t term_of_rule(struct type_builder *b, const struct rule *rule) {
   switch (rule->keyword) {
   case KEYWORD_CONST:
   case KEYWORD_ENUM:
-    return b->schema->is_table ? term_of_constants(b, rule) : FREE;
+    return b->schema->is_table || b->schema->is_for_filters ? term_of_constants(b, rule) : FREE;
   case KEYWORD_REF:
     return term_of(b, rule->target);
   case KEYWORD_ALL_OF:
@@ -433,7 +434,7 @@ static struct successor follow(struct type_builder *b, uint32_t number, struct i
   return next;
 }
 
-/* ---- The values that a table lists ---- */
+/* ---- The values that `enum` and `const` list ---- */
 
 static int compare_values(const struct tape *tape, uint32_t a, uint32_t b) {
   return constant_compare(tape, a, tape_type(tape, b), tape_text(tape, b), false);

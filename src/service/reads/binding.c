@@ -106,7 +106,7 @@ static unsigned ambiguities_left(const struct leaf *leaf) {
 }
 
 static void convert_leaf(struct binding *b, const struct leaf *leaf, const uint8_t *seed, size_t *budget) {
-  const struct schema *schema = b->strict.held.schema;
+  const struct schema *schema = schema_for_filters(b->strict.held.schema);
   if (leaf_compares_times(schema, leaf))
     convert_times(b, leaf->condition, seed, budget);
   else if (leaf->scope == schema_document_type(schema) && condition_is_on_id(leaf->condition))
@@ -150,7 +150,7 @@ void binding_free(struct binding *b) {
 
 static void add_leaves(struct binding *b, const struct filter *filter, const struct field_type *scope,
                        size_t *budget) {
-  const struct path_check silent = {.schema = b->strict.held.schema};
+  const struct path_check silent = {.schema = schema_for_filters(b->strict.held.schema)};
   for (; filter != NULL; filter = filter->next) {
     for (struct condition *c = filter->conditions; c != NULL; c = c->next) {
       const struct field_type *values = path_follow(&silent, scope, c->field, condition_path_way(c));
@@ -260,7 +260,7 @@ static enum schema_result check_parts(struct list_parameters *listing, const str
                                       struct slice collection, const struct list_parts *refusable,
                                       size_t *budget, struct error *error) {
   struct binding *b = listing->binding;
-  const struct schema *schema = b->strict.held.schema;
+  const struct schema *schema = schema_for_filters(b->strict.held.schema);
   if (b->stage == BINDING_NEW)
     add_leaves(b, listing->selection.query.filter, schema_document_type(schema), budget);
   b->stage = BINDING_CHECKS;

@@ -1,10 +1,7 @@
 #include "tables/conditions.h"
 
-#include "schema/completion.h"
-
 enum {
-  OPERAND_UNITS = 4,
-  TABLE_OPERAND_UNITS = 32,
+  OPERAND_UNITS = 32,
   TWIN_UNITS = 16,
   TWIN_DISTANCE = 2, /* within an `any`, each operator is two leaves */
   SHOWN_BYTES = 80,
@@ -94,7 +91,7 @@ static bool operand_fits(const struct condition *c, const struct operand *o, uns
          (o->is_text && text_fits(c, slice_of_bytes(&o->text), kinds));
 }
 
-/* ---- Values that a table rules out ---- */
+/* ---- Values that no document can have ---- */
 
 /* Returns the field type of what the operator compares for equality, or NULL. */
 static const struct field_type *equated_type(const struct schema *schema, const struct leaf *leaf) {
@@ -121,7 +118,7 @@ static bool may_find_in_time(const struct leaf *leaf, struct slice text) {
   return false;
 }
 
-static bool table_allows_text(const struct schema *schema, const struct leaf *leaf, struct slice text) {
+static bool text_is_possible(const struct schema *schema, const struct leaf *leaf, struct slice text) {
   const struct condition *c = leaf->condition;
   const struct field_type *equated = equated_type(schema, leaf);
   /* `contains` may find the text in a string, or else as an element. */
@@ -139,16 +136,22 @@ static bool table_allows_text(const struct schema *schema, const struct leaf *le
   return (equated->kinds & KIND_STRING) != 0 && field_type_allows(schema, equated, JSON_STRING, text);
 }
 
-/* Like operand_fits(), but with a table's rules too. Those leave filters for null alone. */
+/* Null in these operators also stands for a missing field, so it means something where no null is stored. */
+static bool excludes_missing(const struct condition *c) {
+  return strcmp(name_of(c), "ne") == 0 || strcmp(name_of(c), "notIn") == 0;
+}
+
+/* Like operand_fits(), but also with the listed values and the form of times. */
 static bool operand_is_possible(const struct schema *schema, const struct leaf *leaf, const struct operand *o,
                                 unsigned kinds) {
-  if (!schema_is_table(schema) || o->type == JSON_NULL) return operand_fits(leaf->condition, o, kinds);
+  if (o->type == JSON_NULL)
+    return excludes_missing(leaf->condition) || operand_fits(leaf->condition, o, kinds);
   if (o->type != JSON_STRING && (kinds >> o->type & 1) != 0) {
     const struct field_type *equated = equated_type(schema, leaf);
     if (equated == NULL || field_type_allows(schema, equated, o->type, o->scalar)) return true;
   }
   const struct slice text = slice_of_bytes(&o->text);
-  return o->is_text && text_fits(leaf->condition, text, kinds) && table_allows_text(schema, leaf, text);
+  return o->is_text && text_fits(leaf->condition, text, kinds) && text_is_possible(schema, leaf, text);
 }
 
 /* ---- Finding an invalid value ---- */
@@ -166,8 +169,10 @@ static void append_twin(const struct schema *schema, const struct leaf *leaf, co
     other.type = json_type(text);
   }
   /* The clients' pair for null fits every text field, whatever its `enum` says. */
-  const bool is_null_pair = slice_is(text, "null") && (kinds & KIND_TEXT) != 0;
-  if (!is_null_pair && !operand_is_possible(schema, leaf, &other, kinds)) return;
+  const bool fits = slice_is(text, "null")
+                        ? (kinds & KIND_TEXT) != 0 || operand_fits(leaf->condition, &other, kinds)
+                        : operand_is_possible(schema, leaf, &other, kinds);
+  if (!fits) return;
   if (other.is_text)
     name_quote(text, twin);
   else
@@ -182,7 +187,7 @@ static const struct operand *find_invalid_value(const struct schema *schema, con
   const struct condition *c = leaves[at].condition;
   const struct operand *invalid_value = NULL;
   struct bytes twin = {0};
-  budget_spend(budget, c->operands_n * (schema_is_table(schema) ? TABLE_OPERAND_UNITS : OPERAND_UNITS));
+  budget_spend(budget, c->operands_n * OPERAND_UNITS);
   for (size_t i = 0; i < c->operands_n && invalid_value == NULL; i++) {
     if (operand_is_possible(schema, &leaves[at], &c->operands[i], kinds)) continue;
     invalid_value = &c->operands[i];
@@ -283,9 +288,10 @@ static void advise(const struct leaf *leaf, const struct operand *o, unsigned ki
   }
 }
 
-/* Returns false, and appends nothing, unless a table's own rules explain the invalid value best. */
-static bool advise_on_table(const struct schema *schema, const struct leaf *leaf, const struct operand *o,
-                            unsigned kinds, struct bytes *out) {
+/* Returns false, and appends nothing, unless the listed values or the form of times explain the invalid value
+ * best. */
+static bool advise_on_impossible(const struct schema *schema, const struct leaf *leaf,
+                                 const struct operand *o, unsigned kinds, struct bytes *out) {
   const struct field_type *equated = equated_type(schema, leaf);
   const struct slice text = slice_of_bytes(&o->text);
   const int shown = (int)smaller_of(text.n, SHOWN_BYTES);
@@ -348,7 +354,7 @@ static bool fits_alone(const struct path_check *p, const struct leaf *leaves, si
   if (invalid_value == NULL) return true;
   if (p->error == NULL) return false;
   struct bytes advice = {0};
-  if (!advise_on_table(p->schema, leaf, invalid_value, kinds, &advice))
+  if (!advise_on_impossible(p->schema, leaf, invalid_value, kinds, &advice))
     advise(leaf, invalid_value, kinds, &advice);
   path_refuse(p, c->field, leaf->values->kinds, "%s", bytes_text(&advice));
   bytes_close(&advice);

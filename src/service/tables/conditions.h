@@ -4,10 +4,9 @@
  * for null with a second condition on "null". Such *twins* are one value, which must fit in one of its
  * readings.
  *
- * A table also refuses a value that `enum` or `const` rule out, and a text that no time or date can have.
- *
- * For that, its field types list the booleans, numbers and strings that any alternative allows. Documents are
- * checked against the same list. Arrays and objects in an `enum` are left to the rules. */
+ * A value that `enum` or `const` rule out is refused, and so is a text that no time or date can have. For
+ * that, the schema must come from schema_for_filters(), whose field types list the booleans, numbers and
+ * strings that any alternative allows. Arrays and objects in an `enum` are not checked. */
 #ifndef CORACLE_TABLES_CONDITIONS_H
 #define CORACLE_TABLES_CONDITIONS_H
 

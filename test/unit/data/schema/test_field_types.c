@@ -162,6 +162,43 @@ TEST(schemas_at_the_limits_compile_in_turns) {
   assert_compiles_in_turns(&text, SCHEMA_INVALID);
 }
 
+static bool allows_in_a(const struct schema *schema, const char *text) {
+  const struct field_type *a = field_type_of_field(schema, schema_document_type(schema), slice_of("a"));
+  return field_type_allows(schema, a, JSON_STRING, slice_of(text));
+}
+
+/* A restore checks the schema's own field types, which must allow what `existing=keep` has left. */
+TEST(only_filters_get_the_listed_values) {
+  struct schema *schema = strict_schema_of(A("{'enum':['paid'],'pattern':'^p'}"));
+  struct verdict verdict = compile_in_slices(schema, 1);
+  assert_int_equal(verdict.result, SCHEMA_VALID);
+  assert_true(allows_in_a(schema, "old"));
+  assert_true(allows_in_a(schema_for_filters(schema), "paid"));
+  assert_false(allows_in_a(schema_for_filters(schema), "old"));
+  bytes_close(&verdict.words);
+  schema_release(schema);
+}
+
+/* Each field joins one long list with a value of its own, so each would need a list of its own. */
+TEST(a_schema_compiles_although_its_listed_values_exceed_the_limits) {
+  struct bytes text = {0};
+  bytes_append_string(&text, "{'$defs':{'e':{'enum':[0");
+  for (int i = 1; i < 2000; i++) bytes_printf(&text, ",%d", i);
+  bytes_append_string(&text, "]}},'properties':{'a':{'enum':['paid']}");
+  for (int i = 0; i < 200; i++)
+    bytes_printf(&text, ",'f%d':{'anyOf':[{'$ref':'#/$defs/e'},{'const':'%d'}]}", i, i);
+  bytes_append_string(&text, "}}");
+  struct schema *schema = strict_schema_of(bytes_text(&text));
+
+  struct verdict verdict = compile_in_slices(schema, SIZE_MAX);
+  assert_int_equal(verdict.result, SCHEMA_VALID);
+  assert_true(allows_in_a(schema_for_filters(schema), "old"));
+  assert_compiles_in_turns(&text, SCHEMA_VALID);
+
+  bytes_close(&verdict.words);
+  schema_release(schema);
+}
+
 #define SELF "{'$ref':'#'}"
 #define ANY(a, b) "{'anyOf':[" a "," b "]}"
 #define ALL(a, b) "{'allOf':[" a "," b "]}"

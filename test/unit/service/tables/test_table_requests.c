@@ -151,7 +151,7 @@ static void list(struct client *c, const char *query, const char *part) {
   "'u':{'oneOf':[{'properties':{'k':{'const':'a'}}},{'properties':{'k':{'const':'b'}}}]},'t':" TIME          \
   ",'d':{'type':'string','format':'date'}}}"
 
-TEST(only_a_table_refuses_values_that_no_document_can_have) {
+TEST(a_strict_schema_refuses_values_that_no_document_can_have) {
   static const char *const possible[] = {"e:in=paid,Draft,draft",
                                          "e:inCaseless=PAID,zoo",
                                          "e:gt=b",
@@ -173,7 +173,11 @@ TEST(only_a_table_refuses_values_that_no_document_can_have) {
                                          "t:contains=-02-29",
                                          "t:contains=2-31",
                                          "t:endsWith=.000z",
-                                         "d:endsWith=-31"};
+                                         "d:endsWith=-31",
+                                         "t:ne=null",
+                                         "{'yes':{'ne':null}}",
+                                         "{'e':{'notIn':[null,'paid']}}",
+                                         "{'$not':{'tags':{'ne':null}}}"};
   static const char *const impossible[] = {"e:ne=payed",
                                            "e:notIn=paid,zoo",
                                            "e:eqCaseless=payed",
@@ -196,17 +200,19 @@ TEST(only_a_table_refuses_values_that_no_document_can_have) {
                                            "t:contains=T24",
                                            "t:endsWith=:00Z",
                                            "t:eqCaseless=2026",
-                                           "d:contains=T"};
-  struct client c;
-  open_items(&c, TABLE_MARK LISTED, "{}");
-  for (size_t i = 0; i < COUNT(possible); i++) list(&c, possible[i], NULL);
-  for (size_t i = 0; i < COUNT(impossible); i++) list(&c, impossible[i], "invalid_field");
-  list(&c, "e:ne=payed", "Did you mean \\'paid\\'?");
-  list(&c, "e:ne=unpaid", "and never \\'unpaid\\'.',"); /* the opposite is not suggested */
-  list(&c, "n:ne=3", "It can only be 1, 2 or null, and never 3.");
-  declare(&c, STRICT_MARK LISTED);
-  for (size_t i = 0; i < COUNT(impossible); i++) list(&c, impossible[i], NULL);
-  client_close(&c);
+                                           "d:contains=T",
+                                           "{'e':{'notIn':[null,'payed']}}",
+                                           "{'$not':{'yes':{'eq':null}}}"};
+  for (int is_table = 0; is_table < 2; is_table++) {
+    struct client c;
+    open_items(&c, is_table ? TABLE_MARK LISTED : STRICT_MARK LISTED, "{}");
+    for (size_t i = 0; i < COUNT(possible); i++) list(&c, possible[i], NULL);
+    for (size_t i = 0; i < COUNT(impossible); i++) list(&c, impossible[i], "invalid_field");
+    list(&c, "e:ne=payed", "Did you mean \\'paid\\'?");
+    list(&c, "e:ne=unpaid", "and never \\'unpaid\\'.',"); /* the opposite is not suggested */
+    list(&c, "n:ne=3", "It can only be 1, 2 or null, and never 3.");
+    client_close(&c);
+  }
 }
 
 #define FEED "/v1/changes?collection=items&wait_ms=0&"
