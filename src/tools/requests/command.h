@@ -120,6 +120,10 @@ long scan_attempt_ms(const struct document_options *);
 enum outcome request_scan(struct client *, const struct document_options *, const char *path);
 /* Reads the status of the cluster. The caller closes the view, which starts all zero. */
 enum outcome request_cluster_view(struct client *, uint64_t timeout_ms, struct cluster_view *);
+/* Sends the selection as a read of POST /v1/reads. `fields` has the read's further fields in JSON, without
+ * braces. *result points into the client's response. */
+enum outcome request_read(struct client *, const struct document_options *, const char *fields,
+                          struct slice *result);
 /* Counts the documents that the options select. */
 enum outcome request_count(struct client *, const struct document_options *, uint64_t *count);
 /* Sets *exists to whether some document of the collection has the field. */

@@ -172,7 +172,7 @@ def test_mistakes_change_nothing(node: Node) -> None:
     node.put("last", '{"price":"19.90","members":[{"user":"ada"}]}')
     before = stored(node)
     filters = ("", " ", "{}", "n=1", "n:lte1=1", "name:ne=", "id:prefix=", '{"id":{"notIn":[]}}', '{"$and":[]}',
-               "n:gt=0&n:lt=2", "price:lt=5", "members.user:ne=ada")  # fmt: skip
+               "n:gt=0&n:lt=2", "price:lt=5", "name:ne=x,y", '{"members":null}')  # fmt: skip
     others = ([], ["--search", " "], ["--search", "x "], ["last", "--search", "x"], [*ALL, "n:eq=1"],
               [*ALL, "--if-revision", "1"])  # fmt: skip
     for words in (*(["--where", text] for text in filters), *others):
@@ -293,9 +293,9 @@ def test_the_undo_of_a_deletion_keeps_a_tables_timestamps(node: Node) -> None:
 def test_misspelt_names(node: Node) -> None:
     fill(node, 3, state="open")
     for text in ("staet:ne=open", '{"$not":{"staet":"open"}}'):
-        terminal = ask(node, "delete", "items", "--where", text)
-        assert "ALL 3" in terminal.text and "no document of items has the field staet" in terminal.text
-        assert terminal.end(b"n\n")[0] == FAILED
+        terminal = Terminal(node.folder, "delete", "items", "--where", text, "--node", node.address)
+        assert terminal.end(b"")[0] == USAGE and "Did you mean state instead of staet?" in terminal.text
+    assert len(stored(node)) == 3
     for words, hint in ((["drop", "itmes"], "mean items?"), (["delete", "items", "--where=staet:eq=a"], "field staet")):
         terminal = Terminal(node.folder, *words, "--node", node.address)
         assert terminal.end(b"")[0] == 0 and "nothing was changed" in terminal.text and hint in terminal.text

@@ -163,7 +163,7 @@ static bool should_list_again(const struct batches *batches) {
 static enum outcome skip_vanished_matches(struct batches *batches) {
   struct match *all = batches->matches->at;
   struct matches left = {0};
-  const enum outcome outcome = matches_find(batches->client, batches->options, NULL, &left);
+  const enum outcome outcome = matches_find_again(batches->client, batches->options, &left);
   if (left.n > 0) qsort(left.at, left.n, sizeof *left.at, compare_ids);
   for (size_t i = batches_finished(batches); outcome == OUTCOME_DONE && i < batches->matches->n; i++) {
     const struct match match = all[i];

@@ -1,11 +1,11 @@
 /* Finds the documents that a change by filter is to write, so that the user can confirm their number.
  *
- * A list accepts filters that a change must refuse, because they select more than their author can have meant
- * (filter/overreach.h). So this module applies the node's rules for changes, before anything is written. */
+ * A list accepts filters that a change must refuse, because they select more than their author can have
+ * meant. So the reads here have a `guard`, with which the node checks each page as it would check the change.
+ */
 #ifndef CORACLE_CMD_DOCUMENTS_MATCHES_H
 #define CORACLE_CMD_DOCUMENTS_MATCHES_H
 
-#include "filter/query.h"
 #include "requests/command.h"
 
 struct match {
@@ -17,13 +17,14 @@ struct match {
 struct matches {
   struct match *at; /* owned */
   size_t n, capacity;
-  struct query query;    /* the filters, without --search */
-  struct bytes warnings; /* a line for each field of the filters that no document has */
 };
 
 /* `patch` is valid JSON, or NULL for a delete. The caller closes the matches, also after an error. */
 enum outcome matches_find(struct client *, const struct document_options *, const char *patch,
                           struct matches *);
+/* Lists what is left of a change that has begun. It makes no check, which the change's own writes might fail.
+ */
+enum outcome matches_find_again(struct client *, const struct document_options *, struct matches *);
 void matches_close(struct matches *);
 
 #endif
