@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
-import { editor, LIMIT_MS, open, pick, press, see, shows } from './browser.js';
+import { dialog, editor, label, LIMIT_MS, open, pick, press, see, shows } from './browser.js';
 
 const cluster = withCluster();
 const send = (method, path, body) => ask(cluster.leader, method, `/v1/collections/${path}`, { body });
@@ -38,6 +38,19 @@ test('New survives a taken id, a duplicate and a reload', { timeout: LIMIT_MS },
   await see(page, 'Created nora.');
   assert.deepEqual(await read('users'), [{ id: 'grace', email: 'g' }, { id: 'nora', email: 'n' }]);
   assert.equal(await asksBeforeLeaving(page), false);
+});
+
+test('an increment by a doubtful filter is refused before its first transaction', { timeout: LIMIT_MS }, async (t) => {
+  const tickets = [{ id: 'a', status: 'done', n: 0 }, { id: 'b', status: 'open', n: 0 }];
+  for (const ticket of tickets) await send('PUT', `tickets/${ticket.id}`, ticket);
+  const page = await open(t, `${cluster.leader.url}/#/c/tickets?stauts:ne=open`);
+  await pick(page, 'Change all 2');
+  await label(page, 'Action').selectOption('Add to a number');
+  await label(dialog(page), 'Field').fill('n');
+  await label(dialog(page), 'Value').fill('1');
+  await press(page, 'Change 2 documents');
+  await see(page, /Did you mean status instead of stauts/);
+  assert.deepEqual(await read('tickets'), tickets);
 });
 
 test("a proxy's response does not say what was written", { timeout: LIMIT_MS }, async (t) => {

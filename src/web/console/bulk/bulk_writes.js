@@ -7,6 +7,9 @@
 // transaction has an idempotency key. So every document is changed once, whichever node dies. The matches of a ranked
 // search or of a parent's name go in transactions too, because a change by filter refuses `match` and `$has`.
 //
+// A node refuses a change whose filter selects too much. It cannot see the filter behind a transaction, so the console
+// asks for that check before the first one.
+//
 // A condition protects a row only from its own write, and references reach it from other rows. So a delete whose
 // cascade may take chosen rows also checks all that it has yet to delete. And a delete that sets references to null
 // begins with the children, since its null would hide that somebody else has given a row another parent.
@@ -19,8 +22,8 @@ import { stepsOf, valueAt } from '../shared/fields.js';
 import { pointerTo, read } from '../shared/json.js';
 import { askList, filterFor, firstForFilter, rowsOf } from '../shared/list.js';
 import { here } from '../shared/nodes.js';
-import { ask, newKey, pathOf, Problem, write } from '../shared/request.js';
-import { queryText } from '../shared/route.js';
+import { ask, askText, newKey, pathOf, Problem, write } from '../shared/request.js';
+import { queryText, valueOf } from '../shared/route.js';
 import { isOnlyForLists } from '../shared/search.js';
 import { lastRevision, revisionBefore } from '../shared/undo_line.js';
 import { written } from '../shared/written.js';
@@ -30,6 +33,7 @@ import { written } from '../shared/written.js';
 const OPERATIONS_MAX = 128; // of a transaction
 const CHECKS_MAX = 1000; // of a transaction
 const LISTED_MAX = 1000; // documents of a page
+const GUARDED_MAX = 2000; // documents of a guarded read, whose filter may name their ids
 const TRIES_MAX = 8; // for a document that others keep changing
 const PATCHES_LENGTH_MAX = 30000; // in one curl command, whose body must fit into an argument
 const TOO_LARGE = ['cascade_too_large', 'store_full', 'busy']; // a node that is short of memory may still take parts
@@ -99,6 +103,30 @@ export async function allMatches(collection, filters, fieldsSince, isWhole = fal
   const fields = isWhole ? [] : [['fields', 'id']];
   const { text } = await askList(collection, [...filters, ...fields, ['with', 'revision']], request);
   return rowsOf(`[${text.trim().replaceAll('\n', ',')}]`);
+}
+
+/** Throws if a node would refuse this change by filter.
+ * @param {string} collection @param {Pairs} filters @param {Edit} edit @param {number | undefined} fieldsSince
+ * @param {Row[]} [rows] all matches, if the filters have `match` or `$has`; their ids stand in for those */
+async function checkAsChange(collection, filters, { json }, fieldsSince, rows) {
+  const where = filters.filter(([name]) => name.includes(':')).map((pair) => pair.join('='));
+  const q = valueOf(filters, 'q');
+  if (where.length === 0 && q === undefined) return;
+  const shared = JSON.stringify({ path: collection, where, q, limit: GUARDED_MAX, count: false, fields: 'id' });
+  /** Returns the cursor of the next page. @param {string} more fields of the read */
+  const check = async (more) => {
+    const body = `{"reads":[${shared.slice(0, -1)},"guard":${json ?? '"delete"'},${more}}]}`;
+    const request = { method: 'POST', body, headers: { 'Content-Type': 'application/json' }, fieldsSince };
+    return JSON.parse((await askText('/v1/reads', request)).text).results[0].next;
+  };
+  if (rows) {
+    for (let n = 0; n < rows.length; n += GUARDED_MAX)
+      await check(`"filter":{"id":{"in":[${filterFor(rows.slice(n, n + GUARDED_MAX))[1]}]}}`);
+    return;
+  }
+  let after = null;
+  do after = await check(`"after":${JSON.stringify(after)}`);
+  while (after !== null);
 }
 
 /** @param {Row} row @param {Reference} reference */
@@ -190,6 +218,7 @@ export class Transactions {
       return void this.contested.shift();
     }
     if (this.filters && isOnlyForLists(this.filters)) return this.queueAll(this.filters);
+    if (this.filters && !this.after) await checkAsChange(this.collection, this.filters, this.edit, this.fieldsSince);
     const { rows, next } = await this.list(this.after ? [['after', this.after]] : []);
     this.queue = rows;
     this.after = next ? rows.at(-1)?.id : undefined;
@@ -203,7 +232,9 @@ export class Transactions {
       const { references } = (this.declarations ??= await declarationsOf(this.collection));
       this.hasWholeRows = references.some((reference) => reference.on_delete === 'null');
     }
-    this.queue = await allMatches(this.collection, filters, this.fieldsSince, this.hasWholeRows);
+    const rows = await allMatches(this.collection, filters, this.fieldsSince, this.hasWholeRows);
+    await checkAsChange(this.collection, filters, this.edit, this.fieldsSince, rows);
+    this.queue = rows;
     this.after = undefined;
   }
 

@@ -29,7 +29,7 @@ export function fittedToTimes(condition, field) {
   return !isPeriod(value) || isExact || field.hasOtherValues ? condition : fittedToPeriod(condition, field);
 }
 
-/** A node compares with a period only by lt, gte and prefix. @param {Condition} condition @param {Field} field */
+/** A table compares with a period only by lt, gte and prefix. @param {Condition} condition @param {Field} field */
 function fittedToPeriod(condition, field) {
   const { operator, value } = condition;
   if (operator === 'eq') return { ...condition, operator: 'prefix' };
