@@ -38,9 +38,15 @@ const fieldOf = (name) => (/^\w+$/.test(name) ? name : pointerTo(name));
 /** @param {{field: string, operator: string, value: unknown, mode: string}} clause @returns {Row} */
 function conditionOf(clause) {
   const { operator, value, mode } = clause;
-  if (Object.hasOwn(OPPOSITES, operator)) return { $not: conditionOf({ ...clause, operator: OPPOSITES[operator] }) };
-  if (!Object.hasOwn(OPERATORS, operator)) throw new TypeError(`Coracle's adapter has no operator "${operator}".`);
   const field = fieldOf(clause.field);
+  if (Object.hasOwn(OPPOSITES, operator)) {
+    const negation = { $not: conditionOf({ ...clause, operator: OPPOSITES[operator] }) };
+    if (value === null || field === 'id') return negation;
+    // A node refuses a change that negates a field which no row has, as it may be misspelt. But better-auth has checked
+    // the name, and leaves optional fields out. `exists` says that such rows are meant.
+    return { $or: [{ [field]: { exists: false } }, negation] };
+  }
+  if (!Object.hasOwn(OPERATORS, operator)) throw new TypeError(`Coracle's adapter has no operator "${operator}".`);
   if (operator === 'eq' && value === null) return { [field]: { isNull: true } };
   // With serial ids, better-auth passes an id that is no number as NaN.
   if (Number.isNaN(value)) return { [field]: { in: [] } };
@@ -120,11 +126,12 @@ function findReferences(db, prefix, { schema, getFieldName, getModelName }, pare
   );
 }
 
-/** A node refuses a filter whose blank values select everything, but only in a change. This change writes nothing.
+/** A node refuses a filter that selects too much, but only in a change. It checks all matches before the first write,
+ *  at which this change fails.
  *  @param {Collection<Row>} rows @param {Row} filter */
 async function checkAsChange(rows, filter) {
   const failingPatch = [{ op: 'test', path: '/id', value: null }];
-  await repeatAfterFailover(() => rows.patchAll(filter, failingPatch, { limit: 1 })).catch((error) => {
+  await repeatAfterFailover(() => rows.patchAll(filter, failingPatch)).catch((error) => {
     if (error.code !== 'patch_test_failed') throw error;
   });
 }

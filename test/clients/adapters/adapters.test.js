@@ -112,6 +112,31 @@ test('odd names and values are data', async () => {
   assert.equal(await count('null'), 1);
 });
 
+test('no change by filter is refused for a field that no row has yet', async () => {
+  const optional = (type) => ({ type, required: false });
+  const adapter = withItems('new.', { role: optional('string'), roles: optional('string'), n: optional('number'), at: optional('date') });
+  const cases = [
+    [where('role', 'admin', 'ne'), 1],
+    [where('role', 'admin', 'ne', 'insensitive'), 1],
+    [where('role', ['admin'], 'not_in'), 1],
+    [where('n', 1, 'ne'), 1],
+    [where('role', null), 1],
+    [where('role', null, 'ne'), 0],
+    [where('at', new Date(), 'lte'), 0],
+    [where('id', 'other', 'ne'), 1],
+  ];
+  for (const [clauses, count] of cases) {
+    const request = { model: 'item', where: clauses };
+    assert.equal(await adapter.deleteMany(request), 0);
+    await adapter.create({ model: 'item', data: { roles: 'a' } });
+    assert.equal(await adapter.updateMany({ ...request, update: { roles: 'b' } }), count);
+    assert.equal((await adapter.update({ ...request, update: { roles: 'c' } }))?.roles, count ? 'c' : undefined);
+    assert.equal(await adapter.deleteMany(request), count);
+    await adapter.deleteMany({ model: 'item', where: [] });
+  }
+  await new KeyvCoracle(client(), { collection: 'new.keyv' }).clear();
+});
+
 test('changes by filter are repeated when the leader fails', async (t) => {
   const db = client();
   const [adapter, store] = [withItems('lost.', { n: { type: 'number' } }, { db }), new KeyvCoracle(db, { collection: 'lost' })];
