@@ -323,8 +323,7 @@ export interface Collection<T, Read = T> {
   ): Task;
 
   /** Returns the number of changed documents. This is no transaction. If a node fails, the call continues at another,
-   *  but a sorted one throws `change_incomplete`. Like `claim`, it refuses a filter that selects too much, and warns of
-   *  a suspicious condition such as `notIn: null`. */
+   *  but a sorted one throws `change_incomplete`. Like `claim`, it refuses a filter that selects too much. */
   patchAll(filter: Filter<T>, changes: AnyPatch<T>, options?: PatchAllOptions<T> & Timestamps): Promise<number>;
   /** Like `patchAll`. An empty filter is an error. */
   deleteAll(filter: Filter<T>, options?: DeleteAllOptions<T>): Promise<number>;
@@ -611,15 +610,16 @@ type ElementFilter<V> = unknown extends V ? Record<string, unknown>
   : never;
 
 export interface Operators<V> {
-  /** Arrays and objects are compared whole. */
+  /** Arrays and objects are compared whole. Unlike a plain `null`, `eq: null` matches no missing field. */
   eq?: Operand<V> | Whole<V>;
-  ne?: Operand<V> | Whole<V>;
+  /** Also matches a missing field, except for `ne: null`. */
+  ne?: Operand<V> | Whole<V> | null;
   lt?: Bound<V>;
   lte?: Bound<V>;
   gt?: Bound<V>;
   gte?: Bound<V>;
   in?: Values<Operand<V>>;
-  notIn?: Values<Operand<V>>;
+  notIn?: Values<Operand<V> | null>;
   contains?: NonNullable<Part<V>>;
   notContains?: NonNullable<Part<V>>;
   containsAny?: Values<NonNullable<Part<V>>>;
@@ -637,7 +637,7 @@ export interface Operators<V> {
 }
 
 /** Mapped so, operators are compared by their fields and not by `V`. Those for a `Date` then fit `Date | string`. */
-type Condition<V> = Operand<V> | Partial<Required<Operators<V>>>;
+type Condition<V> = Operand<V> | (undefined extends V ? null : never) | Partial<Required<Operators<V>>>;
 /** These keys are always operators. A field of such a name needs a JSON pointer, such as `/$not`. */
 type Junction = '$and' | '$or' | '$not';
 type ByField<T> = { [K in keyof T as Exclude<K, Junction>]?: Condition<T[K]> }

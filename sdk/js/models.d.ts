@@ -77,19 +77,24 @@ type WrittenFields<Shape> = Flat<
 // ---- Paths ----
 
 /** The paths inside `V`. Only five steps are checked, which also ends a recursive model. */
-type Paths<V, Steps extends 0[] = []> = unknown extends V ? string
+type Paths<V, Steps extends 0[] = [], EntersArrays = false> = unknown extends V ? string
   : V extends Leaf ? never
   : Steps['length'] extends 5 ? string
-  : V extends readonly (infer Element)[] ? PathsFrom<'*' | `${bigint}`, Element, Steps>
+  : V extends readonly (infer Element)[]
+    ? PathsFrom<'*' | `${bigint}`, Element, Steps, EntersArrays>
+      | (EntersArrays extends true ? Paths<Exclude<Element, readonly unknown[]>, Steps, true> : never)
   : string extends keyof V ? string
-  : { [K in keyof V & (string | number)]: PathsFrom<`${K}`, V[K], Steps> }[keyof V & (string | number)];
-type PathsFrom<Step extends string, V, Steps extends 0[]> = Step | `${Step}.${Paths<V, [...Steps, 0]>}`;
+  : { [K in keyof V & (string | number)]: PathsFrom<`${K}`, V[K], Steps, EntersArrays> }[keyof V & (string | number)];
+type PathsFrom<Step extends string, V, Steps extends 0[], EntersArrays> =
+  Step | `${Step}.${Paths<V, [...Steps, 0], EntersArrays>}`;
 /** A path such as `address.city` or `comments.*.by`; or a JSON pointer, which is not checked. */
 export type ModelField<D> = (Paths<D> & string) | `/${string}`;
+/** In a filter, a name also looks into the elements of an array, as in `comments.by`. */
+type FilterField<D> = (Paths<D, [], true> & string) | `/${string}`;
 
 type Child<V, Step> = unknown extends V ? unknown
   : V extends Leaf ? undefined
-  : V extends readonly (infer Element)[] ? Element
+  : V extends readonly (infer Element)[] ? (Step extends '*' | `${bigint}` ? Element : Child<Element, Step>)
   : Step extends keyof V ? V[Step]
   : Step extends `${infer Key extends number}` ? V[Key & keyof V]
   : undefined;
@@ -125,9 +130,9 @@ type TextOperator = 'prefix' | 'startsWith' | 'endsWith' | 'eqCaseless';
 interface ModelOperators<V>
   extends Pick<Operators<V>, 'lt' | 'lte' | 'gt' | 'gte' | 'exists' | 'isNull' | 'inCaseless' | TextOperator> {
   eq?: Equal<V> | Readonly<Exclude<V, Leaf>>;
-  ne?: Equal<V> | Readonly<Exclude<V, Leaf>>;
+  ne?: Equal<V> | Readonly<Exclude<V, Leaf>> | null;
   in?: Several<Equal<V>>;
-  notIn?: Several<Equal<V>>;
+  notIn?: Several<Equal<V> | null>;
   contains?: Contained<V>;
   notContains?: Contained<V>;
   containsAny?: Several<Contained<V>>;
@@ -135,10 +140,11 @@ interface ModelOperators<V>
     ? [Element] extends [Leaf | readonly unknown[]] ? Junctions<ModelOperators<Element>> : ModelFilter<Element>
     : never;
 }
-type Condition<V> = unknown extends V ? unknown : Equal<V> | ModelOperators<V>;
+type Condition<V> = unknown extends V ? unknown
+  : Equal<V> | (undefined extends V ? null : never) | ModelOperators<V>;
 type Junctions<F> = F & { $and?: readonly Junctions<F>[]; $or?: readonly Junctions<F>[]; $not?: Junctions<F> };
 export type ModelFilter<D> = Junctions<
-  { [P in Exclude<ModelField<D>, '$and' | '$or' | '$not'>]?: Condition<ValueAt<D, P>> } & { $has?: Relation }
+  { [P in Exclude<FilterField<D>, '$and' | '$or' | '$not'>]?: Condition<ValueAt<D, P>> } & { $has?: Relation }
 >;
 export type ModelKey<D> = { [P in ModelField<D>]?: KeyValue<ValueAt<D, P>> };
 

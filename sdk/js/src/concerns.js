@@ -2,7 +2,6 @@
 
 import { FieldsSince } from './fields_since.js';
 import { bothFilters, encodeFilter } from './filter.js';
-import { idValue } from './ids.js';
 import { stringify } from './json.js';
 import { readOf } from './matches.js';
 import { nextTask, onAbort } from './time.js';
@@ -26,7 +25,7 @@ const openQuestions = new WeakMap();
  *  @param {Coracle} db @param {Matches & {fieldsSince: FieldsSince}} matches @param {string[]} ids
  *  @param {AbortSignal} signal */
 export async function findNoMatch(db, matches, ids, signal) {
-  const selection = bothFilters(matches.selection, encodeFilter({ id: { in: ids.map(idValue) } }));
+  const selection = bothFilters(matches.selection, encodeFilter({ id: { in: ids } }));
   const read = readOf({ ...matches, selection, parameters: { ...matches.parameters, limit: 0 } });
   const question = openQuestions.get(db) ?? openQuestion(db);
   const index = question.reads.push(read) - 1;

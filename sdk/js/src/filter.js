@@ -1,7 +1,8 @@
 // Turns a filter into the two forms that nodes take: conditions in a URL, and JSON.
 //
-// A filter means the same in both. In a URL, a number or a boolean also matches its text, so the JSON names that text
-// too. Conditions go into the URL where they can, since an index serves a range better in that form.
+// A filter means the same in both. In a URL, a number or a boolean also equals its text, so the JSON names that text
+// too. Conditions go into the URL where they can, since that form is shorter. But a URL has no types, so null and the
+// number of a range are sent only in JSON.
 
 import { copyAsJson, isPlainText, nameOf } from './encode.js';
 import { ExactNumber, stringify } from './json.js';
@@ -91,6 +92,7 @@ export const bothFilters = (a, b) => ({
 
 /** @param {Part[]} parts */
 function joinParts(parts) {
+  if (parts.length === 1) return { [parts[0].entry[0]]: parts[0].entry[1] };
   const joined = Object.fromEntries(parts.map(({ entry }) => entry));
   if (Object.keys(joined).length === parts.length) return joined;
   return { $and: parts.map(({ entry }) => Object.fromEntries([entry])) };
@@ -118,11 +120,19 @@ function partsOf(filter, place) {
     } else if (isPlainObject(value)) {
       const operators = keysOf(value);
       if (operators.length === 0) throw new TypeError(`The filter on "${key}" has no operator.`);
+      // The common range is one part, since two parts on one field need an $and.
+      if (operators.every((operator) => COMPARES.includes(operator) && Number.isFinite(value[operator]))) {
+        parts.push({ entry: /** @type {Part['entry']} */ ([key, { ...value }]) });
+        continue;
+      }
       for (const operator of operators) parts.push(conditionPart(key, operator, value[operator], place));
     } else if (place === 'element' && OPERATORS.includes(key)) {
       parts.push(conditionPart(undefined, key, value, place));
     } else if (Array.isArray(value)) {
       throw new TypeError(`The filter on "${key}" is an array. Write { in: … } or { eq: … }.`);
+    } else if (value === null) {
+      // This matches as isNull does. But only in this form can a node refuse a change by an unset variable.
+      parts.push({ entry: /** @type {Part['entry']} */ ([key, null]) });
     } else {
       parts.push(conditionPart(key, 'eq', value, place));
     }
@@ -131,7 +141,7 @@ function partsOf(filter, place) {
 }
 
 /** @param {unknown} value */
-export const isContainer = (value) => Array.isArray(value) || isPlainObject(value);
+const isContainer = (value) => Array.isArray(value) || isPlainObject(value);
 
 /** Returns the key for a field in a filter. $and, $or and $not are always operators, so a field of such a name needs a
  *  JSON pointer. @param {string} name */
@@ -177,7 +187,13 @@ function conditionPart(field, operator, operand, place) {
   }
   const isList = TAKES_LIST.includes(operator) && (Array.isArray(operand) || isSet(operand));
   const values = (isList ? [...operand] : [operand]).map((value) => checkedOperand(name, operator, value));
-  if (place === 'nested' || place === 'element') {
+  if (operand === null && TAKES_LIST.includes(operator)) {
+    throw new TypeError(`The filter on "${name}" has null in place of the list for ${operator}. Is a variable unset?`);
+  }
+  if (COMPARES.includes(operator) && typeof values[0] !== 'string') {
+    return { entry: entryOf(field, operator, copyAsJson(operand, name)) };
+  }
+  if (place === 'nested' || place === 'element' || values.includes(null)) {
     return { entry: widenedEntry(field, operator, values, isList) };
   }
   return new UrlCondition(name, operator, values, isList, place === 'alternative' ? ':or' : '');
@@ -222,12 +238,7 @@ function conditionInUrl(field, operator, values, suffix) {
   // A read has these conditions in `where`, which ends a name at its first "=".
   if (field.includes('=')) return undefined;
 
-  const name = escaped(field);
-  const condition = `${name}:${escaped(operator)}${suffix}=${values.map(valueInUrl).join(',')}`;
-  if (!values.includes(null) || values.includes('null')) return [condition];
-  // In a URL, null also matches the string "null". A second condition excludes that, where one can be added.
-  const canExcludeText = (operator === 'eq' || operator === 'in') && !suffix && !field.includes('*');
-  return canExcludeText ? [condition, `${name}:ne=%22null%22`] : undefined;
+  return [`${escaped(field)}:${escaped(operator)}${suffix}=${values.map(valueInUrl).join(',')}`];
 }
 
 /** Returns a date as text, and any other value as it is. @param {string} field @param {string} operator
@@ -244,30 +255,16 @@ function checkedOperand(field, operator, value) {
 function adviceOnOperand(field, operator, value) {
   if (value === undefined) return 'Give it a value, or leave the field out.';
   if (TAKES_BOOLEAN.includes(operator)) return typeof value === 'boolean' ? '' : 'Use true or false.';
-  if (value === null && SEARCHES.includes(operator)) return `To find null in an array, filter on "${field}.*".`;
+  if (value === null && SEARCHES.includes(operator)) return `To find null in an array, filter on "${field}.*" with eq.`;
   // A node would compare with the text "null" or "false", which is greater than any date.
   if (value === null || typeof value === 'boolean') {
     const needsText = COMPARES.includes(operator) || TAKES_TEXT.includes(operator);
     return needsText ? 'Use a string, a number or a date, or leave the condition out.' : '';
   }
   if (isDate(value) && !Number.isNaN(+value)) {
-    const sortsWrongly = COMPARES.includes(operator) && /^\+|T.*[+-]/.test(value.toJSON());
-    return sortsWrongly ? 'Dates are compared as text, so use a plain Date, which is in UTC, up to the year 9999.' : '';
+    // A later year is written with a plus, and so is compared as a text that comes before all times.
+    return COMPARES.includes(operator) && value.toJSON().startsWith('+') ? 'Use a date up to the year 9999.' : '';
   }
   const isScalar = ['string', 'number', 'bigint'].includes(typeof value) || value instanceof ExactNumber;
   return isScalar ? '' : 'Use a string, a number, a boolean, a date or null.';
-}
-
-/** Yields the conditions of a valid filter, but not those within an `any`.
- *  @param {object} filter
- *  @returns {Generator<{field: string, operator: string, operand: unknown, isNegated: boolean}>} */
-export function* conditionsOf(filter, isNegated = false) {
-  for (const [field, value] of Object.entries(filter)) {
-    if (JUNCTIONS.includes(field)) {
-      for (const inner of [value].flat()) yield* conditionsOf(inner, isNegated !== (field === '$not'));
-      continue;
-    }
-    const operators = isPlainObject(value) ? value : { eq: value };
-    for (const operator of keysOf(operators)) yield { field, operator, operand: operators[operator], isNegated };
-  }
 }

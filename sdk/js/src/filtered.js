@@ -6,7 +6,6 @@ import { sendNotingDoubt, unknownOutcome } from './doubt.js';
 import { encodePatch, writeParameters } from './encode.js';
 import { hasCode, revisionOf } from './errors.js';
 import { encodeFilter } from './filter.js';
-import { guardChange } from './guards.js';
 import { relatedCollections } from './joins.js';
 import { stringify } from './json.js';
 import { sendChange } from './matches.js';
@@ -44,7 +43,7 @@ export const TX_CHANGES = {
   patchAll: optionsOf('tx.patchAll()', { ...TX_CHANGE_ALL, ...EXPIRY }, STRICT),
 };
 
-/** @param {Parameters<typeof guardChange>[0]} call @param {{name: string}} collection @param {any} filter
+/** @param {'deleteAll' | 'patchAll' | 'claim'} call @param {{name: string}} collection @param {any} filter
  *  @param {api.ClaimOptions<any>} options @returns {Matches} */
 export function matchesOf(call, { name }, filter, options) {
   const { q, search, sort, collation } = options;
@@ -55,7 +54,6 @@ export function matchesOf(call, { name }, filter, options) {
   if (relatedCollections({ filter: selection.rest }).length > 0) {
     throw new TypeError(`${call}() takes no $has. List the matches in a transaction, and change them by their ids.`);
   }
-  guardChange(call, name, filter);
   return { name, selection, parameters: { ...(q && { q: q.trim(), search }), sort, collation } };
 }
 

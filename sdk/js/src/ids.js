@@ -5,13 +5,12 @@ import { ID, check } from './options.js';
 /** @import { Kind } from './options.js' */
 
 const IDS_PER_LIST = 1000; // so that the longest ids fit into one filter
-const INTEGER_ID = /^(0|-?[1-9]\d{0,254})$/; // a filter takes no longer number
+const INTEGER_ID = /^(0|-?[1-9]\d{0,254})$/;
 
 /** @type {Kind} */
 const IDS = { takes: 'an array of ids', test: (ids) => typeof ids === 'object' && Boolean(ids?.[Symbol.iterator]) };
 
-/** get('5') finds the document whose id is the number 5. In a filter, only the number matches both forms. A number is
- *  much faster to encode than a bigint. @param {string} id */
+/** Returns an id as a number if it spells an integer. @param {string} id */
 export function idValue(id) {
   if (!INTEGER_ID.test(id)) return id;
   return Number.isSafeInteger(Number(id)) ? Number(id) : BigInt(id);
@@ -21,7 +20,7 @@ export function idValue(id) {
  *  @param {Iterable<unknown>} given @param {(filter: object) => Promise<any>} list returns all matches */
 export async function getByIds(given, list) {
   const ids = [...check('The list of getMany()', IDS, given)].map((id) => String(check('An id', ID, id)));
-  const values = [...new Set(ids)].map(idValue);
+  const values = [...new Set(ids)];
   const found = new Map();
   for (let start = 0; start < values.length; start += IDS_PER_LIST) {
     const documents = await list({ id: { in: values.slice(start, start + IDS_PER_LIST) } });

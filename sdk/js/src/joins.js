@@ -63,7 +63,7 @@ export function encodeJoins(joins) {
 /** Returns the collections of a read's joins and $has, at any depth.
  *  @param {{path?: string, filter?: any, join?: Joins}} read as it is sent @returns {string[]} */
 export function relatedCollections({ filter, join }) {
-  if (!filter && !join) return [];
+  if (!join && !(filter?.$has || filter?.$and || filter?.$or || filter?.$not)) return [];
   const parts = Object.values(join ?? {});
   if (isRelation('$has', filter?.$has)) parts.push(filter.$has);
   const inner = [filter?.$and, filter?.$or, filter?.$not].flat().map((each) => ({ filter: each }));

@@ -5,6 +5,7 @@ import { findNoMatch } from './concerns.js';
 import { query, searchParameters } from './encode.js';
 import { FieldsSince } from './fields_since.js';
 import { encodeFilter } from './filter.js';
+import { stringify } from './json.js';
 import { changesOf } from './matches.js';
 import { reviveChanges } from './model.js';
 import {
@@ -60,8 +61,8 @@ export function live(db, source, filter, show, given) {
   const fieldsSince = new FieldsSince();
   const matches = { name: collection, selection, parameters: words, fieldsSince };
   const fetchChanges = changesOf(db, { ...matches, parameters: { ...words, fields } });
-  // The poll only tells when to look, so the conditions in the URL are enough.
-  const filters = [query(words, selection.conditions).slice(1)].filter(Boolean);
+  const json = selection.rest && stringify(selection.rest);
+  const filters = [query({ ...words, filter: json }, selection.conditions).slice(1)].filter(Boolean);
   const [documents, revisions] = [new Map(), new Map()];
   const retrySeconds = Math.min(db.retrySeconds, 2); // onError hears soon that the list may be old
   const matchesAll = Object.keys(selection.whole).length === 0 && !words.q;

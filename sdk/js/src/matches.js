@@ -41,7 +41,6 @@ export function readOf({ name, selection, parameters }) {
   const { conditions } = selection;
   /** @type {{path: string} & Record<string, any>} */
   const read = { path: segment(name) };
-  // An index serves a range better as a condition than in JSON, where it has two alternatives.
   const hasWhere = conditions.length > 0 && conditions.join().length <= WHERE_BYTES_MAX;
   if (hasWhere) read.where = conditions.map(unescaped);
   read.filter = hasWhere ? selection.rest : selection.whole;
@@ -59,10 +58,11 @@ const isQuickRead = ({ path, where, expand }) =>
   path.includes('/') ||
   (where?.length === 1 && !expand && where[0].length <= QUICK_IDS_BYTES_MAX && where[0].startsWith('id:in='));
 
-/** @param {{path: string, where?: string[]}} read */
+/** @param {{path: string, where?: string[], filter?: object}} read */
 export function shapeOfRead(read) {
   let shape = read.path.includes('/') ? read.path.slice(0, read.path.indexOf('/')) : read.path;
   for (const condition of read.where ?? []) shape += `,${condition.slice(0, condition.indexOf('='))}`;
+  for (const field in read.filter) shape += `,${field}`;
   for (const parameter in read) shape += `,${parameter}`;
   return shape;
 }

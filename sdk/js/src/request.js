@@ -145,10 +145,11 @@ function chooseLane(request, { lane = suggestedLane(request), retry }) {
   return isQuickLane(lane) && (isLarge || retry === 'never') ? 'slow' : lane;
 }
 
-/** Slow calls of one shape differ only in their values, so they tend to take the same time.
+/** Slow calls of one shape differ only in their values, so they tend to take the same time. Of a filter in
+ *  JSON, the first field counts.
  *  @param {Prepared} request */
 export const shapeOf = ({ method, path }) =>
-  path.startsWith('/v1/collections/') ? method + path.replace(/=[^&]*/g, '') : '';
+  path.startsWith('/v1/collections/') ? method + path.replace(/=(%7B%22[^&]*?%22)?[^&]*/g, '$1') : '';
 
 /** @param {Prepared} request @param {unknown} token */
 export function authorize({ headers }, token) {

@@ -12,7 +12,6 @@ import { collectionOfPath, idOfPath } from './combine.js';
 import { OverlayDependencies, ReadDependencies } from './dependencies.js';
 import { copyAsJson } from './encode.js';
 import { Conflict, CoracleError, Unavailable } from './errors.js';
-import { encodeFilter } from './filter.js';
 import { idValue } from './ids.js';
 import { stringify } from './json.js';
 import { LONG_PAGE_MAX, PAGE_MAX, fetchReads, readOf } from './matches.js';
@@ -57,7 +56,7 @@ const readsOwnDocument = ({ read: { path, fields, overlay }, isAlone }) =>
 
 /** @param {string} collection @param {Map<string, Reader>} readers by the ids of their documents */
 function listOfOwnDocuments(collection, readers) {
-  const filter = encodeFilter({ id: { in: Array.from(readers.keys(), idValue) } }).whole;
+  const filter = { id: { in: [...readers.keys()] } };
   const overlay = [...readers.values()].flatMap(({ read }) => read.overlay ?? []);
   return { path: collection, filter, count: false, limit: `${readers.size}`, overlay };
 }

@@ -5,7 +5,6 @@
 import { copyAsJson, encodePatch, newDocumentOf, operationsOfMerge, stepsOfPath } from './encode.js';
 import { warnOnce } from './errors.js';
 import { keyOfField } from './filter.js';
-import { idValue } from './ids.js';
 import { ExactNumber } from './json.js';
 import { ANY, ID, check, checkOptions, describeValue, isPlainObject, optionsOf } from './options.js';
 import { childOf, isEqual, setField } from './patch.js';
@@ -97,7 +96,7 @@ export class UpsertKey {
     const conditionOf = (/** @type {KeyField} */ field) => {
       const { name, value } = field;
       if (foldings.has(name)) return { eqCaseless: value };
-      return isIdField(field) ? { in: [`${value}`, idValue(`${value}`)] } : { eq: value };
+      return { eq: isIdField(field) ? `${value}` : value };
     };
     const whole = Object.fromEntries(this.#fields.map((field) => [keyOfField(field.name), conditionOf(field)]));
     return { conditions: [], rest: whole, whole };

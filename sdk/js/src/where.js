@@ -2,7 +2,6 @@
 
 import { query } from './encode.js';
 import { encodeFilter } from './filter.js';
-import { idValue } from './ids.js';
 import { stringify } from './json.js';
 
 /** @param {object} where */
@@ -12,7 +11,7 @@ function encodeWhere(where) {
   throw new TypeError('The option where is empty, so every document would match. Give it a condition.');
 }
 
-/** Returns the query of a document's URL. @param {object | undefined} where
+/** Returns the query of a URL with this filter, which must not be empty. @param {object | undefined} where
  *  @param {Record<string, any>} [parameters] */
 export function queryWithWhere(where, parameters = {}) {
   if (where === undefined) return query(parameters);
@@ -27,5 +26,5 @@ export const filterOfWrite = (where) => where && encodeWhere(where).whole;
  *  @param {unknown} id a valid one @param {object} where */
 export function filterOfDocument(id, where) {
   encodeWhere(where);
-  return { $and: [{ id: idValue(String(id)) }, where] };
+  return { $and: [{ id: String(id) }, where] };
 }

@@ -8,7 +8,7 @@
 // caseless order, less exactly than a node. So a moved document may be out of order until the list's next result.
 
 import { findCurrentNode } from './cluster.js';
-import { segment, stepsOfPath } from './encode.js';
+import { isPosition, segment, stepsOfPath } from './encode.js';
 import { FieldsSince } from './fields_since.js';
 import { LONG_PAGE_MAX, changesOf, fetchPage } from './matches.js';
 import { pageRequest } from './queries.js';
@@ -146,6 +146,8 @@ function project(value, paths) {
   const entries = Object.entries(value).flatMap(([name, part]) => {
     const rests = paths.filter(([step]) => step === name || (isArray && step === '*')).map((path) => path.slice(1));
     if (rests.some((rest) => rest.length === 0)) return [[name, part]];
+    // A name looks into each element of an array.
+    if (isArray) rests.push(...paths.filter(([step]) => step !== '*' && !isPosition(step)));
     return rests.length > 0 && hasParts(part) ? [[name, project(part, rests)]] : [];
   });
   return isArray ? entries.map(([, part]) => part) : Object.fromEntries(entries);

@@ -13,7 +13,7 @@
 
 import { newAttemptId } from './attempts.js';
 import { Claim, doesNotFit } from './claim.js';
-import { encodePatch, increment, query } from './encode.js';
+import { encodePatch, increment } from './encode.js';
 import { CoracleError, hasCode, revisionOf } from './errors.js';
 import { FieldsSince } from './fields_since.js';
 import { encodeFilter } from './filter.js';
@@ -25,12 +25,15 @@ import { reviveDocument } from './model.js';
 import { allPages } from './queries.js';
 import { newId, now } from './time.js';
 import { Watch } from './watch.js';
+import { queryWithWhere } from './where.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
 /** @import { Collection } from './collection.js' */
 
 const UNFINISHED = 'Its worker did not finish it.';
+/** Without `exists`, a node would refuse to claim a job to which a program has given an error that is no string. */
+const NO_SUSPECT = { $or: [{ error: { exists: false } }, { error: { ne: UNFINISHED } }] };
 const SKIP_MS = 5000;
 
 // A job whose workers keep dying is a suspect. A process runs one suspect at a time, so that the job that ends the
@@ -178,9 +181,9 @@ export class QueueWorker {
   async #claim(takesSuspects) {
     /** @param {object} changes @param {AbortSignal} [signal] */
     const send = async (changes, signal) => {
-      const filter = { ...this.#claimable(), ...(!takesSuspects && { error: { ne: UNFINISHED } }) };
+      const filter = { ...this.#claimable(), ...(!takesSuspects && { $and: [NO_SUSPECT] }) };
       const body = encodePatch({ ...changes, tries: increment(1) });
-      const path = this.#jobs.path + query({ sort: 'due', limit: 1 }, encodeFilter(filter).conditions);
+      const path = this.#jobs.path + queryWithWhere(filter, { sort: 'due', limit: 1 });
       // A node does not remember that a key has found nothing, so a late copy could claim a job that nobody runs.
       const headers = this.#fieldsSince.headers(newAttemptId());
       const reply = await this.#db.request('PATCH', path, { body, headers, signal });

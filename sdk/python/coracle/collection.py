@@ -25,10 +25,9 @@ from .decimals import _decimals_as_text, _PatchDecimal
 from .documents import (
     _dump_in_patch, _load_written, _returned_document, _try_read, _updated, _warn_of_outdated, _with_rules,
 )
-from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _is_final, _unavailable
+from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _is_final, _pass_on_warning, _unavailable
 from .field_rules import _NO_RULES, _FieldRules
 from .filters import Filter
-from .guards import _check_delete, _pass_on_warning
 from .hidden import _InstanceState
 from .ids import _get_by_ids
 from .imports import _import
@@ -486,7 +485,6 @@ class _Collection(_Named[T]):
         """Like patch_all(). An empty filter is an error. Each match is deleted together with all that its references
         cascade to. If that is too much for one write, atomic=False deletes in steps, children first."""
         query = _matches_to_change(self._db, self, filter, q, search, sort, collation)
-        _check_delete(query.selection.whole)
         if _flag("atomic", atomic) is False:
             query = query.with_parameters(atomic=False)
         return await self._change_all(query, None, limit, timeout_seconds)

@@ -147,3 +147,9 @@ def _warn_of_header(header: str) -> None:
         except Exception as error:  # A program's handler may raise, but the response may be that of a commit.
             if _is_from_signal(error):
                 raise
+
+
+def _pass_on_warning(collection: str, declaration: Document | None) -> None:
+    """Logs the node's warning about an index or a search."""
+    if declaration and "warning" in declaration:
+        _warn_once(f'In "{collection}": {declaration["warning"]}')

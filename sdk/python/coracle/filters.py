@@ -1,8 +1,8 @@
 """Turns a filter into the two forms that nodes take: conditions in a URL, and JSON.
 
-A filter means the same in both. In a URL, a number or a boolean also matches its text, so the JSON names that text too.
-Conditions go into the URL where they can, since an index serves a range better in that form. No mistake may drop or
-change a condition, since that could widen a delete."""
+A filter means the same in both. In a URL, a number or a boolean also equals its text, so the JSON names that text too.
+Conditions go into the URL where they can, since that form is shorter. But a URL has no types, so None and the number of
+a range are sent only in JSON. No mistake may drop or change a condition, since that could widen a delete."""
 
 from __future__ import annotations
 
@@ -85,11 +85,18 @@ def _parts(conditions: object, place: _Place, time_format: _TimeFormat) -> list[
         elif isinstance(value, Mapping):
             if not value:
                 raise TypeError(f'The filter on "{key}" has no operator.')
-            parts += [_condition(key, operator, operand, place, time_format) for operator, operand in value.items()]
+            own = [_condition(key, operator, operand, place, time_format) for operator, operand in value.items()]
+            # A range of numbers is one part, since two parts on one field need an $and.
+            if len(own) > 1 and all(name in _ORDER_OPERATORS and not part.url for name, part in zip(value, own)):
+                own = [_Part(key, {name: bound for part in own for name, bound in part.value.items()})]
+            parts += own
         elif place == "element" and key in _OPERATORS:
             parts.append(_condition(None, key, value, place, time_format))
         elif isinstance(value, _LISTS):
             raise TypeError(f'The filter on "{key}" is a {type(value).__name__}. Write {{"in": ...}} or {{"eq": ...}}.')
+        elif value is None:
+            # This matches as isNull does. But only in this form can a node refuse a change by an unset variable.
+            parts.append(_Part(key, None))
         else:
             parts.append(_condition(key, "eq", value, place, time_format))
     return parts
@@ -162,10 +169,14 @@ def _condition(field: str | None, operator: object, operand: Any, place: _Place,
         return _Part(*_entry(field, operator, json.loads(_stringify(operand, time_format), parse_float=Decimal)))
     is_list = operator in _LIST_OPERATORS and isinstance(operand, _LISTS)
     values = [_scalar(name, operator, value, time_format) for value in (operand if is_list else [operand])]
+    if operand is None and operator in _LIST_OPERATORS:
+        raise TypeError(f'The filter on "{name}" has None in place of the list for {operator}. Is a variable unset?')
     texts = [_stringify(value) for value in values]
+    if operator in _ORDER_OPERATORS and not isinstance(values[0], str):
+        return _Part(*_entry(field, operator, values[0]))
     spellings = [text for value, text in zip(values, texts) if value is not None and not isinstance(value, str)]
     entry = _widened_entry(field, operator, values, spellings, is_list)
-    if place in ("nested", "element"):
+    if place in ("nested", "element") or "null" in texts:
         return _Part(*entry)
     return _Part(*entry, _in_url(name, operator, texts, ":or" if place == "alternative" else ""))
 
@@ -203,12 +214,7 @@ def _in_url(field: str, operator: str, texts: list[str], suffix: str) -> list[st
         return []
 
     name, values = quote(field, safe=""), ",".join(quote(text, safe="") for text in texts)
-    condition = f"{name}:{operator}{suffix}={values}"
-    if "null" not in texts or '"null"' in texts:
-        return [condition]
-    # In a URL, null also matches the text "null". A second condition takes that back, where there can be one.
-    can_exclude_text = operator in ("eq", "in") and not suffix and "*" not in field
-    return [condition, f"{name}:ne=%22null%22"] if can_exclude_text else []
+    return [f"{name}:{operator}{suffix}={values}"]
 
 
 def _scalar(field: str, operator: str, operand: object, time_format: _TimeFormat) -> object:
@@ -219,7 +225,7 @@ def _scalar(field: str, operator: str, operand: object, time_format: _TimeFormat
     elif (value is None or isinstance(value, bool)) and operator in _ORDER_OPERATORS + _TEXT_OPERATORS:
         takes = "a string, a number or a date"  # A node would compare with the text "null" or "false".
     elif operator in _SEARCH_OPERATORS and value is None:
-        takes = f'a string, a number or a boolean. {{"{field}.*": None}} finds None in an array'
+        takes = f'a string, a number or a boolean. {{"{field}.*": {{"eq": None}}}} finds None in an array'
     elif operator in _BOOLEAN_OPERATORS and not isinstance(value, bool):
         takes = "True or False"
     if takes:

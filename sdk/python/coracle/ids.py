@@ -12,12 +12,7 @@ from .errors import Document
 from .queries import Page, _load, _matches, _Query
 
 _IDS_PER_LIST = 1000  # so that the longest ids fit into one filter
-_is_integer_id = re.compile("0|-?[1-9][0-9]{0,254}").fullmatch  # A filter takes no longer number.
-
-
-def _id_value(id: str) -> int | str:
-    """get("5") finds the document whose id is the number 5. In a filter, only the number matches both forms."""
-    return int(id) if _is_integer_id(id) else id
+_is_integer_id = re.compile("0|-?[1-9][0-9]{0,254}").fullmatch
 
 
 async def _get_by_ids(
@@ -27,7 +22,7 @@ async def _get_by_ids(
     if not isinstance(given, Iterable) or isinstance(given, (str, bytes, Mapping, Awaitable)):
         raise _wrong("The list of get_many()", given, "a list of ids")
     ids = [_name(id, "An id") for id in given]
-    values = [_id_value(id) for id in dict.fromkeys(ids)]
+    values = list(dict.fromkeys(ids))
     found: Document = {}
     for start in range(0, len(values), _IDS_PER_LIST):
         filter = {"id": {"in": values[start:start + _IDS_PER_LIST]}}

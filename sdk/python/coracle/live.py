@@ -27,9 +27,8 @@ class Window(TypedDict, total=False):
 
 
 def _watch_matches(db: _Cluster, query: _Query) -> _Watch:
-    """The poll only tells when to look, so the conditions in the URL are enough."""
     words = {name: query.parameters.get(name) for name in ("q", "search")}
-    filters = _query(query.selection.conditions, **words)[1:]
+    filters = _query(query.selection.conditions, **words, filter=query.selection.rest)[1:]
     return _Watch(db, query.collection, [filters] if filters else [])
 
 

@@ -37,7 +37,8 @@ def _is_of_one_document(read: Document) -> bool:
 
 
 def _shape_of_read(read: Document) -> object:
-    return read["path"].partition("/")[0], [condition.partition("=")[0] for condition in read.get("where", ())], *read
+    conditions = [condition.partition("=")[0] for condition in read.get("where", ())]
+    return read["path"].partition("/")[0], conditions, *read.get("filter", ()), *read
 
 
 async def _send_reads(db: _Cluster, reads: Sequence[Document]) -> list[Document]:

@@ -49,11 +49,25 @@ class _UnstoredName(NamedTuple):
         holders = [document]
         for step in self.parents:
             holders = [inner for holder in holders for inner in _children(holder, step)]
+        holders += [element for holder in holders if isinstance(holder, list) for element in holder]
         if any(isinstance(each, dict) and self.stored in each and self.name not in each for each in holders):
             raise TypeError(f'Nothing was changed. "{document["id"]}" has the field under its alias: {self.advice()}')
 
 
+def _is_name(step: str) -> bool:
+    """A name looks into the elements of an array."""
+    return step != "*" and not step.isdigit()
+
+
+def _holder_of(layout: _Layout, step: str) -> _Layout:
+    """Returns the layout in which a query looks for the step. With pydantic 1, a dict looks like an array here."""
+    is_array = any(choice.elements and choice.kind != "dict" for choice in layout.choices)
+    return layout.child("*") if is_array and not layout.named(step) and layout.child("*").named(step) else layout
+
+
 def _children(holder: Any, step: str) -> list[Any]:
+    if isinstance(holder, list) and _is_name(step):
+        return [inner for each in holder for inner in _children(each, step)]
     if isinstance(holder, list):
         return [each for index, each in enumerate(holder) if step in ("*", str(index))]
     return [holder[step]] if isinstance(holder, dict) and step in holder else []
@@ -81,6 +95,8 @@ def _filter_paths(encoded: Any, parents: _Steps = (), with_exists: bool = True) 
         if key in ("$and", "$or"):
             for inner in value:
                 yield from _filter_paths(inner, parents, with_exists)
+        elif value is None and not (parents and key in ("eq", "ne")):  # Within `any`, those two test an element.
+            yield (*parents, *_steps(key))
         elif not isinstance(value, dict):
             continue
         elif key == "$not" or (key == "any" and parents):
@@ -148,8 +164,8 @@ def _unstored_names(model: Any, *parts: Iterable[_Steps]) -> list[_UnstoredName]
     for path in {path: None for paths in used for path in paths if path != ("id",)}:
         layout, parents, name = _layout_of(model), path[:-1], path[-1]
         for step in parents:
-            layout = layout.child(step)
-        fields = layout.named(name)
+            layout = _holder_of(layout, step).child(step)
+        fields = _holder_of(layout, name).named(name)
         has_both = any(path in paths and (*parents, field.stored) in paths for paths in used for field in fields)
         if fields and not any(field.inputs for field in fields):
             found.append(_UnstoredName(model.__name__, parents, name, None))

@@ -53,8 +53,11 @@ def _lane_of(request: _Request) -> _Lane:
 
 
 def _shape_of(request: _Request) -> str:
-    """Returns the method, the collection and the names of the parameters. All other routes are one shape."""
-    return request.method + re.sub("=[^&]*", "", request.path) if _is_collection(request.path) else ""
+    """Returns the method, the collection and the names of the parameters. Of a filter in JSON, the first field
+    counts. All other routes are one shape."""
+    if not _is_collection(request.path):
+        return ""
+    return request.method + re.sub("=(?!%7B%22)[^&]*|%22%3A[^&]*", "", request.path)
 
 
 class _Gate:

@@ -73,7 +73,13 @@ class _Projection:
             path for path in frozenset().union(*paths)
             if all(any(path[:len(other)] == other for other in each) for each in paths)
         )
-        return _shared_projection(self.child("*").paths | shared, (), False)
+        return _shared_projection(self.every_element.paths | shared, (), False)
+
+    @functools.cached_property
+    def every_element(self) -> _Projection:
+        """A * leads to every element of an array, and a name looks into every element."""
+        named = frozenset(path for path in self.paths if path and path[0] != "*" and not _is_position(path[0]))
+        return _shared_projection(self.child("*").paths | named, (), False)
 
 
 _shared_projection = functools.lru_cache(maxsize=1024)(_Projection)
@@ -359,5 +365,5 @@ def _lacks_parts(value: Any, projection: _Projection) -> bool:
         return False
     if not isinstance(value, _ARRAY_CLASSES):
         return True
-    elements = projection.child("*")
+    elements = projection.every_element
     return not elements.paths or any(_lacks_parts(each, elements) for each in value)

@@ -12,8 +12,7 @@ from .buckets import _encode_buckets
 from .calls import _R
 from .cluster import _Cluster
 from .errors import Document
-from .filters import _encode_filter, _filtered_collections, _Selection
-from .guards import _check_change
+from .filters import _encode_filter, _filtered_collections, _refuse_has, _Selection
 from .joins import _joined_collections, _Joining
 from .layouts import _value_at
 from .loading import _load_document
@@ -105,7 +104,6 @@ class _Query(NamedTuple):
         """Returns a read of /v1/reads, which a transaction's check takes too."""
         conditions, rest, whole = self.selection
         read: Document = {"path": _segment(self.collection)}
-        # An index serves a range better as a condition than in JSON, where it has two alternatives.
         if conditions and len(",".join(conditions)) <= _WHERE_BYTES_MAX:
             read.update(where=[unquote(each) for each in conditions], filter=rest)
         else:
@@ -230,7 +228,9 @@ def _matches_to_change(
     if q is None and search is not None:
         raise TypeError("search only names the fields in which q is looked for, but q is missing.")
     name, selection = _collection_name(collection), _encode_filter(filter, db._time_format)
-    _check_change(name, selection.whole)
+    _refuse_has(
+        selection.whole, "A change by filter cannot use $has. List the matches in a transaction, and change each."
+    )
     query = _Query(name, selection, {**_words(q, search), **_order(sort, collation)})
     return _with_unstored(query, collection, changes)
 

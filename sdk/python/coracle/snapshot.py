@@ -22,7 +22,6 @@ from .calls import _R, _Awaiting
 from .cluster import _Cluster
 from .dependencies import _OverlayDependencies, _ReadDependencies
 from .errors import Conflict, CoracleError, Document, Unavailable, _is_from_signal
-from .ids import _id_value
 from .matches import _PAGE_MAX, _fetch_reads, _is_of_one_document
 from .queries import _document_path
 from .values import _stringify
@@ -201,8 +200,7 @@ class _Snapshot:
                 readers.setdefault(unquote(id), reader)
         page: Document = {"documents": [], "next": None}
         if len(readers) > 1:
-            ids = list(dict.fromkeys([*readers, *map(_id_value, readers)]))
-            read = {"path": collection, "filter": {"id": {"in": ids}}, "count": False, "limit": len(readers)}
+            read = {"path": collection, "filter": {"id": {"in": [*readers]}}, "count": False, "limit": len(readers)}
             overlay, self._is_exact = [each.read["overlay"][0] for each in readers.values()], True
             self._note_deleted(readers.values())
             try:

@@ -26,7 +26,6 @@ from .documents import _document, _dump_in_patch, _returned_document, _warn_of_o
 from .errors import _MISMATCH, Conflict, CoracleError, Document, _is_from_signal
 from .field_rules import _rules_of
 from .filters import Filter
-from .guards import _check_delete
 from .ids import _get_by_ids
 from .joins import Join, _joined_collections, _Joining, _without_joined
 from .lists import _check_unstored, _Pages
@@ -507,7 +506,6 @@ class _Transaction:
     ) -> int:
         """Like patch_all(). An empty filter is an error."""
         query = _matches_to_change(self._db, collection, filter, q, search, sort, collation)
-        _check_delete(query.selection.whole)
         query = query.with_parameters(fields="id", guard="delete")
         return await self._change_all(query, limit, lambda document: self.delete(collection, document["id"]))
 

@@ -17,7 +17,6 @@ from .documents import _returned_document, _try_read
 from .errors import Document, _warn_once
 from .field_rules import _FieldRules
 from .filters import _key_of_field, _Selection
-from .ids import _id_value
 from .loading import _has_id_alias
 from .names import _patch_paths, _Steps, _steps, _unstored_names
 from .patches import _operations_of_merge
@@ -127,9 +126,7 @@ class _UpsertKey:
         def condition(field: _KeyField) -> Document:
             if field.name in caseless:
                 return {"eqCaseless": field.value}
-            if field.steps == ("id",):
-                return {"in": [str(field.value), _id_value(str(field.value))]}
-            return {"eq": field.value}
+            return {"eq": str(field.value) if field.steps == ("id",) else field.value}
 
         whole = {_key_of_field(field.name): condition(field) for field in self._fields}
         return _Selection([], whole, whole)

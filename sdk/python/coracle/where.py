@@ -6,7 +6,6 @@ from .arguments import Id, _name, _query
 from .cluster import _Cluster
 from .errors import Document
 from .filters import Filter, _encode_filter, _Selection
-from .ids import _id_value
 
 
 def _encode_where(db: _Cluster, where: Filter) -> _Selection:
@@ -32,4 +31,4 @@ def _filter_of_write(db: _Cluster, where: Filter | None) -> Document:
 def _filter_of_document(db: _Cluster, id: Id, where: Filter) -> Filter:
     """A read of /v1/reads takes a filter only for a list. Returns the filter of a list with at most this document."""
     _encode_where(db, where)
-    return {"$and": [{"id": _id_value(_name(id, "An id"))}, where]}
+    return {"$and": [{"id": _name(id, "An id")}, where]}

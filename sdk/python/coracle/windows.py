@@ -20,7 +20,7 @@ from .fields_since import _FieldsSince
 from .lists import _FIELDS_MAX, _find_current_node
 from .matches import _LONG_PAGE_MAX, _fetch_changes, _fetch_page
 from .names import _listed_paths, _Steps
-from .patches import _pointer
+from .patches import _is_position, _pointer
 from .queries import _Query
 
 _SPARE_ROWS = 16  # These are for documents that leave the window while it is read.
@@ -118,6 +118,8 @@ def _project(value: Any, paths: Sequence[_Steps]) -> Any:
     is_list, kept = isinstance(value, list), {}
     for name, part in _named_parts(value).items():
         rests = [path[1:] for path in paths if path[0] == name or (is_list and path[0] == "*")]
+        if is_list:  # A name looks into each element.
+            rests += [path for path in paths if path[0] != "*" and not _is_position(path[0])]
         if () in rests:
             kept[name] = part
         elif rests and isinstance(part, (list, dict)):

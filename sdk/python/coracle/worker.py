@@ -25,6 +25,8 @@ from .queries import _Query
 from .watch import _Watch
 
 _UNFINISHED = "Its worker did not finish it."
+# Without `exists`, a node would refuse to claim a job to which a program has given an error that is no string.
+_NO_SUSPECT = {"$or": [{"error": {"exists": False}}, {"error": {"ne": _UNFINISHED}}]}
 _READY = _encode_filter({"state": "ready"}).conditions
 _SKIP_SECONDS = 5
 
@@ -144,10 +146,10 @@ class _Worker:
         return claim
 
     async def _send_claim(self, **changes: Any) -> _Claim | None:
-        wanted = {**self._claimable(), **({} if self._has_turn else {"error": {"ne": _UNFINISHED}})}
-        filters = _encode_filter(wanted).conditions
+        wanted = {**self._claimable(), **({} if self._has_turn else {"$and": [_NO_SUSPECT]})}
+        conditions, rest, _ = _encode_filter(wanted)
         patch = _EncodedPatch({**changes, "tries": increment(1)})
-        path = self._jobs._path + _query(filters, sort="due", limit=1)
+        path = self._jobs._path + _query(conditions, filter=rest, sort="due", limit=1)
         # A node does not remember that a key has found nothing, so a late copy could claim a job that nobody runs.
         headers = self._fields_since.headers(_new_attempt_id())
         reply = await self._db._request("PATCH", path, patch.body, headers=headers)

@@ -22,28 +22,18 @@ test('a change that excludes an array or object as an id is refused', async () =
   ];
   for (const filter of filters) {
     const changes = [items.deleteAll(filter), items.patchAll(filter, { n: -1 }), items.claim(filter, { n: -1 })];
-    await Promise.all(changes.map((change) => assert.rejects(change, { name: 'TypeError', message: /use notIn/ })));
+    await Promise.all(changes.map((change) => assert.rejects(change, { status: 400, message: /notIn/ })));
     assert.equal(await items.count(filter), 3);
   }
   assert.equal(await items.deleteAll({ $not: { id: { ne: ['d0'] } } }), 0);
 });
 
-test('conditions that may be meant are sent, with one warning for each kind', async (t) => {
-  const items = await filled('warnings', 2);
-  const warnings = [];
-  t.mock.method(console, 'warn', (text) => warnings.push(text));
-  const cases = [
-    [{ owner: { ne: { id: 'ada' } } }, /patchAll\(\) in "warnings": "owner" is compared with a whole/],
-    [{ id: { notIn: null } }, /"id" has null in place of a list/],
-    [{ id: { gt: '' } }, /"id" has gt: ""/],
-  ];
-  for (const [filter, warning] of cases) {
-    for (let i = 0; i < 2; i++) assert.equal(await items.patchAll(filter, { n: increment(1) }), 2);
-    assert.equal(warnings.length, 1);
-    assert.match(warnings.pop(), warning);
+test('null is no list', async () => {
+  const items = await filled('lists', 2);
+  for (const filter of [{ id: { notIn: null } }, { $not: { id: { in: null } } }]) {
+    await assert.rejects(items.deleteAll(filter), { name: 'TypeError', message: /"id" has null in place of the list/ });
   }
-  assert.equal(await items.deleteAll({ $not: { owner: 'ada' } }), 2);
-  assert.match(warnings.pop(), /"owner" is negated/);
+  assert.equal(await items.count(), 2);
 });
 
 test('mergePatch() takes only objects', async () => {

@@ -91,7 +91,12 @@ export async function filters() {
   const filter: ModelFilter<DocumentOf<typeof Order>> = { status: { in: ['open'] }, created: { gt: now }, due: { lt: now } };
   await orders.count({ ...filter, 'address.country': 'de', 'lines.*.n': { gt: 1 }, 'lines.0.sku': 'oar', 'extra.a.b': 1 });
   await orders.count({ $or: [{ sent: null }, { flags: { contains: 'gift' } }], lines: { any: { n: 2 } }, '/user': 'a' });
-  await topics.count({ 'below.*.below.*.below.*.at': now });
+  await topics.count({ 'below.*.below.*.below.*.at': now, 'below.below.at': now });
+  await orders.count({ 'lines.n': { gt: 1 }, due: null, user: { ne: null } });
+  // @ts-expect-error: a sort does not look into arrays
+  orders.list({}, { sort: 'lines.n' });
+  // @ts-expect-error: it is a number
+  await orders.count({ 'lines.n': 'two' });
   await payments.count({ kind: 'bill', due: { lt: now } });
   await users.count({ other: 1 });
   await orders.index(['address.city', 'created']);
@@ -106,7 +111,7 @@ export async function filters() {
   // @ts-expect-error
   await orders.count({ 'address.country': 'dd' });
   // @ts-expect-error
-  await orders.count({ 'lines.sku': 'oar' });
+  await orders.count({ 'lines.skew': 'oar' });
   // @ts-expect-error
   await orders.count({ 'lines.*.n': 'two' });
   // @ts-expect-error

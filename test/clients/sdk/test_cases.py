@@ -126,7 +126,7 @@ def test_filters(connect, name):
 
     assert [found({"v": values[id]}) for id in "bcde"] == list("bcde")
     assert found({"v": {"in": ["150", values["c"]]}}, sort="-id") == "cb"
-    assert found({"v": {"gt": {"$date": "2026-06-01"}, "lt": {"$date": "2026-06-02"}}}) == "f"
+    assert found({"v": {"gte": {"$date": "2026-06-01"}, "lt": {"$date": "2026-06-02"}}}) == "f"
     assert found({"$or": [{"v": ""}, {"id": {"lt": "b"}}]}) == "ae"
     assert (found({"v": {"in": []}}), found({"$or": []}), found({"v": {"notIn": []}})) == ("", "", "abcdef")
     assert (found({}, q="&z=", search="v"), found({}, q=" ", search="v")) == ("c", "abcdef")

@@ -188,7 +188,7 @@ def test_jobs_whose_workers_keep_dying_do_not_share_a_process(connect, cluster, 
     suspect, *others = started(worker, 3)
     waiting = {"a": "b", "b": "a"}[suspect]
     assert others == ["once", "z"]
-    put_job(node, name, "later", due=10**12 + 1)
+    put_job(node, name, "later", due=10**12 + 1, error={"from": "another program"})
     assert started(worker, 1) == ["later"]
     jobs = stored(node, name)
     assert (jobs[waiting]["state"], jobs[waiting]["tries"]) == ("ready", 2)

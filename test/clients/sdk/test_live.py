@@ -63,7 +63,7 @@ def without_padding(documents):
 
 @pytest.mark.parametrize("window, fields", [
     ({"sort": "-v.1,n"}, "id,v.*.a,padding"),
-    ({"sort": "v.1", "collation": "caseless", "limit": 70}, "id,n,padding"),
+    ({"sort": "v.1", "collation": "caseless", "limit": 70}, "id,n,v.a,padding"),
     ({"limit": 70}, None),
 ], ids=["all", "caseless", "by_id"])
 def test_a_long_window_shows_one_moment(connect, cluster, name, window, fields):

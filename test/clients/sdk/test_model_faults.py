@@ -211,6 +211,7 @@ MISTAKES = [
     ("patch_all", [UNPAID, {"paidAt": "now"}], {}), ("delete_all", [{"n": 0}], {"sort": "-paid_at", "limit": 1}),
     ("delete_all", [{"lines.*.unit_price": {"ne": 1}}], {}), ("delete_all", [{"best_line.unitPrice": {"ne": 1}}], {}),
     ("delete_all", [{"lines": {"any": {"unit_price": {"isNull": True}}}}], {}),
+    ("delete_all", [{"lines.unit_price": {"ne": 1}}], {}), ("delete_all", [{"paid_at": None}], {}),
     ("patch", ["a", {"paid_at": None}], {}), ("patch", ["a", {"bestLine": {"unit_price": increment()}}], {}),
     ("patch", ["a", {"by_day": {"monday": {"unit_price": 2}}}], {}),
     ("patch", ["a", [{"op": "add", "path": "/lines/0/unit_price", "value": 2}]], {}),

@@ -152,7 +152,8 @@ def test_only_some_rows_compute_a_field(plain, hook):
     assert list(found) == [{"name": "Bo", "town": ""}, {"name": "Ada"}, {"name": "Bo", "town": ""}]
 
 
-def test_only_some_rows_use_an_unread_field_of_an_element(plain):
+@pytest.mark.parametrize("field", ["members.*.name", "members.name"])
+def test_only_some_rows_use_an_unread_field_of_an_element(plain, field):
     @dataclasses.dataclass
     class Team:
         members: list[Plain]
@@ -162,8 +163,8 @@ def test_only_some_rows_use_an_unread_field_of_an_element(plain):
             self.towns = ",".join(member.town for member in self.members)
 
     plain.add_all([{"id": "a", "members": []}, {"id": "b", "members": [{"name": "Ada", "town": "Kiel"}]}])
-    empty, staffed = plain.list(fields="members.*.name", into=Team)
-    assert empty.towns == ""
+    empty, staffed = plain.list(fields=field, into=Team)
+    assert empty.towns == "" and staffed.members[0].name == "Ada"
     with pytest.raises(TypeError, match='"towns" of this Team was not read'):
         staffed.towns
 

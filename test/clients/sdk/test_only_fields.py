@@ -128,12 +128,12 @@ def test_changes_by_filter_commit_beside_a_counter(connect, cluster, name):
 
 
 def test_the_guard_holds_until_the_commit(connect, cluster, name):
-    fill(cluster.leader, name, [{"id": "a", "price": 1}])
+    fill(cluster.leader, name, [{"id": "a", "tags": "old"}])
     client = begin(connect())
-    assert client.tx("delete_all", name, {"price": {"lt": 5}}) == 1
-    client.collection(name, "patch", "a", {"price": "19.90"})
+    assert client.tx("delete_all", name, {"tags": {"ne": "keep"}}) == 1
+    client.collection(name, "patch", "a", {"tags": ["keep"]})
     assert end(client) == {"run": 2}
-    assert client.begin("tx", "delete_all", name, {"price": {"lt": 5}}).error()["error"] == "CoracleError"
+    assert client.begin("tx", "delete_all", name, {"tags": {"ne": "keep"}}).error()["error"] == "CoracleError"
     assert "error" in end(client) and len(stored(cluster, name)) == 1
 
 

@@ -14,12 +14,12 @@ DOCUMENTS = [
 ]
 FLAT = [
     ({"id": 5}, "5"), ({"v": 150}, "5a"), ({"v": "150"}, "a"), ({"v": True}, "bc"), ({"v": {"ne": 150}}, "bc"),
-    ({"v": {"in": [150, "true"]}}, "5ac"), ({"v": {"notIn": [150, True]}}, ""), ({"at": {"gte": 2026}}, "c"),
-    ({"v": {"gt": 149, "lt": 151}}, "5a"), ({"at": {"prefix": 2026}}, "c"), ({"tags": {"contains": 1}}, "5a"),
+    ({"v": {"in": [150, "true"]}}, "5ac"), ({"v": {"notIn": [150, True]}}, ""), ({"at": {"gte": "2026"}}, "c"),
+    ({"v": {"gt": 149, "lt": 151}}, "5"), ({"at": {"prefix": 2026}}, "c"), ({"tags": {"contains": 1}}, "5a"),
     ({"tags": {"notContains": 1}}, "bc"), ({"tags": {"containsAny": [1]}}, "5a"), ({"lines.*.p": 7}, "5"),
     ({"/$not": 1}, "a"), ({"/$not": {"gt": 0}}, "a"), ({"a=b": 1}, "b"), ({"v": {"notIn": []}, "w": 0}, "c"),
-    ({"$or": [{"id": 5}, {"v": True}]}, "5bc"), ({"$or": []}, ""), ({"w": None}, "5"),
-    ({"w": {"ne": None}}, "abc"), ({"$or": [{"w": None}, {"w": 0}]}, "5c"), ({"tags.*": None}, "b"),
+    ({"$or": [{"id": 5}, {"v": True}]}, "5bc"), ({"$or": []}, ""), ({"w": None}, "5b"), ({"w": {"eq": None}}, "5"),
+    ({"w": {"ne": None}}, "ac"), ({"$or": [{"w": None}, {"w": 0}]}, "5bc"), ({"tags.*": {"eq": None}}, "b"),
 ]
 NESTED = [
     ({"$or": [{"v": 150, "w": None}, {"$not": {"w": {"exists": True}}}]}, "5b"),
@@ -27,7 +27,7 @@ NESTED = [
     ({"w": {"isNull": True}}, "5b"), ({"name": {"eqCaseless": "Adam"}}, "ab"),
     ({"name": {"inCaseless": ["BEA", 1]}}, "5"), ({"name": {"inCaseless": []}}, ""), ({"v": {"eqCaseless": 150}}, "a"),
     ({"$or": [{"w": {"isNull": False}}, {"name": {"eqCaseless": "bea"}}]}, "5ac"), ({"tags.*": {"isNull": True}}, "b"),
-    ({"lines": {"any": {"p": "oar", "n": {"gt": 2}}}}, "a"), ({"tags": {"any": {"gt": 0, "lt": 2}}}, "5a"),
+    ({"lines": {"any": {"p": "oar", "n": {"gt": 2}}}}, "a"), ({"tags": {"any": {"gt": 0, "lt": 2}}}, "5"),
     ({"size": {"eq": {"y": 2, "x": 1}}}, "b"), ({"tags": {"eq": [1]}}, "5"), ({"tags": {"ne": ["1"]}}, "5bc"),
     ({"v": {"eq": {"ne": 0}}}, ""),
 ]

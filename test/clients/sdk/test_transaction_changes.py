@@ -46,7 +46,7 @@ def test_it_has_the_guards_of_a_change_by_filter(connect, cluster, name):
     fill(cluster.leader, name, documents)
     client = connect()
     filters = [{}, {"id": {"notIn": []}}, {"$or": [{}, {"id": "b"}]}, {"id": {"ne": ["a"]}}]
-    filters += [{"price": {"lt": 5}}, {"price": {"contains": ""}}]
+    filters += [{"stock": {"ne": 5}}, {"price": {"contains": ""}}]
     calls = [(["delete_all", each], {}) for each in filters]
     calls += [(["delete_all", {"id": "a"}], options) for options in ({"q": " "}, {"offset": 1})]
     calls.append((["patch_all", {"id": "a"}, {"stock.left": increment(1)}], {}))

@@ -4,7 +4,7 @@ with a message that names the cause, and a proxy must see no request. Another ha
 import json
 
 from client import document_path
-from test_cases import UNDEFINED, increment, methods_of, stored
+from test_cases import UNDEFINED, increment, stored
 
 NAN, INFINITY, PROMISE, SET = {"$nan": True}, {"$infinity": True}, {"$promise": {"n": 1}}, {"$set": ["n"]}
 DATE, BAD_DATE = {"$date": "2026-06-01"}, {"$date": "31.12.2026"}
@@ -93,7 +93,6 @@ REFUSED = [
     *js(
         Call("delete_all", {"at": {"lt": BAD_DATE}}).names("invalid Date"),
         Call("delete_all", {"at": {"gt": {"$date": "+010000-01-01T00:00:00Z"}}}).names("9999"),
-        Call("delete_all", {"at": {"lt": {"$zoned": "2026-06-01T20:00:00+09:00"}}}).names("UTC"),
         Call("delete_all", {"$symbol": ADA}).names("symbol"),
         Call("delete_all", {"n": {"$symbol": {"gt": 0}}}).names("symbol"),
     ),
@@ -151,7 +150,8 @@ REFUSED = [
 ]
 
 UNDERSTOOD = [
-    Call("count", {"nick": None}).gives(1),
+    Call("count", {"nick": None}).gives(2),
+    Call("count", {"nick": {"eq": None}}).gives(1),
     Call("count", {"nick": {"in": [None, "x"]}}).gives(1),
     Call("count", {"nick": {"in": [None, "null"]}}).gives(2),
     Call("count", {"n": {"in": {"$set": [1, 3]}}}).gives(2),
@@ -172,6 +172,7 @@ UNDERSTOOD = [
         {**DOCUMENTS[1], "n": 3, "address": {"city": "Bergen", "zip": "0150"}}),
     Call("patch", "c", {"hits": {"example.com": increment(1)}}).gives({**DOCUMENTS[2], "hits": {"example.com": 2}}),
     *js(
+        Call("count", {"at": {"gte": {"$zoned": "2026-06-01T21:00:00+09:00"}}}).gives(1),
         # One object of options serves several calls, and may have fields of the program's own.
         Call("get", "c", expires_in=60, sort="n", trace_id=7, signal=None).gives(DOCUMENTS[2]),
         Call("count", ADA, sort="n", limit=1, fields="n").gives(2),
@@ -252,15 +253,3 @@ def test_a_time_to_live_is_not_dropped(connect, cluster, name):
     client.send({})
     client.result()
     assert all(cluster.leader.get(document_path(name, id)).header("coracle-expires-in") for id in "abc")
-
-
-def test_a_delete_by_ne_warns_once(connect, name):
-    client = connect()
-    call, _ = methods_of(client, name)
-    call("count", {"n": {"ne": 1}})
-    call("delete_all", {"id": {"ne": "a"}})
-    assert client.warnings() == []
-    call("delete_all", {"$or": [{"n": 1}, {"nick": {"ne": None}}]})
-    call("delete_all", {"tags": {"ne": "x"}})
-    (warning,) = client.warnings()
-    assert "isNull" in warning and "notContains" in warning
