@@ -53,7 +53,6 @@ def leader(shared_trio):
     ("<tags>:notIn=keep", r'write "(.*)"'),
     ("created:lt=<3/1/2026>", r'such as (".*")'),
     ("paid:ne=<yes>", r"Write (\w+) or false"),
-    ("<lines.sku>:ne=oar", r'write "(.*)"'),
     ("<line.skuu>:ne=oar", r'Did you mean "(.*)"'),
     ("created:<lte>=2026-03-01", r"before it use (\w+)"),
     (f"day:ne=<{STORED}>", r'such as (".*")'),
@@ -86,10 +85,11 @@ def test_a_time_with_an_offset_deletes_what_it_means(shared_trio, leader):
 def test_values_and_operators(leader):
     for query in (f"seen:contains={OFFSET}", f"lines.*.at:eq={OFFSET}", "created:prefix=2026-03-01T1", "day:gte=2026",
                   'filter={"seen":{"any":{"gte":"%s"}}}' % OFFSET, 'filter={"n":{"notIn":[6,"6"]}}', "id:ne=7",
-                  'filter={"$or":[{"n":{"lt":6}},{"n":{"lt":"6"}}]}', "expand=tags.*:kept",
+                  'filter={"$or":[{"n":{"lt":6}},{"n":{"lt":"6"}}]}', "expand=tags.*:kept", "n:ne=null",
+                  "lines.sku:eq=oar",
                   f"group=created&buckets=2026-02,2026-03-01T05 day,{STORED}"):
         assert send(leader, "GET", f"kept?{query}").header("X-Total-Count") == "1", query
-    for query in ('n:ne="5"', "n:ne=null", 'filter={"n":{"notIn":[6,"7"]}}', "n:prefix=5", "lines:notContains=oar",
+    for query in ('n:ne="5"', "n:eq=null", 'filter={"n":{"notIn":[6,"7"]}}', "n:prefix=5", "lines:notContains=oar",
                   'filter={"seen":{"any":{"gte":"soon"}}}', 'filter={"n":{"any":{"gt":1}}}', "sum=status",
                   "expand=tags:kept", f"group=created&buckets=2026-02,{OFFSET}", "group=n&buckets=a,b"):
         assert send(leader, "GET", f"kept?{query}").code == "invalid_field", query
@@ -238,8 +238,8 @@ def test_a_feed_over_several_collections(leader):
     assert poll("collection=kept,texts&fields=other,paid").status == 200
     assert poll("collection=kept,texts&fields=other,neither").code == "invalid_field"
     assert poll("collection=kept,loose&fields=neither").status == poll("fields=neither").status == 200
-    assert told(poll(f"collection=kept,texts&created:lt={OFFSET}")) == ["reset", "texts"]
-    for query in (f"created:gte={OFFSET}", f"collection=kept,texts&created:gte={OFFSET}"):
+    assert told(poll(f"collection=kept,texts&created:ne={OFFSET}")) == ["reset", "texts"]
+    for query in (f"created:eq={OFFSET}", f"collection=kept,texts&created:eq={OFFSET}"):
         answer = poll(query)
         assert told(answer) == ["reset", "kept"]
         for mark, fields, expected in (("true", {"created": TIME}, ["reset", "kept", "texts"]),
@@ -250,7 +250,7 @@ def test_a_feed_over_several_collections(leader):
             assert told(answer) == expected
 
     with Connection(leader.port) as connection:
-        target = f"/v1/changes?collection=texts&created:gte={quote(OFFSET)}"
+        target = f"/v1/changes?collection=texts&created:eq={quote(OFFSET)}"
         connection.send(request_bytes("GET", target, headers={"Accept": NDJSON}))
         stream = ChunkedAnswer(connection.socket)
         stream.read_head()
