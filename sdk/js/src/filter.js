@@ -187,8 +187,10 @@ function conditionPart(field, operator, operand, place) {
   }
   const isList = TAKES_LIST.includes(operator) && (Array.isArray(operand) || isSet(operand));
   const values = (isList ? [...operand] : [operand]).map((value) => checkedOperand(name, operator, value));
-  if (operand === null && TAKES_LIST.includes(operator)) {
-    throw new TypeError(`The filter on "${name}" has null in place of the list for ${operator}. Is a variable unset?`);
+  // A node would see a list of one value, which excludes nothing if that is null or a text such as "ada,bob".
+  if (!isList && TAKES_LIST.includes(operator)) {
+    const given = describeValue(operand);
+    throw new TypeError(`The filter on "${name}" has ${given} in place of the list for ${operator}. Pass an array.`);
   }
   if (COMPARES.includes(operator) && typeof values[0] !== 'string') {
     return { entry: entryOf(field, operator, copyAsJson(operand, name)) };

@@ -169,8 +169,9 @@ def _condition(field: str | None, operator: object, operand: Any, place: _Place,
         return _Part(*_entry(field, operator, json.loads(_stringify(operand, time_format), parse_float=Decimal)))
     is_list = operator in _LIST_OPERATORS and isinstance(operand, _LISTS)
     values = [_scalar(name, operator, value, time_format) for value in (operand if is_list else [operand])]
-    if operand is None and operator in _LIST_OPERATORS:
-        raise TypeError(f'The filter on "{name}" has None in place of the list for {operator}. Is a variable unset?')
+    # A node would see a list of one value, which excludes nothing if that is None or a text such as "ada,bob".
+    if not is_list and operator in _LIST_OPERATORS:
+        raise TypeError(f'The filter on "{name}" has a single value in place of the list for {operator}. Pass a list.')
     texts = [_stringify(value) for value in values]
     if operator in _ORDER_OPERATORS and not isinstance(values[0], str):
         return _Part(*_entry(field, operator, values[0]))

@@ -29,7 +29,8 @@ def test_a_plain_null_also_means_a_missing_field(connect, name):
     assert_finds(call, {"v": {"in": [None, 5]}}, "bd")
     assert_finds(call, {"v": {"ne": None}}, "cd")
     assert_finds(call, {"v": {"notIn": [None, 5]}}, "c")
-    assert "in place of the list" in fail("delete_all", {"v": {"notIn": None}})["message"]
+    for no_list in None, "null,5":
+        assert "in place of the list" in fail("delete_all", {"v": {"notIn": no_list}})["message"]
     assert call("patch_all", {"v": {"in": [None, 5]}}, {"seen": True}) == 2
     assert call("delete_all", {"v": {"ne": None}}) == 2
     assert call("delete_all", {"v": {"isNull": True}}) == 2

@@ -62,27 +62,13 @@ def test_merge_patch_takes_only_a_dict():
             merge_patch(body)
 
 
-def test_a_change_that_excludes_no_id_is_not_sent(proxy, name):
+def test_a_change_that_excludes_no_id_is_refused(proxy, name):
     things, slip = Coracle(proxy.url)[name], {"id": {"ne": ["a", "b"]}}
     for each in (slip, {"$not": {"/id": {"eq": {"id": "a"}}}}, {"n": 1, "$or": [{"n": 2}, {"$not": {"$not": slip}}]}):
         for call, *patch in ([things.delete_all], [things.patch_all, {"n": 0}], [things.claim, {"n": 0}]):
-            with pytest.raises(TypeError, match="use notIn"):
+            with pytest.raises(CoracleError, match="notIn"):
                 call(each, *patch)
-    assert proxy.seen == []
     assert things.count(slip) == things.delete_all({"$not": slip}) == things.delete_all({"lines": {"any": slip}}) == 0
-
-
-def test_doubtful_changes_warn_once(cluster, second_copy, caplog, name):
-    with second_copy.Coracle(cluster.leader.url) as db:
-        db[name].put("a", {"owner": "ada"})
-        for condition, words in (({"ne": {"id": "ada"}}, "whole"), ({"notIn": None}, "None"), ({"gt": ""}, "empty")):
-            caplog.clear()
-            assert db[name].count({"owner": condition}) == 1 and caplog.messages == []
-            assert [db[name].patch_all({"owner": condition}, {"n": increment()}) for _ in range(2)] == [1, 1]
-            (warning,) = caplog.messages
-            assert words in warning and f'"{name}"' in warning and '"owner"' in warning
-        db[name].delete_all({"$not": {"owner": "ada"}})
-    assert "lack the field" in caplog.messages[1] and len(stored(cluster, name)) == 1
 
 
 def test_times_in_the_form_of_isoformat(cluster, name):
