@@ -130,8 +130,7 @@ static unsigned ambiguities_of_negation(struct marking *m, struct condition *c, 
 
 static unsigned ambiguities_of_range(const struct condition *c, struct field_use use) {
   const enum iso_kind kind = c->bound.time.kind;
-  /* A number in JSON meets no string, and the empty string is the usual bound for any text. */
-  if (!c->operands[0].is_text || c->operands[0].text.n == 0) return 0;
+  if (!c->operands[0].is_text) return 0; /* a number in JSON meets no string */
   /* In a URL, one bound is both a number and a text. In JSON, two conditions can say the same. */
   unsigned ambiguities = use.has_its_number ? AMBIGUITY_NUMBER : 0;
   if (kind == ISO_NONE || kind == ISO_OTHER) ambiguities |= AMBIGUITY_NO_TIME;
@@ -259,7 +258,9 @@ static void explain_type(const struct condition *c, struct slice value, struct b
   const enum json_type type = json_type(value);
   bytes_append_string(message,
                       ". The filter negates values of another type, so it would not spare this one. ");
-  if (type == JSON_ARRAY)
+  if (c->op == OPERATOR_EQ_CONTAINER && c->operands[0].type == JSON_ARRAY)
+    bytes_append_string(message, "For several values, use notIn. ");
+  else if (type == JSON_ARRAY)
     bytes_append_string(message, "To spare arrays with an element, use notContains. ");
   else if (type == JSON_OBJECT)
     bytes_append_string(message, "Filter by one of the object's fields. ");
@@ -291,7 +292,7 @@ void ambiguity_explain(const struct found_ambiguity *found, struct bytes *messag
     return;
   }
 
-  bytes_append_string(message, ". The bound ");
+  bytes_append_string(message, c->operands[0].text.n > 0 ? ". The bound " : ". The empty bound");
   append_short(slice_of_bytes(&c->operands[0].text), message);
   if (found->kind == AMBIGUITY_NUMBER)
     bytes_append_string(message,

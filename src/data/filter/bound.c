@@ -256,11 +256,12 @@ void bound_divide_texts(const struct condition *c, uint32_t forms, struct text_d
   /* A date or a number may be ambiguous wherever the bound is. One open range then has them and all matches.
    */
   if (refuses_dates || (has_others && (c->ambiguities & AMBIGUITY_NUMBER) != 0)) {
+    const uint8_t first = text.n > 0 ? (uint8_t)text.at[0] : 0;
     d->open = ALL_TEXTS;
     d->sure.exists = false;
     if (is_upper(c->op))
-      d->open.to = (uint8_t)text.at[0] > '9' ? cut_of_operator(c->op, text) : NUMBER_TEXTS.to;
+      d->open.to = first > '9' ? cut_of_operator(c->op, text) : NUMBER_TEXTS.to;
     else
-      d->open.from = (uint8_t)text.at[0] < '+' ? cut_of_operator(c->op, text) : NUMBER_TEXTS.from;
+      d->open.from = first < '+' ? cut_of_operator(c->op, text) : NUMBER_TEXTS.from;
   }
 }

@@ -142,7 +142,8 @@ static const struct {
     {"p:lt=2026-02-30", "{'p':'2026-01-01'}", HOLDS, AMBIGUITY_NO_TIME},
     {"p:gt=1772357400", "{'p':'2026-03-01T09:29:00Z'}", FAILS, AMBIGUITY_NO_TIME},
     {"p:lt=3/1/2026", "{'p':'2/1/2027'}", HOLDS, HOLDS},
-    {"{'p':{'gt':''}}", "{'p':'2026-01-01'}", HOLDS, HOLDS},
+    {"{'p':{'gt':''}}", "{'p':'2026-01-01'}", HOLDS, AMBIGUITY_NO_TIME},
+    {"{'p':{'gt':''}}", "{'p':'oar'}", HOLDS, HOLDS},
     {"{'$not':{'p':{'gte':'3/1/2026'}}}", "{'p':'2026-04-01'}", HOLDS, AMBIGUITY_NO_TIME},
 
     /* names in arrays */

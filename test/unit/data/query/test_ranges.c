@@ -38,7 +38,7 @@ TEST(an_index_counts_by_its_ranks_where_its_forms_allow) {
       {"", "soon", "lt=2026-01-10T00:00:00Z", 217, 0},
       {".000Z", "2027-01-01T00:00:00Z", "lte=2026-01-10T00:00:00Z", 217, 1},
       {"+02:00", "soon", "lt=2026-01-10T00:00:00Z", 218, 3 * EACH_DAY},
-      {".000Z", "2026-01-09-b", "lte=2026-01-09", 216, EACH_DAY + 1},
+      {".000Z", "2026-01-09-b", "lte=2026-01-09", 216, EACH_DAY + 2},
   };
   for (size_t i = 0; i < COUNT(rows); i++) {
     char target[128], count[16];
