@@ -8,7 +8,10 @@
  * readers that lost their node together come back at about the same place.
  *
  * Entries that cannot be loaded cost time, and nothing else. A follower gets a snapshot in their place, and a
- * reader walks over the documents (watch/tail.h). */
+ * reader walks over the documents (watch/tail.h).
+ *
+ * The replay of a write may ask for an entry that a snapshot has replaced. Storage then looks in the history.
+ * That may also hold an uncommitted entry of the same index, so the marks of terms say which is meant. */
 #include "replica/internal.h"
 
 #include "base/memory.h"
@@ -109,10 +112,36 @@ static bool needs_load(const struct replica *r, uint64_t index) {
          evicted_entry(r, index) == NULL;
 }
 
+/* The same for an entry that a snapshot has replaced. Its size is unknown, so there must be memory for two
+ * copies of the largest. */
+static bool needs_history(const struct replica *r, uint64_t index) {
+  const bool is_durable = r->evicted.resident_bytes != UINT64_MAX;
+  return is_durable && index != r->evicted.missing_index && coracle_raft_term_at(r->raft, index) == 0 &&
+         evicted_entry(r, index) == NULL && marks_term_at(store_marks(r->store), index) != 0 &&
+         replica_memory_left(r, MEMORY_FOR_ENTRIES) >= UINT64_C(2) * CORACLE_RAFT_ENTRY_BYTES_MAX;
+}
+
+/* A follower gets a snapshot in place of an entry that the log no longer has. */
+static bool needs_storage(const struct replica *r, const struct coracle_raft_entry_request *request) {
+  return needs_load(r, request->index) || (request->peer == 0 && needs_history(r, request->index));
+}
+
+/* Returns the term of an applied command, or 0 if it is not known. */
+static uint64_t term_of(const struct replica *r, uint64_t index) {
+  const uint64_t term = coracle_raft_term_at(r->raft, index);
+  return term != 0 ? term : marks_term_at(store_marks(r->store), index);
+}
+
+static bool load_hangs(const struct replica *r) {
+  return r->evicted.loading_index != 0 && r->now_ms >= r->evicted.moved_ms + LOAD_HANGS_MS;
+}
+
 bool replica_can_load(const struct replica *r, uint64_t index) {
-  const struct evicted *e = &r->evicted;
-  const bool hangs = e->loading_index != 0 && r->now_ms >= e->moved_ms + LOAD_HANGS_MS;
-  return !hangs && index <= r->applied && needs_load(r, index);
+  return !load_hangs(r) && index <= r->applied && needs_load(r, index);
+}
+
+bool replica_can_load_from_history(const struct replica *r, uint64_t index) {
+  return !load_hangs(r) && index <= r->applied && needs_history(r, index);
 }
 
 void evicted_take_requests(struct replica *r) {
@@ -156,7 +185,7 @@ bool evicted_answer(struct replica *r, struct coracle_raft_event *event) {
   struct evicted *e = &r->evicted;
   skip_large_entries(r);
   for (const struct coracle_raft_entry_request *first;
-       (first = queue_at(&e->requests, 0)) != NULL && !needs_load(r, first->index);) {
+       (first = queue_at(&e->requests, 0)) != NULL && !needs_storage(r, first);) {
     const struct coracle_raft_entry_request request = *first;
     queue_pop(&e->requests);
     if (request.peer == 0) {
@@ -177,12 +206,11 @@ bool evicted_answer(struct replica *r, struct coracle_raft_event *event) {
 bool replica_next_load(struct replica *r, uint64_t now_ms, struct replica_load *load) {
   struct evicted *e = &r->evicted;
   const struct coracle_raft_entry_request *first = queue_at(&e->requests, 0);
-  if (first == NULL || e->loading_index != 0 || !needs_load(r, first->index)) return false;
+  if (first == NULL || e->loading_index != 0 || !needs_storage(r, first)) return false;
   e->loading_index = first->index;
   e->moved_ms = now_ms;
-  *load = (struct replica_load){
-      .first = {.term = coracle_raft_term_at(r->raft, first->index), .index = first->index},
-      .bytes_max = LOAD_BYTES_MAX};
+  *load = (struct replica_load){.first = {.term = term_of(r, first->index), .index = first->index},
+                                .bytes_max = LOAD_BYTES_MAX};
   return true;
 }
 
@@ -195,11 +223,15 @@ void replica_loaded(struct replica *r, struct coracle_raft_entry *const *entries
   e->turn_loaded += n;
 
   /* The disk also has entries that were truncated, or may yet be. */
-  while (n > 0 && (entries[n - 1]->index > r->applied ||
-                   entries[n - 1]->term != coracle_raft_term_at(r->raft, entries[n - 1]->index)))
+  while (n > 0 &&
+         (entries[n - 1]->index > r->applied || entries[n - 1]->term != term_of(r, entries[n - 1]->index)))
     n--;
   if (n == 0) {
-    e->unreadable_index = index;
+    /* The history may have gaps, so one missing entry says nothing about those before it. */
+    if (coracle_raft_term_at(r->raft, index) == 0)
+      e->missing_index = index;
+    else
+      e->unreadable_index = index;
     return;
   }
   struct loaded *loaded = &e->loads[e->oldest];

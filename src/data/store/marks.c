@@ -45,6 +45,12 @@ bool marks_are_valid(struct marks marks) {
   return true;
 }
 
+uint64_t marks_term_at(struct marks marks, uint64_t revision) {
+  for (size_t i = count_of(marks); i-- > 0;)
+    if (mark_at(marks, i).revision <= revision) return mark_at(marks, i).term;
+  return 0;
+}
+
 /* ---- Comparing ---- */
 
 enum marks_verdict marks_compare(struct marks follower, struct marks leader) {

@@ -42,6 +42,9 @@ enum marks_verdict marks_compare(struct marks follower, struct marks leader);
 /* Returns the revision of a follower's mark for whose term the leader has another mark, or 0. */
 uint64_t marks_find_repeated_term(struct marks follower, struct marks leader);
 
+/* Returns the term of the command at that log index, or 0 if the marks do not reach back to it. */
+uint64_t marks_term_at(struct marks, uint64_t revision);
+
 struct store;
 /* The list is borrowed until the store changes. */
 struct marks store_marks(const struct store *);

@@ -572,6 +572,7 @@ int disk_load(struct disk *disk, struct coracle_raft_position first, size_t byte
               struct disk_fault *fault) {
   const int error = log_load(disk->log, first, bytes_max, loaded, fault);
   if (error != 0) disk->scrub.next_pass_ms = 1; /* the next pass is due at once */
+  if (error == 0 && loaded->n == 0) history_load_entry(disk, first, loaded);
   return error;
 }
 

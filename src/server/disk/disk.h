@@ -280,7 +280,7 @@ size_t history_sample(struct history_sampler *, const struct history_sample *,
 
 /* Reads durable entries back: the one of that index and term, and some that follow it in the same term, until
  * they have `bytes_max`. The last ones may have been truncated since. *loaded is set to their records; it is
- * empty where a snapshot has taken their place, and after an error. CORACLE_EDAMAGED, CORACLE_EIO: nothing
+ * empty after an error. Where a snapshot has taken their place, it has only the first, if the history has that. CORACLE_EDAMAGED, CORACLE_EIO: nothing
  * was changed, so writing may go on. */
 MUST_CHECK int disk_load(struct disk *, struct coracle_raft_position first, size_t bytes_max,
                          struct bytes *loaded, struct disk_fault *);

@@ -7,10 +7,9 @@
  *   log_load.c  the log: reading entries back while the node runs
  *   meta.c      the small files: identity, term and vote; commit index; acknowledged entry
  *   snapshot.c  the snapshot file
- *   history_*.c the history: keeping it; when to note the time, and the notes' files; reading all of it
- *   scrub/      reading the files again while the node runs, and repairing them
- *   files.c     the system's calls, and operations that say what went wrong
- *   data_dir.c  the lock, and the owner of a directory
+ *   history_*.c the history: keeping it; when to note the time, and the notes' files; reading all of it, or
+ * one entry scrub/      reading the files again while the node runs, and repairing them files.c     the
+ * system's calls, and operations that say what went wrong data_dir.c  the lock, and the owner of a directory
  *   secret.c    the file with the cluster's secret */
 #ifndef CORACLE_DISK_INTERNAL_H
 #define CORACLE_DISK_INTERNAL_H
@@ -420,7 +419,7 @@ MUST_CHECK int snapshot_list(const struct files *, uint64_t **indexes, size_t *n
 MUST_CHECK int snapshot_remove_others(const struct files *, uint64_t index, bool incoming,
                                       struct disk_fault *);
 
-/* ---- history/history_keep.c, history/history_notes.c ---- */
+/* ---- history/history_keep.c, history/history_notes.c, history/history_load.c ---- */
 
 enum history_kind { HISTORY_SEGMENT, HISTORY_SNAPSHOT, HISTORY_NOTES };
 extern const char *const history_suffixes[];
@@ -482,6 +481,8 @@ void history_start(struct disk *);
  * be listed. */
 bool history_load(struct disk *);
 void history_warn(struct disk *, const struct disk_fault *);
+/* Appends the record of one entry to the empty *loaded, unless the history lacks it or cannot be read. */
+void history_load_entry(const struct disk *, struct coracle_raft_position, struct bytes *loaded);
 /* Returns the part of the range that comes after `index`. */
 struct bulk_range bulk_range_after(struct bulk_range, uint64_t index);
 /* The log has these drops or bulk changes. */

@@ -14,11 +14,13 @@ enum { SEGMENT_BYTES = 512 * 1024, ENTRY_BYTES = 1000, ENTRIES_MAX = 4000, TERM_
 static struct fake_files *files;
 static struct disk *disk;
 static struct disk_fault fault;
-static uint64_t terms[ENTRIES_MAX + 1], last, sequence;
+static uint64_t terms[ENTRIES_MAX + 1], last, sequence, history_ms;
 
 static void open_disk(void) {
-  const struct disk_options options = {
-      .fresh_id = 1, .segment_bytes = SEGMENT_BYTES, .trailing_bytes = SEGMENT_BYTES};
+  const struct disk_options options = {.fresh_id = 1,
+                                       .segment_bytes = SEGMENT_BYTES,
+                                       .trailing_bytes = SEGMENT_BYTES,
+                                       .history_ms = history_ms};
   struct disk_found found;
   assert_int_equal(disk_open(fake_files_table(files), &options, &disk, &found, &fault), 0);
   disk_found_close(&found);
@@ -41,8 +43,14 @@ static int make_disk(void **state) {
   return 0;
 }
 
+static int make_disk_with_history(void **state) {
+  history_ms = 60000;
+  return make_disk(state);
+}
+
 static int free_disk(void **state) {
   (void)state;
+  history_ms = 0;
   disk_free(disk);
   fake_files_free(files);
   return 0;
@@ -70,7 +78,7 @@ static void append(uint64_t from, size_t n, uint64_t term) {
 /* An own snapshot keeps the log; the leader's here drops it. */
 static void snapshot(uint64_t index, bool is_own) {
   const struct coracle_raft_snapshot of = {.index = index,
-                                           .term = 1,
+                                           .term = index <= last ? terms[index] : 1,
                                            .bytes = 1,
                                            .configuration_index = 1,
                                            .configuration = {1, {{.id = 1, .voter = true}}}};
@@ -99,13 +107,17 @@ static int load(uint64_t index, size_t bytes_max) {
   return error != 0 ? error : (int)n;
 }
 
-TEST_WITH(every_entry_comes_back, make_disk, free_disk) {
+static void append_with_truncations(uint64_t until) {
   struct random random = {.state = 1};
-  for (uint64_t term = 1; last < 1500;) {
+  for (uint64_t term = 1; last < until;) {
     const bool truncates = last > 200 && random_below(&random, 10) == 0;
     term += truncates;
     append(last + 1 - (truncates ? random_below(&random, 200) : 0), 1 + random_below(&random, 60), term);
   }
+}
+
+TEST_WITH(every_entry_comes_back, make_disk, free_disk) {
+  append_with_truncations(1500);
   for (int start = 0; start < 2; start++) {
     for (uint64_t index = 1; index <= last; index++) assert_in_range(load(index, 3 * ENTRY_BYTES), 1, 3);
     disk_free(disk);
@@ -131,6 +143,32 @@ TEST_WITH(a_trailing_segment_stays_while_there_is_room, make_disk, free_disk) {
   while (last < 2100) append(last + 1, 50, 1); /* the next spare finds none */
   assert_int_equal(load(1001, 1), 0);
   assert_int_equal(load(1501, 1), 1);
+}
+
+TEST_WITH(every_compacted_entry_comes_from_the_history, make_disk_with_history, free_disk) {
+  append_with_truncations(1500);
+  snapshot(last, true);
+  for (int start = 0; start < 2; start++) {
+    for (uint64_t index = 1; index <= last; index++) assert_int_equal(load(index, 1), 1);
+    disk_free(disk);
+    open_disk();
+  }
+}
+
+TEST_WITH(a_load_from_the_history_reads_a_part_of_its_segment, make_disk_with_history, free_disk) {
+  while (last < 1500) append(last + 1, 1, 1); /* nearly 500 frames in a segment, of two reads each */
+  snapshot(last, true);
+  const uint64_t reads = fake_files_count(files, FAKE_BIT(FAKE_READ));
+  assert_int_equal(load(450, SIZE_MAX), 1);
+  assert_in_range(fake_files_count(files, FAKE_BIT(FAKE_READ)) - reads, 1, 2 * 66 + 16);
+}
+
+TEST_WITH(the_history_gives_no_entry_of_another_term, make_disk_with_history, free_disk) {
+  while (last < 1500) append(last + 1, 50, 1);
+  snapshot(last, true);
+  assert_int_equal(load(100, 1), 1);
+  terms[100] = 2;
+  assert_int_equal(load(100, 1), 0);
 }
 
 TEST_WITH(nothing_comes_of_a_log_that_was_dropped, make_disk, free_disk) {

@@ -414,6 +414,10 @@ bool replica_can_load(const struct replica *replica, uint64_t index) {
   return false;
 }
 
+bool replica_can_load_from_history(const struct replica *replica, uint64_t index) {
+  return replica_can_load(replica, index);
+}
+
 void replica_keep_entries_after(struct replica *replica, uint64_t index) {
   (void)replica;
   (void)index;
