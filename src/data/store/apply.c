@@ -83,15 +83,9 @@ static struct store_record *make_record(const struct store *store, const struct 
   else if (c->lasts_ms != 0 && c->lasts_ms != COMMAND_LASTS_AS_BEFORE)
     expires_ms = expiring_time(store_clock_ms(store), c->lasts_ms & ~COMMAND_LASTS_IF_NEW);
 
-  struct store_record *r = record_new(c->collection.n, c->id.n, c->body.n, expires_ms != 0);
-  r->revision = revision;
+  struct store_record *r = store_record_of_version(c->collection, c->id, c->body, revision, expires_ms);
   r->is_new = step->current == NULL;
   r->is_replacement = step->current != NULL;
-  memcpy(r->data, c->collection.at, c->collection.n);
-  memcpy(r->data + c->collection.n, c->id.at, c->id.n);
-  memcpy(r->data + c->collection.n + c->id.n, c->body.at, c->body.n);
-  if (expires_ms != 0)
-    write_uint((uint8_t *)r->data + record_bytes(r) - EXPIRY_BYTES, expires_ms, EXPIRY_BYTES);
   return store->partial != NULL ? partial_reduce(store, r) : r;
 }
 

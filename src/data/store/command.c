@@ -20,6 +20,7 @@ enum {
   ORIGIN_FIXED_BYTES = 1 + 1 + 1,
   CHANGE_BYTES = 8 + 8,
   PROGRESS_FIXED_BYTES = 1 + 4,
+  DELETED_FIXED_BYTES = 8,
 };
 /* The byte with the kind of an origin. */
 enum { KIND_MASK = 0x1f, KEEPS_TIMESTAMPS = 0x20, NAMES_DECLARATIONS = 0x40, HAS_CHANGE = 0x80 };
@@ -100,6 +101,7 @@ static enum command_type type_in_log(const struct command *c) {
 static bool document_command_is_valid(const struct command *c) {
   if (c->condition > COMMAND_UNCHANGED) return false;
   if (!command_has_revision(c) && c->revision != 0) return false;
+  if (c->deleted.body.n > 0 && (c->type != COMMAND_DELETE || c->condition != COMMAND_IF_REVISION)) return false;
   if (c->type == COMMAND_PUT) {
     if (c->body.n == 0 || c->body.n > UINT32_MAX) return false;
   } else {
@@ -190,7 +192,8 @@ struct command_progress command_progress_of(const struct command *c) {
 
 static size_t document_command_size(const struct command *c) {
   const size_t lasting = c->lasts_ms != 0 ? LASTING_BYTES : 0;
-  return lasting + DOCUMENT_FIXED_BYTES + c->collection.n + c->id.n + c->body.n;
+  const size_t deleted = c->deleted.body.n > 0 ? DELETED_FIXED_BYTES + c->deleted.body.n : 0;
+  return lasting + DOCUMENT_FIXED_BYTES + c->collection.n + c->id.n + c->body.n + deleted;
 }
 
 /* A command carries the clock if one of its documents expires. */
@@ -253,6 +256,7 @@ static uint8_t *write_document_command(uint8_t *out, const struct command *c) {
   out = write_slice(out, c->collection);
   out = write_uint(out, c->id.n, 2);
   out = write_slice(out, c->id);
+  if (c->deleted.body.n > 0) return write_slice(write_uint(out, c->deleted.expires_ms, 8), c->deleted.body);
   return write_slice(out, c->body);
 }
 
@@ -373,6 +377,10 @@ static bool read_document_command(struct reader *r, struct command *c) {
   c->revision = get_u64(r);
   c->collection = get_string8(r);
   c->id = read_slice(r, get_u16(r));
+  if (c->type == COMMAND_DELETE && reader_left(r) > DELETED_FIXED_BYTES) {
+    c->deleted.expires_ms = get_u64(r);
+    c->deleted.body = read_slice(r, reader_left(r));
+  }
   c->body = read_slice(r, reader_left(r));
   return reader_ok(r);
 }

@@ -14,6 +14,11 @@
  *   13+n    m      id
  *   13+n+m  rest   the document's bytes, at least one (COMMAND_PUT); nothing (COMMAND_DELETE)
  *
+ * From PROTOCOL_DELETED_DOCUMENTS on, a DELETE on condition of a revision may hold that version, for replays:
+ *
+ *   13+n+m  8      when it expires, by the count of milliseconds; 0: never
+ *   21+n+m  rest   its bytes, at least one
+ *
  * LAYOUT_OPERATIONS, for several documents, atomically (COMMAND_TRANSACTION) or one by one (COMMAND_BATCH):
  *
  *   0       1      enum command_type
@@ -309,6 +314,11 @@ struct command {
   struct slice collection;          /* not owned; not TRANSACTION, BATCH */
   struct slice id;                  /* not owned; PUT, DELETE; for an index: its name */
   struct slice body;                /* not owned; PUT, DECLARE_SCHEMA, DECLARE_SEARCH, DECLARE_REFERENCES */
+  /* DELETE: the version that it deletes, if a replay must show it; otherwise empty. The store ignores it. */
+  struct {
+    struct slice body; /* not owned */
+    uint64_t expires_ms;
+  } deleted;
   /* PUT: the document expires after so many milliseconds; 0: it does not. See also COMMAND_LASTS_IF_NEW. */
   uint64_t lasts_ms;
   /* To encode: the count of milliseconds (replica_clock_ms()) when it is proposed, at least 1. It is written

@@ -111,6 +111,18 @@ struct store_record *store_record_with_body(const struct store_record *r, struct
   return copy;
 }
 
+struct store_record *store_record_of_version(struct slice collection, struct slice id, struct slice body,
+                                             uint64_t revision, uint64_t expires_ms) {
+  struct store_record *r = record_new(collection.n, id.n, body.n, expires_ms != 0);
+  r->revision = revision;
+  memcpy(r->data, collection.at, collection.n);
+  memcpy(r->data + collection.n, id.at, id.n);
+  memcpy(r->data + collection.n + id.n, body.at, body.n);
+  if (expires_ms != 0)
+    write_uint((uint8_t *)r->data + record_bytes(r) - EXPIRY_BYTES, expires_ms, EXPIRY_BYTES);
+  return r;
+}
+
 struct store_record *record_copy_to_move(const struct store_record *r, struct slab_mover *mover) {
   const size_t bytes = allocated_bytes(record_bytes(r));
   if (!slab_should_move(mover, r, bytes)) return NULL;

@@ -29,6 +29,9 @@ void store_record_unref(struct store_record *); /* NULL is fine */
 /* Returns a new record with the same names, revision and deadline. It has one reference, and is in no store.
  */
 struct store_record *store_record_with_body(const struct store_record *, struct slice body);
+/* Likewise, from its parts. The body is not empty. */
+struct store_record *store_record_of_version(struct slice collection, struct slice id, struct slice body,
+                                             uint64_t revision, uint64_t expires_ms);
 
 /* ---- The store ---- */
 
