@@ -24,6 +24,7 @@ void bulk_delete_begin_entry(struct bulk_delete *d, const struct bulk_writer *w)
     if (d->is_dry_run) continue;
     match->condition = COMMAND_IF_REVISION;
     match->revision = write->base->revision;
+    writer_add_deleted_document(w, i, match);
   }
   k->dry_run = d->is_dry_run ? &d->deleted : NULL;
   k->wants_small_entry = n > 1 || (d->allows_parts && !d->is_dry_run && !k->is_in_parts);
@@ -142,6 +143,12 @@ void bulk_delete_read_counts(struct bulk_delete *d, struct slice counts) {
     if (!reader_ok(&r)) return;
     add_count(&d->counts, collection, fate, n);
   }
+}
+
+void bulk_delete_count_logged_actions(struct bulk_delete *d, struct slice actions) {
+  for (struct command action; command_next(&actions, &action);)
+    add_count(&d->counts, action.collection, action.type == COMMAND_DELETE ? TARGET_DELETED : TARGET_NULLED,
+              1);
 }
 
 /* A collection that refers to none is reached by no cascade, so its documents need not be remembered. */

@@ -47,6 +47,8 @@ enum integrity_verdict bulk_delete_step(struct bulk_delete *, struct bulk_writer
                                         size_t *budget, struct error *);
 /* Counts the entry, which has taken effect. Returns the number of matches that it has deleted. */
 size_t bulk_delete_finish_entry(struct bulk_delete *, const struct exchange *);
+/* For a replay: counts the encoded operations that follow the matches in a log entry. */
+void bulk_delete_count_logged_actions(struct bulk_delete *, struct slice actions);
 /* Forgets an entry that has not taken effect. */
 void bulk_delete_abandon_entry(struct bulk_delete *, struct replica *);
 

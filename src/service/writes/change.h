@@ -13,6 +13,7 @@
 
 #include "api/job.h"
 #include "api/refusal.h"
+#include "api/replayed_writes.h"
 #include "query/scan.h"
 #include "reads/change_check.h"
 #include "reads/list_parameters.h"
@@ -75,6 +76,8 @@ struct change_job {
   bool has_skipped_ambiguity; /* this attempt has skipped a document that matches by accident */
   bool stops_at_ambiguity;    /* such a document ends the claim with an error */
   struct store_result replay; /* the outcome of the original request with this idempotency key */
+
+  struct replay_search *search; /* finds its document, unless that is a worker's; owned, or NULL */
 
   struct scan scan;
   bool is_scanning;               /* `scan` is open */

@@ -6,26 +6,65 @@
  * larger change, comes after a linearizable read.
  *
  * A claim also skips documents that match only by accident, so that one odd job does not block a queue. If
- * nothing else matches, it starts again, and stops at the first of them as a larger change does. */
+ * nothing else matches, it starts again, and stops at the first of them as a larger change does.
+ *
+ * A worker must not take up a job that another worker has claimed since. So the replay of a patch needs the
+ * document to be unchanged. No workers compete for a deleted document, or with a filter that names one id.
+ * Those requests are replayed like any single write (api/replayed_writes.h). */
 #include "writes/change.h"
 
 #include "api/idempotency.h"
 #include "api/outcomes.h"
+#include "api/proposals.h"
 
 #include <assert.h>
 
 /* ---- Replaying ---- */
 
+/* Returns the id if the filter allows only one, and otherwise an empty slice. */
+static struct slice only_id(const struct change_job *c) {
+  const struct condition *ids = filter_ids(c->selection->query.filter);
+  if (ids == NULL || ids->operands_n == 0) return (struct slice){0};
+
+  /* A client may send an id both as a number and as a string. */
+  const struct slice id = slice_of_bytes(&ids->operands[0].text);
+  for (size_t i = 1; i < ids->operands_n; i++)
+    if (!slice_equal(slice_of_bytes(&ids->operands[i].text), id)) return (struct slice){0};
+  return id;
+}
+
+/* Takes over the reference to `document`, which is NULL if the response cannot show it. */
+static enum api_action repeat_success(struct exchange *x, struct change_job *c,
+                                      struct store_record *document) {
+  if (document != NULL) c->documents[c->documents_n++] = document;
+  c->progress->changed_n = 1;
+  change_note_effect(x, c, c->replay.revision);
+  write_name_replayed_change(x->call, &c->replay, &x->response);
+  x->call->change_revision = x->response.change_revision; /* the response may take more steps */
+  return change_begin_response(x, c);
+}
+
+static enum api_action replay_as_single_write(struct exchange *x, struct change_job *c) {
+  /* With the actions of references, a delete is a transaction in the log. */
+  const bool has_actions = c->replay.outcome == STORE_DONE;
+  struct replayed_write write = {.collection = slice_of_bytes(&c->collection),
+                                 .id = only_id(c),
+                                 .is_delete = change_is_delete(c),
+                                 .needs_entry = change_is_delete(c) && (has_actions || !x->call->minimal)};
+  const enum replay_finding finding = replay_search_step(c->search, x, &write, 1);
+  if (finding == REPLAY_AWAITS_ENTRY) return API_SLEEPING;
+  if (finding == REPLAY_LACKS_WRITES) return repeat_success(x, c, NULL);
+
+  bulk_delete_count_logged_actions(&c->deletion, write.actions);
+  return repeat_success(x, c, write.body.n > 0 ? replayed_write_to_record(&write) : NULL);
+}
+
 enum api_action claim_replay(struct exchange *x, struct change_job *c, size_t *budget) {
   struct store_record *record;
+  if (c->search != NULL) return replay_as_single_write(x, c);
   if (!claim_find_document(x, slice_of_bytes(&c->collection), c->replay.revision, &c->after, budget, &record))
     return API_WORKING;
-  if (record != NULL) {
-    c->documents[c->documents_n++] = store_record_ref(record);
-    c->progress->changed_n = 1;
-    change_note_effect(x, c, c->replay.revision);
-    return change_begin_response(x, c);
-  }
+  if (record != NULL) return repeat_success(x, c, store_record_ref(record));
 
   struct bytes body = {0};
   problem_begin_body(&body, PROBLEM_DOCUMENT_CHANGED,
@@ -39,26 +78,22 @@ enum api_action claim_replay(struct exchange *x, struct change_job *c, size_t *b
 
 /* Gives the outcome of the original request, which is in c->replay. */
 static enum api_action begin_replay(struct exchange *x, struct change_job *c) {
-  if (c->replay.outcome == STORE_DONE) c->replay.outcome = STORE_DELETED; /* with its actions */
-  if (c->replay.outcome == STORE_DELETED || c->replay.outcome == STORE_REPLACED)
-    x->response.revision_before = c->progress->revision_before = c->replay.revision - 1;
-
-  /* A deleted document cannot be shown, so the count is the whole response. */
-  if (c->replay.outcome == STORE_DELETED) {
-    c->progress->changed_n = 1;
-    change_note_effect(x, c, c->replay.revision);
-    return change_begin_response(x, c);
-  }
+  const enum store_outcome outcome = c->replay.outcome;
 
   /* The original request has failed, or the key belongs to a different one. */
-  if (c->replay.outcome != STORE_REPLACED) {
+  if (outcome != STORE_REPLACED && outcome != STORE_DELETED && outcome != STORE_DONE) {
     replay_response_if_retry(&x->response, x->call, &c->replay);
     return API_RESPONDED;
   }
+  x->response.revision_before = c->progress->revision_before = c->replay.revision - 1;
 
-  /* The response shows the patched document only if that is still unchanged, which a deposed leader could get
-   * wrong. */
-  if (!c->is_current) return change_await(x, c, AWAITED_READ);
+  if (change_is_delete(c) || only_id(c).n > 0) {
+    assert(c->search == NULL);
+    c->search = replay_search_new(x, &c->replay);
+  } else if (!c->is_current) {
+    /* A deposed leader may not know that another worker has the document. */
+    return change_await(x, c, AWAITED_READ);
+  }
   c->phase = PHASE_REPLAYING;
   return API_WORKING;
 }
@@ -76,6 +111,8 @@ enum api_action claim_begin_attempt(struct exchange *x, struct change_job *c) {
   c->phase = PHASE_BINDING;
   c->is_exhausted = c->has_skipped = c->has_skipped_ambiguity = false;
   c->after.n = 0;
+  c->writer.logs_deleted_documents = idempotency_get_key_and_hash(x->call) != NULL && !x->call->minimal &&
+                                     replica_protocol_version(x->replica) >= PROTOCOL_DELETED_DOCUMENTS;
 
   idempotency_rekey_after_conflict(x, was_lost_race, NULL);
   const bool is_repeated = idempotency_find_outcome(x, &c->replay);

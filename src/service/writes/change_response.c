@@ -112,7 +112,7 @@ enum api_action change_begin_response(struct exchange *x, struct change_job *c) 
   bulk_delete_append_fields(&c->deletion, &c->body);
 
   /* The response lists all changed documents or none. A change with a high limit has not kept them, and a
-   * retry lacks those of the earlier attempts. */
+   * retry may no longer find those of the earlier attempts. */
   const bool has_all_documents = c->documents != NULL && c->documents_n >= c->progress->changed_n;
   if (x->call->minimal || !has_all_documents)
     c->written_n = SIZE_MAX;

@@ -361,6 +361,7 @@ static void release(struct job *job) {
   keyed_change_close(&c->key);
   free(c->stop);
   store_record_unref(c->stop_document);
+  replay_search_free(c->search);
   for (size_t i = 0; i < sizeof buffers / sizeof *buffers; i++) bytes_close(buffers[i]);
   free(c);
 }

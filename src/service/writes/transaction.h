@@ -170,8 +170,8 @@ enum upserts_verdict transaction_decide_upserts(struct exchange *, struct transa
 bool transaction_keys_are_still_free(struct exchange *, struct transaction *);
 /* Checks the final document of an upsert that creates or patches. */
 bool upsert_keeps_its_key(const struct exchange *, const struct operation *, struct error *);
-/* For a replay: returns the id of the stored document that has the upsert's key now, or an empty slice. It is
- * borrowed until the step ends. */
+/* For a replay: returns the id of the stored document that has exactly the upsert's key now, or an empty
+ * slice. It is borrowed until the step ends. */
 struct slice upsert_stored_id(const struct exchange *, const struct operation *);
 void upsert_free(struct upsert *); /* accepts NULL */
 

@@ -2,6 +2,7 @@
 #include "api/advice.h"
 #include "api/idempotency.h"
 #include "api/outcomes.h"
+#include "api/proposals.h"
 #include "base/memory.h"
 #include "tables/body_path.h"
 #include "writes/transaction.h"
@@ -131,6 +132,7 @@ static enum api_action respond_results(struct exchange *x, const struct transact
   }
   bytes_append_string(&body, "]}");
 
+  if (replayed != NULL) write_name_replayed_change(x->call, result, &x->response);
   response_begin(a, 200, CACHE_NO_STORE);
   if (replayed != NULL) http_response_header(a->out, "Idempotency-Replayed", slice_of("true"));
   response_write_etag(a, result->revision);

@@ -126,11 +126,21 @@ bool upsert_keeps_its_key(const struct exchange *x, const struct operation *op, 
 }
 
 struct slice upsert_stored_id(const struct exchange *x, const struct operation *op) {
+  struct upsert_key *key = &op->upsert->key;
   struct key_holder holder;
   struct error ignored; /* without an index, the id comes from the log */
-  const enum key_lookup_result result =
-      key_look_up(x, &op->upsert->key, op->command.collection, true, &holder, &ignored);
-  return result == KEY_IS_FOUND ? holder.id : (struct slice){0};
+  if (key_look_up(x, key, op->command.collection, true, &holder, &ignored) != KEY_IS_FOUND)
+    return (struct slice){0};
+  if (upsert_key_is_id(key)) return holder.id;
+
+  /* The index may have become caseless since the first request. Only the very same values have matched under
+   * any index. */
+  const struct store_record *record = store_get(replica_store(x->replica), op->command.collection, holder.id);
+  assert(record != NULL);
+  for (const struct key_field *field = key->fields; field < key->fields + key->fields_n; field++)
+    if (!slice_equal(key_value_at(store_record_body(record), &field->path), field->value))
+      return (struct slice){0};
+  return holder.id;
 }
 
 void upsert_free(struct upsert *upsert) {

@@ -64,7 +64,8 @@ struct entry_end {
 struct bulk_writer {
   enum json_patch_kind patch_kind; /* set by the caller, as is `is_plain`; see struct patch_input */
   bool is_plain;
-  bool spans_entries; /* set by the caller */
+  bool logs_deleted_documents; /* set by the caller, if a replay of the request is to show them */
+  bool spans_entries;          /* set by the caller */
   /* The caller of a request with a key sets this (keyed_change.h). It gives the progress to the command of
    * each entry, which has the writes from `start` up to `end`. */
   void (*add_progress)(struct bulk_writer *, const struct exchange *, size_t start, size_t end,
@@ -137,5 +138,7 @@ void writer_restart(struct bulk_writer *);
 size_t writer_memory_bytes(const struct bulk_writer *);
 /* Frees all writes. The writer can be used again. */
 void writer_clear(struct bulk_writer *);
+/* With `logs_deleted_documents`, gives the command of the batch's write i the version that it deletes. */
+void writer_add_deleted_document(const struct bulk_writer *, size_t i, struct command *);
 
 #endif

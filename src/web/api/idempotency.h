@@ -23,6 +23,10 @@ void idempotency_set_location(struct exchange *, struct slice id, bool is_genera
 void idempotency_note_number(struct exchange *, uint64_t number);
 /* Returns that number, or 0 if the note has none. */
 uint64_t idempotency_noted_number(const uint8_t note[COMMAND_DIGEST_BYTES]);
+/* Stores the number of a single delete's cascades and nulls with the key, for the header Coracle-Actions. */
+void idempotency_note_actions(struct api_call *, uint64_t actions_n);
+/* Returns that number, or 0 if the note has none. */
+uint64_t idempotency_noted_actions(const uint8_t note[COMMAND_DIGEST_BYTES]);
 /* Appends the id of the original single write: the one in its note, or else the retry's `id`. */
 void idempotency_append_id(struct slice id, const uint8_t note[COMMAND_DIGEST_BYTES], struct bytes *out);
 /* Appends the Location of the original request, whose key has this note. */

@@ -44,6 +44,8 @@ bool change_is_claim(const struct exchange *);
 void write_note_origin(struct exchange *);
 /* Takes each result of a call, to learn the revision by which `coracle undo` finds its whole change. */
 void write_note_result(struct api_call *, const struct replica_result *);
+/* Gives the replay of a success the headers Coracle-Change and Coracle-Actions of the first response. */
+void write_name_replayed_change(const struct api_call *, const struct store_result *first, struct response *);
 /* Returns the change id that the log has for the header Prefer: change=TEXT. */
 uint64_t write_hash_change_id(struct slice text);
 /* Proposes the command with the request's idempotency key and origin. Rejects the request if a member is too

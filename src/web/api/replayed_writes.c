@@ -3,14 +3,12 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "base/hash_table.h"
 #include "base/memory.h"
 #include "store/creations.h"
 #include "watch/watchers.h"
 
 enum {
   LOOKUP_UNITS = 128,  /* the cost of finding one document */
-  DELETION_UNITS = 4,  /* the cost of looking at one recent deletion */
   LOAD_CHECK_MS = 250, /* a replay looks this often whether the disk hangs */
 };
 
@@ -40,6 +38,12 @@ void replay_search_free(struct replay_search *search) {
 
 const struct store_result *replay_search_outcome(const struct replay_search *search) {
   return &search->first;
+}
+
+struct store_record *replayed_write_to_record(const struct replayed_write *write) {
+  assert(write->body.n > 0);
+  return store_record_of_version(write->collection, write->id, write->body, write->revision,
+                                 write->expires_ms);
 }
 
 /* ---- The outcome of a put ---- */
@@ -82,42 +86,19 @@ static bool is_expired(const struct exchange *x, const struct store_record *reco
   return record != NULL && record->expires && has_passed(x, store_record_expires_ms(record));
 }
 
-/* Returns true if the time to live of a replaced or deleted version may be over. `current` may be NULL. */
-static bool may_be_outlived(const struct exchange *x, const struct command *entry, const struct command *put,
-                            const struct store_record *current) {
-  if (put->lasts_ms == 0) return false;
-  /* The put may have kept an earlier deadline, which only the document's current version can still have. */
-  if (put->lasts_ms & COMMAND_LASTS_IF_NEW) return current == NULL || !current->expires;
-  return has_passed(x, entry->clock_ms + put->lasts_ms);
-}
-
-static uint64_t hash_of_document(const struct exchange *x, struct slice collection, struct slice id) {
-  return (3 * api_keyed_hash(x->api, collection.at, collection.n) + api_keyed_hash(x->api, id.at, id.n)) | 1;
-}
-
-/* A later write may have given a document a time to live. Its expiry is then among the recent deletions. */
-static bool may_have_expired_later(const struct exchange *x, uint64_t revision,
-                                   const struct replayed_write *writes, size_t n) {
-  const struct deletions *deletions = store_deletions(replica_store(x->replica));
-  struct hash_table changed = {0}; /* the hashes of the documents that come from the log */
-  for (size_t i = 0; i < n; i++) {
-    if (writes[i].is_delete || writes[i].record != NULL) continue;
-    const uint64_t hash = hash_of_document(x, writes[i].collection, writes[i].id);
-    hash_table_find_or_add(&changed, hash, HASH_LAYOUT(struct hash_link));
+/* Sets write->expires_ms for a version that was replaced or deleted since. Returns false if its time to live
+ * may be over. `current` may be NULL. */
+static bool find_deadline(const struct exchange *x, const struct command *entry, const struct command *put,
+                          const struct store_record *current, struct replayed_write *write) {
+  if (put->lasts_ms == 0) return true;
+  if (put->lasts_ms & COMMAND_LASTS_IF_NEW) {
+    /* The put may have kept an earlier deadline, which only the document's current version can still have. */
+    if (current == NULL || !current->expires) return false;
+    write->expires_ms = store_record_expires_ms(current);
+  } else {
+    write->expires_ms = entry->clock_ms + put->lasts_ms;
   }
-  if (changed.n == 0) return false;
-
-  bool may_have_expired = deletions->since > revision; /* some deletions are forgotten */
-  struct deletion deletion;
-  for (uint64_t number = deletions_find_first_after(deletions, revision);
-       !may_have_expired && deletions_get(deletions, number, &deletion); number++) {
-    x->call->units += DELETION_UNITS;
-    if (!deletion.may_be_expiry) continue;
-    const uint64_t hash = hash_of_document(x, deletion.collection, deletion.id);
-    may_have_expired = hash_table_find(&changed, hash, HASH_LAYOUT(struct hash_link)) != NULL;
-  }
-  hash_table_close(&changed);
-  return may_have_expired;
+  return !has_passed(x, write->expires_ms);
 }
 
 /* ---- The store and the log ---- */
@@ -127,6 +108,7 @@ static bool find_in_store(const struct exchange *x, const struct store_result *f
   for (size_t i = 0; i < n; i++) {
     struct replayed_write *write = &writes[i];
     write->outcome = STORE_DELETED;
+    if (write->needs_entry) return false;
     if (write->is_delete) continue;
     if (write->id.n == 0) return false;
 
@@ -137,8 +119,25 @@ static bool find_in_store(const struct exchange *x, const struct store_result *f
     if (write->revision != first->revision && !is_kept) return false;
     if (is_expired(x, write->record) || !find_outcome(first, i, NULL, write)) return false;
     write->body = store_record_body(write->record);
+    write->expires_ms = store_record_expires_ms(write->record);
   }
   return true;
+}
+
+static bool is_erased(const struct exchange *x, const struct store_result *first) {
+  return store_forget_revision(replica_store(x->replica)) > first->revision;
+}
+
+/* The count of a delete holds without its document, so a delete is never missing. */
+static void take_delete(const struct exchange *x, const struct store_result *first,
+                        const struct command *logged, struct replayed_write *write) {
+  const uint64_t expires_ms = logged->deleted.expires_ms;
+  write->outcome = STORE_DELETED;
+  if (logged->deleted.body.n == 0 || is_erased(x, first)) return; /* rule 3 */
+  if (expires_ms != 0 && has_passed(x, expires_ms)) return;       /* rule 4 */
+  write->body = logged->deleted.body;
+  write->revision = logged->revision;
+  write->expires_ms = expires_ms;
 }
 
 static bool find_in_entry(const struct exchange *x, const struct store_result *first,
@@ -156,25 +155,33 @@ static bool find_in_entry(const struct exchange *x, const struct store_result *f
     struct command logged = command;
     if (command.type == COMMAND_TRANSACTION && !command_next(&left, &logged)) return false;
     /* The retry's rights were checked for its own collections. */
-    const bool is_same_write = slice_equal(logged.collection, write->collection) &&
-                               logged.type == (write->is_delete ? COMMAND_DELETE : COMMAND_PUT);
-    if (!is_same_write) return false;
-    write->id = logged.id;
-    write->body = logged.body;
-    write->revision = logged.condition == COMMAND_UNCHANGED ? logged.revision : first->revision;
-    write->outcome = STORE_DELETED;
-    if (write->is_delete) continue;
+    if (!slice_equal(logged.collection, write->collection)) return false;
+    *write = (struct replayed_write){.collection = write->collection,
+                                     .id = logged.id,
+                                     .is_delete = write->is_delete,
+                                     .revision = first->revision,
+                                     .actions = left};
+
+    /* A cascade turns the transaction's own put of a child into a delete (references/integrity.h). */
+    if (logged.type == COMMAND_DELETE) {
+      take_delete(x, first, &logged, write);
+      continue;
+    }
+    if (write->is_delete || logged.type != COMMAND_PUT) return false;
 
     const struct store_record *current = store_get(replica_store(x->replica), logged.collection, logged.id);
-    const bool is_unchanged = current != NULL && current->revision == write->revision;
-    write->record = is_unchanged ? current : NULL;
-    if (!is_unchanged && store_forget_revision(replica_store(x->replica)) > first->revision)
-      return false; /* rule 3 */
-    if (is_expired(x, current) || (!is_unchanged && may_be_outlived(x, &command, &logged, current)))
-      return false; /* rule 4 */
+    write->body = logged.body;
+    if (logged.condition == COMMAND_UNCHANGED) write->revision = logged.revision;
+    if (current != NULL && current->revision == write->revision) {
+      if (is_expired(x, current)) return false; /* rule 4 */
+      write->record = current;
+      write->expires_ms = store_record_expires_ms(current);
+    } else if (is_erased(x, first) || !find_deadline(x, &command, &logged, current, write)) {
+      return false; /* rules 3 and 4 */
+    }
     if (!find_outcome(first, i, &logged, write)) return false;
   }
-  return !may_have_expired_later(x, first->revision, writes, n);
+  return true;
 }
 
 enum replay_finding replay_search_step(struct replay_search *search, const struct exchange *x,
@@ -190,8 +197,9 @@ enum replay_finding replay_search_step(struct replay_search *search, const struc
     return find_in_entry(x, first, entry, writes, n) ? REPLAY_HAS_WRITES : REPLAY_LACKS_WRITES;
 
   /* Readers get one load at a time, so this replay may have to ask several times. */
-  if (!replica_can_load(x->replica, first->revision) || now_ms >= search->give_up_ms)
-    return REPLAY_LACKS_WRITES;
+  const bool can_load = replica_can_load(x->replica, first->revision) ||
+                        replica_can_load_from_history(x->replica, first->revision);
+  if (!can_load || now_ms >= search->give_up_ms) return REPLAY_LACKS_WRITES;
   replica_want_entry(x->replica, first->revision);
   watchers_await_log_load(search->watchers, &search->watcher, now_ms + LOAD_CHECK_MS);
   return REPLAY_AWAITS_ENTRY;

@@ -3,10 +3,13 @@ The body never shows another token's old documents, or any that have expired or 
 
 import json
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from urllib.parse import quote
 
 import pytest
 from client import request_bytes, wait_until
 
+HEADERS = ("etag", "location", "coracle-change", "coracle-actions", "coracle-revision-before")
 ITEMS, TRANSACTIONS = "/v1/collections/items", "/v1/transactions"
 SERIAL = {"properties": {"id": {"type": "integer", "x-serial": True}, "item": {"type": "string"}}}
 
@@ -23,7 +26,7 @@ class Write:
     def replay(self, node, headers=None):
         again = node.request(*self.request, self.headers | (headers or {}))
         assert (again.status, again.header("idempotency-replayed")) == (self.first.status, "true"), again
-        assert [again.header(h) for h in ("etag", "location")] == [self.first.header(h) for h in ("etag", "location")]
+        assert [again.header(name) for name in HEADERS] == [self.first.header(name) for name in HEADERS]
         return again.body
 
     def is_repeated(self, node):
@@ -120,17 +123,108 @@ def test_each_put_keeps_its_status(node, size):
     assert write.is_repeated(node)
 
 
-def test_after_compaction_only_unchanged_documents_come_back(make_cluster):
+def refer(node, collection, field, on_delete):
+    path = f"/v1/collections/{collection}/references/{field}?to=items&on_delete={on_delete}"
+    assert node.request("PUT", path).status < 300
+
+
+def test_after_compaction_the_history_has_the_first_body(make_cluster):
+    """Method: so much is written that the segment of the entries moves to the history, and the node restarts."""
     cluster = make_cluster(1, ["--compact-bytes", "100000"]).start()
     node, _ = cluster.wait_formed()
     known, generated = write_each_kind(node)
-    wait_until("the entries are gone", lambda: write_megabytes(node, 1) or generated.replay(node) == b"")
+    writes = [*known, generated, Write(node, "pop", "DELETE", ITEMS + "?n:eq=2&limit=1")]
+    drop(node, "items", "orders")
+
+    def has_old_segment():
+        return any(Path(node.data_dir, "history").glob("*.log"))
+
+    wait_until("the history has the entries", lambda: write_megabytes(node, 4) or has_old_segment())
+    assert [w.headers for w in writes if not w.is_repeated(node)] == []
+    node.stop()
+    node.start()
+    cluster.wait_formed()
+    assert [w.headers for w in writes if not w.is_repeated(node)] == []
+
+
+def test_without_a_history_only_unchanged_documents_outlast_a_compaction(make_cluster):
+    cluster = make_cluster(1, ["--compact-bytes", "100000", "--history", "off"]).start()
+    node, _ = cluster.wait_formed()
+    known, generated = write_each_kind(node)
+    wait_until("the entries are gone", lambda: write_megabytes(node, 4) or generated.replay(node) == b"")
     node.stop()
     node.start()
     cluster.wait_formed()
     assert all(write.is_repeated(node) for write in known)
     drop(node, "items", "orders")
     assert {write.replay(node) for write in known} == {b""}
+
+
+def test_a_replay_counts_the_actions_of_its_delete(node):
+    refer(node, "lines", "item", "cascade")
+    refer(node, "notes", "item", "null")
+    for name in "abc":
+        assert node.put(name, json.dumps({"name": name})).status == 201
+        for child, collection in ((name + "1", "lines"), (name + "2", "lines"), (name, "notes")):
+            assert node.put(child, json.dumps({"item": name}), collection).status == 201
+    single = Write(node, "single", "DELETE", ITEMS + "/a")
+    pop = Write(node, "pop", "DELETE", ITEMS + "?name:eq=b&limit=1")
+    minimal = Write(node, "minimal", "DELETE", ITEMS + "?name:eq=c&limit=1", headers={"Prefer": "return=minimal"})
+    assert single.first.header("coracle-actions") == "3" and single.replay(node) == b""
+    assert minimal.first.json() == {"changed": 1, "cascaded": {"lines": 2}, "nulled": {"notes": 1}}
+    assert pop.first.json() == {**minimal.first.json(), "documents": [{"id": "b", "name": "b"}]}
+    assert pop.is_repeated(node) and minimal.is_repeated(node)
+
+
+def test_a_replay_names_the_change_that_its_client_has_named(node):
+    named = {"Prefer": "change=checkout"}
+    writes = [Write(node, "put", "PUT", ITEMS + "/a", {}, named), transact(node, "all", put("items/b"), headers=named)]
+    assert all(write.first.header("coracle-change") and write.is_repeated(node) for write in writes)
+
+
+def test_a_replay_has_the_write_that_its_own_cascade_has_deleted(node):
+    assert node.put("cart", "{}").status == 201
+    assert node.put("line", '{"item":"cart"}', "lines").status == 201
+    refer(node, "lines", "item", "cascade")
+    write = transact(
+        node, "checkout", {"method": "patch", "path": "lines/line", "body": {"sold": True}},
+        {"method": "delete", "path": "items/cart"}, {"method": "post", "path": "orders", "body": {}},
+    )  # fmt: skip
+    assert [result["status"] for result in write.first.json()["results"]] == [204, 204, 201]
+    assert write.is_repeated(node)
+
+
+@pytest.mark.parametrize("has_created", [True, False])
+def test_a_replayed_upsert_shows_its_own_document(node, has_created):
+    """Method: the index becomes caseless, so that the key finds an older document."""
+    assert node.request("PUT", ITEMS + "/indexes/login?unique=true").status == 201
+    assert node.put("old", '{"login":"ada"}').status == 201
+    assert has_created or node.put("new", '{"login":"ADA"}').status == 201
+    upsert = {"method": "upsert", "path": "items", "key": {"login": "ADA"}, "create": {"id": "new"}}
+    write = transact(node, "upsert", upsert)
+    assert node.request("DELETE", ITEMS + "/new").status == 204
+    assert node.request("PUT", ITEMS + "/indexes/login?unique=caseless").status < 300
+    assert write.is_repeated(node)
+
+
+def test_a_replayed_delete_by_filter_has_its_document(node):
+    for due in range(4):
+        assert node.put(f"job{due}", json.dumps({"due": due, "mail": "ada@example.org"})).status == 201
+    pops = [Write(node, f"pop{i}", "DELETE", f"{ITEMS}?due:lte=5&sort=due&limit=1{options}")
+            for i, options in enumerate(("", "&fields=id", "&with=revision"))]  # fmt: skip
+    assert [pop.first.json()["documents"][0]["id"] for pop in pops] == ["job0", "job1", "job2"]
+    assert all(pop.is_repeated(node) for pop in pops)
+    assert [job["id"] for job in node.get(ITEMS).json()] == ["job3"]
+
+
+@pytest.mark.parametrize("ids", ["id:eq=7", "id=7", "filter=" + quote('{"id":{"in":[7,"7"]}}')])
+def test_a_filter_that_names_one_id_makes_no_claim(node, ids):
+    assert node.request("POST", ITEMS, '{"id":7,"tenant":1,"paid":0}').status == 201
+    pay = [{"op": "increment", "path": "/paid", "value": 10}]
+    write = Write(node, "pay", "PATCH", f"{ITEMS}?{ids}&tenant:eq=1&limit=1", pay)
+    assert write.is_repeated(node)
+    assert node.request("PATCH", ITEMS + "/7", '{"note":"called"}').status == 200
+    assert write.is_repeated(node) and node.get(ITEMS + "/7").json()["paid"] == 10
 
 
 # ---- What a replay must not show ----
@@ -146,6 +240,9 @@ def test_another_token_gets_no_old_version(node):
         writes.append(Write(node, name, method, f"{ITEMS}/{name}", {}, ada) if method else
                       transact(node, name, patch, headers=ada))  # fmt: skip
     assert all(write.replay(node, bob) == write.first.body for write in writes)  # Bob can read these anyway.
+    assert node.put("d", '{"secret":"private"}').status == 201
+    pop = Write(node, "pop", "DELETE", ITEMS + "?id:eq=d&limit=1", headers=ada)
+    assert b"private" in pop.replay(node) and pop.replay(node, bob) == b'{"changed":1}'
 
     assert node.put("a", "{}").status == 200
     for name in "bc":
@@ -168,36 +265,42 @@ def test_the_actions_of_references_stay_hidden(node):
 def test_a_forget_erases_the_bodies_of_replays(node):
     erased = [Write(node, "put", "PUT", ITEMS + "/a", {"n": 1}), transact(node, "transaction", put("items/b", n=1))]
     kept = Write(node, "kept", "PUT", "/v1/collections/kept/a", {"n": 1})
+    pop = Write(node, "pop", "DELETE", ITEMS + "?n:eq=1&limit=1")
     drop(node, "items")
-    assert all(write.is_repeated(node) for write in erased)
+    assert all(write.is_repeated(node) for write in (*erased, pop))
     assert node.request("POST", "/v1/cluster/forget").status < 300
     assert [write.replay(node) for write in erased] == [b"", b""]
-    assert kept.is_repeated(node)
+    assert kept.is_repeated(node) and pop.replay(node) == b'{"changed":1}'
 
 
-def test_an_expired_document_does_not_come_back(node):
-    """Method: the time to live comes from the write itself, from an earlier one, or from a later one."""
+def test_an_expired_version_does_not_come_back(node):
+    """Method: the time to live comes from the write itself, or from an earlier one."""
     lasting = Write(node, "lasting", "PUT", ITEMS + "/lasting?expires_in=3600", {"n": 1})
     assert node.request("PATCH", ITEMS + "/lasting", '{"n":2}').status == 200
+    lasting_pop = Write(node, "lasting pop", "DELETE", ITEMS + "?id:eq=lasting&limit=1")
+    pops = []
+    while not pops or pops[-1].first.json()["changed"] == 0:  # On a slow machine, it may expire first.
+        assert node.request("PUT", ITEMS + "/popped?expires_in=1", "{}").status == 201
+        pops.append(Write(node, f"pop{len(pops)}", "DELETE", ITEMS + "?id:eq=popped&limit=1"))
     assert node.request("PUT", ITEMS + "/earlier?expires_in=3600", "{}").status == 201
     writes = [
         Write(node, "own", "PUT", ITEMS + "/own?expires_in=1", {"n": 1}),
         Write(node, "earlier", "PATCH", ITEMS + "/earlier", {"n": 1}),
-        transact(node, "later", put("items/later", n=1)),
     ]
-    for name in ("earlier", "later"):
-        assert node.request("PATCH", f"{ITEMS}/{name}?expires_in=1", "{}").status == 200
-    wait_until("they expire", lambda: len(node.get(ITEMS).json()) == 1)
-    assert [write.replay(node) for write in writes] == [b""] * 3
+    assert node.request("PATCH", ITEMS + "/earlier?expires_in=1", "{}").status == 200
+    wait_until("they expire", lambda: node.get(ITEMS).json() == [])
+    assert [write.replay(node) for write in writes] == [b""] * 2
 
-    for name in ("own", "earlier", "later"):
+    for name in ("own", "earlier"):
         assert node.put(name, "{}").status == 201
-    assert [write.replay(node) for write in writes] == [b""] * 3
-    assert lasting.is_repeated(node)
+    assert [write.replay(node) for write in writes] == [b""] * 2
+    assert pops[-1].replay(node) == b'{"changed":1}'
+    assert lasting.is_repeated(node) and lasting_pop.is_repeated(node)
 
 
-def test_a_replayed_claim_gives_no_job_to_two_workers(node):
-    claim = ITEMS + "?state:eq=ready&limit=1"
+@pytest.mark.parametrize("ids", ["", "&id:in=job,other"])
+def test_a_replayed_claim_gives_no_job_to_two_workers(node, ids):
+    claim = ITEMS + "?state:eq=ready&limit=1" + ids
     assert node.put("job", '{"state":"ready"}').status == 201
     first = Write(node, "first", "PATCH", claim, {"state": "first"})
     assert first.replay(node) == first.first.body

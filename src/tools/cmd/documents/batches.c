@@ -133,14 +133,11 @@ static enum outcome claim_next(struct batches *batches) {
 
   if (needs_parts(batches)) return delete_next_in_parts(batches);
   uint64_t changed_n;
-  if (reply_has_error_code(&client->reply, "document_changed")) {
-    changed_n = 1; /* an earlier attempt has succeeded, and the document was written again */
-  } else if (outcome != OUTCOME_DONE) {
+  if (outcome != OUTCOME_DONE) {
     client_fail(client, "the document %s: %s", id, client->error);
     return is_conflict(&client->reply) ? OUTCOME_CONFLICT : outcome;
-  } else if (!find_number(response_of(client, JSON_OBJECT), "changed", &changed_n)) {
-    return fail_on_response(client);
   }
+  if (!find_number(response_of(client, JSON_OBJECT), "changed", &changed_n)) return fail_on_response(client);
   if (changed_n > 0)
     count_writes(&batches->report, 1, revision_of_change(&client->reply));
   else

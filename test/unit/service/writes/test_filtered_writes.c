@@ -421,7 +421,7 @@ TEST(a_lost_race_is_not_replayed) {
     put(&c, "j2", RUN);
     run_to_end(&c);
     assert_non_null(strstr(c.body, "\"j1\""));
-    expect(&c, method, CLAIM, JSON KEY, body, 200, deletes ? "{\"changed\":1}" : "\"j1\"");
+    expect(&c, method, CLAIM, JSON KEY, body, 200, "\"j1\"");
     assert_count(&c, READY, "1");
     client_close(&c);
   }
