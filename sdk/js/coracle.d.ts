@@ -239,7 +239,7 @@ export interface Collection<T, Read = T> {
    *  that is not known to be stored. `existing` goes by the id; to find documents by other fields, use `upsert`. */
   addAll(documents: Iterable<Draft<T>>, options?: AddAllOptions): Promise<Stored<Read>['id'][]>;
   put(id: Id, document: Draft<T>, options?: PutOptions & Where<T> & Timestamps & Abortable): Promise<Stored<Read>>;
-  /** Returns the patched document. It is `undefined` if the response was lost and that version is gone already. */
+  /** Returns the patched document. It is `undefined` if the response was lost, and its replay has no body. */
   patch(
     id: Id,
     changes: AnyPatch<T>,

@@ -144,10 +144,7 @@ export class Collection {
       await rejectPathsInDocument(this.#db, path + queryWithWhere(options.where), patch, options.signal);
     }
     const reply = await this.#write('PATCH', path, patch, options);
-    if (reply.body) return reviveDocument(this, reply.body);
-    // The response is a replay. A later version would be wrong here, such as another client's number of a counter.
-    const current = await this.#read(id, { signal: options.signal }).catch(() => undefined);
-    return current && revisionOf(current) === revisionOf(reply) ? reviveDocument(this, current.body) : undefined;
+    return reply.body ? reviveDocument(this, reply.body) : undefined; // A replay may lack its body.
   }
 
   /** @type {Methods['update']} */

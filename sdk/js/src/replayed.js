@@ -2,7 +2,7 @@
 
 import { unknownOutcome } from './doubt.js';
 import { copyAsJson, segment } from './encode.js';
-import { CoracleError, revisionOf } from './errors.js';
+import { CoracleError } from './errors.js';
 import { sendReads } from './matches.js';
 
 /** @import * as api from '../coracle.js' */
@@ -16,9 +16,7 @@ export async function documentOfReplay(db, name, id, sent, replay, signal) {
   if (!replay.headers.get('Coracle-Strict')) return { id, ...document };
   try {
     const path = `${segment(name)}/${segment(id)}`;
-    const [current] = await sendReads(db, [{ path }], { signal });
-    if (current.etag === `"${revisionOf(replay)}"`) return current.document;
-    // Another write has changed or deleted it since. The node completes the one that was sent, and stores nothing.
+    // That version is gone, or the replay would have shown it. The node completes the sent one, and stores nothing.
     const overlaid = { path, overlay: [{ path, document }] };
     return { id, ...(await sendReads(db, [overlaid], { signal }))[0].document };
   } catch (error) {

@@ -389,7 +389,6 @@ export class Transaction {
       const remedy = 'Use await tx.insert(collection, document).';
       throw new TypeError(`tx.add() returns at once, so it cannot get a serial id of "${nameOf(collection)}". ${remedy}`);
     }
-    // A replayed response would not tell the id.
     const id = (body.id = check('The id', ID, given ?? newId()));
     this.#append('post', collection, '', body, options);
     return id;

@@ -10,7 +10,7 @@ import { sendCommit } from './commit.js';
 import { hasDottedName } from './dotted.js';
 import { unknownOutcome } from './doubt.js';
 import { copyAsJson, documentOf, segment } from './encode.js';
-import { CoracleError, hasCode, revisionOf } from './errors.js';
+import { CoracleError, hasCode } from './errors.js';
 import { errorOfProblem } from './failures.js';
 import { fillForAdd, reviveDocument, withModels } from './model.js';
 import { ID, checkOptions } from './options.js';
@@ -102,16 +102,6 @@ async function upsertAtNode(db, collection, parsed, signal) {
   return reviveDocument(collection, stored);
 }
 
-/** Returns the document that a commit has stored, or nothing if the response is a replay and that version is gone.
- *  @param {Coracle} db @param {string} path @param {api.Reply} reply @param {AbortSignal} [signal] */
-async function committedDocument(db, path, reply, signal) {
-  const body = reply.body?.results?.[0]?.body;
-  if (body) return body;
-  // The write has succeeded, so the call must not fail.
-  const current = await db.request('GET', path, { signal }).catch(() => undefined);
-  return current && revisionOf(current) === revisionOf(reply) ? current.body : undefined;
-}
-
 /** @param {Coracle} db @param {Target} collection @param {unknown} key @param {any} given */
 export async function upsertAlone(db, collection, key, given) {
   const { signal } = checkOptions(UPSERT, given);
@@ -136,7 +126,7 @@ export async function upsertAlone(db, collection, key, given) {
     const ofWrite = hasCode(error, 'transaction_failed') && error.problem.problem;
     throw ofWrite ? errorOfProblem(ofWrite) : error;
   });
-  const stored = reply && (await committedDocument(db, `${collection.path}/${segment(expected.id)}`, reply, signal));
+  const stored = reply?.body?.results?.[0]?.body;
   if (stored) return reviveDocument(collection, stored);
   if (hasCheckedOnlyIds) throw unknownResult(collection);
   // The commit has checked the read, so the stored document differs from the expected one at most in its timestamps.

@@ -8,7 +8,6 @@ import math
 import os
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Container, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Literal, cast
 
 from .arguments import (
@@ -223,7 +222,7 @@ class _Collection(_Named[T]):
         if_revision: int | None = None, timestamps: Timestamps = None, where: Filter | None = None,
     ) -> T | None:
         """Sets fields; None removes one, unless a table allows null there. Returns the patched document, or None if
-        the response was lost and that version is gone already.
+        the response was lost, and its replay has no body.
 
         An instance as a field's value writes all its fields, also its defaults, and a dict within it replaces the
         stored dict. If the field's type is a union of classes, the other classes' fields are removed. An instance's
@@ -247,11 +246,7 @@ class _Collection(_Named[T]):
         if reply.body:
             _warn_of_outdated(self._db, self._rules, reply.body)
             return self._load(reply.body)
-        # The response is a replay. A later version would be wrong here, such as another client's number of a counter.
-        with suppress(CoracleError):
-            if (current := await self._get(id)) and current.revision == reply.revision:
-                return self._load(current.body)
-        return None
+        return None  # A replay may lack its body.
 
     async def _check_names(self, id: Id, patch: _EncodedPatch, where: Filter | None) -> None:
         if stored := await self._get(id, where):

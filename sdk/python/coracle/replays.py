@@ -6,10 +6,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from .arguments import Id, _name, _segment
+from .arguments import Id, _name
 from .cluster import _Cluster
-from .errors import CoracleError, _ignoring, _unavailable
-from .matches import _collection_path, _fetch_reads
+from .errors import CoracleError, _unavailable
+from .matches import _fetch_reads
 from .messages import Reply
 from .queries import _document_path
 
@@ -25,11 +25,7 @@ async def _replayed_document(db: _Cluster, collection: str, id: Id, sent: Mappin
         return {"id": _name(id), **sent}
     path = _document_path(collection, id)
     try:
-        with _ignoring("document_not_found"):
-            current = await db._request("GET", f"{_collection_path(collection)}/{_segment(id)}", lane="read")
-            if current.revision == replay.revision:
-                return current.body
-        # That version is gone.
+        # That version is gone, or the replay would have shown it.
         return await _completed_document(db, path, sent)
     except CoracleError as error:
         # Outside a table, the sent document differs at most in the spelling of its times.

@@ -322,7 +322,7 @@ class _Transaction:
             raise TypeError("tx.add() returns at once, so it cannot know a serial id. Use tx.insert().")
         document = _with_rules(self._db, rules, _document(self._db, rules, document))
         given = document.get("id")
-        id: str | int = _new_id() if given is None else given  # a replayed response would not tell the id
+        id: str | int = _new_id() if given is None else given
         body = {"id": id, **{field: value for field, value in document.items() if field != "id"}}
         self._append("post", collection, id, body=body, **_write_options(expires_in))
         return id

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from contextlib import suppress
 from typing import Any
 
 from .arguments import _collection_name, _segment
@@ -81,17 +80,6 @@ async def _upsert_at_node(db: _Cluster, collection: object, given_key: object, c
     return replies[0].body["results"][0]["body"]
 
 
-async def _committed_document(db: _Cluster, path: str, reply: Reply) -> Any:
-    """Returns the document that a commit has stored, or None if the response is a replay and that version is gone."""
-    if reply.body and (document := reply.body.get("results", [{}])[0].get("body")):
-        return document
-    with suppress(CoracleError):  # The write has succeeded, so the call must not fail.
-        current = await db._request("GET", f"/v1/collections/{path}", lane="read")
-        if current.revision == reply.revision:
-            return current.body
-    return None
-
-
 async def _upsert_alone(
     db: _Cluster, begin: Callable[[], _Transaction], collection: object, key: object, create: object, update: object
 ) -> Any:
@@ -100,14 +88,14 @@ async def _upsert_alone(
     if may_patch_any_version and (document := await _upsert_at_node(db, collection, key, create, update)) is not None:
         return document
 
-    commits: list[tuple[str, Reply]] = []
+    commits: list[Reply] = []
     has_run = checks_only_ids = False
 
     def upsert(tx: Any) -> object:
         nonlocal has_run, checks_only_ids
         checks_only_ids = tx._snapshot.checks_only_ids = has_run and may_patch_any_version
         has_run = True
-        tx._receive = lambda reply: commits.append((tx._writes.step(0).path, reply))
+        tx._receive = commits.append
         return tx.upsert(collection, key, create=create, update=update)
 
     try:
@@ -116,7 +104,7 @@ async def _upsert_alone(
         if error.code == "transaction_failed" and "problem" in error.problem:
             raise _error_of_problem(error.problem["problem"]) from None
         raise
-    stored = await _committed_document(db, *commits[0]) if commits else None
+    stored = commits[0].body["results"][0].get("body") if commits and commits[0].body else None
     if stored is None and checks_only_ids:
         raise _unknown_result(_collection_name(collection))
     # The commit has checked the read, so the stored document differs from the expected one at most in its timestamps.

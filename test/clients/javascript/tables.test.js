@@ -348,10 +348,7 @@ test('after a lost response, add() and put() return their own complete document'
         stored = await direct.first({});
         await change?.(stored.id);
       });
-      const result = await write();
-      const { created, updated } = change ? result : stored;
-      assert.deepEqual(result, { ...stored, created, updated });
-      assert.ok(created >= stored.created && updated >= stored.updated);
+      assert.deepEqual(await write(), stored);
       await direct.delete(stored.id);
     }
   }
@@ -359,12 +356,12 @@ test('after a lost response, add() and put() return their own complete document'
   await strict.schema(z.object({ due: z.date() }), { strict: true });
   proxy.lose(() => db.collection(strict.name).delete('a'));
   assert.deepEqual(await strict.put('a', { due: WITH_OFFSET }), { id: 'a', due: AT.toISOString() });
-  // The replay of a document that was deleted with a time to live has no body, so the client needs a read.
+  // The replay of a put that keeps a time to live has no body once the document is gone, so the client needs a read.
   proxy.lose(async () => {
     await direct.delete('d');
     proxy.refusesReads = true;
   });
-  await assert.rejects(tasks.put('d', given, { expiresIn: 3600 }), { code: 'outcome_unknown', message: /was written/ });
+  await assert.rejects(tasks.put('d', given, { expiresIn: 3600, renew: false }), { code: 'outcome_unknown', message: /was written/ });
   proxy.lose(() => {});
   assert.deepEqual(await strict.put('b', { due: AT }), { id: 'b', due: AT.toISOString() });
   proxy.lose(() => {});

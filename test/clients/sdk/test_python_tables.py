@@ -72,9 +72,7 @@ def test_a_replay_gives_a_complete_document(client: Any, run: Any, proxy: Any, p
     for write in (lambda: bills.add(SENT), lambda: bills.add({"id": 7, **SENT}), lambda: bills.put("a", SENT)):
         proxy.once("PUT|POST", interfere)
         bill = run(write())
-        assert (bill["id"], bill["state"], bill["due"]) == (stored["id"], "open", STORED_DUE)
-        assert bill["updated"] >= bill["created"] >= stored["created"]
-        assert bill == stored or meanwhile != "nothing"
+        assert bill == stored and (bill["state"], bill["due"]) == ("open", STORED_DUE)
         plain.delete(bill["id"])
 
 
@@ -85,8 +83,11 @@ def test_a_replay_without_a_strict_schema_needs_no_read(client: Any, run: Any, p
     assert proxy.rules.pop() == ("GET", 403)
 
 
+KEEPING: dict[str, Any] = {"expires_in": 3600, "renew": False}
+
+
 def lose_the_body(proxy: Any, plain: Any) -> None:
-    """Loses the response to a put of "a" with a time to live. Its replay has no body once it has been deleted."""
+    """Loses the response to a put of "a" that keeps a time to live. Its replay has no body once that is gone."""
 
     def delete_and_put_back() -> None:
         document = plain.get("a")
@@ -99,17 +100,17 @@ def lose_the_body(proxy: Any, plain: Any) -> None:
 def test_a_strict_replay_succeeds_without_its_read(client: Any, run: Any, proxy: Any, plain: Any) -> None:
     plain.schema(BILLS, strict=True)
     lose_the_body(proxy, plain)
-    proxy.once("GET", 403)
-    assert run(client(proxy.url)[plain.name].put("a", {"due": STORED_DUE}, expires_in=3600)) == plain.get("a")
+    proxy.once("POST /v1/reads", 403)
+    assert run(client(proxy.url)[plain.name].put("a", {"due": STORED_DUE}, **KEEPING)) == plain.get("a")
     assert not proxy.rules
 
 
 def test_a_replay_that_cannot_be_read_is_no_refusal(client: Any, run: Any, proxy: Any, plain: Any) -> None:
     plain.schema(BILLS, table=True)
     lose_the_body(proxy, plain)
-    proxy.once("GET", 403)
+    proxy.once("POST /v1/reads", 403)
     with pytest.raises(Unavailable, match="was stored") as caught:
-        run(client(proxy.url)[plain.name].put("a", SENT, expires_in=3600))
+        run(client(proxy.url)[plain.name].put("a", SENT, **KEEPING))
     assert caught.value.outcome_unknown and plain.get("a")
 
 
