@@ -29,8 +29,10 @@ static inline uint64_t saturating_sub(uint64_t bytes, uint64_t mark) {
   return bytes - smaller_of(bytes, mark);
 }
 
+enum { STORE_KEY_MEMORY_BYTES = 68 }; /* an entry and a bucket of keys.c */
+
 static inline uint64_t store_idempotency_key_bytes(const struct store *store) {
-  return 68 * store_idempotency_key_count(store); /* an entry and a bucket of keys.c */
+  return STORE_KEY_MEMORY_BYTES * store_idempotency_key_count(store);
 }
 
 /* A new store has no limit. */

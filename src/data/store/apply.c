@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "store/counters.h"
 #include "store/creations.h"
+#include "store/old_keys.h"
 #include "store/partial.h"
 #include "store/progress.h"
 
@@ -359,6 +360,10 @@ static int apply_command(struct store *store, const struct command *command, str
     unique_indexes_forget_deleted_ids(store);
     if (store_protocol(store) >= PROTOCOL_CLAIMS_WITHOUT_IDS) keys_erase_claimed_ids(store);
     progress_erase_places(store);
+    result->outcome = STORE_DONE;
+    return 0;
+  case COMMAND_FORGET_KEYS:
+    keys_forget_up_to(store, command->revision);
     result->outcome = STORE_DONE;
     return 0;
   case COMMAND_MARK:

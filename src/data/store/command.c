@@ -17,6 +17,7 @@ enum {
   LASTING_BYTES = 1 + 8,
   CLOCK_BYTES = 1 + 8,
   MARK_COMMAND_BYTES = 1 + 8 + 8,
+  REVISION_COMMAND_BYTES = 1 + 8,
   ORIGIN_FIXED_BYTES = 1 + 1 + 1,
   CHANGE_BYTES = 8 + 8,
   PROGRESS_FIXED_BYTES = 1 + 4,
@@ -39,6 +40,7 @@ enum layout {
   LAYOUT_COUNTER,
   LAYOUT_PROTOCOL,
   LAYOUT_MARK,
+  LAYOUT_REVISION,
   LAYOUT_BARE
 };
 
@@ -233,6 +235,8 @@ size_t command_size(const struct command *c) {
     return 1 + 8;
   case LAYOUT_MARK:
     return MARK_COMMAND_BYTES;
+  case LAYOUT_REVISION:
+    return REVISION_COMMAND_BYTES;
   case LAYOUT_BARE:
     return 1;
   case LAYOUT_PREFIX:
@@ -346,6 +350,10 @@ void command_encode(const struct command *c, uint8_t *out) {
     out = write_uint(out, c->type, 1);
     out = write_uint(out, c->mark.term, 8);
     out = write_uint(out, c->mark.id, 8);
+    break;
+  case LAYOUT_REVISION:
+    assert(c->once == NULL);
+    out = write_uint(write_uint(out, c->type, 1), c->revision, 8);
     break;
   case LAYOUT_BARE:
     assert(c->once == NULL);
@@ -522,6 +530,10 @@ int command_decode(const void *data, size_t bytes, struct command *command, stru
     c.mark.term = get_u64(&r);
     c.mark.id = get_u64(&r);
     is_valid = bytes == MARK_COMMAND_BYTES; /* which leaves no room for a prefix */
+    break;
+  case LAYOUT_REVISION:
+    c.revision = get_u64(&r);
+    is_valid = bytes == REVISION_COMMAND_BYTES;
     break;
   case LAYOUT_BARE:
     is_valid = bytes == 1;

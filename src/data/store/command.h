@@ -77,6 +77,11 @@
  *   1       8      the term
  *   9       8      a random id
  *
+ * LAYOUT_REVISION, to forget idempotency keys (store/old_keys.h); it never has a prefix:
+ *
+ *   0       1      enum command_type
+ *   1       8      the revision of the newest key that is forgotten
+ *
  * LAYOUT_BARE has only the type.
  *
  * The other types are prefixes. COMMAND_LASTING gives a document a time to live:
@@ -191,7 +196,8 @@ enum {
   X(DECLARE_REFERENCES, 26, LAYOUT_SETTING, "declare-references")                                            \
   X(REMOVE_REFERENCES, 27, LAYOUT_SETTING, "remove-references")                                              \
   X(HUGE_TRANSACTION, 28, LAYOUT_OPERATIONS, "huge-transaction")                                             \
-  X(PROGRESS, 29, LAYOUT_PREFIX, "progress")
+  X(PROGRESS, 29, LAYOUT_PREFIX, "progress")                                                                 \
+  X(FORGET_KEYS, 30, LAYOUT_REVISION, "forget-keys")
 
 enum command_type {
 #define X(type, number, layout, name) COMMAND_##type = (number),
@@ -310,7 +316,7 @@ bool origin_is_lone_declaration(const struct command_origin *);
 struct command {
   enum command_type type;           /* never a prefix, except for a CLOCK or PROGRESS by itself */
   enum command_condition condition; /* PUT, DELETE */
-  uint64_t revision;                /* if command_has_revision() */
+  uint64_t revision;                /* if command_has_revision(), and for FORGET_KEYS */
   struct slice collection;          /* not owned; not TRANSACTION, BATCH */
   struct slice id;                  /* not owned; PUT, DELETE; for an index: its name */
   struct slice body;                /* not owned; PUT, DECLARE_SCHEMA, DECLARE_SEARCH, DECLARE_REFERENCES */

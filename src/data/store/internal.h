@@ -3,6 +3,7 @@
  *   command.c       log entries: encoding, decoding, the rules for names
  *   apply.c         applies commands
  *   keys.c          idempotency keys, and the outcomes of their commands
+ *   old_keys.c      forgets the oldest of them for the leader
  *   progress.c      how far the bulk changes and imports with such a key have come
  *   deletions.c     recent deletions, for clients that follow changes
  *   old_names.c     recently removed and renamed fields, for requests that ran meanwhile
@@ -482,6 +483,10 @@ MUST_CHECK bool keys_free_step(struct keys *, size_t chunks);
 
 /* False: no command can have left such a key, by its outcome. The caller checks the revision. */
 MUST_CHECK bool key_decode(const uint8_t bytes[KEY_BYTES], struct store_key *);
+/* Returns the key at that position; the oldest has position 0. */
+struct store_key keys_at(const struct store *, uint64_t position);
+/* Forgets the oldest key, with the progress of its change. */
+void keys_evict_oldest(struct store *);
 /* Remembers a key that is not there yet, and forgets the oldest if that makes one too many. Returns false if
  * a partial store omits it. */
 bool store_add_idempotency_key(struct store *, const uint8_t bytes[KEY_BYTES]);

@@ -138,17 +138,27 @@ static void forget_oldest_key(struct keys *keys) {
   if (keys->first % KEYS_PER_CHUNK == 0) chunk_unref(keys->table->chunks[slot / KEYS_PER_CHUNK]);
 }
 
+struct store_key keys_at(const struct store *store, uint64_t position) {
+  struct store_key key;
+  assert(position < store_idempotency_key_count(store));
+  const bool is_valid = key_decode(entry_at(&store->keys, store->keys.first + position)->bytes, &key);
+  assert(is_valid);
+  return key;
+}
+
+void keys_evict_oldest(struct store *store) {
+  const uint8_t *oldest = entry_at(&store->keys, store->keys.first)->bytes;
+  if (oldest[OUTCOME_OFFSET] == STORE_CHANGE_ENDED) progress_forget_key(store, oldest);
+  state_hash_subtract(&store->state_hash, state_hash_of(oldest, KEY_BYTES));
+  forget_oldest_key(&store->keys);
+}
+
 bool store_add_idempotency_key(struct store *store, const uint8_t bytes[KEY_BYTES]) {
   struct keys *keys = &store->keys;
   struct store_key key;
   bool evicts = store_idempotency_key_count(store) == STORE_KEYS_MAX, is_held = true;
   if (store->partial != NULL && key_decode(bytes, &key)) is_held = partial_add_key(store, &key, &evicts);
-  if (evicts) {
-    const uint8_t *oldest = entry_at(keys, keys->first)->bytes;
-    if (oldest[OUTCOME_OFFSET] == STORE_CHANGE_ENDED) progress_forget_key(store, oldest);
-    state_hash_subtract(&store->state_hash, state_hash_of(oldest, KEY_BYTES));
-    forget_oldest_key(keys);
-  }
+  if (evicts) keys_evict_oldest(store);
   if (!is_held) return false;
   state_hash_add(&store->state_hash, state_hash_of(bytes, KEY_BYTES));
 

@@ -284,6 +284,10 @@ bool partial_add_key(struct store *store, const struct store_key *key, bool *evi
   return true;
 }
 
+void partial_forget_key(struct store *store) {
+  queue_pop(&store->partial->key_numbers);
+}
+
 uint64_t store_count_omitted(const struct store *store, struct slice collection) {
   if (store->partial == NULL) return 0;
   if (collection.n == 0) return store->partial->omitted;

@@ -60,5 +60,7 @@ size_t partial_body_bytes(const struct store *, const struct store_record *);
 /* Counts a new idempotency key, and returns true if the store must hold it. *evicts tells whether a whole
  * store would now forget the oldest key that this one holds. */
 bool partial_add_key(struct store *, const struct store_key *, bool *evicts);
+/* Notes that a command has made the store forget the oldest key that it holds. */
+void partial_forget_key(struct store *);
 
 #endif

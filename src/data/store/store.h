@@ -274,8 +274,8 @@ size_t store_expired(const struct store *, uint64_t clock_ms, struct store_recor
 /* ---- Idempotency keys ---- */
 
 /* The store remembers the newest commands with a key, in log order. They are part of the replicated state, of
- * its hash and of its image. When there are STORE_KEYS_MAX, the oldest makes room for the next; time plays no
- * part. The outcomes BASE_MOVED and KEY_REUSED are not remembered, since nothing was decided. Nor are
+ * its hash and of its image. When there are STORE_KEYS_MAX, the oldest makes room for the next. A leader may have
+ * them forgotten earlier (store/old_keys.h). The outcomes BASE_MOVED and KEY_REUSED are not remembered, since nothing was decided. Nor are
  * replays: the first command stays in its place. The key of a bulk change or an import comes here only when
  * that has ended (store/progress.h). */
 enum { STORE_KEYS_MAX = 1000000 };

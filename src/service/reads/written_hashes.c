@@ -116,6 +116,7 @@ static void begin_entry(struct written_hashes *w, const struct reading *r, const
     begin_write(w, &command, r, x, budget);
     break;
   case COMMAND_CLOCK:
+  case COMMAND_FORGET_KEYS:
   case COMMAND_PROGRESS:
   case COMMAND_RAISE_COUNTER:
     break;

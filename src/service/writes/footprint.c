@@ -373,6 +373,7 @@ static bool begin_entry(struct footprint *f, const struct exchange *x, bool is_c
   case COMMAND_LASTING:
   case COMMAND_ORIGIN:
   case COMMAND_CLOCK:
+  case COMMAND_FORGET_KEYS:
   case COMMAND_PROGRESS:
   case COMMAND_DECLARE_INDEX:
   case COMMAND_REMOVE_INDEX:

@@ -142,6 +142,8 @@ static struct command random_command(struct run *run, uint64_t revision) {
     return (struct command){.type = c.type, .protocol = PROTOCOL_MORE_INDEXES};
   case COMMAND_RAISE_COUNTER:
     return (struct command){.type = c.type, .collection = c.collection, .counter = draw(run, 10)};
+  case COMMAND_FORGET_KEYS:
+    return (struct command){.type = c.type, .revision = draw(run, (unsigned)revision)};
   case COMMAND_MARK:
     return (struct command){.type = c.type, .mark = {.term = revision, .id = revision}};
   case COMMAND_FORGET:
