@@ -51,9 +51,10 @@ struct world_options {
   uint32_t document_bytes_max; /* 0: DOCUMENT_BYTES_MAX */
   bool has_array_indexes;      /* see check_turn() in world_check.c */
   bool has_no_duplicates;      /* no write repeats a unique value, so the model ignores unique indexes */
-  size_t operations_per_turn; /* likewise, as are the next two */
+  size_t operations_per_turn; /* likewise, as are the next three */
   size_t deletions_max;
   uint64_t resident_bytes;
+  uint64_t key_bytes_max;
   size_t slice_units; /* as in node_options */
   bool moves_records; /* after each turn, as if all their slabs were draining */
   bool durable;     /* nodes have disks */

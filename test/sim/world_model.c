@@ -411,7 +411,7 @@ static uint64_t digest_hash(const uint8_t digest[COMMAND_DIGEST_BYTES]) {
 }
 
 static void remember(struct world *w, struct model *m, const struct store_key *key) {
-  WORLD_CHECK(w, m->keys.n < STORE_KEYS_MAX); /* no test comes so far: nothing is ever forgotten */
+  WORLD_CHECK(w, m->keys.n < STORE_KEYS_MAX); /* no test comes so far */
   *(struct store_key *)queue_push(&m->keys) = *key;
   *ledger_put(&m->key_places, digest_hash(key->once.key)) = m->keys.n;
 }
@@ -451,6 +451,19 @@ static void advance(struct world *w, struct model *m, const struct command *c, s
   if (step.is_last && !p->has_failure) remember(w, m, key);
 }
 
+/* Returns NULL if the key is unknown or forgotten. */
+static const struct store_key *find_key(const struct model *m, const uint8_t digest[COMMAND_DIGEST_BYTES]) {
+  const uint64_t *place = ledger_get(&m->key_places, digest_hash(digest));
+  return place != NULL && *place > 0 ? queue_at(&m->keys, (size_t)*place - 1) : NULL;
+}
+
+static void forget_keys(struct model *m, uint64_t revision) {
+  for (const struct store_key *key; (key = queue_at(&m->keys, m->forgotten_keys_n)) != NULL && key->revision <= revision;
+       m->forgotten_keys_n++)
+    *ledger_put(&m->key_places, digest_hash(key->once.key)) = 0;
+  if (m->compared_keys_n < m->forgotten_keys_n) m->compared_keys_n = m->forgotten_keys_n;
+}
+
 void model_apply(struct world *w, struct model *m, const struct coracle_raft_entry *entry) {
   struct command command;
   struct store_key key = {.revision = entry->index};
@@ -463,12 +476,11 @@ void model_apply(struct world *w, struct model *m, const struct coracle_raft_ent
     world_fail(w, "what was committed at %" PRIu64 " is no command", entry->index);
   const uint64_t last_command = m->last_command;
   m->last_command = entry->index;
-  if (has_key && ledger_get(&m->key_places, digest_hash(key.once.key)) != NULL) return;
+  if (command.type == COMMAND_FORGET_KEYS) forget_keys(m, command.revision);
+  if (has_key && find_key(m, key.once.key) != NULL) return;
   if (has_key && !is_next_entry(m, &command, &key.once, last_command)) return;
   /* A scoped key is also a retry if the same request was written under the shared key. */
-  const uint64_t *place =
-      command.shared_key != NULL ? ledger_get(&m->key_places, digest_hash(command.shared_key)) : NULL;
-  const struct store_key *first = place != NULL ? queue_at(&m->keys, (size_t)*place - 1) : NULL;
+  const struct store_key *first = command.shared_key != NULL ? find_key(m, command.shared_key) : NULL;
   if (first != NULL && memcmp(first->once.request, key.once.request, COMMAND_DIGEST_BYTES) == 0) return;
   m->applying = command.type;
   m->origin = command.origin.kind;
@@ -548,7 +560,7 @@ void model_compare(struct world *w, int node, struct model *m, const struct stor
   if (documents_n != m->documents_n)
     world_fail(w, "%c has %" PRIu64 " documents at %" PRIu64 ", and there must be %" PRIu64, 'a' + node,
                documents_n, m->applied, m->documents_n);
-  if (store_idempotency_key_count(store) != m->keys.n)
+  if (store_idempotency_key_count(store) != m->keys.n - m->forgotten_keys_n)
     world_fail(w, "%c remembers %" PRIu64 " idempotency keys at %" PRIu64 ", and there must be %zu",
-               'a' + node, store_idempotency_key_count(store), m->applied, m->keys.n);
+               'a' + node, store_idempotency_key_count(store), m->applied, m->keys.n - m->forgotten_keys_n);
 }

@@ -334,6 +334,7 @@ static void fill_options(struct world *w, int node, struct node_options *options
                                    .slice_units = w->options.slice_units,
                                    .deletions_max = w->options.deletions_max,
                                    .resident_bytes = w->options.resident_bytes,
+                                   .key_bytes_max = w->options.key_bytes_max,
                                    .wall_ms = world_wall_ms(w),
                                    .level = (w->options.older >> node & 1) != 0 ? PROTOCOL_OLDEST_PEER : 0,
                                    .durable = w->options.durable};

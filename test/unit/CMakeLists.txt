@@ -22,6 +22,7 @@ add_custom_target(quick_unit_tests)
 set(medium_groups base_slab connections_accounts disk_disk disk_frame disk_log_crash disk_snapshot_file
   endpoints_schema_changes endpoints_slices json_merge_patch json_patch json_patch_units json_text net_stream
   node_activity node_capacity node_claims node_cluster node_forward node_import node_indexes node_peers node_random
+  node_key_limit
   node_reads node_ready node_silence node_size node_standby node_work query_advice query_columns query_groups
   query_planner query_random_advice query_random_filters raft_random reads_overlay replica_defragment schema_field_types
   search_giving_way store_drop store_field_index store_index_build store_index_sweep store_keys store_partial

@@ -268,7 +268,7 @@ static void add_capacity_findings(struct finding_list *out, const struct api_vie
     char keys[128] = "";
     if (facts->key_bytes >> 20 > 0)
       snprintf(keys, sizeof keys,
-               " Idempotency keys take %" PRIu64 " MiB, can grow to 65 MiB, and cannot be deleted.",
+               " Idempotency keys take %" PRIu64 " MiB, and can grow to an eighth of the memory.",
                facts->key_bytes >> 20);
     add_finding(out, "memory_nearly_full", WARNING, view->name,
                 "Node %s uses %" PRIu64 " %% of the %" PRIu64 " MiB of memory at which it rejects new "

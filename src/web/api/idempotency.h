@@ -9,7 +9,8 @@
 
 /* Marks the request's key as in use, before its endpoint runs. Returns false, and sets *action, if a running
  * request on this node has the same key. The retry then starts again from time to time, as it would without
- * a leader, so it holds nothing meanwhile. When its time is up, it gets 409. */
+ * a leader, so it holds nothing meanwhile. When its time is up, it gets 409. A new key waits in the same way
+ * while the keys have no room (node/key_limit.c), and then gets 503. */
 bool idempotency_claim_key(struct exchange *, enum api_action *action);
 /* Hashes the request, if it has a key. `variant` names an option that changes the write's effect, or is
  * NULL. Rejects a malformed key with 400. The route must have ROUTE_TAKES_KEY. */

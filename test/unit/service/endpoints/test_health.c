@@ -161,7 +161,7 @@ TEST(idempotency_keys_are_named_and_the_advice_needs_all_collections) {
   c.view.report.memory_accepted_bytes = c.view.report.memory_used_bytes = 100;
   c.view.memory_advice = "Delete half.";
   ask(&c, "GET", "/v1/cluster", NULL, NULL);
-  assert_non_null(strstr(c.body, "keys take 1 MiB, can grow to 65 MiB, and cannot be deleted. Delete half."));
+  assert_non_null(strstr(c.body, "keys take 1 MiB, and can grow to an eighth of the memory. Delete half."));
   limit_to_news(&c);
   c.view.memory_short = "Memory is low.";
   ask(&c, "GET", "/v1/cluster", NULL, NULL);
