@@ -87,6 +87,7 @@ add_library(coracle_sim OBJECT
   tables.c tables_draw.c tables_model.c
   tokens.c
   upserts.c
+  forgetting.c
   workload.c
   workload_answer.c
   workload_ask.c)
@@ -133,6 +134,7 @@ coracle_test(NAME sim_serial LABEL sim COMMAND coracle-sim --workload serial --f
 coracle_test(NAME sim_upserts LABEL sim COMMAND coracle-sim --workload upserts --first 8)
 coracle_test(NAME sim_changes LABEL sim COMMAND coracle-sim --workload changes --first 4)
 coracle_test(NAME sim_changes_long LABEL sim LONG COMMAND coracle-sim --workload changes --seeds 5..40)
+coracle_test(NAME sim_forgetting LABEL sim COMMAND coracle-sim --workload forgetting --first 4)
 coracle_test(NAME sim_reads LABEL sim COMMAND coracle-sim --workload reads --first 20)
 coracle_test(NAME sim_machines LABEL sim COMMAND coracle-sim --workload machines --first 20)
 # In this seed, a standby meets the leaders of two histories in one term.

@@ -127,6 +127,7 @@ static bool take_response(struct bursts *b, struct burst_call *call) {
   world_trace(b->sim->world, call->client.node, "answers %s %s: %d %.400s", call->method,
               bytes_text(&call->target), answer->status, (const char *)answer->body.data);
   if (!b->is_calm && is_interrupted(call, answer)) return false;
+  if (b->may_lack_room_for_keys && answer_is(answer, "busy")) return false;
   if (answer->status >= 500) burst_call_fail(call, "a request fails without a cause");
   if (answer->status >= 300) check_refusal(b, call);
   if (call->is_backup && answer->status == 200) {
@@ -255,7 +256,8 @@ void bursts_run(struct bursts *b, int bursts_n) {
   memset(s->restart_ms, 0, sizeof s->restart_ms); /* the nodes run already */
   for (int i = 0; i < bursts_n; i++) {
     send_burst(b);
-    await_responses(b, (int)sim_dice(s, BURST_CALLS / 2));
+    await_responses(b, b->rest != NULL ? 0 : (int)sim_dice(s, BURST_CALLS / 2));
+    if (b->rest != NULL) b->rest(b->workload);
   }
   await_responses(b, 0);
   faults_end(s);

@@ -44,6 +44,8 @@ struct bursts {
   void (*check)(void *workload, struct burst_call *, int status, json_t *body);
   const char *const *refusals;  /* the problem codes that may come, up to a NULL */
   unsigned late_faults_percent; /* for long requests: faults also strike while the clients only wait */
+  void (*rest)(void *workload); /* lets time pass after each burst; may be NULL */
+  bool may_lack_room_for_keys;  /* a keyed write may get 503 without a fault */
 
   const struct model *model;
   struct burst_call calls[BURST_CALLS_MAX];

@@ -156,6 +156,7 @@ static void print_counts(const uint64_t counts[COUNTS_N]) {
          counts[COUNT_REQUESTS], counts[COUNT_ANSWERED], counts[COUNT_TRANSACTIONS], counts[COUNT_PATCHES],
          counts[COUNT_DROPS], counts[COUNT_INDEXES], counts[COUNT_KEYS], counts[COUNT_RESENT],
          counts[COUNT_REPLAYED]);
+  printf("idempotency keys: %" PRIu64 " forgotten\n", counts[COUNT_FORGOTTEN_KEYS]);
   printf("late copies: %" PRIu64 " replayed, %" PRIu64 " of them with the first body, %" PRIu64
          " as refusals\n",
          counts[COUNT_LATE_COPIES], counts[COUNT_LATE_BODIES], counts[COUNT_LATE_REFUSALS]);

@@ -77,6 +77,7 @@ static void begin(struct sim *s, uint64_t seed, enum workload workload) {
       .compact_bytes = s->plan.compact_bytes,
       .chunk_bytes_max = s->plan.chunk_bytes_max,
       .operations_per_turn = s->plan.operations_per_turn,
+      .key_bytes_max = workload == WORKLOAD_FORGETTING ? FORGETTING_KEYS_MAX * STORE_KEY_MEMORY_BYTES : 0,
       .resident_bytes = s->plan.resident_bytes,
       .deletions_max = s->plan.deletions_max});
   current_world = s->world;
@@ -365,7 +366,8 @@ void sim_run(uint64_t seed, enum workload workload, struct sim_result *result) {
       [WORKLOAD_LINKS] = links_run,       [WORKLOAD_TABLES] = tables_run,
       [WORKLOAD_MEMORY] = tables_run,     [WORKLOAD_REFERENCES] = references_run,
       [WORKLOAD_SERIAL] = serial_ids_run, [WORKLOAD_REPAIRS] = repairs_run,
-      [WORKLOAD_UPSERTS] = upserts_run, [WORKLOAD_CHANGES] = keyed_changes_run};
+      [WORKLOAD_UPSERTS] = upserts_run, [WORKLOAD_CHANGES] = keyed_changes_run,
+      [WORKLOAD_FORGETTING] = forgetting_run};
   struct sim *s = memory_alloc(sizeof *s);
   begin(s, seed, workload);
   if (own_runs[workload] != NULL) {

@@ -102,6 +102,7 @@ enum workload {
   WORKLOAD_REPAIRS, /* plain writes, while files are damaged under running nodes, and repairs are hindered */
   WORKLOAD_UPSERTS, /* upserts of a few keys, beside patches, deletes and changes of the key */
   WORKLOAD_CHANGES, /* bulk changes and imports with idempotency keys, which retries continue */
+  WORKLOAD_FORGETTING, /* keyed writes over minutes, with room for few keys */
   WORKLOADS_N,
 };
 
@@ -181,6 +182,7 @@ enum count {
   COUNT_KEYS,          /* idempotency keys: one each write that has one */
   COUNT_RESENT,        /* sent again with its key */
   COUNT_REPLAYED,      /* answered as one that was sent again, and had been decided before */
+  COUNT_FORGOTTEN_KEYS, /* that a leader has logged */
   COUNT_LATE_COPIES,   /* late copies that got a replay */
   COUNT_LATE_BODIES,   /* late copies that got the first response's body */
   COUNT_LATE_REFUSALS, /* late copies that got the replay of a refusal */
@@ -429,9 +431,13 @@ void upserts_run(struct sim *);
 /* keyed_changes.c: runs a whole seed of WORKLOAD_CHANGES */
 void keyed_changes_run(struct sim *);
 
+/* forgetting.c: runs a whole seed of WORKLOAD_FORGETTING, whose nodes have room for so many keys */
+enum { FORGETTING_KEYS_MAX = 128 };
+void forgetting_run(struct sim *);
+
 static inline bool workload_has_bursts(enum workload workload) {
   return workload == WORKLOAD_REFERENCES || workload == WORKLOAD_SERIAL || workload == WORKLOAD_UPSERTS ||
-         workload == WORKLOAD_CHANGES;
+         workload == WORKLOAD_CHANGES || workload == WORKLOAD_FORGETTING;
 }
 
 /* heap.c */

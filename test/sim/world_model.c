@@ -419,7 +419,7 @@ static void remember(struct world *w, struct model *m, const struct store_key *k
 /* Returns NULL before the change's first entry. The caller has ruled out that it has ended. */
 static struct model_progress *find_progress(const struct model *m, const struct command_once *once) {
   const uint64_t *place = ledger_get(&m->progress_places, digest_hash(once->key));
-  return place != NULL ? queue_at(&m->progresses, (size_t)*place - 1) : NULL;
+  return place != NULL && *place > 0 ? queue_at(&m->progresses, (size_t)*place - 1) : NULL;
 }
 
 /* The key of a change admits only the next entry of that change. */
@@ -458,9 +458,14 @@ static const struct store_key *find_key(const struct model *m, const uint8_t dig
 }
 
 static void forget_keys(struct model *m, uint64_t revision) {
-  for (const struct store_key *key; (key = queue_at(&m->keys, m->forgotten_keys_n)) != NULL && key->revision <= revision;
-       m->forgotten_keys_n++)
+  for (; m->forgotten_keys_n < m->keys.n; m->forgotten_keys_n++) {
+    const struct store_key *key = queue_at(&m->keys, m->forgotten_keys_n);
+    if (key->revision > revision) break;
     *ledger_put(&m->key_places, digest_hash(key->once.key)) = 0;
+    if (key->outcome != STORE_CHANGE_ENDED) continue;
+    *ledger_put(&m->progress_places, digest_hash(key->once.key)) = 0;
+    m->forgotten_progresses_n++;
+  }
   if (m->compared_keys_n < m->forgotten_keys_n) m->compared_keys_n = m->forgotten_keys_n;
 }
 
@@ -555,8 +560,8 @@ void model_compare(struct world *w, int node, struct model *m, const struct stor
 
   /* The model has no lists of renames. The state hash compares them between the nodes. Each
    * progress is a document too. */
-  const uint64_t documents_n =
-      store_documents(store) - store_count(store, slice_of(RENAMES_COLLECTION)) - m->progresses.n;
+  const uint64_t documents_n = store_documents(store) - store_count(store, slice_of(RENAMES_COLLECTION)) -
+                               (m->progresses.n - m->forgotten_progresses_n);
   if (documents_n != m->documents_n)
     world_fail(w, "%c has %" PRIu64 " documents at %" PRIu64 ", and there must be %" PRIu64, 'a' + node,
                documents_n, m->applied, m->documents_n);

@@ -62,6 +62,7 @@ struct model {
   struct ledger values;     /* of a document and the value that was written to it: the index of the command */
   struct ledger effects;    /* of an index: 1, if its command changed something */
   size_t forgotten_keys_n;  /* the first of the queue, which `key_places` gives as 0 */
+  size_t forgotten_progresses_n; /* the progresses that have gone with those keys */
   size_t compared_keys_n;   /* of the queue */
   uint64_t expiring_n;      /* documents that are there, and expire */
   uint64_t expired_n;       /* that did */
