@@ -6,6 +6,7 @@
  *   change_checking.c  checks the matches before the first write
  *   change_batch.c     waits and failures; proposes a batch, and counts its outcomes
  *   change_progress.c  stores how far a change with an idempotency key has come, and continues from there
+ *   change_replay.c    finds the documents of its earlier attempts in the log
  *   change_response.c  what the change has done so far, and the response
  *   change_scan.c      scans views for matches, and makes candidates of them */
 #ifndef CORACLE_WRITES_CHANGE_H
@@ -77,7 +78,9 @@ struct change_job {
   bool stops_at_ambiguity;    /* such a document ends the claim with an error */
   struct store_result replay; /* the outcome of the original request with this idempotency key */
 
-  struct replay_search *search; /* finds its document, unless that is a worker's; owned, or NULL */
+  struct replay_search *search; /* finds its documents, except a worker's claim; owned, or NULL */
+  struct queue logged;          /* the documents that change_replay.c has found so far; owned */
+  uint64_t logged_revision;     /* the entry that it reads next */
 
   struct scan scan;
   bool is_scanning;               /* `scan` is open */
@@ -185,6 +188,14 @@ bool change_restore_place(struct exchange *, struct change_job *, const struct s
                           struct error *);
 /* Makes a candidate of the first of `leftovers`, unless that is deleted. */
 void change_take_leftover(struct exchange *, struct change_job *, size_t *budget);
+
+/* ---- change_replay.c ---- */
+
+/* Begins the response to a success. If that lacks the documents of earlier attempts, PHASE_REPLAYING comes
+ * first, whose steps the second function takes. */
+enum api_action change_complete(struct exchange *, struct change_job *);
+enum api_action change_replay_step(struct exchange *, struct change_job *, size_t *budget);
+void change_discard_logged_documents(struct change_job *);
 
 /* ---- change_response.c ---- */
 

@@ -34,8 +34,7 @@ enum api_action change_await_outcome(struct exchange *x, struct change_job *c) {
 
 /* Responds with c->stop, or else with success. */
 static enum api_action respond(struct exchange *x, struct change_job *c) {
-  return c->stop != NULL ? change_respond_error(x, c, c->stop_document, c->stop)
-                         : change_begin_response(x, c);
+  return c->stop != NULL ? change_respond_error(x, c, c->stop_document, c->stop) : change_complete(x, c);
 }
 
 /* Stores the end of a change with a key, and then responds. Otherwise a late copy of the request could
@@ -71,7 +70,7 @@ enum api_action change_handle_end(struct exchange *x, struct change_job *c) {
 }
 
 enum api_action change_finish(struct exchange *x, struct change_job *c) {
-  return c->key.has_key && !c->key.has_ended ? store_end(x, c) : change_begin_response(x, c);
+  return c->key.has_key && !c->key.has_ended ? store_end(x, c) : change_complete(x, c);
 }
 
 enum api_action change_fail(struct exchange *x, struct change_job *c, const struct store_record *document,
@@ -119,7 +118,7 @@ enum api_action change_follow_earlier_attempts(struct exchange *x, struct change
     keyed_change_explain_stuck(&error);
     return stop_for_good(x, c, NULL, &error);
   case EARLIER_COMPLETED:
-    return change_begin_response(x, c);
+    return change_complete(x, c);
   case EARLIER_STOPPED:
     error_set(&error, earlier.problem,
               "The original request with this Idempotency-Key failed with this error. To try again, use a "

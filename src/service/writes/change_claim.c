@@ -111,8 +111,6 @@ enum api_action claim_begin_attempt(struct exchange *x, struct change_job *c) {
   c->phase = PHASE_BINDING;
   c->is_exhausted = c->has_skipped = c->has_skipped_ambiguity = false;
   c->after.n = 0;
-  c->writer.logs_deleted_documents = idempotency_get_key_and_hash(x->call) != NULL && !x->call->minimal &&
-                                     replica_protocol_version(x->replica) >= PROTOCOL_DELETED_DOCUMENTS;
 
   idempotency_rekey_after_conflict(x, was_lost_race, NULL);
   const bool is_repeated = idempotency_find_outcome(x, &c->replay);

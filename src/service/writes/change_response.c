@@ -59,6 +59,8 @@ void change_note_effect(struct exchange *x, struct change_job *c, uint64_t revis
   if (c->progress->has_effect) return;
   c->progress->has_effect = true;
   x->response.revision_before = c->progress->revision_before = revision - 1;
+  /* All writes of an earlier batch may have lost their races, and a replay would not know of that entry. */
+  if (x->call->change_revision != 0) x->response.change_revision = x->call->change_revision = revision;
 }
 
 /* ---- Errors ---- */

@@ -295,7 +295,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
     else if (c->phase == PHASE_CHANGING)
       action = change_documents(x, c, budget);
     else
-      action = claim_replay(x, c, budget);
+      action = c->is_claim ? claim_replay(x, c, budget) : change_replay_step(x, c, budget);
   }
   if (action == API_WORKING) note_advance(x, c); /* a long scan advances without a log entry */
   if (action == API_WORKING && c->phase == PHASE_RESPONDING) action = change_write_response(x, c, budget);
@@ -362,6 +362,7 @@ static void release(struct job *job) {
   free(c->stop);
   store_record_unref(c->stop_document);
   replay_search_free(c->search);
+  change_discard_logged_documents(c);
   for (size_t i = 0; i < sizeof buffers / sizeof *buffers; i++) bytes_close(buffers[i]);
   free(c);
 }
@@ -406,6 +407,9 @@ enum api_action filtered_write(struct exchange *x) {
   /* Even the minimal response to a claim needs its document, for the headers. */
   if (claims || (limit <= CHANGE_LISTED_MAX && !x->call->minimal))
     c->documents = memory_alloc((size_t)limit * sizeof(struct store_record *));
+  c->writer.logs_deleted_documents = c->documents != NULL && !x->call->minimal &&
+                                     idempotency_get_key_and_hash(x->call) != NULL &&
+                                     replica_protocol_version(x->replica) >= PROTOCOL_DELETED_DOCUMENTS;
 
   /* A claim that succeeds needs no read, so it tries without one. */
   job_begin(x, &c->job, &type);

@@ -20,9 +20,9 @@ struct replay_search {
 };
 
 struct replay_search *replay_search_new(const struct exchange *x, const struct store_result *first) {
-  assert(first->replayed && first->record == NULL && first->operations == NULL);
+  assert(first == NULL || (first->replayed && first->record == NULL && first->operations == NULL));
   struct replay_search *search = memory_alloc(sizeof *search);
-  *search = (struct replay_search){.first = *first,
+  *search = (struct replay_search){.first = first != NULL ? *first : (struct store_result){0},
                                    .give_up_ms = x->view->now_ms + WAIT_DEFAULT_MS,
                                    .watchers = x->api->watchers,
                                    .watcher.owner = x->waiter};
@@ -42,6 +42,8 @@ const struct store_result *replay_search_outcome(const struct replay_search *sea
 
 struct store_record *replayed_write_to_record(const struct replayed_write *write) {
   assert(write->body.n > 0);
+  /* The record is constant, apart from its count of references. */
+  if (write->record != NULL) return store_record_ref((struct store_record *)(uintptr_t)write->record);
   return store_record_of_version(write->collection, write->id, write->body, write->revision,
                                  write->expires_ms);
 }
@@ -124,83 +126,91 @@ static bool find_in_store(const struct exchange *x, const struct store_result *f
   return true;
 }
 
-static bool is_erased(const struct exchange *x, const struct store_result *first) {
-  return store_forget_revision(replica_store(x->replica)) > first->revision;
-}
+bool replayed_write_read(const struct exchange *x, uint64_t revision, const struct command *entry,
+                         const struct command *logged, struct replayed_write *write) {
+  const struct store *store = replica_store(x->replica);
+  const bool is_erased = store_forget_revision(store) > revision; /* rule 3 */
+  *write = (struct replayed_write){.collection = logged->collection,
+                                   .id = logged->id,
+                                   .is_delete = logged->type == COMMAND_DELETE,
+                                   .revision = revision};
 
-/* The count of a delete holds without its document, so a delete is never missing. */
-static void take_delete(const struct exchange *x, const struct store_result *first,
-                        const struct command *logged, struct replayed_write *write) {
-  const uint64_t expires_ms = logged->deleted.expires_ms;
-  write->outcome = STORE_DELETED;
-  if (logged->deleted.body.n == 0 || is_erased(x, first)) return; /* rule 3 */
-  if (expires_ms != 0 && has_passed(x, expires_ms)) return;       /* rule 4 */
-  write->body = logged->deleted.body;
-  write->revision = logged->revision;
-  write->expires_ms = expires_ms;
+  if (write->is_delete) {
+    const uint64_t expires_ms = logged->deleted.expires_ms;
+    write->outcome = STORE_DELETED;
+    if (logged->deleted.body.n == 0 || is_erased) return false;
+    if (expires_ms != 0 && has_passed(x, expires_ms)) return false; /* rule 4 */
+    write->body = logged->deleted.body;
+    write->revision = logged->revision;
+    write->expires_ms = expires_ms;
+    return true;
+  }
+
+  const struct store_record *current = store_get(store, logged->collection, logged->id);
+  write->body = logged->body;
+  if (logged->condition == COMMAND_UNCHANGED) write->revision = logged->revision;
+  if (current == NULL || current->revision != write->revision)
+    return !is_erased && find_deadline(x, entry, logged, current, write); /* rule 4 */
+  write->record = current;
+  write->expires_ms = store_record_expires_ms(current);
+  return !is_expired(x, current); /* rule 4 */
 }
 
 static bool find_in_entry(const struct exchange *x, const struct store_result *first,
-                          const struct coracle_raft_entry *entry, struct replayed_write *writes, size_t n) {
-  struct command command;
-  struct command_once once;
-  bool has_once;
-  if (command_decode(entry->data, entry->bytes, &command, &once, &has_once) != 0) return false;
-  if (command.origin.kind == ORIGIN_NONE || !slice_is(command.origin.token, x->call->grant->name))
-    return false; /* rule 1 */
-
-  struct slice left = command.encoded_operations;
+                          const struct command *entry, struct replayed_write *writes, size_t n) {
+  struct slice left = entry->encoded_operations;
   for (size_t i = 0; i < n; i++) { /* rule 2 */
     struct replayed_write *write = &writes[i];
-    struct command logged = command;
-    if (command.type == COMMAND_TRANSACTION && !command_next(&left, &logged)) return false;
-    /* The retry's rights were checked for its own collections. */
-    if (!slice_equal(logged.collection, write->collection)) return false;
-    *write = (struct replayed_write){.collection = write->collection,
-                                     .id = logged.id,
-                                     .is_delete = write->is_delete,
-                                     .revision = first->revision,
-                                     .actions = left};
+    struct command logged = *entry;
+    if (entry->type == COMMAND_TRANSACTION && !command_next(&left, &logged)) return false;
 
-    /* A cascade turns the transaction's own put of a child into a delete (references/integrity.h). */
-    if (logged.type == COMMAND_DELETE) {
-      take_delete(x, first, &logged, write);
-      continue;
-    }
-    if (write->is_delete || logged.type != COMMAND_PUT) return false;
+    /* The retry's rights were checked for its own collections. A cascade may have turned the transaction's
+     * own put of a child into a delete (references/integrity.h). */
+    const bool is_same_write =
+        logged.type == COMMAND_DELETE || (logged.type == COMMAND_PUT && !write->is_delete);
+    if (!is_same_write || !slice_equal(logged.collection, write->collection)) return false;
 
-    const struct store_record *current = store_get(replica_store(x->replica), logged.collection, logged.id);
-    write->body = logged.body;
-    if (logged.condition == COMMAND_UNCHANGED) write->revision = logged.revision;
-    if (current != NULL && current->revision == write->revision) {
-      if (is_expired(x, current)) return false; /* rule 4 */
-      write->record = current;
-      write->expires_ms = store_record_expires_ms(current);
-    } else if (is_erased(x, first) || !find_deadline(x, &command, &logged, current, write)) {
-      return false; /* rules 3 and 4 */
-    }
-    if (!find_outcome(first, i, &logged, write)) return false;
+    /* The status and the counts of a delete hold without its document. */
+    const bool has_version = replayed_write_read(x, first->revision, entry, &logged, write);
+    write->actions = left;
+    if (!write->is_delete && !(has_version && find_outcome(first, i, &logged, write))) return false;
   }
   return true;
+}
+
+enum replay_finding replay_search_entry(struct replay_search *search, const struct exchange *x,
+                                        uint64_t revision, struct command *command) {
+  const uint64_t now_ms = x->view->now_ms;
+  assert(!watcher_is_queued(&search->watcher));
+
+  const struct coracle_raft_entry *entry = replica_applied_entry(x->replica, revision);
+  if (entry != NULL) {
+    struct command_once once;
+    bool has_once;
+    const bool is_own = command_decode(entry->data, entry->bytes, command, &once, &has_once) == 0 &&
+                        command->origin.kind != ORIGIN_NONE &&
+                        slice_is(command->origin.token, x->call->grant->name); /* rule 1 */
+    return is_own ? REPLAY_HAS_WRITES : REPLAY_LACKS_WRITES;
+  }
+
+  /* Readers get one load at a time, so this replay may have to ask several times. */
+  const bool can_load =
+      replica_can_load(x->replica, revision) || replica_can_load_from_history(x->replica, revision);
+  if (!can_load || now_ms >= search->give_up_ms) return REPLAY_LACKS_WRITES;
+  replica_want_entry(x->replica, revision);
+  watchers_await_log_load(search->watchers, &search->watcher, now_ms + LOAD_CHECK_MS);
+  return REPLAY_AWAITS_ENTRY;
 }
 
 enum replay_finding replay_search_step(struct replay_search *search, const struct exchange *x,
                                        struct replayed_write *writes, size_t n) {
   const struct store_result *first = &search->first;
-  const uint64_t now_ms = x->view->now_ms;
-  assert(!watcher_is_queued(&search->watcher));
+  struct command entry;
+  assert(first->replayed);
   x->call->units += n * LOOKUP_UNITS;
   if (find_in_store(x, first, writes, n)) return REPLAY_HAS_WRITES;
 
-  const struct coracle_raft_entry *entry = replica_applied_entry(x->replica, first->revision);
-  if (entry != NULL)
-    return find_in_entry(x, first, entry, writes, n) ? REPLAY_HAS_WRITES : REPLAY_LACKS_WRITES;
-
-  /* Readers get one load at a time, so this replay may have to ask several times. */
-  const bool can_load = replica_can_load(x->replica, first->revision) ||
-                        replica_can_load_from_history(x->replica, first->revision);
-  if (!can_load || now_ms >= search->give_up_ms) return REPLAY_LACKS_WRITES;
-  replica_want_entry(x->replica, first->revision);
-  watchers_await_log_load(search->watchers, &search->watcher, now_ms + LOAD_CHECK_MS);
-  return REPLAY_AWAITS_ENTRY;
+  const enum replay_finding finding = replay_search_entry(search, x, first->revision, &entry);
+  if (finding != REPLAY_HAS_WRITES) return finding;
+  return find_in_entry(x, first, &entry, writes, n) ? REPLAY_HAS_WRITES : REPLAY_LACKS_WRITES;
 }

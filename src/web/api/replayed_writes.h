@@ -33,13 +33,13 @@ struct replayed_write {
   const struct store_record *record; /* that document if it is unchanged; otherwise NULL */
 };
 
-/* Returns a copy of the version in write->body, with one reference. */
+/* Returns a reference to the version in write->body. It is a copy, unless the store still has it. */
 struct store_record *replayed_write_to_record(const struct replayed_write *);
 
 /* The state of one replay, which belongs to a job. */
 struct replay_search;
 
-/* `first` is the replayed outcome of a write that has succeeded. */
+/* `first` is the replayed outcome of a write that has succeeded, or NULL for a bulk change. */
 struct replay_search *replay_search_new(const struct exchange *, const struct store_result *first);
 void replay_search_free(struct replay_search *); /* accepts NULL */
 const struct store_result *replay_search_outcome(const struct replay_search *);
@@ -53,5 +53,15 @@ enum replay_finding {
 /* Completes the request's writes, which are in the order of the log entry. */
 enum replay_finding replay_search_step(struct replay_search *, const struct exchange *,
                                        struct replayed_write *writes, size_t n);
+
+/* ---- For a bulk change, which has several entries ---- */
+
+/* Finds one entry, by rule 1. The texts of *entry are borrowed until the job's step ends. */
+enum replay_finding replay_search_entry(struct replay_search *, const struct exchange *, uint64_t revision,
+                                        struct command *entry);
+/* Fills in *write from a put or delete of that entry, but not the outcome of a put. Returns false if its
+ * version cannot be shown. */
+bool replayed_write_read(const struct exchange *, uint64_t revision, const struct command *entry,
+                         const struct command *logged, struct replayed_write *write);
 
 #endif

@@ -212,9 +212,36 @@ def test_a_replayed_delete_by_filter_has_its_document(node):
         assert node.put(f"job{due}", json.dumps({"due": due, "mail": "ada@example.org"})).status == 201
     pops = [Write(node, f"pop{i}", "DELETE", f"{ITEMS}?due:lte=5&sort=due&limit=1{options}")
             for i, options in enumerate(("", "&fields=id", "&with=revision"))]  # fmt: skip
-    assert [pop.first.json()["documents"][0]["id"] for pop in pops] == ["job0", "job1", "job2"]
+    assert all(f'"job{i}"'.encode() in pop.first.body for i, pop in enumerate(pops))
     assert all(pop.is_repeated(node) for pop in pops)
     assert [job["id"] for job in node.get(ITEMS).json()] == ["job3"]
+
+
+def import_jobs(node, jobs_n, text=""):
+    lines = "".join(json.dumps({"id": f"job{i}", "due": -i, "text": text}) + "\n" for i in range(jobs_n))
+    assert node.request("POST", ITEMS, lines, {"Content-Type": "application/x-ndjson"}).status == 200
+
+
+@pytest.mark.parametrize("method, body", [("DELETE", None), ("PATCH", {"done": True})])
+def test_a_replayed_bulk_change_lists_its_documents(node, method, body):
+    """Method: the documents need several entries, which leave the memory."""
+    import_jobs(node, 900, "x" * 2000)
+    writes = [Write(node, order, method, f"{ITEMS}?done:exists=false&limit=400{order}", body)
+              for order in ("&sort=due", "&fields=id")]  # fmt: skip
+    assert [len(write.first.json()["documents"]) for write in writes] == [400, 400]
+    assert all(write.is_repeated(node) for write in writes)
+    drop(node, "items")
+    write_megabytes(node, 3)
+    assert all(write.is_repeated(node) for write in writes)
+
+
+def test_workers_that_race_for_jobs_each_get_their_own_again(node):
+    import_jobs(node, 800)
+    with ThreadPoolExecutor(4) as pool:
+        pop = ITEMS + "?due:lte=0&sort=due&limit=20"
+        pops = list(pool.map(lambda number: Write(node, f"pop{number}", "DELETE", pop), range(32)))
+    assert len({job["id"] for pop in pops for job in pop.first.json()["documents"]}) == 32 * 20
+    assert all(pop.is_repeated(node) for pop in pops)
 
 
 @pytest.mark.parametrize("ids", ["id:eq=7", "id=7", "filter=" + quote('{"id":{"in":[7,"7"]}}')])
@@ -240,9 +267,10 @@ def test_another_token_gets_no_old_version(node):
         writes.append(Write(node, name, method, f"{ITEMS}/{name}", {}, ada) if method else
                       transact(node, name, patch, headers=ada))  # fmt: skip
     assert all(write.replay(node, bob) == write.first.body for write in writes)  # Bob can read these anyway.
-    assert node.put("d", '{"secret":"private"}').status == 201
-    pop = Write(node, "pop", "DELETE", ITEMS + "?id:eq=d&limit=1", headers=ada)
-    assert b"private" in pop.replay(node) and pop.replay(node, bob) == b'{"changed":1}'
+    for limit in 1, 2:
+        assert node.put("d", '{"secret":"private"}').status == 201
+        pop = Write(node, f"pop{limit}", "DELETE", f"{ITEMS}?id:eq=d&limit={limit}", headers=ada)
+        assert b"private" in pop.replay(node) and pop.replay(node, bob) == b'{"changed":1}'
 
     assert node.put("a", "{}").status == 200
     for name in "bc":
@@ -265,12 +293,12 @@ def test_the_actions_of_references_stay_hidden(node):
 def test_a_forget_erases_the_bodies_of_replays(node):
     erased = [Write(node, "put", "PUT", ITEMS + "/a", {"n": 1}), transact(node, "transaction", put("items/b", n=1))]
     kept = Write(node, "kept", "PUT", "/v1/collections/kept/a", {"n": 1})
-    pop = Write(node, "pop", "DELETE", ITEMS + "?n:eq=1&limit=1")
+    pops = [Write(node, f"pop{limit}", "DELETE", f"{ITEMS}?n:eq=1&limit={limit}") for limit in (1, 2)]
     drop(node, "items")
-    assert all(write.is_repeated(node) for write in (*erased, pop))
+    assert all(write.is_repeated(node) for write in (*erased, *pops))
     assert node.request("POST", "/v1/cluster/forget").status < 300
     assert [write.replay(node) for write in erased] == [b"", b""]
-    assert kept.is_repeated(node) and pop.replay(node) == b'{"changed":1}'
+    assert kept.is_repeated(node) and {pop.replay(node) for pop in pops} == {b'{"changed":1}'}
 
 
 def test_an_expired_version_does_not_come_back(node):
