@@ -108,6 +108,18 @@ TEST(layouts_are_pinned) {
   assert_layout(&command, VECTOR_ONCE VECTOR_DROP);
 }
 
+TEST(layouts_of_a_deleted_version_and_of_forgotten_keys_are_pinned) {
+  struct command command = {.type = COMMAND_DELETE,
+                            .condition = COMMAND_IF_REVISION,
+                            .revision = 7,
+                            .collection = slice_of("c"),
+                            .id = slice_of("d"),
+                            .deleted = {slice_of("{}"), 9}};
+  assert_layout(&command, "02 03 0700000000000000 01 63 0100 64 0900000000000000 7b7d ");
+  command = (struct command){.type = COMMAND_FORGET_KEYS, .revision = 7};
+  assert_layout(&command, "1e 0700000000000000 ");
+}
+
 enum { CLOCK_MS = 0x55, LASTS_MS = 30000 };
 #define CLOCK_HEX "09 5500000000000000 "
 

@@ -186,3 +186,26 @@ TEST(waiting_claims_are_evicted_before_proposed_ones) {
   free(late);
   world_free(w);
 }
+
+/* A node of the last release could not read such an entry. */
+TEST(a_delete_logs_its_document_only_once_all_nodes_are_upgraded) {
+  for (unsigned has_older = 0; has_older < 2; has_older++) {
+    struct world *w = world_new_formed(&(struct world_options){
+        .seed = 1, .nodes = 3, .durable = true, .peers = true, .older = has_older << 2});
+    world_run(w, ELECTION_TIMEOUT_MS);
+    assert_int_equal(world_status(w, world_leader(w), "PUT", "/v1/collections/c/a", "{\"due\":1}"), 201);
+    struct client client;
+    client_open(&client, w, world_leader(w));
+    for (size_t attempt = 0; attempt < 2; attempt++) {
+      client_ask_if(&client, "DELETE", "/v1/collections/c?due:eq=1&limit=1", NULL,
+                    "Idempotency-Key: pop\r\n");
+      WORLD_UNTIL(w, client_answers(&client) > attempt, 20000);
+    }
+    const char *first = (const char *)client_answer(&client, 0)->body.data;
+    assert_non_null(strstr(first, "\"documents\""));
+    assert_string_equal((const char *)client_answer(&client, 1)->body.data,
+                        has_older ? "{\"changed\":1}" : first);
+    client_close(&client);
+    world_free(w);
+  }
+}
