@@ -103,7 +103,9 @@ TEST(a_limit_counts_all_attempts) {
   begin(&c, "DELETE", ITEMS "?n:eq=0&limit=300");
   interrupt_after(&c, 1);
   put_item(&c, "items", 0, 0); /* a new document with the id of a deleted one stays */
-  expect_retry(&c, "DELETE", ITEMS "?n:eq=0&limit=300", 200, "{\"changed\":300}");
+  expect_retry(&c, "DELETE", ITEMS "?n:eq=0&limit=300", 200,
+               "{\"changed\":300,\"documents\":[{\"id\":\"0000\"");
+  assert_non_null(strstr(c.body, "\"0299\"}]}")); /* the documents of both attempts */
   assert_count(&c, ITEMS "?id:lt=0300", "1");
   assert_count(&c, ITEMS, "301");
   client_close(&c);
