@@ -175,7 +175,7 @@ def all_runs(build: Path, scale: float, seed: int) -> dict[str, list[Step]]:
             pytest("cluster/data/test_random_upserts.py", TORTURE_ROUNDS=kills(20)),
             *simulations(1000, "--workload", "upserts"),
         ],
-        "filters": [pytest("cluster/data/test_random_filters.py", FILTERS=size("FILTERS", scaled(20_000)))],
+        "filters": [pytest("cluster/data/test_random_filters.py", FILTERS=size("QUERIES", scaled(20_000)))],
         "joins": [pytest("cluster/data/test_random_joins.py", JOINS=f"{size('QUERIES', scaled(10_000))} postgres")],
         "filling": [
             *part(

@@ -257,7 +257,9 @@ static void write_shape(struct fuzz_input *in, struct shape shape, unsigned leve
   bytes_append_string(value, shape.value);
 }
 
-static void check_path(struct fuzz_input *in, struct node *node, size_t slice_units) {
+/* A subschema with names and without a type checks the names, although it also allows any array. So if a
+ * choice has put an array there, a name may be refused that one of its elements has. */
+static void check_path(struct fuzz_input *in, struct node *node, size_t slice_units, bool may_hide_names) {
   static const char *const first_steps[] = {"a", "a", "name", "name", "nmae"};
   static const char *const steps[] = {"a", "a", "name", "name", "0", "1", "*", "*", "nmae", "größe", "~1"};
   const char *first = CHOOSE(in, first_steps);
@@ -273,7 +275,7 @@ static void check_path(struct fuzz_input *in, struct node *node, size_t slice_un
 
   const long plain = count_matches(node, "plain", &filter, slice_units);
   const long strict = count_matches(node, "strict", &filter, slice_units);
-  FUZZ_CHECK(strict == plain || (strict == REFUSED && plain == 0));
+  FUZZ_CHECK(strict == plain || (strict == REFUSED && (plain == 0 || may_hide_names)));
   if (!is_damaged && strcmp(first, "nmae") == 0) FUZZ_CHECK(strict == REFUSED);
   bytes_close(&path);
   bytes_close(&filter);
@@ -287,7 +289,10 @@ static void fuzz_paths(struct fuzz_input *in, struct node *node, size_t slice_un
   append_json(&document, bytes_text(&value));
   add(node, "/v1/collections/plain", &document);
   add(node, "/v1/collections/strict", &document);
-  for (unsigned i = 0; i < PATHS; i++) check_path(in, node, slice_units);
+  const bool has_choice =
+      strstr(bytes_text(&schema), "anyOf") != NULL || strstr(bytes_text(&schema), "else") != NULL;
+  const bool may_hide_names = has_choice && strchr(bytes_text(&value), '[') != NULL;
+  for (unsigned i = 0; i < PATHS; i++) check_path(in, node, slice_units, may_hide_names);
   bytes_close(&schema);
   bytes_close(&value);
   bytes_close(&document);

@@ -276,6 +276,11 @@ static bool has_duplicates(const struct crowd *crowd, enum uniqueness kind, uint
   return false;
 }
 
+/* A client asks for `caseless`, and the cluster's protocol decides which letters that covers. */
+static enum uniqueness as_declared(enum uniqueness kind) {
+  return uniqueness_ignores_case(kind) ? UNIQUE_ASCII : uniqueness_comparison(kind);
+}
+
 static void check_declaration(struct sim *s, enum uniqueness kind, int status,
                               const struct outcome *outcome) {
   if (has_code(outcome->text, "write_conflict")) return; /* the index was removed meanwhile */
@@ -283,7 +288,7 @@ static void check_declaration(struct sim *s, enum uniqueness kind, int status,
   s->counts[COUNT_DUPLICATES] += status == 409;
   for (uint64_t index = outcome->from; index <= outcome->until; index++) {
     const uint64_t *enforced = ledger_get(&crowd_model(s)->unique.history, index);
-    if (status < 300 && enforced != NULL && *enforced == kind) return;
+    if (status < 300 && enforced != NULL && as_declared((enum uniqueness)(*enforced)) == kind) return;
     if (has_code(outcome->text, "not_unique") && has_duplicates(s->crowd, kind, index)) return;
   }
   world_fail(s->world,

@@ -20,7 +20,7 @@ static struct slice value_in(const struct model_unique *u, struct slice body) {
 static bool collide(const struct model_unique *u, enum uniqueness kind, struct slice a, struct slice b) {
   const struct slice x = value_in(u, a), y = value_in(u, b);
   if (kind == UNIQUE_NONE || x.n == 0) return false;
-  return kind == UNIQUE_ASCII ? slice_equal_caseless(x, y) : slice_equal(x, y);
+  return uniqueness_ignores_case(kind) ? slice_equal_caseless(x, y) : slice_equal(x, y);
 }
 
 /* Finds the indexed collection's next document, from number *at on. */

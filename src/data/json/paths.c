@@ -150,11 +150,17 @@ void json_path_append(const struct json_path *path, uint64_t stars, struct bytes
 
 /* ---- The walk ---- */
 
-/* Returns the step of a path that chooses among the items of the innermost level. An array in which a copy
- * looks for a name uses up no step. */
+/* An array in which a copy looks for a name uses up no step, since the name applies to each element. */
+static inline bool uses_up_step(const struct finder_level *level, size_t path, const struct json_step *step) {
+  return (level->every >> path & 1) == 0 || !json_step_is_name(step);
+}
+
+/* Returns the step of a path that chooses among the items of the innermost level. */
 static inline size_t current_step(const struct json_finder *f, size_t path) {
-  size_t step = f->depth - 1;
-  for (size_t i = 0; f->repeated != 0 && i + 1 < f->depth; i++) step -= f->levels[i].named >> path & 1;
+  if (f->repeated == 0) return f->depth - 1;
+  const struct json_step *steps = f->paths->paths[path].steps;
+  size_t step = 0;
+  for (size_t i = 0; i + 1 < f->depth; i++) step += uses_up_step(&f->levels[i], path, &steps[step]);
   return step;
 }
 
@@ -189,9 +195,7 @@ static void note_paths_without_position(struct json_finder *f, struct finder_lev
     const struct json_step *step = step_of(f, (size_t)__builtin_ctzll(left));
     if (step->index != SIZE_MAX) continue;
     if (json_step_is_name(step)) f->in_arrays |= left & -left;
-    if (f->copy == NULL) continue;
-    level->every |= left & -left;
-    if (json_step_is_name(step)) level->named |= left & -left;
+    if (f->copy != NULL) level->every |= left & -left;
   }
   f->repeated |= level->every;
 }
@@ -211,8 +215,8 @@ static inline void choose_paths(struct json_finder *f, struct finder_level *leve
                                 bool is_escaped) {
   uint64_t ends = 0, deeper = 0;
   for (uint64_t left = level->live & f->missing; left != 0; left &= left - 1) {
-    const struct json_path *path = &f->paths->paths[__builtin_ctzll(left)];
-    const size_t at = current_step(f, (size_t)__builtin_ctzll(left));
+    const size_t number = (size_t)__builtin_ctzll(left), at = current_step(f, number);
+    const struct json_path *path = &f->paths->paths[number];
     const struct json_step *step = &path->steps[at];
     const size_t wanted_n = step->name.n + 2; /* with quotes */
     bool leads_on;
@@ -223,7 +227,7 @@ static inline void choose_paths(struct json_finder *f, struct finder_level *leve
     else
       leads_on = name.n == wanted_n && memcmp(name.at + 1, step->name.at, step->name.n) == 0;
     if (!leads_on) continue;
-    if (at + 1 == path->n && (level->named & left & -left) == 0)
+    if (at + 1 == path->n && uses_up_step(level, number, step))
       ends |= left & -left;
     else
       deeper |= left & -left;

@@ -55,7 +55,6 @@ struct finder_level {
   uint64_t live;  /* bits: the paths that lead into it */
   uint64_t ends;  /* bits: the paths that end with it */
   uint64_t every; /* bits: the paths that lead to each element of this array; only in a copy */
-  uint64_t named; /* bits: those of them that do so by a name, which then applies to the element */
   const char *begin;
   size_t index; /* of the next element */
   bool is_object;

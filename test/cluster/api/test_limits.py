@@ -130,6 +130,7 @@ CONSTANTS = {
     "Collections with a search": ("SEARCHES_MAX", 1),
     "Bytes of a transaction's documents, after patches": ("CORACLE_RAFT_ENTRY_BYTES_MAX", 1),
     "Idempotency keys remembered": ("STORE_KEYS_MAX", 1),
+    "Interrupted bulk updates and imports that a retry can continue": ("UNFINISHED_CHANGES_MAX", 1),
     "Requests under way on a connection": ("PIPELINE_MAX", 1),
     "Seconds to send headers": ("HEAD_DEADLINE_MS", 1000),
     "Seconds to send a body, or 64 KiB of an import": ("BODY_DEADLINE_MS", 1000),

@@ -45,7 +45,7 @@ def declare(node, kind):
 def test_a_backup_has_them(node, make_cluster, kind):
     declare(node, kind)
     version, lines = lines_of(node)
-    assert (version, len(lines)) == (10, len(NEW_DECLARATIONS[kind]))
+    assert (version, len(lines)) == (11, len(NEW_DECLARATIONS[kind]))
     other = make_cluster(1).start().wait_leader()
     assert restore(other, backup_of(node)).status == 200
     assert {other.request("PUT", *request).status for request in NEW_DECLARATIONS[kind]} == {200}

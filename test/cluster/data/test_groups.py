@@ -124,9 +124,22 @@ def having(nodes, conditions):
     return f"documents.rowid in (select document from ({nodes}) where {' or '.join(conditions)})"
 
 
+def range_tests(comparison, bounds):
+    """A number meets the string "1" by value, and a year meets the dates. A text meets all strings by bytes."""
+    text, number = bounds[0][1:], next((bound for bound in bounds if bound[0] == NUMBER), None)
+    is_date = f"value like '{STRING}2026-%'" if text == "2026" else "false"
+    tests = [f"{is_date} and '2026' {comparison} '2026'"]
+    if number is None:
+        return [*tests, f"value like '{STRING}%' and not {is_date} and value {comparison} {literal(bounds[0])}"]
+    return [*tests, f"value like '{NUMBER}%' and value {comparison} '{number}' collate value",
+            f"value = '{STRING}1' and '{NUMBER}1' {comparison} '{number}' collate value"]
+
+
 def filter_sql(field, operator, operands):
     if operator in POSITIVE:
-        return f"not {filter_sql(field, POSITIVE[operator], operands)}"
+        needs_field = operator != "notContains" and "null" in operands
+        has_field = having(nodes_at(field), ["true"]) if needs_field else "true"
+        return f"({has_field} and not {filter_sql(field, POSITIVE[operator], operands)})"
     if operator == "exists":
         return ("" if operands == ["true"] else "not ") + having(nodes_at(field), ["true"])
     values = [value for operand in operands for value in readings(operand)]
@@ -135,9 +148,7 @@ def filter_sql(field, operator, operands):
     if operator in ("eq", "in"):
         return having(nodes_at(field), equal)
     if operator in COMPARISONS:
-        tests = [f"value like '{value[0]}%' and value {COMPARISONS[operator]} {literal(value)} collate value"
-                 for value in values if value[0] in (NUMBER, STRING)]
-        return having(nodes_at(field), tests)
+        return having(nodes_at(field), range_tests(COMPARISONS[operator], values))
     strings = f"select document, substr(value, 2) as text from ({nodes_at(field)}) where type = 'text'"
     if operator.startswith("contains"):
         parts = [f"instr(lower(text), lower({text}))" for text in texts]

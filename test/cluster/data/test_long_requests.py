@@ -105,7 +105,7 @@ def check_serial_order(db, name, ids):
 def test_limits_and_csv_follow_the_pages(db, name):
     """Without the index, which a full node gives up, a scan sorts the ids in several passes."""
     ids = list(range(1, 17001))
-    declare(db, name, {"done": {}})
+    declare(db, name, {"done": {"type": "boolean"}})
     if name == "unindexed":
         assert db.delete(f"{name}/indexes/id").status == 204
     db.load(name, ({"id": n} for n in ids))

@@ -209,7 +209,9 @@ def condition(name: str, filter: dict) -> str:
             terms.append("(" + f" {key[1:]} ".join(condition(name, each) for each in value) + ")")
         else:
             (operator, operand), = value.items() if isinstance(value, dict) else [("eq", value)]
-            if operator == "in":
+            if key == "id":  # 7 and "7" are the same id
+                terms.append(f"key IN ({','.join(literal(str(id)) for id in operand)})")
+            elif operator == "in":
                 terms.append(f"({key} IN ({','.join(map(literal, operand))})) IS TRUE")
             elif operator == "isNull":
                 terms.append(f"({key} IS NULL) = {operand}")

@@ -139,7 +139,7 @@ def test_differences(user):
         "sort=note": [2, 1, 10], "sort=-note": [1, 2, 10],
         shown("code:eq=7"): [1, 2], 'filter={"code":7}': [1],
         "tags:eq=new": [], shown("tags:contains=new"): [1],
-        "lines.sku:eq=oar": [], shown("lines.*.sku:eq=oar"): [1],
+        shown("lines.sku:eq=oar"): [1],
         "name:eq=bea": [], "name:prefix=b": [], "sort=name": [2, 1, 10], "name:contains=b": [2],
         "name:eqCaseless=bea": [2], "name:startsWith=b": [2], "sort=name&collation=caseless": [1, 2, 10],
     }

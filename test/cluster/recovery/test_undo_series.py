@@ -100,10 +100,10 @@ def test_each_document_that_is_left_has_its_line(node):
     assert "  items/lock: it has a time to live\n" in text
 
 
-def test_where_stops_at_a_path_that_lacks_its_star(node):
+def test_where_looks_into_arrays(node):
     before = fill(node, {"a": [{"user": "ada"}], "b": [{"user": "bob"}]})
     for form in (["--change", drop(node)], ["items", "--to", before]):
-        assert "n.*.user" in run(node.folder, *words(node, *form, "--yes", "--where", "n.user:ne=ada"), status=2).stderr
+        assert undo(node, *form, "--dry-run", "--where", "n.user:ne=ada") == {"restore": 1}
         assert undo(node, *form, "--dry-run", "--where", "n.user:ne=eve") == {"restore": 2}
         assert undo(node, *form, "--dry-run", "--where", "n.*.user:ne=ada") == {"restore": 1}
     assert not export_lines(node, "items")

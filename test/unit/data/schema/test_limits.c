@@ -100,7 +100,7 @@ TEST(a_validator_can_abandon_a_document_anywhere_and_gives_memory_back) {
 
   const char *huge = repeated("[", "0,", 50000, "0]");
   assert_in_range(check_in_slices(validator, schema, slice_of(huge), 1000).memory_max, 500000, 2000000);
-  assert_in_range(schema_validator_memory(validator), 1, 12000);
+  assert_in_range(schema_validator_memory(validator), 1, 10000);
   schema_validator_free(validator);
   schema_release(schema);
   bytes_close(&text);
