@@ -77,11 +77,11 @@ def readings(c):
     return found
 
 
-def instant_of(text):
+def instant_of(text, default_zone=None):
     time = TIME.fullmatch(text)
-    if not time or not time[5]:
+    if not time or not (time[5] or default_zone):
         return None
-    zone = "Z" if time[5] == " UTC" else time[5].strip()
+    zone = "Z" if time[5] == " UTC" else (time[5] or default_zone).strip()
     return int(datetime.fromisoformat(f"{time[1]}T{time[3]}{zone}").timestamp()) + Decimal(time[4] or 0)
 
 
@@ -124,7 +124,8 @@ def meets(c, value):
         return equals(c, value)
     if operator == "contains" and isinstance(value, list):
         return any(equals(c, element) for element in value)
-    tests = {"contains": str.__contains__, "startsWith": str.startswith, "endsWith": str.endswith, "eqCaseless": str.__eq__}
+    tests = {"contains": str.__contains__, "startsWith": str.startswith, "endsWith": str.endswith,
+             "eqCaseless": str.__eq__}
     return isinstance(value, str) and any(tests[operator](fold(value), fold(text)) for text in texts)
 
 
@@ -136,18 +137,20 @@ def differs_as_text(c, value):
     return isinstance(value, str) and bool(NUMERIC.fullmatch(value)) and meets(c, value) != as_text
 
 
-def range_is_ambiguous(c, value):
+def range_is_ambiguous(c, value, excludes):
     bound = text_of(c.values[0])
     if not isinstance(value, str) or not (c.in_url or isinstance(c.values[0], str)):
         return False
     if not is_date(value):
-        return differs_as_text(c, value)
+        is_unlike_dates = is_date(bound) and not PERIOD.fullmatch(value[:7])
+        return differs_as_text(c, value) or (is_unlike_dates and meets(c, value) != excludes)
     if PERIOD.fullmatch(bound):
         return c.operator in ("lte", "gt") and value != bound and value.startswith(bound)
     if not TIME.fullmatch(bound):
         return True
-    are_zoned = instant_of(bound) is not None and instant_of(value) is not None
-    return not are_zoned and len(value) > 10 and value[:10] == bound[:10] and value[10] != bound[10]
+    if not TIME.fullmatch(value):
+        return False
+    return meets(c, value) != (sign(instant_of(value, "Z"), instant_of(bound, "Z")) in RANGES[c.operator])
 
 
 def conditions_of(filter, negated=False):
@@ -169,7 +172,16 @@ def matched_kinds(c):
     kinds = {kind_of(each) for each in readings(c) if each is not None}
     if c.in_url and not c.quoted and c.values == [None] * len(c.values):
         return set()
-    return kinds & {"str"} | {"list"} if NEGATIONS.get(c.operator, c.operator) == "contains" else kinds
+    if NEGATIONS.get(c.operator, c.operator) == "contains":
+        return kinds & {"str"} | {"list"} | {f"list of {kind}" for kind in kinds}
+    return kinds
+
+
+def is_of_other_kind(value, kinds):
+    """An array in which `contains` looks counts by its first element."""
+    if isinstance(value, list) and value and value[0] is not None and any("list of" in kind for kind in kinds):
+        return f"list of {kind_of(value[0])}" not in kinds
+    return value is not None and kind_of(value) not in kinds
 
 
 def positive_of(c):
@@ -227,9 +239,9 @@ class Evaluation:
         kinds = negated_kinds(self.scope, c, negated) if is_checked and excludes else set()
 
         def is_met(value):
-            has_other_kind = kinds and value is not None and kind_of(value) not in kinds
+            has_other_kind = kinds and is_of_other_kind(value, kinds)
             is_range = isinstance(c, Condition) and c.operator in RANGES
-            if has_other_kind or (is_checked and is_range and range_is_ambiguous(c, value)):
+            if has_other_kind or (is_checked and is_range and range_is_ambiguous(c, value, excludes)):
                 return self.ambiguous != excludes
             if isinstance(c, Condition):
                 return meets(c, value)
@@ -390,7 +402,8 @@ def draw_condition(r, fields, in_url):
 
 
 def draw_filter(r):
-    fields = ["id", "n", "n", "at", "at", "at", "name", "tags", "tags.*", "paid", "m.u", "m.k", "m.at", "m.*.u", "m.0.k"]
+    fields = ["id", "n", "n", "at", "at", "at", "name", "tags", "tags.*", "paid", "m.u", "m.k", "m.at", "m.*.u",
+              "m.0.k"]
     fields += r.choice([[], [], [*MISSPELT, "colour"]])
     if r.random() < 0.55:
         parts = [draw_condition(r, fields, True) for _ in range(r.choice([1, 1, 2]))]

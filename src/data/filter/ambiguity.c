@@ -68,22 +68,27 @@ struct scope {
 
 /* What all conditions on one field say together. */
 struct field_use {
-  bool tests_presence; /* the client has written exists or isNull, and so has thought of odd documents */
-  unsigned types;      /* of the operands of the conditions that are like the given one */
-  bool has_its_number; /* one of those has the given one's text as a number */
+  bool tests_presence;      /* the client has written exists or isNull, and so has thought of odd documents */
+  struct value_types types; /* of the operands of the conditions that are like the given one */
+  bool has_its_number;      /* one of those has the given one's text as a number */
 };
 
-/* Returns the types of values that the condition's operator can match, with a bit for each. */
-static unsigned matched_types(const struct condition *c) {
+static uint8_t with_both_booleans(unsigned types) {
   enum { BOOLEANS = 1 << JSON_FALSE | 1 << JSON_TRUE };
-  unsigned types = c->op == OPERATOR_ANY || c->op == OPERATOR_CONTAINS ? 1 << JSON_ARRAY : 0;
+  return (uint8_t)((types & BOOLEANS) != 0 ? types | BOOLEANS : types);
+}
+
+/* Returns the types that the condition's operator can match. */
+static struct value_types matched_types(const struct condition *c) {
+  unsigned types = 0;
   for (size_t i = 0; i < c->operands_n; i++) {
     const struct operand *o = &c->operands[i];
-    if (o->type == JSON_NULL) continue;
-    if (o->is_text) types |= 1 << JSON_STRING;
-    if (c->op != OPERATOR_CONTAINS) types |= 1U << o->type;
+    if (o->type != JSON_NULL) types |= 1U << o->type | (o->is_text ? 1 << JSON_STRING : 0);
   }
-  return (types & BOOLEANS) != 0 ? types | BOOLEANS : types;
+  const uint8_t of_operands = with_both_booleans(types);
+  if (c->op == OPERATOR_CONTAINS)
+    return (struct value_types){(of_operands & 1 << JSON_STRING) | 1 << JSON_ARRAY, of_operands};
+  return (struct value_types){.values = c->op == OPERATOR_ANY ? 1 << JSON_ARRAY : of_operands};
 }
 
 static bool tests_presence(const struct condition *c) {
@@ -97,7 +102,8 @@ static void find_use(const struct filter *filter, const struct condition *of, st
       if (c->op == OPERATOR_OR || !json_path_equal(&c->field, &of->field)) continue;
       if (tests_presence(c) && !c->stands_for_null) use->tests_presence = true;
       if (c->is_negated != of->is_negated || c->op != of->op) continue;
-      use->types |= c->matched_types;
+      use->types.values |= c->matched_types.values;
+      use->types.elements |= c->matched_types.elements;
       if (condition_is_comparison(c) && c->operands[0].type == JSON_NUMBER &&
           slice_equal(slice_of_bytes(&c->operands[0].text), slice_of_bytes(&of->operands[0].text)))
         use->has_its_number = true;
@@ -120,7 +126,7 @@ static unsigned ambiguities_of_negation(struct marking *m, struct condition *c, 
   if (tests_presence(c)) return c->stands_for_null ? AMBIGUITY_MISSING : 0;
 
   /* A negation of only null, or of an empty list, has no type of its own. */
-  if (c->matched_types == 0) return 0;
+  if (c->matched_types.values == 0) return 0;
   c->negated_types = use.types;
   const bool is_id = scope.steps_n == 0 && condition_is_on_id(c);
   const struct json_path path = {m->steps, scope.steps_n + c->field.n};
@@ -134,7 +140,8 @@ static unsigned ambiguities_of_range(const struct condition *c, struct field_use
   /* In a URL, one bound is both a number and a text. In JSON, two conditions can say the same. */
   unsigned ambiguities = use.has_its_number ? AMBIGUITY_NUMBER : 0;
   if (kind == ISO_NONE || kind == ISO_OTHER) ambiguities |= AMBIGUITY_NO_TIME;
-  if (kind == ISO_LOCAL || kind == ISO_ZONED) ambiguities |= AMBIGUITY_SEPARATOR;
+  if (kind == ISO_LOCAL || kind == ISO_ZONED) ambiguities |= AMBIGUITY_ZONE;
+  if (kind >= ISO_MONTH && kind <= ISO_ZONED) ambiguities |= AMBIGUITY_NO_DATE;
   if (c->bound.covers_period) ambiguities |= AMBIGUITY_PERIOD;
   return ambiguities;
 }
@@ -229,10 +236,22 @@ void query_mark_ambiguous_order(struct query *query) {
 
 /* ---- Values ---- */
 
+static bool is_outside(enum json_type type, uint8_t types) {
+  return type != JSON_NULL && (types >> type & 1) == 0;
+}
+
+/* Only the first element is tested, since this cannot pause. */
+static bool has_other_elements(const struct condition *c, struct slice array) {
+  const struct slice rest = json_trim((struct slice){array.at + 1, array.n - 2});
+  return c->negated_types.elements != 0 && rest.n > 0 &&
+         is_outside(json_type(rest), c->negated_types.elements);
+}
+
 enum ambiguity condition_find_ambiguity(const struct condition *c, struct slice value) {
   if (value.at == NULL) return c->ambiguities & AMBIGUITY_MISSING;
   const enum json_type type = json_type(value);
-  if ((c->ambiguities & AMBIGUITY_TYPE) != 0 && type != JSON_NULL && (c->negated_types >> type & 1) == 0)
+  if ((c->ambiguities & AMBIGUITY_TYPE) != 0 &&
+      (is_outside(type, c->negated_types.values) || (type == JSON_ARRAY && has_other_elements(c, value))))
     return AMBIGUITY_TYPE;
   if (type != JSON_STRING) return 0;
   if ((c->ambiguities & AMBIGUITIES_OF_RANGES) != 0) return bound_find_ambiguity(c, value);
@@ -260,6 +279,9 @@ static void explain_type(const struct condition *c, struct slice value, struct b
                       ". The filter negates values of another type, so it would not spare this one. ");
   if (c->op == OPERATOR_EQ_CONTAINER && c->operands[0].type == JSON_ARRAY)
     bytes_append_string(message, "For several values, use notIn. ");
+  else if (type == JSON_ARRAY && c->op == OPERATOR_CONTAINS)
+    bytes_append_string(
+        message, "Write the filter's value in the type of the elements, or filter by a field of theirs. ");
   else if (type == JSON_ARRAY)
     bytes_append_string(message, "To spare arrays with an element, use notContains. ");
   else if (type == JSON_OBJECT)
@@ -295,16 +317,22 @@ void ambiguity_explain(const struct found_ambiguity *found, struct bytes *messag
   bytes_append_string(message, c->operands[0].text.n > 0 ? ". The bound " : ". The empty bound");
   append_short(slice_of_bytes(&c->operands[0].text), message);
   if (found->kind == AMBIGUITY_NUMBER)
+    bytes_append_string(
+        message,
+        " gives one result by that string's value, and another by its text. To go by value, list the "
+        "documents with this filter, and name them with id:in. To go by text, where \"10\" "
+        "is less than \"9\", put the bound in double quotes.");
+  else if (found->kind == AMBIGUITY_NO_DATE)
     bytes_append_string(message,
-                        " gives one result by that string's value, and another by its text. For the order "
-                        "of text, put the bound in double quotes. For the order of numbers, store numbers.");
+                        " is an ISO date or time, but that string is none, so only their bytes would count. "
+                        "Correct the document, or exclude its value with ne.");
   else if (found->kind == AMBIGUITY_NO_TIME)
     bytes_append_string(message,
                         " is no ISO date or time. Write it as 2026-03-01, or as 2026-03-01T09:30:00Z.");
-  else if (found->kind == AMBIGUITY_SEPARATOR)
-    bytes_append_string(message,
-                        " has another character between its day and its time, so the hours would not "
-                        "count. Write the bound in the form of the stored times.");
+  else if (found->kind == AMBIGUITY_ZONE)
+    bytes_append_string(
+        message, " compares with it by bytes, since one of them has no zone. As times in UTC, they give "
+                 "another result. Write the bound in the form of the stored times.");
   else
     bytes_append_string(message,
                         " is a period that includes this value, so lte and gt could mean its start or its "

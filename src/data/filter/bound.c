@@ -112,11 +112,19 @@ bool bound_is_met(const struct condition *c, struct slice string) {
   return is_met;
 }
 
-/* A space sorts before a T, so on the bound's own day these bytes would hide the hours. */
-static bool has_other_separator(const struct condition *c, struct slice text, const struct iso_time *time) {
-  const struct slice bound = text_of_bound(c);
-  if (time->kind < ISO_LOCAL || (time->kind == ISO_ZONED && c->bound.time.kind == ISO_ZONED)) return false;
-  return memcmp(text.at, bound.at, ISO_DAY_BYTES) == 0 && text.at[ISO_DAY_BYTES] != bound.at[ISO_DAY_BYTES];
+/* Two times compare by their bytes if one has no zone. That may disregard the other one's offset, the hours
+ * behind a space, or zeros at the end. */
+static bool differs_in_utc(const struct condition *c, struct slice text, const struct iso_time *time) {
+  const bool compares_bytes =
+      time->kind == ISO_LOCAL || (time->kind == ISO_ZONED && c->bound.time.kind == ISO_LOCAL);
+  return compares_bytes && comparison_holds(c->op, slice_compare(text, text_of_bound(c))) !=
+                               comparison_holds(c->op, iso_time_compare(time, &c->bound.time));
+}
+
+/* A year alone sorts among the dates, and so does a key such as 2026-03-01-b. */
+static bool begins_like_date(struct slice text) {
+  const struct slice month = {text.at, (size_t)smaller_of(text.n, ISO_MONTH_BYTES)};
+  return iso_time_read(month, false).kind != ISO_NONE;
 }
 
 static enum ambiguity ambiguity_of_text(const struct condition *c, struct slice text) {
@@ -129,13 +137,15 @@ static enum ambiguity ambiguity_of_text(const struct condition *c, struct slice 
   }
 
   const struct iso_time time = iso_time_read(text, false);
-  if (!iso_time_is_date(&time)) return 0;
+  if (!iso_time_is_date(&time)) {
+    if ((c->ambiguities & AMBIGUITY_NO_DATE) == 0 || begins_like_date(text)) return 0;
+    /* A value such as "never" does no harm where the range spares it. */
+    return comparison_holds(c->op, slice_compare(text, bound)) != c->excludes ? AMBIGUITY_NO_DATE : 0;
+  }
   if ((c->ambiguities & AMBIGUITY_NO_TIME) != 0) return AMBIGUITY_NO_TIME;
   if ((c->ambiguities & AMBIGUITY_PERIOD) != 0 && text.n > bound.n && begins_with(text, bound))
     return AMBIGUITY_PERIOD;
-  return (c->ambiguities & AMBIGUITY_SEPARATOR) != 0 && has_other_separator(c, text, &time)
-             ? AMBIGUITY_SEPARATOR
-             : 0;
+  return (c->ambiguities & AMBIGUITY_ZONE) != 0 && differs_in_utc(c, text, &time) ? AMBIGUITY_ZONE : 0;
 }
 
 enum ambiguity bound_find_ambiguity(const struct condition *c, struct slice string) {
@@ -202,23 +212,40 @@ static void divide_in_form(const struct condition *c, unsigned form, struct text
   divide_at(c, ALL_TEXTS, cut, d);
 }
 
-static void divide_instants(const struct condition *c, uint32_t forms, struct text_division *d) {
+/* No offset reaches a whole day. So the bound's own text is among the days that this leaves open. */
+static void divide_around_days(const struct condition *c, struct text_division *d) {
   const int64_t seconds = c->bound.time.seconds;
-  if ((forms & ~(uint32_t)FORMS_UTC) == 0 && bound_write_utc_second(c, d->texts[0])) {
-    /* Times in UTC whose fractions differ in length are out of order only within their second. */
-    const struct slice second = {d->texts[0], ISO_SECOND_BYTES};
-    if ((forms & (forms - 1)) == 0)
-      divide_in_form(c, (unsigned)__builtin_ctz(forms), d);
-    else
-      divide_around(c, ALL_TEXTS, second, second, d);
-    return;
-  }
-
-  /* No offset reaches a whole day. So the bound's own text is among these days too. */
   const bool has_first = write_time(seconds - CALENDAR_DAY_S, "YYYY-MM-DD", d->texts[0]);
   const bool has_last = write_time(seconds + CALENDAR_DAY_S, "YYYY-MM-DD", d->texts[1]);
   divide_around(c, ALL_TEXTS, slice_of(has_first ? d->texts[0] : "0000"),
                 slice_of(has_last ? d->texts[1] : "9999"), d);
+}
+
+static void divide_instants(const struct condition *c, uint32_t forms, struct text_division *d) {
+  forms &= ~(UINT32_C(1) << FORM_WORD); /* these lie outside of all times */
+  if ((forms & ~(uint32_t)FORMS_UTC) != 0 || !bound_write_utc_second(c, d->texts[0])) {
+    divide_around_days(c, d);
+    return;
+  }
+
+  /* Times in UTC whose fractions differ in length are out of order only within their second. */
+  const struct slice second = {d->texts[0], ISO_SECOND_BYTES};
+  if ((forms & (forms - 1)) == 0)
+    divide_in_form(c, (unsigned)__builtin_ctz(forms), d);
+  else
+    divide_around(c, ALL_TEXTS, second, second, d);
+}
+
+/* Leaves each string open that would let its document match, since it may be no date. */
+static void open_matches(const struct condition *c, struct text_division *d) {
+  const struct text_range last = d->open.exists ? d->open : d->sure;
+  d->open = ALL_TEXTS;
+  d->sure.exists = false;
+  if (c->excludes) return;
+  if (is_upper(c->op))
+    d->open.to = last.to;
+  else
+    d->open.from = last.from;
 }
 
 void bound_divide_texts(const struct condition *c, uint32_t forms, struct text_division *d) {
@@ -246,12 +273,12 @@ void bound_divide_texts(const struct condition *c, uint32_t forms, struct text_d
       divide_around(c, all, text, text, d);
     else
       divide_at(c, all, (struct text_cut){text, CUT_AFTER_PREFIX}, d);
-  } else if (has_dates && (c->ambiguities & AMBIGUITY_SEPARATOR) != 0) {
-    const struct slice day = {text.at, ISO_DAY_BYTES};
-    divide_around(c, all, day, day, d);
+  } else if (has_dates && (c->ambiguities & AMBIGUITY_ZONE) != 0) {
+    divide_around_days(c, d);
   } else {
     divide_at(c, all, cut_of_operator(c->op, text), d);
   }
+  if ((c->ambiguities & AMBIGUITY_NO_DATE) != 0 && (forms & ~(uint32_t)FORMS_ISO) != 0) open_matches(c, d);
 
   /* A date or a number may be ambiguous wherever the bound is. One open range then has them and all matches.
    */

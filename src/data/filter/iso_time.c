@@ -78,14 +78,15 @@ struct iso_time iso_time_read(struct slice text, bool takes_space_for_plus) {
     while (fraction.n < rest.n && is_digit(rest.at[fraction.n])) fraction.n++;
     skip(&rest, fraction.n);
   }
-  if (rest.n == 0) return (struct iso_time){.kind = ISO_LOCAL};
+  const int day_s = (hour * 60 + minute) * 60 + second;
+  const int64_t local_s = calendar_days(year, month, day) * CALENDAR_DAY_S + day_s;
+  if (rest.n == 0) return (struct iso_time){.kind = ISO_LOCAL, .seconds = local_s, .fraction = fraction};
 
   if (!has_minute || text.n > ISO_ZONED_BYTES_MAX || !read_zone(rest, takes_space_for_plus, &offset_s))
     return (struct iso_time){.kind = ISO_OTHER};
-  const int day_s = (hour * 60 + minute) * 60 + second;
   return (struct iso_time){.kind = ISO_ZONED,
                            .form = form_of_zoned(text, rest, fraction.n),
-                           .seconds = calendar_days(year, month, day) * CALENDAR_DAY_S + day_s - offset_s,
+                           .seconds = local_s - offset_s,
                            .fraction = fraction};
 }
 
@@ -101,7 +102,7 @@ int iso_time_compare(const struct iso_time *a, const struct iso_time *b) {
 
 uint32_t forms_of_text(struct slice text) {
   /* In ASCII, the signs and the point lie between the plus and the digits. */
-  if (text.n == 0 || text.at[0] < '+' || text.at[0] > '9') return 0;
+  if (text.n == 0 || text.at[0] < '+' || text.at[0] > '9') return UINT32_C(1) << FORM_WORD;
   const struct iso_time time = iso_time_read(text, false);
   if (time.kind == ISO_ZONED) return UINT32_C(1) << time.form;
   return UINT32_C(1) << (iso_time_is_date(&time) ? FORM_UNZONED : FORM_NO_TIME);

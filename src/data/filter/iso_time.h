@@ -26,26 +26,27 @@ enum iso_kind {
   ISO_OTHER, /* a day and the beginning of a time, and then unknown text */
 };
 
-/* The *forms* of strings that begin with a digit, a sign or a point. A set of forms has a bit for each. Times
- * of one form in UTC sort by their bytes as their instants do. */
+/* The *forms* of strings. A set of forms has a bit for each. Times of one form in UTC sort by their bytes as
+ * their instants do. */
 enum {
   FORM_DIGITS_MAX = 9,
   FORM_Z = 0, /* plus the digits of the fraction: 2026-03-01T09:30:00.000Z */
   FORM_OFFSET_0 = FORM_Z + FORM_DIGITS_MAX + 1,     /* likewise: 2026-03-01T09:30:00.000+00:00 */
   FORM_ZONED = FORM_OFFSET_0 + FORM_DIGITS_MAX + 1, /* any other time with a zone */
   FORM_UNZONED,                                     /* any other month, day or time */
-  FORM_NO_TIME,                                     /* all the rest, such as 19.90 */
+  FORM_NO_TIME,                                     /* any other text that begins as a number may */
+  FORM_WORD,                                        /* all the rest */
 
   FORMS_UTC = (1 << FORM_ZONED) - 1,
   FORMS_ZONED = (1 << FORM_UNZONED) - 1,
   FORMS_ISO = (1 << FORM_NO_TIME) - 1,
-  FORMS_ALL = FORMS_ISO | 1 << FORM_NO_TIME,
+  FORMS_ALL = FORMS_ISO | 1 << FORM_NO_TIME | 1 << FORM_WORD,
 };
 
 struct iso_time {
   enum iso_kind kind;
-  /* The rest is valid only for ISO_ZONED. */
-  uint8_t form;
+  uint8_t form; /* only for ISO_ZONED */
+  /* The rest is valid for ISO_ZONED, and for ISO_LOCAL as if its zone were UTC. */
   int64_t seconds;       /* since 1970 in UTC */
   struct slice fraction; /* the digits behind the second; they point into the text */
 };
@@ -58,10 +59,10 @@ static inline bool iso_time_is_date(const struct iso_time *time) {
   return time->kind > ISO_YEAR;
 }
 
-/* Compares two times with zones. Returns <0, 0 or >0. */
+/* Compares two times, each of which is ISO_LOCAL or ISO_ZONED. Returns <0, 0 or >0. */
 int iso_time_compare(const struct iso_time *, const struct iso_time *);
 
-/* Returns a set with the string's form, which is empty if it has none. */
+/* Returns a set with the string's form. */
 uint32_t forms_of_text(struct slice text);
 
 #endif

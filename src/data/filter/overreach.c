@@ -65,15 +65,23 @@ static bool excludes_no_id(const struct condition *c, struct bytes *message) {
 }
 
 /* Only a URL has a string without quotes. */
+static bool looks_like_list(const struct operand *o) {
+  const struct slice text = slice_of_bytes(&o->text);
+  if (!o->is_text || o->is_quoted || text.n == 0) return false;
+  return memchr(text.at, ',', text.n) != NULL || (text.at[0] == '[' && text.at[text.n - 1] == ']');
+}
+
 static bool takes_list_for_value(const struct condition *c, struct bytes *message) {
-  if (c->op != OPERATOR_EQ || !c->is_negated || operator_has(c->row, OP_LIST)) return false;
-  const struct operand *o = &c->operands[0];
-  if (!o->is_text || o->is_quoted || memchr(o->text.data, ',', o->text.n) == NULL) return false;
-  bytes_append_string(message, "the value of ne on ");
+  const bool is_ne = c->op == OPERATOR_EQ;
+  if ((!is_ne && c->op != OPERATOR_CONTAINS) || !c->is_negated || operator_has(c->row, OP_LIST)) return false;
+  if (!looks_like_list(&c->operands[0])) return false;
+  const char *name = is_ne ? "ne" : "notContains";
+  bytes_printf(message, "the value of %s on ", name);
   condition_append_field(c, message);
-  bytes_append_string(message,
-                      " has a comma, but ne takes only one value. For several values, write notIn. If "
-                      "the comma is a part of the value, put the value in double quotes.");
+  bytes_printf(message,
+               " has a comma or brackets, but %s takes only one value. For several values, %s. If these "
+               "characters are a part of the value, put the value in double quotes.",
+               name, is_ne ? "write notIn" : "repeat the filter with each");
   return true;
 }
 

@@ -52,10 +52,28 @@ static void add_absent_fields(struct change_check *k, const struct filter *filte
   }
 }
 
-/* A slip is another case, two swapped letters, or one letter that is wrong, missing or added. */
+static struct slice skip_separators(struct slice name) {
+  while (name.n > 0 && (name.at[0] == '_' || name.at[0] == '-'))
+    name = (struct slice){name.at + 1, name.n - 1};
+  return name;
+}
+
+/* Returns true for two names such as isPinned and is_pinned. */
+static bool differ_only_in_style(struct slice a, struct slice b) {
+  for (;;) {
+    a = skip_separators(a);
+    b = skip_separators(b);
+    if (a.n == 0 || b.n == 0) return a.n == b.n;
+    if (!slice_equal_caseless((struct slice){a.at++, 1}, (struct slice){b.at++, 1})) return false;
+    a.n--;
+    b.n--;
+  }
+}
+
+/* A slip is another case or style, two swapped letters, or one letter that is wrong, missing or added. */
 static bool is_one_slip_away(struct slice a, struct slice b) {
   enum { LETTERS_MIN = 3 }; /* shorter names are all alike */
-  if (slice_equal_caseless(a, b)) return true;
+  if (differ_only_in_style(a, b)) return true;
   if (a.n < LETTERS_MIN || b.n < LETTERS_MIN) return false;
   while (a.n > 0 && b.n > 0 && a.at[0] == b.at[0]) {
     a = (struct slice){a.at + 1, a.n - 1};

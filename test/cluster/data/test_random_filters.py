@@ -46,7 +46,8 @@ def set_up(r, node, name, documents):
     for copy in COPIES:
         store(r, node, copy + name, documents)
     declare(indexes[1::2])
-    wait_until("the indexes are built", lambda: all(each["state"] == "ready" for each in node.get("/v1/indexes").json()))
+    wait_until("the indexes are built", lambda: all(
+        each["state"] == "ready" for each in node.get("/v1/indexes").json()))
     return indexes
 
 

@@ -89,6 +89,11 @@ static const struct {
     {"p:ne=keep&p:exists=true", "{'p':['keep']}", HOLDS, HOLDS},
     {"p:ne=keep&q:eq=1", "{'p':['keep'],'q':2}", FAILS, FAILS},
     {"p:notContains=keep", "{'p':['old']}", HOLDS, HOLDS},
+    {"p:notContains=keep", "{'p':[ {'name':'keep'}]}", HOLDS, AMBIGUITY_TYPE},
+    {"p:notContains=1", "{'p':[2]}", HOLDS, HOLDS},
+    {"{'p':{'notContains':'1'}}", "{'p':[1,2]}", HOLDS, AMBIGUITY_TYPE},
+    {"{'p':{'notContains':'1'}}", "{'p':[ ]}", HOLDS, HOLDS},
+    {"{'p':{'notContains':null}}", "{'p':[1]}", HOLDS, HOLDS},
     {"p:notContains=5", "{'p':5}", HOLDS, AMBIGUITY_TYPE},
     {"{'p':{'ne':5}}", "{'p':'5'}", HOLDS, AMBIGUITY_TYPE},
     {"{'$and':[{'p':{'ne':5}},{'p':{'ne':'5'}}]}", "{'p':'6'}", HOLDS, HOLDS},
@@ -125,9 +130,21 @@ static const struct {
     {"p:lt=2026-03-01T13:00:00 01:00", "{'p':'2026-03-01T12:30:00Z'}", FAILS, FAILS},
     {"p:gt=2026-03-01T12:00:00Z", "{'p':'2026-03-01T12:00:00.001Z'}", HOLDS, HOLDS},
     {"p:gte=2026-03-01T12:00:00Z", "{'p':'2026-03-01T12:00:00.000Z'}", HOLDS, HOLDS},
-    {"p:lt=2026-03-01T12:00:00Z", "{'p':'2026-03-01 15:00:00'}", HOLDS, AMBIGUITY_SEPARATOR},
+    {"p:lt=2026-03-01T12:00:00Z", "{'p':'2026-03-01 15:00:00'}", HOLDS, AMBIGUITY_ZONE},
     {"p:lt=2026-03-01T12:00:00Z", "{'p':'2026-02-28 15:00:00'}", HOLDS, HOLDS},
-    {"p:gt=2026-03-01 10:00", "{'p':'2026-03-01T09:00:00Z'}", HOLDS, AMBIGUITY_SEPARATOR},
+    {"p:gt=2026-03-01 10:00", "{'p':'2026-03-01T09:00:00Z'}", HOLDS, AMBIGUITY_ZONE},
+    {"p:gt=2026-03-01T10:00", "{'p':'2026-03-01T10:00:00Z'}", HOLDS, AMBIGUITY_ZONE},
+    {"p:lt=2026-03-02T01:00:00", "{'p':'2026-03-01T23:00:00-08:00'}", HOLDS, AMBIGUITY_ZONE},
+    {"p:lt=2026-03-01T12:00:00", "{'p':'2026-03-01T10:00:00Z'}", HOLDS, HOLDS},
+    {"p:lt=2026-03-01T12:00:00Z", "{'p':'2026-03-01 10:00:00'}", HOLDS, HOLDS},
+    {"p:lt=2026-01-01", "{'p':'12/31/2027'}", HOLDS, AMBIGUITY_NO_DATE},
+    {"p:lt=2026-01-01", "{'p':''}", HOLDS, AMBIGUITY_NO_DATE},
+    {"p:lt=2026-01-01&p:ne=''", "{'p':''}", FAILS, FAILS},
+    {"p:lt=2026-06-01T00:00:00Z", "{'p':'1900000000'}", HOLDS, AMBIGUITY_NO_DATE},
+    {"p:gt=2026-01", "{'p':'never'}", HOLDS, AMBIGUITY_NO_DATE},
+    {"p:lt=2026-01-01", "{'p':'never'}", FAILS, FAILS},
+    {"p:lt=2026-01-01", "{'p':'2025'}", HOLDS, HOLDS},
+    {"{'$not':{'p':{'lt':'2026-01-01'}}}", "{'p':'never'}", HOLDS, AMBIGUITY_NO_DATE},
     {"p:lte=2026-01-31", "{'p':'2026-01-31T15:00:00Z'}", HOLDS, AMBIGUITY_PERIOD},
     {"p:gt=2026-01-31", "{'p':'2026-01-31T15:00:00Z'}", FAILS, AMBIGUITY_PERIOD},
     {"p:lte=2026-01-31", "{'p':'2026-01-31'}", HOLDS, HOLDS},
@@ -208,11 +225,14 @@ TEST(an_ordinary_change_needs_no_check) {
 }
 
 TEST(ne_takes_no_list) {
-  static const char *const filters[] = {"p:ne=a,b", "p:ne='a,b'", "p:notIn=a,b", "{'p':{'ne':'a,b'}}"};
+  enum { REFUSED = 4 };
+  static const char *const filters[] = {
+      "p:ne=a,b",       "p:ne=[a]",   "p:notContains=a,b", "p:notContains=['a']", "p:notContains='a,b'",
+      "p:contains=a,b", "p:ne='a,b'", "p:notIn=a,b",       "{'p':{'ne':'a,b'}}"};
   for (size_t i = 0; i < sizeof filters / sizeof *filters; i++) {
     struct query query = read_query(filters[i]);
     struct bytes message = {0};
-    assert_int_equal(query_overreaches(&query, &message), i == 0);
+    assert_int_equal(query_overreaches(&query, &message), i < REFUSED);
     bytes_close(&message);
     query_close(&query);
   }

@@ -8,7 +8,7 @@
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 #define NDJSON "Content-Type: application/x-ndjson\r\n"
 #define TICKETS                                                                                              \
-  "{'id':'a','team':1,'status':'open','paid':true,'lines':[{'sku':'oar'}]}\n"                                \
+  "{'id':'a','team':1,'status':'open','paid':true,'isPaid':true,'lines':[{'sku':'oar'}]}\n"                  \
   "{'id':'b','team':1,'status':'done','paid':false,'lines':[{'sku':'sail'}]}\n"                              \
   "{'id':'c','team':2,'status':'done','paid':'no','rare':1}\n"
 
@@ -51,6 +51,7 @@ TEST(each_way_to_ask_gives_the_same_verdict) {
   } rows[] = {
       {"{'stauts':{'ne':'open'}}", 9, NULL, "Did you mean status instead of stauts?"},
       {"{'Status':{'ne':'open'},'team':1}", 9, NULL, "Did you mean status"},
+      {"{'is_paid':{'ne':true},'team':1}", 9, NULL, "Did you mean isPaid"},
       {"{'statu':{'notIn':['open']},'team':1}", 2, "{'seen':true}", "Did you mean status"},
       {"{'lines.skus':{'ne':'oar'},'team':1}", 9, NULL, "Did you mean sku instead of skus?"},
       {"{'$not':{'lines':{'any':{'ksu':'oar'}}},'team':1}", 9, NULL, "the field lines.*.ksu"},
