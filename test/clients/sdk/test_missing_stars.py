@@ -16,12 +16,12 @@ def test_a_name_looks_into_an_array(connect, cluster, name):
 
 def test_indexes_and_searches_point_it_out(connect, name):
     client = connect()
-    call, _ = methods_of(client, name)
+    call, fail = methods_of(client, name)
     call("add_all", TEAMS[::-1])
     call("index", "members.*.n")
     call("declare_search", {"members.*.user": 1})
     assert client.warnings() == []
-    call("index", ["id", "members.n"], unique=True)
+    assert fail("index", ["id", "members.n"], unique=True)["code"] == "array_in_path"
     call("declare_search", {"members.user": 1})
-    of_index, of_search = client.warnings()
-    assert "write members.*.n." in of_index and "write members.*.user." in of_search
+    (warning,) = client.warnings()
+    assert "write members.*.user." in warning

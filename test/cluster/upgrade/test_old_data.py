@@ -114,7 +114,8 @@ def check_unique_index(node):
     for name in ("ada", "grace"):
         refused = node.put("other", json.dumps({"mail": f"{name.upper()}@example.org"}), "users")
         assert (refused.code, refused.json()["other_id"]) == ("not_unique", name)
-    assert node.get("/v1/collections/users/indexes/mail").json()["folding"] == "ascii"
+    # A node of the last release has no other folding, and names none.
+    assert node.get("/v1/collections/users/indexes/mail").json().get("folding", "ascii") == "ascii"
 
 
 def test_a_directory_with_a_history(make_cluster):
