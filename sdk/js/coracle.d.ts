@@ -27,9 +27,10 @@ type StubArguments = [any, any, any, any, never];
 /** A client of one cluster. Make one, and share it. The package works with `import` and `require`, even if a bundler
  *  includes several copies of it.
  *
- *  Most calls ignore unknown options, so that one object can serve several calls, but refuse a likely mistake such as
- *  `ttl`. `patchAll`, `deleteAll`, `claim`, `drop`, `schema`, `declareSearch`, `getMany` and `upsert` refuse all
- *  unknown options, except that the first two ignore `fields`, `onError` and `offset: 0`. */
+ *  A call that takes an id or a filter refuses unknown options, since they may be a misplaced filter. So do `drop`,
+ *  `schema`, `declareSearch`, `getMany` and `upsert`. One object can still serve related calls: `get` ignores
+ *  `expiresIn`, `count` ignores `sort`, and `patchAll` and `deleteAll` ignore `fields`, `onError` and `offset: 0`.
+ *  Other calls ignore unknown options, but refuse a likely mistake such as `ttl`. */
 export class Coracle {
   /** A node is `HOST:PORT` or a URL. In a web page, `''` is the page's own origin. */
   constructor(nodes: string | readonly string[], options?: ClientOptions);

@@ -5,7 +5,7 @@ import { searchParameters } from './encode.js';
 import { encodeFilter } from './filter.js';
 import { changesOf } from './matches.js';
 import { reviveChanges } from './model.js';
-import { FIELDS, NO_JOINS, SEARCH, checkOptions, optionsOf, orNull } from './options.js';
+import { FIELDS, NO_JOINS, SEARCH, checkOptions, listOptionsOf, orNull } from './options.js';
 import { stopAtClose } from './task.js';
 import { forwardAbort } from './time.js';
 
@@ -13,7 +13,7 @@ import { forwardAbort } from './time.js';
 /** @import { Coracle } from './client.js' */
 
 const CHANGES_WAIT_SECONDS = 5;
-const CHANGES = optionsOf('changes()', {
+const CHANGES = listOptionsOf('changes()', {
   ...SEARCH,
   ...NO_JOINS,
   fields: FIELDS,

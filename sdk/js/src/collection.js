@@ -14,8 +14,8 @@ import { live } from './live.js';
 import { fetchPage } from './matches.js';
 import { MODEL_KEY, fillForAdd, fillForPut, reviveDocument, warnOfLostField } from './model.js';
 import {
-  EXPIRY, FIELD_NAMES, FLAG, FUNCTION, NO_JOINS, SORTING, TIMESTAMPS, WHERE, WRITE, check, checkOptions, isOn,
-  optionsOf, orWord, refused,
+  EXPIRY, FIELD_NAMES, FLAG, FUNCTION, NO_JOINS, SORTING, TIMESTAMPS, WRITE, check, checkOptions, documentOptionsOf,
+  isOn, optionsOf, orWord, refused,
 } from './options.js';
 import { READ_CALLS, allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
 import { explainRead, readTogether } from './reads.js';
@@ -37,15 +37,14 @@ const CASELESS_KINDS = ['caseless', 'ascii', 'unicode'];
 const UNIQUE = CASELESS_KINDS.reduce(orWord, FLAG);
 const ARRAYS = orWord({ takes: "'refuse'", test: (value) => value === 'refuse' }, 'skip');
 const CALLS = {
-  read: optionsOf('read()', { ...NO_JOINS, ...WHERE }),
-  timeLeft: optionsOf('timeLeft()', WHERE),
+  read: documentOptionsOf('read()', NO_JOINS),
+  timeLeft: documentOptionsOf('timeLeft()', {}),
   add: optionsOf('add()', WRITE),
-  put: optionsOf('put()', { ...WRITE, ...WHERE, ...TIMESTAMPS }),
-  patch: optionsOf('patch()', { ...WRITE, ...WHERE, ...TIMESTAMPS }),
-  delete: optionsOf('delete()', { ...WRITE, ...WHERE }),
-  update: optionsOf('update()', {
+  put: documentOptionsOf('put()', { ...WRITE, ...TIMESTAMPS }),
+  patch: documentOptionsOf('patch()', { ...WRITE, ...TIMESTAMPS }),
+  delete: documentOptionsOf('delete()', WRITE),
+  update: documentOptionsOf('update()', {
     ...EXPIRY,
-    ...WHERE,
     ...TIMESTAMPS,
     ifRevision: refused('Use put() to write only over one revision'),
   }),
@@ -181,10 +180,7 @@ export class Collection {
 
   /** @type {Methods['delete']} */
   async delete(id, options, next = undefined) {
-    const given = unlessMapped(options, next);
-    const dryRun = /** @type {any} */ (given)?.dryRun;
-    if (dryRun && dryRun !== 'false') throw new TypeError('delete() has no dry run. Nothing was deleted. Use get().');
-    const checked = checkOptions(CALLS.delete, given);
+    const checked = checkOptions(CALLS.delete, unlessMapped(options, next));
     return Boolean(await this.#write('DELETE', `${this.path}/${segment(id)}`, undefined, checked).catch(ignoreMissing));
   }
 

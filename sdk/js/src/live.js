@@ -9,7 +9,7 @@ import { stringify } from './json.js';
 import { changesOf } from './matches.js';
 import { reviveChanges } from './model.js';
 import {
-  ANY, FIELDS, FUNCTION, NO_JOINS, POSITIVE, SEARCH, SORTING, check, checkOptions, optionsOf,
+  ANY, FIELDS, FUNCTION, NO_JOINS, POSITIVE, SEARCH, SORTING, check, checkOptions, listOptionsOf, optionsOf,
 } from './options.js';
 import { listQuery } from './queries.js';
 import { startTask } from './task.js';
@@ -21,7 +21,13 @@ import { readWindow, sortIds } from './window.js';
 /** @import { Coracle } from './client.js' */
 /** @import { Notice } from './watch.js' */
 
-const LIVE_OPTIONS = optionsOf('live()', { ...SEARCH, ...NO_JOINS, fields: FIELDS, window: ANY, onError: FUNCTION });
+const LIVE_OPTIONS = listOptionsOf('live()', {
+  ...SEARCH,
+  ...NO_JOINS,
+  fields: FIELDS,
+  window: ANY,
+  onError: FUNCTION,
+});
 const WINDOW = optionsOf("live()'s window", { ...SORTING, limit: POSITIVE }, 'It takes sort, collation and limit.');
 const RANGE_OPTIONS = ['sort', 'collation', 'limit', 'offset'];
 

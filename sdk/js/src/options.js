@@ -76,7 +76,7 @@ export const SORTING = { sort: ORDER, collation: COLLATION };
 /** Nodes may stem words differently, so nothing that they must agree on takes `match`. */
 export const NO_MATCH = 'Only reads outside transactions take match. Use q, or list the matches and pass their ids';
 export const SEARCH = { q: orNull(TEXT), search: FIELDS, match: refused(NO_MATCH) };
-export const RANKED_SEARCH = { ...SEARCH, match: orNull(TEXT) };
+export const RANKED_SEARCH = { ...SEARCH, match: orNull(TEXT), words: ANY };
 /** These are checked only beside `match`. Without it, `words` in shared options belongs to the program. */
 export const MATCHING = {
   words: orNull({ takes: "'all', 'any' or 'typing'", test: (value) => ['all', 'any', 'typing'].includes(value) }),
@@ -94,7 +94,7 @@ export const WRITE = { ...EXPIRY, ifRevision: COUNT, ifMissing: FLAG, create: FL
 /** @type {Kind} */
 const FILTER = { takes: 'a filter, such as { tenantId: 1 }', test: isPlainObject };
 /** Ignoring `filter` would drop a condition. */
-export const WHERE = { where: FILTER, filter: refused('The option for a condition is called where') };
+const WHERE = { where: FILTER, filter: refused('The option for a condition is called where') };
 /** @type {Kind} */
 export const KEEP = { takes: "'keep'", test: (value) => value === 'keep' };
 /** Shared options may have the `timestamps` of another library, which is no string, and means nothing here. */
@@ -158,17 +158,14 @@ const OTHER_NAMES = {
   signal: /^abortsignal$/,
 };
 
-/** These came after programs had options of their own, such as `math` and `bucket`. A similar name gets a warning. */
-const LATER_OPTIONS = [
-  'match', 'buckets', 'withScore', 'window', 'ca', 'shape', 'onlyFields', 'combineWrites', 'model', 'join',
-  'timestamps',
-];
+/** These came after programs had options of their own, such as `mode`. A similar name gets a warning. */
+const LATER_OPTIONS = ['ca', 'shape', 'onlyFields', 'combineWrites', 'model', 'timestamps'];
 
 const LISTS = /^(list|page|paginate|first|count|groups|live|changes)\(/;
 const WRITES = /^(tx\.)?(add|addAll|insert|put|patch|update|delete|push)\(/;
 const ADDS = /^(tx\.)?(add|addAll|insert)\(/;
 /** Options that a call lacks, and whose absence changes its result. Each row has the names, the calls and the remedy.
- *  An object may serve several calls, so these get only a warning. @type {[RegExp, RegExp, string][]} */
+ *  They get only a warning, unless the call refuses unknown options. @type {[RegExp, RegExp, string][]} */
 const IGNORED_OPTIONS = [
   [/^(merge|mergeFields|existing)$/, /^(tx\.)?put\(/, 'It replaces the document. To merge, use patch() with create.'],
   [/^(fields|select|projection)$/, /^(tx\.)?(get|read)\(/, 'It returns all fields. Use first({ id }, { fields }).'],
@@ -182,14 +179,31 @@ const IGNORED_OPTIONS = [
   [/^timestamps$/, /^add\(/, 'Use put() or addAll() to store a document with its timestamps.'],
   [/^(by|onConflict)$/, ADDS, 'Only an id finds a stored document here. To find one by other fields, use upsert().'],
   [/^(cascade|onDelete)$/, /^(tx\.)?delete\(/, 'Declare that with reference().'],
-  [/^dryRun$/, WRITES, 'It writes. Only schema() has a dry run.'],
+  [/^dryRun$/, WRITES, 'It has no dry run, and always writes.'],
 ];
 
 /** The options of all calls. One object may serve several calls, so none of these counts as a misspelling. */
 const knownOptions = new Set();
 const NO_OPTIONS = Object.freeze({});
 
-/** @typedef {{call: string, kinds: Map<string, Kind>, advice?: string}} Signature */
+/** A call that selects documents refuses unknown options, since they may be a misplaced filter. It ignores only
+ *  `shared`, the options of related calls, so that one object can serve them all.
+ *  @typedef {{shared: string[], remedy: string}} Selecting */
+/** @typedef {{call: string, kinds: Map<string, Kind>, advice?: string, selecting?: Selecting}} Signature */
+
+/** @type {Selecting} */
+const BY_ID = {
+  shared: Object.keys({ ...WRITE, ...TIMESTAMPS }),
+  remedy: 'If it is a condition, wrap it in where, as in { where: { tenantId: 1 } }. Otherwise leave it out.',
+};
+/** @type {Selecting} */
+const BY_FILTER = {
+  shared: [
+    'sort', 'collation', 'limit', 'offset', 'fields', 'expand', 'join', 'withScore', 'words', 'cursor', 'window',
+    'onError',
+  ],
+  remedy: 'If it is a condition, put it into the filter, before the options. Otherwise leave it out.',
+};
 
 /** Declares the options of a call, beside `signal`. With `advice`, any other option is an error that ends with it.
  *  @param {string} call @param {Record<string, Kind>} kinds @param {string} [advice] @returns {Signature} */
@@ -197,6 +211,14 @@ export function optionsOf(call, kinds, advice) {
   for (const name in kinds) if (kinds[name].test !== never) knownOptions.add(name);
   return { call, kinds: new Map(Object.entries({ ...kinds, signal: SIGNAL })), advice };
 }
+
+/** Declares the options of a call for one document, beside `signal` and `where`.
+ *  @param {string} call @param {Record<string, Kind>} kinds @returns {Signature} */
+export const documentOptionsOf = (call, kinds) => ({ ...optionsOf(call, { ...kinds, ...WHERE }), selecting: BY_ID });
+
+/** Declares the options of a read that takes a filter before them.
+ *  @param {string} call @param {Record<string, Kind>} kinds @returns {Signature} */
+export const listOptionsOf = (call, kinds) => ({ ...optionsOf(call, kinds), selecting: BY_FILTER });
 
 /** A list takes a `match` or a `join` of null as none, so calls that share its options do too.
  *  @param {string} name @param {unknown} value */
@@ -219,23 +241,38 @@ export function checkOptions(signature, options) {
       // With `advice`, a refused option that is undefined may be an unset variable that should have narrowed a delete.
       const isChecked = !isLeftOut(name, value) || (advice && kind.test === never);
       if (isChecked && !kind.test(value)) check(`The option ${name} of ${call}`, kind, value);
-    } else if (advice) {
-      // An unknown name without a value may be the field of a filter.
-      if (value === undefined && knownOptions.has(name)) continue;
-      throw new TypeError(`${call} has no option "${name}". ${advice}`);
-    } else if (value !== undefined) {
-      if (!knownOptions.has(name)) rejectNearMiss(signature, options, name);
-      warnIfIgnored(call, name, value);
+    } else {
+      checkUnknown(signature, options, name);
     }
   }
   return /** @type {O} */ (options);
 }
 
-/** @param {string} call @param {string} name @param {unknown} value */
-function warnIfIgnored(call, name, value) {
-  if (!value || (name === 'existing' && value !== 'merge')) return;
-  const row = IGNORED_OPTIONS.find(([names, calls]) => names.test(name) && calls.test(call));
-  if (row) warnOnce(`${call} ignores the option "${name}". ${row[2]}`);
+/** Refuses an option that the call lacks, warns of it, or lets it pass.
+ *  @param {Signature} signature @param {any} options @param {string} name */
+function checkUnknown(signature, options, name) {
+  const { call, advice, selecting } = signature;
+  const value = options[name];
+  if (advice || (selecting && !selecting.shared.includes(name))) {
+    // An unknown name without a value may be the field of a filter.
+    if (value === undefined && knownOptions.has(name)) return;
+    throw new TypeError(`${call} has no option "${name}". ${advice ?? remedyFor(signature, options, name)}`);
+  }
+  if (value === undefined) return;
+  if (!selecting && !knownOptions.has(name)) rejectNearMiss(signature, options, name);
+  const remedy = value && remedyForIgnored(call, name);
+  if (remedy) warnOnce(`${call} ignores the option "${name}". ${remedy}`);
+}
+
+/** @param {string} call @param {string} name */
+const remedyForIgnored = (call, name) =>
+  IGNORED_OPTIONS.find(([names, calls]) => names.test(name) && calls.test(call))?.[2];
+
+/** Says what to do about an option that a call which selects documents lacks.
+ *  @param {Signature} signature @param {any} options @param {string} name */
+function remedyFor(signature, options, name) {
+  const meant = meantOption(signature, options, name);
+  return remedyForIgnored(signature.call, name) ?? (meant ? `Did you mean ${meant}?` : signature.selecting?.remedy);
 }
 
 /** @param {any} value */
@@ -246,17 +283,24 @@ function canHoldOptions(value) {
   return !(value[Symbol.iterator] || value.then || isDate(value) || isSignal);
 }
 
-/** @param {Signature} signature @param {any} options @param {string} name */
-function rejectNearMiss({ call, kinds }, options, name) {
+/** Returns the call's option of which `name` seems to be a misspelling, or another library's name.
+ *  @param {Signature} signature @param {any} options @param {string} name */
+function meantOption({ kinds }, options, name) {
   const given = name.toLowerCase().replace(/[^a-z]/g, '');
   for (const [meant, { test }] of kinds) {
     if (test === never || options[meant] !== undefined) continue;
-    if (isTypo(given, meant.toLowerCase()) || OTHER_NAMES[meant]?.test(given)) {
-      const message = `${call} has no option "${name}". Did you mean ${meant}?`;
-      if (!LATER_OPTIONS.includes(meant)) throw new TypeError(message);
-      warnOnce(message);
-    }
+    if (isTypo(given, meant.toLowerCase()) || OTHER_NAMES[meant]?.test(given)) return meant;
   }
+  return undefined;
+}
+
+/** @param {Signature} signature @param {any} options @param {string} name */
+function rejectNearMiss(signature, options, name) {
+  const meant = meantOption(signature, options, name);
+  if (!meant) return;
+  const message = `${signature.call} has no option "${name}". Did you mean ${meant}?`;
+  if (!LATER_OPTIONS.includes(meant)) throw new TypeError(message);
+  warnOnce(message);
 }
 
 /** Allows one letter that is wrong, missing, added or swapped. In a short name, or at the start, that would too often

@@ -11,8 +11,8 @@ import { JOINS, encodeJoins, rowReviver } from './joins.js';
 import { LONG_PAGE_MAX, PAGE_MAX } from './matches.js';
 import { groupReviver } from './model.js';
 import {
-  ANY, COUNT, FIELDS, FLAG, MATCHING, NO_JOINS, POSITIVE, RANKED_SEARCH, SORTING, WHERE, checkOptions, isOn,
-  isPlainObject, optionsOf, orNull, refused,
+  ANY, COUNT, FIELDS, FLAG, MATCHING, NO_JOINS, POSITIVE, RANKED_SEARCH, SORTING, checkOptions, documentOptionsOf, isOn,
+  isPlainObject, listOptionsOf, optionsOf, orNull, refused,
 } from './options.js';
 
 /** @import * as api from '../coracle.js' */
@@ -43,20 +43,20 @@ const NO_SCORES = { withScore: refused('Only list() and page() return scores') }
 const DEFAULT_LIMITS = { list: Infinity, page: 100, paginate: 100, first: 1 };
 const WITH_MATCH = optionsOf('a search with match', MATCHING);
 export const READ_CALLS = {
-  get: optionsOf('get()', { expand: EXPAND, join: JOINS, ...WHERE }),
+  get: documentOptionsOf('get()', { expand: EXPAND, join: JOINS }),
   getMany: optionsOf('getMany()', {}, 'It returns whole documents. list({ id: { in: ids } }) takes more options.'),
-  first: optionsOf('first()', { ...LISTING, ...NO_SCORES, limit: refused('Use list() for several documents') }),
-  list: optionsOf('list()', LISTING),
-  page: optionsOf('page()', LISTING),
-  paginate: optionsOf('paginate()', {
+  first: listOptionsOf('first()', { ...LISTING, ...NO_SCORES, limit: refused('Use list() for several documents') }),
+  list: listOptionsOf('list()', LISTING),
+  page: listOptionsOf('page()', LISTING),
+  paginate: listOptionsOf('paginate()', {
     ...LISTING,
     ...NO_SCORES,
     limit: POSITIVE,
     offset: refused('Use page() for numbered pages'),
     cursor: ANY,
   }),
-  count: optionsOf('count()', RANKED_SEARCH),
-  groups: optionsOf('groups()', { ...RANGE, ...TOTALS, ...NO_JOINS, by: FIELDS, buckets: BUCKETS }),
+  count: listOptionsOf('count()', RANKED_SEARCH),
+  groups: listOptionsOf('groups()', { ...RANGE, ...TOTALS, ...NO_JOINS, by: FIELDS, buckets: BUCKETS }),
 };
 
 /** @param {Record<string, unknown> | undefined} expand */

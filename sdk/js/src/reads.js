@@ -67,8 +67,10 @@ const VIEW = Object.freeze({
  *  @param {Coracle} db @param {unknown} collection @param {unknown} filter @param {any} options */
 export async function explainRead(db, collection, filter = {}, options = undefined) {
   const isGrouped = ['by', 'sum', 'min', 'max', 'avg'].some((name) => options?.[name]);
-  const call = options?.count === false ? 'list' : 'page';
-  const wanted = isGrouped ? groupsQuery(collection, filter, options) : listQuery(call, collection, filter, options);
+  const { count, ...others } = options || {};
+  const call = count === false ? 'list' : 'page';
+  const given = isPlainObject(options) ? others : options;
+  const wanted = isGrouped ? groupsQuery(collection, filter, given) : listQuery(call, collection, filter, given);
   const read = { ...readOf(pageRequest(wanted, wanted.limit)), explain: true };
   return (await sendReads(db, [read], { signal: options?.signal }))[0].plan;
 }

@@ -13,7 +13,7 @@ import { stringify } from './json.js';
 import { relatedTo } from './matches.js';
 import { fillForAdd, hasSerialModel, reviveDocument } from './model.js';
 import {
-  FIELD_NAMES, ID, NO_JOINS, NO_MATCH, WHERE, WRITE, check, checkOptions, isOn, optionsOf, orNull,
+  FIELD_NAMES, ID, NO_JOINS, NO_MATCH, WRITE, check, checkOptions, documentOptionsOf, isOn, optionsOf, orNull,
 } from './options.js';
 import { PartialElements } from './partial.js';
 import { allPages, countQuery, groupsQuery, listQuery } from './queries.js';
@@ -46,14 +46,14 @@ import { Writes } from './writes.js';
 const HELD_LOCK = { takes: 'the lock that lock() passes to its function', test: (lock) => Boolean(lock?.lose) };
 const OPERATIONS = {
   post: optionsOf('tx.add()', WRITE),
-  put: optionsOf('tx.put()', { ...WRITE, ...WHERE }),
-  patch: optionsOf('tx.patch()', { ...WRITE, ...WHERE }),
-  delete: optionsOf('tx.delete()', { ...WRITE, ...WHERE }),
+  put: documentOptionsOf('tx.put()', WRITE),
+  patch: documentOptionsOf('tx.patch()', WRITE),
+  delete: documentOptionsOf('tx.delete()', WRITE),
 };
 const INSERT = optionsOf('tx.insert()', WRITE);
 const ONLY_FIELDS = { onlyFields: orNull(FIELD_NAMES) };
 const TX_READS = {
-  get: optionsOf('tx.get()', { expand: NO_JOINS.expand, join: JOINS, ...ONLY_FIELDS, ...WHERE }),
+  get: documentOptionsOf('tx.get()', { expand: NO_JOINS.expand, join: JOINS, ...ONLY_FIELDS }),
   getMany: optionsOf('tx.getMany()', ONLY_FIELDS, 'tx.list({ id: { in: ids } }) takes more options.'),
   first: optionsOf('tx.first()', ONLY_FIELDS),
   list: optionsOf('tx.list()', ONLY_FIELDS),

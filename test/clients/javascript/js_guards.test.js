@@ -89,7 +89,7 @@ test('live() warns once of an order outside its window', async (t) => {
 
 test("shared options may have the program's own words, window or cursor", async () => {
   const items = await filled('shared', 2);
-  const shared = [{ match: undefined }, { match: null }, { words: ['red', 'oar'] }, { word: 'oar' }, { cursor: 7 }];
+  const shared = [{ match: undefined }, { match: null }, { words: ['red', 'oar'] }, { cursor: 7 }];
   for (const options of [...shared, { window: '5m' }, { window: { from: 1, to: 2 } }]) {
     assert.equal((await items.page({}, options)).documents.length, 2);
     assert.equal(await items.count({}, options), 2);

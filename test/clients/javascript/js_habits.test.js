@@ -1,4 +1,4 @@
-// Habits from other libraries get a warning that names the right call, and a program's own options still pass.
+// Habits from other libraries get an error or a warning that names the right call.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -23,16 +23,10 @@ test('an option that is ignored gets a warning if it would change the result', a
   const db = new Coracle(cluster.leader.url);
   const users = db.collection('users');
   await expectWarnings(t, [
-    [() => users.put('a', {}, { merge: false, existing: 'replace', fields: 'id' })],
-    [() => users.patch('a', {}, { merge: true })],
+    [() => users.get('a', { expiresIn: 60, create: true })],
+    [() => users.add({}, { transaction: undefined, label: 'mine' })],
     [() => users.count({}, { sort: 'n', limit: 5, fields: 'id' })],
-    [() => users.put('a', {}, { merge: true }), /put\(\) ignores the option "merge".*use patch\(\)/],
-    [() => db.transaction((tx) => tx.put(users, 'a', {}, { existing: 'merge' })), /tx\.put\(\).*use patch\(\)/],
-    [() => users.get('a', { fields: ['name'] }), /get\(\).*first\(/],
-    [() => db.transaction((tx) => tx.get(users, 'a', { select: ['name'] })), /tx\.get\(\).*first\(/],
-    [() => users.page({}, { where: { n: 1 } }), /"where".*as the filter/],
-    [() => users.groups({}, { by: 'n', having: { count: 1 } }), /"having"/],
-    [() => users.list({}, { startAfter: 'a' }).toArray(), /"startAfter".*paginate/],
+    [() => users.page({}, { cursor: 'a' }), /"cursor".*paginate/],
     [() => users.add({}, { transaction: {} }), /"transaction".*tx\.put/],
     [() => users.add({}, { where: { n: 1 } }), /add\(\).*"where".*upsert/],
   ]);
@@ -73,20 +67,62 @@ test('a change that is not what it seems gets a warning', async (t) => {
   ]);
 });
 
-test("a program's own options may resemble those of later releases", async (t) => {
-  const items = new Coracle(cluster.leader.url).collection('items');
-  await expectWarnings(t, [
+test('a call that selects documents refuses the options of other libraries, and names the remedy', async () => {
+  const db = new Coracle(cluster.leader.url);
+  const items = db.collection('items');
+  const stored = await items.put('a', { n: 1 });
+  for (const [call, message] of [
+    [() => items.put('a', {}, { merge: true }), /put\(\) has no option "merge".*use patch\(\)/],
+    [() => db.transaction((tx) => tx.put(items, 'a', {}, { existing: 'merge' })), /tx\.put\(\).*use patch\(\)/],
+    [() => items.patch('a', { n: 2 }, { transaction: {} }), /"transaction".*tx\.put/],
+    [() => items.delete('a', { dryRun: true }), /no dry run/],
+    [() => items.get('a', { fields: ['name'] }), /get\(\).*first\(/],
+    [() => db.transaction((tx) => tx.get(items, 'a', { select: ['name'] })), /tx\.get\(\).*first\(/],
+    [() => items.groups({}, { by: 'n', having: { count: 1 } }), /"having"/],
+    [() => items.page({}, { startAfter: 'a' }), /"startAfter".*paginate/],
     [() => items.count({}, { math: true }), /Did you mean match/],
-    [() => items.groups({}, { by: 'n', bucket: 'photos' }), /Did you mean buckets/],
-    [() => items.page({}, { withScores: true }), /Did you mean withScore/],
-    [() => items.live({}, () => {}, { windows: 2 }).stop(), /Did you mean window/],
-  ]);
-  await assert.rejects(items.page({}, { limti: 1 }), /Did you mean limit/);
+    [() => items.page({}, { limti: 1 }), /Did you mean limit/],
+  ]) {
+    await assert.rejects(call, { name: 'TypeError', message });
+  }
+  assert.deepEqual(await items.get('a'), stored);
 });
 
-test('a delete with dryRun deletes nothing', async () => {
-  const items = new Coracle(cluster.leader.url).collection('items');
-  await items.put('a', {});
-  await assert.rejects(items.delete('a', { dryRun: true }), /no dry run/);
-  assert.equal(await items.delete('a', { dryRun: false }), true);
+test('a misplaced filter is refused before anything is sent', async (t) => {
+  const db = new Coracle(cluster.leader.url);
+  const notes = db.collection('notes');
+  const stored = await notes.put(7, { tenantId: 2 });
+  const inTransaction = (method, ...given) => (options) => db.transaction((tx) => tx[method](notes, ...given, options));
+  const inRead = (method, first) => (options) => db.read((view) => [view[method](notes, first, options)]);
+  const byId = [
+    ...['get', 'read', 'timeLeft', 'delete'].map((method) => (options) => notes[method](7, options)),
+    ...['put', 'patch'].map((method) => (options) => notes[method](7, { n: 1 }, options)),
+    (options) => notes.update(7, () => ({ n: 1 }), options),
+    ...['get', 'delete'].map((method) => inTransaction(method, 7)),
+    ...['put', 'patch'].map((method) => inTransaction(method, 7, { n: 1 })),
+    inRead('get', 7),
+  ];
+  const byFilter = [
+    ...['list', 'page', 'paginate', 'first', 'count', 'groups', 'explain', 'changes'].map(
+      (method) => (options) => notes[method]({}, options),
+    ),
+    (options) => notes.live({}, () => {}, options),
+    ...['list', 'first', 'count', 'groups'].map((method) => inTransaction(method, {})),
+    ...['page', 'count', 'groups'].map((method) => inRead(method, {})),
+  ];
+  const request = t.mock.method(db, 'request');
+  const expectRefusal = (call, options, message) =>
+    assert.rejects(async () => call(options), { name: 'TypeError', message });
+
+  // `token` is an option of the client, and may also be a field.
+  for (const filter of [{ tenantId: 1 }, { tenantId: undefined }, { tenantId: null }, { token: 'a' }]) {
+    for (const call of byId) await expectRefusal(call, filter, /wrap it in where/);
+    for (const call of byFilter) await expectRefusal(call, filter, /put it into the filter/);
+  }
+  for (const call of byFilter) {
+    for (const name of ['where', 'filter']) await expectRefusal(call, { [name]: { tenantId: 1 } }, /as the filter/);
+  }
+  assert.equal(request.mock.callCount(), 0);
+  assert.deepEqual(await notes.get(7), stored);
+  assert.equal(request.mock.callCount(), 1);
 });
