@@ -328,6 +328,10 @@ static bool reject_collection_delete_filter(struct exchange *x, struct slice nam
   const struct slice id = http_request_parameter(x->request, "id");
   const bool has_only_id = id.n > 0 && x->request->parameters_n == 1U + parameter_is_given(x, "wait_ms");
   const bool names_document = has_only_id && foreign_filter_kind(slice_of("id"), id) == FOREIGN_FILTER_NONE;
+  /* A name such as state:eq is a filter already. Other names may be anything, so the error shows the form. */
+  const bool is_for_filtered_delete = (name.n > 0 && memchr(name.at, ':', name.n) != NULL) ||
+                                      slice_is(name, "filter") || slice_is(name, "dry_run") ||
+                                      slice_is(name, "atomic");
   struct bytes path = {0};
   response_append_document_path(&x->response, x->collection, names_document ? id : slice_of("ID"), &path);
   if (names_document)
@@ -335,6 +339,11 @@ static bool reject_collection_delete_filter(struct exchange *x, struct slice nam
                     "Nothing was deleted: this request would ignore its parameters and delete all documents "
                     "of %.*s. To delete one document, send DELETE to %.*s.",
                     (int)x->collection.n, x->collection.at, (int)path.n, (const char *)path.data);
+  else if (is_for_filtered_delete)
+    respond_problem(
+        &x->response, PROBLEM_INVALID_PARAMETER,
+        "Nothing was deleted: a delete by filter needs limit. Add limit=all for all matches, or a "
+        "number for at most that many.");
   else
     respond_problem(
         &x->response, PROBLEM_INVALID_PARAMETER,

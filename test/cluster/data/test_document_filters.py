@@ -53,6 +53,19 @@ def test_no_write_gets_through_while_the_tenant_changes(cluster):
         assert set().union(*(writer.result() for writer in writers)) == {200, 204, 404}
 
 
+def test_a_read_of_one_document_is_not_told_to_drop_its_filter(cluster):
+    def read(**fields):
+        return send(cluster.leader, "POST", "/v1/reads", {"reads": [fields]})
+
+    assert send(cluster.leader, "PUT", "/v1/collections/memos/7", THEIRS).status == 201
+    for condition in ({"filter": {"tenant": 1}}, {"where": ["tenant:eq=1"]}):
+        answer = read(path="memos/7", **condition)
+        assert answer.status == 400 and b"Read a list with the id in its filter" in answer.body
+    for tenant in (1, 2):
+        answer = read(path="memos", filter={"id": 7, "tenant": tenant})
+        assert answer.status == 200 and (b"secret" in answer.body) == (tenant == 2)
+
+
 def test_commands(cluster, tmp_path):
     def coracle(*words, status=0):
         done = run(tmp_path, *words, status=status, CORACLE_NODE=cluster.followers[0].address)
@@ -102,5 +115,6 @@ def test_another_tenants_document_looks_missing(cluster):
                     seen(send(node, method, f"{invoices}/{id}?tenant:eq=1", body, limited | condition)) for id in (7, 8)
                 )
                 assert other == missing and other[0] == 404
+                assert b"PUT" not in other[1], "a PUT without the filter would overwrite the other tenant's document"
         assert send(node, "GET", invoices, None, limited).json() == [{"id": "7", **THEIRS}]
         assert send(node, "DELETE", f"{invoices}/7?tenant:eq=2", None, limited).code == "still_referenced"
