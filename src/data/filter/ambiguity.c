@@ -318,10 +318,9 @@ void ambiguity_explain(const struct found_ambiguity *found, struct bytes *messag
   append_short(slice_of_bytes(&c->operands[0].text), message);
   if (found->kind == AMBIGUITY_NUMBER)
     bytes_append_string(
-        message,
-        " gives one result by that string's value, and another by its text. To go by value, list the "
-        "documents with this filter, and name them with id:in. To go by text, where \"10\" "
-        "is less than \"9\", put the bound in double quotes.");
+        message, " gives one result by that string's value, and another by its text. To go by value, store "
+                 "numbers, or name the documents with id:in. To go by text, where \"10\" "
+                 "is less than \"9\", put the bound in double quotes.");
   else if (found->kind == AMBIGUITY_NO_DATE)
     bytes_append_string(message,
                         " is an ISO date or time, but that string is none, so only their bytes would count. "

@@ -444,7 +444,17 @@ static void assert_same(struct world *w, const char *target, const char *plain, 
            plain + at, indexed + at);
 }
 
+/* A list is refused once it meets a string whose value and text lie on different sides of its bound. Another
+ * plan may never meet that string. */
+static bool is_refused_for_its_order(const struct world *w) {
+  for (size_t i = 0; i < NODES; i++)
+    if (w->readers[i].status == 400 && strstr(w->readers[i].body, "compares in another way") != NULL)
+      return true;
+  return false;
+}
+
 static void assert_same_header(struct world *w, const char *target, const char *name) {
+  if (is_refused_for_its_order(w)) return;
   struct bytes plain = copy_header(&w->readers[PLAIN], name),
                indexed = copy_header(&w->readers[INDEXED], name);
   assert_same(w, target, text_of(&plain), text_of(&indexed));
@@ -453,6 +463,7 @@ static void assert_same_header(struct world *w, const char *target, const char *
 }
 
 static void assert_same_documents(struct world *w, const char *target) {
+  if (is_refused_for_its_order(w)) return;
   if (w->readers[PLAIN].status != 200)
     fail_msg("seed %" PRIu64 ": %.400s: %s", w->seed, target, w->readers[PLAIN].body);
   assert_same(w, target, w->readers[PLAIN].body, w->readers[INDEXED].body);
@@ -483,8 +494,14 @@ static void compare_answers(struct world *w, const char *target, const char *hea
   assert_same_header(w, target, "Link");
 }
 
+/* A refusal has no timing. */
+static const char *timing_with_indexes(struct world *w) {
+  return w->readers[INDEXED].status == 200 ? header(&w->readers[INDEXED], "Server-Timing")
+                                           : "examined;desc=0";
+}
+
 static bool has_used_index(struct world *w) {
-  return strstr(header(&w->readers[INDEXED], "Server-Timing"), "index;") != NULL;
+  return strstr(timing_with_indexes(w), "index;") != NULL;
 }
 
 static void compare_linked_pages(struct world *w, struct bytes *target, size_t pages_max) {
@@ -553,7 +570,7 @@ static void compare_id_with_twin(struct world *w, struct bytes *target) {
 }
 
 static unsigned long examined_with_indexes(struct world *w) {
-  return strtoul(header(&w->readers[INDEXED], "Server-Timing") + strlen("examined;desc="), NULL, 10);
+  return strtoul(timing_with_indexes(w) + strlen("examined;desc="), NULL, 10);
 }
 
 /* Likewise, the tree of documents has neither the order of "ID", nor the ranks for a filter on it. */

@@ -151,9 +151,9 @@ static void add_match(struct world *w, struct bytes *target) {
 
 static void add_filter(struct world *w, struct bytes *target) {
   static const char *const fixed[] = {
-      "kind:eq=a",     "kind:ne=a",     "kind:in=b,c",    "name:eq=1",
-      "name:gt=0",     "name:lt=00001", "n:exists=false", "id:in=d1,d2,d30,d400,d2000",
-      "id:prefix=d11", "q=oa"};
+      "kind:eq=a",       "kind:ne=a",     "kind:in=b,c",    "name:eq=1",
+      "name:gt=%220%22", "name:lt=00001", "n:exists=false", "id:in=d1,d2,d30,d400,d2000",
+      "id:prefix=d11",   "q=oa"};
   const size_t n = below(w, 1000), few = below(w, 40);
   switch (below(w, 8)) {
   case 0:
