@@ -34,6 +34,8 @@ The verdicts:
 - `unclear`: A ratio exceeds 1.1, but its spread is larger than its distance from 1. Repeat the row with `--only`,
   and raise `--rounds` or `--work`.
 - `better`: The row's first ratio is below 1 by more than a tenth and by more than its spread.
+- `does more`: The row would be `WORSE`, but the old program skips a check or gives a wrong result. The ratio is the
+  cost of the mend, and does not fail the run.
 - `only in the new program`: The old program lacks the feature."""
 
 import argparse
@@ -93,7 +95,8 @@ class Ratio(NamedTuple):
 class Result:
     """The samples of a row. Those at the same position are from one round."""
 
-    def __init__(self) -> None:
+    def __init__(self, does_more: bool) -> None:
+        self.does_more = does_more
         self.new: list[Sample] = []
         self.old: list[Sample] = []  # empty if the old program lacks the row
 
@@ -105,6 +108,8 @@ class Result:
         verdicts = [ratio.verdict(tolerance) for ratio in self.ratios().values()]
         if not verdicts:
             return "only in the new program"
+        if self.does_more and "WORSE" in verdicts:
+            return "does more"
         return next((verdict for verdict in ("WORSE", "unclear") if verdict in verdicts), verdicts[0])
 
     def cells(self) -> list[str]:
@@ -202,7 +207,8 @@ def measure(maker: ClusterMaker, options: argparse.Namespace) -> None:
     print(f"new: {programs[0]}\nold: {programs[1]}", flush=True)
     # Two cores differ in speed and load. The threads and nodes that start later inherit this choice.
     os.sched_setaffinity(0, {max(os.sched_getaffinity(0))})
-    results = {row: Result() for row in due}
+    old_version = version_of(programs[1])
+    results = {row: Result(old_version < row.does_more_since) for row in due}
     for _ in range(PASSES_MAX):
         for data, rows in itertools.groupby(due, lambda row: row.data):
             begin, chosen = time.monotonic(), {row: results[row] for row in rows}

@@ -400,6 +400,7 @@ class Row(NamedTuple):
     requests: int = 0  # of a round, which should take about 20 ms; 0: a round handles each document once
     prepare: Callable[[Nodes], None] = lambda _: None  # runs once, before the rounds
     between: Callable[[Nodes], object] | None = None  # runs before each round, unmeasured; as Work, it is compared
+    does_more_since: tuple[int, ...] = ()  # older releases leave out work that a right result needs
 
 
 PLAIN, INDEXED, THINNED = orders_with(), orders_with(*INDEXES), orders_with(*INDEXES, "id?unique=true")
@@ -431,11 +432,12 @@ ROWS = [
     Row("import and drop", PLAIN, import_and_drop),
     Row("bulk delete without a check", EMPTY, delete_copies("status:exists=true"), between=load_copies),
     Row("bulk delete by a range", EMPTY, delete_copies("total:gte=0"), between=load_copies),
-    Row("bulk delete by a negation", EMPTY, delete_copies("status:ne=none"), between=load_copies),
+    Row("bulk delete by a negation", EMPTY, delete_copies("status:ne=none"), between=load_copies,
+        does_more_since=(0, 11)),
     Row("scan of times in UTC", TIMES, events_since("utc"), 10),
-    Row("scan of times with offsets", TIMES, events_since("local"), 10),
+    Row("scan of times with offsets", TIMES, events_since("local"), 10, does_more_since=(0, 11)),
     Row("page of times in UTC", INDEXED_TIMES, events_since("utc"), 500),
-    Row("page of times with offsets", INDEXED_TIMES, events_since("local"), 100),
+    Row("page of times with offsets", INDEXED_TIMES, events_since("local"), 100, does_more_since=(0, 11)),
     Row("write between scans", SCANNED, send(put), 500, between=scan_fields),
     Row("patch between scans", SCANNED, send(count_view), 500, between=scan_fields),
     Row("insert between scans", SCANNED, send(insert), 500, between=scan_fields),
