@@ -61,6 +61,7 @@ REFUSED = [
     *(Call(method, "a", wrong).names("document") for method in ("put", "tx.put") for wrong in (None, "a", [], PROMISE)),
     *(Call(method, wrong).names("document") for method in ("add", "tx.add") for wrong in (None, "a", SET, PROMISE)),
     Call("add", [{"n": 1}]).names("add_all"),
+    *js(Call("get", "c", trace_id=7).names("where"), Call("put", "a", {}, limit=1).names("where")),
     *(Call("add_all", wrong).names("document") for wrong in (None, "ab", {"n": 1}, PROMISE, [{}, 1], [{}, [{}]])),
     Call("add_all", [{}, {"n": NAN}]).names("JSON"),
     Call("add_all", [{}, {"id": 1.5}]).names("id"),
@@ -173,10 +174,10 @@ UNDERSTOOD = [
     Call("patch", "c", {"hits": {"example.com": increment(1)}}).gives({**DOCUMENTS[2], "hits": {"example.com": 2}}),
     *js(
         Call("count", {"at": {"gte": {"$zoned": "2026-06-01T21:00:00+09:00"}}}).gives(1),
-        # One object of options serves several calls, and may have fields of the program's own.
-        Call("get", "c", expires_in=60, sort="n", trace_id=7, signal=None).gives(DOCUMENTS[2]),
+        # One object of options serves related calls.
+        Call("get", "c", expires_in=60, signal=None).gives(DOCUMENTS[2]),
         Call("count", ADA, sort="n", limit=1, fields="n").gives(2),
-        Call("put", "a", {}, ttl=60, expires_in=60, limit=1).gives({"id": "a"}),
+        Call("put", "a", {}, expires_in=60).gives({"id": "a"}),
         Call("delete_all", ADA, sort="-n", limit=1, offset=0, fields="n", if_revision=UNDEFINED).leaves("ac"),
         Call("get", "c", 0, ["c"]).gives(DOCUMENTS[2]),  # as in ids.map(collection.get, collection)
         *(Call("put", "a", {}, nothing).gives({"id": "a"}) for nothing in (False, 0)),  # as in ttl && { expiresIn }
