@@ -66,13 +66,14 @@ struct scope {
   bool is_negated; /* by the `any` conditions around it */
 };
 
-/* What all conditions on one field say together. */
+/* A summary of the conditions that have the same field as a given one. */
 struct field_use {
   bool tests_presence;      /* the client has written exists or isNull, and so has thought of odd documents */
   struct value_types types; /* of the operands of the conditions that are like the given one */
   bool has_its_number;      /* one of those has the given one's text as a number */
 };
 
+/* JSON's true and false count as one type. */
 static uint8_t with_both_booleans(unsigned types) {
   enum { BOOLEANS = 1 << JSON_FALSE | 1 << JSON_TRUE };
   return (uint8_t)((types & BOOLEANS) != 0 ? types | BOOLEANS : types);
@@ -83,9 +84,13 @@ static struct value_types matched_types(const struct condition *c) {
   unsigned types = 0;
   for (size_t i = 0; i < c->operands_n; i++) {
     const struct operand *o = &c->operands[i];
-    if (o->type != JSON_NULL) types |= 1U << o->type | (o->is_text ? 1 << JSON_STRING : 0);
+    if (o->type == JSON_NULL) continue;
+    types |= 1U << o->type;
+    if (o->is_text) types |= 1 << JSON_STRING; /* in a URL, 5 also stands for "5" */
   }
   const uint8_t of_operands = with_both_booleans(types);
+
+  /* `contains` looks for a text in a string, and for any operand among an array's elements. */
   if (c->op == OPERATOR_CONTAINS)
     return (struct value_types){(of_operands & 1 << JSON_STRING) | 1 << JSON_ARRAY, of_operands};
   return (struct value_types){.values = c->op == OPERATOR_ANY ? 1 << JSON_ARRAY : of_operands};
@@ -102,6 +107,8 @@ static void find_use(const struct filter *filter, const struct condition *of, st
       if (c->op == OPERATOR_OR || !json_path_equal(&c->field, &of->field)) continue;
       if (tests_presence(c) && !c->stands_for_null) use->tests_presence = true;
       if (c->is_negated != of->is_negated || c->op != of->op) continue;
+
+      /* The clients send one value as two such conditions: as a number, and as its text. */
       use->types.values |= c->matched_types.values;
       use->types.elements |= c->matched_types.elements;
       if (condition_is_comparison(c) && c->operands[0].type == JSON_NUMBER &&

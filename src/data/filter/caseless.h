@@ -1,5 +1,5 @@
-/* What startsWith, endsWith, eqCaseless and inCaseless need beside base/case_fold.h: the fold of a JSON
- * string, and the spellings under which an ordinary index has the strings that begin with a text. */
+/* Folds the case of a JSON string, and lists the spellings of a prefix for an ordinary index. The operators
+ * startsWith, endsWith, eqCaseless and inCaseless use both. */
 #ifndef CORACLE_FILTER_CASELESS_H
 #define CORACLE_FILTER_CASELESS_H
 

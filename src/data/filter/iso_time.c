@@ -36,9 +36,11 @@ static bool read_zone(struct slice rest, bool takes_space_for_plus, int *offset_
   *offset_s = 0;
   if (slice_is(rest, " UTC")) return true;
   if (!take(&rest, 'Z') && !take(&rest, 'z')) {
+    /* Ruby writes a space before the sign. In a URL, a plus that was not escaped arrives as a space. */
     const bool has_space = take(&rest, ' '), is_west = take(&rest, '-');
     if (!is_west && !take(&rest, '+') && !(has_space && takes_space_for_plus)) return false;
     if (!take_pair(&rest, '\0', 23, &hours)) return false;
+    /* The minutes are optional, and so is their colon. */
     if (!take_pair(&rest, ':', 59, &minutes)) take_pair(&rest, '\0', 59, &minutes);
     *offset_s = (is_west ? -60 : 60) * (60 * hours + minutes);
   }

@@ -34,7 +34,7 @@ enum {
   FORM_OFFSET_0 = FORM_Z + FORM_DIGITS_MAX + 1,     /* likewise: 2026-03-01T09:30:00.000+00:00 */
   FORM_ZONED = FORM_OFFSET_0 + FORM_DIGITS_MAX + 1, /* any other time with a zone */
   FORM_UNZONED,                                     /* any other month, day or time */
-  FORM_NO_TIME,                                     /* any other text that begins as a number may */
+  FORM_NO_TIME,                                     /* others with a digit, sign or point first */
   FORM_WORD,                                        /* all the rest */
 
   FORMS_UTC = (1 << FORM_ZONED) - 1,

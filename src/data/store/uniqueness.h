@@ -55,7 +55,7 @@ bool index_may_meet_arrays(struct slice name);
 
 /* ---- Declarations ---- */
 
-/* What a request or a file of declarations asks for. All zero: no uniqueness. */
+/* The uniqueness that a request or a file of declarations asks for. All zero means none. */
 struct unique_request {
   enum uniqueness kind; /* with UNIQUE_ASCII, and without the flag, where these are open */
   bool is_folding_open; /* "caseless" */

@@ -64,9 +64,9 @@ static bool differ_only_in_style(struct slice a, struct slice b) {
     a = skip_separators(a);
     b = skip_separators(b);
     if (a.n == 0 || b.n == 0) return a.n == b.n;
-    if (!slice_equal_caseless((struct slice){a.at++, 1}, (struct slice){b.at++, 1})) return false;
-    a.n--;
-    b.n--;
+    if (!slice_equal_caseless((struct slice){a.at, 1}, (struct slice){b.at, 1})) return false;
+    a = (struct slice){a.at + 1, a.n - 1};
+    b = (struct slice){b.at + 1, b.n - 1};
   }
 }
 
@@ -103,6 +103,7 @@ static bool has_path(struct field_search *s, struct slice value, size_t step) {
   struct json_cursor cursor = json_open(value);
   s->bytes += value.n;
 
+  /* A position or a * uses up its step. A name stays, since it applies to each element. */
   if (json_type(value) == JSON_ARRAY) {
     const size_t next = json_step_is_name(wanted) ? step : step + 1;
     for (size_t i = 0; json_next_element(&cursor, &item); i++)
@@ -115,6 +116,7 @@ static bool has_path(struct field_search *s, struct slice value, size_t step) {
     json_decode(name, &s->name);
     const struct slice stored = slice_of_bytes(&s->name);
     if (slice_equal(stored, wanted->name)) return has_path(s, item, step + 1);
+    /* The first similar name is kept, since it shows that the filter is misspelt. */
     if (s->notes_similar && field->similar[0] == '\0' && stored.n <= NAME_BYTES_MAX &&
         json_step_is_name(wanted) && is_one_slip_away(stored, wanted->name)) {
       field->similar_step = step;
