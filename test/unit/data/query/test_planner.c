@@ -434,6 +434,7 @@ TEST(ranges_of_ids_need_no_index) {
       {"id:gte=%229%22&id:lt=o&fields=id", "[{\"id\":\"95\"}]"},
       {"id:gte=9&sort=none&fields=id", "[{\"id\":10},{\"id\":\"11\"},{\"id\":\"95\"}]"},
       {"id:lte=9&fields=id", "[{\"id\":-3},{\"id\":8}]"},
+      {"filter=%7B%22id%22:%7B%22lte%22:9%7D%7D&fields=id", "[{\"id\":-3},{\"id\":8}]"},
       {"id:startsWith=1&fields=id", "[{\"id\":\"11\"}]"},
       {"id:gt=o06998&fields=id", "[{\"id\":\"o06999\"}]"},
   };
