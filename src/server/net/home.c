@@ -11,7 +11,7 @@
  *
  * Nodes with one election address are one cluster: the cluster of the nodes that run there, or that ran there
  * last. In a cluster a member that returns is known by its id, whatever its name and port, so two nodes may
- * come back in each other's place. */
+ * come back in each other's place. Nodes that start together choose one after the other. */
 #include "net/internal.h"
 
 #include "base/array.h"
@@ -21,10 +21,12 @@
 #include <assert.h>
 #include <ctype.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
@@ -309,6 +311,17 @@ static int open_chosen(struct search *search, struct home *home, char *why, size
   return 0;
 }
 
+/* Does the same while no other node chooses. The probe of another node, or its start after the folders were
+ * listed, would look like a foreign cluster at the election address, and this node would leave its data
+ * unused. A place that does not exist yet has no data to choose from. */
+static int open_chosen_in_turn(struct search *search, struct home *home, char *why, size_t why_bytes) {
+  const int place = open(search->place, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (place >= 0) flock(place, LOCK_EX);
+  const int error = open_chosen(search, home, why, why_bytes);
+  if (place >= 0) close(place);
+  return error;
+}
+
 int home_open(struct home *home, const char *given, const struct folders_wish *wish, char *why,
               size_t why_bytes) {
   if (given != NULL) {
@@ -321,11 +334,11 @@ int home_open(struct home *home, const char *given, const struct folders_wish *w
     return CORACLE_ENOTFOUND;
   }
   struct search search = {.wish = wish, .place = place};
-  int error = open_chosen(&search, home, why, why_bytes);
+  int error = open_chosen_in_turn(&search, home, why, why_bytes);
   for (int tries = 1; error == CORACLE_EBUSY && !wish->name_is_given && tries < TRIES_MAX; tries++) {
     usleep(TRY_AGAIN_MS * 1000);
     home->path.n = 0;
-    error = open_chosen(&search, home, why, why_bytes);
+    error = open_chosen_in_turn(&search, home, why, why_bytes);
   }
   if (error == 0) why[0] = '\0'; /* of the tries before */
   free(search.folders);

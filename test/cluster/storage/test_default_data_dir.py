@@ -12,6 +12,11 @@ from pages import Terminal, own_network
 from process import BINARY
 
 FOREIGN = "import socket,time; s=socket.create_server(('127.0.0.1',8001)); time.sleep(600)"
+CHOOSER = (
+    "import fcntl,os,signal,socket,sys; signal.signal(signal.SIGTERM, lambda *_: (s.close(), os._exit(0))); "
+    "fcntl.flock(os.open(sys.argv[1], os.O_RDONLY), fcntl.LOCK_EX); "
+    "s=socket.socket(type=socket.SOCK_DGRAM); s.bind(('127.0.0.1',8000)); signal.pause()"
+)
 CLUSTER = "http://127.0.0.1:{}/v1/cluster"
 
 
@@ -145,6 +150,23 @@ def test_three_terminals(host):
     host.wait_ready(8002, 8003, 8004)
     assert host.members(8002).keys() == members and host.items(8004) == ["a"]
     assert host.folders() == ["den-8001", "den-8002", "den-8003"]
+
+
+def test_beside_a_node_that_is_choosing(host):
+    """Goal: a node finds its data while another one probes the election address. Method: a script does what that
+    node does, and ends when this node waits for it, or has chosen."""
+    process, _ = host.serve(8001)
+    host.write(8001, "a")
+    host.stop(process)
+    host.rename("cafe")
+    chooser = host.run(f'{sys.executable} -c "{CHOOSER}" {host.home}/.local/share/coracle & echo $!').strip()
+    host.run("until grep -q ':1F40 ' /proc/net/udp; do sleep 0.02; done")
+    process, log = host.start()
+    is_choosing = f"readlink /proc/{process}/fd/* | grep -q 'share/coracle$'"
+    host.run(f"until {is_choosing} || grep -qs 'data directory' {log}; do sleep 0.02; done")
+    host.run(f"kill {chooser}; wait {chooser}; true")
+    host.wait_ready(8001)
+    assert host.items(8001) == ["a"] and host.folders() == ["den-8001"]
 
 
 def test_two_clusters(host):
