@@ -29,9 +29,10 @@
  *    temporary file. After any other failed sync the disk halts: it writes nothing more.
  * 4. The log names the remedy, a backup, as soon as the repair has failed or cannot begin (node/repair.c).
  * 5. A stop waits for a repair that can go on. If damage is left, the process tries a start on the directory,
- *    and exits with 1 if that fails.
+ *    and exits with 1 if that fails or finds fewer entries.
  *
- * A directory that is gone altogether has its own rules (node/integrity.c). */
+ * A directory that is gone altogether has its own rules (node/integrity.c), and any stop then exits with 1.
+ */
 #ifndef CORACLE_DISK_SCRUB_H
 #define CORACLE_DISK_SCRUB_H
 
@@ -85,6 +86,10 @@ enum disk_next_start disk_try_start(const struct disk *, struct disk_fault *);
  * it is. So must a folder that no scrub would fill again. */
 bool disk_may_rebuild(struct disk *);
 size_t disk_count_missing_files(const struct disk *);
+/* Returns true if another folder is in the place of log/. It gets none of the node's writes. */
+bool disk_log_is_replaced(const struct disk *);
+/* Renames that folder to `name`, so that log/ is repaired like a deleted one. CORACLE_EFULL, CORACLE_EIO. */
+MUST_CHECK int disk_move_replaced_log(struct disk *, char name[FILES_NAME_BYTES_MAX], struct disk_fault *);
 /* Makes a deleted folder again, durably. CORACLE_EFULL, CORACLE_EIO. */
 MUST_CHECK int disk_make_folder_again(struct disk *, const char *name, struct disk_fault *);
 /* The lock or a folder could not be made again. A folder that is missing is damage from now on, and no sign

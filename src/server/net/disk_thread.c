@@ -138,7 +138,7 @@ static bool is_missing(const char *folder, const char *name) {
 static bool lacks_lock_or_folder(const struct disk_thread *t) {
   if (t->dir == NULL) return false;
   return data_dir_check_lock(t->dir) != DATA_DIR_LOCK_HELD || is_missing(t->path, "log") ||
-         is_missing(t->path, "snapshot");
+         is_missing(t->path, "snapshot") || disk_log_is_replaced(t->disk);
 }
 
 /* The directory counts as gone for good, and nothing is written any more. */
@@ -257,6 +257,19 @@ static bool report_rebuilt(struct disk_thread *t, const char *name, int error,
   return true;
 }
 
+/* The folder may be somebody's only copy of something, so it is not deleted. Returns true for a success. */
+static bool move_replaced_log(struct disk_thread *t) {
+  char name[FILES_NAME_BYTES_MAX];
+  struct disk_fault fault;
+  const int error = disk_move_replaced_log(t->disk, name, &fault);
+  if (error != 0) return report_rebuilt(t, "log/", error, &fault);
+
+  log_printf(&t->log, NODE_LOG_WARN,
+             "scrub: log/ was replaced by another folder, which is now %s/%s. This node does not use it",
+             t->path, name);
+  return true;
+}
+
 /* Makes a deleted lock or folder again. This comes before all other work, which would fail without them. */
 static void rebuild_directory(struct disk_thread *t) {
   enum { CHECKS_APART_MS = 10, TRIES_APART_MS = 1000 };
@@ -281,6 +294,7 @@ static void rebuild_directory(struct disk_thread *t) {
   if (!disk_may_rebuild(t->disk)) return;
   if (lock == DATA_DIR_LOCK_LOST && !report_rebuilt(t, "lock", data_dir_lock_again(t->dir, &fault), &fault))
     return;
+  if (disk_log_is_replaced(t->disk) && !move_replaced_log(t)) return;
   if (is_missing(t->path, "log") &&
       !report_rebuilt(t, "log/", disk_make_folder_again(t->disk, "log", &fault), &fault))
     return;
@@ -338,6 +352,9 @@ static void look_at_end(struct disk_thread *t) {
   const bool is_gone = t->forgets || disk_look_at_once(t->disk) == DISK_LOOK_GONE;
   update_scrub(t);
   update_space(t);
+  uv_mutex_lock(&t->mutex);
+  t->gone = is_gone; /* decides the exit status */
+  uv_mutex_unlock(&t->mutex);
   if (is_gone && t->path != NULL)
     log_printf(
         &t->log, NODE_LOG_ERROR,

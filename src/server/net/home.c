@@ -537,7 +537,7 @@ bool recovery_check_next_start(const struct recovery *recovery, struct log *log)
         log, NODE_LOG_ERROR,
         "the repair is unfinished. This node can start again, but its log has lost the newest entries. "
         "Unless other nodes have them, restore a backup");
-    return true;
+    return false;
   case DISK_START_FAILS:
     break;
   }

@@ -550,7 +550,7 @@ MUST_CHECK int recovery_open(struct recovery *, const char *data_dir, const stru
 /* Logs what was found. */
 void recovery_log(const struct recovery *, struct log *);
 /* For a node that has ended before its repair did. Logs what the next start will find, and returns false if
- * that start will fail. */
+ * that start will fail, or will lack entries. */
 bool recovery_check_next_start(const struct recovery *, struct log *);
 /* At the very end. Writes nothing. */
 void recovery_close(struct recovery *);

@@ -310,6 +310,7 @@ static int run(struct start *start, int listener) {
     }
   }
   status = shell_run(shell);
+  if (status == 0 && shell->folder_gone) status = STATUS_FAILED; /* acknowledged writes have no file */
   start->has_abandoned_repair = shell->needs_repair && !shell->folder_gone;
 close_shell:
   tell_failure(start); /* now, since shell_close() may end the process */

@@ -122,7 +122,7 @@ static void on_disk_news(void *argument, const struct disk_news *news) {
   }
   if (news->gone != shell->folder_gone) {
     shell->folder_gone = news->gone;
-    if (news->gone)
+    if (news->gone && !shell->exiting)
       log_printf(&shell->log, NODE_LOG_ERROR,
                  "the data directory %s was deleted, moved or unmounted: this node's data will be lost when "
                  "the process exits",

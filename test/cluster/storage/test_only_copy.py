@@ -172,6 +172,23 @@ def test_a_stop_repairs_a_folder_that_was_deleted_a_moment_ago(make_cluster: Mak
     assert ids_after_restart(node) == {"kept"}
 
 
+@pytest.mark.parametrize("stops_at_once", [True, pytest.param(False, marks=pytest.mark.long)])
+def test_an_old_copy_in_the_place_of_the_log_loses_no_write(make_cluster: Maker, stops_at_once: bool) -> None:
+    node = start_with_a_document(make_cluster)
+    copy = shutil.copytree(node.data_dir / "log", node.folder / "copy")
+    copied = {path.name: path.read_bytes() for path in copy.iterdir()}
+    assert node.put("later", "{}").status == 201
+    node.pause()
+    shutil.rmtree(node.data_dir / "log")
+    copy.rename(node.data_dir / "log")
+    node.resume()
+    if stops_at_once:
+        assert node.stop() == 0
+    node.wait_logged("scrub: repaired log/0")
+    assert ids_after_restart(node) == {"kept", "later"}
+    assert {path.name: path.read_bytes() for path in (node.data_dir / "log.replaced-1").iterdir()} == copied
+
+
 @pytest.mark.long
 def test_a_truncated_open_segment_is_noticed(make_cluster: Maker) -> None:
     node = start_with_a_document(make_cluster)
@@ -217,7 +234,7 @@ def test_a_stop_tells_that_the_directory_was_emptied(make_cluster: Maker) -> Non
     for path in node.data_dir.iterdir():
         shutil.rmtree(path) if path.is_dir() else path.unlink()
     node.resume()
-    assert node.stop() == 0 and node.logged("ERROR .*data is gone")
+    assert node.stop() == 1 and node.logged("ERROR .*data is gone")
     assert not any(node.data_dir.iterdir())
 
 
@@ -233,7 +250,7 @@ def test_a_stop_that_abandons_a_repair_tells_that_the_next_start_fails(make_clus
 
 
 @needs_mounts
-def test_a_stop_that_abandons_a_repair_tells_that_the_next_start_succeeds(make_cluster: Maker) -> None:
+def test_a_stop_that_abandons_a_repair_tells_that_the_next_start_loses_writes(make_cluster: Maker) -> None:
     """Method: the last frame is zeroed, so a start takes the log for a shorter one."""
     mounts.enter_namespace()
     node = start_with_a_document(make_cluster, "--scrub-interval", "1s")
@@ -243,7 +260,7 @@ def test_a_stop_that_abandons_a_repair_tells_that_the_next_start_succeeds(make_c
         with segments(node)[-1].open("r+b") as segment:
             segment.write(shorter_log)
         node.wait_logged(REMEDY)
-        assert node.stop() == 0 and node.logged("can start again")
+        assert node.stop() == 1 and node.logged("can start again, but its log has lost the newest entries")
     assert ids_after_restart(node) == {"kept"}
 
 

@@ -4,6 +4,7 @@
 #include "disk/internal.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* A directory may be in the middle of a change, so two looks in a row decide. */
@@ -37,8 +38,28 @@ static bool has_own_folders(struct disk *disk) {
          is_same_folder(disk->files, LOG_FOLDER, &disk->scrub.log_folder);
 }
 
+bool disk_log_is_replaced(const struct disk *disk) {
+  const struct known_folder *own = &disk->scrub.log_folder;
+  struct files_identity now;
+  if (!own->is_known || disk->files->identify(disk->files->context, LOG_FOLDER, &now) != 0) return false;
+
+  /* Another device means that a volume was mounted or unmounted there. */
+  return now.device == own->identity.device && now.inode != own->identity.inode;
+}
+
+int disk_move_replaced_log(struct disk *disk, char name[FILES_NAME_BYTES_MAX], struct disk_fault *fault) {
+  const struct files *files = disk->files;
+  struct files_identity ignored;
+  unsigned number = 1;
+  do snprintf(name, FILES_NAME_BYTES_MAX, LOG_FOLDER ".replaced-%u", number++);
+  while (files->identify(files->context, name, &ignored) == 0);
+
+  const int error = files->rename(files->context, LOG_FOLDER, name);
+  return error != 0 ? disk_fault_system(fault, error, "rename", LOG_FOLDER) : 0;
+}
+
 bool disk_may_rebuild(struct disk *disk) {
-  const bool lacks_log = is_missing(disk->files, LOG_FOLDER);
+  const bool lacks_log = is_missing(disk->files, LOG_FOLDER) || disk_log_is_replaced(disk);
   const bool is_own =
       lacks_log ? is_same_folder(disk->files, "", &disk->scrub.directory) : has_own_folders(disk);
   if (!is_own) return false;
