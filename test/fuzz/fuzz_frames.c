@@ -40,6 +40,7 @@ static void decode_and_encode(const struct frame *frame, struct bytes *out) {
   case FRAME_REACHED:
   case FRAME_WAITING:
   case FRAME_INDEXING:
+  case FRAME_EXIT_WISH:
     if (flag_report_decode(frame, &flag) == 0) flag_report_encode(frame->type, flag, out);
     break;
   default:

@@ -79,6 +79,7 @@ add_library(coracle_sim OBJECT
   readers_copy.c
   references.c references_check.c
   repairs.c
+  lost_directories.c
   restarts.c
   run.c
   serial_ids.c
@@ -145,6 +146,8 @@ coracle_test(NAME sim_repairs_long LABEL sim LONG COMMAND coracle-sim --workload
 # In this seed, a pass finds a copy in the place of the open segment before a look does.
 coracle_test(NAME sim_repairs_replaced_segment LABEL sim LONG
   COMMAND coracle-sim --workload repairs --seeds 1799100001870..1799100001870)
+coracle_test(NAME sim_directories LABEL sim COMMAND coracle-sim --workload directories --first 20)
+coracle_test(NAME sim_directories_long LABEL sim LONG COMMAND coracle-sim --workload directories --seeds 21..400)
 coracle_test(NAME sim_links LABEL sim LONG COMMAND coracle-sim --workload links --first 6)
 # In this seed, two of five nodes win elections, but have no streams to a majority.
 coracle_test(NAME sim_links_leaders_in_turns LABEL sim LONG

@@ -294,6 +294,7 @@ enum workload workload_of_seed(uint64_t seed) {
   if (seed >= READS_SEED_MIN && seed % 13 == 3) return WORKLOAD_UPSERTS;
   if (seed >= READS_SEED_MIN && seed % 13 == 4) return WORKLOAD_CHANGES;
   if (seed >= READS_SEED_MIN && seed % 13 == 5 && seed % 3 == 0) return WORKLOAD_FORGETTING;
+  if (seed >= READS_SEED_MIN && seed % 13 == 5 && seed % 3 == 1) return WORKLOAD_DIRECTORIES;
   if (one_in(&random, 2))
     return one_in(&random, 3) ? (enum workload)between(&random, WORKLOAD_BOOKINGS, WORKLOAD_SCHEMAS)
                               : WORKLOAD_MIXED;
@@ -307,7 +308,8 @@ const char *workload_name(enum workload workload) {
       [WORKLOAD_READS] = "reads",     [WORKLOAD_MACHINES] = "machines", [WORKLOAD_LINKS] = "links",
       [WORKLOAD_TABLES] = "tables",   [WORKLOAD_MEMORY] = "memory",     [WORKLOAD_REFERENCES] = "references",
       [WORKLOAD_SERIAL] = "serial",   [WORKLOAD_REPAIRS] = "repairs",   [WORKLOAD_UPSERTS] = "upserts",
-      [WORKLOAD_CHANGES] = "changes", [WORKLOAD_FORGETTING] = "forgetting"};
+      [WORKLOAD_CHANGES] = "changes", [WORKLOAD_FORGETTING] = "forgetting",
+      [WORKLOAD_DIRECTORIES] = "directories"};
   return names[workload];
 }
 

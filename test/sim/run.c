@@ -367,7 +367,7 @@ void sim_run(uint64_t seed, enum workload workload, struct sim_result *result) {
       [WORKLOAD_MEMORY] = tables_run,     [WORKLOAD_REFERENCES] = references_run,
       [WORKLOAD_SERIAL] = serial_ids_run, [WORKLOAD_REPAIRS] = repairs_run,
       [WORKLOAD_UPSERTS] = upserts_run, [WORKLOAD_CHANGES] = keyed_changes_run,
-      [WORKLOAD_FORGETTING] = forgetting_run};
+      [WORKLOAD_FORGETTING] = forgetting_run, [WORKLOAD_DIRECTORIES] = lost_directories_run};
   struct sim *s = memory_alloc(sizeof *s);
   begin(s, seed, workload);
   if (own_runs[workload] != NULL) {

@@ -21,6 +21,7 @@
  *   deposed.c    reads at a leader that is cut off, while its successor takes writes
  *   machines.c    cloned and restored machines, in place of both phases
  *   repairs.c     damaged and deleted files under running nodes, in place of both phases
+ *   lost_directories.c  all data directories deleted at once, in place of both phases
  *   slow_reads.c  reads of every kind that wait at a node while it empties its store, in place of both phases
  *   links.c      links that stay broken for good, in place of both phases
  *   tables.c     lists on a large table, and nodes whose memory is counted (tables.h, heap.c)
@@ -103,6 +104,7 @@ enum workload {
   WORKLOAD_UPSERTS, /* upserts of a few keys, beside patches, deletes and changes of the key */
   WORKLOAD_CHANGES, /* bulk changes and imports with idempotency keys, which retries continue */
   WORKLOAD_FORGETTING, /* keyed writes over minutes, with room for few keys */
+  WORKLOAD_DIRECTORIES, /* the data directories of all nodes are deleted at once */
   WORKLOADS_N,
 };
 
@@ -412,6 +414,9 @@ void machines_run(struct sim *);
 
 /* repairs.c: runs a whole seed of WORKLOAD_REPAIRS */
 void repairs_run(struct sim *);
+
+/* lost_directories.c: runs a whole seed of WORKLOAD_DIRECTORIES */
+void lost_directories_run(struct sim *);
 
 /* links.c: runs a whole seed of WORKLOAD_LINKS */
 void links_run(struct sim *);

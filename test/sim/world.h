@@ -126,6 +126,8 @@ void world_resume(struct world *, int node);
 void world_kill_writing(struct world *, int node, bool power);
 /* Its data is gone: it starts as a new node, under its old name and HTTP address. It must not be running. */
 void world_wipe(struct world *, int node);
+/* Its process learns that its data directory is gone, or is back. It must be running. */
+void world_lose_directory(struct world *, int node, bool is_gone);
 /* Its disk does nothing for so long. */
 void world_hang_disk(struct world *, int node, uint64_t ms);
 /* It has room for so many bytes more; UINT64_MAX: for all. */

@@ -222,6 +222,7 @@ struct process {
   bool paused, stopping, http_open, http_closed, turn_due, exited, powerless;
   uint64_t turns;
   bool restarts;      /* it has exited to begin again at once */
+  bool has_lost_directory; /* so it may exit with a failure */
   bool has_tls;       /* it was started with a certificate */
   struct queue inbox; /* of struct letter * */
   uint64_t wake_ms;

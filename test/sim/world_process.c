@@ -154,6 +154,7 @@ static void carry_out(struct world *w, int node, const struct node_effect *effec
     return;
   case NODE_EXIT:
     WORLD_CHECK(w, effect->status == 0 || effect->status == NODE_STATUS_RESTART || w->options.broken ||
+                       p->has_lost_directory ||
                        (original_of(w, node) != node && world_is_running(w, original_of(w, node))));
     p->exited = true;
     p->restarts = effect->status == NODE_STATUS_RESTART;
@@ -472,8 +473,16 @@ void world_kill_writing(struct world *w, int node, bool power) {
 void world_wipe(struct world *w, int node) {
   WORLD_CHECK(w, !world_is_running(w, node));
   world_trace(w, node, "its data is gone");
+  w->processes[node].has_lost_directory = false;
   world_forget_former(w, node);
   world_disk_wipe(&w->processes[node].disk);
+}
+
+void world_lose_directory(struct world *w, int node, bool is_gone) {
+  world_trace(w, node, "its data directory is %s", is_gone ? "gone" : "back");
+  w->processes[node].has_lost_directory = is_gone;
+  process_step(w, node, (struct node_event){.type = NODE_FOLDER, .gone = is_gone});
+  process_poke(w, node);
 }
 
 void world_hang_disk(struct world *w, int node, uint64_t ms) {

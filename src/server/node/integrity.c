@@ -11,9 +11,9 @@
  * The node restarts within its process and loads the documents from its disk.
  *
  * A node without a usable disk may hold the last copy of a write or a vote. It therefore keeps running until
- * the leader confirms that one voter may fail (node_is_spare()). If all data directories are deleted at once,
- * the nodes are replaced one at a time. So such a node still replicates, but the leader takes writes only
- * while the other voters are a majority (view.c). */
+ * the leader grants its exit (exits.c). If all data directories are deleted at once, the nodes are replaced
+ * one at a time. So such a node still replicates, but the leader takes writes only while the other voters are
+ * a majority (view.c). */
 #include "node/internal.h"
 
 #include <inttypes.h>
@@ -104,11 +104,20 @@ static void shut_down(struct node *node, int exit_status, enum node_log_level le
   node_stop(node);
 }
 
+/* The next start finds this node's log and votes. */
+static bool keeps_its_data(const struct node *node) {
+  return node->options.durable && !node_has_only_copy(node);
+}
+
+bool integrity_wants_exit(const struct node *node) {
+  return node->directory_is_gone || (replica_is_lost(node->replica) && !keeps_its_data(node));
+}
+
 void integrity_restart_if_documents_dropped(struct node *node) {
   struct coracle_raft_status status;
   if (!replica_is_lost(node->replica) || node->stop_deadline_ms != 0) return;
   node_status(node, &status);
-  if ((node->options.durable && !node_has_only_copy(node)) || node_is_spare(node))
+  if (keeps_its_data(node) || exits_allow_own(node))
     shut_down(node, NODE_STATUS_RESTART, NODE_LOG_WARN,
               "restarting to reload the documents: this node discarded its documents from memory to receive "
               "the leader's snapshot, but the transfer did not finish. To avoid such restarts, give the node "
@@ -119,7 +128,7 @@ void integrity_restart_if_documents_dropped(struct node *node) {
 
 void integrity_exit_if_directory_gone(struct node *node) {
   if (!node->directory_is_gone || node->stop_deadline_ms != 0) return;
-  if (node_is_spare(node)) {
+  if (exits_allow_own(node)) {
     shut_down(node, EXIT_STATUS_DIRECTORY_GONE, NODE_LOG_ERROR,
               "exiting: this node's data directory is gone. Move away whatever is left of it, and start the "
               "node again "

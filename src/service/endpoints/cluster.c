@@ -350,18 +350,6 @@ enum api_action cluster_get(struct exchange *x) {
   return respond_json(&x->response, 200, &body);
 }
 
-/* Responds with only the number of voters that may fail. A follower that lost its data directory asks this
- * before it exits. Its token travels unencrypted, so the rest of the cluster status is withheld. */
-bool respond_with_failure_tolerance(struct exchange *x) {
-  struct bytes body = {0};
-  if (!x->view->report.may_fail_known) return false;
-  bytes_append_string(&body, "{");
-  field_u64(&body, "may_fail", x->view->report.may_fail);
-  bytes_append_string(&body, "}");
-  respond_json(&x->response, 200, &body);
-  return true;
-}
-
 /* ---- GET /v1/cluster/events ---- */
 
 const struct parameter events_parameters[] = {

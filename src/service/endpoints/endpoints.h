@@ -31,7 +31,6 @@ endpoint tokens_get, token_add, token_set, token_renew, token_remove, token_remo
 
 /* The status of the node and the cluster: cluster.c */
 endpoint root_get, livez_get, readyz_get, cluster_get, events_get;
-bool respond_with_failure_tolerance(struct exchange *);
 extern const struct parameter events_parameters[], readyz_parameters[];
 
 /* Erasing the past: forget.c */

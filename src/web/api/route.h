@@ -98,9 +98,6 @@ struct route {
   /* Optionally validates the request on the node that receives it, before the request waits or is forwarded.
    * Returns false if it has rejected the request. */
   bool (*check)(struct exchange *);
-  /* Optionally handles a request from another cluster node. It is called if that node sent this node's token,
-   * which does not grant the access right in `need`. Returns false if it has not responded. */
-  bool (*respond_to_member)(struct exchange *);
 };
 
 struct api_routes {

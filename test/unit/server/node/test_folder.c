@@ -1,7 +1,7 @@
 /* Goal: a node whose data directory is gone ends as soon as the others can do without it, and not before, so
  * nothing that was acknowledged is lost: not even if the directories of all nodes were deleted at once.
  * Method: the shell's news, and a new disk for each node that has ended. */
-#include "world_core.h"
+#include "world.h"
 
 #include "unit.h"
 
@@ -10,15 +10,10 @@
 enum { SEEDS = 10, FORM_MS = 3000, LEAVE_MS = 5000, LONG_MS = 20000 };
 
 static struct world *formed(uint64_t seed, int nodes) {
-  struct world *w = world_new_formed(&(struct world_options){
-      .seed = seed, .nodes = nodes, .durable = true, .broken = true, .peers = seed % 2 == 0});
+  struct world *w = world_new_formed(
+      &(struct world_options){.seed = seed, .nodes = nodes, .durable = true, .peers = seed % 2 == 0});
   assert_answer(w, world_leader(w), "PUT", TARGET, "{}", 201, NULL);
   return w;
-}
-
-static void lose_folder(struct world *w, int node, bool gone) {
-  process_step(w, node, (struct node_event){.type = NODE_FOLDER, .gone = gone});
-  process_poke(w, node);
 }
 
 /* As a service manager does. */
@@ -32,7 +27,7 @@ TEST(it_ends_when_the_others_can_do_without_it) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = formed(seed, 3);
     const int node = (int)(seed % 3);
-    lose_folder(w, node, true);
+    world_lose_directory(w, node, true);
     WORLD_UNTIL(w, !world_is_running(w, node), LEAVE_MS);
     WORLD_UNTIL(w, world_leader(w) >= 0, 1000);
     assert_answer(w, world_leader(w), "PUT", TARGET, "{}", 200, NULL);
@@ -49,7 +44,7 @@ TEST(it_stays_while_another_is_away) {
               node = seed % 3 == 0 ? leader : (leader + 2) % 3;
     world_kill(w, away);
     world_run(w, 1000);
-    lose_folder(w, node, true);
+    world_lose_directory(w, node, true);
     world_run(w, LONG_MS);
     WORLD_CHECK(w, world_is_running(w, node) && world_has_logged(w, node, "the cluster needs its vote"));
     assert_answer(w, leader, "PUT", TARGET, "{}", 507, "no majority can store writes");
@@ -68,7 +63,7 @@ TEST(it_stays_while_another_is_away) {
 TEST(no_write_is_taken_while_all_are_gone) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = formed(seed, 3);
-    for (int i = 0; i < 3; i++) lose_folder(w, i, true);
+    for (int i = 0; i < 3; i++) world_lose_directory(w, i, true);
     world_run(w, LONG_MS);
     WORLD_CHECK(w, world_leader(w) >= 0);
     assert_answer(w, world_leader(w), "PUT", TARGET, "{}", 507, "no majority can store writes");
@@ -82,7 +77,7 @@ TEST(all_are_replaced_one_by_one) {
     struct world *w = formed(seed, 3);
     uint64_t ids[3];
     for (int i = 0; i < 3; i++) ids[i] = world_id(w, i);
-    for (int i = 0; i < 3; i++) lose_folder(w, i, true);
+    for (int i = 0; i < 3; i++) world_lose_directory(w, i, true);
     for (int replaced = 0; replaced < 3;) {
       WORLD_CHECK(w, world_now_ms(w) < 60000);
       world_run(w, 1000);
@@ -98,15 +93,34 @@ TEST(all_are_replaced_one_by_one) {
   }
 }
 
+TEST(the_leader_counts_on_a_node_whose_directory_is_back) {
+  for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    struct world *w = formed(seed, 3);
+    const int leader = world_leader(w), node = (leader + 1) % 3, other = (leader + 2) % 3;
+    /* The grant waits on its way. */
+    world_block(w, leader, node, false, true);
+    world_lose_directory(w, node, true);
+    world_run(w, 4 * HEARTBEAT_MS);
+    assert_answer(w, leader, "GET", "/v1/cluster", NULL, 200, "\"may_fail\":0");
+    world_lose_directory(w, node, false);
+    world_unblock_all(w);
+
+    world_lose_directory(w, other, true);
+    WORLD_UNTIL(w, !world_is_running(w, other), LEAVE_MS);
+    WORLD_CHECK(w, world_is_running(w, node));
+    world_free(w);
+  }
+}
+
 /* Nobody else would have the write. */
 TEST(the_only_voter_refuses_writes) {
   struct world *w = formed(1, 1);
-  lose_folder(w, 0, true);
+  world_lose_directory(w, 0, true);
   world_run(w, LONG_MS);
   assert_answer(w, 0, "PUT", TARGET, "{}", 507,
                 "save the documents with 'coracle backup --stale --tokens FILE'");
   assert_answer(w, 0, "GET", TARGET, NULL, 200, "\"x\"");
-  lose_folder(w, 0, false);
+  world_lose_directory(w, 0, false);
   assert_answer(w, 0, "PUT", TARGET, "{}", 200, NULL);
   WORLD_CHECK(w, world_has_logged(w, 0, "the missing data directory is back"));
   world_free(w);

@@ -294,20 +294,13 @@ TEST(only_programs_are_asked_for_a_password) {
 
 /* ---- The write token ---- */
 
-TEST(the_write_token_opens_one_number) {
+TEST(the_write_token_gives_no_right) {
   struct client c;
   open_node(&c);
   manage(&c, "PUT", "/v1/tokens/anyone", "{\"may\":\"nothing\"}");
-  c.view.report.may_fail_known = true;
-  c.view.report.may_fail = 1;
   ask(&c, "GET", "/v1/cluster", BEARER(TOKEN), NULL);
-  assert_string_equal(c.body, "{\"may_fail\":1}");
-  assert_header(&c, "Coracle-Node", NULL);
-  ask(&c, "GET", "/", BEARER(TOKEN), NULL);
   assert_problem(&c, 401, "token_needed");
-  c.view.role = CORACLE_RAFT_FOLLOWER;
-  c.view.report.may_fail_known = false;
-  ask(&c, "GET", "/v1/cluster", BEARER(TOKEN), NULL);
+  ask(&c, "GET", "/", BEARER(TOKEN), NULL);
   assert_problem(&c, 401, "token_needed");
   client_close(&c);
 }
