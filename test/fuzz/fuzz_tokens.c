@@ -97,7 +97,7 @@ static void check_tokens(const struct store *store) {
     FUZZ_CHECK(collection_name_is_valid(last) && last.n <= GRANT_NAME_BYTES_MAX);
     FUZZ_CHECK(grant_decode(store_record_body(record), &grant));
     struct slice rest = slice_of_bytes(&grant.collections), pattern;
-    FUZZ_CHECK(rest.n == 0 || grant.may == RIGHT_READ || grant.may == RIGHT_WRITE);
+    FUZZ_CHECK(rest.n == 0 || (grant.may != RIGHT_WATCH && grant.may != RIGHT_MANAGE));
     while (http_list_next(&rest, &pattern)) {
       if (pattern.at[pattern.n - 1] == '*') pattern.n--;
       FUZZ_CHECK(collection_name_is_valid(pattern) || slice_is(pattern, ".") || slice_is(pattern, ".."));

@@ -28,6 +28,7 @@ size_t changes_count_open_streams(struct api *);
 /* Access tokens: tokens.c */
 endpoint tokens_get, token_add, token_set, token_renew, token_remove, token_remove_former,
     token_remove_latter;
+bool token_put_check_leader(struct exchange *);
 
 /* The status of the node and the cluster: cluster.c */
 endpoint root_get, livez_get, readyz_get, cluster_get, events_get;

@@ -134,6 +134,11 @@ for (const [by, colorScheme] of Object.entries({ mouse: 'light', keyboard: 'dark
     assert.equal((await request(first, 'GET', '/v1/collections/users')).status, 403);
     assert.ok((await grantOf('shop')).expires_in > 0);
 
+    await press('Change shop');
+    await choose(/^watch/);
+    await see('so the limit to tickets, mail* ends.');
+    await press('Cancel');
+
     await press('Renew shop');
     await press('Make the new token');
     const second = await newToken();

@@ -210,7 +210,7 @@ class Manager(Client):
         return answer.json().get("token")
 
     def set(self, name, rights):
-        answer = self.ask("PUT", f"/v1/tokens/{name}", rights.body())
+        answer = self.ask("PUT", f"/v1/tokens/{name}", rights.body(collections=rights.collections))
         assert answer.status == 200, answer
 
     def remove(self, name):

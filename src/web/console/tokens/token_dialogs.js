@@ -65,7 +65,11 @@ function rightsFields(grant) {
   const right = radios('Rights', choices.slice(grant ? 0 : 1), grant?.may ?? 'read');
   const names = make('input', { ...VERBATIM, placeholder: 'all', value: grant?.collections?.join(', ') });
   const limit = make('label', {}, 'Only in these collections', names, make('small', {}, 'Such as: items, carts-*'));
-  const showLimit = () => (limit.hidden = !['read', 'write'].includes(right.value()));
+  const lifted = warning(`This right covers all collections, so the limit to ${grant?.collections?.join(', ')} ends.`);
+  const showLimit = () => {
+    limit.hidden = !['read', 'write'].includes(right.value());
+    lifted.hidden = !grant?.collections || !['watch', 'manage'].includes(right.value());
+  };
   right.element.addEventListener('input', showLimit);
   showLimit();
   const value = () => {
@@ -75,7 +79,7 @@ function rightsFields(grant) {
     const isAll = !listed || listed.join() === '*';
     return { may: right.value(), collections: isAll ? grant?.collections && ['*'] : listed };
   };
-  return { elements: [right.element, limit], value };
+  return { elements: [right.element, limit, grant?.collections && lifted], value };
 }
 
 /** The text of a new token, with a button that copies it. @param {Grant} grant */

@@ -215,7 +215,8 @@ TEST(a_patch_changes_only_what_it_names) {
       {"PATCH", "{\"expires_in\":60}", "\"write\",\"collections\":[\"shop-*\"],"},
       {"PATCH", "{\"collections\":null}", "\"write\",\"tokens\""},
       {"PUT", "{\"may\":\"read\",\"collections\":[\"a\"]}", "\"read\",\"collections\":[\"a\"],"},
-      {"PUT", "{\"may\":\"read\"}", "\"read\",\"tokens\""},
+      {"PUT", "{\"may\":\"read\"}", NULL},
+      {"PUT", "{\"may\":\"read\",\"collections\":null}", "\"read\",\"tokens\""},
       {"PATCH", "{\"may\":\"manage\",\"collections\":[\"*\"]}", "\"manage\",\"tokens\""},
       {"PATCH", "{\"collections\":[\"a\"]}", NULL},
       {"PATCH", "{}", "\"expires_in\":60}"},
@@ -230,7 +231,8 @@ TEST(a_patch_changes_only_what_it_names) {
     else if (c.status != 200 || strstr(c.body, steps[i].rights) == NULL)
       fail_msg("%s: %s", steps[i].body, c.body);
   }
-  ask(&c, "PATCH", "/v1/tokens/anyone", "Content-Type: application/merge-patch+json\r\n", "{}");
+  ask(&c, "PATCH", "/v1/tokens/anyone", "Content-Type: application/merge-patch+json\r\n",
+      "{\"may\":\"manage\"}");
   assert_string_equal(c.body, "{\"name\":\"anyone\",\"may\":\"manage\"}");
   client_close(&c);
 }

@@ -146,7 +146,7 @@ TEST(other_collections_reset_a_position) {
       {"{\"may\":\"read\",\"collections\":[\"news\",\"ord*\"]}", true, true},
       {"{\"may\":\"write\",\"collections\":[\"ord*\",\"news\"],\"expires_in\":60}", false, false},
       {"{\"may\":\"read\",\"collections\":[\"news\"]}", true, false},
-      {"{\"may\":\"read\"}", true, true},
+      {"{\"may\":\"read\",\"collections\":null}", true, true},
       {"{\"may\":\"manage\"}", false, false},
       {"{\"may\":\"read\",\"collections\":[\"news\"]}", true, false},
   };
@@ -292,6 +292,42 @@ TEST(only_programs_are_asked_for_a_password) {
   client_close(&c);
 }
 
+/* ---- Changes that would widen access ---- */
+
+TEST(a_put_lifts_no_limit_that_it_does_not_name) {
+  static const char *const targets[] = {"/v1/tokens/app", "/v1/tokens/anyone"};
+  struct client c;
+  open_node(&c);
+  for (size_t i = 0; i < sizeof targets / sizeof *targets; i++) {
+    ask(&c, "PUT", targets[i], JSON BEARER(ADMIN), "{\"may\":\"read\"}");
+    assert_problem(&c, 400, "invalid_token");
+    ask(&c, "PUT", targets[i], JSON BEARER(ADMIN), "{\"may\":\"watch\"}");
+    assert_problem(&c, 400, "invalid_token");
+
+    /* The limit outlasts a time without rights. */
+    manage(&c, "PUT", targets[i], "{\"may\":\"nothing\"}");
+    manage(&c, "PATCH", targets[i], "{\"may\":\"read\"}");
+    assert_true(answer_has(&c, "\"collections\":[\"news\"]"));
+    ask(&c, "GET", COLLECTIONS "/orders/o", i == 0 ? BEARER(APP) : NULL, NULL);
+    assert_int_equal(c.status, i == 0 ? 403 : 401);
+
+    manage(&c, "PUT", targets[i], "{\"may\":\"read\",\"collections\":null}");
+    ask(&c, "GET", COLLECTIONS "/orders/o", i == 0 ? BEARER(APP) : NULL, NULL);
+    assert_int_equal(c.status, 200);
+  }
+  client_close(&c);
+}
+
+TEST(a_patch_does_not_store_the_default_of_an_open_leader) {
+  struct client c;
+  client_open(&c, LEADER, API_FORWARD_WRITES);
+  ask(&c, "PATCH", "/v1/tokens/anyone", JSON, "{\"collections\":null}");
+  assert_problem(&c, 400, "invalid_token");
+  manage(&c, "PATCH", "/v1/tokens/anyone", "{\"may\":\"manage\"}");
+  manage(&c, "PATCH", "/v1/tokens/anyone", "{\"collections\":null}");
+  client_close(&c);
+}
+
 /* ---- The write token ---- */
 
 TEST(the_write_token_gives_no_right) {
@@ -336,7 +372,7 @@ static void prove(struct client *c, const char *method, const char *target, cons
 }
 
 TEST(a_proof_covers_the_body) {
-  static const char target[] = "/v1/tokens/app", body[] = "{\"may\":\"read\"}";
+  static const char target[] = "/v1/tokens/app", body[] = "{\"may\":\"read\",\"collections\":null}";
   struct client c;
   char headers[2 * TEXT_BYTES];
   open_node(&c);
