@@ -202,6 +202,7 @@ static void change(struct sim *s) {
   char target[64], body[256];
   const uint64_t right = dice(s, 5), name = dice(s, NAMES);
   const char *may = rights[right], *limit = right == 2 || right == 3 ? limits[dice(s, 4)] : "";
+  const char *named_limit = limit[0] != '\0' ? limit : ",\"collections\":null"; /* a PUT lifts none unasked */
   const unsigned expires_in = dice(s, 3) == 0 ? 1 + (unsigned)dice(s, EXPIRES_IN_MAX) : 0;
   char expires[32] = "";
   struct token_client *c = &s->tokens->manager;
@@ -231,7 +232,7 @@ static void change(struct sim *s) {
     send(s, c, "POST", target, body);
     break;
   case 3:
-    snprintf(body, sizeof body, "{\"may\":\"%s\"%s}", may, limit);
+    snprintf(body, sizeof body, "{\"may\":\"%s\"%s}", may, named_limit);
     send(s, c, "PUT", target, body);
     break;
   case 4:
@@ -242,7 +243,7 @@ static void change(struct sim *s) {
     send(s, c, "DELETE", target, NULL);
     break;
   default:
-    snprintf(body, sizeof body, "{\"may\":\"%s\"%s}", may, limit);
+    snprintf(body, sizeof body, "{\"may\":\"%s\"%s}", may, named_limit);
     send(s, c, "PUT", "/v1/tokens/" GRANT_ANYONE, body);
     break;
   }
