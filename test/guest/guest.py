@@ -109,7 +109,7 @@ class Guest:
 
     def restart_node(self, **variables: str) -> None:
         """The variables replace those of the last call, and also hold after a cut."""
-        lines = "".join(f"{name}={value}\n" for name, value in variables.items())
+        lines = "".join(f"{name}={value}\n" for name, value in ({"CORACLE_OPEN": "1"} | variables).items())
         self.run(f"""
             printf 'CORACLE_HTTP=0.0.0.0:{self.port}\nCORACLE_ADVERTISE={self.host}\n{lines}' >/etc/coracle/coracle.env
             sync /etc/coracle/coracle.env

@@ -1,5 +1,6 @@
 """A Node is one `coracle serve` process, with its options, its data directory and its ports."""
 
+import re
 import shutil
 
 import client
@@ -11,6 +12,7 @@ from process import BINARY, Process, free_port
 class Node(Process):
     host = LOOPBACK  # where its HTTP port is
     advertised = None  # another address of this host, by which its clients come: the node takes them for other hosts
+    is_kept_open = True  # False: beyond loopback it requires tokens, as the program does by default
     binary = BINARY  # the program of the next start
 
     def __init__(self, folder, election_port, name, options=(), port=None):
@@ -34,6 +36,11 @@ class Node(Process):
             self.binary, "serve", "--election", f"127.0.0.1:{self.election_port}", "--http", *http,
             "--name", self.name, "--data-dir", str(self.data_dir), *self.options,
         ]  # fmt: skip
+
+    def default_variables(self):
+        """Most tests on a network send no tokens. The last release would refuse the option, but not the variable."""
+        is_on_network = re.search(r" --http[ =](?!127\.|\[::1\])", " ".join(map(str, self.arguments())))
+        return super().default_variables() | ({"CORACLE_OPEN": "1"} if is_on_network and self.is_kept_open else {})
 
     def wipe(self):
         """As a disk that was replaced."""

@@ -148,6 +148,9 @@ class Process:
     def arguments(self):
         return self.command
 
+    def default_variables(self):
+        return clean_environment(self.folder)
+
     def start(self, gate=None):
         """`gate` is the read end of a pipe: the process starts when all write ends are closed."""
         assert not self.is_running, self
@@ -161,7 +164,7 @@ class Process:
                 stdin=gate if gate is not None else subprocess.DEVNULL,
                 stdout=out,
                 stderr=err,
-                env=clean_environment(self.folder) | self.environment,
+                env=self.default_variables() | self.environment,
                 preexec_fn=die_with_parent,
             )
         self.expected_down = False

@@ -240,6 +240,7 @@ bool grant_next_collection(const struct grant *grant, const struct store *store,
 
 void grants_init(struct grants *grants) {
   *grants = (struct grants){.anyone = grant_new(GRANT_ANYONE, RIGHT_MANAGE),
+                            .closed = grant_new(GRANT_ANYONE, RIGHT_NOTHING),
                             .nobody = grant_new("nobody", RIGHT_NOTHING),
                             .host = grant_new("", RIGHT_MANAGE),
                             .default_right = RIGHT_MANAGE};
@@ -258,6 +259,7 @@ static void end_grant(struct grant *grant) {
 void grants_close(struct grants *grants) {
   for (size_t i = 0; i < grants->n; i++) end_grant(grants->all[i]);
   end_grant(grants->anyone);
+  end_grant(grants->closed);
   end_grant(grants->nobody);
   end_grant(grants->host);
   free(grants->all);
@@ -331,7 +333,7 @@ bool grants_refresh(struct grants *grants, const struct store *store) {
   free(before);
   qsort(grants->tokens, grants->tokens_n, sizeof *grants->tokens, compare_entries);
 
-  if (anyone == NULL && grants->anyone->revision == 0) return true; /* "anyone" still has no record */
+  if (anyone == NULL && !grants_store_anyone(grants)) return true; /* "anyone" still has no record */
   if (anyone == grants->anyone) return true;
   /* The record of "anyone" was created, changed or deleted. Without one, the default right applies. */
   struct grant *former = grants->anyone;

@@ -1,7 +1,8 @@
 /* Tokens, and the rights that they grant.
  *
  * The store keeps one record for each token name, with the name's rights and the hashes of up to two tokens.
- * A request without a token has the rights of the name "anyone", which has full rights by default.
+ * A request without a token has the rights of the name "anyone". While that name has no record, each node
+ * decides by itself: an open node gives it full rights, and a closed node gives it none.
  *
  * Each node caches the records as grants, and rebuilds the cache when they change. A request holds a
  * reference to its grant. If that grant ends, because the token was removed, expired or changed, the request
@@ -96,6 +97,7 @@ struct grants {
   struct token_entry *tokens; /* all token hashes, sorted for binary search; owned */
   size_t tokens_n, tokens_capacity;
   struct grant *anyone;     /* the rights of requests without a token; owned */
+  struct grant *closed;     /* "anyone" as a closed node has it while there is no record; owned */
   struct grant *nobody;     /* a grant without rights, used until this node has loaded the tokens; owned */
   struct grant *host;       /* the rights of a client that proved it knows the cluster secret; owned */
   enum right default_right; /* of "anyone", while the store has no record of that name */
@@ -103,6 +105,10 @@ struct grants {
 void grants_init(struct grants *);
 /* Gives "anyone" no rights by default. Call it before the first grants_refresh(). */
 void grants_deny_by_default(struct grants *);
+/* Returns true if "anyone" has a record, and so has the same rights on all nodes. */
+static inline bool grants_store_anyone(const struct grants *grants) {
+  return grants->anyone->revision != 0;
+}
 void grants_close(struct grants *);
 /* Rebuilds the cache if the tokens in the store have changed. Returns true if they have. */
 bool grants_refresh(struct grants *, const struct store *);

@@ -4,12 +4,14 @@
 
 #include "base/address.h"
 #include "base/memory.h"
+#include "base/shell_word.h"
 #include "base/slab.h"
 #include "coracle/version.h"
 #include "disk/secret.h"
 
 #include <arpa/inet.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <signal.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -24,10 +26,10 @@ enum {
 
 struct start {
   const struct serve_options
-      *options;           /* serve()'s; names that are to be bound have become addresses in there */
-  bool is_durable;        /* storage is disk */
-  bool hangup_is_ignored; /* SIGHUP is, since before this process began */
-  pid_t parent;           /* the process that started this one */
+      *options;              /* serve()'s; names that are to be bound have become addresses in there */
+  bool is_durable;           /* storage is disk */
+  bool hangup_is_ignored;    /* SIGHUP is, since before this process began */
+  pid_t parent;              /* the process that started this one */
   bool has_abandoned_repair; /* the node has ended while a file that a start needs was damaged */
   char name[NODE_NAME_BYTES_MAX + 1];
   struct home home; /* the data directory */
@@ -39,6 +41,7 @@ struct start {
   struct address advertised;          /* where other nodes reach it; family NONE: the resolver finds out */
   struct address http_name;           /* the name by which clients reach it; family NONE: they use no name */
   char host[HOST_NAME_BYTES_MAX + 1]; /* the same without the port; empty: there is only this host */
+  struct bytes first_token_command;   /* of a node that is closed because of its address */
   struct log log;                     /* until the shell has its own */
   struct recovery recovery;           /* disk storage */
   uint64_t connections_max;           /* as many as there are descriptors for */
@@ -88,6 +91,15 @@ static void await_address(struct start *start, struct address *wanted) {
   log_close(&start->log);
 }
 
+/* Returns the address at which this host's programs reach a socket that is bound to `bound`. */
+static struct address address_on_this_host(struct address bound) {
+  if (!address_is_wildcard(&bound)) return bound;
+  const bool is_ip4 = bound.family == ADDRESS_IP4;
+  if (is_ip4) bound.ip[0] = 127;
+  bound.ip[is_ip4 ? 3 : 15] = 1;
+  return bound;
+}
+
 /* Binds the HTTP port, and decides where others reach it. Returns the listening socket or -1. */
 static int open_http(struct start *start, struct serve_options *options) {
   const struct node_settings *settings = &options->settings;
@@ -120,16 +132,42 @@ static int open_http(struct start *start, struct serve_options *options) {
     return listener;
   }
   /* Nodes that share a host reach each other there, whatever name clients use. */
-  start->advertised = start->http;
-  if (address_is_wildcard(&start->http)) {
-    const bool is_ip4 = start->http.family == ADDRESS_IP4;
-    if (is_ip4) start->advertised.ip[0] = 127;
-    start->advertised.ip[is_ip4 ? 3 : 15] = 1;
-  }
+  start->advertised = address_on_this_host(start->http);
   return listener;
 }
 
 /* ---- The node ---- */
+
+/* A temporary node stays open, because it has no secret file with which to make a first token. */
+static bool is_closed_by_address(const struct start *start) {
+  const struct node_settings *settings = &start->options->settings;
+  return !address_is_loopback(&start->http) && !settings->is_open && !settings->is_closed &&
+         !settings->is_temporary;
+}
+
+/* Returns a command that works when it is pasted on this host, in any folder. */
+static const char *make_first_token_command(struct start *start, const struct shell *shell, bool has_tls) {
+  const struct address local = address_on_this_host(start->http);
+  struct bytes *command = &start->first_token_command, path = {0};
+  char address[ADDRESS_TEXT_MAX], folder[PATH_MAX];
+  command->n = 0;
+  bytes_append_string(command, "coracle token add admin --may manage --node");
+
+  /* Only loopback needs no TLS, and elsewhere the certificate has to fit the name. */
+  const bool needs_tls = has_tls && !address_is_loopback(&local);
+  shell_argument_append(command, slice_of(needs_tls ? shell->ready.url : address_format(&local, address)));
+
+  /* Commands find the default file and the service's file by themselves. */
+  const char *file = start->options->secret_file;
+  if (file != NULL && strcmp(file, "/etc/coracle/secret") != 0) {
+    if (file[0] != '/' && getcwd(folder, sizeof folder) != NULL) bytes_printf(&path, "%s/", folder);
+    bytes_append_string(&path, file);
+    bytes_append_string(command, " --secret-file");
+    shell_argument_append(command, slice_of_bytes(&path));
+  }
+  bytes_close(&path);
+  return bytes_text(command);
+}
 
 static struct node *make_node(struct start *start, const struct shell *shell) {
   const struct serve_options *options = start->options;
@@ -152,6 +190,10 @@ static struct node *make_node(struct start *start, const struct shell *shell) {
     node.settings.data_bytes_max = memory_default_data_bytes(memory_limit_bytes());
   node.settings.connections_max = start->connections_max;
   node.settings.has_tls = options->tls_cert != NULL || options->tls_authority != NULL;
+  if (is_closed_by_address(start)) {
+    node.settings.is_closed = true;
+    node.first_token_command = make_first_token_command(start, shell, node.settings.has_tls);
+  }
   if (start->is_durable) {
     node.durable = true;
     node.id = start->recovery.found.id;
@@ -430,6 +472,7 @@ done:
   sodium_memzero(start.secret, sizeof start.secret);
   sodium_memzero(start.other_secret, sizeof start.other_secret);
   free(start.secret_file);
+  bytes_close(&start.first_token_command);
   home_close(&start.home);
   return status;
 }

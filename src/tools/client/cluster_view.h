@@ -88,6 +88,7 @@ struct cluster_view {
   struct cluster_number backup_age_s; /* of the last whole backup */
   char *backup_time;                  /* empty: the node knows of none */
   struct cluster_number unopened;     /* datagrams that another secret has sealed, since the node's start */
+  char *anyone;                       /* what requests without a token may do at the node that answered */
   struct cluster_option *options;     /* owned; of the node that answered */
   size_t options_n;
   enum cluster_writes writes;       /* only the leader knows */

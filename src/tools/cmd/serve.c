@@ -124,7 +124,7 @@ static const struct option serve_table[] = {
         .refuse = validate_bind_address,
         .help = "The TCP address on which the node listens for HTTP clients and for replication from the "
                 "leader. Port 0 picks any free port. A wildcard address (0.0.0.0, or [::] for IPv4 and IPv6) "
-                "needs --advertise.",
+                "needs --advertise. Beyond loopback, requests need a token: see --open.",
     },
     {
         HOST_OPTION("advertise", "HOST[:PORT]", FIELD(advertise)),
@@ -167,9 +167,15 @@ static const struct option serve_table[] = {
     },
     {
         FLAG_OPTION("closed", FIELD(settings.is_closed)),
+        .help = "Reject requests without a token, also if --http is a loopback address. Permissions "
+                "that were given with 'coracle token set anyone' still apply. Give it to all nodes.",
+    },
+    {
+        FLAG_OPTION("open", FIELD(settings.is_open)),
         .help =
-            "Reject requests without a token from the start, even while the node has no data. Permissions "
-            "that were given with 'coracle token set anyone' still apply. Give it to all nodes.",
+            "Let requests without a token do everything, also if --http is not a loopback address. Use it "
+            "only if all who can reach the port are trusted. Limits that were set with 'coracle token "
+            "set anyone' still apply. Give it to all nodes.",
     },
     {
         PATH_OPTION("tls-authority", "PATH", FIELD(tls_authority)),
@@ -406,6 +412,8 @@ static bool check_option_combinations(const void *values, struct bytes *why) {
     fault = "--tls-key needs a certificate: pass --tls-cert too";
   if (options->tls_authority != NULL && options->tls_cert != NULL)
     fault = "--tls-authority and --tls-cert exclude each other: remove one of them";
+  if (settings->is_closed && settings->is_open)
+    fault = "--open and --closed exclude each other: remove one of them";
   if (settings->is_closed && settings->is_temporary)
     fault = "--closed cannot be used with --temporary: nobody could create the first token";
   if (fault != NULL) {

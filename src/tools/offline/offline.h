@@ -17,6 +17,7 @@ struct store_rights {
   uint64_t tokens_n; /* the number of names that have a token */
   const char *
       anyone; /* the right of requests without a token, such as "read"; NULL if the store defines no rights */
+  bool is_default; /* `anyone` is not stored, and holds only at an open node */
 };
 
 /* ---- state.c ---- */

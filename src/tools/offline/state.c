@@ -164,8 +164,9 @@ struct store_rights state_rights(const struct store *store) {
   if (store_count(store, slice_of(TOKENS_COLLECTION)) == 0) return (struct store_rights){0};
   grants_init(&grants);
   grants_refresh(&grants, store);
-  const struct store_rights rights = {.tokens_n = grants.n - (grants.anyone->revision > 0),
-                                      .anyone = right_name(grants.anyone->may)};
+  const struct store_rights rights = {.tokens_n = grants.n - grants_store_anyone(&grants),
+                                      .anyone = right_name(grants.anyone->may),
+                                      .is_default = !grants_store_anyone(&grants)};
   grants_close(&grants);
   return rights;
 }
@@ -174,6 +175,7 @@ void state_rights_text(const struct store_rights *rights, struct bytes *out) {
   const bool is_closed = strcmp(rights->anyone, "nothing") == 0;
   bytes_printf(out, "%" PRIu64 "; requests without a token may %s", rights->tokens_n,
                is_closed ? "do nothing, so every request needs a token" : rights->anyone);
+  if (rights->is_default) bytes_append_string(out, " at an open node");
 }
 
 /* ---- Differences ---- */

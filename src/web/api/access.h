@@ -26,6 +26,8 @@ void access_append_rights(struct bytes *out, const struct grant *);
 bool access_check(const struct exchange *, enum required_right, struct slice collection, struct error *);
 /* Returns the grant that applies to a request before it is authenticated. */
 struct grant *access_default_grant(const struct api *, const struct api_view *);
+/* Responds with 503 and the remedy. Call this while api_would_close_cluster() is true. */
+enum api_action access_respond_would_close(const struct exchange *);
 /* Makes the grant the request's own, and releases the previous one. */
 void access_hold(struct exchange *, struct grant *);
 
@@ -48,7 +50,7 @@ enum authorization authorization_of(const struct api *, const struct http_reques
 bool is_from_member(const struct exchange *);
 /* Writes the FORWARDED_BY header of a forwarded request. */
 void access_write_sender(const struct api *, const struct api_call *, struct bytes *out);
-/* Writes the FORWARDED_TOKEN header of a forwarded request. */
-void access_write_token(const struct api_call *, struct bytes *out);
+/* Writes the headers FORWARDED_TOKEN and FORWARDED_CLOSED of a forwarded request. */
+void access_write_token(const struct api *, const struct api_call *, struct bytes *out);
 
 #endif

@@ -42,6 +42,14 @@ struct date_cache {
 
 enum { API_CURSOR_KEY_BYTES = 32 };
 
+/* The states of access that get a warning in the log. */
+enum openness {
+  OPENNESS_USUAL,
+  OPENNESS_OPEN,        /* other hosts may do everything without a token */
+  OPENNESS_NO_TOKEN,    /* the node is closed because of its address, and the cluster has no token yet */
+  OPENNESS_WOULD_CLOSE, /* see api_would_close_cluster() */
+};
+
 /* The node-wide state of the HTTP API. The fields up to `origins` are copied from struct api_options. */
 struct api {
   const struct api_routes *routes;
@@ -54,6 +62,7 @@ struct api {
   char http_text[ADDRESS_TEXT_MAX]; /* the HTTP address as HOST:PORT */
   const char *host;
   bool loopback;
+  const char *first_token_command;
   bool has_tls;
   uint64_t level;
   struct cors_origin_list origins;
@@ -65,8 +74,8 @@ struct api {
   uint8_t secret[API_SECRET_BYTES];             /* this process's random key for hash tables */
   struct grants grants;
   struct nonces nonces;
-  bool has_logged_open;   /* api_is_open_without_token() is true, and a warning about that was logged */
-  uint64_t rejected_n[3]; /* numbers of TOKEN_NEEDED, NOT_ALLOWED and TOO_MANY_REQUESTS responses */
+  enum openness logged_openness; /* as api_look_at_openness() has last found it */
+  uint64_t rejected_n[3];        /* numbers of TOKEN_NEEDED, NOT_ALLOWED and TOO_MANY_REQUESTS responses */
   struct logged_warnings warnings;
   char notice[WARNING_BYTES_MAX]; /* the most recent audit log message */
   struct date_cache date;
@@ -104,6 +113,11 @@ static inline void api_refresh_grants(struct api *api, const struct replica *rep
 /* Returns true if other hosts can reach the HTTP port, and have full access without a token. */
 static inline bool api_is_open_without_token(const struct api *api) {
   return !api->loopback && api->grants.anyone->may == RIGHT_MANAGE;
+}
+
+/* Returns true if this node is closed only because it listens beyond loopback. */
+static inline bool api_is_closed_by_address(const struct api *api) {
+  return api->first_token_command != NULL && !grants_store_anyone(&api->grants);
 }
 
 /* How current the store must be for a read, according to the query parameters. */

@@ -314,14 +314,14 @@ void problem_begin_body(struct bytes *out, enum problem problem, const char *det
   va_end(arguments);
 }
 
-static void write_authentication_challenges(const struct response *r) {
+void response_write_challenges(struct api *api, uint64_t now_ms, bool offers_basic, struct bytes *out) {
   char nonce[NONCE_TEXT_BYTES], challenge[NONCE_TEXT_BYTES + 40];
-  nonce_make(&r->api->nonces, r->view->now_ms | HTTP_NONCE_TAKES_DIGEST, nonce);
+  nonce_make(&api->nonces, now_ms | HTTP_NONCE_TAKES_DIGEST, nonce);
   snprintf(challenge, sizeof challenge, HTTP_PROOF_SCHEME " nonce=\"%s\"", nonce);
-  http_response_header(r->out, "WWW-Authenticate", slice_of("Bearer realm=\"coracle\""));
-  http_response_header(r->out, "WWW-Authenticate", slice_of(challenge));
+  http_response_header(out, "WWW-Authenticate", slice_of("Bearer realm=\"coracle\""));
+  http_response_header(out, "WWW-Authenticate", slice_of(challenge));
   /* Basic must come last, or Wget 1.21 aborts. */
-  if (r->offers_basic) http_response_header(r->out, "WWW-Authenticate", slice_of("Basic realm=\"coracle\""));
+  if (offers_basic) http_response_header(out, "WWW-Authenticate", slice_of("Basic realm=\"coracle\""));
 }
 
 void response_begin_problem(const struct response *r, enum problem problem) {
@@ -333,8 +333,8 @@ void response_begin_problem(const struct response *r, enum problem problem) {
   response_begin(r, status, CACHE_NO_STORE);
   if (status == 503 || status == 429) http_response_header_u64(r->out, "Retry-After", RETRY_AFTER_S);
   /* While this node lacks the access tokens, a 503 invites the CLI to authenticate by cluster secret. */
-  if (problem == PROBLEM_TOKEN_NEEDED || (status == 503 && r->view->lacks_tokens))
-    write_authentication_challenges(r);
+  if (problem == PROBLEM_TOKEN_NEEDED || (status == 503 && (r->view->lacks_tokens || r->invites_proof)))
+    response_write_challenges(r->api, r->view->now_ms, r->offers_basic, r->out);
 }
 
 void response_end_problem(const struct response *r, struct bytes *body) {

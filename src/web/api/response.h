@@ -24,6 +24,7 @@ struct response {
   bool http_1_0;            /* the client does not understand chunked encoding */
   bool is_for_follower;     /* a follower has forwarded the request */
   bool stale;               /* the read has ?consistency=stale, so the response reports the data's age */
+  bool invites_proof;       /* a 503 has the challenges of a 401, since credentials would help */
   bool hides_node_details;  /* the client has no access rights, so it gets no Coracle-* headers */
   bool offers_basic;        /* a 401 also offers Basic authentication */
   const char *origin;       /* value of Access-Control-Allow-Origin, or NULL */
@@ -42,6 +43,9 @@ struct response response_new(struct api *, const struct api_view *, const struct
 /* Adds a text to the header Coracle-Warning of the call's response, unless the header has it already or is
  * full. Commas separate the texts. Within one, commas, % and all but printable ASCII are percent-encoded. */
 void response_add_warning(struct api_call *, struct slice text);
+
+/* Writes the WWW-Authenticate headers of a 401, with a new nonce of this node. */
+void response_write_challenges(struct api *, uint64_t now_ms, bool offers_basic, struct bytes *out);
 
 /* ---- Whole responses ---- */
 

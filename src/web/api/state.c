@@ -11,6 +11,7 @@
 struct api *api_new(const struct api_options *options) {
   struct api *api = memory_zalloc(sizeof *api);
   assert(options->document_bytes_max <= API_DOCUMENT_BYTES_LIMIT);
+  assert(options->first_token_command == NULL || options->is_closed);
   api->routes = options->routes;
   api->seed = options->seed;
   api->name = memory_strndup(options->name, strlen(options->name));
@@ -21,6 +22,7 @@ struct api *api_new(const struct api_options *options) {
   address_format(&api->http, api->http_text);
   api->host = options->host;
   api->loopback = options->loopback;
+  api->first_token_command = options->first_token_command;
   api->has_tls = options->has_tls;
   api->level = options->level;
   origins_init(&api->origins, options->cors_origins);
@@ -113,19 +115,6 @@ uint64_t api_keyed_hash(const struct api *api, const void *data, size_t n) {
 
 void api_poll_leader(struct api *api, const struct api_view *view) {
   if (view->leader != NULL || api->leader_seen_ms == 0) api->leader_seen_ms = view->now_ms;
-}
-
-void api_look_at_openness(struct api *api, const struct api_view *view, const struct replica *replica,
-                          struct bytes *out) {
-  /* A node that has just started or joined does not know yet whether the cluster requires tokens. */
-  if (api->loopback || view->leader == NULL || view->lacks_tokens || !view->freshness_known) return;
-  api_refresh_grants(api, replica);
-  if (api_is_open_without_token(api) && !api->has_logged_open)
-    bytes_printf(out,
-                 "anyone who can reach port %u may read and write everything; to require tokens, run "
-                 "'coracle token set anyone --may nothing' once all nodes have joined",
-                 (unsigned)api->http.port);
-  api->has_logged_open = api_is_open_without_token(api);
 }
 
 struct exchange exchange_new(struct api *api, const struct api_view *view, struct replica *replica,

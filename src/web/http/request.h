@@ -22,6 +22,7 @@
   X(CONTENT_LENGTH, "Content-Length")                                                                        \
   X(CONTENT_TYPE, "Content-Type")                                                                            \
   X(CORACLE_FORWARDED_BY, "Coracle-Forwarded-By")                                                            \
+  X(CORACLE_FORWARDED_CLOSED, "Coracle-Forwarded-Closed")                                                    \
   X(CORACLE_FORWARDED_TOKEN, "Coracle-Forwarded-Token")                                                      \
   X(CORACLE_HAS_TOKENS, "Coracle-Has-Tokens")                                                                \
   X(CORACLE_LEVEL, "Coracle-Level")                                                                          \

@@ -16,6 +16,7 @@ BAD = {
     "a label of 64 bytes": ["--http", f"{'a' * 64}.example:8001"],
     "a name of 254 bytes": ["--http", f"{'a.' * 126}aa:8001"],
     "a name without a port": ["--election", "a.example", "--secret-file", "s"],
+    "open and closed": ["--open", "--closed"],
     "wildcard without --advertise": ["--http", "0.0.0.0:8001"],
     "election port 0": ["--election", "127.0.0.1:0"],
     "election port 65536": ["--election", "127.0.0.1:65536"],

@@ -64,7 +64,7 @@ def test_a_cluster_that_has_lost_a_voter_warns(make_cluster):
     ],
 )
 def test_the_last_line_has_the_address_for_clients(tmp_path, options, url):
-    """Goal: the line names no wildcard, and follows the warning that other hosts need no token."""
+    """Goal: the line names no wildcard, and follows the warning that requests need a token."""
     files = Authority(tmp_path).certify("db.test") if "tls" in options else ()
     with open_terminal(tmp_path / "here") as here:
         here.run(f"coracle serve {options.format(*files)} 2>log &")
@@ -72,4 +72,4 @@ def test_the_last_line_has_the_address_for_clients(tmp_path, options, url):
         here.run("curl -s http://127.0.0.1:8001/readyz")
         lines = (tmp_path / "here/log").read_text().splitlines()
     assert f": ready: open {url}" in lines[-1]
-    assert any("anyone who can reach" in line for line in lines) == ("0.0.0.0" in options)
+    assert any("requests need a token" in line for line in lines) == ("0.0.0.0" in options)

@@ -45,7 +45,7 @@ def test_the_first_host(three):
     for bad in ("db1,db2", "db1:8000", "https://db1", "$'db1\\nX=1'"):
         refuses(db1, f"coracle setup {bad}", "is not a host name")
 
-    db1.type(f"{PUT}; echo 'CORACLE_HISTORY=\"7d\"' >>/etc/coracle/coracle.env")
+    db1.type(f"{PUT}; printf '%s\\n' 'CORACLE_HISTORY=\"7d\"' CORACLE_OPEN=1 >>/etc/coracle/coracle.env")
     refuses(db1, "coracle setup db1 db2 db3", "(documents: 1). Pass --keep-data")
     before = db1.type(STATE)
     plan = db1.type("coracle setup db1 db2 db3 --keep-data --dry-run")

@@ -118,7 +118,7 @@ const struct command_help TOKEN_HELP = {
     .about =
         "Manages access tokens and their permissions. Clients send 'Authorization: Bearer TOKEN', and "
         "commands read CORACLE_TOKEN. Requests without a token have the permission of 'anyone', which by "
-        "default may do everything.",
+        "default may do everything on loopback, and nothing beyond it.",
     .examples =
         {
             {"Make a token for yourself", "coracle token add admin --may manage >admin.token"},

@@ -12,7 +12,7 @@ const struct command_help SERVE_HELP = {
             {"Run an empty node for tests, which prints its URL", "coracle serve --temporary"},
             {"Run the node db1 of three hosts, which all have the same secret file",
              "coracle serve --election db1:8000 --peers db1:8000,db2:8000,db3:8000 \\\n"
-             "  --http 0.0.0.0:8001 --advertise db1 --secret-file secret --closed"},
+             "  --http 0.0.0.0:8001 --advertise db1 --secret-file secret"},
         },
     .common =
         {
@@ -23,7 +23,7 @@ const struct command_help SERVE_HELP = {
              "The UDP address for elections. Nodes that share it form a cluster. Default: 127.0.0.1:8000."},
             {"peers", "For several hosts: all nodes' --election addresses."},
             {"secret-file", "The cluster's secret, from 'coracle secret generate'."},
-            {"closed", "Reject requests that have no token."},
+            {"open", "Need no token, even beyond loopback."},
             {"temporary", "Run alone on a free port, and keep nothing on disk."},
             {"log-requests", "Log each request."},
         },

@@ -205,6 +205,7 @@ static void plan_settings(struct setup *setup) {
     setting_set(settings, "CORACLE_SECRET_FILE", SETUP_SECRET);
     setting_set(settings, "CORACLE_TLS_AUTHORITY", SETUP_AUTHORITY);
     setting_set(settings, "CORACLE_CLOSED", "1");
+    setting_set(settings, "CORACLE_OPEN", "");
   }
   if (!setup->is_repeated || strcmp(SETTING(settings, "CORACLE_PEERS"), bytes_text(&peers)) != 0) {
     setting_set(settings, "CORACLE_PEERS", bytes_text(&peers));

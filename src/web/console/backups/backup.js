@@ -36,7 +36,7 @@ export function openBackup() {
     dialog.close();
     tell(`Saving ${file}: ${counted(Number(end[1]), 'document')}, ${sizeOf(backup.size)}.`);
   };
-  const noTokens = 'A new cluster that is restored from a backup without tokens is open to everybody.';
+  const noTokens = 'A backup without tokens restores no permissions, so an open cluster stays open.';
   new ActionDialog(collections ? 'Download a partial backup' : 'Download a backup', 'Download', { line, act }).open(
     collections
       ? make('p', { class: 'warning' }, `This backup has only what ${name} may read: ${collections.join(', ')}.`)

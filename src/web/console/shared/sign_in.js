@@ -6,12 +6,17 @@ import { here } from './nodes.js';
 import { keepToken, token } from './token.js';
 
 const PATIENCE_MS = 5000;
-const NEEDED = "You need an access token. To create one, run 'coracle token add' on a host of the cluster.";
+const NEEDED =
+  "You need an access token. To create one, run 'coracle token add NAME --may manage' on a host of the cluster.";
 const UNKNOWN = 'The token is not known here: it was removed, has expired, or belongs to another cluster.';
 
-/** Why a node refuses. Without a token its words are for programs, and others help here.
+/** Why a node refuses. Without a token its words are for programs, except the command for a cluster's first token.
  * @param {string} detail its words */
-export const reason = (detail) => (token() && detail) || NEEDED;
+export function reason(detail) {
+  if (token() && detail) return detail;
+  const advice = /To create the first one, .*/s.exec(detail)?.[0];
+  return advice ? `You need an access token. ${advice}` : NEEDED;
+}
 
 /** @type {Promise<boolean> | undefined} */
 let asking;

@@ -368,9 +368,10 @@ TEST(test_tokens_stay) {
       recovery_append_description(&options, &recovery, &text);
       bytes_append(&text, "", 1);
       const char *told = (const char *)text.data;
-      assert_non_null(strstr(told, goes_back == 1 ? "\n  tokens     1; requests without a token may manage\n"
-                                                  : "\n  tokens     1; requests without a token may do "
-                                                    "nothing, so every request needs a token\n"));
+      assert_non_null(strstr(
+          told, goes_back == 1 ? "\n  tokens     1; requests without a token may manage at an open node\n"
+                               : "\n  tokens     1; requests without a token may do "
+                                 "nothing, so every request needs a token\n"));
       assert_int_equal(strstr(told, "a revoked\ntoken becomes valid again") != NULL, goes_back);
       bytes_close(&text);
     }

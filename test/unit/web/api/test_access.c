@@ -345,7 +345,7 @@ TEST(a_forwarded_answer_comes_back_as_it_was) {
   struct api_call call = {.keep_alive = true};
   struct slice head = slice_of("ETag: \"17\"\r\ncontent-length: 999\r\nConnection: close\r\n"
                                "Coracle-Node: b\r\nContent-Type: application/json\r\n");
-  api_relay_leader_response(c.api, &call, 201, head, slice_of("{}"), &c.answer);
+  api_relay_leader_response(c.api, &call, 0, 201, head, slice_of("{}"), &c.answer);
   read_answer(&c);
   assert_int_equal(c.status, 201);
   assert_header(&c, "ETag", "\"17\"");
@@ -357,7 +357,7 @@ TEST(a_forwarded_answer_comes_back_as_it_was) {
 
   c.answer.n = 0;
   call.keep_alive = false;
-  api_relay_leader_response(c.api, &call, 204, slice_of(""), (struct slice){0}, &c.answer);
+  api_relay_leader_response(c.api, &call, 0, 204, slice_of(""), (struct slice){0}, &c.answer);
   read_answer(&c);
   assert_int_equal(c.status, 204);
   assert_header(&c, "Connection", "close");

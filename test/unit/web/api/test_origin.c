@@ -474,7 +474,7 @@ TEST(a_forwarded_write_is_judged_where_it_came) {
   assert_null(strstr((char *)forwarded.data, "Origin"));
   struct slice head = slice_of("ETag: \"17\"\r\nVary: Origin\r\nAccess-Control-Allow-Origin: *\r\n"
                                "access-control-expose-headers: ETag\r\n");
-  api_relay_leader_response(c.api, &c.call, 200, head, slice_of("{}"), &c.answer);
+  api_relay_leader_response(c.api, &c.call, 0, 200, head, slice_of("{}"), &c.answer);
   read_answer(&c);
   assert_header(&c, "ETag", "\"17\"");
   assert_header(&c, "Access-Control-Allow-Origin", ALLOWED);
