@@ -48,6 +48,9 @@ file(INSTALL DESTINATION "${LIBDIR}/sysusers.d" TYPE FILE FILES "${PACKAGING}/sy
 if(NOT EXISTS "${destdir}${SYSCONFDIR}/coracle/coracle.env")
   file(INSTALL DESTINATION "${SYSCONFDIR}/coracle" TYPE FILE FILES "${PACKAGING}/coracle.env")
 endif()
+if(SYSCONFDIR STREQUAL "/etc") # needrestart looks nowhere else
+  file(INSTALL DESTINATION /etc/needrestart/conf.d TYPE FILE FILES "${PACKAGING}/debian/needrestart.conf" RENAME coracle.conf)
+endif()
 
 set(completion "${PACKAGING}/completion")
 set(zsh_folder site-functions)

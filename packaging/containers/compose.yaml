@@ -30,11 +30,12 @@ name: coracle
 x-node: &node
   image: localhost/coracle
   restart: unless-stopped
-  stop_grace_period: 30s
+  stop_grace_period: 600s # a stop takes seconds, unless the node must first repair damaged files
 
 x-environment: &environment
   CORACLE_PEERS: a:8000,b:8000,c:8000
   CORACLE_HTTP: 0.0.0.0:8001
+  CORACLE_OPEN: "1" # requests need no token; remove this before you publish a port beyond 127.0.0.1
   CORACLE_SECRET_FILE: /etc/coracle/secret
   CORACLE_FOLLOWER_WRITES: forward # a redirect would name an address that only the containers know
 

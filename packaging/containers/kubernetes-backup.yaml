@@ -1,5 +1,5 @@
 # A backup each night of the cluster in kubernetes.yaml; the last seven are kept. It includes the cluster's tokens,
-# so that a restored cluster is closed again. For that, the job's own token needs the right to manage:
+# so that a restored cluster admits your programs. For that, the job's own token needs the right to manage:
 #
 #     kubectl exec coracle-0 -- coracle token add backup --may manage > token
 #     kubectl create secret generic coracle-backup --from-file=token && rm token

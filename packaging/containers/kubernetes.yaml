@@ -5,11 +5,10 @@
 #     kubectl create secret generic coracle --from-literal=secret="$(docker run --rm localhost/coracle secret generate)"
 #     kubectl apply -f packaging/containers/kubernetes.yaml
 #
-# Clients use http://coracle-client:8001, or a certain node: http://coracle-0.coracle:8001. All pods may read and change
-# everything, until requests need a token. Probes need none. These commands read the secret in the pod:
+# Clients use http://coracle-client:8001, or a certain node: http://coracle-0.coracle:8001. Their requests need a token;
+# probes need none. This command reads the secret in the pod, and prints a token:
 #
 #     kubectl exec coracle-0 -- coracle token add shop --may write
-#     kubectl exec coracle-0 -- coracle token set anyone --may nothing
 #
 # kubernetes-backup.yaml shows how another pod gets its token. docs/reference/containers.md says how to upgrade, scale
 # and repair.
@@ -63,7 +62,8 @@ spec:
     metadata:
       labels: {app: coracle}
     spec:
-      terminationGracePeriodSeconds: 30 # preStop, and a second or two for a leader to hand over and answer what waits
+      # A stop takes preStop and a second or two, unless the node must first repair damaged files.
+      terminationGracePeriodSeconds: 600
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:

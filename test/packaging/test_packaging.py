@@ -120,6 +120,7 @@ def test_all_is_there(stage):
     """Goal: what a service needs is where GNUInstallDirs and systemd have it."""
     for name in (
         "etc/coracle/coracle.env",
+        "etc/needrestart/conf.d/coracle.conf",
         "usr/bin/coracle",
         "usr/lib/systemd/system/coracle.service",
         "usr/lib/systemd/system/coracle@.service",
@@ -134,6 +135,13 @@ def test_all_is_there(stage):
     ):
         assert (stage / name).is_file(), name
     assert list(stage.glob("usr/share/zsh/*/_coracle"))
+
+
+def test_needrestart_leaves_the_nodes_alone(stage):
+    """Method: Perl reads the file, and matches its patterns against units as needrestart does."""
+    code = 'do shift; for $unit (@ARGV) { $unit =~ /$_/ and print "$unit " for keys %{$nrconf{override_rc}} }'
+    units = "coracle.service", "coracle@b.service", "other-coracle.service"
+    assert run("perl", "-e", code, stage / "etc/needrestart/conf.d/coracle.conf", *units).split() == list(units[:2])
 
 
 def test_another_prefix_and_a_second_time(tmp_path):

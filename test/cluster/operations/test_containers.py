@@ -109,6 +109,7 @@ class Container(Node):
     except those of mode 600."""
 
     empty_volumes = ()  # their paths
+    token = None  # the test's requests carry it, unless they name their own headers
 
     def __init__(self, folder, place, name, host_name, words, environment, volume, files):
         super().__init__(folder, hosts.ELECTION_PORT, name, port=hosts.HTTP_PORT)
@@ -118,6 +119,11 @@ class Container(Node):
     @property
     def url(self):
         return f"http://{self.host_name}:{self.port}"
+
+    def request(self, method, path, body=None, headers=None, **options):
+        if headers is None and self.token is not None:
+            headers = {"Authorization": f"Bearer {self.token}"}
+        return super().request(method, path, body, headers, **options)
 
     def running(self, words):
         """A command as it is run in the container: by its user, who can write to the volumes only."""
@@ -210,10 +216,11 @@ class Engine:
     """Has the containers by their names. A subclass starts them, and carries out its tool's commands in do()."""
 
     def __init__(self, cluster):
-        self.cluster, self.containers, self.host_files = cluster, {}, {}
+        self.cluster, self.containers, self.host_files, self.token = cluster, {}, {}, None
 
     def add(self, place, name, *others):
         self.containers[name] = Container(self.cluster.folder / name, place, name, *others)
+        self.containers[name].token = self.token
         return self.containers[name]
 
     def stop(self, names):
@@ -242,6 +249,7 @@ class Compose(Engine):
         check(compose, COMPOSE, "compose.yaml")
         services = compose["services"]
         assert len({port.rpartition(":")[0] for one in services.values() for port in one["ports"]}) == len(services)
+        assert all(port.startswith("127.0.0.1:") for one in services.values() for port in one["ports"]), "it is open"
         assert compose["name"] == "coracle"
         entry_point, arguments, variables, _, data = image()
         secret_volume, words = re.search(rf"docker run -v (\S+):{data} .*/coracle (.*)", text.template).groups()
@@ -292,6 +300,12 @@ class Kubernetes(Engine):
         self.dns += f"{network.hosts[1].address} coracle-client\n"
         self.secret, self.deleted_claims = new_secret(), set()
         self.do(["apply", "-f", "kubernetes.yaml"], "")
+        for node in cluster.nodes:
+            node.wait_ready()
+        (self.token,) = wait_until("there is a token", lambda: type_commands("kubernetes.yaml", cluster.nodes))
+        self.token = self.token.strip()
+        for node in cluster.nodes:
+            node.token = self.token
 
     @staticmethod
     def full(name):
@@ -431,6 +445,23 @@ def test_the_manual_has_the_files_commands():
         assert commands and [command for command in commands if command not in page] == []
 
 
+def test_the_image_is_open_only_with_the_manuals_options(make_cluster, network, tmp_path):
+    entry_point, arguments, variables, _, data = image()
+    line = re.search("docker run --detach .*", (CONTAINERS / "Containerfile").read_text())[0]
+    assert re.findall(r" -p (\S+):\d+:\d+", line) == ["127.0.0.1"]
+    cluster = make_cluster.adopt(Cluster(tmp_path / "containers", 0))
+    for place, name, given in zip(network.hosts, ("bare", "manual"), ({}, dict(re.findall(r" -e (\w+)=(\S+)", line)))):
+        words = entry_point + arguments
+        cluster.nodes.append(Container(cluster.folder / name, place, name, name, words, variables | given, data, {}))
+    bare, manual = (node.wait_ready() for node in cluster.start().nodes)
+
+    assert manual.put("oar", "{}").status == 201
+    refusal = bare.put("oar", "{}")
+    assert refusal.status == 401
+    bare.token = bare.run(shlex.split(refusal.json()["detail"].rpartition(": ")[2])).strip()
+    assert bare.put("oar", "{}").status == 201
+
+
 def test_compose(start):
     """Goal: `docker compose up` gives a cluster. Its containers are healthy only with a majority, and their health
     check is never refused, which would raise an alert."""
@@ -456,12 +487,12 @@ def test_kubernetes(start):
     pods = start(Kubernetes)
     container = pods.container
     ports = {port["name"]: port["containerPort"] for port in container["ports"]}
-    close_cluster("kubernetes.yaml", pods.cluster.nodes)
+    assert [node.get("/v1/collections/items/oar", headers={}).status for node in pods.cluster.nodes] == [401] * 3
     for probe in ("startupProbe", "livenessProbe", "readinessProbe"):
         asked = container[probe]["httpGet"]
         assert ("indexes=true" in asked["path"]) == (probe == "startupProbe")
         for node in pods.cluster.nodes:
-            assert ports[asked["port"]] == node.port and node.get(asked["path"]).status == 200, probe
+            assert ports[asked["port"]] == node.port and node.get(asked["path"], headers={}).status == 200, probe
     saved = pods.back_up()
     assert re.fullmatch(r"coracle-\d{8}T\d{6}Z\.ndjson", saved.name)
     assert '"id":"oar"' in saved.read_text() and '{"end":true,"documents":1,' in saved.read_text()

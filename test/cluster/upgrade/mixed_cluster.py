@@ -1,17 +1,21 @@
 """Today's nodes and commands in a cluster that has nodes of the last release."""
 
 import json
+import os
 import re
+import subprocess
+from pathlib import Path
 from urllib.parse import quote
 
+import hosts
 import pytest
 from client import wait_until
 from documents import Writer, documents, wait_same
 from last_release import FORWARD, NEW_PROTOCOL, OLD_BINARY, OLD_PROTOCOL, WITH_NEW_PROTOCOL, compare_states
-from last_release import of_old_nodes, restart_as, start_old_cluster, wait_protocol
+from last_release import finish_upgrade, of_old_nodes, restart_as, start_old_cluster, wait_protocol
 from members.test_standby import add_standby, wait_copied
 from old_data.make import use_every_feature, write_until_snapshot
-from process import BINARY
+from process import BINARY, run
 from related import command
 from test_old_data import check_searches, unpack
 
@@ -167,3 +171,115 @@ def test_unique_indexes_keep_the_old_kinds_beside_an_old_leader(make_cluster):
     assert follower.request("PUT", "/v1/collections/users/indexes/c.d?unique=unicode").code == "cluster_too_old"
     compare_states(follower)
     cluster.check_alive()
+
+
+def test_a_new_follower_keeps_an_old_leader_from_lifting_a_tokens_limit(make_cluster):
+    cluster = make_cluster(3, FORWARD)
+    start_old_cluster(cluster)
+    leader, (follower, _) = cluster.wait_formed()
+    assert leader.request("POST", "/v1/tokens", '{"name":"shop","may":"write","collections":["items"]}').status == 201
+    restart_as(cluster, follower, BINARY)
+    assert follower.get("/v1/tokens").status == 200
+
+    assert follower.request("PUT", "/v1/tokens/shop", '{"may":"read"}').status == 400
+    assert follower.request("PUT", "/v1/tokens/shop", '{"may":"read","collections":["items"]}').status == 200
+
+
+@pytest.fixture
+def open_cluster(request, make_cluster, tmp_path):
+    """Three nodes of 0.10.0 on a network, which are open because that was the default."""
+    if reason := hosts.why_not():
+        pytest.skip(reason)
+    cluster = make_cluster.adopt(hosts.HostCluster(tmp_path / "hosts", request.getfixturevalue("network"), FORWARD))
+    for node in cluster.nodes:
+        node.is_kept_open = False
+    leader, _ = of_old_nodes(cluster).start().wait_formed()
+    assert leader.put("old", "{}").status == 201
+    wait_protocol(cluster.nodes, OLD_PROTOCOL)
+    return cluster
+
+
+def test_an_open_cluster_serves_through_an_upgrade_with_the_changelogs_step(open_cluster):
+    leader, followers = open_cluster.wait_formed()
+    step = [OLD_BINARY, "token", "set", "anyone", "--may", "manage", "--node", leader.address]
+    subprocess.run(step, stdin=subprocess.DEVNULL, check=True)
+
+    with Writer(open_cluster.nodes) as writer:
+        for node in (*followers, leader):
+            writer.wait_more()
+            restart_as(open_cluster, node, BINARY)
+            assert node.wait_ready().get("/v1/collections/items/old").status == 200
+        finish_upgrade(leader)
+        writer.wait_more()
+    writer.check_kept(wait_same(open_cluster.nodes))
+
+
+@pytest.mark.parametrize("may, status", [("manage", 200), ("nothing", 401)])
+def test_a_node_that_would_close_the_cluster_is_not_ready(open_cluster, may, status):
+    leader, (upgraded, _) = open_cluster.wait_formed()
+    assert upgraded.stop() == 0
+    upgraded.binary = BINARY
+    upgraded.start().wait_logged("WARN .*not ready: .*coracle token set anyone --may manage")
+    assert not upgraded.logged("ready: open")
+
+    unknown = {"Authorization": "Bearer " + "x" * 40}
+    for answer in upgraded.get("/readyz"), upgraded.put("oar", "{}"), upgraded.put("oar", "{}", headers=unknown):
+        assert answer.status == 503 and b"coracle token set anyone --may manage" in answer.body
+    assert leader.put("oar", "{}").status == 201
+
+    secret = open_cluster.folder / "secret"
+    run(upgraded.folder, "token", "set", "anyone", "--may", may, "--node", upgraded.address, "--secret-file", secret,
+        status=0)  # fmt: skip
+    assert upgraded.wait_ready().get("/v1/collections/items/oar").status == status
+    upgraded.wait_logged("ready: open")
+
+
+def test_the_package_does_not_close_a_cluster(open_cluster, tmp_path):
+    """Method: its script runs on a node's host, with stand-ins for systemd's commands and a /run of its own."""
+    node = open_cluster.nodes[0]
+    settings, invoked, programs = tmp_path / "coracle.env", tmp_path / "invoked", tmp_path / "bin"
+    stand_ins = {
+        "coracle": f'exec {Path(BINARY).resolve()} "$@"',
+        "sudo": 'exec "$@"',
+        "deb-systemd-helper": "",
+        "deb-systemd-invoke": f'echo "$*" >>{invoked}',
+        "systemctl": f"""case $* in
+            *=Environment\\ *) echo CORACLE_HTTP=127.0.0.1:8001 CORACLE_SECRET_FILE={open_cluster.folder}/secret ;;
+            *=EnvironmentFiles*) echo '{settings} (ignore_errors=yes)' ;;
+            *is-enabled*) exit 1 ;;
+            esac""",
+    }
+    programs.mkdir()
+    for name, text in stand_ins.items():
+        (programs / name).write_text(f"#!/bin/sh\n{text}\n")
+        (programs / name).chmod(0o755)
+
+    def on_host(script):
+        words = [*hosts.entering(node.place.namespace), "unshare", "--mount", "sh", "-ec", script]
+        variables = {"PATH": f"{programs}:{os.environ['PATH']}"}
+        return subprocess.run(words, env=variables, input="", capture_output=True, text=True, check=True)
+
+    def upgrade(*lines):
+        """Returns whether the node is restarted, and what the script says."""
+        settings.write_text("\n".join(lines))
+        invoked.write_text("")
+        postinst = Path(__file__).resolve().parents[3] / "packaging/debian/postinst"
+        done = on_host(f"mount -t tmpfs run /run; mkdir -p /run/systemd/system; sh {postinst} abort-remove 0.10.0")
+        return invoked.read_text() == "restart coracle.service\n", done.stderr
+
+    # Neither a token nor a document with that name is a permission of "anyone".
+    assert node.request("POST", "/v1/tokens", '{"name":"shop","may":"write"}').status == 201
+    assert node.put("anyone", '{"token":"anyone"}').status == 201
+    on_network = f'CORACLE_HTTP="{node.address}"'
+    assert upgrade(f"#{on_network}") == (True, "")
+    assert upgrade(on_network, "CORACLE_OPEN=1") == upgrade(on_network, "CORACLE_CLOSED=true") == (True, "")
+    assert not upgrade("CORACLE_HTTP=0.0.0.0:1")[0], "a node that does not answer may be open"
+
+    is_restarted, said = upgrade(on_network, "CORACLE_OPEN=0")
+    assert not is_restarted and "keeps running the old version" in said
+    on_host(re.search("^ +(sudo .*)", said, re.M)[1])
+    wait_until("the step is enough", lambda: upgrade(on_network) == (True, ""))
+    assert node.view()["last_backup"] is None
+
+    assert node.request("PUT", "/v1/tokens/anyone", '{"may":"nothing"}').status == 200
+    assert upgrade(on_network) == (True, "")
