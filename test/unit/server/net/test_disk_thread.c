@@ -178,6 +178,17 @@ size_t disk_count_missing_files(const struct disk *disk) {
   return 0;
 }
 
+bool disk_log_is_replaced(const struct disk *disk) {
+  (void)disk;
+  return false;
+}
+
+int disk_move_replaced_log(struct disk *disk, char name[FILES_NAME_BYTES_MAX], struct disk_fault *fault) {
+  (void)disk;
+  name[0] = '\0';
+  return note_fault(fault, CORACLE_EIO);
+}
+
 int disk_make_folder_again(struct disk *disk, const char *name, struct disk_fault *fault) {
   (void)disk;
   (void)name;

@@ -275,6 +275,6 @@ bool impostor_any_frame(struct wire *wire, struct frame *frame, struct bytes *st
 
 bool impostor_frame(struct wire *wire, struct frame *frame, struct bytes *storage) {
   while (impostor_any_frame(wire, frame, storage))
-    if (frame->type != FRAME_STORAGE) return true;
+    if (frame->type != FRAME_STORAGE && frame->type != FRAME_EXIT_WISH) return true;
   return false;
 }

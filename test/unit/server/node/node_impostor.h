@@ -79,9 +79,8 @@ struct coracle_raft_entry *impostor_command(struct impostor *, uint64_t index);
  * configuration and a client's command, so it will not leave this cluster when it hears no more of its
  * leader. */
 struct wire *impostor_open_led(struct impostor *);
-/* Takes the first frame off wire->received, and opens it (those that tell of storage are left out); false
- * when none is whole. The payload lives until the next call.
- */
+/* Takes the first frame off wire->received, and opens it (those that tell of storage or of exits are left
+ * out); false when none is whole. The payload lives until the next call. */
 bool impostor_frame(struct wire *, struct frame *, struct bytes *storage);
 /* The same with those. */
 bool impostor_any_frame(struct wire *, struct frame *, struct bytes *storage);
