@@ -22,7 +22,7 @@ static unsigned bit_of_null_word(struct slice text) {
 void csv_inspect_uuid(struct csv_column *column, struct slice text) {
   enum { DIGITS = 32, HYPHENS = 4 };
   const size_t whole_n = text.n, prefix_n = strlen("urn:uuid:");
-  if (column->has_unusual_uuids || text.n < DIGITS) return;
+  if (column->has_unusual_uuids || column->refuses_unusual_uuids || text.n < DIGITS) return;
   if (*text.at == '{' && text.at[text.n - 1] == '}') text = (struct slice){text.at + 1, text.n - 2};
   if (memcmp(text.at, "urn:uuid:", prefix_n) == 0)
     text = (struct slice){text.at + prefix_n, text.n - prefix_n};

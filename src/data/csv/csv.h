@@ -206,10 +206,11 @@ struct csv_column {
   bool has_integer_keys;            /* a text column whose integers become numbers, like the stored keys */
 
   struct field_summary field; /* all zero without a schema */
-  bool is_declared;     /* the schema has decided `kind`; only then is it CSV_DATES, CSV_TIMES or CSV_JSON */
-  const char *currency; /* the one sign that is dropped from declared numbers, or NULL; static */
-  uint64_t times_cut;   /* number of times that lose digits beyond their milliseconds */
-  bool has_local_times; /* a time has no zone of its own */
+  bool is_declared;      /* the schema has decided `kind`; only then is it CSV_DATES, CSV_TIMES or CSV_JSON */
+  const char *currency;  /* the one sign that is dropped from declared numbers, or NULL; static */
+  uint64_t times_cut;    /* number of times that lose digits beyond their milliseconds */
+  bool has_microseconds; /* its field stores them */
+  bool has_local_times;  /* a time has no zone of its own */
   struct csv_example either_order; /* a date whose meaning depends on the order of day and month */
   bool proves_order;               /* such a date is valid in only one order */
   struct csv_example unix_time;    /* the first number among its times */
@@ -227,8 +228,9 @@ struct csv_column {
   bool is_serial_field;       /* it has the ids, although a serial table has a field of its name */
 
   bool has_unusual_uuids;
-  bool has_json_as_text; /* a string of a JSON file looks like JSON, but its field allows text too */
-  bool has_unread_times; /* the option `times` lists the column, but a value stays as it is */
+  bool refuses_unusual_uuids; /* its table does, so they need no warning */
+  bool has_json_as_text;      /* a string of a JSON file looks like JSON, but its field allows text too */
+  bool has_unread_times;      /* the option `times` lists the column, but a value stays as it is */
   bool has_needless_quotes, has_bare_text; /* see tab_quotes.c */
   struct slice doubtful_thousands;         /* such as 1.125, if the option `decimal` contradicts the file */
 

@@ -72,6 +72,8 @@ static bool take_time_of_day(const char **at, struct csv_date *date) {
     const size_t digits = (size_t)(*at - fraction);
     if (digits == 0) return false;
     date->is_cut = digits > 3 && strspn(fraction + 3, "0") < digits - 3;
+    if (digits > 3)
+      memcpy(date->microseconds, fraction + 3, smaller_of(digits - 3, sizeof date->microseconds));
   }
   /* Newer programs write a narrow no-break space before AM and PM. */
   skip_any(at, " \xE2\x80\xAF");
@@ -89,7 +91,7 @@ static bool take_time_of_day(const char **at, struct csv_date *date) {
 bool csv_date_parse(struct slice cell, struct csv_date *date) {
   char text[DATE_CELL_BYTES_MAX + 1] = {0};
   const char *at = text;
-  *date = (struct csv_date){0};
+  *date = (struct csv_date){.microseconds = {'0', '0', '0'}};
   if (cell.n == 0 || cell.n > DATE_CELL_BYTES_MAX || memchr(cell.at, '\0', cell.n) != NULL) return false;
   memcpy(text, cell.at, cell.n);
   if (!take_date(&at, date)) return false;
@@ -117,7 +119,8 @@ static void resolve_date(const struct csv *csv, struct csv_date *date) {
   }
 }
 
-bool csv_date_append(const struct csv *csv, enum csv_kind kind, struct slice text, struct bytes *out) {
+bool csv_date_append(const struct csv *csv, const struct csv_column *column, struct slice text,
+                     struct bytes *out) {
   struct csv_date date;
   if (!csv_date_parse(text, &date)) return false;
   resolve_date(csv, &date);
@@ -127,7 +130,7 @@ bool csv_date_append(const struct csv *csv, enum csv_kind kind, struct slice tex
     return true;
   }
   const int64_t midnight_s = calendar_days(date.year, date.month, date.day) * DAY_S;
-  if (kind == CSV_DATES) {
+  if (column->kind == CSV_DATES) {
     /* Programs without a type for dates write midnight. Any other time would be lost. */
     if (date.time_ms != 0 || date.is_cut) return false;
     name_quote(slice_of(UTC_TEXT(midnight_s * 1000, "YYYY-MM-DD")), out);
@@ -137,7 +140,9 @@ bool csv_date_append(const struct csv *csv, enum csv_kind kind, struct slice tex
   if (!date.has_offset && !csv_timezone_find_offset(&csv->timezone, local_s, &date.offset_s)) return false;
   const int64_t utc_s = local_s - date.offset_s;
   if (utc_s < calendar_days(0, 1, 1) * DAY_S || utc_s >= calendar_days(10000, 1, 1) * DAY_S) return false;
-  name_quote(slice_of(ISO_TEXT(utc_s * 1000 + date.time_ms % 1000)), out);
+  bytes_printf(out, "\"%s", UTC_TEXT(utc_s * 1000 + date.time_ms % 1000, "YYYY-MM-DDThh:mm:ss.fff"));
+  if (column->has_microseconds) bytes_append(out, date.microseconds, sizeof date.microseconds);
+  bytes_append_string(out, "Z\"");
   return true;
 }
 

@@ -12,8 +12,9 @@ struct csv_date {
   enum { DATE_UNAMBIGUOUS, DATE_WITH_DOTS, DATE_IN_EITHER_ORDER } form;
   int year, month, day; /* not checked yet; in either order, `day` is the first number */
   bool has_short_year;
-  int time_ms; /* since midnight */
-  bool is_cut; /* a digit beyond the milliseconds is not 0 */
+  int time_ms;          /* since midnight */
+  bool is_cut;          /* a digit beyond the milliseconds is not 0 */
+  char microseconds[3]; /* the digits behind the milliseconds */
   bool has_offset;
   int offset_s;
 };
@@ -22,7 +23,7 @@ struct csv_date {
 bool csv_date_parse(struct slice, struct csv_date *);
 /* Appends a cell as a JSON string in the stored form of CSV_DATES or CSV_TIMES, or returns false. A day
  * that does not exist is appended like a date, for the schema to refuse. */
-bool csv_date_append(const struct csv *, enum csv_kind, struct slice, struct bytes *out);
+bool csv_date_append(const struct csv *, const struct csv_column *, struct slice, struct bytes *out);
 
 /* ---- Unix times: an integer, or seconds with a fraction after a point ---- */
 

@@ -73,6 +73,13 @@ void csv_declare_column(struct csv *csv, struct csv_column *column, size_t *budg
   json_decode(slice_of_bytes(&column->member), &csv->cell);
   column->field = schema_summarize_field(csv->options.schema, slice_of_bytes(&csv->cell), budget);
   const unsigned kinds = column->field.kinds & ~(unsigned)KIND_NULL;
+  const struct schema *schema = csv->options.schema;
+  const struct field_type *type =
+      csv_is_for_table(csv)
+          ? field_type_of_field(schema, schema_document_type(schema), slice_of_bytes(&csv->cell))
+          : NULL;
+  column->has_microseconds = type != NULL && type->has_microseconds;
+  column->refuses_unusual_uuids = type != NULL && type->is_uuid;
   /* The user's options come before the schema. */
   if (column->has_times) return;
   if (column->stays_text || ((column->has_numbers || column->wants_integers) && kinds != KIND_NUMBER)) return;
@@ -81,12 +88,7 @@ void csv_declare_column(struct csv *csv, struct csv_column *column, size_t *budg
     column->is_declared = true;
     column->kind = readings[i].kind;
   }
-  if (kinds == KIND_TEXT && csv_is_for_table(csv)) {
-    const struct schema *schema = csv->options.schema;
-    const struct field_type *type =
-        field_type_of_field(schema, schema_document_type(schema), slice_of_bytes(&csv->cell));
-    if ((type->listed_types & KIND_TEXT) != 0) column->enum_type = type;
-  }
+  if (kinds == KIND_TEXT && type != NULL && (type->listed_types & KIND_TEXT) != 0) column->enum_type = type;
   if (column->is_declared || column->is_id || csv->options.exported) return;
   column->may_be_json = csv_is_for_table(csv) && (kinds & (KIND_ARRAY | KIND_OBJECT)) != 0;
 }
@@ -147,7 +149,7 @@ static void check_date(struct csv *csv, size_t i, struct slice text) {
   check_day_and_month(csv, i, &date);
   if (date.has_short_year) note_cell(csv, &doubts->short_year, i);
   if (column->kind != CSV_TIMES) return;
-  if (date.is_cut) column->times_cut++;
+  if (date.is_cut && !column->has_microseconds) column->times_cut++;
   if (date.has_offset) return;
   note_cell(csv, &doubts->local_time, i);
   column->has_local_times = true;

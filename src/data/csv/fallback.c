@@ -43,7 +43,8 @@ static bool value_fits(struct slice value, unsigned kinds) {
   if ((kinds & (1U << json_type(value))) != 0) return true;
   if (json_type(value) != JSON_STRING) return false;
   const struct slice text = {value.at + 1, value.n - 2};
-  return ((kinds & KIND_TIME) != 0 && time_is_stored(text)) ||
+  return ((kinds & KIND_TIME) != 0 &&
+          (time_is_stored(text) || time_is_stored_as(text, MICROSECOND_TIME_BYTES))) ||
          ((kinds & KIND_DATE) != 0 && time_is_date(text));
 }
 

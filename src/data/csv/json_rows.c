@@ -165,8 +165,8 @@ static bool convert_date(struct json_rows *rows, struct csv_column *column, stru
     csv_offer_timezones(question);
     return false;
   }
-  if (!csv_date_append(csv, column->kind, text, &rows->document)) return false;
-  if (date.is_cut) column->times_cut++;
+  if (!csv_date_append(csv, column, text, &rows->document)) return false;
+  if (date.is_cut && !column->has_microseconds) column->times_cut++;
   return true;
 }
 

@@ -122,7 +122,7 @@ bool csv_append_converted(const struct csv *csv, const struct csv_column *column
     return append_boolean(text, out);
   case CSV_DATES:
   case CSV_TIMES:
-    return csv_date_append(csv, column->kind, text, out) ||
+    return csv_date_append(csv, column, text, out) ||
            csv_unix_append(csv_unix_unit_of(csv, column), column->kind, text, out);
   case CSV_JSON:
     if (*text.at == '{' && (column->field.kinds & KIND_OBJECT) == 0)

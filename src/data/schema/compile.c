@@ -70,7 +70,8 @@ struct compiler {
     PHASE_WARN,
     PHASE_TRANSLATE
   } phase;
-  uint64_t work;
+  uint64_t work;                  /* of the current step */
+  uint64_t total_work, work_max;  /* from the field types on; see schema_limit_work() */
   uint32_t token;                 /* The index, and later the warnings, are complete up to here. */
   uint32_t node, field;           /* This node is being read, at this field. */
   uint32_t given[KEYWORDS_COUNT]; /* These are the values of its keywords so far. */
@@ -86,7 +87,7 @@ struct compiler {
 };
 
 const char *keyword_name(enum keyword keyword) {
-  return keywords[keyword].name.at;
+  return keyword == KEYWORD_UUID ? "format" : keywords[keyword].name.at;
 }
 
 const struct rule *schema_rule(const struct schema *s, uint32_t subschema, enum keyword keyword) {
@@ -469,6 +470,9 @@ static void step_node(struct schema *s) {
     if (rule.operand != 0)
       s->meanings[rule.operand - 1].ignored = why_ignored(c->given, rule.keyword, node->types);
   }
+  const uint32_t uuid = subschema_uuid_format(s, node->token);
+  if (uuid != 0)
+    *ARRAY_PUSH(s->rules) = (struct rule){.keyword = KEYWORD_UUID, .types = TYPE_STRING, .operand = uuid};
   node->n_rules = (uint8_t)(s->rules.n - node->first_rule);
   memset(c->given, 0, sizeof c->given);
   c->field = 0;
@@ -645,14 +649,16 @@ static void step_translation(struct schema *s) {
                   GROUPED(SCHEMA_BYTES_MAX), JSON_DEPTH_MAX);
 }
 
+static void refuse_alternatives(struct schema *s) {
+  schema_refuse(s, "limit", 0, "The schema",
+                "combines its alternatives in too many ways to be strict. Simplify its recursive parts, or "
+                "declare it with strict=false");
+}
+
 /* Returns true when the field types are complete. */
 static bool step_field_types(struct schema *s) {
   const enum schema_result result = type_builder_step(s->compiler->type_builder, &s->compiler->work);
-  if (result == SCHEMA_INVALID)
-    schema_refuse(
-        s, "limit", 0, "The schema",
-        "combines its alternatives in too many ways to be strict. Simplify its recursive parts, or declare "
-        "it with strict=false");
+  if (result == SCHEMA_INVALID && s->result == SCHEMA_MORE) refuse_alternatives(s);
   return result == SCHEMA_VALID;
 }
 
@@ -760,6 +766,7 @@ static void step(struct schema *s) {
     c->token = 0;
     break;
   case PHASE_WARN:
+    note_feature(s, c->token);
     warn_of_keyword(s, c->token++, &c->work);
     if (c->token < s->tape.tokens.n) return;
     warn_of_empty_schema(s, &c->work);
@@ -784,11 +791,22 @@ static void end_compiling(struct schema *s) {
   s->compiler = NULL;
 }
 
+/* Only the field types and the defaults can need much more work than the text suggests. */
+static void check_total_work(struct schema *s) {
+  const struct compiler *c = s->compiler;
+  if (s->result != SCHEMA_MORE || c->work_max == 0 || c->total_work <= c->work_max) return;
+  if (c->phase == PHASE_FIELD_TYPES || c->phase == PHASE_FOR_FILTERS) refuse_alternatives(s);
+  if (c->phase == PHASE_DEFAULTS) refuse_costly_defaults(s);
+}
+
 /* Returns the step's work. */
 static uint64_t take_step(struct schema *s) {
   s->compiler->work = 2;
   step(s);
   const uint64_t work = s->compiler->work;
+  /* The earlier phases have limits of their own. */
+  if (s->compiler->phase >= PHASE_FIELD_TYPES) s->compiler->total_work += work;
+  check_total_work(s);
   if (s->result != SCHEMA_MORE) end_compiling(s);
   return work;
 }
@@ -826,6 +844,10 @@ struct schema *schema_new_table(struct slice text) {
   struct schema *s = schema_new_strict(text);
   s->is_table = true;
   return s;
+}
+
+void schema_limit_work(struct schema *s) {
+  s->compiler->work_max = SCHEMA_COMPILE_UNITS + (uint64_t)SCHEMA_COMPILE_UNITS_PER_BYTE * s->text.n;
 }
 
 bool schema_is_table(const struct schema *s) {

@@ -5,7 +5,13 @@
 #include "base/calendar.h"
 #include "json/scan.h"
 
-enum { CHANGE_UNITS = 16, COPIED_PER_UNIT = 16, QUOTED_TIME_BYTES = TIME_BYTES + 2 };
+enum { CHANGE_UNITS = 16, COPIED_PER_UNIT = 16 };
+
+/* A time in the stored form of its field. */
+struct stored_time {
+  size_t n; /* set before the text */
+  char text[CONVERTED_TIME_BYTES_MAX];
+};
 
 /* ---- The new text ---- */
 
@@ -22,9 +28,9 @@ static void copy_until(struct completer *c, const char *end) {
   c->copied = end;
 }
 
-static void append_time(struct completer *c, const char *time) {
+static void append_time(struct completer *c, const struct stored_time *time) {
   append(c, slice_of("\""));
-  append(c, (struct slice){time, TIME_BYTES});
+  append(c, (struct slice){time->text, time->n});
   append(c, slice_of("\""));
 }
 
@@ -53,9 +59,9 @@ static void note_change(struct completer *c) {
 }
 
 /* Replaces the current value, which is a string or null. */
-static void replace_with_time(struct completer *c, const char *time) {
+static void replace_with_time(struct completer *c, const struct stored_time *time) {
   const struct slice old = tape_source(c->tape, c->walk->token);
-  if (old.n == QUOTED_TIME_BYTES && memcmp(old.at + 1, time, TIME_BYTES) == 0) return;
+  if (old.n == time->n + 2 && memcmp(old.at + 1, time->text, time->n) == 0) return;
   copy_until(c, old.at);
   append_time(c, time);
   c->copied += old.n;
@@ -64,29 +70,38 @@ static void replace_with_time(struct completer *c, const char *time) {
 
 /* ---- Timestamps ---- */
 
-static const char *clock_time(struct completer *c) {
+static struct stored_time empty_time_of(const struct schema *s, const struct automatic_field *field) {
+  return (struct stored_time){
+      .n = field_type_time_bytes(&s->field_types.at[s->edges.at[field->edge].field_type])};
+}
+
+/* The clock has milliseconds, so any further digits are zeros. */
+static struct stored_time clock_time(struct completer *c, size_t time_bytes) {
   if (c->clock[0] == '\0' || c->clock_ms != c->options.wall_ms) {
     c->clock_ms = c->options.wall_ms;
     memcpy(c->clock, ISO_TEXT((int64_t)c->clock_ms), TIME_BYTES);
   }
-  return c->clock;
+  struct stored_time time = {.n = time_bytes};
+  memcpy(time.text, time_example(time_bytes), time_bytes);
+  memcpy(time.text, c->clock, TIME_BYTES - strlen("Z"));
+  return time;
 }
 
 /* The base may be older than the table, so it can hold anything. */
 static bool read_base_time(struct completer *c, const struct automatic_field *field,
-                           char time[TIME_BYTES + 1]) {
+                           struct stored_time *time) {
   if (c->options.base.n == 0) return false;
   const struct slice value = c->base.found[field->timestamp_path];
   if (value.at == NULL || json_type(value) != JSON_STRING) return false;
   *c->work += value.n / 4;
   /* Nearly every base has the stored form, which is much cheaper to recognise than to convert. */
-  if (time_is_stored((struct slice){value.at + 1, value.n - 2})) {
-    memcpy(time, value.at + 1, TIME_BYTES);
+  if (time_is_stored_as((struct slice){value.at + 1, value.n - 2}, time->n)) {
+    memcpy(time->text, value.at + 1, time->n);
     return true;
   }
   c->scratch.n = 0;
   json_decode(value, &c->scratch);
-  return time_convert(slice_of_bytes(&c->scratch), time) > 0;
+  return time_convert_to(slice_of_bytes(&c->scratch), time->n, time->text) > 0;
 }
 
 enum own_value { OWN_NOTHING, OWN_ALLOWED_NULL, OWN_STRING };
@@ -94,13 +109,13 @@ enum time_source { FROM_DOCUMENT, FROM_BASE, FROM_CLOCK };
 
 /* Applies enum timestamp_rule. Sets `time`, unless the document keeps what it has. */
 static enum time_source choose_timestamp(struct completer *c, const struct automatic_field *field,
-                                         enum own_value own, char time[TIME_BYTES + 1]) {
+                                         enum own_value own, struct stored_time *time) {
   enum timestamp_rule rule = c->options.timestamps;
   if (field->timestamp == TIMESTAMP_DEFAULT) {
     /* A stored version that is filled, restored or brought back gets no invented time. */
     if (rule == TIMESTAMPS_KEEP || rule == TIMESTAMPS_SET_UPDATED || rule == TIMESTAMPS_UPDATED_OF_BASE)
       return FROM_DOCUMENT;
-    memcpy(time, clock_time(c), TIME_BYTES);
+    *time = clock_time(c, time->n);
     return FROM_CLOCK;
   }
   if (rule == TIMESTAMPS_UPDATED_OF_BASE)
@@ -116,7 +131,8 @@ static enum time_source choose_timestamp(struct completer *c, const struct autom
     if (own == OWN_STRING || c->options.base.n > 0) return FROM_DOCUMENT;
   }
   /* A base that is ahead of the clock stands in for it. */
-  if (!base_has_time || memcmp(time, clock_time(c), TIME_BYTES) < 0) memcpy(time, clock_time(c), TIME_BYTES);
+  const struct stored_time now = clock_time(c, time->n);
+  if (!base_has_time || memcmp(time->text, now.text, now.n) < 0) *time = now;
   return FROM_CLOCK;
 }
 
@@ -134,23 +150,23 @@ static bool overwrite_timestamp(struct completer *c, const struct automatic_fiel
   if (field->timestamp == TIMESTAMP_DEFAULT || (type != JSON_STRING && type != JSON_NULL)) return false;
   enum own_value own = OWN_STRING;
   if (type == JSON_NULL) own = (c->walk->field_type->kinds & KIND_NULL) != 0 ? OWN_ALLOWED_NULL : OWN_NOTHING;
-  char time[TIME_BYTES + 1];
-  const enum time_source source = choose_timestamp(c, field, own, time);
+  struct stored_time time = empty_time_of(c->schema, field);
+  const enum time_source source = choose_timestamp(c, field, own, &time);
   if (source == FROM_DOCUMENT) return false;
   if (source == FROM_CLOCK) note_clock(c, tape_source(c->tape, c->walk->token).at);
-  replace_with_time(c, time);
+  replace_with_time(c, &time);
   return true;
 }
 
 /* Returns false if the document has no time in that top-level field. */
-static bool find_time(struct slice document, struct slice quoted_name, char time[TIME_BYTES + 1]) {
+static bool find_time(struct slice document, struct slice quoted_name, struct stored_time *time) {
   struct slice name, value;
   for (struct json_cursor cursor = json_open(document); json_next_member(&cursor, &name, &value);) {
     if (!json_strings_equal(name, quoted_name)) continue;
     if (json_type(value) != JSON_STRING) return false;
     struct bytes text = {0};
     json_decode(value, &text);
-    const bool is_time = time_convert(slice_of_bytes(&text), time) > 0;
+    const bool is_time = time_convert_to(slice_of_bytes(&text), time->n, time->text) > 0;
     bytes_close(&text);
     return is_time;
   }
@@ -164,8 +180,9 @@ struct slice schema_find_changed_creation(const struct schema *s, struct slice b
     const struct automatic_field *field = &s->automatic.at[document->first_automatic + i];
     if (field->timestamp != TIMESTAMP_CREATED) continue;
     const struct slice name = tape_source(&s->tape, field->name);
-    char old[TIME_BYTES + 1], new[TIME_BYTES + 1];
-    if (find_time(before, name, old) && find_time(after, name, new) && memcmp(old, new, TIME_BYTES) != 0)
+    struct stored_time old = empty_time_of(s, field), new = old;
+    if (find_time(before, name, &old) && find_time(after, name, &new) &&
+        memcmp(old.text, new.text, old.n) != 0)
       return name;
   }
   return (struct slice){0};
@@ -203,8 +220,8 @@ static bool add_missing_fields(struct completer *c) {
 
     if (field->timestamp == TIMESTAMP_DEFAULT && c->options.is_before_write) continue;
     /* A field without a time and without a value stays missing. */
-    char time[TIME_BYTES + 1];
-    const enum time_source source = choose_timestamp(c, field, OWN_NOTHING, time);
+    struct stored_time time = empty_time_of(s, field);
+    const enum time_source source = choose_timestamp(c, field, OWN_NOTHING, &time);
     if (source == FROM_DOCUMENT && (field->value_bytes == 0 || c->options.changes_only_timestamps)) continue;
     members++;
     if (members > JSON_MEMBERS_MAX) return refuse(c, VIOLATION_MEMBERS, object, 0);
@@ -215,7 +232,7 @@ static bool add_missing_fields(struct completer *c) {
     if (source == FROM_DOCUMENT)
       append(c, automatic_value(s, field));
     else
-      append_time(c, time);
+      append_time(c, &time);
     level->edge = s->edges.at[field->edge];
     note_change(c);
     if (!check_size(c)) return false;
@@ -230,14 +247,14 @@ static bool convert_time(struct completer *c) {
   const struct field_type *type = c->walk->field_type;
   if (c->options.changes_only_timestamps) return false;
   if ((type->kinds & KIND_TIME) == 0 || tape_type(c->tape, c->walk->token) != JSON_STRING) return false;
-  char time[TIME_BYTES + 1];
+  struct stored_time time = {.n = field_type_time_bytes(type)};
   const struct slice text = tape_text(c->tape, c->walk->token);
   *c->work += text.n;
-  const size_t n = time_convert(text, time);
-  /* Only a table cuts the digits beyond milliseconds. */
-  if (n == 0 || (n > TIME_BYTES && !c->schema->is_table)) return false;
-  if (!field_type_allows(c->schema, type, JSON_STRING, (struct slice){time, TIME_BYTES})) return false;
-  replace_with_time(c, time);
+  const size_t n = time_convert_to(text, time.n, time.text);
+  /* Only a table cuts the digits that are not stored. */
+  if (n == 0 || (n > time.n && !c->schema->is_table)) return false;
+  if (!field_type_allows(c->schema, type, JSON_STRING, (struct slice){time.text, time.n})) return false;
+  replace_with_time(c, &time);
   return true;
 }
 
@@ -312,6 +329,11 @@ enum schema_result completer_run(struct completer *c, uint64_t pause) {
   return check_size(c) ? SCHEMA_VALID : SCHEMA_INVALID;
 }
 
+/* Returns the length of the time that the clock has given at this offset. */
+static size_t clock_time_bytes(struct slice text, size_t offset) {
+  return text.at[offset + TIME_BYTES] == '"' ? TIME_BYTES : MICROSECOND_TIME_BYTES;
+}
+
 /* Compares byte by byte, but lets `other` have a fraction of zeros where the document has an integer. */
 static bool equals_without_zero_fractions(const struct completed_document *document, struct slice other) {
   enum { ZEROS_MAX = 40 };
@@ -320,9 +342,10 @@ static bool equals_without_zero_fractions(const struct completed_document *docum
   bool is_in_string = false, is_escaped = false;
   for (size_t i = 0, times_n = 0; i < text.n; i++) {
     if (times_n < document->clock_offsets_n && i == document->clock_offsets[times_n]) {
-      if (end - at < TIME_BYTES || !time_is_stored((struct slice){at, TIME_BYTES})) return false;
-      at += TIME_BYTES;
-      i += TIME_BYTES;
+      const size_t n = clock_time_bytes(text, i);
+      if ((size_t)(end - at) < n || !time_is_stored_as((struct slice){at, n}, n)) return false;
+      at += n;
+      i += n;
       times_n++;
     }
     const char c = text.at[i];
@@ -344,10 +367,10 @@ bool completed_document_equals(const struct completed_document *document, struct
   if (text.n != other.n) return false;
   size_t from = 0;
   for (uint32_t i = 0; i < document->clock_offsets_n; i++) {
-    const size_t time = document->clock_offsets[i];
+    const size_t time = document->clock_offsets[i], n = clock_time_bytes(text, time);
     if (memcmp(text.at + from, other.at + from, time - from) != 0) return false;
-    if (!time_is_stored((struct slice){other.at + time, TIME_BYTES})) return false;
-    from = time + TIME_BYTES;
+    if (!time_is_stored_as((struct slice){other.at + time, n}, n)) return false;
+    from = time + n;
   }
   return from == text.n || memcmp(text.at + from, other.at + from, text.n - from) == 0;
 }

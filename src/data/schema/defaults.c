@@ -91,6 +91,10 @@ static void refuse_size(struct schema *s, const struct automatic_field *field) {
       GROUPED(DEFAULTS_BYTES_MAX), JSON_DEPTH_MAX);
 }
 
+void refuse_costly_defaults(struct schema *s) {
+  schema_refuse(s, "limit", 0, "The schema", "needs too much work to check its defaults. Make them smaller");
+}
+
 /* With an empty value, the field stays missing. */
 static void set_value(struct schema *s, struct automatic_field *field, struct slice value, uint64_t *work) {
   struct json_skip skip = {0};
@@ -202,6 +206,7 @@ bool defaults_builder_step(struct defaults_builder *b, uint64_t *work) {
   if (b->token < s->tape.tokens.n) {
     if (s->meanings[b->token].ignored == IGNORED_UNKNOWN) {
       check_unknown_keyword(s, b->token);
+      if (s->has_formats && s->result == SCHEMA_MORE) formats_check_keyword(s, b->token);
       *work += FIELD_UNITS;
     }
     b->token++;
@@ -209,8 +214,7 @@ bool defaults_builder_step(struct defaults_builder *b, uint64_t *work) {
   }
   *work += FIELD_UNITS;
   if (b->total_work > UNITS_MAX)
-    schema_refuse(s, "limit", 0, "The schema",
-                  "needs too much work to check its defaults. Make them smaller");
+    refuse_costly_defaults(s);
   else if (s->is_extended && !b->has_checked_extensions)
     b->has_checked_extensions = extensions_check_step(s, b->extension_steps_n++, work);
   else if (b->depth > 0)

@@ -63,6 +63,30 @@ bool schema_text_has_extensions(struct slice text) {
   return may_have && find_keyword(json_trim(text), false, is_extension, NULL);
 }
 
+static bool is_digits(struct slice name, struct slice value, void *unused) {
+  (void)unused;
+  return string_is(name, "\"" DIGITS_KEYWORD "\"") && json_type(value) == JSON_NUMBER &&
+         json_numbers_equal(value, slice_of("6"));
+}
+
+static bool is_format(struct slice name, struct slice value, void *unused) {
+  if (!string_is(name, "\"format\"") || json_type(value) != JSON_STRING)
+    return is_digits(name, value, unused);
+  struct bytes format = {0};
+  json_decode(value, &format);
+  const bool is_uuid = format_is_uuid(slice_of_bytes(&format));
+  bytes_close(&format);
+  return is_uuid;
+}
+
+bool schema_text_has_digits(struct slice text) {
+  return text.n > 0 && find_keyword(json_trim(text), false, is_digits, NULL);
+}
+
+bool schema_text_has_formats(struct slice text) {
+  return text.n > 0 && find_keyword(json_trim(text), false, is_format, NULL);
+}
+
 static void add_quoted_name(struct quoted_names *names, struct slice value) {
   if (json_type(value) == JSON_STRING && names->n < SCHEMA_OLD_NAMES_MAX) names->at[names->n++] = value;
 }
@@ -144,13 +168,13 @@ static const char *meant_keyword(struct slice name) {
   return nearest_word(text, keywords, sizeof keywords / sizeof *keywords);
 }
 
-/* A table without the right keywords has always taken such a name as a note, so it only warns. */
+/* A table without the right keywords has always taken such a name as a note, so it must still compile. */
 static void report_misspelling(struct schema *s, uint32_t name, const char *keyword) {
   if (s->is_extended) {
     schema_refuse(s, keyword, name, "The keyword", "is unknown. Write \"%s\"", keyword);
   } else if (s->warnings.n == 0) {
     const struct slice text = tape_text(&s->tape, name);
-    struct warning warning = {0};
+    struct warning warning = {.is_void = true};
     bytes_printf(&warning.detail, "The keyword \"%.*s\" is ignored. Did you mean \"%s\"?", (int)text.n,
                  text.at, keyword);
     *ARRAY_PUSH(s->warnings) = warning;

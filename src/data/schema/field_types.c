@@ -231,9 +231,11 @@ bool type_walk_fits(const struct type_walk *walk, const struct schema *s, const 
     *work += 2 * VALUE_UNITS + tape_size(tape, value);
     if (!field_type_allows(s, field_type, type, tape_text(tape, value))) return false;
   }
+  if (type == JSON_STRING && field_type->is_uuid) return uuid_is_stored(tape_text(tape, value));
   if ((field_type->kinds >> type & 1) != 0) return true;
   if (type != JSON_STRING) return false;
-  if ((field_type->kinds & KIND_TIME) != 0) return time_is_stored(tape_text(tape, value));
+  if ((field_type->kinds & KIND_TIME) != 0)
+    return time_is_stored_as(tape_text(tape, value), field_type_time_bytes(field_type));
   return (field_type->kinds & KIND_DATE) != 0 && time_is_date(tape_text(tape, value));
 }
 

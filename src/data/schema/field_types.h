@@ -40,7 +40,13 @@ struct field_type {
   /* The rest is 0 unless the schema is a table, or comes from schema_for_filters(). */
   unsigned listed_types; /* Bit 1 << json_type: `enum` and `const` list all values of that type. */
   uint32_t first_constant, n_constants;
+  bool has_microseconds, is_uuid; /* These describe all its strings; see formats.h. */
 };
+
+/* Returns the length of the field's times as they are stored. */
+static inline size_t field_type_time_bytes(const struct field_type *type) {
+  return type->has_microseconds ? MICROSECOND_TIME_BYTES : TIME_BYTES;
+}
 
 /* These take a strict schema that has compiled, and never return NULL. The schema owns the results. */
 

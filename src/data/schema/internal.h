@@ -6,6 +6,7 @@
 
 #include "schema/arithmetic.h"
 #include "schema/completion.h"
+#include "schema/formats.h"
 #include "schema/pattern.h"
 #include "schema/tape.h"
 
@@ -83,6 +84,7 @@ enum __attribute__((packed)) keyword {
   /* This rule has no keyword. It checks a field with a constant before the others, so that an alternative
    * which is not meant fails early, and for the right reason. */
   KEYWORD_TAG,
+  KEYWORD_UUID, /* This is "format", which is otherwise a note (formats.h). */
   KEYWORD_NONE,
 };
 
@@ -137,7 +139,8 @@ struct meaning {
     IGNORED_WITHOUT_THEN,
     IGNORED_WITHOUT_CONTAINS,
     IGNORED_WITHOUT_TUPLE,
-  } ignored; /* This name of a subschema checks nothing, for that reason. */
+    IGNORED_BESIDE_ITEMS, /* "items" describes every element, and leaves no additional ones */
+  } ignored;              /* This name of a subschema checks nothing, for that reason. */
 };
 
 struct type_edge {
@@ -176,6 +179,7 @@ struct old_field {
 
 struct warning {
   uint32_t name;             /* of the ignored keyword, or 0 */
+  bool is_void;              /* It is about a rule that does nothing. */
   struct bytes path, detail; /* owned */
 };
 
@@ -218,6 +222,7 @@ struct schema {
   struct bytes defaults;         /* the completed values of the automatic fields */
   struct json_paths *timestamps; /* owned; NULL if there are none */
 
+  bool has_formats;
   bool is_extended;
   uint32_t serial;                       /* the value of "x-serial", or 0 */
   ARRAY_OF(struct old_field) old_fields; /* sorted by their texts */
@@ -228,6 +233,7 @@ struct schema {
 
   struct translation *translation; /* owned; only schema_new_translating() makes it */
   ARRAY_OF(struct warning) warnings;
+  uint32_t features[SCHEMA_FEATURES]; /* the name of the first keyword of each, or 0 */
 };
 
 static inline struct slice without_hash(struct slice uri) {
@@ -306,7 +312,7 @@ int constant_compare(const struct tape *, uint32_t constant, enum json_type, str
 const struct field_type *field_type_of_other_fields(const struct schema *, const struct field_type *);
 
 /* The schema's nodes and rules must be complete. A step returns SCHEMA_INVALID if the field types exceed
- * a limit. */
+ * a limit, or if it has refused the schema. */
 struct type_builder *type_builder_new(struct schema *);
 enum schema_result type_builder_step(struct type_builder *, uint64_t *work);
 size_t type_builder_memory(const struct type_builder *); /* These two accept NULL. */
@@ -350,10 +356,24 @@ bool defaults_builder_step(struct defaults_builder *, uint64_t *work);
 size_t defaults_builder_memory(const struct defaults_builder *); /* These two accept NULL. */
 void defaults_builder_free(struct defaults_builder *);
 void refuse_misplaced_timestamp(struct schema *, uint32_t value);
+void refuse_costly_defaults(struct schema *);
 
 /* Begins to complete a default, and to check it against one subschema, while the schema is being compiled. */
 void validator_begin_default(struct schema_validator *, const struct schema *, const struct field_type *,
                              uint32_t subschema, struct slice value, size_t bytes_max);
+
+/* ---- UUIDs and microseconds: formats.c ---- */
+
+/* These read the value of "format" and of "x-digits". */
+bool value_names_uuid(const struct schema *, uint32_t value);
+bool value_names_microseconds(const struct schema *, uint32_t value);
+/* These return that value if the subschema has it and it acts, and otherwise 0. */
+uint32_t subschema_uuid_format(const struct schema *, uint32_t subschema);
+uint32_t subschema_microseconds(const struct schema *, uint32_t subschema);
+void refuse_misplaced_digits(struct schema *, uint32_t value);
+void refuse_mixed_digits(struct schema *);
+/* Checks an unknown keyword of a table with formats. It may refuse the schema. */
+void formats_check_keyword(struct schema *, uint32_t name);
 
 /* ---- Warnings: warnings.c and review.c ---- */
 
@@ -361,6 +381,8 @@ void validator_begin_default(struct schema_validator *, const struct schema *, c
 void review_strict_schema(struct schema *, uint64_t *work);
 /* Adds a warning if the token is an ignored keyword, and the first with its name. */
 void warn_of_keyword(struct schema *, uint32_t name, uint64_t *work);
+/* Records the token if it is the first keyword of a feature. */
+void note_feature(struct schema *, uint32_t name);
 void warn_of_empty_schema(struct schema *, uint64_t *work);
 
 /* ---- Violations: violation.c ---- */

@@ -10,7 +10,6 @@ enum { VISIT_UNITS = 8, SHOWN_NAME_BYTES = 64, SHOWN_PATH_BYTES = 200, SHOWN_FIE
 
 enum finding {
   FINDING_UNSTORED_DEFAULT,
-  FINDING_UNSET_TIMESTAMP,
   FINDING_FORBIDDEN_NULL,
   FINDING_UNPLACED_DEFAULT,
   FINDING_ID_DEFAULT,
@@ -29,9 +28,6 @@ static const struct {
     [FINDING_UNSTORED_DEFAULT] = {"The default of ",
                                   " is not stored, so a filter for it misses the documents that lack the "
                                   "field. Declare the schema with table=true or --table to store defaults."},
-    [FINDING_UNSET_TIMESTAMP] =
-        {"The \"" TIMESTAMP_KEYWORD "\" of ",
-         " is ignored. Declare the schema with table=true or --table to have timestamps set."},
     [FINDING_FORBIDDEN_NULL] = {"The default of ",
                                 " is ignored, since it is null and the field does not allow null. Make the "
                                 "field nullable, or remove the default."},
@@ -48,6 +44,7 @@ static const struct {
                                        "id, or declare the id as a plain string."},
     [FINDING_TIME_PATTERN] = {"The pattern of ",
                               " fits no stored time, since times are stored like \"" TIME_EXAMPLE
+                              "\", or with six digits under \"" DIGITS_KEYWORD
                               "\". Remove the pattern; in zod, remove the option \"precision\"."},
     [FINDING_UNKNOWN_REQUIRED] =
         {"The schema requires ",
@@ -134,9 +131,7 @@ static void review_default(struct review *r, uint32_t value, struct position at)
 
 static void review_format(struct review *r, struct slice format, struct position at) {
   if (is_id(r, at)) {
-    /* pydantic also writes formats such as "uuid4". */
-    const struct slice beginning = {format.at, smaller_of(format.n, strlen("uuid"))};
-    if (at.place == PLACE_TOP_FIELD && slice_is(beginning, "uuid")) report(r, FINDING_UUID_ID);
+    if (at.place == PLACE_TOP_FIELD && format_is_uuid(format)) report(r, FINDING_UUID_ID);
     return;
   }
   if ((at.type->kinds & KIND_TEXT) == 0) return;
@@ -158,13 +153,19 @@ static bool matches(struct review *r, uint32_t pattern, const char *text) {
 }
 
 /* A pattern may well refuse our example, for its year. It is wrong if it takes that time in another form. */
-static void review_time_pattern(struct review *r, uint32_t pattern) {
-  static const char *const others[] = {"2026-03-01T09:00Z",           "2026-03-01T09:00:00Z",
-                                       "2026-03-01T09:00:00.0Z",      "2026-03-01T09:00:00.00Z",
-                                       "2026-03-01T09:00:00.000000Z", "2026-03-01T09:00:00.000000000Z",
-                                       "2026-03-01T09:00:00+00:00",   "2026-03-01T09:00:00.000+00:00",
-                                       "2026-03-01T09:00:00",         "2026-03-01 09:00:00"};
-  if (matches(r, pattern, TIME_EXAMPLE)) return;
+static void review_time_pattern(struct review *r, uint32_t pattern, const struct field_type *type) {
+  static const char *const others[] = {TIME_EXAMPLE,
+                                       "2026-03-01T09:00Z",
+                                       "2026-03-01T09:00:00Z",
+                                       "2026-03-01T09:00:00.0Z",
+                                       "2026-03-01T09:00:00.00Z",
+                                       "2026-03-01T09:00:00.000000Z",
+                                       "2026-03-01T09:00:00.000000000Z",
+                                       "2026-03-01T09:00:00+00:00",
+                                       "2026-03-01T09:00:00.000+00:00",
+                                       "2026-03-01T09:00:00",
+                                       "2026-03-01 09:00:00"};
+  if (matches(r, pattern, time_example(field_type_time_bytes(type)))) return;
   for (size_t i = 0; i < sizeof others / sizeof *others; i++)
     if (matches(r, pattern, others[i])) report(r, FINDING_TIME_PATTERN);
 }
@@ -203,11 +204,11 @@ static void review_annotations(struct review *r, uint32_t subschema, struct posi
   if (given_default != 0 && timestamp == 0) review_default(r, given_default, at);
   if (format != 0 && tape_type(&s->tape, format) == JSON_STRING)
     review_format(r, tape_text(&s->tape, format), at);
-  if (timestamp == 0) return;
+  if (is_id(r, at) && subschema_microseconds(s, subschema) != 0)
+    refuse_misplaced_digits(s, subschema_microseconds(s, subschema));
+  if (timestamp == 0 || !s->is_table || s->result == SCHEMA_INVALID) return;
   /* A table's timestamp has a right place by now, but a $ref may also lead to it from a wrong one. */
-  if (!s->is_table)
-    report(r, FINDING_UNSET_TIMESTAMP);
-  else if (at.place == PLACE_INNER_FIELD)
+  if (at.place == PLACE_INNER_FIELD)
     refuse_nested_timestamp(r, timestamp);
   else if (at.place != PLACE_TOP_FIELD || (at.type->kinds & KIND_TIME) == 0)
     refuse_misplaced_timestamp(s, timestamp);
@@ -314,7 +315,7 @@ static void visit_rule(struct review *r, const struct rule *rule, struct positio
     break;
   case KEYWORD_PATTERN:
     if ((at.type->kinds & KIND_TIME) != 0 && at.place != PLACE_UNCERTAIN)
-      review_time_pattern(r, rule->operand);
+      review_time_pattern(r, rule->operand, at.type);
     break;
   default:
     break;
@@ -344,7 +345,8 @@ void review_strict_schema(struct schema *s, uint64_t *work) {
   visit(&r, 0, (struct position){schema_document_type(s), PLACE_DOCUMENT});
   for (enum finding finding = 0; finding < FINDINGS; finding++) {
     if (r.found[finding].n == 0) continue;
-    struct warning warning = {0};
+    /* A model writes the other ignored defaults for its own use, and fills them itself. */
+    struct warning warning = {.is_void = finding == FINDING_ID_DEFAULT || finding == FINDING_MISSPELT_FORMAT};
     bytes_append_string(&warning.detail, messages[finding].before);
     bytes_append_slice(&warning.detail, slice_of_bytes(&r.found[finding].names));
     bytes_append_string(&warning.detail, messages[finding].after);

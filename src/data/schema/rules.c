@@ -569,6 +569,8 @@ static inline enum outcome check_rule(struct schema_validator *v, struct frame *
   case KEYWORD_EXCLUSIVE_MAXIMUM:
   case KEYWORD_MULTIPLE_OF:
     return check_number(v, f);
+  case KEYWORD_UUID:
+    return require(v, f, uuid_is_stored(tape_text(&v->tape, f->value)));
   case KEYWORD_MIN_LENGTH:
     return require(v, f, value->characters >= rule->count);
   case KEYWORD_MAX_LENGTH:

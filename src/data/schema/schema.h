@@ -42,6 +42,10 @@ enum {
   /* A check may take this many units for each byte of the document, and of 64 KiB more. */
   SCHEMA_WORK_MAX = 256,
 
+  /* Compiling a new schema may take this many units, and that many more for each of its bytes. */
+  SCHEMA_COMPILE_UNITS = 2 * 1024 * 1024,
+  SCHEMA_COMPILE_UNITS_PER_BYTE = 1024,
+
   SCHEMA_IGNORED_MAX = 20, /* So many different keywords get a warning. */
 };
 
@@ -69,6 +73,10 @@ struct schema *schema_retain(struct schema *);
 size_t schema_references(const struct schema *);
 void schema_release(struct schema *); /* accepts NULL */
 
+/* Call this before compiling a schema that is not stored yet. It is then refused as soon as it needs more
+ * work than its size warrants. A stored schema has only the higher limits under which it was accepted. */
+void schema_limit_work(struct schema *);
+
 /* Any budget but 0 makes progress. Several callers may take turns. Once there is a result, each call returns
  * it at no cost. */
 enum schema_result schema_compile(struct schema *, size_t *budget);
@@ -89,6 +97,25 @@ struct slice schema_translation(const struct schema *);
 /* After SCHEMA_VALID. Returns false behind the last warning. `path` points to the first place of an ignored
  * keyword, or is empty. The texts live as long as the schema. A strict schema has warnings of its own. */
 bool schema_warning(const struct schema *, size_t index, struct slice *path, struct slice *detail);
+/* After SCHEMA_VALID. Returns the first warning about a rule that does nothing, or false if there is none. */
+bool schema_find_void_rule(const struct schema *, struct schema_fault *);
+
+/* The keywords whose effect depends on how the schema is declared. */
+enum schema_feature {
+  FEATURE_DEFAULT,
+  FEATURE_TIME,         /* "format":"date-time" */
+  FEATURE_TIMESTAMP,    /* "x-timestamp" */
+  FEATURE_EXTENSION,    /* extensions.h */
+  FEATURE_MICROSECONDS, /* this and the next: formats.h */
+  FEATURE_UUID,
+  SCHEMA_FEATURES,
+};
+
+/* After SCHEMA_VALID of schema_new_translating(). Appends a JSON pointer to the feature's first keyword, or
+ * returns false if the schema has none. `path` may be NULL. */
+bool schema_find_feature(const struct schema *, enum schema_feature, struct bytes *path);
+/* Likewise returns true if a plain schema would take a part of this one for a note, against appearances. */
+bool schema_needs_level(const struct schema *);
 
 /* ---- Documents ---- */
 

@@ -6,14 +6,20 @@
 #include <assert.h>
 #include <ctype.h>
 
-enum part { YEAR, MONTH, DAY, HOUR, MINUTE, SECOND, MILLISECOND, PARTS };
+enum part { YEAR, MONTH, DAY, HOUR, MINUTE, SECOND, FRACTION, PARTS };
 enum { HOUR_MINUTES = 60, DAY_MINUTES = 24 * HOUR_MINUTES };
 
 static const struct {
   int digits, min, max;
   char after;
-} parts[PARTS] = {{4, 0, 9999, '-'}, {2, 1, 12, '-'}, {2, 1, 31, 'T'}, {2, 0, 23, ':'},
-                  {2, 0, 59, ':'},   {2, 0, 59, '.'}, {3, 0, 999, 'Z'}};
+} parts[PARTS] = {{4, 0, 9999, '-'}, {2, 1, 12, '-'}, {2, 1, 31, 'T'},    {2, 0, 23, ':'},
+                  {2, 0, 59, ':'},   {2, 0, 59, '.'}, {0, 0, 999999, 'Z'}};
+
+/* The number of the fraction's digits depends on the field. */
+static int digits_of(enum part part, size_t time_bytes) {
+  assert(time_bytes == TIME_BYTES || time_bytes == MICROSECOND_TIME_BYTES);
+  return part == FRACTION ? (int)(time_bytes - strlen("2026-03-01T09:00:00.Z")) : parts[part].digits;
+}
 
 static int highest(const int *time, enum part part) {
   return part == DAY ? calendar_month_length(time[YEAR], time[MONTH]) : parts[part].max;
@@ -41,13 +47,16 @@ static bool take_part(struct slice *rest, int *time, enum part part) {
   return time[part] >= parts[part].min && time[part] <= highest(time, part);
 }
 
-bool time_has_stored_form(struct slice text) {
-  int time[PARTS] = {0};
-  for (enum part part = YEAR; part < PARTS; part++) {
+bool time_begins_stored(struct slice text, size_t time_bytes) {
+  int time[PARTS] = {0}, digit;
+  for (enum part part = YEAR; part < FRACTION; part++) {
     if (!take_part(&text, time, part)) return false;
     if (text.n == 0) return true;
     if (!take(&text, parts[part].after)) return false;
   }
+  for (int i = 0; i < digits_of(FRACTION, time_bytes); i++)
+    if (!take_digit(&text, &digit)) return false;
+  take(&text, parts[FRACTION].after);
   return text.n == 0;
 }
 
@@ -62,7 +71,7 @@ static bool part_may_be(const char *pattern, enum part part, int value) {
 
 /* Returns true if the parts from this one up to the seconds can fit the pattern. */
 static bool find_parts(const char *pattern, int *time, enum part part) {
-  if (part == MILLISECOND) return true;
+  if (part == FRACTION) return true;
   for (time[part] = parts[part].min; time[part] <= highest(time, part); time[part]++) {
     if (!part_may_be(pattern, part, time[part])) continue;
     if (find_parts(pattern + parts[part].digits + 1, time, part + 1)) return true;
@@ -71,13 +80,13 @@ static bool find_parts(const char *pattern, int *time, enum part part) {
   return false;
 }
 
-bool time_may_have(struct slice text, size_t offset, bool ignores_case) {
-  char pattern[TIME_BYTES];
-  if (offset + text.n > TIME_BYTES) return false;
+bool time_may_have(struct slice text, size_t offset, size_t time_bytes, bool ignores_case) {
+  char pattern[MICROSECOND_TIME_BYTES];
+  if (offset + text.n > time_bytes) return false;
   memset(pattern, '?', sizeof pattern);
   for (size_t i = 0; i < text.n; i++) {
     const int given = ignores_case ? toupper((uint8_t)text.at[i]) : (uint8_t)text.at[i];
-    const int example = (uint8_t)TIME_EXAMPLE[offset + i];
+    const int example = (uint8_t)time_example(time_bytes)[offset + i];
     if (isdigit(example) ? !isdigit(given) : given != example) return false;
     pattern[offset + i] = (char)given;
   }
@@ -120,7 +129,7 @@ static bool take_separator(struct slice *rest, enum part previous) {
   return previous == DAY && (take(rest, 't') || take(rest, ' '));
 }
 
-size_t time_convert(struct slice text, char converted[TIME_BYTES + 1]) {
+size_t time_convert_to(struct slice text, size_t time_bytes, char *converted) {
   int time[PARTS] = {0}, offset, digit;
   bool is_between = false;
   for (enum part part = YEAR; part < MINUTE; part++) {
@@ -131,9 +140,9 @@ size_t time_convert(struct slice text, char converted[TIME_BYTES + 1]) {
   if (has_seconds && !take_part(&text, time, SECOND)) return 0;
   if (has_seconds && take(&text, '.')) {
     const size_t before = text.n;
-    for (int unit = 100; take_digit(&text, &digit); unit /= 10) {
-      time[MILLISECOND] += unit * digit;
-      /* From the fourth digit on, the unit is 0: the digit is a fraction of a millisecond. */
+    for (int unit = time_bytes == TIME_BYTES ? 100 : 100000; take_digit(&text, &digit); unit /= 10) {
+      time[FRACTION] += unit * digit;
+      /* Behind the last digit that is stored, the unit is 0. */
       if (unit == 0 && digit != 0) is_between = true;
     }
     if (text.n == before) return 0;
@@ -153,16 +162,17 @@ size_t time_convert(struct slice text, char converted[TIME_BYTES + 1]) {
   time[HOUR] = minutes / HOUR_MINUTES;
   time[MINUTE] = minutes % HOUR_MINUTES;
   for (enum part part = YEAR; part < PARTS; part++) {
-    for (int i = parts[part].digits - 1; i >= 0; i--) {
+    const int digits = digits_of(part, time_bytes);
+    for (int i = digits - 1; i >= 0; i--) {
       converted[i] = (char)('0' + time[part] % 10);
       time[part] /= 10;
     }
-    converted += parts[part].digits;
+    converted += digits;
     *converted++ = parts[part].after;
   }
-  /* With one more byte, the text sorts after its millisecond and before the next one. */
+  /* With one more byte, the text sorts after its stored time and before the next one. */
   *converted = '+';
-  return is_between ? TIME_BYTES + 1 : TIME_BYTES;
+  return is_between ? time_bytes + 1 : time_bytes;
 }
 
 /* Returns true for a time that cannot be converted, though it could in a year in the middle of the range. */

@@ -150,7 +150,8 @@ static enum keyword successor_of(struct schema *s, uint32_t object, enum keyword
   case KEYWORD_ADDITIONAL_ITEMS:
     if (value_of(s, object, KEYWORD_PREFIX_ITEMS) != 0) return keyword;
     if (has_type(s, value_of(s, object, KEYWORD_ITEMS), JSON_ARRAY)) return KEYWORD_ITEMS;
-    s->meanings[value - 1].ignored = IGNORED_WITHOUT_TUPLE;
+    s->meanings[value - 1].ignored =
+        value_of(s, object, KEYWORD_ITEMS) != 0 ? IGNORED_BESIDE_ITEMS : IGNORED_WITHOUT_TUPLE;
     return KEYWORD_NONE;
   case KEYWORD_DEPENDENCIES: {
     const enum keyword successor = dependencies_keyword(s, value, work);

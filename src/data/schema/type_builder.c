@@ -37,6 +37,14 @@ struct successor {
   enum omission { OMITTED_NEVER, OMITTED_UNKNOWN, OMITTED_FREE } omission;
 };
 
+/* What a term says of its strings beyond their kinds (formats.h). An alternative without strings says
+ * nothing. */
+enum {
+  SOME_MICROSECONDS = 1 << 0, /* An alternative has "x-digits": 6. */
+  ALL_MICROSECONDS = 1 << 1,  /* Every one has. */
+  ALL_UUIDS = 1 << 2,
+};
+
 struct term {
   enum term_type {
     TERM_KINDS,
@@ -46,7 +54,7 @@ struct term {
     TERM_ALL,
     TERM_ANY
   } type;
-  unsigned kinds, depth;
+  unsigned kinds, formats, depth;
   unsigned listed_types;        /* as in struct field_type */
   uint32_t first_part, n_parts; /* ascending terms; TERM_NODE has one part, its subschema */
   uint32_t next;                /* 1 + the next term of its hash bucket, or 0 */
@@ -76,6 +84,7 @@ struct type_builder {
   uint32_t visit;
   uint64_t work, total_work;
   bool is_too_large;
+  bool has_mixed_digits; /* "x-digits": 6 applies to only some of a field type's strings. */
 };
 
 /* ---- Terms ---- */
@@ -99,7 +108,8 @@ static uint32_t intern(struct type_builder *b, struct term term, uint32_t base) 
   uint32_t *bucket = &b->buckets[hash & b->schema->slot_mask];
   for (uint32_t found = *bucket; found != 0; found = b->terms.at[found - 1].next, b->work++) {
     const struct term *known = &b->terms.at[found - 1];
-    if (known->type == term.type && known->kinds == term.kinds && known->n_parts == n &&
+    if (known->type == term.type && known->kinds == term.kinds && known->formats == term.formats &&
+        known->n_parts == n &&
         (n == 0 || memcmp(b->parts.at + known->first_part, parts, n * sizeof *parts) == 0))
       return found - 1;
   }
@@ -139,6 +149,18 @@ static unsigned open_types(const struct term *term) {
   return types_of_kinds(term->kinds) & ~term->listed_types;
 }
 
+static unsigned joined_formats(const struct type_builder *b, enum term_type type, const uint32_t *parts,
+                               uint32_t n) {
+  unsigned of_some = 0, of_all = ALL_MICROSECONDS | ALL_UUIDS;
+  for (uint32_t i = 0; i < n; i++) {
+    const struct term *part = &b->terms.at[parts[i]];
+    if ((part->kinds & KIND_STRING) == 0) continue;
+    of_some |= part->formats;
+    of_all &= part->formats;
+  }
+  return type == TERM_ALL ? of_some : of_some & (of_all | SOME_MICROSECONDS);
+}
+
 /* Takes the parts from `base` on off the stack, and returns the term of all or any of them. */
 static uint32_t join(struct type_builder *b, enum term_type type, uint32_t base) {
   struct term term = {.type = type, .kinds = type == TERM_ALL ? KIND_ANY : 0};
@@ -156,10 +178,12 @@ static uint32_t join(struct type_builder *b, enum term_type type, uint32_t base)
   }
   b->stack.n = base;
   if (n == 1) return parts[0];
+  if ((term.kinds & KIND_STRING) != 0) term.formats = joined_formats(b, type, parts, n);
   /* The parts matter only if they describe fields or elements, or list values. */
   term.listed_types = types_of_kinds(term.kinds) & ~open;
   const bool describes_items = term.depth > 0 && (term.kinds & (KIND_ARRAY | KIND_OBJECT)) != 0;
-  if (!describes_items && term.listed_types == 0) return term_of_kinds(b, term.kinds);
+  if (!describes_items && term.listed_types == 0)
+    return intern(b, (struct term){.type = TERM_KINDS, .kinds = term.kinds, .formats = term.formats}, base);
   b->stack.n += n;
   return intern(b, term, base);
 }
@@ -267,6 +291,9 @@ static uint32_t term_of(struct type_builder *b, uint32_t subschema) {
   if (*known != 0) return *known - 1;
   const uint32_t base = b->stack.n;
   struct term own = {.type = TERM_KINDS, .kinds = own_kinds(b, subschema)};
+  const uint32_t digits = subschema_microseconds(s, subschema);
+  if (digits != 0) own.formats |= SOME_MICROSECONDS | ALL_MICROSECONDS;
+  if (subschema_uuid_format(s, subschema) != 0) own.formats |= ALL_UUIDS;
   for (uint32_t i = node->first_rule; i < node->first_rule + node->n_rules; i++) {
     const enum keyword keyword = s->rules.at[i].keyword;
     if (keyword == KEYWORD_PROPERTIES || keyword == KEYWORD_ITEMS || keyword == KEYWORD_PROPERTY_NAMES ||
@@ -279,6 +306,9 @@ static uint32_t term_of(struct type_builder *b, uint32_t subschema) {
   add_part(b, TERM_ALL, intern(b, own, own_base));
   b->work += 2 * TERM_UNITS;
   *known = 1 + join(b, TERM_ALL, base);
+  if (digits != 0 && s->result == SCHEMA_MORE && !has_failed(b) &&
+      (b->terms.at[*known - 1].kinds & KIND_TIME) == 0)
+    refuse_misplaced_digits(b->schema, digits);
   return *known - 1;
 }
 
@@ -521,7 +551,15 @@ static uint32_t add_field_type(struct type_builder *b, uint32_t key) {
   const uint32_t term = b->terms.at[key].type == TERM_PLACED ? b->parts.at[b->terms.at[key].first_part] : key;
   unsigned kinds = b->terms.at[term].kinds;
   if (__builtin_popcount(kinds & KIND_STRING) > 1) kinds = (kinds & ~(unsigned)KIND_STRING) | KIND_TEXT;
-  *ARRAY_PUSH(b->schema->field_types) = (struct field_type){.kinds = kinds};
+  const unsigned formats = b->terms.at[term].formats;
+  const struct field_type field_type = {.kinds = kinds,
+                                        .has_microseconds =
+                                            (kinds & KIND_TIME) != 0 && (formats & ALL_MICROSECONDS) != 0,
+                                        .is_uuid = (kinds & KIND_TEXT) != 0 && (formats & ALL_UUIDS) != 0};
+  /* The times at one path need one form, or they would not sort. */
+  if ((kinds & KIND_STRING) != 0 && (formats & SOME_MICROSECONDS) != 0 && !field_type.has_microseconds)
+    b->has_mixed_digits = true;
+  *ARRAY_PUSH(b->schema->field_types) = field_type;
   *ARRAY_PUSH(b->type_terms) = term;
   *ARRAY_PUSH(b->type_keys) = key;
   return b->type_terms.n - 1;
@@ -653,8 +691,13 @@ enum schema_result type_builder_step(struct type_builder *b, uint64_t *work) {
   }
   *work += b->work;
   b->total_work += b->work;
+  if (s->result == SCHEMA_INVALID) return SCHEMA_INVALID;
   if (has_failed(b) || s->edges.n > EDGES_MAX || b->total_work > UNITS_MAX) return SCHEMA_INVALID;
   if (s->constants.n > PARTS_MAX || s->field_subschemas.n > PARTS_MAX) return SCHEMA_INVALID;
+  if (b->has_mixed_digits) {
+    refuse_mixed_digits(s);
+    return SCHEMA_INVALID;
+  }
   return b->field_type < s->field_types.n ? SCHEMA_MORE : SCHEMA_VALID;
 }
 

@@ -6,6 +6,8 @@
 
 enum { SHOWN_BYTES = 200, TYPE_TIME = 2 * KIND_TIME, TYPE_DATE = 2 * KIND_DATE };
 
+#define UUID_RULE "must be a UUID in lower case with hyphens, such as \"" UUID_EXAMPLE "\""
+
 static void append_quoted(struct bytes *out, struct slice text) {
   struct bytes cut = {0};
   text_append_cut(&cut, text, SHOWN_BYTES);
@@ -144,6 +146,9 @@ static void append_rule(struct bytes *out, const struct violation *v, const stru
   case KEYWORD_ENUM:
     append_enum(out, schema, v->operand);
     break;
+  case KEYWORD_UUID:
+    bytes_append_string(out, UUID_RULE);
+    break;
   case KEYWORD_PATTERN:
     bytes_append_string(out, "must match the pattern /");
     text_append_cut(out, tape_text(schema, v->operand), SHOWN_BYTES);
@@ -236,7 +241,13 @@ static const char *append_invalid_value(struct bytes *out, const struct violatio
     bytes_append_string(out, ".");
     return keyword_name(KEYWORD_TYPE);
   }
-  char time[TIME_BYTES + 1];
+  if (field_type->is_uuid) {
+    bytes_append_string(out, UUID_RULE ".");
+    return "format";
+  }
+  char time[CONVERTED_TIME_BYTES_MAX];
+  const size_t time_bytes = field_type_time_bytes(field_type);
+  const char *unit = field_type->has_microseconds ? "microseconds" : "milliseconds";
   const char *range_error = time_range_error(tape_text(document, v->value));
   if (range_error != NULL)
     bytes_printf(out, "must be a %s that exists: %s.", (kinds & KIND_DATE) != 0 ? "date" : "time",
@@ -244,12 +255,12 @@ static const char *append_invalid_value(struct bytes *out, const struct violatio
   else if ((kinds & KIND_DATE) != 0)
     bytes_append_string(out, "must be a date, such as \"" DATE_EXAMPLE "\".");
   else if (tape_size(document, v->value) < SHOWN_BYTES &&
-           time_convert(tape_text(document, v->value), time) > 0)
-    bytes_printf(out, "must be a time in UTC with milliseconds. Write \"%.*s\".", TIME_BYTES, time);
+           time_convert_to(tape_text(document, v->value), time_bytes, time) > 0)
+    bytes_printf(out, "must be a time in UTC with %s. Write \"%.*s\".", unit, (int)time_bytes, time);
   else if (v->converts_times)
     bytes_append_string(out, "must be a time with Z or an offset, such as \"" TIME_EXAMPLE "\".");
   else
-    bytes_append_string(out, "must be a time in UTC with milliseconds, such as \"" TIME_EXAMPLE "\".");
+    bytes_printf(out, "must be a time in UTC with %s, such as \"%s\".", unit, time_example(time_bytes));
   return "format";
 }
 
@@ -313,6 +324,8 @@ const char *violation_describe(const struct violation *v, const struct schema *s
     if (!is_part && is_missing_timestamp(v, schema))
       bytes_append_string(out,
                           " A table invents no timestamp for an old document, so make the field nullable.");
+    if (!is_part && v->keyword == KEYWORD_UUID && slice_is(trail_pointer(trail), "/id"))
+      bytes_append_string(out, " Generated ids are no UUIDs, so give each new document its id.");
     break;
   }
   return keyword_name(trail->ends_at_name ? KEYWORD_PROPERTY_NAMES : v->keyword);

@@ -1,6 +1,9 @@
-/* Tells the author of a valid schema which of its parts check nothing. JSON Schema allows them, and earlier
- * releases took them, so they cannot be refused. */
+/* Finds the parts of a valid schema that check nothing, or act only at some levels. JSON Schema allows them,
+ * and stored schemas have them, so they compile. declarations/admission.h refuses them in new declarations.
+ */
 #include "schema/internal.h"
+
+#include <assert.h>
 
 /* A "title" that is an object was meant as a field. */
 static bool is_annotation(struct slice name, enum json_type type) {
@@ -48,31 +51,42 @@ static const char *advice_for_unknown(const struct schema *s, uint32_t name, uin
   return "Correct its name, or begin it with \"x-\" if it is only a note";
 }
 
+/* Returns the work. */
+static size_t append_pointer(const struct schema *s, uint32_t token, struct bytes *out) {
+  enum { PATH_BYTES_MAX = 1024 };
+  struct trail trail = {0};
+  size_t budget = SIZE_MAX;
+  trail_begin(&trail, token);
+  trail_step(&trail, &s->tape, &budget);
+  text_append_cut(out, trail_pointer(&trail), PATH_BYTES_MAX);
+  trail_close(&trail);
+  return SIZE_MAX - budget;
+}
+
 void warn_of_keyword(struct schema *s, uint32_t name, uint64_t *work) {
-  enum { KEYWORD_UNITS = 64, PATH_BYTES_MAX = 1024 };
+  enum { KEYWORD_UNITS = 64 };
   static const char *const reasons[] = {
       [IGNORED_FOR_TYPE] = "It does not apply to the \"type\" beside it",
       [IGNORED_WITHOUT_IF] = "It needs \"if\" beside it",
       [IGNORED_WITHOUT_THEN] = "It needs \"then\" or \"else\" beside it",
       [IGNORED_WITHOUT_CONTAINS] = "It needs \"contains\" beside it",
       [IGNORED_WITHOUT_TUPLE] = "It applies only if \"items\" is an array",
+      [IGNORED_BESIDE_ITEMS] = "It applies only if \"items\" is an array",
   };
   const enum ignored ignored = s->meanings[name].ignored;
   if (ignored == IGNORED_NOT || s->warnings.n == SCHEMA_IGNORED_MAX) return;
+  /* A rule for additional items holds where there can be none. */
+  const bool is_void = ignored != IGNORED_BESIDE_ITEMS;
   *work += KEYWORD_UNITS;
   for (uint32_t i = 0; i < s->warnings.n; i++)
-    if (slice_equal(tape_text(&s->tape, s->warnings.at[i].name), tape_text(&s->tape, name))) return;
+    if (slice_equal(tape_text(&s->tape, s->warnings.at[i].name), tape_text(&s->tape, name)) &&
+        (s->warnings.at[i].is_void || !is_void))
+      return;
   const char *advice = ignored == IGNORED_UNKNOWN ? advice_for_unknown(s, name, work) : reasons[ignored];
   if (advice == NULL) return;
 
-  struct warning warning = {.name = name};
-  struct trail trail = {0};
-  size_t budget = SIZE_MAX;
-  trail_begin(&trail, name);
-  trail_step(&trail, &s->tape, &budget);
-  *work += SIZE_MAX - budget;
-  text_append_cut(&warning.path, trail_pointer(&trail), PATH_BYTES_MAX);
-  trail_close(&trail);
+  struct warning warning = {.name = name, .is_void = is_void};
+  *work += append_pointer(s, name, &warning.path);
   bytes_append_string(&warning.detail, "The keyword at ");
   bytes_append_slice(&warning.detail, slice_of_bytes(&warning.path));
   bytes_printf(&warning.detail, " is ignored. %s.", advice);
@@ -117,4 +131,61 @@ bool schema_warning(const struct schema *s, size_t index, struct slice *path, st
   *path = slice_of_bytes(&s->warnings.at[index].path);
   *detail = slice_of_bytes(&s->warnings.at[index].detail);
   return true;
+}
+
+bool schema_find_void_rule(const struct schema *s, struct schema_fault *fault) {
+  for (uint32_t i = 0; i < s->warnings.n; i++) {
+    const struct warning *w = &s->warnings.at[i];
+    if (!w->is_void) continue;
+    *fault = (struct schema_fault){slice_of_bytes(&w->path), "ignored", slice_of_bytes(&w->detail)};
+    return true;
+  }
+  return false;
+}
+
+/* ---- Features ---- */
+
+/* Another program may use one of our "x-" names. So a keyword counts only with a value that a table takes. */
+static bool has_feature(const struct schema *s, uint32_t name, enum schema_feature feature) {
+  const uint32_t value = name + 1;
+  const enum json_type type = tape_type(&s->tape, value);
+  const bool is_timestamp = schema_string_is(s, name, TIMESTAMP_KEYWORD);
+  switch (feature) {
+  case FEATURE_DEFAULT:
+    return schema_string_is(s, name, "default");
+  case FEATURE_TIME:
+    return schema_string_is(s, name, "format") && schema_string_is(s, value, "date-time");
+  case FEATURE_TIMESTAMP:
+    return is_timestamp && (schema_string_is(s, value, "created") || schema_string_is(s, value, "updated"));
+  case FEATURE_EXTENSION:
+    return (is_timestamp && schema_string_is(s, value, "default")) ||
+           (schema_string_is(s, name, SERIAL_KEYWORD) && type == JSON_TRUE) ||
+           (schema_string_is(s, name, REMOVED_KEYWORD) && type == JSON_ARRAY) ||
+           (schema_string_is(s, name, RENAMED_KEYWORD) && (type == JSON_STRING || type == JSON_ARRAY));
+  case FEATURE_MICROSECONDS:
+    return schema_string_is(s, name, DIGITS_KEYWORD) && value_names_microseconds(s, value);
+  case FEATURE_UUID:
+    return schema_string_is(s, name, "format") && value_names_uuid(s, value);
+  case SCHEMA_FEATURES:
+    break;
+  }
+  return false;
+}
+
+void note_feature(struct schema *s, uint32_t name) {
+  /* None of these keywords has a rule of the standard, so the compiler has marked them as unknown. */
+  if (s->meanings[name].ignored != IGNORED_UNKNOWN) return;
+  for (enum schema_feature feature = 0; feature < SCHEMA_FEATURES; feature++)
+    if (s->features[feature] == 0 && has_feature(s, name, feature)) s->features[feature] = name;
+}
+
+bool schema_find_feature(const struct schema *s, enum schema_feature feature, struct bytes *path) {
+  assert(s->translation != NULL && s->result == SCHEMA_VALID);
+  if (s->features[feature] != 0 && path != NULL) append_pointer(s, s->features[feature], path);
+  return s->features[feature] != 0;
+}
+
+bool schema_needs_level(const struct schema *s) {
+  return schema_find_feature(s, FEATURE_DEFAULT, NULL) || schema_find_feature(s, FEATURE_TIME, NULL) ||
+         schema_find_void_rule(s, &(struct schema_fault){0});
 }

@@ -262,6 +262,7 @@ static uint64_t protocol_of_setting(const struct command *c) {
   if (c->type == COMMAND_REMOVE_SCHEMA) return PROTOCOL_SCHEMAS;
 
   assert(c->type == COMMAND_DECLARE_SCHEMA);
+  if (stored_schema_parse(c->body).has_formats) return PROTOCOL_FORMATS;
   if (stored_schema_parse(c->body).is_extended) return PROTOCOL_EXTENDED_TABLES;
   if (stored_schema_is_table(c->body)) return PROTOCOL_TABLES;
   return stored_schema_is_strict(c->body) ? PROTOCOL_STRICT_SCHEMAS : PROTOCOL_SCHEMAS;

@@ -52,9 +52,9 @@ static void add_part(struct list_parts *parts, size_t part) {
 /* ---- Converting times and ids ---- */
 
 /* Returns the length of the converted value, or 0 if it stays. */
-static size_t convert(const struct operand *o, char time[TIME_BYTES + 1]) {
+static size_t convert(const struct operand *o, size_t time_bytes, char time[CONVERTED_TIME_BYTES_MAX]) {
   const struct slice text = slice_of_bytes(&o->text);
-  return o->is_text && !time_is_stored(text) ? time_convert(text, time) : 0;
+  return o->is_text && !time_is_stored_as(text, time_bytes) ? time_convert_to(text, time_bytes, time) : 0;
 }
 
 bool filter_has_convertible_value(const struct filter *filter) {
@@ -63,7 +63,9 @@ bool filter_has_convertible_value(const struct filter *filter) {
     for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
       if (filter_has_convertible_value(c->filters)) return true;
       for (size_t i = 0; i < c->operands_n; i++) {
-        if (convert(&c->operands[i], time) > 0) return true;
+        /* No time has both stored forms, so every one is converted for some field. */
+        const struct operand *o = &c->operands[i];
+        if (o->is_text && time_convert(slice_of_bytes(&o->text), time) > 0) return true;
       }
       if (condition_is_on_id(c) && id_bound_is_quoted_integer(c)) return true;
     }
@@ -71,13 +73,14 @@ bool filter_has_convertible_value(const struct filter *filter) {
   return false;
 }
 
-static void convert_times(struct binding *b, struct condition *c, const uint8_t *seed, size_t *budget) {
+static void convert_times(struct binding *b, struct condition *c, size_t time_bytes, const uint8_t *seed,
+                          size_t *budget) {
   const size_t before = b->originals.n;
   for (size_t i = 0; i < c->operands_n; i++) {
-    char time[TIME_BYTES + 1];
-    size_t n = convert(&c->operands[i], time);
-    if (n > TIME_BYTES && schema_is_table(b->strict.held.schema)) {
-      n = TIME_BYTES;
+    char time[CONVERTED_TIME_BYTES_MAX];
+    size_t n = convert(&c->operands[i], time_bytes, time);
+    if (n > time_bytes && schema_is_table(b->strict.held.schema)) {
+      n = time_bytes;
       b->has_cut_time = true;
     }
     if (n > 0)
@@ -108,7 +111,7 @@ static unsigned ambiguities_left(const struct leaf *leaf) {
 static void convert_leaf(struct binding *b, const struct leaf *leaf, const uint8_t *seed, size_t *budget) {
   const struct schema *schema = schema_for_filters(b->strict.held.schema);
   if (leaf_compares_times(schema, leaf))
-    convert_times(b, leaf->condition, seed, budget);
+    convert_times(b, leaf->condition, leaf_time_bytes(schema, leaf), seed, budget);
   else if (leaf->scope == schema_document_type(schema) && condition_is_on_id(leaf->condition))
     convert_id(b, leaf->condition, seed, budget);
 }
@@ -164,7 +167,8 @@ static void add_leaves(struct binding *b, const struct filter *filter, const str
 }
 
 /* Edges are compared as text. So one for times must begin like a stored time, as the clients' edges do. */
-static bool edge_fits(const struct path_check *p, struct json_path path, unsigned kinds, struct slice edge) {
+static bool edge_fits(const struct path_check *p, struct json_path path, unsigned kinds, size_t time_bytes,
+                      struct slice edge) {
   enum { MARK_BYTES = sizeof BUCKET_DAY_MARK - 1 };
   if ((kinds >> json_type(edge) & 1) != 0) return true;
   if (json_type(edge) != JSON_STRING || (kinds & KIND_STRING) == 0)
@@ -172,14 +176,14 @@ static bool edge_fits(const struct path_check *p, struct json_path path, unsigne
                        (kinds & KIND_STRING) != 0 ? "Put the edges in double quotes."
                                                   : "Give numbers, or leave out buckets.");
   struct slice text = {edge.at + 1, edge.n - 2};
-  char time[TIME_BYTES + 1] = TIME_EXAMPLE;
   if (text.n > MARK_BYTES && memcmp(text.at + text.n - MARK_BYTES, BUCKET_DAY_MARK, MARK_BYTES) == 0)
     text.n -= MARK_BYTES;
-  if (time_has_stored_form(text)) return true;
-  time_convert(text, time);
+  if (time_begins_stored(text, time_bytes)) return true;
+  char converted[CONVERTED_TIME_BYTES_MAX];
+  const char *time = time_convert_to(text, time_bytes, converted) > 0 ? converted : time_example(time_bytes);
   return path_refuse(p, path, kinds,
                      "The edge %.*s of buckets is not converted. Write it as it is stored, such as \"%.*s\".",
-                     (int)edge.n, edge.at, (kinds & KIND_TIME) != 0 ? TIME_BYTES : DATE_BYTES, time);
+                     (int)edge.n, edge.at, (kinds & KIND_TIME) != 0 ? (int)time_bytes : DATE_BYTES, time);
 }
 
 /* Groups and totals take the elements of an array. */
@@ -188,15 +192,16 @@ static bool column_fits(const struct path_check *p, const struct grouping *g, si
   if (column->kind == COLUMN_COUNT) return true;
   const struct json_path path = path_joined(&g->paths.paths[column->field.path], column->field.rest);
   const struct field_type *values = path_follow(p, schema_document_type(p->schema), path, PATH_BY_NAME);
-  const unsigned kinds =
-      values->kinds | field_type_of_element(p->schema, values, FIELD_TYPE_ANY_ELEMENT)->kinds;
+  const struct field_type *elements = field_type_of_element(p->schema, values, FIELD_TYPE_ANY_ELEMENT);
+  const unsigned kinds = values->kinds | elements->kinds;
   if (kinds == 0) return false;
   if (column_types[column->kind].accumulator == KEEPS_SUM && (kinds & KIND_NUMBER) == 0)
     return path_refuse(p, path, values->kinds, "Give %s a field with numbers.",
                        column_types[column->kind].name);
   if (number != 0) return true; /* The edges of buckets apply to the first column. */
+  const size_t time_bytes = field_type_time_bytes((values->kinds & KIND_TIME) != 0 ? values : elements);
   for (size_t i = 0; i < g->edges_n; i++) {
-    if (!edge_fits(p, path, kinds, g->edges[i])) return false;
+    if (!edge_fits(p, path, kinds, time_bytes, g->edges[i])) return false;
     budget_spend(budget, STEP_UNITS);
   }
   return true;

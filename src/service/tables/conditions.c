@@ -1,5 +1,7 @@
 #include "tables/conditions.h"
 
+#include "schema/formats.h"
+
 enum {
   OPERAND_UNITS = 32,
   TWIN_UNITS = 16,
@@ -71,11 +73,17 @@ bool leaf_compares_times(const struct schema *schema, const struct leaf *leaf) {
   return (operand_kinds(schema, leaf) & KIND_STRING) == KIND_TIME;
 }
 
+size_t leaf_time_bytes(const struct schema *schema, const struct leaf *leaf) {
+  const bool is_element = use_of(leaf->condition) == USE_CONTAINED;
+  return field_type_time_bytes(
+      is_element ? field_type_of_element(schema, leaf->values, FIELD_TYPE_ANY_ELEMENT) : leaf->values);
+}
+
 /* ---- Values ---- */
 
 /* A year, a month or a day sorts just before its first moment. That is what lt and gte need. */
 static bool is_period(struct slice text) {
-  return text.n <= DATE_BYTES && time_has_stored_form(text);
+  return text.n <= DATE_BYTES && time_begins_stored(text, TIME_BYTES);
 }
 
 static bool text_fits(const struct condition *c, struct slice text, unsigned kinds) {
@@ -108,13 +116,14 @@ static bool searches_times(const struct leaf *leaf) {
 /* A date has the form of a time's beginning. */
 static bool may_find_in_time(const struct leaf *leaf, struct slice text) {
   const enum query_operator op = leaf->condition->op;
-  const size_t length = (leaf->values->kinds & KIND_TIME) != 0 ? TIME_BYTES : DATE_BYTES;
+  const size_t time_bytes = field_type_time_bytes(leaf->values);
+  const size_t length = (leaf->values->kinds & KIND_TIME) != 0 ? time_bytes : DATE_BYTES;
   const bool must_begin = op != OPERATOR_CONTAINS && op != OPERATOR_ENDS_WITH;
   const bool must_end = op == OPERATOR_ENDS_WITH || op == OPERATOR_EQ_CASELESS;
   if (text.n > length) return false;
   const size_t first = must_end ? length - text.n : 0, last = must_begin ? 0 : length - text.n;
   for (size_t offset = first; offset <= last; offset++)
-    if (time_may_have(text, offset, op != OPERATOR_PREFIX)) return true;
+    if (time_may_have(text, offset, time_bytes, op != OPERATOR_PREFIX)) return true;
   return false;
 }
 
@@ -130,9 +139,10 @@ static bool text_is_possible(const struct schema *schema, const struct leaf *lea
   }
   if (equated == NULL) return true;
   if (c->op == OPERATOR_EQ_CASELESS) return field_type_allows_caseless(schema, equated, text);
-  char time[TIME_BYTES + 1];
-  if ((equated->kinds & KIND_TIME) != 0 && time_convert(text, time) > 0)
-    text = (struct slice){time, TIME_BYTES};
+  if (equated->is_uuid && !uuid_is_stored(text)) return false;
+  char time[CONVERTED_TIME_BYTES_MAX];
+  if ((equated->kinds & KIND_TIME) != 0 && time_convert_to(text, field_type_time_bytes(equated), time) > 0)
+    text = (struct slice){time, field_type_time_bytes(equated)};
   return (equated->kinds & KIND_STRING) != 0 && field_type_allows(schema, equated, JSON_STRING, text);
 }
 
@@ -288,8 +298,8 @@ static void advise(const struct leaf *leaf, const struct operand *o, unsigned ki
   }
 }
 
-/* Returns false, and appends nothing, unless the listed values or the form of times explain the invalid value
- * best. */
+/* Returns false, and appends nothing, unless the listed values or the form of times or UUIDs explain the
+ * invalid value best. */
 static bool advise_on_impossible(const struct schema *schema, const struct leaf *leaf,
                                  const struct operand *o, unsigned kinds, struct bytes *out) {
   const struct field_type *equated = equated_type(schema, leaf);
@@ -300,8 +310,16 @@ static bool advise_on_impossible(const struct schema *schema, const struct leaf 
     bytes_printf(
         out,
         "Its values are stored like \"%s\", so %s never finds \"%.*s\" in one. Write the text in that form.",
-        (leaf->values->kinds & KIND_TIME) != 0 ? TIME_EXAMPLE : DATE_EXAMPLE, name_of(leaf->condition), shown,
-        text.at);
+        (leaf->values->kinds & KIND_TIME) != 0 ? time_example(field_type_time_bytes(leaf->values))
+                                               : DATE_EXAMPLE,
+        name_of(leaf->condition), shown, text.at);
+    return true;
+  }
+  if (equated != NULL && equated->is_uuid && o->is_text && !uuid_is_stored(text)) {
+    bytes_printf(out,
+                 "It never equals \"%.*s\". Write a UUID in lower case with hyphens, such as \"" UUID_EXAMPLE
+                 "\".",
+                 shown, text.at);
     return true;
   }
   if (equated == NULL || equated->listed_types == 0) return false;

@@ -29,5 +29,7 @@ bool leaf_fits(const struct path_check *, const struct leaf *leaves, size_t n, s
                size_t *budget);
 /* Returns true if the condition's strings are compared with times, and not searched in their text. */
 bool leaf_compares_times(const struct schema *, const struct leaf *);
+/* Returns the stored length of those times. */
+size_t leaf_time_bytes(const struct schema *, const struct leaf *);
 
 #endif

@@ -145,10 +145,7 @@ static struct known_schema *applied_schema(struct known_schemas *s, const struct
 }
 
 struct schema *schema_of_stored(struct slice text) {
-  const struct stored_schema stored = stored_schema_parse(text);
-  if (stored.is_extended) return schema_new_extended_table(stored.json);
-  if (stored.kind == SCHEMA_TABLE) return schema_new_table(stored.json);
-  return stored.kind == SCHEMA_STRICT ? schema_new_strict(stored.json) : schema_new(stored.json);
+  return schema_new_stored(stored_schema_parse(text));
 }
 
 static struct schema *retain_schema(struct known_schema *known) {

@@ -226,20 +226,20 @@ bool upsert_key_add_to(const struct upsert_key *key, struct slice create, struct
 
 /* ---- Times ---- */
 
-/* Returns the result of time_convert(), or 0 if no schema would change the value. */
-static size_t convert_time(const struct key_field *field, char time[TIME_BYTES + 1]) {
+/* Returns the result of time_convert_to(), which it leaves in field->time, behind the place of a quote. */
+static size_t convert_time(struct key_field *field, size_t time_bytes) {
   if (json_type(field->given) != JSON_STRING) return 0;
   struct bytes text = {0};
   json_decode(field->given, &text);
-  const size_t n = time_is_stored(slice_of_bytes(&text)) ? 0 : time_convert(slice_of_bytes(&text), time);
+  const size_t n = time_convert_to(slice_of_bytes(&text), time_bytes, field->time + 1);
   bytes_close(&text);
   return n;
 }
 
-static bool is_time_field(const struct schema *schema, const struct json_path *path) {
+static const struct field_type *type_of_field(const struct schema *schema, const struct json_path *path) {
   const struct field_type *type = schema_document_type(schema);
   for (size_t i = 0; i < path->n; i++) type = field_type_of_step(schema, type, &path->steps[i], false);
-  return (type->kinds & KIND_TIME) != 0;
+  return type;
 }
 
 enum schema_result upsert_key_bind(struct upsert_key *key, const struct exchange *x, struct slice collection,
@@ -250,19 +250,19 @@ enum schema_result upsert_key_bind(struct upsert_key *key, const struct exchange
   key->schema_hash = schema_hash;
 
   for (struct key_field *field = key->fields; field < key->fields + key->fields_n; field++) {
-    char time[TIME_BYTES + 1];
     field->value = field->given;
-    const size_t n = schema_hash != 0 && !upsert_key_is_id(key) ? convert_time(field, time) : 0;
-    if (n == 0) continue;
+    if (schema_hash == 0 || upsert_key_is_id(key) || convert_time(field, TIME_BYTES) == 0) continue;
     const enum schema_result loaded = newest_strict_schema_load(&key->held, x, collection, budget, error);
     if (loaded != SCHEMA_VALID) return loaded;
 
-    /* Only a table cuts a time between two milliseconds. Elsewhere, no document can have it. */
-    const bool is_storable = n == TIME_BYTES || schema_is_table(key->held.schema);
-    if (!is_storable || !is_time_field(key->held.schema, &field->path)) continue;
-    field->time[0] = field->time[1 + TIME_BYTES] = '"';
-    memcpy(field->time + 1, time, TIME_BYTES);
-    field->value = (struct slice){field->time, sizeof field->time};
+    const struct field_type *type = type_of_field(key->held.schema, &field->path);
+    const size_t time_bytes = field_type_time_bytes(type);
+    /* Only a table cuts the digits that are not stored. Elsewhere, no document can have such a time. */
+    const bool is_storable =
+        convert_time(field, time_bytes) == time_bytes || schema_is_table(key->held.schema);
+    if (!is_storable || (type->kinds & KIND_TIME) == 0) continue;
+    field->time[0] = field->time[1 + time_bytes] = '"';
+    field->value = (struct slice){field->time, time_bytes + 2};
   }
   held_schema_release(&key->held);
   return SCHEMA_VALID;

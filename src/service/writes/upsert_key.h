@@ -18,7 +18,7 @@ struct key_field {
   struct slice name;     /* with its quotes; points into the request text */
   struct slice given;    /* the value as it was sent; likewise */
   struct slice value;    /* the value as it would be stored: `given`, or the content of `time` */
-  char time[1 + TIME_BYTES + 1];
+  char time[1 + CONVERTED_TIME_BYTES_MAX];
   enum uniqueness comparison; /* the widest of its indexes; set by upsert_key_choose_index() */
 };
 

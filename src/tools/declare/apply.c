@@ -49,17 +49,34 @@ struct schema_request step_schema_request(const struct document_options *options
   /* A table whose keywords are only notes stays so without a parameter. */
   const bool sets_extended =
       wanted->names_extended && schema_text_has_extensions(slice_of_bytes(&wanted->json));
+  /* Only --prune may make a strict schema plain. */
+  const bool is_present_strict = present != NULL && present->is_strict;
   return (struct schema_request){
       .collection = wanted->collection,
       .keep_existing = options->keep_existing || wanted->keeps_existing,
       .fill = options->fill && is_table && !wanted->keeps_existing,
       .strict = wanted->is_strict,
-      .no_strict = !wanted->is_strict && options->prune && present != NULL && present->is_strict,
+      .no_strict = !wanted->is_strict && (is_present_strict ? options->prune : wanted->names_plain),
       .table = wanted->is_table,
       .no_table = !is_table && present != NULL && present->is_table,
       .extended = sets_extended && wanted->is_extended,
       .no_extended = sets_extended && !wanted->is_extended && !has_keywords_as_notes(present),
+      .formats = wanted->names_formats && wanted->has_formats,
+      .no_formats = wanted->names_formats && !wanted->has_formats,
+      .is_undo = wanted->was_stored,
   };
+}
+
+/* The node's advice names parameters, which the file has as fields. */
+static void name_fields(struct client *client) {
+  static const char *const fields[][2] = {{"table=true", "\"table\": true"},
+                                          {"strict=true", "\"strict\": true"},
+                                          {"strict=false", "\"strict\": false"},
+                                          {"formats=true", "\"formats\": true"},
+                                          {"formats=false", "\"formats\": false"}};
+  if (!reply_has_error_code(&client->reply, "invalid_schema")) return;
+  for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
+    reword_error(client, fields[i][0], fields[i][1]);
 }
 
 /* Appends the reason why a dry run has found no room for the filling. Returns false if it has room. */
@@ -79,6 +96,7 @@ void step_describe_filling(struct client *client, const struct document_options 
   request.fill = true;
   if (declare_schema(client, &request, slice_of_bytes(&step->wanted->json), options->timeout_ms) !=
       OUTCOME_DONE) {
+    name_fields(client);
     bytes_printf(out, "    warning: the documents to fill were not counted: %s\n", client->error);
     client->error[0] = '\0';
     return;
@@ -113,6 +131,7 @@ static enum outcome put_schema(struct applier *a, const struct step *step, bool 
   request.dry_run = is_dry_run;
   const enum outcome outcome =
       declare_schema(client, &request, slice_of_bytes(&step->wanted->json), a->options->timeout_ms);
+  name_fields(client);
   const struct slice check = response_of(client, JSON_OBJECT);
   if (outcome == OUTCOME_DONE && !is_dry_run && !a->plan->is_quiet) print_filling(&request, check);
   if (number_of(check, "violations") == 0)

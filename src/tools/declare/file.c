@@ -8,6 +8,7 @@
 #include "requests/schemas.h"
 #include "schema/completion.h"
 #include "schema/extensions.h"
+#include "schema/formats.h"
 #include "search/declaration.h"
 #include "store/store.h"
 #include "terminal/terminal.h"
@@ -381,9 +382,19 @@ static bool compile_or_complain(const struct declarations *file, struct schema *
   return declarations_complain(file, locate(value, fault.path), "%.*s", (int)fault.detail.n, fault.detail.at);
 }
 
+struct schema *declared_new_schema(const struct declared *item) {
+  struct stored_schema stored = {.kind = item->is_strict ? SCHEMA_STRICT : SCHEMA_PLAIN,
+                                 .is_extended = item->is_extended,
+                                 .has_formats = item->has_formats,
+                                 .json = slice_of_bytes(&item->json)};
+  if (item->is_table) stored.kind = SCHEMA_TABLE;
+  return schema_new_stored(stored);
+}
+
 struct schema *declarations_compile_table(const struct declarations *file, const struct declared *item) {
-  const struct slice text = slice_of_bytes(&item->json);
-  struct schema *table = item->is_extended ? schema_new_extended_table(text) : schema_new_table(text);
+  struct declared as_table = *item; /* a file may leave open that its schema stays a table */
+  as_table.is_table = true;
+  struct schema *table = declared_new_schema(&as_table);
   if (compile_or_complain(file, table, item->source)) return table;
   schema_release(table);
   return NULL;
@@ -396,6 +407,7 @@ static bool read_schema(struct declarations *file, const char *collection, struc
   item->is_table = slice_is(field_of(object, "table"), "true");
   item->ends_table = slice_is(field_of(object, "table"), "false");
   item->is_strict = item->is_table || slice_is(strict, "true");
+  item->names_plain = slice_is(strict, "false");
   if (item->is_table && slice_is(strict, "false"))
     return declarations_complain(file, strict.at, "A table is always strict; leave \"strict\" out.");
   const struct slice extended = field_of(object, "extended");
@@ -404,6 +416,11 @@ static bool read_schema(struct declarations *file, const char *collection, struc
   item->source = value;
   if (item->names_extended && !item->is_table)
     return declarations_complain(file, extended.at, "\"extended\" needs \"table\": true.");
+  const struct slice formats = field_of(object, "formats");
+  item->names_formats = json_type(formats) != JSON_NULL;
+  item->has_formats = json_type(formats) == JSON_TRUE;
+  if (item->names_formats && !item->is_table)
+    return declarations_complain(file, formats.at, "\"formats\" needs \"table\": true.");
 
   /* Translate the schema, as a node would. */
   output_append_json(value, -1, &item->json);
@@ -464,9 +481,9 @@ static bool read_collection(struct declarations *file, struct slice quoted, stru
         (int)quoted.n, quoted.at, COLLECTION_BYTES_MAX);
   if (!check_object(file, object, "A collection",
                     "\"indexes\", \"schema\", \"table\", \"strict\", \"nullable\", \"extended\", "
-                    "\"references\" and \"search\""))
+                    "\"formats\", \"references\" and \"search\""))
     return false;
-  static const char *const flags[] = {"nullable", "strict", "table", "extended"};
+  static const char *const flags[] = {"nullable", "strict", "table", "extended", "formats"};
   struct slice value, flag;
   for (size_t i = 0; i < sizeof flags / sizeof *flags; i++)
     if (json_member(object, flags[i], &flag) &&
@@ -538,14 +555,30 @@ static bool is_implied(const struct declarations *all, const struct declared *in
   return true;
 }
 
+/* Returns true if a cluster without the schema would ask for its level. */
+static bool needs_level(const struct declared *item) {
+  struct schema *schema = schema_new_translating(slice_of_bytes(&item->json), false);
+  const bool is_needed =
+      schema_compile(schema, &(size_t){SIZE_MAX}) == SCHEMA_VALID && schema_needs_level(schema);
+  schema_release(schema);
+  return is_needed;
+}
+
 static void append_setting(const struct declared *item, struct bytes *out) {
   if (item->is_strict) {
     append_name(out, item->is_table ? "table" : "strict");
     bytes_append_string(out, "true");
+  } else if (item->kind == DECLARED_SCHEMA && needs_level(item)) {
+    append_name(out, "strict");
+    bytes_append_string(out, "false");
   }
   if (item->is_table && schema_text_has_extensions(slice_of_bytes(&item->json))) {
     append_name(out, "extended");
     bytes_append_string(out, item->is_extended ? "true" : "false");
+  }
+  if (item->is_table && schema_text_has_formats(slice_of_bytes(&item->json))) {
+    append_name(out, "formats");
+    bytes_append_string(out, item->has_formats ? "true" : "false");
   }
   append_name(out, item->kind == DECLARED_SCHEMA ? "schema" : "search");
   bytes_append_slice(out, slice_of_bytes(&item->json));

@@ -9,6 +9,7 @@ static void set_schema(struct declared *item, struct slice stored_text) {
   item->is_table = stored.kind == SCHEMA_TABLE;
   item->is_extended = stored.is_extended;
   item->is_serial = stored.is_serial;
+  item->has_formats = stored.has_formats;
   item->is_unfinished = stored.filling.n > 0;
   item->json.n = 0;
   bytes_append_slice(&item->json, json_trim(stored.json));

@@ -27,7 +27,8 @@ static bool describe_field(struct import_key_field *field, const struct json_pat
   if (schema != NULL && schema_has_field_types(schema)) {
     const struct field_type *type = schema_document_type(schema);
     for (size_t i = 0; i < path->n; i++) type = field_type_of_field(schema, type, path->steps[i].name);
-    field->is_time = (type->kinds & KIND_TIME) != 0 && (type->kinds & KIND_TEXT) == 0;
+    if ((type->kinds & KIND_TIME) != 0 && (type->kinds & KIND_TEXT) == 0)
+      field->time_bytes = field_type_time_bytes(type);
   }
   return !has_star;
 }
@@ -74,16 +75,17 @@ void import_key_find_values(const struct import_key *key, struct slice document,
 
 struct digest import_key_digest(const struct import_key *key, const struct slice values[]) {
   struct slice stored[INDEX_FIELDS_MAX];
-  char times[INDEX_FIELDS_MAX][TIME_BYTES + 2];
+  char times[INDEX_FIELDS_MAX][1 + CONVERTED_TIME_BYTES_MAX];
   struct bytes text = {0};
   for (size_t i = 0; i < key->paths.n; i++) {
     stored[i] = values[i];
-    if (!key->fields[i].is_time || json_type(values[i]) != JSON_STRING) continue;
+    const size_t time_bytes = key->fields[i].time_bytes;
+    if (time_bytes == 0 || json_type(values[i]) != JSON_STRING) continue;
     text.n = 0;
     json_decode(values[i], &text);
-    if (time_convert(slice_of_bytes(&text), times[i] + 1) == 0) continue;
-    times[i][0] = times[i][TIME_BYTES + 1] = '"';
-    stored[i] = (struct slice){times[i], sizeof times[i]};
+    if (time_convert_to(slice_of_bytes(&text), time_bytes, times[i] + 1) == 0) continue;
+    times[i][0] = times[i][time_bytes + 1] = '"';
+    stored[i] = (struct slice){times[i], time_bytes + 2};
   }
   bytes_close(&text);
   return unique_values_digest(stored, key->paths.n, key->uniqueness, key->seed);

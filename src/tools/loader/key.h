@@ -19,7 +19,7 @@ struct import_key_field {
   struct bytes name;    /* owned; as the index declares it */
   struct bytes quoted;  /* owned; the same as a JSON string */
   struct bytes pointer; /* owned; a JSON pointer to it, as a JSON string */
-  bool is_time;         /* the node stores it in UTC, however the file spells it */
+  size_t time_bytes;    /* of a time, which the node stores in UTC however the file spells it; otherwise 0 */
 };
 
 /* All zero: the import has no key. */

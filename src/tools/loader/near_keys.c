@@ -32,7 +32,7 @@ static uint64_t hash_key(struct near_keys *near, const struct import_key *key, c
   for (size_t i = 0; i < key->paths.n; i++) {
     const size_t begin = near->quoted.n;
     struct slice text = text_of_value(near, values[i]);
-    if (form != FORM_TEXT && !key->fields[i].is_time)
+    if (form != FORM_TEXT && key->fields[i].time_bytes == 0)
       text = csv_bare_key(text, form == FORM_BARE_THOUSANDS, &near->bare).text;
     name_quote(text, &near->quoted);
     forms[i].n = near->quoted.n - begin;

@@ -48,6 +48,7 @@ static bool find_kind(struct slice list, const char *collection, struct stored_s
     if (slice_is(field_of(row, "strict"), "true")) stored->kind = SCHEMA_STRICT;
     if (slice_is(field_of(row, "table"), "true")) stored->kind = SCHEMA_TABLE;
     stored->is_extended = slice_is(field_of(row, "extended"), "true");
+    stored->has_formats = listed_schema_has_formats(row);
     return true;
   }
   return false;
@@ -58,16 +59,9 @@ static bool find_kind(struct slice list, const char *collection, struct stored_s
 static struct schema *compile(const struct import_target *target, struct slice json,
                               struct stored_schema stored) {
   struct json_error error;
-  struct schema *schema;
   if (!json_check(json, target->seed, &error)) return NULL;
-  if (stored.is_extended)
-    schema = schema_new_extended_table(json);
-  else if (stored.kind == SCHEMA_TABLE)
-    schema = schema_new_table(json);
-  else if (stored.kind == SCHEMA_STRICT)
-    schema = schema_new_strict(json);
-  else
-    schema = schema_new(json);
+  stored.json = json;
+  struct schema *schema = schema_new_stored(stored);
   enum schema_result result = SCHEMA_MORE;
   while (result == SCHEMA_MORE) result = schema_compile(schema, &(size_t){SIZE_MAX});
   if (result == SCHEMA_VALID) return schema;

@@ -15,11 +15,16 @@ bool can_be_schema(struct slice value);
 enum outcome request_schema(struct client *, const char *collection, uint64_t timeout_ms, const char *method,
                             const char *query, const char *json);
 
+/* Takes a row of GET /v1/schemas. */
+bool listed_schema_has_formats(struct slice row);
+
 /* A declaration, with the command's options. Without `strict`, `table` or their opposites, the kind stays. */
 struct schema_request {
   const char *collection;
   bool dry_run, keep_existing, fill, nullable, strict, no_strict, table, no_table;
   bool extended, no_extended; /* without either, the node decides whether a table is extended */
+  bool formats, no_formats;   /* likewise, whether the keywords of schema/formats.h act */
+  bool is_undo;               /* the schema was stored before, so it skips the checks of new declarations */
   bool was_interrupted;       /* a result: the response may count only the last part of the filling */
 };
 /* Sends the declaration, and waits for its filling. The node's check is in client->reply. The outcome is

@@ -43,7 +43,7 @@ async function send(method, path, body) {
 }
 
 async function orders(name) {
-  await send('PUT', `${name}/schema/current`, ORDER);
+  await send('PUT', `${name}/schema/current?strict=false`, ORDER);
   await send('PUT', `${name}/o1`, STORED);
   await send('PUT', 'customers/7', { name: 'Ada' });
   await send('PUT', 'products/oar', { price: 1 });
@@ -133,7 +133,7 @@ test('the form invents no values, and takes dates only from inputs for dates', {
   const [day, time] = [{ type: 'string', format: 'date' }, { type: 'string', format: 'date-time' }];
   const alarm = { type: 'string', format: 'time' };
   const properties = { role: { enum: ['admin', 'guest'] }, joined: time, born: day, seen: orNull(time), alarm };
-  await send('PUT', 'people/schema/current', { properties, required: ['role', 'joined'] });
+  await send('PUT', 'people/schema/current?strict=false', { properties, required: ['role', 'joined'] });
   const old = '{"id":"old","role":"guest","joined":"2026-03-01T23:30:00.123456+02:00","born":"2026-02-30",' +
     '"seen":"2026-03-01T08:00:00"}';
   await send('PUT', 'people/old', old);

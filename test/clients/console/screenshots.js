@@ -187,7 +187,7 @@ test('the data', async () => {
     execFileSync(process.env.CORACLE_BIN, [...words, join(process.env.DATA, file)]);
   }
   const reply = { ticket_id: 17, user_id: 'u2', channel: 'mail', text: 'We have refunded it.', minutes: 7.5 };
-  await ask(cluster.leader, 'PUT', '/v1/collections/replies/schema/current', { body: REPLY_SCHEMA });
+  await ask(cluster.leader, 'PUT', '/v1/collections/replies/schema/current?strict=false', { body: REPLY_SCHEMA });
   await ask(cluster.leader, 'PUT', '/v1/collections/replies/r1', { body: reply });
   const post = (path, body) => ask(cluster.leader, 'POST', `/v1/tokens${path}`, { body });
   await post('', { name: 'help-desk', may: 'write', collections: ['tickets', 'users', 'sessions', 'mail*'] });

@@ -124,7 +124,8 @@ def make_reference(dice: random.Random, parent: Collection) -> tuple[dict[str, A
 def make_collection(node: Node, dice: random.Random, name: str, parent: Collection | None,
                     allows_nul: bool) -> Collection:
     key = dice.choice(list(KEYS))
-    mode = "?table=true" if key == "serial" else dice.choice([None, None, "", "?strict=true", "?table=true"])
+    modes = [None, None, "?strict=false", "?strict=true", "?table=true"]
+    mode = "?table=true" if key == "serial" else dice.choice(modes)
     fields = {each: make_field(dice, allows_nul) for each in dice.sample(NAMES, dice.randrange(8))}
     if parent:
         fields["parent"] = make_reference(dice, parent)

@@ -41,7 +41,7 @@ def test_each_outcome(table: Keyed, form: Form, kind: str, existing: str) -> Non
     if kind == "table":
         table.declare("name", **FIELDS, made=TIME | {"x-timestamp": "created"})
     if kind == "plain":
-        table.send("PUT", "/schema/current", properties=FIELDS, required=["name"])
+        table.send("PUT", "/schema/current?strict=false", properties=FIELDS, required=["name"])
     rows = [{"id": key, "name": "x", "v": 1} for key in ("same", "changed", "spoilt")]
     table.load(form(rows))
     rows = [rows[0], rows[1] | {"v": 2}, rows[2] | {"v": -1}, {"id": "new", "name": "y", "v": 3},

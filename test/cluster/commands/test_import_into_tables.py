@@ -155,11 +155,20 @@ def test_a_name_that_fits_two_fields_is_not_guessed(table: Table, form: Form) ->
 
 
 @in_both_forms
-def test_unusual_uuids_get_a_warning(table: Table, form: Form) -> None:
+def test_unusual_uuids_are_refused(table: Table, form: Form) -> None:
+    told = table.declare(a=UUID).load(form([{"id": "x", "a": "0F8FAD5B-D9CB-469F-A165-70867728950E"}]))
+    assert "must be a UUID in lower case" in told and "UUIDs are compared" not in told and table.documents() == []
+
+
+@in_both_forms
+def test_unusual_uuids_get_a_warning_where_the_format_is_a_note(table: Table, form: Form) -> None:
     usual = "0f8fad5b-d9cb-469f-a165-70867728950e"
     bare = usual.replace("-", "")
     row = {"id": usual.upper(), "a": usual, "b": bare, "c": f"{{{usual}}}", "hash": bare}
-    told = table.declare(a=UUID, b=UUID, c=UUID, hash=TEXT).load(form([row]))
+    schema = {"properties": {"a": UUID, "b": UUID, "c": UUID, "hash": TEXT}}
+    path = f"{table.path}/schema/current?table=true&formats=false"
+    assert table.node.request("PUT", path, json.dumps(schema)).status == 201
+    told = table.load(form([row]))
     assert [name for name in row if f"“{name}”: UUIDs" in told] == ["id", "b", "c"] and table.documents() == [row]
 
 

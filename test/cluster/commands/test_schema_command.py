@@ -129,9 +129,11 @@ def test_warnings_and_nullable(schema, fill, tmp_path):
     fill("notes", [{"id": "a", "text": None}])
     file = tmp_path / "notes.json"
     file.write_text(json.dumps({"properties": {"text": {"type": "string", "nullable": True}}, "\x1b[2J": 1}))
-    said = schema("notes", "--set", str(file), status=CONFLICT).stderr
+    assert "declare the schema with --nullable." in schema("notes", "--set", str(file), status=USAGE).stderr
+    assert "\x1b" not in schema("notes", "--set", str(file), "--nullable", status=USAGE).stderr
+    said = schema("notes", "--set", str(file), "--no-strict", status=CONFLICT).stderr
     assert "warning: The keyword at /properties/text/nullable is ignored" in said and "\x1b" not in said
-    assert schema("notes", "--set", str(file), "--nullable").stderr.count("warning") == 1
+    assert schema("notes", "--set", str(file), "--nullable", "--no-strict").stderr.count("warning") == 1
     assert "needs --set" in schema("notes", "--nullable", status=USAGE).stderr
 
 

@@ -81,9 +81,8 @@ static const char *take_document(struct backup_reader *reader, const struct back
 }
 
 static struct schema *new_schema(struct backup_schema kind, struct slice json) {
-  if (kind.is_extended) return schema_new_extended_table(json);
-  if (kind.kind == SCHEMA_TABLE) return schema_new_table(json);
-  return kind.kind == SCHEMA_STRICT ? schema_new_strict(json) : schema_new(json);
+  return schema_new_stored((struct stored_schema){
+      .kind = kind.kind, .is_extended = kind.is_extended, .has_formats = kind.has_formats, .json = json});
 }
 
 static const char *take_schema(struct backup_reader *reader, const struct backup_line *line) {

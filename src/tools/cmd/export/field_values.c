@@ -39,7 +39,10 @@ bool export_has_nul(struct slice json) {
 }
 
 static bool has_string_type(enum column_type type, struct slice string, struct bytes *buffer) {
-  if (type == COLUMN_TIME) return time_is_stored(decode(string, buffer));
+  if (type == COLUMN_TIME) {
+    const struct slice text = decode(string, buffer);
+    return time_is_stored(text) || time_is_stored_as(text, MICROSECOND_TIME_BYTES);
+  }
   if (type == COLUMN_DATE) return time_is_date(decode(string, buffer));
   return type != COLUMN_BLOB || decode_base64(string, buffer);
 }

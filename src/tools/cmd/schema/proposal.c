@@ -192,7 +192,7 @@ static void write_shape(const struct shape *shape, bool is_table, bool is_requir
   bytes_append_string(out, "{");
   write_types(shape, out);
   /* A table gives null to a missing required field by itself, but not to one that allows every type. */
-  if (is_required && has_only_nulls(shape)) bytes_append_string(out, ",\"default\":null");
+  if (is_table && is_required && has_only_nulls(shape)) bytes_append_string(out, ",\"default\":null");
   if (has_only_times(shape, is_table)) bytes_append_string(out, ",\"format\":\"date-time\"");
   if (shape->strings_n > 0 && shape->dates_n == shape->strings_n)
     bytes_append_string(out, ",\"format\":\"date\"");

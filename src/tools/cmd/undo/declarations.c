@@ -156,7 +156,8 @@ static void take_back(struct undo_declarations *d, struct states s) {
   if (s.before == NULL) return;
   struct declared *wanted = declarations_add_copy(&d->wanted, s.before);
   /* The history tells a schema's kind exactly, while a file may leave it open. */
-  wanted->names_extended = wanted->is_table;
+  wanted->names_extended = wanted->names_formats = wanted->is_table;
+  wanted->was_stored = true;
   wanted->ends_table = !wanted->is_table;
   wanted->is_unfinished = wanted->is_unverified = false;
 }

@@ -76,14 +76,7 @@ static void add_version(void *argument, struct slice collection, uint64_t revisi
     bytes_append_slice(&version.json, json_trim(stored.json));
     version.is_unfinished = stored.filling.n > 0;
     version.noted_first = interim_first_revision(json_trim(stored.json));
-    if (stored.is_extended)
-      version.schema = schema_new_extended_table(stored.json);
-    else if (stored.kind == SCHEMA_TABLE)
-      version.schema = schema_new_table(stored.json);
-    else if (stored.kind == SCHEMA_STRICT)
-      version.schema = schema_new_strict(stored.json);
-    else
-      version.schema = schema_new(stored.json);
+    version.schema = schema_new_stored(stored);
   }
   ARRAY_RESERVE(tables->versions, tables->versions.n + 1);
   struct schema_version *place = &tables->versions.at[at];

@@ -110,7 +110,7 @@ class Shape {
     const required = fields.filter(({ values }) => values === this.objects).map(({ name }) => name);
     const keywords = [`"type":${JSON.stringify(types.length === 1 ? types[0] : types)}`];
     // A table gives null to a missing required field by itself, but not to one that allows every type.
-    if (isRequired && this.hasOnlyNulls) keywords.push('"default":null');
+    if (isTable && isRequired && this.hasOnlyNulls) keywords.push('"default":null');
     if (isTable && this.times > 0 && this.times === this.strings) keywords.push('"format":"date-time"');
     else if (format && this.formats.size === 1) keywords.push(`"format":"${format}"`);
     if (this.elements) keywords.push(`"items":${this.elements.json(isTable)}`);

@@ -418,12 +418,12 @@ export class SchemaTab {
 
   // ---- Checking and declaring ----
 
-  /** Names `strict` and `table` only if the draft or its base has that kind. @param {Step} step */
+  /** Names the level that the user has chosen. @param {Step} step */
   pathFor(step) {
     const query = new URLSearchParams(step.query);
-    const kinds = [this.kind, this.base.kind];
-    if (kinds.includes('table')) query.set('table', String(this.kind === 'table'));
-    if (this.kind !== 'table' && kinds.some((kind) => kind === 'strict' || kind === 'table'))
+    if ([this.kind, this.base.kind].includes('table')) query.set('table', String(this.kind === 'table'));
+    // A later plain schema stays plain without a parameter.
+    if (this.kind !== 'table' && (this.kind !== 'plain' || this.base.kind !== 'plain'))
       query.set('strict', String(this.kind === 'strict'));
     if (this.nullable.checked) query.set('nullable', 'true');
     return String(query) ? `${this.path}?${query}` : this.path;
@@ -462,6 +462,7 @@ export class SchemaTab {
       if (error instanceof Problem && error.code === 'invalid_schema' && error.body.path !== undefined) {
         this.offer(CHECK, make('p', { class: 'wrong' }, 'The schema has a mistake, which is marked in its JSON.'));
         this.field.showRefusal(error.body.path, error.message);
+        if (error.body.path.endsWith('/nullable')) this.nullableLabel.hidden = false;
       } else this.showError(error);
     }
   }

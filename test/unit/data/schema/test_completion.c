@@ -2,6 +2,7 @@
  * other bytes stay. Method: each case runs at once and in the smallest slices, and its result is completed
  * again. */
 #include "schema/completion.h"
+#include "schema/formats.h"
 #include "schema_expect.h"
 
 #define FIELDS(fields) "{'type':'object','properties':{" fields "}}"
@@ -260,7 +261,6 @@ TEST(a_declaration_warns_of_what_it_ignores) {
         "");
   warns(schema_new_strict, FIELDS("'paid':{'default':false},'a':{'items':" INNER "}"),
         "'paid', 'a.*.n' is not stored");
-  warns(schema_new_strict, STAMPED, "of 'c', 'u' is ignored. Declare the schema with table=true");
   warns(schema_new_table, FIELDS("'s':{'type':'string','default':null}"), "'s' is ignored, since it is null");
   warns(schema_new_table, "{'anyOf':[" INNER "," FIELDS("") "]}", "'n' is ignored. A table stores");
   warns(schema_new_table, FIELDS("'id':{'default':'a'}"), "its own id");
@@ -365,4 +365,99 @@ TEST(only_keywords_extend_a_table) {
   assert_true(has_extensions(FIELDS("'default':{'anyOf':[{'\\u0078-renamed-from':'a'}]}")));
   assert_false(has_extensions(FIELDS("'x-removed':{'default':{'x-serial':true},'x-serial':false}")));
   assert_false(has_extensions(STAMPED));
+}
+
+/* ---- UUIDs and microseconds ---- */
+
+#define IS_EXACT IS_TIME ",'x-digits':6"
+#define EXACT "{" IS_EXACT "}"
+#define UUID "{'type':'string','format':'uuid'}"
+#define MOMENT "'2020-01-01T00:00:00.123456Z'"
+
+static struct schema *new_table_with_formats(struct slice text) {
+  struct schema *schema = schema_new_table(text);
+  schema_enable_formats(schema);
+  return schema;
+}
+
+static void with_formats(const char *schema, const char *document, const char *expected) {
+  completes(declare(new_table_with_formats, schema), usual, document, expected);
+}
+
+TEST(six_digits_keep_microseconds) {
+  const char *schema = FIELDS("'t':" EXACT ",'m':{" IS_TIME ",'x-digits':3}");
+  with_formats(schema, "{'t':'2020-01-01T01:00:00.1234569+01','m':" MOMENT "}",
+               "{'t':" MOMENT ",'m':'2020-01-01T00:00:00.123Z'}");
+  with_formats(schema, "{'t':" EARLY "}", "{'t':'2020-01-01T00:00:00.000000Z'}");
+  table(schema, "{'t':" MOMENT "}", "{'t':'2020-01-01T00:00:00.123Z'}");
+  with_formats(FIELDS("'t':{" IS_EXACT ",'default':'2020-01-01T01:00:00.123456+01'}"), "{}",
+               "{'t':" MOMENT "}");
+  with_formats(
+      FIELDS("'a':{" OR_NULL(TIME) ",'x-digits':6},'b':{" OR_NULL(EXACT) "},'c':{'items':" EXACT "}"),
+      "{'a':" MOMENT ",'b':" MOMENT ",'c':[" MOMENT "]}", "{'a':" MOMENT ",'b':" MOMENT ",'c':[" MOMENT "]}");
+  with_formats("{'anyOf':[" FIELDS("'t':" EXACT) "," FIELDS("'n':{}") "]}", "{'t':" MOMENT "}",
+               "{'t':" MOMENT "}");
+}
+
+TEST(timestamps_have_the_digits_of_their_field) {
+  const char *schema =
+      FIELDS("'c':{" IS_EXACT ",'x-timestamp':'created'},'u':{" IS_EXACT ",'x-timestamp':'updated'}");
+  with_formats(schema, "{}", "{'c':'2023-11-14T22:13:20.123000Z','u':'2023-11-14T22:13:20.123000Z'}");
+
+  /* The base is ahead of the clock by less than a millisecond. */
+  struct bytes base = with_quotes("{'c':" MOMENT ",'u':'2023-11-14T22:13:20.123001Z'}");
+  struct completion how = usual;
+  how.base = slice_of_bytes(&base);
+  completes(declare(new_table_with_formats, schema), how, "{}",
+            "{'c':" MOMENT ",'u':'2023-11-14T22:13:20.123001Z'}");
+  bytes_close(&base);
+}
+
+TEST(digits_that_could_not_act_are_refused) {
+  with_formats(FIELDS("'t':{" IS_TIME ",'x-digits':9}"), "{}", "must be 3 for milliseconds, or 6");
+  with_formats(FIELDS("'t':{" IS_TIME ",'x-digit':6}"), "{}", "is unknown");
+  with_formats(FIELDS("'n':{'type':'number','x-digits':6}"), "{}", "/properties/n/x-digits is misplaced");
+  with_formats(FIELDS("'id':" EXACT), "{}", "is misplaced");
+  with_formats(FIELDS("'s':{'type':'string','x-digits':6}"), "{}", "also allows other strings");
+  with_formats(FIELDS("'t':{'anyOf':[" EXACT "," TIME "]}"), "{}", "also allows other strings");
+  with_formats(FIELDS("'t':{'prefixItems':[" EXACT "],'items':" TIME "}"), "{}", "also allows other strings");
+  table(FIELDS("'n':{'type':'number','x-digits':9}"), "{}", "{}");
+}
+
+TEST(a_uuid_is_in_lower_case_with_hyphens) {
+  static const char *const wrong[] = {
+      "{'u':''}", "{'u':'0F8FAD5B-D9CB-469F-A165-70867728950E'}", "{'u':'0f8fad5bd9cb469fa16570867728950e'}",
+      "{'u':'0f8fad5b-d9cb-469f-a165-70867728950g'}", "{'u':'0f8fad5b-d9cb-469f-a165070867728950e'}"};
+  const char *right = "{'u':'" UUID_EXAMPLE "'}",
+             *choice = FIELDS("'u':{'anyOf':[" UUID ",{'const':'none'}]}");
+  for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+    with_formats(FIELDS("'u':" UUID), wrong[i], "must be a UUID in lower case");
+    with_formats(FIELDS("'u':{'format':'uuid4'}"), wrong[i], "must be a UUID in lower case");
+    with_formats(choice, wrong[i], " /u");
+    table(FIELDS("'u':" UUID), wrong[i], wrong[i]);
+  }
+  with_formats(FIELDS("'u':" UUID), right, right);
+  with_formats(choice, "{'u':'none'}", "{'u':'none'}");
+  with_formats(FIELDS("'u':{'format':'uuid','default':''}"), "{}", "breaks the rules of its field");
+}
+
+static struct schema *new_limited_table(struct slice text) {
+  struct schema *schema = schema_new_table(text);
+  schema_limit_work(schema);
+  return schema;
+}
+
+TEST(the_work_for_a_new_schema_follows_its_size) {
+#define WHOLE "{'$ref':'#'}"
+#define PAIR(id, others) "{'properties':{'id':" id "},'additionalProperties':" others "}"
+  const char *text = "{'properties':{'a':{'allOf':[{'anyOf':[" WHOLE "," PAIR(WHOLE, WHOLE) "]}," PAIR(
+      "{'enum':['a']}", WHOLE) "]},'b':{'anyOf':[" WHOLE
+                               ",{'anyOf':[" PAIR(WHOLE, WHOLE) "," PAIR("{}", TIME) "]}]}}}";
+  const size_t units_max = SCHEMA_COMPILE_UNITS + SCHEMA_COMPILE_UNITS_PER_BYTE * strlen(text);
+  struct schema *schema = declare(new_limited_table, text);
+  struct verdict verdict = compile_in_slices(schema, 4096);
+  assert_contains(&verdict.words, "combines its alternatives in too many ways");
+  assert_in_range(verdict.units, units_max / 2, 2 * units_max);
+  bytes_close(&verdict.words);
+  schema_release(schema);
 }

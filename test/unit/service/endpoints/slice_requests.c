@@ -330,7 +330,8 @@ static const struct slice_request imports[] = {
 
 static const struct slice_request schemas[] = {
     {200, "PUT", SCHEMA "?dry_run=true", JSON, TEXTS("8")},
-    {200, "PUT", SCHEMA "?dry_run=true&nullable=true", JSON, "{$SPACE\"nullable\":true,\"tpye\":1}"},
+    {200, "PUT", SCHEMA "?dry_run=true&nullable=true&strict=false", JSON,
+     "{$SPACE\"nullable\":true,\"tpye\":1}"},
     {201, "PUT", VISITS "/schema/current?strict=true", JSON,
      "{\"properties\":{\"at\":{\"type\":\"string\",\"format\":\"date-time\"},\"note\":{\"type\":\"string\"}}"
      "}"},
@@ -345,6 +346,7 @@ static const struct slice_request schemas[] = {
     {200, "PUT", SCHEMA "?dry_run=true&table=true&existing=fill&extended=auto", JSON, TEXTS("8")},
     {200, "PUT", SCHEMA "?dry_run=true&table=true&existing=fill&extended=true", JSON, TEXTS("8")},
     {200, "PUT", SCHEMA "?dry_run=true&table=true&existing=fill&extended=false", JSON, TEXTS("8")},
+    {200, "PUT", SCHEMA "?dry_run=true&table=true&formats=false", JSON, TEXTS("8")},
     {409, "PUT", SCHEMA "?existing=check", JSON, TEXTS("8")},
     {400, "PUT", SCHEMA, JSON, "{$SPACE\"properties\":{\"n\":{\"maximum\":\"$JSON\"}}}"},
     {201, "PUT", SCHEMA "?existing=check&wait_ms=5", "Content-Type: application/schema+json\r\n",

@@ -1,0 +1,229 @@
+"""A declaration does all that it says, or is refused. A table checks UUIDs, and may keep microseconds."""
+
+import json
+import random
+import re
+import sqlite3
+from datetime import datetime, timedelta, timezone
+from urllib.parse import quote
+
+import pytest
+from cluster import Maker
+from recovery.test_undo import undo
+from related import Database, command
+
+TIME = {"type": "string", "format": "date-time"}
+EXACT = TIME | {"x-digits": 6}
+UUID = {"type": "string", "format": "uuid"}
+OWNER = "abcdefab-1111-4222-8333-abcdefabcdef"
+MOMENT = "2026-03-01T09:00:00.123456Z"
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    maker = Maker(tmp_path_factory.mktemp("formats"))
+    yield maker(1, ["--history", "1d"]).start().wait_formed()[0]
+    maker.close()
+
+
+@pytest.fixture
+def db(node):
+    return Database(node)
+
+
+def declare(db, name, fields, query="table=true", **more):
+    return db.send("PUT", f"{name}/schema/current?{query}", {"properties": fields, **more})
+
+
+def refusal(answer):
+    assert (answer.status, answer.code) == (400, "invalid_schema"), answer.body
+    return answer.json()["path"], answer.json()["rule"]
+
+
+# ---- Levels ----
+
+
+@pytest.mark.parametrize("field, keyword, rule", [
+    ({"default": "open"}, "default", "level"),
+    (TIME, "format", "level"),
+    ({"type": "array", "maxLength": 1}, "maxLength", "ignored"),
+    ({"price": {"type": "number"}}, "price", "ignored"),
+    ({"type": "string", "nullable": True}, "nullable", "ignored"),
+])  # fmt: skip
+def test_a_first_schema_names_its_level(db, field, keyword, rule):
+    name = f"level-{keyword}"
+    for query in ("", "dry_run=true", "existing=keep"):
+        assert refusal(declare(db, name, {"a": field}, query)) == (f"/properties/a/{keyword}", rule)
+    assert declare(db, name, {"a": field}, "table=true&dry_run=true").status == (400 if rule == "ignored" else 200)
+    assert db.get(f"{name}/schema/current") is None
+
+    assert declare(db, name, {"a": field}, "strict=false").status == 201
+    assert declare(db, name, {"a": field, "b": field}, "").status == 200
+    assert db.send("PUT", f"{name}/1", {}).json() == {"id": "1"}
+
+
+def test_names_and_values_are_no_keywords(db):
+    fields = {"default": {"const": {"format": "date-time"}}, "x-serial": {"x-timestamp": True, "x-digits": "all"}}
+    assert declare(db, "names", fields, "").status == 201
+
+
+@pytest.mark.parametrize("query", ["", "strict=false", "strict=true"])
+def test_the_keywords_of_tables_need_a_table(db, query):
+    for keyword, value in [("x-timestamp", "created"), ("x-timestamp", "default"), ("x-serial", True), ("x-digits", 6),
+                           ("x-renamed-from", "b"), ("x-removed", ["b"])]:
+        answer = declare(db, "keywords", {"a": TIME | {keyword: value}}, query)
+        assert refusal(answer) == (f"/properties/a/{keyword}", "level") and "table=true" in answer.json()["detail"]
+
+
+def test_a_table_refuses_what_would_do_nothing(db):
+    for fields in [{"id": {"default": "a"}}, {"id": {"x-serail": True}}, {"at": {"format": "datetime"}}]:
+        assert refusal(declare(db, "void", fields))[1] == "ignored"
+    closed = {"items": {"type": "string"}, "additionalItems": False}
+    assert refusal(declare(db, "void", {"a": closed, "b": {"additionalItems": False}}))[0].startswith("/properties/b")
+    assert declare(db, "void", {"a": closed}).status == 201
+
+
+def test_a_stored_schema_can_be_repeated_and_lowered_but_not_raised(db):
+    stamped = {"at": TIME | {"x-timestamp": "created"}, "tags": {"type": "array", "maxLength": 1}}
+    assert declare(db.having("Prefer", "handling=lenient"), "stored", stamped).status == 201
+    for query in ("table=true", "", "table=false"):
+        assert declare(db, "stored", dict(reversed(stamped.items())), query).status == 200
+    assert refusal(declare(db, "stored", stamped, "", title="Changed"))[1] == "level"
+    assert refusal(declare(db, "stored", stamped))[1] == "ignored"
+
+
+def test_the_commands_name_their_own_remedies(node, db):
+    schema = {"properties": {"at": TIME}}
+    said = command(node, "schema", "advised", "--set", "-", input=json.dumps(schema), status=2).stderr
+    assert "with --table or --strict." in said and "use --no-strict." in said
+
+    def apply(status, **level):
+        text = json.dumps({"collections": {"advised": {"schema": schema, **level}}})
+        return command(node, "declarations", "apply", "-", input=text, status=status)
+
+    assert 'use "strict": false.' in apply(2).stderr
+    apply(0, strict=False)
+    dumped = json.loads(command(node, "declarations", "dump").stdout)["collections"]["advised"]
+    assert dumped == {"strict": False, "schema": schema}
+
+
+def test_a_small_schema_is_refused_at_a_small_cost(node, db):
+    def pair(first, others):
+        return {"properties": {"id": first}, "additionalProperties": others}
+
+    whole = {"$ref": "#"}
+    fields = {"a": {"allOf": [{"anyOf": [whole, pair(whole, whole)]}, pair({"enum": ["a"]}, whole)]},
+              "b": {"anyOf": [whole, {"anyOf": [pair(whole, whole), pair({}, TIME)]}]}}
+
+    def processor_seconds():
+        text = node.get("/metrics").body.decode()
+        return float(re.search(r"^process_cpu_seconds_total (\S+)", text, re.M)[1])
+
+    before = processor_seconds()
+    assert refusal(declare(db, "trees", fields, "strict=true", required=["a"])) == ("", "limit")
+    assert processor_seconds() - before < 0.5
+
+
+# ---- UUIDs ----
+
+
+def test_a_uuid_has_one_spelling(db):
+    assert declare(db, "photos", {"owner": UUID, "friends": {"type": "array", "items": UUID}}).status == 201
+    db.put("photos/a", {"owner": OWNER, "friends": [OWNER]})
+    assert db.send("PUT", "photos/b", {"owner": ""}).status == 422
+    for wrong in ("nobody", OWNER.upper(), OWNER.replace("-", "")):
+        assert db.send("PATCH", "photos/a", {"owner": wrong}).json()["rule"] == "format"
+        for condition in ("owner:ne", "friends:notContains"):
+            assert db.delete(f'photos?{condition}={wrong}&limit=all').code == "invalid_field"
+    for condition in (f"owner:eq={OWNER}", f"owner:eqCaseless={OWNER.upper()}", "owner:prefix=abc", "owner:gt=a"):
+        assert db.count("photos", condition) == 1
+
+
+def test_a_uuid_as_id_must_be_given(db):
+    assert declare(db, "devices", {"id": UUID}).status == 201
+    assert "give each new document its id" in db.send("POST", "devices", {}).json()["detail"]
+    assert [db.send("PUT", f"devices/{each}", {}).status for each in (OWNER.upper(), OWNER)] == [422, 201]
+
+
+# ---- Microseconds ----
+
+
+@pytest.mark.parametrize("is_indexed", [False, True])
+def test_filters_and_sorts_agree_with_the_times(db, is_indexed):
+    name, chance = f"events-{is_indexed}", random.Random(1)
+    start = datetime(2026, 3, 1, tzinfo=timezone.utc)
+    times = [start + timedelta(microseconds=n) for n in [*chance.sample(range(-2999, 2999, 2), 36), -1000, 0, 1000]]
+
+    def spelt(time):
+        zone = timezone(timedelta(hours=chance.choice([0, 0, 2, -5])))
+        unit = "milliseconds" if time.microsecond % 1000 == 0 else "microseconds"
+        return time.astimezone(zone).isoformat(timespec=unit).replace("+00:00", "Z")
+
+    assert declare(db, name, {"id": {}, "at": EXACT, "all": {"type": "array", "items": EXACT}}).status == 201
+    if is_indexed:
+        db.put(f"{name}/indexes/at?unique=true")
+    db.load(name, [{"id": n, "at": spelt(time), "all": [spelt(time)]} for n, time in enumerate(times)])
+    stored = [row["at"] for row in db.get(f"{name}?sort=at&limit=100")]
+    assert stored == [time.strftime("%Y-%m-%dT%H:%M:%S.%fZ") for time in sorted(times)]
+
+    for bound in times[-9:]:
+        for operator in ("eq", "ne", "lt", "gt"):
+            expected = sum(getattr(time, f"__{operator}__")(bound) for time in times)
+            assert db.count(name, f"at:{operator}={quote(spelt(bound))}") == expected, (operator, bound)
+        assert db.count(name, f"at:lte={quote(spelt(bound))}") == sum(time <= bound for time in times)
+        assert db.count(name, f"all:contains={quote(spelt(bound))}") == 1
+    assert db.count(name, "at:gte=2026-03") == sum(time >= start for time in times)
+    assert db.count(name, f"at:prefix={stored[0][:-2]}") >= 1
+    # As text, this edge would come after the times of its own millisecond.
+    edges = quote('"2026-03-01T00:00:00.000Z","2027"')
+    assert ".000000Z" in db.send("GET", f"{name}?group=at&buckets={edges}").json()["detail"]
+
+
+def test_an_upsert_finds_its_time_in_any_spelling(node, db):
+    assert declare(db, "readings", {"at": EXACT, "n": {}}).status == 201
+    db.put("readings/indexes/at?unique=true")
+    for n, at in enumerate(["2026-03-01T09:00:00.123Z", MOMENT, "2026-03-01T10:00:00.123000+01:00", MOMENT]):
+        operation = {"method": "upsert", "path": "readings", "key": {"at": at}, "create": {"n": n}, "update": {"n": n}}
+        assert node.request("POST", "/v1/transactions", json.dumps({"operations": [operation]})).status == 200
+    assert [row["n"] for row in db.get("readings?sort=at")] == [2, 3]
+
+
+def test_exports_and_imports_keep_microseconds(node, db, tmp_path):
+    for name in ("logs", "copies"):
+        assert declare(db, name, {"at": EXACT}).status == 201
+    db.put("logs/a", {"at": MOMENT})
+    (tmp_path / "logs.csv").write_text(command(node, "export", "logs", "--format=csv").stdout)
+    assert "cut" not in command(node, "import", "--collection=copies", tmp_path / "logs.csv").stdout
+    assert db.get("copies") == [{"id": "a", "at": MOMENT}]
+
+    command(node, "export", "logs", "--file", tmp_path / "logs.db")
+    with sqlite3.connect(tmp_path / "logs.db") as connection:
+        assert connection.execute("SELECT at FROM logs").fetchall() == [(MOMENT,)]
+        assert connection.execute("SELECT type FROM pragma_table_info('logs')").fetchall()[1] == ("DATETIME",)
+
+
+@pytest.mark.parametrize("fields, query", [({"at": TIME}, ""), ({"at": EXACT}, "formats=false&")])
+def test_an_undo_brings_microseconds_back(node, db, fields, query):
+    name = f"undone-{len(query)}"
+    assert declare(db, name, {"at": EXACT}).status == 201
+    db.put(f"{name}/a", {"at": MOMENT})
+    before = node.view()["commit"]
+    assert declare(db, name, fields, query).code == "documents_need_filling"
+    assert declare(db, name, fields, f"{query}existing=fill").json()["filled"] == 1
+    assert db.get(f"{name}/a")["at"] == "2026-03-01T09:00:00.123Z"
+
+    undo(node, name, "--to", before, "--declarations")
+    assert db.get(f"{name}/a")["at"] == db.send("PUT", f"{name}/b", {"at": MOMENT}).json()["at"] == MOMENT
+
+
+def test_a_dump_carries_the_mark(node, db):
+    for name, query in (("marked", "table=true"), ("unmarked", "table=true&formats=false")):
+        assert declare(db, name, {"owner": UUID}, query).status == 201
+    dumped = json.loads(command(node, "declarations", "dump").stdout)["collections"]
+    assert (dumped["marked"]["formats"], dumped["unmarked"]["formats"]) == (True, False)
+
+    swapped = json.dumps({"collections": {"marked": dumped["unmarked"], "unmarked": dumped["marked"]}})
+    assert "+ formats" in command(node, "declarations", "diff", "-", input=swapped, status=4).stdout
+    command(node, "declarations", "apply", "-", input=swapped)
+    command(node, "declarations", "diff", "-", input=swapped)
+    assert [db.send("POST", name, {"owner": ""}).status for name in ("marked", "unmarked")] == [201, 422]
