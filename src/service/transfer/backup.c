@@ -46,10 +46,13 @@ static bool read_schema_kind(struct slice *rest, struct backup_schema *schema) {
   if (!schema->is_unfinished && !take(rest, "true")) return false;
   if (!take(rest, ",")) return false;
   schema->is_extended = take(rest, "\"extended\"");
-  if (!schema->is_extended) return true;
-  if (!take(rest, ":")) return false;
-  schema->is_serial = take(rest, "\"serial\"");
-  return (schema->is_serial || take(rest, "true")) && take(rest, ",");
+  if (schema->is_extended) {
+    if (!take(rest, ":")) return false;
+    schema->is_serial = take(rest, "\"serial\"");
+    if ((!schema->is_serial && !take(rest, "true")) || !take(rest, ",")) return false;
+  }
+  schema->has_formats = take(rest, "\"formats\"");
+  return !schema->has_formats || take_value(rest, "true");
 }
 
 /* Reads the value of "unique", and the field "arrays" if it follows. */

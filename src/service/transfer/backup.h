@@ -63,10 +63,11 @@ enum {
 };
 
 /* A table has "table":true or "table":"unfinished" behind "strict":true. An extended table then has
- * "extended":true, or "extended":"serial" if its ids are serial. */
+ * "extended":true, or "extended":"serial" if its ids are serial. From version 11 on, "formats":true follows
+ * if the keywords of schema/formats.h act in the table. */
 struct backup_schema {
   enum schema_kind kind;
-  bool is_unfinished, is_extended, is_serial;
+  bool is_unfinished, is_extended, is_serial, has_formats;
 };
 
 enum backup_kind {

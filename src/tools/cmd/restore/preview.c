@@ -80,6 +80,7 @@ static bool add_schema_or_search(struct declarations *backup, const struct backu
   item->ends_table = !item->is_table; /* unlike a file, a backup always says what a schema is */
   item->is_extended = line->schema.is_extended;
   item->is_serial = line->schema.is_serial;
+  item->has_formats = line->schema.has_formats;
   bytes_append_slice(&item->json, text);
   return true;
 }
@@ -139,15 +140,9 @@ bool restore_preview_require_tables(const struct restore_preview *p, struct clie
 
 /* ---- Tables that have removed or renamed a field since the backup (transfer/restore_migration.h) ---- */
 
-static struct schema *new_schema(const struct declared *item) {
-  const struct slice text = slice_of_bytes(&item->json);
-  if (item->is_table) return item->is_extended ? schema_new_extended_table(text) : schema_new_table(text);
-  return item->is_strict ? schema_new_strict(text) : schema_new(text);
-}
-
 /* Returns NULL if the schema does not compile. */
 static struct schema *compile(const struct declared *item) {
-  struct schema *schema = new_schema(item);
+  struct schema *schema = declared_new_schema(item);
   const enum schema_result result = schema_compile(schema, &(size_t){SIZE_MAX});
   if (result == SCHEMA_VALID) return schema;
   schema_release(schema);
