@@ -14,9 +14,10 @@ from documents import Writer, documents, wait_same
 from last_release import FORWARD, NEW_PROTOCOL, OLD_BINARY, OLD_PROTOCOL, WITH_NEW_PROTOCOL, compare_states
 from last_release import finish_upgrade, of_old_nodes, restart_as, start_old_cluster, wait_protocol
 from members.test_standby import add_standby, wait_copied
+from old_data.formats import PHOTOS
 from old_data.make import use_every_feature, write_until_snapshot
 from process import BINARY, run
-from related import command
+from related import Database, command
 from test_old_data import check_searches, unpack
 
 EITHER = pytest.mark.parametrize("leading, other", [(OLD_BINARY, BINARY), (BINARY, OLD_BINARY)], ids=["old", "new"])
@@ -283,3 +284,21 @@ def test_the_package_does_not_close_a_cluster(open_cluster, tmp_path):
 
     assert node.request("PUT", "/v1/tokens/anyone", '{"may":"nothing"}').status == 200
     assert upgrade(on_network) == (True, "")
+
+
+@WITH_NEW_PROTOCOL
+def test_an_old_leader_gets_no_table_whose_microseconds_it_would_cut(make_cluster):
+    cluster = make_cluster(3, FORWARD)
+    start_old_cluster(cluster)
+    leader, (follower, _) = cluster.wait_formed()
+    Database(leader).put("photos/schema/current?table=true", PHOTOS)
+    restart_as(cluster, follower, BINARY)
+    cluster.make_leader(leader)
+
+    db = Database(follower)
+    assert db.send("PUT", "new/schema/current?table=true", PHOTOS).code == "cluster_too_old"
+    db.put("photos/schema/current?table=true", PHOTOS)
+    dumped = command(follower, "declarations", "dump").stdout
+    assert db.delete("photos/schema/current").status == 204
+    command(follower, "declarations", "apply", "-", input=dumped.replace('"x-digits"', '"x-note"'))
+    assert db.get("photos/schema/current") is not None

@@ -41,7 +41,7 @@ From history on, each has a backup. NAME.backup, as an argument, makes only the 
     tokens.backup                                  by 0.1.0-build3, in format 4, with the tokens
 
 0.1.0-build1 makes no backups. killed.py makes the folder `killed`, with clusters that were not shut down.
-progress.py makes progress.tar.xz, whose image is of version 12.
+progress.py makes progress.tar.xz, whose image is of version 12. formats.py makes `notes` and `formats`.
 
 A node of 0.1.0-build2 that wrote snapshots under load left members_lost.tar.xz: see test_damaged_member_list.py.
 
