@@ -154,7 +154,7 @@ const connect = (name) => new Coracle(cluster.leader.url).collection(name);
 function compareWith(other, name, schema, make, errorOf) {
   test(`the node agrees with ${other} on ${name}`, async (t) => {
     const collection = connect(name);
-    assert.equal((await collection.schema(schema)).warnings, undefined);
+    assert.equal((await collection.schema(schema, { strict: false })).warnings, undefined);
     let rejected = 0;
     for (let left = DOCUMENTS; left > 0; left -= BATCH) {
       const documents = Array.from({ length: Math.min(left, BATCH) }, make);
@@ -209,7 +209,7 @@ test("zod's patterns keep their flags, or are left out with a warning", async (t
 test('a zod schema describes its output, and a converted one stays as it is', async () => {
   const collection = connect('converted');
   const Note = z.object({ text: z.string(), stars: z.number().default(0) });
-  await collection.schema(Note);
+  await collection.schema(Note, { strict: false });
   await collection.add(Note.parse({ text: 'a', unknown: 1 }));
   const pathOf = (document) => collection.add(document).then(() => 'stored', ({ violation }) => violation.path);
   assert.deepEqual([await pathOf({ text: 'a' }), await pathOf({ text: 'a', stars: 1, txet: 'b' })], ['/stars', '/txet']);

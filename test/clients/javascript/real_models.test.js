@@ -217,7 +217,7 @@ test('a timestamp needs a time and a table, and has no default in any JSON Schem
   assert.deepEqual([z.toJSONSchema(model), jsonSchema(model, { table: false })].flatMap(defaultsIn), []);
   assert.throws(() => createdAt(z.date().default(started)), /has no default/);
   assert.deepEqual([model.parse({}), jsonSchema(model).required], [{}, ['created']]);
-  assert.match((await open('no-table').schema(model)).warnings[0], /"created" is a timestamp, which only a table sets/);
+  await assert.rejects(open('no-table').schema(model), /x-timestamp acts only in a table/);
 });
 
 test("another library's computed defaults stay out of a table too", (t) => {

@@ -23,7 +23,8 @@ from coracle import AsyncCoracle, Conflict, Coracle, CoracleError, Unavailable
 NDJSON = "application/x-ndjson"
 TIME = {"type": "string", "format": "date-time"}
 STAMPS = {event: {**TIME, "x-timestamp": event} for event in ("created", "updated")}
-BILLS = {"properties": {"state": {"enum": ["open", "paid"], "default": "open"}, "due": TIME, **STAMPS}}
+STRICT_BILLS = {"properties": {"state": {"enum": ["open", "paid"], "default": "open"}, "due": TIME}}
+BILLS = {"properties": STRICT_BILLS["properties"] | STAMPS}
 SENT, STORED_DUE = {"due": "2026-03-01T12:00:00+01:00"}, "2026-03-01T11:00:00.000Z"
 
 
@@ -98,7 +99,7 @@ def lose_the_body(proxy: Any, plain: Any) -> None:
 
 
 def test_a_strict_replay_succeeds_without_its_read(client: Any, run: Any, proxy: Any, plain: Any) -> None:
-    plain.schema(BILLS, strict=True)
+    plain.schema(STRICT_BILLS, strict=True)
     lose_the_body(proxy, plain)
     proxy.once("POST /v1/reads", 403)
     assert run(client(proxy.url)[plain.name].put("a", {"due": STORED_DUE}, **KEEPING)) == plain.get("a")
@@ -116,7 +117,7 @@ def test_a_replay_that_cannot_be_read_is_no_refusal(client: Any, run: Any, proxy
 
 @pytest.mark.parametrize("kind", ["strict", "table"])
 def test_add_all_recognises_its_completed_documents(client: Any, run: Any, proxy: Any, plain: Any, kind: str) -> None:
-    plain.schema(BILLS, **{kind: True})
+    plain.schema(BILLS if kind == "table" else STRICT_BILLS, **{kind: True})
     plain.put("other", {**SENT, "state": "paid"})
     proxy.once("POST", "lose")
     with pytest.raises(Conflict) as caught:

@@ -105,7 +105,8 @@ def fail_to_lock_at_once(client, name):
 def test_null_and_missing_objects(connect, name):
     call, fail = methods_of(connect(), name)
     schema = {"properties": {"owner": {"type": "string", "nullable": True}}, "required": ["owner"]}
-    check = call("schema", schema)
+    assert fail("schema", schema)["code"] == "invalid_schema"
+    check = call("schema", schema, strict=False)
     assert check["ignored"] == ["/properties/owner/nullable"] and len(check["warnings"]) == 1
     assert "warnings" not in call("schema", schema, nullable=True)
     assert "setTo" not in fail("patch", "a", {"other": None}, create=True)["message"]
