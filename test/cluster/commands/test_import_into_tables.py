@@ -361,7 +361,7 @@ def test_a_proposed_table_compares_its_stored_times(server: Any, tmp_path: Path)
 def test_a_proposed_table_lets_a_field_of_nulls_be_left_out(server: Any, tmp_path: Path) -> None:
     table = Table(server, tmp_path)
     table.load(as_json([{"id": "a", "always": None, "sometimes": None}, {"id": "b", "always": None}]))
-    proposal = table.run("schema", table.name, "--propose", status=0).stdout
+    proposal = table.run("schema", table.name, "--propose", "--table", status=0).stdout
     table.run("schema", table.name, "--set", "-", "--table", input=proposal, status=0)
     table.run("put", table.name, "c", "{}", status=0)
     assert table.documents()[-1] == {"id": "c", "always": None}

@@ -35,6 +35,11 @@ BREAKS = [
         "The field `undo` in the JSON of `drop`, `delete` and `patch` has the form `coracle undo NUMBER`, so run it as "
         "it is instead of parsing it.",
     ),
+    Break(
+        "reference/schemas", '"$goods/schema/current?dry_run=true"',
+        '"$goods/schema/current?dry_run=true&strict=false"',
+        "Add `table=true` or `strict=true`, or `strict=false` for the old meaning.",
+    ),
 ]  # fmt: skip
 
 ROOT = Path(__file__).resolve().parents[3]
