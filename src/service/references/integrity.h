@@ -19,7 +19,8 @@
  *     So an orphan can be patched. Nor does a put whose base is outdated: it fails in the log, and its
  *     request repeats it with the new version.
  *  8. A document of a referenced collection gets no time to live.
- *  9. A restore obeys only rules 1 and 8. It verifies its references at its end.
+ *  9. A restore obeys only rules 1 and 8, and its own form of rule 5 (transfer/restore_parents.h). Where it
+ *     must store a child first, it makes the reference unverified, and verifies it at its end.
  *
  * A delete:
  * 10. `cascade` deletes the children, and these rules then apply to their children.

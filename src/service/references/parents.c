@@ -45,7 +45,7 @@ void reference_name_in_error(const struct reference *r, struct slice other_id, s
 
 /* ---- One write ---- */
 
-/* Rule 9. A restore has marked its references as unverified. */
+/* Rule 9. A restore looks for the parents itself, since they may come after their children. */
 static bool is_restore(const struct exchange *x) {
   return x->call->write_origin.kind == ORIGIN_RESTORE;
 }
@@ -102,7 +102,7 @@ static enum integrity_verdict refuse_missing(const struct reference *r, struct s
   return INTEGRITY_REFUSES;
 }
 
-static enum integrity_verdict refuse_invalid(const struct reference *r, struct error *error) {
+enum integrity_verdict reference_refuse_invalid_value(const struct reference *r, struct error *error) {
   error_set(error, PROBLEM_REFERENCE_MISSING,
             "The field %.*s refers to %.*s, but its value is no id. Use the id of a document there, or null.",
             (int)r->field.n, r->field.at, (int)r->to.n, r->to.at);
@@ -117,7 +117,8 @@ enum integrity_verdict parents_check_value(const struct exchange *x, const struc
   const enum reference_value kind = reference_id_of_value(value, scratch);
   if (kind == REFERENCE_EMPTY) return INTEGRITY_HOLDS;
   if (kind == REFERENCE_INVALID)
-    return keeps_value(x, put, reference, value) ? INTEGRITY_HOLDS : refuse_invalid(reference, error);
+    return keeps_value(x, put, reference, value) ? INTEGRITY_HOLDS
+                                                 : reference_refuse_invalid_value(reference, error);
   const struct slice id = slice_of_bytes(scratch);
   if (slice_equal(id, put->id) && slice_equal(reference->to, put->collection)) return INTEGRITY_HOLDS;
 

@@ -55,6 +55,8 @@ struct slice reference_read(const struct reference *, struct slice document, siz
 /* Returns true if the document has this value in the reference's field, or another that names the same
  * parent. */
 bool reference_has_value(const struct reference *, struct slice document, struct slice value);
+/* Describes a value that is no id in *error, and returns INTEGRITY_REFUSES. */
+enum integrity_verdict reference_refuse_invalid_value(const struct reference *, struct error *);
 /* Sets the fields "reference" and "other_id" of an error. */
 void reference_name_in_error(const struct reference *, struct slice other_id, struct error *);
 

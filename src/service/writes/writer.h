@@ -70,6 +70,9 @@ struct bulk_writer {
    * each entry, which has the writes from `start` up to `end`. */
   void (*add_progress)(struct bulk_writer *, const struct exchange *, size_t start, size_t end,
                        struct command *);
+  /* A restore sets this. It is asked whenever a write's references are checked, and false makes the write a
+   * WRITER_VIOLATION. */
+  bool (*admits)(const struct exchange *, const struct write *, size_t *budget, struct error *);
   uint64_t names_index;        /* if the caller sets it, writes must pass tables/stale_names.h since then */
   struct write *writes;        /* owned */
   size_t ready_n, n, capacity; /* the first ready_n are the batch; the next one is being prepared */
