@@ -130,7 +130,7 @@ def check_procedures(operator: Operator, project: str) -> None:
     back_up, restore = steps("Restore")
     operator.type(back_up)
     operator.put_oar(0)
-    assert "Its checksum is right" in operator.type(restore)
+    assert " restored" in operator.type(restore)
     operator.check_cluster()
     assert operator.paste("echo nonsense | docker compose exec -T a coracle restore --check -").returncode == 1
 

@@ -156,7 +156,7 @@ static void draw_import(struct related *r, unsigned c, struct burst_call *call) 
   }
 }
 
-/* An old backup knows nothing of references, and may bring orphans. */
+/* An old backup knows nothing of references, and may have orphans. */
 static void draw_old_restore(struct related *r, struct burst_call *call) {
   bursts_set_restore(call);
   bytes_append_string(&call->body, "{\"coracle_backup\":1,\"revision\":1,\"documents\":1}\n");

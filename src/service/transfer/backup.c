@@ -120,6 +120,11 @@ static bool read_document(struct slice text, struct backup_line *line) {
   return line->value.n > 0;
 }
 
+static bool says_true(struct slice object, const char *name) {
+  struct slice value;
+  return json_member(object, name, &value) && slice_is(value, "true");
+}
+
 void backup_line_read(struct slice text, const uint8_t *seed, struct backup_line *line) {
   enum { SHORT_BYTES = 16 * 1024 }; /* the first line, the last, and those of tokens are shorter */
   struct json_error syntax;
@@ -142,10 +147,16 @@ void backup_line_read(struct slice text, const uint8_t *seed, struct backup_line
   if (json_member(object, "documents", &value)) slice_to_u64(value, &line->documents);
   if (json_member(object, "time", &value)) line->time = value;
   line->has_checksum = json_member(object, "checksum", &value);
-  if (json_member(object, "coracle_backup", &value) && slice_to_u64(value, &line->version))
+  if (json_member(object, "coracle_backup", &value) && slice_to_u64(value, &line->version)) {
     line->kind = BACKUP_FIRST;
-  else if (json_member(object, "end", &value) && slice_is(value, "true"))
+    line->has_parts = says_true(object, "parts");
+    line->is_partial = says_true(object, "partial");
+    if (json_member(object, "cluster", &value)) line->cluster = value;
+  } else if (says_true(object, "end")) {
     line->kind = BACKUP_LAST;
+  } else if (json_member(object, "part", &value)) {
+    line->kind = BACKUP_PART;
+  }
 }
 
 bool backup_time_read(struct slice time, uint64_t *wall_ms) {
@@ -180,15 +191,55 @@ static void add(struct backup_checksum *checksum, struct slice text, bool ends_l
   checksum->has_begun = true;
 }
 
-void backup_checksum_add(struct backup_checksum *checksum, struct slice piece) {
-  if (piece.n > 0) add(checksum, piece, false);
-}
-
-void backup_append_last_line(const struct backup_checksum *checksum, uint64_t documents, struct bytes *out) {
+static uint64_t digest(const struct backup_checksum *checksum) {
   XXH64_state_t state;
   load_state(checksum, &state);
+  return XXH64_digest(&state);
+}
+
+static void append_part_line(const struct backup_checksum *checksum, uint64_t number, struct bytes *out) {
+  bytes_printf(out, "{\"part\":%" PRIu64 ",\"checksum\":\"%016" PRIx64 "\"}\n", number, digest(checksum));
+}
+
+static void append_last_line(const struct backup_checksum *checksum, uint64_t documents, struct bytes *out) {
   bytes_printf(out, "{\"end\":true,\"documents\":%" PRIu64 ",\"checksum\":\"%016" PRIx64 "\"}\n", documents,
-               (uint64_t)XXH64_digest(&state));
+               digest(checksum));
+}
+
+/* Returns the length of the text up to the end of the part, or 0 if the part goes on behind the text. */
+static size_t find_end_of_part(const struct backup_writer *writer, struct slice text) {
+  const size_t last_at =
+      writer->part_bytes < BACKUP_PART_BYTES ? BACKUP_PART_BYTES - writer->part_bytes - 1 : 0;
+  if (!writer->has_parts || last_at >= text.n) return 0;
+  const char *line_end = memchr(text.at + last_at, '\n', text.n - last_at);
+  return line_end != NULL ? (size_t)(line_end + 1 - text.at) : 0;
+}
+
+void backup_writer_take(struct backup_writer *writer, struct bytes *piece) {
+  for (size_t at = 0; at < piece->n;) {
+    const struct slice rest = {(const char *)piece->data + at, piece->n - at};
+    const size_t n = find_end_of_part(writer, rest);
+    add(&writer->checksum, (struct slice){rest.at, n > 0 ? n : rest.n}, false);
+    if (n == 0) {
+      writer->part_bytes += rest.n;
+      return;
+    }
+
+    /* The inserted line begins the next part, whose checksum thus covers it. */
+    struct bytes line = {0};
+    append_part_line(&writer->checksum, ++writer->parts_n, &line);
+    writer->part_bytes = 0;
+    at += n;
+    bytes_reserve(piece, line.n);
+    memmove(piece->data + at + line.n, piece->data + at, piece->n - at);
+    memcpy(piece->data + at, line.data, line.n);
+    piece->n += line.n;
+    bytes_close(&line);
+  }
+}
+
+void backup_writer_end(const struct backup_writer *writer, uint64_t documents, struct bytes *out) {
+  append_last_line(&writer->checksum, documents, out);
 }
 
 void backup_verifier_take(struct backup_verifier *verifier, struct slice text,
@@ -196,13 +247,16 @@ void backup_verifier_take(struct backup_verifier *verifier, struct slice text,
   if (line->kind == BACKUP_FIRST || line->kind == BACKUP_LAST) verifier->has_checksum |= line->has_checksum;
   if (!verifier->has_checksum && verifier->checksum.has_begun) return;
   text = json_trim(text);
-  if (line->kind != BACKUP_LAST) {
-    add(&verifier->checksum, text, true);
-    return;
+
+  /* A checksum cannot cover its own line, so that line is compared as a whole. */
+  if (line->kind == BACKUP_PART || line->kind == BACKUP_LAST) {
+    struct bytes expected = {0};
+    if (line->kind == BACKUP_PART)
+      append_part_line(&verifier->checksum, ++verifier->parts_n, &expected);
+    else
+      append_last_line(&verifier->checksum, line->documents, &expected);
+    verifier->is_mismatch |= !slice_equal(text, json_trim(slice_of_bytes(&expected)));
+    bytes_close(&expected);
   }
-  /* The checksum cannot cover its own line, so that line is compared as a whole. */
-  struct bytes expected = {0};
-  backup_append_last_line(&verifier->checksum, line->documents, &expected);
-  verifier->is_mismatch |= !slice_equal(text, json_trim(slice_of_bytes(&expected)));
-  bytes_close(&expected);
+  if (line->kind != BACKUP_LAST) add(&verifier->checksum, text, true);
 }

@@ -1,8 +1,8 @@
 /* A backup has the documents, indexes, schemas and searches of all collections, a line each, and on request
  * the cluster's tokens. export.c writes it, restore_lines.c reads it.
  *
- *     {"coracle_backup":1,"revision":1234,"documents":2,"time":"2027-01-15T03:00:07.123Z",
- *      "checksum":"xxh64"}
+ *     {"coracle_backup":11,"revision":1234,"documents":2,"time":"2027-01-15T03:00:07.123Z",
+ *      "parts":true,"cluster":"01a299f8f45dc07ac111b3508326585d","checksum":"xxh64"}
  *     {"collection":"items","document":{"id":"a"}}
  *     {"collection":"items","text":"{\n  \"id\": 17\n}"}
  *     {"collection":"items","expires_in":27,"document":{"id":"b"}}
@@ -16,6 +16,7 @@
  *     {"collection":"notes","counter":17}
  *     {"collection":"notes","references":{"user":{"to":"users","on_delete":"cascade"}}}
  *     {"token":"shop","expires_in":7776000,"expires_at_ms":1806000000000,"record":"AQQAAB..."}
+ *     {"part":1,"checksum":"b1b930e4af3aa2ff"}
  *     {"end":true,"documents":2,"checksum":"5d1c0b7e42a6f39e"}
  *
  * A document has its own bytes. A document that goes over several lines stands as a string, or it would lose
@@ -26,6 +27,11 @@
  * announces it, so that its removal is noticed. Backups of version 0.1.0 have neither "time" nor "checksum".
  * The checksum finds damage, not forgery: BLAKE2b would make a backup much slower, and a forger could compute
  * it too.
+ *
+ * With "parts":true, the line that fills BACKUP_PART_BYTES is followed by the line of a part. That has the
+ * checksum of all lines before it, so a node can test each part before it stores any of it. The last line
+ * ends the last part. "cluster" is the id of the cluster that has made the backup. Both fields came with
+ * version 11, but a backup of that version may lack them.
  *
  * A client that may read only some collections gets a partial backup. Its first line also has
  * "partial":true and "rights_of":"NAME".
@@ -60,6 +66,7 @@ enum {
   BACKUP_VERSION_RELATIONS = 10,
   BACKUP_VERSION = 11,
   BACKUP_FRAME_BYTES_MAX = 256, /* of the line of a document, beside the document */
+  BACKUP_PART_BYTES = 64 * 1024,
 };
 
 /* A table has "table":true or "table":"unfinished" behind "strict":true. An extended table then has
@@ -80,6 +87,7 @@ enum backup_kind {
   BACKUP_COUNTER,    /* of serial ids; its value is a number */
   BACKUP_REFERENCES, /* its value is the text of store/references.h */
   BACKUP_TOKEN,
+  BACKUP_PART, /* the end of a part */
   BACKUP_LAST,
   BACKUP_UNKNOWN,
 };
@@ -99,7 +107,9 @@ struct backup_line {
   uint64_t version;            /* FIRST */
   struct slice time;           /* FIRST, in its quotes; n == 0: the line does not say it */
   uint64_t documents;          /* FIRST, LAST; 0 if a FIRST does not say it */
-  bool has_checksum;           /* FIRST: the line announces one; LAST: the line has one */
+  bool has_checksum;           /* FIRST: the line announces one; PART, LAST: the line has one */
+  bool has_parts, is_partial;  /* FIRST */
+  struct slice cluster;        /* FIRST, in its quotes; n == 0: the line does not say it */
 };
 
 /* Takes white space between the parts of the line. `seed` is for json_check(). */
@@ -122,16 +132,25 @@ struct backup_checksum {
   uint8_t state[88]; /* an XXH64_state_t, whose header stays in backup.c */
 };
 
-/* Adds a piece of a backup that is being written. */
-void backup_checksum_add(struct backup_checksum *, struct slice piece);
-/* Appends the last line of the backup whose other lines were added. */
-void backup_append_last_line(const struct backup_checksum *, uint64_t documents, struct bytes *out);
+/* Adds the checksums to a backup that is being written. The caller sets `has_parts`, and zeroes the rest. */
+struct backup_writer {
+  bool has_parts;
+  struct backup_checksum checksum;
+  uint64_t parts_n;  /* that have ended */
+  size_t part_bytes; /* of the next one, so far */
+};
+
+/* Takes the next piece, which may end anywhere, and inserts the lines of parts into it. */
+void backup_writer_take(struct backup_writer *, struct bytes *piece);
+/* Appends the last line of the backup whose other lines were taken. */
+void backup_writer_end(const struct backup_writer *, uint64_t documents, struct bytes *out);
 
 /* Checks a backup that is being read. Start with a zeroed struct. */
 struct backup_verifier {
   struct backup_checksum checksum;
-  bool has_checksum; /* the first line or the last says so; false for a backup of 0.1.0 */
-  bool is_mismatch;  /* the last line has come, and lacks the checksum or has another one */
+  uint64_t parts_n;  /* lines of parts so far */
+  bool has_checksum; /* a line says so; false for a backup of 0.1.0 */
+  bool is_mismatch;  /* the line of a part, or the last line, has lacked the checksum or had another one */
 };
 
 /* Takes the next line that is not blank, without a byte order mark. White space around the line does not

@@ -1,16 +1,18 @@
-/* A restore stores the documents, indexes, schemas and searches of a backup (backup.h), and its tokens.
+/* A restore stores the documents, indexes, schemas and searches of a backup (backup.h), and on request its
+ * tokens.
  *
  * The documents go into the log in batches, as those of an import do. But the restore has one answer for the
  * whole: when the last line has come, or at the first line that is wrong. Documents that were stored by then
- * stay, and the answer has their number. No restore deletes anything, and it may be repeated. The checksum is
- * in the last line, so a mismatch keeps only the last batch, the plain indexes, the schemas, the searches
- * and the tokens from being stored.
+ * stay, and the answer has their number. No restore deletes anything, and it may be repeated.
+ *
+ * Each part of a backup is tested before any of its lines is taken (restore_parts.h). A backup without parts
+ * has its only checksum in the last line, so its client must test that first, as `coracle restore` does.
  *
  * If the backup takes rights from clients without a token, that is stored before its first document. So a
- * closed cluster's documents are never open, even if the restore breaks off.
+ * closed cluster's documents are never open, even if the restore breaks off (restore_tokens.c).
  *
  * A line that conflicts with the cluster's documents or schemas does not end the restore
- * (restore_rejections.h).
+ * (restore_rejections.h). Nor does a child without its parent (restore_parents.h).
  *
  * Without existing=replace nothing is overwritten. The store has to be empty at first; if others write to it
  * meanwhile, their documents stay. In either case, a document or token that has expired since the backup is
@@ -112,10 +114,12 @@ static enum api_action finish(struct exchange *x, struct restore *r, size_t *bud
               r->promised, r->documents, r->has_ended ? " " IF_EDITED : "");
     return restore_stop(x, r, 0, &error);
   }
-  /* Each call continues with the first work that is left: postponed documents, indexes, settings, references,
-   * tokens. */
-  if (r->is_dry_run) return restore_respond_finished(x, r);
+  /* Each call continues with the first work that is left: the limit on "anyone" if no document has come,
+   * postponed documents, held children, indexes, settings, references, tokens. */
+  if (r->anyone.must_store && !r->is_dry_run) return restore_close_cluster(x, r);
   if (rejections_begin_round(&r->rejections, restore_scope_stored(&r->scope))) return API_WORKING;
+  if (restore_parents_begin_round(&r->parents)) return API_WORKING;
+  if (r->is_dry_run) return restore_respond_finished(x, r);
   if (r->declared_n < r->indexes_n) {
     r->declaration = restore_declaration_of(&r->indexes[r->declared_n]);
     return migrate_and_declare(x, r, budget);
@@ -165,18 +169,45 @@ static enum api_action store_as_unverified(struct exchange *x, struct restore *r
   return API_WAITING;
 }
 
+static void reject_write(const struct exchange *x, struct restore *r, const struct write *write,
+                         const struct error *error) {
+  rejections_add(&r->rejections, write->line, write->collection, write->id, error);
+  restore_parents_note_rejected(&r->parents, x, write);
+}
+
+/* The writer asks this about each document that its table has completed, and again before its proposal if the
+ * log has grown. prepare() deals with a refusal. */
+static bool admits(const struct exchange *x, const struct write *write, size_t *budget, struct error *error) {
+  struct restore *r = CONTAINER_OF(x->call->job, struct restore, job);
+  if (restore_only_compares(x, r, write)) {
+    const struct store_record *kept = store_get(replica_store(x->replica), write->collection, write->id);
+    if (kept != NULL && restore_parents_compares(&r->parents, x, write->collection))
+      restore_parents_compare(&r->parents, x, kept, draft_document(&write->draft));
+    return false;
+  }
+  const enum child_verdict verdict = restore_parents_judge(&r->parents, x, write, budget, error);
+  r->must_hold = verdict == CHILD_WAITS;
+  return verdict == CHILD_PASSES;
+}
+
 /* Continues to check the batch's next document. A violation of the schema rejects only its line. Sets
  * *is_full if the batch must be proposed without that document. */
 static enum api_action prepare(struct exchange *x, struct restore *r, struct bulk_writer *batch,
                                bool *is_full, size_t *budget) {
   const struct write *next = writer_next(batch);
   struct error error;
+  r->must_hold = false;
   const enum writer_status status = writer_prepare(batch, x, budget, &error);
   *is_full = status == WRITER_FULL;
   if (status == WRITER_MORE || status == WRITER_FULL) return API_WORKING;
   if (status == WRITER_REFUSED) return wait_or_stop(x, r, next->line, &error);
   assert(status == WRITER_VIOLATION);
-  rejections_add(&r->rejections, next->line, next->collection, next->id, &error);
+  if (restore_only_compares(x, r, next))
+    restore_count_kept(x, r, next->collection);
+  else if (r->must_hold)
+    restore_parents_hold(&r->parents, x, next);
+  else
+    reject_write(x, r, next, &error);
   writer_drop_next(batch);
   return API_WORKING;
 }
@@ -188,6 +219,7 @@ static void count_batch(const struct exchange *x, struct restore *r, struct bulk
     const enum document_outcome if_exists = r->replaces ? DOCUMENT_REPLACED : DOCUMENT_KEPT;
     restore_scope_count(&r->scope, x, write->collection, exists ? if_exists : DOCUMENT_CREATED);
     restore_migration_count(&r->settings.migration, write->collection, &write->draft.completed);
+    restore_parents_note_stored(&r->parents, x, write);
     writer_finish(batch, write);
   }
   writer_restart(batch);
@@ -204,7 +236,8 @@ static enum api_action propose_due(struct exchange *x, struct restore *r, size_t
   if (r->is_dry_run) count_batch(x, r, batch);
   if (batch->n == 0) r->states[at] = BATCH_OPEN;
   if (batch->n == 0 || r->is_dry_run) return API_WORKING;
-  const struct reference *verified = restored_references_suspend(&r->references, x, batch);
+  const struct reference *verified =
+      restored_references_suspend(&r->references, x, batch, restore_parents_may_leave_orphans(&r->parents));
   if (verified != NULL) return store_as_unverified(x, r, *verified);
   const enum writer_status status = writer_propose(batch, x, COMMAND_BATCH, &error);
   if (status == WRITER_READY) r->states[at] = BATCH_PROPOSED;
@@ -215,7 +248,7 @@ static enum api_action propose_due(struct exchange *x, struct restore *r, size_t
 static enum api_action propose(struct exchange *x, struct restore *r, size_t *budget) {
   const size_t full = r->filled;
   size_t proposed = 0, bytes = 0;
-  if (r->closes_first && !r->is_dry_run) return restore_close_cluster(x, r);
+  if (r->anyone.must_store && !r->is_dry_run) return restore_close_cluster(x, r);
   for (size_t i = 0; i < BATCHES_MAX; i++) {
     if (r->states[i] == BATCH_OPEN) continue;
     proposed++;
@@ -244,7 +277,7 @@ static void take_rejection(const struct exchange *x, struct restore *r, const st
               "backup has it twice.");
   else
     outcome_to_error(operation->outcome, operation->record, &error);
-  rejections_add(&r->rejections, write->line, write->collection, write->id, &error);
+  reject_write(x, r, write, &error);
 }
 
 static size_t count_applied_entries(const struct bulk_writer *batch) {
@@ -301,7 +334,10 @@ static void take_entry(const struct exchange *x, struct restore *r, const struct
       take_rejection(x, r, &writes[i], &result->operations[i]);
     if (outcome == STORE_CREATED || outcome == STORE_REPLACED) {
       restore_migration_count(&r->settings.migration, writes[i].collection, &writes[i].draft.completed);
+      restore_parents_note_stored(&r->parents, x, &writes[i]);
       if (r->revision_before == 0) r->revision_before = result->revision - 1;
+    } else if (outcome == STORE_EXISTS && r->keeps) {
+      restore_parents_note_rejected(&r->parents, x, &writes[i]); /* another client's row has its id now */
     }
     writer_finish(batch, &writes[i]);
   }
@@ -434,7 +470,9 @@ static enum api_action end_lines(struct exchange *x, struct restore *r, enum imp
   if (found == IMPORT_PART) return API_NEEDS_BODY;
   if (found == IMPORT_LONG && r->has_begun) {
     error_set_too_large(&error, x->api);
-    return restore_stop(x, r, r->reader.number + 1, &error);
+    const struct import_reader *finder =
+        r->parts.reads_ahead && !r->parts.has_ended ? &r->parts.ahead : &r->reader;
+    return restore_stop(x, r, finder->number + 1, &error);
   }
   if (found == IMPORT_UTF_16)
     restore_reject(&error, "The backup is UTF-16; save the file as UTF-8 and restore it again.");
@@ -455,8 +493,24 @@ static bool must_propose(const struct restore *r, enum import_found found, size_
   return true;
 }
 
+/* Finds the next line, once its part has been tested. */
+static enum import_found find_line(struct exchange *x, struct restore *r, size_t *budget,
+                                   struct slice *text) {
+  const size_t bytes_max = line_bytes_max(x->api);
+  const enum import_found tested = restore_parts_test_next(&r->parts, x, &r->reader, bytes_max, budget);
+  return tested == IMPORT_DOCUMENT ? import_reader_next(&r->reader, x->call, bytes_max, budget, text)
+                                   : tested;
+}
+
+static enum api_action stop_at_damage(struct exchange *x, struct restore *r) {
+  struct error error;
+  error_set(&error, PROBLEM_INVALID_BACKUP,
+            "The part up to line %" PRIu64 " was not restored. " WRONG_CHECKSUM, r->parts.ahead.number);
+  return restore_stop(x, r, r->reader.number + 1, &error);
+}
+
 /* Reads a new line only when no earlier work is left: a due batch, a unique index, a document's check against
- * its schema, the open document, or a postponed one. */
+ * its schema, the open document, a postponed one, or a held child. */
 static enum api_action take_lines(struct exchange *x, struct restore *r, size_t *budget) {
   for (size_t i = 0; i < BATCHES_MAX; i++)
     if (r->states[i] == BATCH_DUE) return propose_due(x, r, i, budget);
@@ -464,6 +518,7 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
     struct error error;
     struct bulk_writer *batch = &r->batches[r->filled];
     const struct postponed_document *due = rejections_peek_due(&r->rejections);
+    const struct postponed_document *child = restore_parents_peek_due(&r->parents);
     bool is_fine = true;
     if (r->counter.collection.n > 0) return raise_counter(x, r);
     if (r->declaration.name.n > 0)
@@ -477,13 +532,19 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
       is_fine = restore_continue_document(x, r, budget, &error);
       if (!is_fine && !r->document.is_setting) r->documents--;
     } else if (due != NULL) {
-      if (writer_is_full(batch, due->text.n)) return propose(x, r, budget);
+      if (writer_is_full(batch, due->text_bytes)) return propose(x, r, budget);
       budget_spend(budget, IMPORT_LINE_UNITS);
       restore_take_due_document(r, due);
+      rejections_drop_due(&r->rejections);
+    } else if (child != NULL) {
+      if (writer_is_full(batch, child->text_bytes)) return propose(x, r, budget);
+      budget_spend(budget, IMPORT_LINE_UNITS);
+      restore_take_due_document(r, child);
+      restore_parents_drop_due(&r->parents);
     } else {
-      struct slice text;
-      const enum import_found found =
-          import_reader_next(&r->reader, x->call, line_bytes_max(x->api), budget, &text);
+      struct slice text = {0};
+      const enum import_found found = find_line(x, r, budget, &text);
+      if (r->parts.is_damaged) return stop_at_damage(x, r);
       if (found == IMPORT_MORE) break;
       if (must_propose(r, found, text.n)) return propose(x, r, budget);
       if (found != IMPORT_DOCUMENT || r->reader.form == IMPORT_VALUES) return end_lines(x, r, found, budget);
@@ -497,8 +558,9 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
     }
     /* A line that was cut off is no mistake of its own: finish() says what is missing. */
     const bool is_cut_off = r->is_unended && r->has_begun && !r->has_ended;
+    const bool is_in_rounds = r->rejections.rounds > 0 || r->parents.rounds > 0;
     if (!is_fine && !is_cut_off)
-      return restore_stop(x, r, r->rejections.rounds > 0 ? r->document.line : r->reader.number, &error);
+      return restore_stop(x, r, is_in_rounds ? r->document.line : r->reader.number, &error);
   }
   return API_WORKING;
 }
@@ -516,10 +578,10 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
     return API_WORKING;
   }
   const enum api_action action = take_lines(x, r, budget);
-  import_reader_make_room(&r->reader, x->call, action == API_NEEDS_BODY);
+  restore_parts_make_room(&r->parts, &r->reader, x->call, action == API_NEEDS_BODY);
   job->bytes = r->document.text.capacity + r->rejections.held_bytes + r->rejections.list.capacity +
                ARRAY_BYTES(r->scope.counts) + restored_settings_memory_bytes(&r->settings) +
-               restored_references_memory_bytes(&r->references);
+               restored_references_memory_bytes(&r->references) + restore_parents_memory_bytes(&r->parents);
   for (size_t i = 0; i < BATCHES_MAX; i++) job->bytes += writer_memory_bytes(&r->batches[i]);
   return action;
 }
@@ -531,7 +593,10 @@ static void release(struct job *job) {
   bytes_close(&r->document.text);
   json_checker_free(r->document.checker);
   rejections_close(&r->rejections);
+  restore_parents_close(&r->parents);
   restore_scope_close(&r->scope);
+  bytes_close(&r->anyone.wanted.collections);
+  bytes_close(&r->anyone.limit.collections);
   restored_references_close(&r->references, job->replica);
   restored_settings_close(&r->settings, job->replica);
   for (size_t i = 0; i < BATCHES_MAX; i++) writer_clear(&r->batches[i]);
@@ -553,6 +618,7 @@ const struct parameter restore_parameters[] = {
      .allowed = "fail (the default), replace or keep", .body_types = API_STREAMED_TYPES,
      .wrong_type = ONLY_FOR_IMPORTS},
     {"tokens", .kind = PARAMETER_BOOLEAN},
+    {"same_ids", .kind = PARAMETER_BOOLEAN},
     {"edited", .kind = PARAMETER_BOOLEAN},
     {"collections", .kind = PARAMETER_TEXT, .read = restore_read_collection_list},
     {"declare", .kind = PARAMETER_TEXT, .read = restore_read_collection_list},
@@ -560,13 +626,25 @@ const struct parameter restore_parameters[] = {
     {0},
 };
 
+bool restore_validate(struct exchange *x) {
+  /* A leader of this release runs the restore itself. */
+  return x->view->role == CORACLE_RAFT_LEADER ||
+         require_current_nodes(x, "would restore removed tokens, and children without their parents. Upgrade "
+                                  "that node, or let an upgraded one lead with 'coracle lead'");
+}
+
 enum api_action backup_post(struct exchange *x) {
   static const struct job_type type = {step, result, release};
   const bool keeps = parameter_equals(x, "existing", "keep");
-  const bool takes_no_tokens = keeps || parameter_is_given(x, "collections");
-  if (takes_no_tokens && parameter_equals(x, "tokens", "true")) {
+  const bool takes_tokens = parameter_equals(x, "tokens", "true");
+  const bool has_same_ids = parameter_equals(x, "same_ids", "true");
+  if (takes_tokens && (keeps || parameter_is_given(x, "collections"))) {
     parameter_reject_value(x, slice_of("tokens"), slice_of("true"),
                            "only false with existing=keep or collections");
+    return API_RESPONDED;
+  }
+  if (has_same_ids && !keeps) {
+    parameter_reject_value(x, slice_of("same_ids"), slice_of("true"), "true only with existing=keep");
     return API_RESPONDED;
   }
   if (!keeps && parameter_is_given(x, "declare")) {
@@ -576,7 +654,7 @@ enum api_action backup_post(struct exchange *x) {
   }
   /* A restore stores no progress, so it could not keep the promise of a key. */
   if (!idempotency_require_no_key(x, "A restore takes no Idempotency-Key; leave it out.") ||
-      !import_admit_request(x, line_bytes_max(x->api)))
+      !import_admit_request(x, line_bytes_max(x->api) + RESTORE_PART_AHEAD_BYTES))
     return API_RESPONDED;
   struct restore *r = memory_zalloc(sizeof *r);
   rejections_init(&r->rejections);
@@ -584,6 +662,7 @@ enum api_action backup_post(struct exchange *x) {
   restored_settings_init(&r->settings);
   for (size_t i = 0; i < BATCHES_MAX; i++) {
     r->batches[i].spans_entries = true;
+    r->batches[i].admits = admits;
     r->batches[i].names_index = replica_last_proposal(x->replica);
   }
   r->replaces = parameter_equals(x, "existing", "replace");
@@ -592,7 +671,12 @@ enum api_action backup_post(struct exchange *x) {
   r->scope.counts_each = r->is_dry_run;
   bytes_append_slice(&r->scope.chosen, parameter_text(x, "collections"));
   bytes_append_slice(&r->scope.declared, parameter_text(x, "declare"));
-  r->skips_tokens = takes_no_tokens || parameter_equals(x, "tokens", "false");
+  r->takes_tokens = takes_tokens;
+  r->has_same_ids = has_same_ids;
   r->is_edited = parameter_equals(x, "edited", "true");
+  restore_parents_init(&r->parents);
+  r->parents.scope = &r->scope;
+  r->parents.replaces = r->replaces;
+  r->parents.is_dry_run = r->is_dry_run;
   return job_begin(x, &r->job, &type);
 }

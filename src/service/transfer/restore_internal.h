@@ -5,6 +5,8 @@
 #include "declarations/index.h"
 #include "transfer/backup.h"
 #include "transfer/import.h"
+#include "transfer/restore_parents.h"
+#include "transfer/restore_parts.h"
 #include "transfer/restore_references.h"
 #include "transfer/restore_rejections.h"
 #include "transfer/restore_scope.h"
@@ -15,6 +17,9 @@ enum {
 };
 
 #define IF_EDITED "If you edited the backup on purpose, use edited=true."
+#define WRONG_CHECKSUM                                                                                       \
+  "The checksum is wrong or missing, so the backup was changed or damaged. Restore another "                 \
+  "backup. " IF_EDITED
 #define WHERE_TO_GET_ONE "To make a backup, GET /v1/collections as application/x-ndjson."
 
 /* The meaning of the next result. */
@@ -43,7 +48,8 @@ struct restore {
   bool replaces;       /* ?existing=replace */
   bool keeps;          /* ?existing=keep */
   bool is_dry_run;     /* ?dry_run=true */
-  bool skips_tokens;   /* ?tokens=false, existing=keep, or chosen collections */
+  bool takes_tokens;   /* ?tokens=true */
+  bool has_same_ids;   /* ?same_ids=true */
   bool is_edited;      /* ?edited=true */
   bool has_read_store; /* the store may take the backup */
   enum awaited awaited;
@@ -51,7 +57,7 @@ struct restore {
 
   /* The body. */
   struct import_reader reader;
-  struct backup_verifier verifier;
+  struct restore_parts parts;
   bool is_unended;              /* the body has ended within the last line that was taken */
   bool has_begun, has_ended;    /* the first line has come, and the last */
   uint64_t documents, promised; /* that have come, and that there are by the last line, or else the first */
@@ -103,6 +109,8 @@ struct restore {
 
   struct restored_settings settings;
   struct restored_references references;
+  struct restore_parents parents;
+  bool must_hold; /* the write that the writer has just refused only waits for a parent */
 
   /* Tokens come last, when all else is stored: the client's own rights may end with them. */
   struct restored_token {
@@ -114,11 +122,19 @@ struct restore {
   size_t tokens_n, tokens_capacity;
   size_t tokens_done, tokens_proposed; /* done <= proposed <= n; those between wait for their result */
   size_t names_added;                  /* of tokens that are not there yet */
-  bool closes_first;                   /* "anyone" has yet to be stored, before the documents */
-  size_t anyone_at;                    /* its position in `tokens` */
-  bool has_own_grant;                  /* the client has no token, and keeps its rights for this restore */
-  uint64_t closed_revision;            /* of "anyone", once it is stored */
+  size_t tokens_left_out;              /* of the backup's, without ?tokens=true */
   bool is_at_tokens;                   /* all else is stored */
+
+  /* The backup's permissions for clients without a token. They can only narrow the cluster's. */
+  struct {
+    bool is_in_backup;
+    struct grant wanted; /* the backup's; its collections are owned */
+    struct grant limit;  /* the part of the cluster's that the backup has too; likewise */
+    bool is_wider;       /* the backup allows something that the cluster does not */
+    bool must_store;     /* `limit` has yet to be stored, before anything else */
+    uint64_t revision;   /* of `limit`, once it is stored */
+    bool has_own_grant;  /* the client has no token, and keeps its rights for this restore */
+  } anyone;
 
   /* The restore ends early, once the batches in the log have their results. */
   bool is_stopped;
@@ -142,10 +158,10 @@ enum api_action restore_respond_finished(struct exchange *, const struct restore
 
 /* ---- restore_tokens.c ---- */
 
-/* Keeps the token of a line for the end. */
+/* Keeps the token of a line for the end, or leaves it out. The line of "anyone" may set `must_store`. */
 bool restore_add_token(const struct exchange *, struct restore *, const struct backup_line *line,
                        struct error *);
-/* Stores the rights of clients without a token. */
+/* Stores the backup's limit on clients without a token. */
 enum api_action restore_close_cluster(struct exchange *, struct restore *);
 /* A client without a token has just taken its own rights away. It keeps them until the restore ends. */
 void restore_note_closed(struct exchange *, struct restore *, uint64_t revision);
@@ -158,11 +174,15 @@ enum api_action restore_finish_tokens(struct exchange *, struct restore *);
 
 /* Takes a line that is not blank. Returns false if it is wrong, as *error says. */
 bool restore_take_line(const struct exchange *, struct restore *, struct slice text, struct error *);
-/* Makes a postponed document the open one again. */
+/* Makes a copy of a postponed document the open one. */
 void restore_take_due_document(struct restore *, const struct postponed_document *due);
 /* Continues with the open document: checks it, takes it out of its string, checks the result, and puts it
  * into the batch. False: the document cannot be stored, as *error says. */
 bool restore_continue_document(struct exchange *, struct restore *, size_t *budget, struct error *);
+/* Returns true if existing=keep must not store the write, which is in a batch only to be compared. */
+bool restore_only_compares(const struct exchange *, struct restore *, const struct write *);
+/* Counts a document that the cluster has already, unless its collection is left out. */
+void restore_count_kept(const struct exchange *, struct restore *, struct slice collection);
 /* The result points into the index's names. */
 struct index_declaration restore_declaration_of(const struct restored_index *index);
 

@@ -6,8 +6,6 @@
 #include "schema/migration.h"
 #include "transfer/import.h"
 
-enum { REFERENCES_TEXT_BYTES_MAX = 16 * 1024 }; /* of one collection, whose indexes limit their number */
-
 struct waiting_reference {
   uint64_t line; /* 0 if it is the cluster's own, and is only verified */
   char collection[COLLECTION_BYTES_MAX + 1], field[MEMBER_BYTES_MAX + 1], to[COLLECTION_BYTES_MAX + 1];
@@ -80,14 +78,15 @@ bool restored_references_add(struct restored_references *s, const struct exchang
 }
 
 const struct reference *restored_references_suspend(struct restored_references *s, const struct exchange *x,
-                                                    const struct bulk_writer *batch) {
+                                                    const struct bulk_writer *batch, bool may_have_orphans) {
   const struct reference_set *newest = replica_newest_references(x->replica);
   if (references_all(newest).n == 0) return NULL;
-  for (size_t i = 0; i < batch->n; i++) {
+  for (size_t i = 0; i < batch->ready_n; i++) {
     const struct slice collection = batch->writes[i].collection;
     if (i > 0 && slice_equal(collection, batch->writes[i - 1].collection)) continue;
     const struct reference_list list = references_from(newest, collection);
     for (size_t k = 0; k < list.n; k++) {
+      if (!list.at[k]->is_unverified && !may_have_orphans) continue;
       reference_suspension_add(&s->suspension, x, list.at[k]);
       if (!list.at[k]->is_unverified) return list.at[k];
     }

@@ -1,12 +1,14 @@
-/* The references of a restore. A backup is in the order of names, so children may come before their parents.
- * Before it writes to a collection, the restore therefore stores the collection's references as unverified,
- * and suspends their verification. At its end it declares the backup's references, and verifies the others.
- * Orphans stay, and leave their reference unverified. */
+/* The references of a restore. Some children may be stored before their parents (restore_parents.h). Before
+ * it writes those, the restore stores their collection's references as unverified. It suspends the
+ * verification of all unverified references under which it writes. At its end it declares the backup's
+ * references, and verifies the suspended ones. A reference that has orphans then stays unverified. */
 #ifndef CORACLE_TRANSFER_RESTORE_REFERENCES_H
 #define CORACLE_TRANSFER_RESTORE_REFERENCES_H
 
 #include "declarations/declaration.h"
 #include "transfer/restore_rejections.h"
+
+enum { REFERENCES_TEXT_BYTES_MAX = 16 * 1024 }; /* of one collection, whose indexes limit their number */
 
 struct restored_references {
   struct reference_suspension suspension;
@@ -29,10 +31,10 @@ size_t restored_references_memory_bytes(const struct restored_references *);
 /* Keeps the references of a line for the end. */
 bool restored_references_add(struct restored_references *, const struct exchange *, uint64_t line,
                              struct slice collection, struct slice text, struct error *);
-/* Suspends the references of the batch's collections. Returns one that must first be stored as unverified, or
- * NULL if the batch may be proposed in this step. */
+/* Suspends the references of the batch's collections, but verified ones only if it `may_have_orphans`.
+ * Returns one that must first be stored as unverified, or NULL if the batch may be proposed in this step. */
 const struct reference *restored_references_suspend(struct restored_references *, const struct exchange *,
-                                                    const struct bulk_writer *batch);
+                                                    const struct bulk_writer *batch, bool may_have_orphans);
 /* A document of the collection is kept. An interrupted restore may have stored it, so the collection's
  * unverified references are verified at the end too. */
 void restored_references_note_kept(struct restored_references *, const struct exchange *,

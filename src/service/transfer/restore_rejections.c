@@ -1,25 +1,43 @@
 #include "transfer/restore_rejections.h"
 
+#include <stdlib.h>
+
+#include "base/memory.h"
+
 enum {
   RESTORE_LISTED_MAX = 1000,
   POSTPONED_BYTES_MAX = 8 * 1024 * 1024,
   ROUNDS_MAX = 16,
 };
 
+void postponed_document_init(struct postponed_document *document, const struct write *write,
+                             uint64_t wall_ms) {
+  *document =
+      (struct postponed_document){.line = write->line, .lasts_ms = write->lasts_ms, .since_ms = wall_ms};
+  document->collection_bytes = write->collection.n;
+  document->text_bytes = write->text.n;
+  document->copy = memory_alloc(write->collection.n + write->text.n);
+  memcpy(document->copy, write->collection.at, write->collection.n);
+  memcpy(document->copy + write->collection.n, write->text.at, write->text.n);
+}
+
+void postponed_document_close(struct postponed_document *document) {
+  free(document->copy);
+}
+
+size_t postponed_document_memory_bytes(const struct postponed_document *document) {
+  return sizeof *document + document->collection_bytes + document->text_bytes;
+}
+
 void rejections_init(struct rejections *r) {
   *r = (struct rejections){.postponed = QUEUE_OF(struct postponed_document),
                            .due = QUEUE_OF(struct postponed_document)};
 }
 
-static size_t memory_of(const struct postponed_document *document) {
-  return sizeof *document + document->collection.capacity + document->text.capacity;
-}
-
 static void drop_last(struct rejections *r, struct queue *documents) {
   struct postponed_document *document = queue_at(documents, documents->n - 1);
-  r->held_bytes -= memory_of(document);
-  bytes_close(&document->collection);
-  bytes_close(&document->text);
+  r->held_bytes -= postponed_document_memory_bytes(document);
+  postponed_document_close(document);
   queue_pop_last(documents);
 }
 
@@ -63,12 +81,8 @@ void rejections_append_fields(const struct rejections *r, struct bytes *out) {
 bool rejections_postpone(struct rejections *r, const struct write *write, uint64_t wall_ms) {
   if (r->is_last_round || r->held_bytes >= POSTPONED_BYTES_MAX) return false;
   struct postponed_document *document = queue_push(&r->postponed);
-  document->line = write->line;
-  document->lasts_ms = write->lasts_ms;
-  document->since_ms = wall_ms;
-  bytes_append_slice(&document->collection, write->collection);
-  bytes_append_slice(&document->text, write->text);
-  r->held_bytes += memory_of(document);
+  postponed_document_init(document, write, wall_ms);
+  r->held_bytes += postponed_document_memory_bytes(document);
   return true;
 }
 

@@ -11,9 +11,15 @@
 
 struct postponed_document {
   uint64_t line;
-  uint64_t lasts_ms, since_ms;   /* its time to live, and the Unix time from which that counts */
-  struct bytes collection, text; /* owned */
+  uint64_t lasts_ms, since_ms; /* its time to live, and the Unix time from which that counts */
+  char *copy;                  /* the name of its collection, and then its text; owned */
+  size_t collection_bytes, text_bytes;
 };
+
+/* Copies the write. `wall_ms` is the time from which its time to live counts. */
+void postponed_document_init(struct postponed_document *, const struct write *, uint64_t wall_ms);
+void postponed_document_close(struct postponed_document *);
+size_t postponed_document_memory_bytes(const struct postponed_document *);
 
 struct rejections {
   uint64_t n;         /* lines that are rejected for good */

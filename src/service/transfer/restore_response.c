@@ -19,14 +19,14 @@ enum api_action restore_respond_stopped(struct exchange *x, const struct restore
   if (r->error_line > 0) snprintf(where, sizeof where, "Line %" PRIu64 ": ", r->error_line);
   const char *repeat = r->replaces || r->keeps ? "" : "; to repeat the restore, use existing=replace";
   const char *rights = "";
-  if (r->closed_revision != 0 && !r->is_at_tokens)
+  if (r->anyone.revision != 0 && !r->is_at_tokens)
     rights = " Clients without a token now have only the backup's rights, so you may need 'sudo coracle "
              "restore' on a node's host.";
   if (stored > 0)
     snprintf(what_is_stored, sizeof what_is_stored, " %" PRIu64 " documents are stored%s.", stored, repeat);
   else if (error->problem == PROBLEM_OUTCOME_UNKNOWN)
     snprintf(what_is_stored, sizeof what_is_stored, " Some documents may be stored%s.", repeat);
-  else if (r->closed_revision != 0)
+  else if (r->anyone.revision != 0)
     snprintf(what_is_stored, sizeof what_is_stored, " No document was stored%s.", repeat);
   if (!x->call->body_ended) x->call->keep_alive = false;
   x->response.keep_alive = x->call->keep_alive;
@@ -47,6 +47,12 @@ enum api_action restore_stop(struct exchange *x, struct restore *r, uint64_t lin
   }
   r->is_stopped = true;
   return r->job.proposals_n > 0 ? API_WAITING : restore_respond_stopped(x, r);
+}
+
+static void append_permissions(const char *name, const struct grant *grant, struct bytes *out) {
+  field_open_nested(out, name, "{");
+  access_append_rights(out, grant);
+  bytes_append_string(out, "}");
 }
 
 enum api_action restore_respond_finished(struct exchange *x, const struct restore *r) {
@@ -72,13 +78,16 @@ enum api_action restore_respond_finished(struct exchange *x, const struct restor
   restore_scope_append_fields(&r->scope, r->keeps, &body);
   if (r->is_dry_run) {
     field_bool(&body, "dry_run", true);
-    field_text(
-        &body, "dry_run_note",
-        "Unique values, orphans, free space and the backup's declarations were not checked, so the restore "
-        "may store less.");
+    field_text(&body, "dry_run_note",
+               "Unique values, free space and the backup's declarations were not checked, so the restore "
+               "may store less.");
   }
   restored_settings_append_fields(&r->settings, &body);
   restored_references_append_fields(&r->references, &body);
+  if (r->anyone.must_store || r->anyone.revision != 0)
+    append_permissions("anyone_limited", &r->anyone.limit, &body);
+  if (r->anyone.is_wider) append_permissions("anyone_skipped", &r->anyone.wanted, &body);
+  if (r->tokens_left_out > 0) field_u64(&body, "tokens_left_out", r->tokens_left_out);
   if (r->tokens_n > 0) field_u64(&body, "tokens", r->tokens_n);
   if (r->tokens_n > 0 && !r->is_dry_run) {
     field_open_nested(&body, "token_outcomes", "{");
@@ -88,7 +97,7 @@ enum api_action restore_respond_finished(struct exchange *x, const struct restor
       bytes_printf(&body, ":\"%s\"", token_outcomes[r->tokens[i].outcome]);
     }
     bytes_append_string(&body, "}");
-    access_audit(x, "restores %zu tokens", r->tokens_n);
+    access_audit(x, "restores %zu token%s", r->tokens_n, r->tokens_n == 1 ? "" : "s");
   }
   if (rejections->n > 0) {
     response_begin_problem(&x->response, rejections->first.problem);

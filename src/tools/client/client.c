@@ -446,19 +446,6 @@ bool client_request_streamed(struct client *client, const char *method, const ch
   return client_send(client, call);
 }
 
-bool client_post_once(struct client *client, const char *path, const struct http_client_stream *stream) {
-  struct bytes headers = {0};
-  if (client->change.id[0] != '\0') bytes_printf(&headers, "Prefer: change=%s\r\n", client->change.id);
-  const struct http_client_call call = {.method = "POST",
-                                        .url = path,
-                                        .headers = bytes_text(&headers),
-                                        .timeout_ms = clock_stretch_ms(WRITE_TIMEOUT_MS),
-                                        .stream = stream};
-  const bool is_done = send_following_redirects(client, call);
-  bytes_close(&headers);
-  return is_done;
-}
-
 static bool rewind_empty_body(void *context) {
   (void)context;
   return true;

@@ -124,8 +124,6 @@ bool client_request(struct client *, const char *method, const char *path, const
  * to rewind, since a write is sent again if the leader has a new stamp. */
 bool client_request_streamed(struct client *, const char *method, const char *path,
                              const struct http_client_stream *);
-/* Posts a body that can be read only once. It is not numbered as an attempt, so it must not be repeated. */
-bool client_post_once(struct client *, const char *path, const struct http_client_stream *);
 /* Posts an empty body without a stamp, and takes the stamp from the leader's refusal. A large body then need
  * not be sent twice. A failure only costs that saving. */
 void client_fetch_stamp(struct client *, const char *path, const char *content_type);

@@ -29,12 +29,11 @@ static void read_first(struct backup_text *text, struct slice line, const struct
              value.at + 1);
   text->has_tokens = text->version == BACKUP_VERSION_TOKENS ||
                      (json_member(first, "tokens", &value) && slice_is(value, "true"));
-  text->is_partial = json_member(first, "partial", &value) && slice_is(value, "true");
+  text->is_partial = parsed->is_partial;
   text->is_of_token = json_member(first, "rights_of", &value) && !slice_is(value, "\"anyone\"");
 }
 
-/* Whether more lines cannot change the verdict. */
-static bool is_decided(const struct backup_text *text) {
+bool backup_text_is_decided(const struct backup_text *text) {
   switch (text->verdict) {
   case BACKUP_COMPRESSED:
   case BACKUP_UTF_16:
@@ -56,7 +55,7 @@ static void take_line(struct backup_text *text, struct slice line) {
   static const uint8_t seed[JSON_SEED_BYTES];
   struct backup_line parsed;
   line = body_without_bom(line);
-  if (json_trim(line).n == 0 || is_decided(text)) return;
+  if (json_trim(line).n == 0 || backup_text_is_decided(text)) return;
   if (text->last_line != 0) {
     text->verdict = BACKUP_TEXT_AFTER;
     return;
@@ -112,7 +111,7 @@ void backup_text_end(struct backup_text *text) {
 int backup_text_read(struct backup_text *text, int fd, uint64_t bytes_max) {
   char piece[READ_BYTES];
   int error = 0;
-  while (error == 0 && text->bytes < bytes_max && !is_decided(text)) {
+  while (error == 0 && text->bytes < bytes_max && !backup_text_is_decided(text)) {
     const ssize_t n = read(fd, piece, sizeof piece);
     if (n == 0) break;
     if (n > 0) backup_text_feed(text, (struct slice){piece, (size_t)n});
@@ -126,14 +125,13 @@ struct backup_fault backup_text_fault(const struct backup_text *text) {
 #define IF_EDITED "Restore another backup. If you edited this one on purpose, restore it with --edited"
   static const char *const texts[BACKUP_INTACT + 1] = {
       [BACKUP_EMPTY] = "is empty",
-      [BACKUP_COMPRESSED] = "is compressed: check it with gunzip -c FILE | coracle restore --check -, then "
-                            "restore it with gunzip -c FILE | coracle restore -",
+      [BACKUP_COMPRESSED] = "is compressed: restore it with gunzip -c FILE | coracle restore -",
       [BACKUP_UTF_16] = "is UTF-16; save it as UTF-8",
       [BACKUP_NO_HEADER] = "is not a backup: its first line is not a backup header. To load an export of one "
                            "collection, use 'coracle import'; see docs/import-export.md",
       [BACKUP_TRUNCATED] = "is truncated: its last line is missing, so documents may be missing too. Restore "
-                           "another backup. To restore this incomplete file anyway, run 'coracle restore - "
-                           "<FILE'",
+                           "another backup. To restore what is left, unchecked, run: (head -n -1 FILE; echo "
+                           "'{\"end\":true}') | coracle restore --edited -",
       [BACKUP_MISMATCH] = "was changed or damaged: its checksum is wrong or missing. " IF_EDITED,
       [BACKUP_MISCOUNTED] =
           "was changed or damaged: it has more or fewer documents than its last line says. " IF_EDITED,

@@ -39,6 +39,8 @@ struct backup_text {
 };
 
 void backup_text_feed(struct backup_text *, struct slice piece);
+/* Returns true if more lines cannot change the verdict. */
+bool backup_text_is_decided(const struct backup_text *);
 /* Takes a last line that lacks its line end, and releases the memory. The other fields stay valid. */
 void backup_text_end(struct backup_text *);
 /* Feeds the rest of a file or pipe, and ends the text. Stops early if that is no backup, or after `bytes_max`

@@ -201,7 +201,8 @@ def test_a_restore_raises_the_counter_first_and_never_lowers_it(make_cluster: Ma
     text = backup(source.node)
     assert text.startswith('{"coracle_backup":11,')
     assert restore(target.node, text.replace('"counter":20', '"counter":-1')).code == "invalid_backup"
-    assert restore(target.node, text[:text.index('{"collection":"items","document"')]).code == "incomplete_backup"
+    beginning = text[:text.index('{"collection":"items","document"')].replace('"parts":true,', "")  # as in format 10
+    assert restore(target.node, beginning).code == "incomplete_backup"
     assert '"counter":20' in backup(target.node)
     assert restore(target.node, text).status == 200
     assert target.post() == 21

@@ -85,9 +85,9 @@ def test_there_and_back_under_load(make_cluster, tmp_path):
     sums = []
     for number in range(3):
         first, *lines, last = (tmp_path / f"all{number}").read_bytes().splitlines()
-        found = [json.loads(line) for line in lines]
+        found = [json.loads(line) for line in lines if not line.startswith(b'{"part":')]
         sums.append(sum(d["document"]["amount"] for d in found if d["collection"] == "accounts"))
-        assert json.loads(first)["documents"] == json.loads(last)["documents"] == len(lines)
+        assert json.loads(first)["documents"] == json.loads(last)["documents"] == len(found)
     assert sums == [ACCOUNTS * AMOUNT] * 3
     assert (tmp_path / "all0").stat().st_mode & 0o777 == 0o600
     assert sorted(p.name for p in tmp_path.iterdir() if p.name.startswith("all")) == ["all0", "all1", "all2"]
@@ -130,11 +130,12 @@ def check_tokens(old, new):
     saved = leader.request("GET", ALL + "?tokens=true", headers=admin | {"Accept": NDJSON})
     assert saved.status == 200 and saved.body.count(b'{"token":') == 2
     # 503 tells a client to try again; on a busy machine a follower or the leader may say so.
+    query = "?existing=replace&tokens=true"
     status, answer = wait_until(
-        "it is restored", lambda: (a := post_backup(follower, saved.body, "?existing=replace"))[0] != 503 and a
+        "it is restored", lambda: (a := post_backup(follower, saved.body, query))[0] != 503 and a
     )
-    assert (status, answer.get("tokens")) == (200, 2), answer
-    wait_until("it is logged", lambda: any(n.logged("somebody without a token restores 2 tokens") for n in new))
+    assert (status, answer.get("tokens")) == (200, 1), answer
+    wait_until("it is logged", lambda: any(n.logged("somebody without a token restores 1 token") for n in new))
     for node in new:
         wait_until("it is closed", lambda n=node: n.get(ALL).status == 401)
         assert node.get(ALL, headers=admin).status == 200
@@ -227,14 +228,22 @@ def test_what_is_no_whole_backup(make_cluster, tmp_path):
         assert done.returncode == 1 and wanted in done.stderr, (name, done)
         assert collections_of(node) == {}, name
     status, answer = post_backup(node, cases["cut"][0])
-    assert (status, answer["code"], answer["stored"]) == (400, "incomplete_backup", 1000)
-    assert "1000 documents are stored" in answer["detail"]
+    tested_n = whole[:whole.rindex(b'{"part":')].count(b'"document":')
+    assert (status, answer["code"], answer["stored"]) == (400, "incomplete_backup", tested_n)
+    assert f"{tested_n} documents are stored" in answer["detail"] and 0 < tested_n < 1000
     # As Windows saves it: a mark in front, and other line ends.
     (tmp_path / "file").write_bytes(b"\xef\xbb\xbf" + whole.replace(b"\n", b"\r\n"))
     refused = run(tmp_path, "restore", "--node", node.address, tmp_path / "file")
     assert refused.returncode == 1 and "use --existing replace" in refused.stderr
     assert run(tmp_path, "restore", "--node", node.address, "--existing", "replace", tmp_path / "file").returncode == 0
     assert export_lines(node, "many") == make_lines(1000)
+
+    drop(node, "many")
+    (tmp_path / "FILE").write_bytes(cases["cut in a line"][0])
+    rescue = run(tmp_path, "restore", "--check", tmp_path / "FILE", status=1).stderr.partition("run: ")[2]
+    environment = clean_environment(tmp_path) | {"CORACLE_NODE": node.address}
+    subprocess.run(rescue.replace("coracle", BINARY), shell=True, cwd=tmp_path, env=environment, check=True)
+    assert collections_of(node) == {"many": whole[:-200].count(b"}}\n")}
 
 
 def test_a_backup_that_does_not_get_through(make_cluster, tmp_path):

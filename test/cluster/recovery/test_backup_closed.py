@@ -41,7 +41,8 @@ def test_a_restore_closes_the_cluster_first(source, make_cluster, tmp_path, end,
     leader, followers = cluster.wait_formed()
     with socket.create_connection((LOOPBACK, [*followers, leader][0].port), DEADLINE_S) as upload:
         upload.sendall(
-            b"POST /v1/collections HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/x-ndjson\r\n"
+            b"POST /v1/collections?edited=true HTTP/1.1\r\n"  # so the node does not wait for a checksum
+            b"Host: localhost\r\nContent-Type: application/x-ndjson\r\n"
             b"Content-Length: %d\r\n\r\n%s" % (sum(map(len, lines)), b"".join(lines[:-2]))
         )
         wait_until("a document", lambda: command(cluster, leader, "get", "items", "a", status=None).returncode == 0)
@@ -61,7 +62,8 @@ def test_the_option_closed_holds_in_backups_and_restores(source, make_cluster, t
     wait_until("it serves", lambda: closed[1].get("/readyz").status == 200)
     command(*source, "token", "set", "anyone", "--may", "write", "--yes")
     command(*source, "backup", "--tokens", tmp_path / "open")
-    assert "--closed" in command(*closed, "restore", tmp_path / "open", "--existing", "replace", status=1).stderr
+    said = command(*closed, "restore", tmp_path / "open", "--existing", "replace", "--tokens").stdout
+    assert "skipped. To allow it, run:\n  coracle token set anyone --may write\n" in said
     assert closed[1].get("/v1/collections/items/a").status == 401
 
     command(*closed, "backup", "--tokens", tmp_path / "closed")

@@ -76,9 +76,9 @@ def test_a_restore_names_the_tokens_that_it_changes(news, tmp_path):
         assert news("token", *words.split()).returncode == 0
     restore = "restore", tmp_path / "all", "--existing", "replace"
     before = news("token", "list").stdout
-    assert news(*restore, "--without-tokens").stdout.count("\n") == 1
+    assert news(*restore).stdout.splitlines()[1].startswith("4 tokens of the backup are left out.")
     assert news("token", "list").stdout == before
-    assert news(*restore).stdout.splitlines()[1:] == [
+    assert news(*restore, "--tokens").stdout.splitlines()[1:] == [
         "Tokens added: gone",
         "If you removed one of these since the backup, it works again; run 'coracle token remove NAME'.",
         "Tokens replaced by those of the backup: narrowed",

@@ -4,10 +4,11 @@ import json
 import os
 import re
 import subprocess
+from pathlib import Path
 
 import pytest
 from client import wait_until
-from process import run
+from process import BINARY, clean_environment, run
 
 ALL = "/v1/collections"
 NDJSON = {"Accept": "application/x-ndjson"}
@@ -65,7 +66,7 @@ def test_every_changed_letter_is_refused(saved, tmp_path):
 
 
 def test_checking_and_editing(saved, tmp_path):
-    """Goal: --check needs no cluster; an edited backup needs --edited; a pipe tells what it has stored."""
+    """Goal: --check needs no cluster; an edited backup needs --edited; a pipe is checked as a file is."""
     node, coracle, whole = saved
     first = json.loads(whole.splitlines()[0])
     assert run(tmp_path, "restore", "--check", tmp_path / "all", status=0).stdout == (
@@ -82,18 +83,41 @@ def test_checking_and_editing(saved, tmp_path):
     edited.write_bytes(b"".join(line for line in whole.splitlines(keepends=True) if b'"text"' not in line))
     assert "--edited" in run(tmp_path, "restore", "--check", edited, status=1).stderr
     with open(edited) as file:
-        assert CHANGED in coracle("restore", "--without-tokens", "-", stdin=file, status=1).stderr
+        assert CHANGED in coracle("restore", "-", stdin=file, status=1).stderr
     assert node.get(ALL).json() == []
     with subprocess.Popen(["cat", edited], stdout=subprocess.PIPE) as cat:
-        piped = coracle("restore", "--without-tokens", "-", stdin=cat.stdout, status=1)
-    assert "1 documents are stored" in piped.stderr and "use --edited" in piped.stderr and "=" not in piped.stderr
+        piped = coracle("restore", "-", stdin=cat.stdout, status=1)
+    assert CHANGED in piped.stderr and node.get(ALL).json() == []
     assert coracle("restore", "--existing=replace", "--edited", edited, status=0).stdout.startswith("1 document is")
+
+
+def size_of(descriptor):
+    try:
+        return descriptor.stat().st_size
+    except FileNotFoundError:  # the process has closed it
+        return 0
+
+
+def test_a_pipe_is_copied_to_a_private_file_without_a_name(saved, tmp_path):
+    node, coracle, whole = saved
+    (folder := tmp_path / "temporary").mkdir()
+    with subprocess.Popen([BINARY, "restore", "--node", node.address, "-"], stdin=subprocess.PIPE,
+                          env=clean_environment(tmp_path) | {"TMPDIR": str(folder)}) as restoring:
+        restoring.stdin.write(whole)
+        restoring.stdin.flush()
+        descriptors = Path(f"/proc/{restoring.pid}/fd")
+        (copy,) = wait_until("it is copied", lambda: [fd for fd in descriptors.iterdir() if size_of(fd) == len(whole)])
+        assert os.readlink(copy).startswith(str(folder)) and copy.stat().st_mode & 0o777 == 0o600
+        assert not list(folder.iterdir()) and node.get(ALL).json() == []
+    assert restoring.returncode == 0 and not list(folder.iterdir())
+    failed = coracle("restore", "-", input=whole.decode(), status=1, TMPDIR=str(tmp_path / "missing"))
+    assert "Set TMPDIR" in failed.stderr
 
 
 def test_the_command_advises_its_own_options(saved, tmp_path):
     _, coracle, _ = saved
-    advice = coracle("restore", tmp_path / "all", status=1).stderr
-    assert "use --without-tokens" in advice and "use --existing replace" in advice
+    advice = coracle("restore", "--tokens", tmp_path / "all", status=1).stderr
+    assert "leave out --tokens" in advice and "use --existing replace" in advice
     assert "coracle import" in coracle("restore", "-", input='{"id":"a"}\n', status=1).stderr
 
 

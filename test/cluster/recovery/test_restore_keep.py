@@ -4,7 +4,6 @@ Method: real nodes with related tables. A restore whose body is held back lets o
 
 import itertools
 import json
-import os
 import re
 import shlex
 import signal
@@ -25,6 +24,7 @@ from shop import CUSTOMER, INVOICE, declarations_of, declare_table, make_shop, n
 NDJSON = {"Content-Type": "application/x-ndjson"}
 KEEP = ("--existing", "keep")
 KEEP_PATH = "/v1/collections?existing=keep"
+UNCHECKED = "&edited=true"  # the node then stores the beginning of a part without waiting for its checksum
 MakeCluster = Callable[..., Cluster]
 
 
@@ -68,10 +68,10 @@ def test_a_cascade_returns_beside_live_writes_and_a_killed_leader(make_cluster: 
     live, *others = state_of(leader)
     revision = db.send("GET", "invoices/1").header("etag")
 
-    request = request_bytes("POST", KEEP_PATH, file.read_text(), NDJSON)
+    request = request_bytes("POST", KEEP_PATH + UNCHECKED, file.read_text(), NDJSON)
     with follower.connect() as connection:
         connection.send(request[:request.index(b'{"collection":"invoices","document":{"id": 5')])
-        wait_until("a part is stored", lambda: db.count("invoices") > 200)
+        wait_until("a part is stored", lambda: db.get("customers/1"))
         leader.kill()
     leader = cluster.wait_leader(cluster.running)
     follower = next(node for node in cluster.running if node is not leader)
@@ -90,13 +90,13 @@ def test_a_cascade_returns_beside_live_writes_and_a_killed_leader(make_cluster: 
     assert state_of(follower) == (old | live | added, *others) and not added.keys() & old.keys()
     assert db.send("GET", "invoices/1").header("etag") == revision
     assert follower.request("POST", KEEP_PATH, file.read_text(), NDJSON).json() == {
-        "documents": 0, "created": 0, "replaced": 0, "kept": len(old)}
+        "documents": 0, "created": 0, "replaced": 0, "kept": len(old), "tokens_left_out": 1}
 
 
 def test_a_write_during_the_restore_wins(node: Node) -> None:
     db, file = Database(node), back_up(node)
     db.delete("customers/1")
-    request = request_bytes("POST", KEEP_PATH, file.read_text(), NDJSON)
+    request = request_bytes("POST", KEEP_PATH + UNCHECKED, file.read_text(), NDJSON)
     cut = request.index(b'{"collection":"invoices","document"')
     with node.connect() as connection:
         connection.send(request[:cut])
@@ -112,15 +112,16 @@ def test_a_write_during_the_restore_wins(node: Node) -> None:
     assert node.request("POST", KEEP_PATH, twice, NDJSON).json()["kept"] == 1 and db.get("notes/b")["n"] == 1
 
 
-def test_a_taken_unique_value_is_reported_with_its_orphans(node: Node) -> None:
+def test_a_taken_unique_value_rejects_the_children_too(node: Node) -> None:
     db, file = Database(node), back_up(node)
     db.delete("customers/1")
     db.put("customers/9", {"email": "c1@example.com"})
-    assert "Unique values, orphans, free space" in command(node, "restore", file, *KEEP, "--dry-run").stdout
+    assert "Unique values, free space" in command(node, "restore", file, *KEEP, "--dry-run").stdout
     failed = command(node, "restore", file, *KEEP, status=1).stderr
-    assert "customers/1: " in failed and "The first orphans: 3, 6" in failed and "again with --existing keep" in failed
+    assert "customers/1: " in failed and "invoices/3: " in failed and "again with --existing keep" in failed
+    assert db.count("invoices") == 4
     db.put("customers/9", {"email": "c9@example.com"})
-    assert restore(node, file, *KEEP)["created"] == 1
+    assert restore(node, file, *KEEP)["created"] == 3
     assert not any("unverified" in reference for reference in node.get("/v1/references").json())
 
 
@@ -165,16 +166,13 @@ def test_the_undo_of_mere_declarations_keeps_later_ones(node: Node) -> None:
 
 @pytest.mark.parametrize("existing", ["keep", "replace"])
 def test_the_undo_keeps_the_declarations_that_others_make_meanwhile(node: Node, existing: str) -> None:
-    """Method: the backup comes through a pipe, and others declare while its last line is held back."""
-    db, lines = Database(node), back_up(node).read_bytes().splitlines(keepends=True)
-    padding = b"\n" * 200_000  # it pushes the lines through all buffers
+    """Method: others declare while the last line of the backup is held back."""
+    db, text = Database(node), back_up(node).read_text()
     command(node, "drop", "customers", "invoices", "--declarations", "--yes")
-    os.mkfifo(pipe := node.folder / "pipe")
-    words = ["restore", pipe, "--existing", existing, "--without-tokens", "--edited", "--yes", "--node", node.address]
-    restoring = begin(node.folder, *words)
-    with open(pipe, "wb") as stream:
-        stream.write(b"".join(lines[:-1]) + padding)
-        stream.flush()
+    request = request_bytes("POST", f"/v1/collections?existing={existing}{UNCHECKED}", text, NDJSON)
+    cut = request.index(b'{"end"')
+    with node.connect() as connection:
+        connection.send(request[:cut])
         wait_until("the restore has begun", lambda: db.get("customers/1"))
         db.put("invoices/indexes/total")
         db.put("customers/search/current", {"fields": {"email": 5}})  # replace overwrites it
@@ -182,11 +180,10 @@ def test_the_undo_keeps_the_declarations_that_others_make_meanwhile(node: Node, 
         db.refer("invoices", "note", "notes", "null")
         declare_table(node, "notes", {"id": {"type": "string"}, "text": {"type": "string"}})
         others = [line for line in declarations_of(node) if line.get("index") != "email"]
-        stream.write(lines[-1])
-    said = restoring.communicate(timeout=DEADLINE_S)[1]
-    assert restoring.returncode == 0 and "others have made" not in said
-    assert len(declarations_of(node)) > len(others)
-    paste_undo(node, said)
+        connection.send(request[cut:])
+        answer = connection.answer()
+    assert answer.status == 200 and len(declarations_of(node)) > len(others)
+    command(node, "undo", answer.header("coracle-change"), "--yes", "--data-dir", node.data_dir)
     assert declarations_of(node) == others and db.count("invoices") == 0
 
 
@@ -200,7 +197,11 @@ def test_an_undo_rejects_a_wrong_list_of_revisions(node: Node) -> None:
 def test_the_remedy_for_a_restored_orphan_works_as_printed(node: Node) -> None:
     db, file = Database(node), back_up(node)
     db.delete("customers/1")
-    said = command(node, "restore", file, *KEEP, "--tables=invoices").stderr
+    assert "Restore that collection too" in command(node, "restore", file, *KEEP, "--tables=invoices", status=1).stderr
+
+    # Without the cluster's reference the orphans are stored, and the backup's is declared as unverified.
+    db.delete("invoices/references/customer")
+    said = command(node, "restore", file, *KEEP, "--tables=invoices", "--declare=invoices").stderr
     assert "Correct or delete those orphans" in said and "The first orphans: 3, 6" in said
     (remedy,) = re.findall(r"'coracle (reference [^']*)'", said)
     assert "Orphans: 3, 6" in command(node, *remedy.split(), status=4).stderr
@@ -214,7 +215,7 @@ def test_a_repeat_completes_the_declarations(node: Node) -> None:
     db, file, before = Database(node), back_up(node), state_of(node)
     command(node, "drop", "customers", "invoices", "--declarations", "--yes")
     text = file.read_text()
-    assert node.request("POST", KEEP_PATH, text[:text.index('{"end"')], NDJSON).code == "incomplete_backup"
+    assert node.request("POST", KEEP_PATH + UNCHECKED, text[:text.index('{"end"')], NDJSON).code == "incomplete_backup"
     assert db.count("invoices") == 6 and declarations_of(node) == []
     db.put("customers/indexes/id")  # as if an attempt had stopped behind its first declaration
     assert node.request("POST", KEEP_PATH + "&declare=customers", text, NDJSON).status == 200
@@ -248,17 +249,17 @@ def test_the_printed_command_adds_missing_declarations(node: Node, is_piped: boo
 
 
 def test_an_interrupt_prints_the_command_that_finishes(node: Node) -> None:
-    db, file, before = Database(node), back_up(node), state_of(node)
-    command(node, "drop", "customers", "invoices", "--declarations", "--yes")
-    text, pipe = file.read_text(), node.folder / "pipe"
-    os.mkfifo(pipe)
-    with begin(node.folder, "restore", pipe, *KEEP, "--node", node.address) as restoring, pipe.open("w") as feed:
-        feed.write(text[:text.index('{"end"')])
-        feed.flush()
-        wait_until("a part is stored", lambda: db.count("invoices") > 0)
+    db = Database(node)
+    db.load("notes", ({"id": n} for n in range(50_000)))
+    file, before = back_up(node), state_of(node)
+    command(node, "drop", "customers", "invoices", "notes", "--declarations", "--yes")
+    with begin(node.folder, "restore", file, *KEEP, "--node", node.address) as restoring:
+        wait_until("a part is stored", lambda: db.count("invoices") > 0, every_s=0.001)
+        node.pause()
         restoring.send_signal(signal.SIGINT)
         assert restoring.wait(DEADLINE_S) == -signal.SIGINT
-        paste_repeat(node, restoring.stderr.read(), input=text)
+        node.resume()
+        paste_repeat(node, restoring.stderr.read())
     assert state_of(node) == before
 
 
@@ -302,10 +303,11 @@ def test_tables_chooses_collections(node: Node) -> None:
         db.delete("notes/a")
         assert restore(node, file, "--tables=notes", "--existing", mode, CORACLE_TOKEN=token)["created"] == 1
         assert state_of(node) == before
-    for wrong in ("collections=", "collections=a/b", "collections=~tokens", "declare=a", "existing=keep&tokens=true"):
+    for wrong in ("collections=", "collections=a/b", "collections=~tokens", "declare=a", "existing=keep&tokens=true",
+                  "same_ids=true"):
         assert node.request("POST", f"/v1/collections?{wrong}", file.read_text(), NDJSON).code == "invalid_parameter"
-    for wrong in ("--tables=a,,b", "--tables=a&existing=replace", "--check", "--declare=a"):
-        command(node, "restore", file, "--dry-run", wrong, status=2)
+    for wrong in ("--tables=a,,b", "--tables=a&existing=replace", "--check", "--declare=a", "--tokens --tables=notes"):
+        command(node, "restore", file, "--dry-run", *wrong.split(), status=2)
 
 
 def test_a_dry_run_counts_and_stores_nothing(node: Node, make_cluster: MakeCluster) -> None:
@@ -320,7 +322,7 @@ def test_a_dry_run_counts_and_stores_nothing(node: Node, make_cluster: MakeClust
         "invoices": {"created": 2, "replaced": 0, "kept": 4},
         "notes": {"created": 0, "replaced": 0, "kept": 2501},
     }
-    shown = " ".join(command(node, "restore", file, "--existing=replace", "--dry-run").stdout.split())
+    shown = " ".join(command(node, "restore", file, "--existing=replace", "--tokens", "--dry-run").stdout.split())
     assert "invoices 2 4 0 0" in shown and "(all) 3 2,507 0 0" in shown and "tokens would be restored" in shown
     assert state_of(node) == before
 

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from client import request_bytes, wait_until
+from client import Answer, request_bytes, wait_until
 from cluster import Cluster
 from node import Node
 from related import command, documents_of, refer, send, store
@@ -60,24 +60,37 @@ def test_backups_snapshots_and_recovery_keep_references(node: Node, make_cluster
 
 
 @pytest.mark.parametrize("is_interrupted", [False, True])
-def test_a_reference_is_unverified_while_a_restore_runs(node: Node, is_interrupted: bool) -> None:
+def test_a_child_waits_for_its_parent_and_the_reference_stays_verified(node: Node, is_interrupted: bool) -> None:
     refer(node, "cards", "list", "lists")
-    refer(node, "untouched", "list", "lists")
-    backup = backup_with(card(1, 7), {"collection": "lists", "document": {"id": 7}})
+    backup = backup_with(card(3, 7), card(1, None), {"collection": "lists", "document": {"id": 7}})
     request = request_bytes("POST", RESTORE, backup, NDJSON)
     cut = request.index(b'{"collection": "lists"')
     with node.connect() as connection:
         connection.send(request[:cut])
+        wait_until("a card is stored", lambda: "cards/1" in documents_of(node))
+        assert "cards/3" not in documents_of(node) and "unverified" not in send(node, "GET", REFERENCE, 200)
+        if not is_interrupted:
+            connection.send(request[cut:])
+            assert connection.answer().json() == {"documents": 3, "created": 3, "replaced": 0}
+    assert "unverified" not in send(node, "GET", REFERENCE, 200)
+    assert ("cards/3" in documents_of(node)) != is_interrupted
+
+
+def test_no_request_verifies_a_reference_that_may_get_orphans(node: Node) -> None:
+    """The backup's reference will replace the cluster's, so its children need no list."""
+    refer(node, "cards", "list", "lists")
+    refer(node, "untouched", "list", "lists")
+    other = {"collection": "cards", "references": {"list": {"to": "boards"}}}
+    request = request_bytes("POST", RESTORE, backup_with(other, card(1, 7)), NDJSON)
+    with node.connect() as connection:
+        connection.send(request[:request.index(b'{"end"')])
         wait_until("the child is stored", lambda: "cards/1" in documents_of(node))
         assert [each.get("unverified") for each in node.get("/v1/references").json()] == [True, None]
         send(node, "PUT", "cards/2", 409, {"list": 7})
         send(node, "PUT", "lists/7", 201, {})
         problem = send(node, "PUT", REFERENCE + "?to=lists&on_delete=cascade", 409)
         assert (problem["code"], problem["unverified"]) == ("write_conflict", True)
-        if not is_interrupted:
-            connection.send(request[cut:])
-            assert connection.answer().json() == {"documents": 2, "created": 1, "replaced": 1}
-    assert ("unverified" in send(node, "GET", REFERENCE, 200)) == is_interrupted
+    assert "unverified" in send(node, "GET", REFERENCE, 200)
     command(node, "reference", "--verify")
     assert "unverified" not in send(node, "GET", REFERENCE, 200)
 
@@ -95,10 +108,62 @@ def test_orphans_stay_and_are_reported_until_they_are_corrected(node: Node) -> N
     assert "unverified" not in command(node, "status", status=None).stdout
 
 
+def rejections_of(node: Node, backup: str, path: str = RESTORE) -> dict[str, str]:
+    answer = node.request("POST", path, backup, NDJSON).json()
+    assert "unverified_references" not in answer, answer
+    return {each["id"]: each["detail"] for each in answer.get("rejections", [])}
+
+
+def test_chains_and_cycles_are_restored_unless_they_hang_on_nothing(node: Node) -> None:
+    """Each child comes before its parent, and the chains are longer than a restore has rounds."""
+    refer(node, "cards", "list", "cards")
+    refer(node, "cards", "other", "cards")
+    sound = [card(n, n + 1) for n in range(1, 50)] + [card(50, None), card(60, 61), card(61, 60), card(62, 62)]
+    lost = [card(n, n + 1) for n in range(100, 150)] + [card(160, 161), card(161, 160), card(170, True)]
+    lost[-2]["document"]["other"] = 100
+    for path in (RESTORE + "&dry_run=true", RESTORE):
+        rejected = rejections_of(node, backup_with(*lost, *sound), path)
+        assert rejected.keys() == {str(line["document"]["id"]) for line in lost}
+    assert list(documents_of(node).values()) == sorted((line["document"] for line in sound), key=lambda d: str(d["id"]))
+
+
+def test_a_repeat_lets_in_only_the_orphans_that_both_sides_have_had(node: Node) -> None:
+    """An interrupted restore has left the reference unverified."""
+    refer(node, "cards", "list", "lists")
+
+    def repeat(*lines: Any) -> Answer:
+        other = {"collection": "cards", "references": {"list": {"to": "boards"}}}
+        cut = backup_with(other, card(1, None)).rpartition('{"end"')[0]
+        assert node.request("POST", RESTORE, cut, NDJSON).code == "incomplete_backup"
+        assert send(node, "GET", REFERENCE, 200)["unverified"]
+        return node.request("POST", RESTORE, backup_with(*lines), NDJSON)
+
+    assert repeat(references("cascade"), card(5, 7)).code == "reference_missing"
+    unverified = references("cascade")
+    unverified["references"]["list"]["unverified"] = True
+    assert repeat(unverified, card(5, 7)).status == 200
+    assert repeat(card(5, 7)).status == 200, "it is no new orphan"
+
+
+@pytest.mark.long
+def test_more_children_than_the_node_can_hold_come_before_their_parents(node: Node) -> None:
+    refer(node, "cards", "list", "lists")
+    cards = [{"collection": "cards", "document": {"id": n, "list": 7, "text": "x" * 500_000}} for n in range(150)]
+    parent = {"collection": "lists", "document": {"id": 7}}
+    assert rejections_of(node, backup_with(references("cascade"), *cards, parent)) == {}
+
+    # Without its own reference, the backup does not show that the parent will come.
+    for collection in ("cards", "lists"):
+        send(node, "DELETE", collection, 204)
+    (detail,) = set(rejections_of(node, backup_with(*cards, parent)).values())
+    assert "Restore the backup again" in detail
+    assert rejections_of(node, backup_with(*cards, parent)) == {}
+
+
 def test_orphans_of_one_reference_do_not_stop_the_verification_of_others(node: Node) -> None:
-    send(node, "PUT", "cards/references/owner?to=users", 201)
     orphan = {"collection": "cards", "document": {"id": 5, "list": 7, "owner": 8}}
-    command(node, "restore", "-", "--existing", "replace", input=backup_with(references("cascade"), orphan))
+    both = {"collection": "cards", "references": {"list": {"to": "lists"}, "owner": {"to": "users"}}}
+    command(node, "restore", "-", input=backup_with(both, orphan))
     assert command(node, "reference", "--verify", status=CONFLICT).stderr.count("Orphans: 5") == 2
     send(node, "PUT", "users/8", 201, {})
     command(node, "reference", "--verify", status=CONFLICT)

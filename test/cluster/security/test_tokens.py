@@ -354,7 +354,7 @@ def test_other_collections_are_not_seen(guarded):
     writer, with_tokens = Client(guarded.leader, manager.add("writer", Rights("write"))), "/v1/collections?tokens=true"
     assert writer.ask("GET", with_tokens, headers={"Accept": NDJSON}).code == "not_allowed"
     whole = manager.ask("GET", with_tokens, headers={"Accept": NDJSON}).body
-    assert writer.ask("POST", "/v1/collections?existing=replace", whole, kind=NDJSON).code == "not_allowed"
+    assert writer.ask("POST", with_tokens + "&existing=replace", whole, kind=NDJSON).code == "not_allowed"
 
     # For whom there is nothing yet, a backup goes into an empty store.
     other = Client(guarded.leader, manager.add("other", Rights("write", ["new"])))

@@ -154,6 +154,23 @@ def test_a_write_that_an_old_leader_would_misread_is_refused(make_cluster):
     assert delete({"$not": {"id": "other"}}).json()["changed"] == len(before) == 1
 
 
+def test_only_a_new_leader_restores(make_cluster, tmp_path):
+    """0.10.0 would bring the backup's tokens back unasked. The backup itself stays as that release reads it."""
+    cluster = make_cluster(3, FORWARD)
+    start_old_cluster(cluster)
+    leader, (follower, _) = cluster.wait_formed()
+    restart_as(cluster, follower, BINARY)
+    assert cluster.wait_leader() is leader
+    command(follower, "backup", file := tmp_path / "backup")
+    assert json.loads(file.read_text().splitlines()[0]).keys().isdisjoint({"parts", "cluster"})
+
+    restore = ("POST", "/v1/collections?existing=replace", file.read_text(), {"Content-Type": "application/x-ndjson"})
+    assert follower.request(*restore).code == "cluster_too_old"
+    command(follower, "restore", file, "--existing=replace", status=1)
+    cluster.make_leader(follower)
+    assert follower.request(*restore).json()["replaced"] == 1
+
+
 def test_unique_indexes_keep_the_old_kinds_beside_an_old_leader(make_cluster):
     cluster = make_cluster(3, FORWARD)
     start_old_cluster(cluster)

@@ -426,11 +426,22 @@ def test_every_format_has_a_backup():
 @pytest.mark.parametrize("name", BACKUP_CHECKS)
 def test_a_backup(make_cluster, name):
     node, _ = make_cluster(1).start().wait_formed()
-    run(node.folder, "restore", "--node", node.address, FOLDER / f"{name}.backup", status=0)
+    run(node.folder, "restore", "--tokens", "--node", node.address, FOLDER / f"{name}.backup", status=0)
     then = noted_of(name)["documents"]
     restored = {name: body.decode() for name, (body, _) in documents(node).items()}
     assert restored == {(d["collection"], d["id"]): d["body"] for d in then}
     BACKUP_CHECKS[name](node)
+
+
+def test_a_backup_with_parts_and_its_cluster(make_cluster):
+    """parts.backup has format 11, and was made by 0.11.0 with --tokens. Its 100 notes fill more than one part."""
+    node, _ = make_cluster(1).start().wait_formed()
+    whole, ndjson = (FOLDER / "parts.backup").read_text(), {"Content-Type": "application/x-ndjson"}
+    damaged = node.request("POST", "/v1/collections", whole.replace('"id":"000"', '"id":"00x"'), ndjson)
+    assert (damaged.code, damaged.json()["stored"]) == ("invalid_backup", 0)
+    restored = node.request("POST", "/v1/collections?tokens=true", whole, ndjson).json()
+    assert (restored["created"], restored["token_outcomes"]) == (100, {"shop": "added"})
+    assert restored["anyone_limited"] == {"name": "anyone", "may": "read", "collections": ["notes"]}
 
 
 def test_a_closed_cluster_with_certificates(make_cluster, tmp_path):

@@ -4,9 +4,11 @@
 
 #include "api_client.h"
 
-/* Removes the time and the checksum from the backup in c->body, which leaves a backup as 0.1.0 wrote it. */
+/* Removes the time, the checksum and the cluster from the backup in c->body, which leaves a backup as 0.1.0
+ * wrote it. */
 static inline const char *without_time_and_checksum(struct client *c) {
-  static const char *const fields[] = {",\"time\":\"", ",\"checksum\":\"", ",\"checksum\":\""};
+  static const char *const fields[] = {",\"time\":\"", ",\"checksum\":\"", ",\"parts\":true,\"cluster\":\"",
+                                       ",\"checksum\":\""};
   for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
     char *start = strstr(c->body, fields[i]);
     assert_non_null(start);

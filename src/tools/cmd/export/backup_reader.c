@@ -134,7 +134,7 @@ static bool is_chosen(const struct export_plan *plan, struct slice collection) {
 
 static const char *take_parsed_line(struct backup_reader *reader, const struct backup_line *line) {
   struct export_plan *plan = reader->plan;
-  if (line->kind == BACKUP_TOKEN) return NULL;
+  if (line->kind == BACKUP_TOKEN || line->kind == BACKUP_PART) return NULL;
   if (line->kind == BACKUP_UNKNOWN || line->kind == BACKUP_FIRST) return DAMAGED;
   if (reader->table == NULL || !slice_equal(slice_of_bytes(&reader->table->collection), line->collection)) {
     if (collection_is_hidden(line->collection) || !is_chosen(plan, line->collection)) return NULL;

@@ -35,6 +35,7 @@ const struct command_help RESTORE_HELP = {
     .common =
         {
             {"tables", "Restore only these collections."},
+            {"tokens", "Also restore the tokens, as a new cluster needs."},
             {"existing", "What to do with existing documents. Default: fail."},
             COMMON_DRY_RUN,
             {"check", "Only check that the backup is complete."},

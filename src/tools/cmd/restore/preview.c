@@ -102,7 +102,7 @@ static bool add_declaration(struct declarations *backup, const struct backup_lin
 void restore_preview_take_line(void *preview, const struct backup_line *line) {
   struct restore_preview *p = preview;
 
-  /* The first line, the last line and the tokens belong to no collection. */
+  /* The first line, the lines with checksums and the tokens belong to no collection. */
   if (line->collection.n == 0) return;
 
   /* A collection's documents follow each other, so --tables is searched only when the name changes. */

@@ -1,4 +1,5 @@
 /* Prints the response to a restore: the counts, the outcomes of declarations and tokens, and the warnings. */
+#include "base/shell_word.h"
 #include "client/reply.h"
 #include "cmd/restore/restore.h"
 #include "terminal/terminal.h"
@@ -47,6 +48,29 @@ static const struct outcome_text REFERENCE_TEXTS[] = {
     {0},
 };
 
+void restore_append_with_options(const char *text, struct bytes *out) {
+  static const struct {
+    const char *parameter, *option;
+  } names[] = {
+      {"use existing=replace", "use --existing replace"},
+      {"use existing=keep", "use --existing keep"},
+      {"leave out tokens=true", "leave out --tokens"},
+      {"use same_ids=true", "use --same-ids"},
+      {"use edited=true", "use --edited"},
+  };
+  const size_t names_n = sizeof names / sizeof *names;
+  while (*text != '\0') {
+    size_t i = 0;
+    while (i < names_n && strncmp(text, names[i].parameter, strlen(names[i].parameter)) != 0) i++;
+    if (i < names_n) {
+      bytes_append_string(out, names[i].option);
+      text += strlen(names[i].parameter);
+    } else {
+      bytes_append(out, text++, 1);
+    }
+  }
+}
+
 static bool has_name(struct json_cursor members, struct slice wanted) {
   for (struct slice name, value; json_next_member(&members, &name, &value);)
     if (json_strings_equal(name, wanted)) return true;
@@ -87,14 +111,16 @@ static void append_outcomes(struct json_cursor outcomes, const struct outcome_te
 }
 
 static void append_rejection(struct slice rejection, struct bytes *out) {
-  struct bytes id = {0};
+  struct bytes id = {0}, detail = {0};
   append_field(rejection, "id", &id);
+  append_field(rejection, "detail", &detail);
   bytes_printf(out, "  line %" PRIu64 ", ", number_of(rejection, "line"));
   append_field(rejection, "collection", out);
   bytes_printf(out, "%s%s: ", id.n > 0 ? "/" : "", bytes_text(&id));
-  append_field(rejection, "detail", out);
+  restore_append_with_options(bytes_text(&detail), out);
   bytes_append_string(out, "\n");
   bytes_close(&id);
+  bytes_close(&detail);
 }
 
 /* Lists the lines that the cluster has rejected on standard error, and sets client->error. */
@@ -122,6 +148,47 @@ static void report_rejections(struct client *client, const struct restore_option
               GROUPED(rejected), options->existing == RESTORE_KEEP ? "keep" : "replace");
 }
 
+/* Appends a name's permissions as the options of `coracle token set`. */
+static void append_permissions(struct slice permissions, struct bytes *out) {
+  struct bytes list = {0};
+  bytes_append_string(out, "--may ");
+  append_field(permissions, "may", out);
+  struct json_cursor patterns = elements_of(permissions, "collections");
+  for (struct slice quoted; json_next_element(&patterns, &quoted) && json_type(quoted) == JSON_STRING;) {
+    if (list.n > 0) bytes_append_string(&list, ",");
+    append_printable(quoted, &list);
+  }
+  if (list.n > 0) {
+    bytes_append_string(out, " --collections=");
+    shell_word_append(out, slice_of_bytes(&list));
+  }
+  bytes_close(&list);
+}
+
+/* Appends what the restore has done with the backup's access rules, apart from the tokens that it has taken.
+ */
+static void append_access(struct slice answer, bool is_dry_run, struct bytes *out) {
+  const uint64_t left_out = number_of(answer, "tokens_left_out");
+  if (left_out > 0)
+    bytes_printf(out, "%s token%s of the backup %s left out. --tokens restores tokens, also removed ones.\n",
+                 GROUPED(left_out), left_out == 1 ? "" : "s", left_out == 1 ? "is" : "are");
+
+  const struct slice limit = field_of(answer, "anyone_limited"), skipped = field_of(answer, "anyone_skipped");
+  if (json_type(limit) == JSON_OBJECT) {
+    bytes_printf(out, "The backup limits clients without a token, so anyone %s: ",
+                 is_dry_run ? "would have" : "now has");
+    append_permissions(limit, out);
+    bytes_append_string(out, "\n");
+  }
+  if (json_type(skipped) == JSON_OBJECT) {
+    bytes_append_string(out,
+                        "The backup allows clients without a token more than this cluster does, which is "
+                        "skipped. To allow it, run:\n  coracle token set anyone ");
+    append_permissions(skipped, out);
+    bytes_append_string(out, "\n");
+  }
+}
+
 static void add_counts(struct table *table, struct slice name, struct slice counts) {
   static const char *const outcomes[] = {"created", "replaced", "kept", "expired"};
   table_text(table, name, SIZE_MAX);
@@ -146,8 +213,8 @@ static void print_dry_run(struct slice answer) {
   table_end(&table, &text);
 
   if (number_of(answer, "tokens") > 0)
-    bytes_append_string(&text,
-                        "The backup's tokens would be restored too, unless you pass --without-tokens.\n");
+    bytes_append_string(&text, "The backup's tokens would be restored too.\n");
+  append_access(answer, true, &text);
   bytes_append_string(&text, "This is a dry run, so nothing was changed.\n");
   append_field(answer, "dry_run_note", &text);
   bytes_append_string(&text, "\n");
@@ -177,6 +244,7 @@ static void print_summary(struct slice answer) {
   append_outcomes(members_of(answer, "search_outcomes"), SEARCH_TEXTS, none, &line);
   append_outcomes(members_of(answer, "reference_outcomes"), REFERENCE_TEXTS, none, &line);
   append_outcomes(members_of(answer, "token_outcomes"), TOKEN_TEXTS, none, &line);
+  append_access(answer, false, &line);
   client_print(&line);
   bytes_close(&line);
 }

@@ -18,7 +18,8 @@ static enum reference_state state_of(const struct client *c) {
   return memmem(text.at, text.n, "unverified", strlen("unverified")) != NULL ? UNVERIFIED : VERIFIED;
 }
 
-/* A second client of the same node sends a backup that is cut off. */
+/* A second client of the same node sends a backup that is cut off. Its own reference is unverified too, so it
+ * may bring an orphan. */
 static void restore_orphan(const struct client *c) {
   struct client other;
   client_open(&other, LEADER, API_REDIRECT);
@@ -27,7 +28,9 @@ static void restore_orphan(const struct client *c) {
   other.api = c->api;
   other.replica = c->replica;
   ask(&other, "POST", "/v1/collections?existing=replace", "Content-Type: application/x-ndjson\r\n",
-      "{\"coracle_backup\":1}\n{\"collection\":\"items\",\"document\":{\"id\":\"a\",\"list\":2}}\n");
+      "{\"coracle_backup\":10}\n"
+      "{\"collection\":\"items\",\"references\":{\"list\":{\"to\":\"lists\",\"unverified\":true}}}\n"
+      "{\"collection\":\"items\",\"document\":{\"id\":\"a\",\"list\":2}}\n");
   assert_problem(&other, 400, "incomplete_backup");
   other.api = own_api;
   other.replica = own_replica;

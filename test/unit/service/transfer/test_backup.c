@@ -328,6 +328,8 @@ TEST(a_partial_one_says_so_and_is_counted_in_slices) {
   client_close(&c);
 }
 
+#define CLOSED "\"anyone_limited\":{\"name\":\"anyone\",\"may\":\"nothing\"}"
+
 /* The client that restores comes without a token, and may do nothing when it gets its answer. */
 TEST(a_closed_cluster_is_closed_again) {
   struct client from;
@@ -338,11 +340,11 @@ TEST(a_closed_cluster_is_closed_again) {
     struct client to;
     client_open(&to, LEADER, API_REDIRECT);
     to.budget = budget;
-    restore(&to, "", (const char *)lines.data);
+    restore(&to, "?tokens=true", (const char *)lines.data);
     assert_int_equal(to.status, 200);
-    assert_string_equal(to.body,
-                        "{\"documents\":1,\"created\":1,\"replaced\":0,\"tokens\":3,\"token_outcomes\":"
-                        "{\"admin\":\"added\",\"anyone\":\"added\",\"shop\":\"added\"}}");
+    assert_string_equal(to.body, "{\"documents\":1,\"created\":1,\"replaced\":0," CLOSED
+                                 ",\"tokens\":2,\"token_outcomes\":"
+                                 "{\"admin\":\"added\",\"shop\":\"added\"}}");
     ask(&to, "GET", ALL "/items/a", NULL, NULL);
     assert_problem(&to, 401, "token_needed");
     ask(&to, "GET", ALL "/items/a", shop, NULL);
@@ -371,7 +373,7 @@ TEST(tokens_are_replaced_only_where_that_is_said) {
   /* Both clusters make the same tokens here, so this one comes from elsewhere. */
   ask(&to, "POST", "/v1/tokens", JSON, "{\"name\":\"shop\",\"may\":\"manage\",\"token\":\"" ELSEWHERE "\"}");
   assert_int_equal(to.status, 201);
-  restore(&to, "", (const char *)lines.data);
+  restore(&to, "?tokens=true", (const char *)lines.data);
   assert_problem(&to, 409, "token_exists");
   assert_non_null(strstr(to.body, "Line 4: The cluster has a token shop already."));
   assert_non_null(strstr(to.body, "Nothing was stored."));
@@ -379,11 +381,11 @@ TEST(tokens_are_replaced_only_where_that_is_said) {
 
   /* The client's own token is replaced by it. */
   snprintf(headers, sizeof headers, NDJSON "%s", other);
-  snprintf(target, sizeof target, ALL "?existing=replace");
+  snprintf(target, sizeof target, ALL "?existing=replace&tokens=true");
   ask(&to, "POST", target, headers, (const char *)lines.data);
-  assert_string_equal(to.body,
-                      "{\"documents\":1,\"created\":1,\"replaced\":0,\"tokens\":3,\"token_outcomes\":"
-                      "{\"admin\":\"added\",\"anyone\":\"added\",\"shop\":\"replaced\"}}");
+  assert_string_equal(to.body, "{\"documents\":1,\"created\":1,\"replaced\":0," CLOSED
+                               ",\"tokens\":2,\"token_outcomes\":"
+                               "{\"admin\":\"added\",\"shop\":\"replaced\"}}");
   ask(&to, "GET", ALL, other, NULL);
   assert_problem(&to, 401, "token_needed");
   ask(&to, "GET", ALL, shop, NULL);
@@ -392,13 +394,15 @@ TEST(tokens_are_replaced_only_where_that_is_said) {
   snprintf(headers, sizeof headers, NDJSON "%s", shop);
   ask(&to, "POST", target, headers, (const char *)lines.data);
   assert_problem(&to, 403, "not_allowed");
+  ask(&to, "POST", ALL "?existing=replace", headers, (const char *)lines.data);
+  assert_string_equal(to.body, "{\"documents\":1,\"created\":0,\"replaced\":1,\"tokens_left_out\":2}");
   client_close(&to);
 
   /* A text opens one name only. */
   client_open(&to, LEADER, API_REDIRECT);
   other_admin[0] = '\0';
   make_token(&to, "{\"name\":\"root\",\"may\":\"manage\"}", other_admin);
-  restore(&to, "?existing=replace", (const char *)lines.data);
+  restore(&to, "?existing=replace&tokens=true", (const char *)lines.data);
   assert_problem(&to, 409, "token_exists");
   assert_non_null(strstr(to.body, "in this cluster under the name root"));
   client_close(&to);
@@ -412,18 +416,19 @@ TEST(renewed_and_expired_tokens_stay_so) {
     bool is_renewing; /* at the time of the backup */
     const char *method, *path, *body;
     uint64_t later_s;
-    const char *query, *answered, *listed; /* listed NULL: there is no such token */
+    const char *answered; /* NULL: the restore does not ask for tokens */
+    const char *listed;   /* NULL: there is no such token */
   } cases[] = {
-      {false, "POST", "", "{}", 0, "", "renewed", "\"tokens\":2"},
-      {true, "DELETE", "/former", NULL, 0, "", "renewed", "\"tokens\":1"},
-      {true, "DELETE", "/latter", NULL, 0, "", "renewed", "\"tokens\":1"},
-      {false, "PATCH", "", "{\"expires_in\":900}", 600, "", "renewed", "\"expires_in\":900"},
-      {false, "DELETE", "", NULL, 500, "", "expired", NULL},
-      {false, "DELETE", "", NULL, 200, "", "added", "\"expires_in\":300"},
-      {false, "PATCH", "", "{\"may\":\"write\"}", 0, "", "replaced", "\"may\":\"read\""},
-      {false, "PATCH", "", "{\"expires_in\":null}", 0, "", "replaced", "\"expires_in\":500"},
-      {false, "PATCH", "", "{}", 0, "", "unchanged", "\"expires_in\":500"},
-      {false, "DELETE", "", NULL, 0, "&tokens=false", NULL, NULL},
+      {false, "POST", "", "{}", 0, "renewed", "\"tokens\":2"},
+      {true, "DELETE", "/former", NULL, 0, "renewed", "\"tokens\":1"},
+      {true, "DELETE", "/latter", NULL, 0, "renewed", "\"tokens\":1"},
+      {false, "PATCH", "", "{\"expires_in\":900}", 600, "renewed", "\"expires_in\":900"},
+      {false, "DELETE", "", NULL, 500, "expired", NULL},
+      {false, "DELETE", "", NULL, 200, "added", "\"expires_in\":300"},
+      {false, "PATCH", "", "{\"may\":\"write\"}", 0, "replaced", "\"may\":\"read\""},
+      {false, "PATCH", "", "{\"expires_in\":null}", 0, "replaced", "\"expires_in\":500"},
+      {false, "PATCH", "", "{}", 0, "unchanged", "\"expires_in\":500"},
+      {false, "DELETE", "", NULL, 0, NULL, NULL},
   };
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     struct client c;
@@ -438,11 +443,12 @@ TEST(renewed_and_expired_tokens_stay_so) {
     ask(&c, cases[i].method, text, JSON, cases[i].body);
     assert_int_equal(c.status / 100, 2);
     c.view.wall_ms += cases[i].later_s * 1000;
-    snprintf(text, sizeof text, "?existing=replace%s", cases[i].query);
+    snprintf(text, sizeof text, "?existing=replace%s", cases[i].answered != NULL ? "&tokens=true" : "");
     restore(&c, text, (const char *)lines.data);
     assert_int_equal(c.status, 200);
     snprintf(text, sizeof text, "{\"shop\":\"%s\"}", cases[i].answered != NULL ? cases[i].answered : "");
-    if (cases[i].answered != NULL ? strstr(c.body, text) == NULL : strstr(c.body, "token") != NULL)
+    if (cases[i].answered != NULL ? strstr(c.body, text) == NULL
+                                  : strstr(c.body, "\"tokens_left_out\":1}") == NULL)
       fail_msg("case %zu: %s", i, c.body);
     ask(&c, "GET", "/v1/tokens", NULL, NULL);
     if (cases[i].listed != NULL ? strstr(c.body, cases[i].listed) == NULL : strstr(c.body, "shop") != NULL)
@@ -474,7 +480,7 @@ TEST(what_is_no_token_is_told) {
     client_open(&c, LEADER, API_REDIRECT);
     snprintf(text, sizeof text,
              "{\"coracle_backup\":4,\"documents\":0}\n%s\n{\"end\":true,\"documents\":0}\n", lines[i]);
-    restore(&c, "", text);
+    restore(&c, "?tokens=true", text);
     if (c.status != (i == 0 ? 200 : 400)) fail_msg("%s: %d %s", lines[i], c.status, c.body);
     if (i > 0) assert_problem(&c, 400, "invalid_backup");
     assert_int_equal(store_documents(replica_store(c.replica)), i == 0);
@@ -493,7 +499,7 @@ TEST(many_tokens_are_restored) {
     for (int i = 0; i < TOKENS; i += step)
       bytes_printf(&lines, "{\"token\":\"t%d\",\"record\":\"" NOTHING "\"}\n", i);
     bytes_append(&lines, "{\"end\":true}\n", sizeof "{\"end\":true}\n");
-    restore(&c, "?existing=replace", (const char *)lines.data);
+    restore(&c, "?existing=replace&tokens=true", (const char *)lines.data);
     assert_int_equal(store_documents(replica_store(c.replica)), TOKENS / step);
     bytes_close(&lines);
   }

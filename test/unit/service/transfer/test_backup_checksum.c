@@ -12,10 +12,10 @@
 /* The checksum is from `head -n -1 | xxhsum`. */
 #define FIRST                                                                                                \
   "{\"coracle_backup\":11,\"revision\":18,\"documents\":2,\"time\":\"2027-01-15T08:00:00.000Z\","            \
-  "\"checksum\":\"xxh64\"}"
+  "\"parts\":true,\"cluster\":\"01000000000000000000000000000001\",\"checksum\":\"xxh64\"}"
 #define LINE_A "{\"collection\":\"items\",\"document\":{\"id\":\"a\"}}"
 #define LINE_B "{\"collection\":\"items\",\"document\":{\"id\":\"b\"}}"
-#define LAST "{\"end\":true,\"documents\":2,\"checksum\":\"b3508326585de92c\"}"
+#define LAST "{\"end\":true,\"documents\":2,\"checksum\":\"5126c4ed7c6c724c\"}"
 #define BACKUP FIRST "\n" LINE_A "\n" LINE_B "\n" LAST "\n"
 
 static const uint64_t NOW_MS = 1800000000000;
@@ -47,7 +47,8 @@ TEST(only_the_lines_of_the_backup_are_restored) {
        NULL},
       {"\xef\xbb\xbf" FIRST "\r\n\r\n " LINE_A " \r\n" LINE_B "\r\n" LAST, NULL},
       {FIRST "\n" LINE_B "\n" LINE_A "\n" LAST "\n", "invalid_backup"},
-      {FIRST "\n" LINE_A "\n" LAST "\n", "incomplete_backup"},
+      {FIRST "\n" LINE_A "\n" LAST "\n", "invalid_backup"},
+      {"{\"coracle_backup\":1}\n" LINE_A "\n{\"end\":true,\"documents\":2}\n", "incomplete_backup"},
       {FIRST "\n" LINE_A "\n" LINE_B "\n{\"end\":true,\"documents\":2}\n", "invalid_backup"},
       {"{\"coracle_backup\":1}\n" LINE_A "\n" LINE_B "\n" LAST "\n", "invalid_backup"},
   };

@@ -8,7 +8,7 @@
 #include "transfer/backup.h"
 
 #define NDJSON "Content-Type: application/x-ndjson\r\n"
-#define REPLACE "/v1/collections?existing=replace&edited=true"
+#define REPLACE "/v1/collections?existing=replace&edited=true&tokens=true"
 #define FIRST "{\"coracle_backup\":5}\n"
 #define UNIQUE "{\"collection\":\"items\",\"unique\":true,\"index\":\"n\"}\n"
 #define LAST "{\"end\":true}\n"

@@ -19,14 +19,14 @@ static struct backup_text scan(struct slice all, size_t piece_bytes) {
 }
 
 static struct bytes with_checksum(const char *lines, uint64_t documents) {
-  struct backup_checksum checksum = {0};
+  struct backup_writer writer = {0};
   struct bytes all = {0};
   bytes_printf(&all,
                "{\"coracle_backup\":4,\"revision\":9,\"documents\":%d,\"time\":\"2027-01-15T08:00:00.000Z\","
                "\"checksum\":\"xxh64\"}\n%s",
                (int)documents, lines);
-  backup_checksum_add(&checksum, slice_of_bytes(&all));
-  backup_append_last_line(&checksum, documents, &all);
+  backup_writer_take(&writer, &all);
+  backup_writer_end(&writer, documents, &all);
   return all;
 }
 
