@@ -379,17 +379,7 @@ static bool take_result(struct exchange *x, struct restore *r, enum awaited awai
   switch (of->verdict) {
   case REPLICA_APPLIED:
     r->attempts = 0;
-    if (awaited == AWAITS_TOKENS) {
-      r->tokens_done = r->tokens_proposed;
-      for (size_t i = 0; i < of->store.operations_n; i++)
-        if (of->store.operations[i].outcome != STORE_CREATED &&
-            of->store.operations[i].outcome != STORE_REPLACED)
-          return error_set(
-              error, PROBLEM_TOKEN_EXISTS,
-              "A token of the same name was created or changed during the restore, and was not overwritten.");
-      if (!r->is_at_tokens) restore_note_closed(x, r, of->index);
-      return true;
-    }
+    if (awaited == AWAITS_TOKENS) return restore_take_tokens_result(x, r, of, error);
     if (awaited == AWAITS_COUNTER) {
       r->counter.collection.n = 0;
       return true;

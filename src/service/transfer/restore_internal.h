@@ -163,8 +163,10 @@ bool restore_add_token(const struct exchange *, struct restore *, const struct b
                        struct error *);
 /* Stores the backup's limit on clients without a token. */
 enum api_action restore_close_cluster(struct exchange *, struct restore *);
-/* A client without a token has just taken its own rights away. It keeps them until the restore ends. */
-void restore_note_closed(struct exchange *, struct restore *, uint64_t revision);
+/* Takes the applied result of that limit, or of tokens. Returns false if the restore must end. A client
+ * without a token may just have taken its own rights away, but keeps them until the restore ends. */
+bool restore_take_tokens_result(struct exchange *, struct restore *, const struct replica_result *,
+                                struct error *);
 /* An operator can still end such a restore, by setting the rights of "anyone" again. */
 bool restore_has_lost_own_grant(const struct exchange *, const struct restore *);
 /* Proposes the next tokens, or responds if none is left. Everything else must be stored. */

@@ -60,7 +60,7 @@ def permissions_of(node: Node) -> set[tuple[str, str, str]]:
 def draw_permissions(rng: random.Random) -> dict[str, Any]:
     may = rng.choice(RIGHTS)
     is_limited = may in ("read", "write") and rng.random() < 0.6
-    return {"may": may} | ({"collections": rng.sample(COLLECTIONS, 2)} if is_limited else {})
+    return {"may": may, "collections": rng.sample(COLLECTIONS, 2) if is_limited else None}
 
 
 def populate(node: Node, rng: random.Random, origin: str, users_n: int) -> None:
@@ -200,6 +200,19 @@ def test_the_way_back_from_a_disaster_may_be_interrupted(make_cluster: MakeClust
     command(node, "token", "set", "anyone", "--may", "read", "--collections=orders,u*", **host)
     assert {each for each in permissions_of(node) if each[0] != "root"} == permissions_of(source)
     assert documents_in(backup_of(node)).keys() == {path for path in documents_in(lines_of(source)) if path[0] in "ou"}
+
+
+def test_a_restore_may_still_run_beside_its_repeat(make_cluster: MakeCluster) -> None:
+    node = start(make_cluster)
+    backup = ('{"coracle_backup":4}\n{"token":"shop","record":"AQAAAAAAAAAAAAAAAA=="}\n'
+              '{"collection":"notes","document":{"id":"a"}}\n{"end":true,"documents":1}\n')  # fmt: skip
+    request = request_bytes("POST", "/v1/collections?tokens=true", backup, NDJSON)
+    with node.connect() as connection:
+        connection.send(request[:-10])
+        wait_until("the first has begun", lambda: Database(node).get("notes/a"))
+        assert node.request("POST", "/v1/collections?tokens=true&existing=replace", backup, NDJSON).status == 200
+        connection.send(request[-10:])
+        assert connection.answer().status == 200
 
 
 def without_checksums(lines: list[Any]) -> list[str]:
