@@ -167,16 +167,16 @@ static void append_permissions(struct slice permissions, struct bytes *out) {
 
 /* Appends what the restore has done with the backup's access rules, apart from the tokens that it has taken.
  */
-static void append_access(struct slice answer, bool is_dry_run, struct bytes *out) {
+static void append_access(struct slice answer, const struct restore_options *options, struct bytes *out) {
   const uint64_t left_out = number_of(answer, "tokens_left_out");
-  if (left_out > 0)
+  if (left_out > 0 && !options->without_tokens)
     bytes_printf(out, "%s token%s of the backup %s left out. --tokens restores tokens, also removed ones.\n",
                  GROUPED(left_out), left_out == 1 ? "" : "s", left_out == 1 ? "is" : "are");
 
   const struct slice limit = field_of(answer, "anyone_limited"), skipped = field_of(answer, "anyone_skipped");
   if (json_type(limit) == JSON_OBJECT) {
     bytes_printf(out, "The backup limits clients without a token, so anyone %s: ",
-                 is_dry_run ? "would have" : "now has");
+                 options->dry_run ? "would have" : "now has");
     append_permissions(limit, out);
     bytes_append_string(out, "\n");
   }
@@ -196,7 +196,7 @@ static void add_counts(struct table *table, struct slice name, struct slice coun
     table_cell(table, "%s", GROUPED(number_of(counts, outcomes[i])));
 }
 
-static void print_dry_run(struct slice answer) {
+static void print_dry_run(struct slice answer, const struct restore_options *options) {
   static const char *const titles[] = {"COLLECTION", "ADDED", "REPLACED", "KEPT", "EXPIRED"};
   struct table table = {.columns = sizeof titles / sizeof *titles, .right = "01111"};
   struct bytes text = {0}, name = {0};
@@ -214,7 +214,7 @@ static void print_dry_run(struct slice answer) {
 
   if (number_of(answer, "tokens") > 0)
     bytes_append_string(&text, "The backup's tokens would be restored too.\n");
-  append_access(answer, true, &text);
+  append_access(answer, options, &text);
   bytes_append_string(&text, "This is a dry run, so nothing was changed.\n");
   append_field(answer, "dry_run_note", &text);
   bytes_append_string(&text, "\n");
@@ -223,7 +223,7 @@ static void print_dry_run(struct slice answer) {
   bytes_close(&name);
 }
 
-static void print_summary(struct slice answer) {
+static void print_summary(struct slice answer, const struct restore_options *options) {
   const uint64_t replaced = number_of(answer, "replaced"),
                  documents = number_of(answer, "created") + replaced;
   const uint64_t kept = number_of(answer, "kept"), expired = number_of(answer, "expired");
@@ -244,7 +244,7 @@ static void print_summary(struct slice answer) {
   append_outcomes(members_of(answer, "search_outcomes"), SEARCH_TEXTS, none, &line);
   append_outcomes(members_of(answer, "reference_outcomes"), REFERENCE_TEXTS, none, &line);
   append_outcomes(members_of(answer, "token_outcomes"), TOKEN_TEXTS, none, &line);
-  append_access(answer, false, &line);
+  append_access(answer, options, &line);
   client_print(&line);
   bytes_close(&line);
 }
@@ -311,9 +311,9 @@ bool restore_report(struct client *client, const struct restore_options *options
   if (options->client.output == CLIENT_JSON)
     client_print_json(answer);
   else if (options->dry_run)
-    print_dry_run(answer);
+    print_dry_run(answer, options);
   else
-    print_summary(answer);
+    print_summary(answer, options);
 
   warn_of_migrated_tables(members_of(answer, "migrated_tables"));
   warn_of_unfinished_tables(elements_of(answer, "unfinished_tables"));
