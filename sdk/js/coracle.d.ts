@@ -10,7 +10,7 @@ export type { Join, Joins, Relation } from './joins.js';
 export type { CollectionOf, DocumentOf, DraftOf, Model, ModelCollection, ModelField, ModelFilter } from './models.js';
 // tsc must name these when a program exports a model, a result or a method.
 export type {
-  AnyCollection, CheckedFilter, DocumentIn, IfJoined, Joined, Joining, JoiningOnly, WithJoins,
+  AnyCollection, CheckedFilter, DocumentIn, IfJoined, Joined, Joining, JoiningOnly, JoinsIf, MayJoin, WithJoins,
 } from './joins.js';
 export type {
   Checked, CheckedGrouping, CollectionFor, Expands, Found, Grouping, HasModel, HasNoModel, Listing, ModelGroup,
@@ -27,10 +27,7 @@ type StubArguments = [any, any, any, any, never];
 /** A client of one cluster. Make one, and share it. The package works with `import` and `require`, even if a bundler
  *  includes several copies of it.
  *
- *  A call that takes an id or a filter refuses unknown options, since they may be a misplaced filter. So do `drop`,
- *  `schema`, `declareSearch`, `getMany` and `upsert`. One object can still serve related calls: `get` ignores
- *  `expiresIn`, `count` ignores `sort`, and `patchAll` and `deleteAll` ignore `fields`, `onError` and `offset: 0`.
- *  Other calls ignore unknown options, but refuse a likely mistake such as `ttl`. */
+ *  A call obeys each of its options. For any other, it throws a TypeError before it sends anything. */
 export class Coracle {
   /** A node is `HOST:PORT` or a URL. In a web page, `''` is the page's own origin. */
   constructor(nodes: string | readonly string[], options?: ClientOptions);
@@ -38,7 +35,11 @@ export class Coracle {
   /** Takes the types from a zod model. `add`, `addAll` and `put` fill its defaults, and `z.date()` is read as a Date.
    *  Groups, changes, live lists and joined documents have Dates too. `z.bigint()` is read as a bigint, and
    *  `z.number()` as a number unless that would change its digits. A patch leaves defaults to the table, and so does a
-   *  merging `addAll` for a document with an id. */
+   *  merging `addAll` for a document with an id.
+   *
+   *  Each write runs the model's checks, refinements and normalizations, but no transform and no `catch`. If the
+   *  result would not fit, it throws `schema_violated`, and writes nothing. `update` keeps the stored fields that the
+   *  model does not know. So does `put`, unless the model has only types and defaults. */
   collection<M extends object = Untyped, Stub = never>(
     name: string,
     options: { model: M & Model<object> },
@@ -69,7 +70,8 @@ export interface ClientOptions {
   /** The default is `CORACLE_TOKEN` of the environment. A function is called before each attempt. */
   token?: string | null | (() => string | null | undefined | Promise<string | null | undefined>) | undefined;
   /** In Node.js, the only certificate authority to trust: a file's name, or its content. It implies sockets. Without
-   *  it, sockets trust the usual authorities and the file that `CORACLE_CA` names. */
+   *  it, sockets trust the usual authorities and the file that `CORACLE_CA` names. With either, a remote
+   *  `HOST:PORT` means HTTPS. */
   ca?: string | Uint8Array | undefined;
   /** No further attempt begins after this time. The default is 30. */
   retrySeconds?: number | undefined;
@@ -96,7 +98,7 @@ export interface Abortable {
   signal?: AbortSignal | undefined;
 }
 
-export interface RequestOptions extends Abortable, Omit<ClientOptions, 'token' | 'transport' | 'ca'> {
+export interface RequestOptions extends Abortable, Pick<ClientOptions, 'retrySeconds' | 'attemptSeconds'> {
   body?: unknown;
   headers?: Record<string, string>;
   /** How to repeat a write that may have taken effect: with an idempotency key (the default), without, or never. */
@@ -237,7 +239,8 @@ export interface Collection<T, Read = T> {
   /** Stores many documents, and returns their ids. This is no transaction: if some are refused, it stores the others,
    *  and throws `import_incomplete`. The error's `problem` has `failures`, and `ids` with `null` for those not stored.
    *  A failure has `index`, `id`, `code` and `detail`. `Unavailable` has both fields too, with `null` for a document
-   *  that is not known to be stored. `existing` goes by the id; to find documents by other fields, use `upsert`. */
+   *  that is not known to be stored. `existing` goes by the id; to find documents by other fields, use `upsert`.
+   *  If the collection's model refuses a document, none is stored. */
   addAll(documents: Iterable<Draft<T>>, options?: AddAllOptions): Promise<Stored<Read>['id'][]>;
   put(id: Id, document: Draft<T>, options?: PutOptions & Where<T> & Timestamps & Abortable): Promise<Stored<Read>>;
   /** Returns the patched document. It is `undefined` if the response was lost, and its replay has no body. */
@@ -255,8 +258,8 @@ export interface Collection<T, Read = T> {
   ): Promise<Stored<Read>>;
   /** Patches the document that has the key with `update`, or adds one with the key and `create`. Returns the stored
    *  document. The key's values match as in a unique index, and two matches throw `ambiguous_key`. Neither option may
-   *  give a field of the key another value. A new document does not get `update`, so `update` without `create` warns
-   *  once. Pass `create: {}` if the key is all that it needs. */
+   *  give a field of the key another value. A new document does not get `update`, so `update` without `create`
+   *  throws. Pass `create: {}` if the key is all that it needs. */
   upsert<const K extends KeyLike<K, Key<T>>>(
     key: OnlyKey<K, Key<T>>,
     ...options: Upsert<Draft<T>, K, Abortable>
@@ -515,19 +518,24 @@ export interface Bounds {
   from?: Numeric | undefined;
 }
 
-export function increment(value?: Numeric, bounds?: Bounds): Change<'number'>;
+/** Without an argument, it adds 1. */
+export function increment(...given: [] | [value: Numeric, bounds?: Bounds | undefined]): Change<'number'>;
 /** Appends the value to an array, unless it is there. */
 export function include<const V>(value: V): Change<V[]>;
 /** Removes the value from an array. */
 export function exclude<const V>(value: V): Change<V[]>;
 /** Stores exactly this value: `null` does not remove the field, and an object is not merged. */
 export function setTo<V>(value: V): Change<{ to: V }> & ([V] extends [Scalar] ? V : unknown);
-/** Returns `changes` if it is an object, and throws a TypeError otherwise. Pass a user's patch through it, since an
- *  array would run as a JSON patch, which can set any field. */
-export function mergePatch<P extends object>(changes: P): P;
+declare const operations: unique symbol;
+export interface JsonPatch {
+  readonly [operations]: true;
+}
+/** Makes a patch of the operations of a JSON patch. They can change any field, so take none from a user. */
+export function jsonPatch(operations: readonly Operation[]): JsonPatch;
 
-/** New values of fields, where `null` removes a field and objects are merged; or the operations of a JSON patch. */
-export type Patch<T> = Readable<T> | readonly Operation[];
+/** New values of fields, where `null` removes a field and objects are merged; or the result of `jsonPatch`. An object
+ *  whose fields are all `undefined` is left out. */
+export type Patch<T> = Readable<T> | JsonPatch;
 export type Operation = { op: string; path: string; [field: string]: unknown };
 type AnyPatch<T> = Merge<T> | Patch<T>;
 type Merge<T> = { [K in keyof T]?: Merged<T[K]> | null | undefined };
@@ -583,9 +591,9 @@ type InnerBesideKey<V, P> = [P] extends [infer Paths] ? BesideKey<V, Paths> : ne
 type BesideKey<N, P> = N extends Scalar | Date | readonly unknown[] | null | undefined ? N
   : WithOptional<FieldsBesideKey<N, P>, string extends keyof N ? P : Keyed<N, P>>;
 type WithOptional<V, Names> = { [F in keyof V as Exclude<F, Names>]: V[F] } & Partial<Pick<V, Names & keyof V>>;
-/** The last argument of `upsert`. It needs `create` if the key `K` lacks a required field of `N`. */
+/** The last argument of `upsert`. It needs `create` beside `update`, and if the key `K` lacks a required field of `N`. */
 export type Upsert<N, K, More = unknown, Create = BesideKey<N, keyof K>> = {} extends Create
-  ? [options?: { create?: Create | undefined; update?: AnyPatch<N> | undefined } & More]
+  ? [options?: ({ create?: Create | undefined; update?: undefined } | { create: Create; update?: AnyPatch<N> | undefined }) & More]
   : [options: { create: Create; update?: AnyPatch<N> | undefined } & More];
 
 // ---- Lists ----
@@ -613,7 +621,7 @@ type ElementFilter<V> = unknown extends V ? Record<string, unknown>
 export interface Operators<V> {
   /** Arrays and objects are compared whole. Unlike a plain `null`, `eq: null` matches no missing field. */
   eq?: Operand<V> | Whole<V>;
-  /** Also matches a missing field, except for `ne: null`. */
+  /** Also matches a missing field, except for `ne: null`. A change by filter takes no array here. */
   ne?: Operand<V> | Whole<V> | null;
   lt?: Bound<V>;
   lte?: Bound<V>;
@@ -681,7 +689,8 @@ export interface FirstOptions<T> extends Omit<ListOptions<T>, 'limit'> {}
 export interface PaginateOptions<T> extends Omit<ListOptions<T>, 'offset'> {
   /** The `next` of the page before. It may come from a user: a bad one throws `invalid_cursor`. So does an outdated
    *  one, and an empty one gives the first page. It works with any node and either client. It shows the id and sort
-   *  values of the page's last document, and a forged one can test a guess at the sort values of any known id. */
+   *  values of the page's last document, and a forged one can test a guess at the sort values of any known id. So
+   *  `fields` must have the fields of `sort`. */
   cursor?: string | null | undefined;
 }
 
@@ -948,9 +957,8 @@ export interface View {
 
 /** The read returns only these fields and the id. A change of other fields is then no conflict. The option `fields`
  *  avoids no conflict.
- *  - `'lines.*.qty'` returns each line with only its `qty`, so a patch with that array would remove the other fields.
- *    Patch by position instead: `{lines: {0: {qty: 2}}}`. The commit throws if a patch holds the very objects that were
- *    read, but it cannot recognize copies.
+ *  - `'lines.*.qty'` returns each line with only its `qty`, so a patch that replaces the array, or a line, throws.
+ *    Patch by position instead: `{lines: {0: {qty: 2}}}`.
  *  - `'lines.2'` returns that element at position 0. A patch must still name position 2.
  *  - A list still conflicts if it gains or loses a document, or if a `sort` field or an expanded document changes. So
  *    do not sort by a busy counter, not even in `patchAll` or `deleteAll`. */

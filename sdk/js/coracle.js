@@ -8,7 +8,7 @@
 
 export { Coracle } from './src/client.js';
 export { jsonSchema } from './src/convert.js';
-export { exclude, include, increment, mergePatch, setTo } from './src/encode.js';
+export { exclude, include, increment, jsonPatch, setTo } from './src/encode.js';
 export { Conflict, CoracleError, Unavailable } from './src/errors.js';
 export { ExactNumber } from './src/json.js';
 export { createdAt, defaultNow, renamedFrom, serial, updatedAt, withRemoved } from './src/model.js';

@@ -82,6 +82,11 @@ type ValidJoins<D, J> = string extends keyof J ? J : { [K in keyof J]: K extends
 export type Joining<D, J> = {
   join?: (string extends keyof J ? J : J extends ValidJoins<D, J> ? J : Fixed<ValidJoins<D, J>>) | undefined;
 };
+/** Lets a call infer that its `join` may be `undefined`, which an optional property would hide. */
+export type MayJoin<U> = { join: U } | { [lacksJoin]?: undefined };
+declare const lacksJoin: unique symbol;
+/** The results of such a join may be missing. */
+export type JoinsIf<J, U> = unknown extends U ? J : undefined extends U ? { [K in keyof J]: J[K] | undefined } : J;
 /** The option of an overload that is only for joins. Options of the type `any` do not fit. */
 export type JoiningOnly<D, J> = { join: Joins } & Joining<D, J> & (unknown extends J ? never : unknown);
 

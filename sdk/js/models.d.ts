@@ -10,7 +10,9 @@ import type {
   OnlyKey, Operators, Page, PaginateOptions, PatchAllOptions, QueryPlan, RankedSearch, ReferenceOptions, Row,
   SearchOptions, Stored, Task, Timestamps, Upsert,
 } from './coracle.js';
-import type { AnyCollection, CheckedFilter, IfJoined, Joined, Joining, Joins, Relation } from './joins.js';
+import type {
+  AnyCollection, CheckedFilter, IfJoined, Joined, Joining, Joins, JoinsIf, MayJoin, Relation,
+} from './joins.js';
 
 type Some<V> = V | readonly V[];
 type Leaf = string | Numeric | boolean | Date | null | undefined;
@@ -189,7 +191,11 @@ type Column<G> = 'count' | `${'' | 'group.'}${Uncut<Listed<G, 'by'>>}` | { [T in
 export type CheckedGrouping<G> = G &
   Fixed<{ sort?: Order<Column<G>> } & Record<Exclude<keyof G, keyof GroupOptions<any>>, never>>;
 type AsText<V> = V extends string | Date ? string : V;
-type GroupValue<D, G, P, V = ElementOf<ValueAt<D, Uncut<P>>>> = G extends { buckets: infer Buckets }
+/** Documents with an empty array form a group without the field. */
+type IfEmpty<V, P> = V extends readonly unknown[] ? undefined
+  : P extends `${infer Step}.${infer Rest}` ? IfEmpty<Child<V, Step>, Rest>
+  : Child<V, P> extends infer Last ? (Last extends readonly unknown[] ? undefined : never) : never;
+type GroupValue<D, G, P, V = ElementOf<ValueAt<D, Uncut<P>>> | IfEmpty<D, Uncut<P>>> = G extends { buckets: infer Buckets }
   ? P extends (G extends { by: readonly [infer First, ...unknown[]] } ? First : P)
     ? (Buckets extends readonly unknown[] ? V | AsText<V> : string) | undefined
     : GroupValue<D, unknown, P>
@@ -228,42 +234,42 @@ export type CollectionFor<M> = ModelCollection<DocumentFor<M>, WithOptionalId<Wr
 
 /** It has the calls of `Collection`, which describes them. */
 export interface ModelCollection<D, N> extends HasModel<D, N>, Pick<Collection<N, D>, SameCalls> {
-  get<E extends Expand = never, const J extends Joins = Joins>(
+  get<E extends Expand = never, const J extends Joins = Joins, const U = unknown>(
     id: Id,
-    options?: Expands<D, E> & Joining<D, J> & { where?: ModelFilter<D> | undefined } & Abortable,
-  ): Promise<IfJoined<J, Joined<D, J>, Found<D, never, E>> | undefined>;
+    options?: Expands<D, E> & Joining<D, J> & MayJoin<U> & { where?: ModelFilter<D> | undefined } & Abortable,
+  ): Promise<IfJoined<J, Joined<D, JoinsIf<J, U>>, Found<D, never, E>> | undefined>;
   upsert<const K extends KeyLike<K, ModelKey<D>>>(
     key: OnlyKey<K, ModelKey<D>>,
     ...options: Upsert<N, K, Abortable>
   ): Promise<D>;
   first<
     F extends ModelField<D> = never, E extends Expand = never,
-    const J extends Joins = Joins, const H = Relation,
+    const J extends Joins = Joins, const H = Relation, const U = unknown,
   >(
     filter: CheckedFilter<D, H>,
-    options?: Listing<FirstOptions<any>, D, F, E> & Joining<D, J>,
-  ): Promise<IfJoined<J, Joined<D, J, F>, Found<D, F, E>> | undefined>;
+    options?: Listing<FirstOptions<any>, D, F, E> & Joining<D, J> & MayJoin<U>,
+  ): Promise<IfJoined<J, Joined<D, JoinsIf<J, U>, F>, Found<D, F, E>> | undefined>;
   list<
     F extends ModelField<D> = never, E extends Expand = never, S extends boolean = false,
-    const J extends Joins = Joins, const H = Relation,
+    const J extends Joins = Joins, const H = Relation, const U = unknown,
   >(
     filter?: CheckedFilter<D, H>,
-    options?: Listing<ListOptions<any>, D, F, E, S> & Joining<D, J>,
-  ): List<IfJoined<J, Joined<D, J, F, S>, Found<D, F, E, S>>>;
+    options?: Listing<ListOptions<any>, D, F, E, S> & Joining<D, J> & MayJoin<U>,
+  ): List<IfJoined<J, Joined<D, JoinsIf<J, U>, F, S>, Found<D, F, E, S>>>;
   page<
     F extends ModelField<D> = never, E extends Expand = never, S extends boolean = false,
-    const J extends Joins = Joins, const H = Relation,
+    const J extends Joins = Joins, const H = Relation, const U = unknown,
   >(
     filter?: CheckedFilter<D, H>,
-    options?: Listing<ListOptions<any>, D, F, E, S> & Joining<D, J>,
-  ): Promise<Page<IfJoined<J, Joined<D, J, F, S>, Found<D, F, E, S>>>>;
+    options?: Listing<ListOptions<any>, D, F, E, S> & Joining<D, J> & MayJoin<U>,
+  ): Promise<Page<IfJoined<J, Joined<D, JoinsIf<J, U>, F, S>, Found<D, F, E, S>>>>;
   paginate<
     F extends ModelField<D> = never, E extends Expand = never,
-    const J extends Joins = Joins, const H = Relation,
+    const J extends Joins = Joins, const H = Relation, const U = unknown,
   >(
     filter?: CheckedFilter<D, H>,
-    options?: Listing<PaginateOptions<any>, D, F, E> & Joining<D, J>,
-  ): Promise<CursorPage<IfJoined<J, Joined<D, J, F>, Found<D, F, E>>>>;
+    options?: Listing<PaginateOptions<any>, D, F, E> & Joining<D, J> & MayJoin<U>,
+  ): Promise<CursorPage<IfJoined<J, Joined<D, JoinsIf<J, U>, F>, Found<D, F, E>>>>;
   count<const H = Relation>(
     filter?: CheckedFilter<D, H>,
     options?: Checked<RankedSearch<any> & Abortable, D>,

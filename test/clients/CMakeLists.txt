@@ -10,7 +10,8 @@ set(environment CORACLE_BIN=$<TARGET_FILE:coracle> CORACLE_PYTHON=${CORACLE_PYTH
 # A suite is long, unless it is marked otherwise or is one of these main ones, which continuous integration runs.
 set(main_suites
   py_sdk_cases py_sdk_values py_sdk_schemas py_sdk_transactions py_sdk_models py_sdk_model_tables py_sdk_model_joins
-  py_sdk_model_upsert answers openapi tables transactions relations upsert zod console_documents console_lint)
+  py_sdk_model_upsert answers openapi tables transactions relations upsert zod console_documents console_lint
+  unknown_options random_models model_rules)
 
 # coracle_suite(NAME [MEDIUM] [OLD] [OBSERVED] COMMAND word...) makes the entry clients_NAME, which runs in
 # this folder.

@@ -1,6 +1,7 @@
 // Follows the changes of a collection by long polls.
 
 import { findCurrentNode } from './cluster.js';
+import { refuseOrderOfDurations } from './durations.js';
 import { searchParameters } from './encode.js';
 import { encodeFilter } from './filter.js';
 import { changesOf } from './matches.js';
@@ -26,6 +27,7 @@ export function followChanges(db, collection, filter, options) {
   const { since, fields, q, search, signal } = checkOptions(CHANGES, options);
   const parameters = { fields, ...searchParameters(q, search) };
   const matches = { name: collection.name, selection: encodeFilter(filter), parameters };
+  refuseOrderOfDurations(collection, filter);
   return pollChanges(db, collection, changesOf(db, matches), since, signal);
 }
 

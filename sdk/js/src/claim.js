@@ -4,7 +4,6 @@ import { MINIMAL } from './cluster.js';
 import { conditionHeaders, segment } from './encode.js';
 import { Conflict, hasCode, isMismatch, revisionOf } from './errors.js';
 import { jobLost } from './job.js';
-import { withModels } from './model.js';
 import { FUNCTION, check } from './options.js';
 import { runTransaction } from './transaction.js';
 
@@ -43,7 +42,7 @@ export class Claim {
     if (build) check('The argument of finish()', FUNCTION, build);
     const collect = (/** @type {Transaction} */ tx) => {
       tx.finishJob(this.#jobs.name, this.job.id);
-      return build?.(/** @type {any} */ (withModels(tx)));
+      return build?.(/** @type {any} */ (tx));
     };
     await runTransaction(this.#db, collect, { work: build }, (tx) =>
       this.#write(() => {

@@ -2,38 +2,45 @@
 
 import { Cluster } from './cluster.js';
 import { Collection } from './collection.js';
-import { timestampsOf } from './encode.js';
-import { warnOnce } from './errors.js';
 import { withLock } from './lock.js';
-import { MODEL, withModels } from './model.js';
+import { MODEL } from './model.js';
 import {
-  ANY, FLAG, FUNCTION, TIMESTAMPS, check, checkOptions, isOn, isPlainObject, optionsOf, refused,
+  ANY, FLAG, FUNCTION, INTERNAL, TIMESTAMPS, check, checkOptions, isOn, localOptionsOf, optionsOf, refuseOptions,
+  refused,
 } from './options.js';
 import { Queue } from './queue.js';
 import { readTogether } from './reads.js';
 import { runTransaction } from './transaction.js';
 
 /** @import * as api from '../coracle.js' */
+/** @import { Signature } from './options.js' */
 /** @import { Options } from './request.js' */
 /** @import { Lock } from './lock.js' */
 /** @import { Transaction } from './transaction.js' */
 
 // Cluster checks the values of these options.
 const TIMES = { retrySeconds: ANY, attemptSeconds: ANY };
-const CLIENT = optionsOf('new Coracle()', { ...TIMES, token: ANY, ca: ANY, transport: ANY, combineWrites: FLAG });
-// A DELETE that has lost its query would drop the collection.
-const IN_PATH = refused('Write the query into the path');
-const REQUEST = optionsOf('request()', {
-  ...TIMES,
-  ...{ body: ANY, headers: ANY, retry: ANY, lane: ANY, encoded: ANY, raw: ANY, shape: ANY, onPipelined: ANY },
-  ...{ query: IN_PATH, params: IN_PATH, searchParams: IN_PATH },
-});
+const CLIENT = localOptionsOf('new Coracle()', { token: ANY, ca: ANY, ...TIMES, transport: ANY, combineWrites: FLAG });
+const OWN_OPTIONS = ['lane', 'encoded', 'raw', 'shape', 'callerRepeats', 'mayBeHidden', 'onLeave', 'onPipelined'];
+const REQUEST = {
+  ...optionsOf('request()', {
+    ...{ body: ANY, headers: ANY, retry: ANY, ...TIMES },
+    ...Object.fromEntries(OWN_OPTIONS.map((name) => [name, INTERNAL])),
+  }),
+  advice: 'Write a query into the path.',
+};
 // Python's queue() takes these options.
 const IN_WORK = refused('Pass it to work()');
-const QUEUE = optionsOf('queue()', { tries: IN_WORK, seconds: IN_WORK, concurrency: IN_WORK, model: MODEL });
-const COLLECTION = optionsOf('collection()', { model: MODEL });
+const QUEUE = localOptionsOf('queue()', { tries: IN_WORK, seconds: IN_WORK, concurrency: IN_WORK, model: MODEL });
+const COLLECTION = localOptionsOf('collection()', { model: MODEL });
 const READ = optionsOf('read()', {});
 const TRANSACTION = optionsOf('transaction()', { combineWrites: FLAG, ...TIMESTAMPS });
+
+/** @param {Signature} signature @param {any} options which names.map() fills with an index */
+function modelOption(signature, options) {
+  if (MODEL.test(options)) throw new TypeError(`${signature.call} has got a model in place of its options. Write { model }.`);
+  return typeof options === 'number' ? undefined : checkOptions(signature, options).model;
+}
 
 export class Coracle extends Cluster {
   /** @param {string | readonly string[]} nodes @param {api.ClientOptions} [options] */
@@ -51,16 +58,20 @@ export class Coracle extends Cluster {
     }
   }
 
-  /** @param {string} name @param {any} [options] which names.map() fills with an index */
-  collection(name, options) {
-    if (MODEL.test(options)) warnOnce('collection() ignores a model in place of its options. Write { model }.');
-    return new Collection(this, name, isPlainObject(options) ? checkOptions(COLLECTION, options).model : undefined);
+  /** @param {unknown} [options] */
+  async close(options) {
+    refuseOptions('close()', options);
+    return super.close();
   }
 
-  /** @param {string} name @param {any} [options] */
+  /** @param {string} name @param {unknown} [options] */
+  collection(name, options) {
+    return new Collection(this, name, modelOption(COLLECTION, options));
+  }
+
+  /** @param {string} name @param {unknown} [options] */
   queue(name, options) {
-    if (typeof options === 'object' && options !== null) checkOptions(QUEUE, options);
-    return new Queue(this, name, options?.model);
+    return new Queue(this, name, modelOption(QUEUE, options));
   }
 
   /** @param {Parameters<typeof readTogether>[1]} choose @param {api.Abortable} [options] */
@@ -71,11 +82,9 @@ export class Coracle extends Cluster {
 
   /** @template R @param {(tx: Transaction) => R} build @param {api.TransactionOptions} [options] */
   async transaction(build, options) {
-    const checked = checkOptions(TRANSACTION, options);
-    const { signal, combineWrites } = checked;
-    const timestamps = timestampsOf(checked);
+    const { signal, combineWrites, timestamps } = checkOptions(TRANSACTION, options);
     check('The first argument of transaction()', FUNCTION, build);
-    return runTransaction(this, (tx) => build(withModels(tx)), { signal, combineWrites, timestamps, work: build });
+    return runTransaction(this, build, { signal, combineWrites, timestamps });
   }
 
   /** @template R @param {string} name @param {api.LockOptions} options @param {(lock: Lock) => R} work */

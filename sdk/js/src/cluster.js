@@ -6,7 +6,7 @@ import { warnOfHeader } from './errors.js';
 import { Failures, Redirect, errorOfResponse, isDeclinedByNode, unavailable } from './failures.js';
 import { fetchTransport, hasPlainNodeFetch } from './fetch.js';
 import { parse } from './json.js';
-import { Nodes, warnOfPlainHttp } from './nodes.js';
+import { Nodes } from './nodes.js';
 import { Places } from './places.js';
 import { authorize, isQuickLane, prepare, shapeOf } from './request.js';
 import { socketTransportFor } from './sockets.js';
@@ -86,10 +86,9 @@ export class Cluster {
   /** @param {string | readonly string[]} nodes @param {api.ClientOptions} [options] */
   constructor(nodes, options = {}) {
     const { token = environment.process?.env?.CORACLE_TOKEN, retrySeconds = 30, attemptSeconds = 8 } = options;
-    this.#nodes = new Nodes(nodes);
     const ca = ArrayBuffer.isView(options.ca) ? new TextDecoder().decode(options.ca) : options.ca;
     if (ca && typeof ca !== 'string') throw new TypeError("ca must be a file's name, or certificates in PEM.");
-    if (ca || environment.process?.env?.CORACLE_CA) warnOfPlainHttp(nodes);
+    this.#nodes = new Nodes(nodes, Boolean(ca || environment.process?.env?.CORACLE_CA));
     this.#transportName = checkedTransport(options.transport ?? 'auto', ca);
     this.#sockets = socketTransportFor(ca);
     /** @type {api.ClientOptions['token']} */

@@ -1,21 +1,21 @@
 // The documents of one collection.
 
 import { followChanges } from './changes.js';
+import { patchChecked, putChecked } from './checked.js';
 import { paginate } from './cursor.js';
 import { hasDottedName, rejectPathsInDocument } from './dotted.js';
-import {
-  conditionHeaders, copyAsJson, documentOf, encodePatch, newDocumentOf, query, segment, timestampsOf, writeParameters,
-} from './encode.js';
+import { conditionHeaders, copyAsJson, documentOf, newDocumentOf, query, segment, writeParameters } from './encode.js';
 import { hasCode, revisionOf, warnOnce } from './errors.js';
 import { claimMatch, deleteMatches, patchMatches } from './filtered.js';
 import { getByIds } from './ids.js';
 import { importDocuments } from './import.js';
 import { live } from './live.js';
 import { fetchPage } from './matches.js';
-import { MODEL_KEY, fillForAdd, fillForPut, reviveDocument, warnOfLostField } from './model.js';
+import { MODEL_KEY, fillForAdd, fillForPut, hasModelWithRules, modelOf, reviveDocument } from './model.js';
+import { encodeModelPatch } from './model_patch.js';
 import {
-  EXPIRY, FIELD_NAMES, FLAG, FUNCTION, NO_JOINS, SORTING, TIMESTAMPS, WRITE, check, checkOptions, documentOptionsOf,
-  isOn, optionsOf, orWord, refused,
+  ADDING, DELETING, EXPIRY, FIELD_NAMES, FLAG, FUNCTION, NO_JOINS, PATCHING, PUTTING, SORTING, TIMESTAMPS, check,
+  checkOptions, documentOptionsOf, isOn, optionsOf, orWord, refuseOptions, refused,
 } from './options.js';
 import { READ_CALLS, allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
 import { explainRead, readTogether } from './reads.js';
@@ -24,10 +24,12 @@ import { documentOfReplay } from './replayed.js';
 import { declareSchema, deleteSchema, readSchema } from './schema.js';
 import { declareSearch, deleteSearch, readSearch } from './search.js';
 import { Turn } from './turns.js';
+import { hasUnknownFields, withUnknownFields } from './unknown.js';
 import { upsertAlone } from './upsert.js';
 import { queryWithWhere } from './where.js';
 
 /** @import * as api from '../coracle.js' */
+/** @import { WriteOptions } from './checked.js' */
 /** @import { Coracle } from './client.js' */
 /** @import { Query } from './queries.js' */
 
@@ -39,10 +41,10 @@ const ARRAYS = orWord({ takes: "'refuse'", test: (value) => value === 'refuse' }
 const CALLS = {
   read: documentOptionsOf('read()', NO_JOINS),
   timeLeft: documentOptionsOf('timeLeft()', {}),
-  add: optionsOf('add()', WRITE),
-  put: documentOptionsOf('put()', { ...WRITE, ...TIMESTAMPS }),
-  patch: documentOptionsOf('patch()', { ...WRITE, ...TIMESTAMPS }),
-  delete: documentOptionsOf('delete()', WRITE),
+  add: optionsOf('add()', ADDING),
+  put: documentOptionsOf('put()', { ...PUTTING, ...TIMESTAMPS }),
+  patch: documentOptionsOf('patch()', { ...PATCHING, ...TIMESTAMPS }),
+  delete: documentOptionsOf('delete()', DELETING),
   update: documentOptionsOf('update()', {
     ...EXPIRY,
     ...TIMESTAMPS,
@@ -112,8 +114,8 @@ export class Collection {
 
   /** @type {Methods['add']} */
   async add(given, options, next = undefined) {
-    const document = newDocumentOf(fillForAdd(this, given));
     const checked = checkOptions(CALLS.add, unlessMapped(options, next));
+    const document = newDocumentOf(fillForAdd(this, given));
     const reply = await this.#write('POST', this.path, document, checked);
     if (reply.body) return reviveDocument(this, reply.body);
     const id = String(copyAsJson(document).id ?? reply.headers.get('Location')?.split('/').pop());
@@ -127,22 +129,29 @@ export class Collection {
 
   /** @type {Methods['put']} */
   async put(id, given, options) {
-    const document = documentOf(fillForPut(this, given));
-    const [path, checked] = [`${this.path}/${segment(id)}`, checkOptions(CALLS.put, options)];
-    const reply = await this.#write('PUT', path, document, checked);
+    const checked = checkOptions(CALLS.put, options);
+    const document = documentOf(fillForPut(this, id, given));
+    if (!hasModelWithRules(this) || isOn(checked.ifMissing)) return this.#put(id, document, checked);
+    return putChecked(this.#db, this, id, document, checked, (whole, conditions) => this.#put(id, whole, conditions));
+  }
+
+  /** @param {api.Id} id @param {object} document @param {WriteOptions} options */
+  async #put(id, document, options) {
+    const reply = await this.#write('PUT', `${this.path}/${segment(id)}`, document, options);
     if (reply.body) return reviveDocument(this, reply.body);
-    return reviveDocument(this, await documentOfReplay(this.#db, this.name, `${id}`, document, reply, checked.signal));
+    return reviveDocument(this, await documentOfReplay(this.#db, this.name, `${id}`, document, reply, options.signal));
   }
 
   /** @type {Methods['patch']} */
   async patch(id, changes, given) {
     const options = checkOptions(CALLS.patch, given);
     const path = `${this.path}/${segment(id)}`;
-    const patch = encodePatch(changes);
+    const { patch, needsDocument } = encodeModelPatch(this, changes, isOn(options.create));
     if (hasDottedName(changes, patch)) {
       await rejectPathsInDocument(this.#db, path + queryWithWhere(options.where), patch, options.signal);
     }
-    const reply = await this.#write('PATCH', path, patch, options);
+    const send = (/** @type {WriteOptions} */ conditions) => this.#write('PATCH', path, patch, conditions);
+    const reply = await (needsDocument ? patchChecked(this.#db, this, id, patch, options, send) : send(options));
     return reply.body ? reviveDocument(this, reply.body) : undefined; // A replay may lack its body.
   }
 
@@ -156,12 +165,15 @@ export class Collection {
       await turn.beforeReads(new Map([[key, { path: key }]]));
       for (;;) {
         const reply = await this.#read(id, { signal, where });
-        const document = await change(reviveDocument(this, reply.body));
-        if (!document) throw new TypeError('The function of update() must return the new document.');
-        warnOfLostField(this, reply.body, document);
+        // The function may change its argument.
+        const original = hasUnknownFields(modelOf(this), reply.body) && copyAsJson(reply.body);
+        const changed = await change(reviveDocument(this, reply.body));
+        if (!changed) throw new TypeError('The function of update() must return the new document.');
+        const filled = documentOf(fillForPut(this, id, changed));
+        const document = original ? withUnknownFields(modelOf(this), original, filled) : filled;
         if (await turn.giveWay([key])) continue;
         try {
-          const stored = await this.put(id, document, { ifRevision: revisionOf(reply), ...writing });
+          const stored = await this.#put(id, document, { ifRevision: revisionOf(reply), ...writing });
           turn.succeed();
           return stored;
         } catch (error) {
@@ -184,13 +196,11 @@ export class Collection {
     return Boolean(await this.#write('DELETE', `${this.path}/${segment(id)}`, undefined, checked).catch(ignoreMissing));
   }
 
-  /** @param {string} method @param {string} path @param {unknown} body
-   *  @param {api.PatchOptions & api.Where<any> & api.Timestamps & api.Abortable} options */
+  /** @param {string} method @param {string} path @param {unknown} body @param {WriteOptions} options */
   #write(method, path, body, options) {
     const request = { body, headers: conditionHeaders(options), signal: options.signal };
     const parameters = writeParameters(options);
-    const timestamps = (method === 'PUT' || method === 'PATCH') && timestampsOf(options);
-    const where = method === 'POST' ? undefined : options.where;
+    const { timestamps, where } = options;
     const search = queryWithWhere(where, timestamps ? { ...parameters, timestamps } : parameters);
     return this.#db.request(method, path + search, request);
   }
@@ -203,7 +213,10 @@ export class Collection {
       async *[Symbol.asyncIterator]() {
         for await (const { documents } of pages()) yield* documents;
       },
-      toArray: async () => (await this.#allPages(wanted)).documents,
+      toArray: async (given = undefined) => {
+        refuseOptions('toArray()', given);
+        return (await this.#allPages(wanted)).documents;
+      },
     };
   }
 

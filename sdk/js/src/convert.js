@@ -3,25 +3,24 @@
 
 import { examineDefault, withoutComputedDefaults } from './defaults.js';
 import { copyOfPlainData, parse, stringify } from './json.js';
-import { FLAG, check, checkOptions, isOn, isPlainObject, optionsOf } from './options.js';
+import { FLAG, check, checkOptions, isOn, isPlainObject, localOptionsOf } from './options.js';
 import { correctZodPatterns } from './patterns.js';
 import {
-  childSchema, fieldNames, hasDefault, isTimestamp, layersOf, metaOf, namesNull, rulesOf, unwrapped, withDefaults,
+  childSchema, fieldNames, hasDefault, layersOf, metaOf, namesNull, rulesOf, unwrapped, withDefaults,
 } from './zod.js';
 
 /** @import { Kind } from './options.js' */
 /** @import { Zod } from './zod.js' */
 
-/** `ifStrict` has the warnings that concern only a strict schema. `withheld` has the steps to each field whose
- *  default the table does not get, by the field's description.
- *  @typedef {{warnings: string[], ifStrict: string[], withheld: Map<string, string[]>}} Findings */
+/** `withheld` has the steps to each field whose default the table does not get, by the field's description.
+ *  @typedef {{warnings: string[], withheld: Map<string, string[]>}} Findings */
 
 /** @type {Kind} */
 const SCHEMA = {
   takes: "a JSON Schema, or a schema that converts to one, as zod's do from 4.2 on. getSchema() reads the current one",
   test: (value) => typeof value === 'boolean' || isPlainObject(value),
 };
-const JSON_SCHEMA = optionsOf('jsonSchema()', { table: FLAG }, 'It takes the option table.');
+const JSON_SCHEMA = localOptionsOf('jsonSchema()', { table: FLAG });
 
 /** zod's types that JSON lacks, and what to write instead. @type {Record<string, string | undefined>} */
 const REMEDIES_FOR_TYPES = {
@@ -65,19 +64,11 @@ function correctType({ _zod: internals }, json, field) {
 }
 
 /** zod keeps only the format of a string's last rule, so a time with a further rule would be text.
- *  @param {Zod} model @param {any} json @param {string} field @param {boolean} isTable @param {Findings} findings */
-function correctTime(model, json, field, isTable, findings) {
-  const rules = rulesOf(model);
-  const time = rules.find(({ format }) => format === 'datetime' || format === 'date');
+ *  @param {Zod} model @param {any} json */
+function correctTime(model, json) {
+  const time = rulesOf(model).find(({ format }) => format === 'datetime' || format === 'date');
   if (!time || time.local || time.precision === -1) return; // without a zone or seconds, it is meant as text
-  const format = time.format === 'date' ? 'date' : 'date-time';
-  if (isTable) {
-    json.format = format;
-  } else if (json.format !== format && rules.filter((rule) => rule.format).length > 1) {
-    findings.ifStrict.push(
-      `${field} is compared as text, since zod drops its format beside another rule. Declare a table, or remove the rule.`,
-    );
-  }
+  json.format = time.format === 'date' ? 'date' : 'date-time';
 }
 
 /** `value` is the default that a table gets: a constant, or what meta() declares.
@@ -105,17 +96,17 @@ function findWithheldDefaults({ _zod: { def } }, path, findings) {
     const field = describeField(childPath);
     const { isWithheld, isDoubtful } = defaultForTable(child, field);
     if (!isWithheld) continue;
+    if (namesNull(child) && !child._zod.optout) {
+      throw new TypeError(
+        `${field} would become null in old documents and in writes without the model, since its default looks ` +
+          `computed, and a table has only constants. ${DECLARE_CONSTANT} If null is right, add .meta({ default: null }).`,
+      );
+    }
     findings.withheld.set(field, stepsOfField(childPath));
     if (isDoubtful) {
       findings.warnings.push(
         `${field} has a default that is withheld from the table, since it looks like a time or a UUID from the ` +
           `program's start. ${DECLARE_CONSTANT} Otherwise pass a function to default(), or use createdAt().`,
-      );
-    }
-    if (namesNull(child) && !child._zod.optout) {
-      findings.warnings.push(
-        `${field} becomes null in old documents and in writes without the model, since its default is withheld from ` +
-          `the table. ${DECLARE_CONSTANT} If null is right, add .meta({ default: null }).`,
       );
     }
   }
@@ -155,17 +146,22 @@ function addNullDefaults(model, json) {
 const correctZod = (isTable, findings) => (subschema) => {
   const { zodSchema: model, jsonSchema: json } = subschema;
   const field = describeField(subschema.path);
-  correctZodPatterns(findings.warnings)(subschema);
+  correctZodPatterns(model, json, field);
   correctType(model, json, field);
-  correctTime(model, json, field, isTable, findings);
+  correctTime(model, json);
   requireGeneratedFields(model, json);
   if (isTable) {
     if (hasDefault(model)) json.default = defaultForTable(model, field).value;
     findWithheldDefaults(model, subschema.path, findings);
     addNullDefaults(model, json);
-  } else if (isTimestamp(model)) {
-    findings.warnings.push(`${field} is a timestamp, which only a table sets. Pass { table: true }.`);
   }
+};
+
+/** For libraries other than zod, whose defaults no write fills. @param {Findings} findings */
+const noteWithheld = (findings) => (/** @type {string[]} */ path, /** @type {boolean} */ mustBeGiven) => {
+  const fact = `${describeField(path)} has a default that looks computed, so it is withheld from the table.`;
+  if (mustBeGiven) findings.warnings.push(`${fact} Set it in each write.`);
+  else throw new TypeError(`${fact} Documents would have null or nothing there. Remove the default, or require a value.`);
 };
 
 /** The result of z.toJSONSchema() has a hidden "~standard" too, but is meant as it is. @param {any} given */
@@ -175,7 +171,7 @@ export const isModel = (given) =>
 /** @param {string} call @param {any} given a Standard Schema, or a JSON Schema @param {boolean} isTable */
 export function convertModel(call, given, isTable) {
   /** @type {Findings} */
-  const findings = { warnings: [], ifStrict: [], withheld: new Map() };
+  const findings = { warnings: [], withheld: new Map() };
   let schema = given;
   if (isModel(given)) {
     const { jsonSchema: converter, vendor } = given['~standard'];
@@ -186,9 +182,7 @@ export function convertModel(call, given, isTable) {
     if (vendor === 'zod') {
       schema = convert({ libraryOptions: { unrepresentable: 'any', override: correctZod(isTable, findings) } });
     } else {
-      const warning = 'has a default that is withheld from the table, since it looks computed. Set it in each write.';
-      const warn = (/** @type {string[]} */ path) => findings.warnings.push(`${describeField(path)} ${warning}`);
-      schema = isTable ? withoutComputedDefaults(convert, warn) : convert();
+      schema = isTable ? withoutComputedDefaults(convert, noteWithheld(findings)) : convert();
     }
   }
   return { schema: check(`The first argument of ${call}`, SCHEMA, schema), ...findings };
@@ -197,7 +191,7 @@ export function convertModel(call, given, isTable) {
 /** @param {unknown} model @param {{table?: boolean}} [options] */
 export function jsonSchema(model, options) {
   const isTable = isOn(checkOptions(JSON_SCHEMA, options).table ?? true);
-  const { schema, warnings, ifStrict } = convertModel('jsonSchema()', model, isTable);
-  for (const warning of new Set([...warnings, ...ifStrict])) console.warn(`coracle: jsonSchema(): ${warning}`);
+  const { schema, warnings } = convertModel('jsonSchema()', model, isTable);
+  for (const warning of new Set(warnings)) console.warn(`coracle: jsonSchema(): ${warning}`);
   return schema;
 }

@@ -3,6 +3,7 @@
 // A cursor is the list's order, a newline and the node's `after`, in base64url. Only `after` reaches the node, as one
 // JSON string, so a forged cursor can choose nothing but a position in the caller's own list.
 
+import { namesIn, stepsOfPath } from './encode.js';
 import { CoracleError } from './errors.js';
 import { readOf, sendReads } from './matches.js';
 import { finishPage, listQuery, pageRequest } from './queries.js';
@@ -36,10 +37,27 @@ function decodeCursor(cursor, order) {
   return after;
 }
 
+/** A cursor may go to a browser, and holds the sort values of the page's last document. It always has the id.
+ *  @param {{sort?: unknown, fields?: unknown, join?: object}} parameters */
+function refuseHiddenOrder({ sort, fields, join = {} }) {
+  const returned = namesIn(fields).map(stepsOfPath);
+  if (returned.length === 0) return;
+  for (const name of namesIn(sort, true)) {
+    const steps = stepsOfPath(name);
+    if (steps[0] === 'id' || Object.hasOwn(join, steps[0])) continue;
+    if (returned.some((field) => field.every((step, i) => step === steps[i] || step === '*'))) continue;
+    throw new TypeError(
+      `paginate() sorts by "${name}", which the option fields leaves out, but its cursor would show it. ` +
+        'Add it to fields, or sort by another field.',
+    );
+  }
+}
+
 /** @param {Coracle} db @param {unknown} collection @param {unknown} filter
  *  @param {api.PaginateOptions<any>} [options] */
 export async function paginate(db, collection, filter, options) {
   const wanted = listQuery('paginate', collection, filter, options);
+  refuseHiddenOrder(wanted.parameters);
   const { sort, collation, match } = wanted.parameters;
   const order = `${sort || ''};${collation ?? ''};${match ? 'match' : ''}\n`;
   const cursor = options?.cursor ?? '';

@@ -4,17 +4,18 @@
 import { parse, stringify } from './json.js';
 
 const DEFAULT_SAMPLES = 32; // even the toss of a coin does not repeat so often
-const SECONDS_OF_DAY = 24 * 3600;
-const NEAR_CLOCK_SECONDS = 2 * 366 * SECONDS_OF_DAY; // for deadlines, such as a year from now
+// The range is fixed, so that a model gives the same table in every year.
+const [FIRST_YEAR, LAST_YEAR] = [2025, 2045];
 const DATE_OR_TIME = /\d{4}-\d\d-\d\d|\d:\d\d:\d\d/;
 const GENERATED_UUID = /[\da-f]{8}-[\da-f]{4}-[147][\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{12}/i;
 const RECENT_MS = 3600 * 1000; // short, since any word is a number in base 36
 
-/** Tells whether the number is this year, or near the clock's seconds or milliseconds. @param {number} number */
-function isNearClock(number) {
-  const today = new Date();
-  if (number === today.getFullYear() || number === today.getUTCFullYear()) return true;
-  return [number, number / 1000].some((seconds) => Math.abs(seconds - today.getTime() / 1000) < NEAR_CLOCK_SECONDS);
+/** Tells whether the number may be a clock's year, seconds or milliseconds. @param {number} number */
+function looksLikeClock(number) {
+  // Limits and sizes are round, in base 10 or 2.
+  if (number % 1e6 === 0 || [number, number + 1].some((each) => Number.isInteger(Math.log2(each)))) return false;
+  const years = [number, new Date(number).getUTCFullYear(), new Date(number * 1000).getUTCFullYear()];
+  return years.some((year) => Number.isInteger(year) && year >= FIRST_YEAR && year <= LAST_YEAR);
 }
 
 /** Tells whether a word begins like Date.now().toString(36), or 16. @param {string} word */
@@ -25,10 +26,10 @@ function isEncodedClock(word) {
 
 /** @param {unknown} value parsed JSON @returns {boolean} */
 function looksComputed(value) {
-  if (typeof value === 'number') return isNearClock(value);
+  if (typeof value === 'number') return looksLikeClock(value);
   if (typeof value === 'string') {
     if (DATE_OR_TIME.test(value) || GENERATED_UUID.test(value)) return true;
-    return value.split(/\D+/).map(Number).some(isNearClock) || value.split(/[\W_]+/).some(isEncodedClock);
+    return value.split(/\D+/).map(Number).some(looksLikeClock) || value.split(/[\W_]+/).some(isEncodedClock);
   }
   return typeof value === 'object' && value !== null && Object.entries(value).flat().some(looksComputed);
 }
@@ -111,8 +112,19 @@ export function examineDefault(compute) {
   return looksComputed(value) ? { isDoubtful: true } : { constant: value };
 }
 
+/** The model's output always has a field with a default. Returns whether the table can insist on a value for it.
+ *  @param {any} schema @param {string[]} path to the field @param {any} field */
+function requireField(schema, path, field) {
+  const allowsNull = [field, ...(field.anyOf ?? [])].some(({ type }) => [type].flat().includes('null'));
+  if (allowsNull || path.at(-2) !== 'properties') return false;
+  const holder = path.slice(0, -2).reduce((outer, step) => outer[step], schema);
+  holder.required = [...new Set([...(holder.required ?? []), path.at(-1)])];
+  return true;
+}
+
 /** For libraries other than zod. Returns the JSON Schema without the defaults that are computed.
- *  @param {() => object} convert @param {(path: string[]) => void} report gets each subschema that loses its default */
+ *  @param {() => object} convert @param {(path: string[], mustBeGiven: boolean) => void} report
+ *  gets each subschema that loses its default, and whether the table then refuses a document without a value */
 export function withoutComputedDefaults(convert, report) {
   const [schema, ...samples] = Array.from({ length: DEFAULT_SAMPLES }, () => parse(stringify(convert())));
   /** @param {any} part @param {any[]} others the same part of each sample @param {boolean} hasNames as its keys
@@ -126,7 +138,7 @@ export function withoutComputedDefaults(convert, report) {
       } else if (key === 'default') {
         if (looksComputed(value) || values.some((other) => stringify(other) !== stringify(value))) {
           delete part[key];
-          report(path);
+          report(path, requireField(schema, path, part));
         }
       } else if (key !== 'const' && key !== 'enum') {
         visit(value, values, ['properties', 'patternProperties', '$defs'].includes(key), [...path, key]);

@@ -4,6 +4,7 @@
 // in which any name is allowed. Only the stored document tells a path from a name such as "example.com", so the
 // client reads it first, and applies the node's rule.
 
+import { JsonPatch } from './encode.js';
 import { hasCode } from './errors.js';
 import { bothFilters, encodeFilter } from './filter.js';
 import { fetchPage } from './matches.js';
@@ -19,7 +20,8 @@ const FIELDS_TEXT_MAX = 300; // so there are fewer names than the 64 that a node
 const isDotted = ({ path }) => path.includes('.') || path.includes('[');
 
 /** @param {unknown} changes @param {any} patch the result of encodePatch() @returns {boolean} */
-export const hasDottedName = (changes, patch) => patch !== changes && Array.isArray(patch) && patch.some(isDotted);
+export const hasDottedName = (changes, patch) =>
+  Array.isArray(patch) && !(changes instanceof JsonPatch) && patch.some(isDotted);
 
 /** Returns the parameter `fields` with the id and all that rejectPaths() looks at, or nothing if it cannot name them.
  *  @param {api.Operation[]} patch */
@@ -40,7 +42,7 @@ export function rejectPaths(document, patch) {
       const [, first, next] = DOTTED.exec(name) ?? [];
       const inner = first && !Object.hasOwn(object, name) && Object.hasOwn(object, first) && object[first];
       if (Array.isArray(inner) ? /\d/.test(next) : inner && Object.getPrototypeOf(inner) === Object.prototype) {
-        const remedy = Array.isArray(inner) ? 'an array of JSON patch operations' : `{ "${first}": { … } }`;
+        const remedy = Array.isArray(inner) ? `{ "${first}": { 0: … } }` : `{ "${first}": { … } }`;
         throw new TypeError(`"${name}" is the name of a field, not a path. To change "${first}", write ${remedy}.`);
       }
       object = Object.hasOwn(object, name) ? object[name] : undefined;

@@ -1,19 +1,31 @@
 // Turns names, documents and patches into the parts of a request.
 
-import { warnOnce } from './errors.js';
 import { Change, ExactNumber, copyOfPlainData, parse, stringify } from './json.js';
-import { ID, check, checkOptions, describeValue, isOn, optionsOf } from './options.js';
+import { ID, check, checkOptions, describeValue, isOn, localOptionsOf } from './options.js';
+import { shareClass } from './realms.js';
 
 /** @import * as api from '../coracle.js' */
 
 const PLAIN_TEXT = /^[\w-]+$/;
+
+/** The operations of a JSON patch. Parsed JSON is never an instance, so a user's body can only name fields. */
+export class JsonPatch {
+  /** A copy without the class must not pass for a patch of the field `operations`. See Change. */
+  doNotCopy = Symbol.for('jsonPatch()');
+
+  /** @param {readonly api.Operation[]} operations */
+  constructor(operations) {
+    this.operations = operations;
+  }
+}
+shareClass(JsonPatch, 'JsonPatch');
 
 /** Tells whether an object's own fields are its content. That is not so for an array, a Map or a promise.
  *  @param {any} value */
 function isRecord(value) {
   if (typeof value !== 'object' || value === null || typeof value.then === 'function') return false;
   if (value.constructor === Object) return true;
-  if (value instanceof Change || value instanceof ExactNumber) return false;
+  if (value instanceof Change || value instanceof ExactNumber || value instanceof JsonPatch) return false;
   const hasOwnTag = Object.prototype.toString.call(value) !== '[object Object]';
   return !hasOwnTag || (!value[Symbol.iterator] && Object.keys(value).length > 0);
 }
@@ -57,6 +69,16 @@ export function stepsOfPath(path) {
   return path.slice(1).split('/').map((step) => step.replaceAll('~1', '/').replaceAll('~0', '~'));
 }
 
+/** Returns the paths in an option such as `fields`, where a name with a comma has quotes.
+ *  @param {unknown} option @param {boolean} [isOrder] allows a minus before a name */
+export function namesIn(option, isOrder = false) {
+  const names = (option || option === 0 ? String(option) : '').match(/-?"(?:\\.|[^"\\])*"|[^,]+/g) ?? [];
+  return Array.from(names, (given) => {
+    const name = isOrder ? given.replace(/^-/, '') : given;
+    return /^".*"$/s.test(name) ? name.slice(1, -1).replace(/\\(["\\])/g, '$1') : name;
+  });
+}
+
 /** An empty search box finds everything. @param {string} [q] @param {unknown} [search] */
 export const searchParameters = (q, search) => (q?.trim() ? { q, search } : {});
 
@@ -83,12 +105,6 @@ export const writeParameters = ({ expiresIn, renew, create }) => ({
   create: isOn(create) || undefined,
 });
 
-/** Returns the parameter `timestamps`, which belongs to a whole request. @param {api.Timestamps} options */
-export function timestampsOf({ timestamps }) {
-  if (/** @type {unknown} */ (timestamps) === false) warnOnce("timestamps: false is ignored. Write 'keep'.");
-  return timestamps === 'keep' ? timestamps : undefined;
-}
-
 /** @param {api.Conditions} options @returns {Record<string, string> | undefined} */
 export function conditionHeaders({ ifRevision, ifMissing }) {
   const headers = ifRevision === undefined ? undefined : { 'If-Match': `"${ifRevision}"` };
@@ -101,14 +117,11 @@ const AMOUNT = {
   takes: 'a number',
   test: (/** @type {unknown} */ n) => Number.isFinite(jsonOf(n)) || typeof n === 'bigint' || n instanceof ExactNumber,
 };
-const INCREMENT = optionsOf('increment()', { min: AMOUNT, max: AMOUNT, from: AMOUNT });
+const INCREMENT = localOptionsOf('increment()', { min: AMOUNT, max: AMOUNT, from: AMOUNT });
 
 /** @param {[value?: api.Numeric | undefined, bounds?: api.Bounds | undefined]} given */
 export function increment(...given) {
-  const value = given[0] === undefined ? 1 : given[0];
-  if (given.length > 0 && given[0] === undefined) {
-    warnOnce('increment(undefined) adds 1. Is a variable unset? To add 1, write increment(1).');
-  }
+  const value = given.length === 0 ? 1 : given[0];
   const { min, max, from = 0 } = checkOptions(INCREMENT, given[1]);
   return new Change({ op: 'increment', value: check('The value of increment()', AMOUNT, value), from, min, max });
 }
@@ -117,7 +130,7 @@ export function increment(...given) {
 const changeOfSet = (op) => (value, ...more) => {
   // Array.map() passes an index and the array too.
   if (value !== undefined && (more.length === 0 || Array.isArray(more[1]))) return new Change({ op, value });
-  throw new TypeError(`${op}() takes one value, other than undefined. For several, write a JSON patch.`);
+  throw new TypeError(`${op}() takes one value, other than undefined. For several, use jsonPatch().`);
 };
 export const include = changeOfSet('include');
 export const exclude = changeOfSet('exclude');
@@ -126,6 +139,11 @@ export const exclude = changeOfSet('exclude');
 export function setTo(value) {
   if (value !== undefined) return new Change({ op: 'add', value });
   throw new TypeError('setTo() takes a value other than undefined. To remove a field, write null without setTo().');
+}
+
+/** @param {readonly api.Operation[]} operations */
+export function jsonPatch(operations) {
+  return new JsonPatch(check('The argument of jsonPatch()', { takes: 'an array', test: Array.isArray }, operations));
 }
 
 /** @param {any} value @returns {boolean} */
@@ -145,37 +163,20 @@ export const ELEMENTS = '$elements';
 const MERGES = { parents: true, merge: 0 };
 export const isPosition = (/** @type {string} */ name) => /^(0|[1-9]\d{0,18})$/.test(name);
 
-/** How other libraries write a change of a field, and its form here. @type {Map<string, string>} */
-const OTHER_OPERATORS = new Map([
-  ['increment', 'increment(n)'],
-  ['$inc', 'increment(n)'],
-  ['decrement', 'increment(-n)'],
-  ['multiply', 'update()'],
-  ['divide', 'update()'],
-]);
+/** @param {Record<string, any>} changes */
+const givenFields = (changes) => Object.keys(changes).filter((field) => changes[field] !== undefined);
 
-/** Returns the fields of an object of a patch, and warns if it seems to be an operator.
- *  @param {Record<string, any>} changes @param {boolean} isRoot */
-function givenFields(changes, isRoot) {
-  const fields = Object.keys(changes).filter((field) => changes[field] !== undefined);
-  const meant = !isRoot && fields.length === 1 && OTHER_OPERATORS.get(fields[0]);
-  if (meant && AMOUNT.test(changes[fields[0]])) {
-    warnOnce(`A patch stores { ${fields[0]}: n } as an object. To change a number, use ${meant}.`);
-  }
-  return fields;
-}
-
-/** Returns the patch, or a copy without objects like `{ 0: undefined }`. As `{}`, they would not fit an array.
+/** Returns the patch, or a copy without objects like `{ city: undefined }`. As `{}`, they would replace a null.
  *  @param {any} value @returns {any} */
-function withoutUnsetElements(value, isRoot = false) {
+function withoutUnsetObjects(value, isRoot = false) {
   if (!isRecord(value) || typeof value.toJSON === 'function') return value;
   const fields = Object.keys(value);
   let result = value;
   for (const field of fields) {
-    const inner = withoutUnsetElements(value[field]);
+    const inner = withoutUnsetObjects(value[field]);
     if (!Object.is(inner, value[field])) result = { ...result, [field]: inner };
   }
-  const isUnset = fields.length > 0 && fields.every((field) => result[field] === undefined && isPosition(field));
+  const isUnset = fields.length > 0 && fields.every((field) => result[field] === undefined);
   return isUnset && !isRoot ? undefined : result;
 }
 
@@ -183,7 +184,7 @@ function withoutUnsetElements(value, isRoot = false) {
  *  @param {any} value @returns {any} */
 function markElements(value, isRoot = false) {
   if (!isRecord(value) || typeof value.toJSON === 'function') return value;
-  const fields = givenFields(value, isRoot);
+  const fields = givenFields(value);
   let marked = !isRoot && fields.length > 0 && fields.every(isPosition) ? { ...value, [ELEMENTS]: null } : value;
   for (const field of fields) {
     const inner = markElements(value[field]);
@@ -201,7 +202,7 @@ export const pointerStep = (field) =>
 /** Appends the operations of a JSON patch that have the effect of a merge patch.
  *  @param {api.Operation[]} operations @param {Record<string, any>} changes @param {string} parent */
 function appendOperations(operations, changes, parent) {
-  const fields = givenFields(changes, !parent);
+  const fields = givenFields(changes);
   // An empty object needs an operation that only makes its parents.
   if (fields.length === 0) operations.push({ op: 'exclude', path: `${parent}/${ELEMENTS}`, value: null, ...MERGES });
   for (const field of fields) {
@@ -223,26 +224,22 @@ function appendOperations(operations, changes, parent) {
 /** @param {Record<string, any>} patch a merge patch, as it is sent */
 export const operationsOfMerge = (patch) => (Object.keys(patch).length > 0 ? appendOperations([], patch, '') : []);
 
-/** An array from a user would run as a JSON patch, which can set any field. @template P @param {P} changes */
-export function mergePatch(changes) {
-  if (isRecord(jsonOf(changes))) return changes;
-  throw new TypeError(`The patch is ${describeValue(changes)}, but must be an object such as { status: "open" }.`);
-}
-
 /** @param {Record<string, unknown>} changes */
 function hasInnerObject(changes) {
   for (const field in changes) if (typeof changes[field] === 'object' && changes[field] !== null) return true;
   return false;
 }
 
-/** Returns a JSON patch if the patch is one, or has a change such as increment(). @param {any} changes */
-export function encodePatch(changes) {
-  if (Array.isArray(changes)) return changes;
-  if (isRecord(changes)) {
-    if (!hasInnerObject(changes)) return changes;
-    const given = withoutUnsetElements(changes, true);
-    return hasChange(given) ? appendOperations([], given, '') : markElements(given, true);
+/** Returns the body for a patch: an array of operations if it is a JSON patch, or has a change such as increment().
+ *  @param {any} patch */
+export function encodePatch(patch) {
+  if (patch instanceof JsonPatch) return patch.operations;
+  const changes = jsonOf(patch);
+  if (!isRecord(changes)) {
+    const advice = Array.isArray(changes) ? ' For the operations of a JSON patch, write jsonPatch([...]).' : '';
+    throw new TypeError(`The patch is ${describeValue(patch)}, but must be an object such as { status: "open" }.${advice}`);
   }
-  const advice = 'an object such as { status: "open", replies: increment(1) }, or an array of operations';
-  throw new TypeError(`The patch is ${describeValue(changes)}, but must be ${advice}.`);
+  if (!hasInnerObject(changes)) return changes;
+  const given = withoutUnsetObjects(changes, true);
+  return hasChange(given) ? appendOperations([], given, '') : markElements(given, true);
 }

@@ -29,6 +29,12 @@ export function errorOfProblem(problem) {
   return status === 409 || status === 412 || hasFailedTest ? new Conflict(problem) : new CoracleError(problem);
 }
 
+/** For a call that is a transaction only inside. @param {unknown} error @returns {never} */
+export function throwAsSingleWrite(error) {
+  const ofWrite = error instanceof CoracleError && error.code === 'transaction_failed' && error.problem.problem;
+  throw ofWrite ? errorOfProblem(ofWrite) : error;
+}
+
 /** @param {Received} response */
 export function errorOfResponse(response) {
   const { status } = response;

@@ -4,7 +4,7 @@
 // too. Conditions go into the URL where they can, since that form is shorter. But a URL has no types, so null and the
 // number of a range are sent only in JSON.
 
-import { copyAsJson, isPlainText, nameOf } from './encode.js';
+import { copyAsJson, isPlainText, nameOf, stepsOfPath } from './encode.js';
 import { ExactNumber, stringify } from './json.js';
 import { TEXT, check, describeValue, isPlainObject } from './options.js';
 import { isDate, isSet } from './realms.js';
@@ -27,7 +27,7 @@ const JUNCTIONS = ['$and', '$or', '$not'];
 const TAKES_LIST = ['in', 'notIn', 'containsAny', 'inCaseless'];
 const TAKES_BOOLEAN = ['exists', 'isNull'];
 const TAKES_TEXT = ['prefix', 'startsWith', 'endsWith', 'eqCaseless', 'inCaseless'];
-const COMPARES = ['lt', 'lte', 'gt', 'gte'];
+export const COMPARES = ['lt', 'lte', 'gt', 'gte'];
 const SEARCHES = ['contains', 'notContains', 'containsAny'];
 const NEGATES = ['ne', 'notIn', 'notContains'];
 const OPERATORS = ['eq', 'ne', 'any', ...TAKES_LIST, ...TAKES_BOOLEAN, ...TAKES_TEXT, ...COMPARES, ...SEARCHES];
@@ -138,6 +138,25 @@ function partsOf(filter, place) {
     }
   }
   return parts;
+}
+
+/** Yields each operator of a valid filter, with the path of its field. It leaves out those of a $has.
+ *  @param {any} filter @param {string[]} parent the path of the array, inside an `any`
+ *  @returns {Generator<{steps: string[], operator: string, operand: unknown}>} */
+export function* operatorsIn(filter, parent = []) {
+  for (const [key, value] of Object.entries(filter)) {
+    if (JUNCTIONS.includes(key)) {
+      for (const inner of [value].flat()) yield* operatorsIn(inner, parent);
+    } else if (!isPlainObject(value)) {
+      if (parent.length > 0 && OPERATORS.includes(key)) yield { steps: parent, operator: key, operand: value };
+    } else if (!isRelation(key, value)) {
+      const steps = [...parent, ...stepsOfPath(key)];
+      for (const [operator, operand] of Object.entries(value)) {
+        if (operator === 'any') yield* operatorsIn(operand, steps);
+        else yield { steps, operator, operand };
+      }
+    }
+  }
 }
 
 /** @param {unknown} value */

@@ -1,61 +1,29 @@
-// Changes by filter, and claims. They obey each of their options, or throw: a dropped one could widen the change.
+// Changes by filter, and claims.
 
+import { claimChecked, patchMatchesChecked } from './checked.js';
 import { MINIMAL, findCurrentNode } from './cluster.js';
 import { hasDottedName, rejectPathsInMatches } from './dotted.js';
 import { sendNotingDoubt, unknownOutcome } from './doubt.js';
-import { encodePatch, writeParameters } from './encode.js';
+import { writeParameters } from './encode.js';
 import { hasCode, revisionOf } from './errors.js';
-import { encodeFilter } from './filter.js';
-import { relatedCollections } from './joins.js';
 import { stringify } from './json.js';
 import { sendChange } from './matches.js';
 import { reviveDocument } from './model.js';
-import {
-  COUNT, EXPIRY, FIELDS, FLAG, FUNCTION, KEEP, SEARCH, SORTING, TIMEOUT, checkOptions, isOn, optionsOf, orNull, orWord,
-} from './options.js';
+import { encodeModelPatch } from './model_patch.js';
+import { COUNT, EXPIRY, FLAG, TIMEOUT, TIMESTAMPS, checkOptions, isOn, optionsOf, orNull, orWord } from './options.js';
+import { IN_FILTER, SELECTION, matchesOf } from './selection.js';
 import { newId, now } from './time.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
 /** @import { Collection } from './collection.js' */
-/** @import { Kind } from './options.js' */
 /** @import { Matches } from './matches.js' */
 /** @import { Options } from './request.js' */
 
-const SELECTION = { ...SEARCH, ...SORTING };
-/** @type {Record<string, Kind>} */
-const CHANGE_ALL = {
-  ...SELECTION,
-  limit: orNull(orWord(COUNT, 'all')),
-  timeoutSeconds: TIMEOUT,
-  // The options of a list may have these. They do not change which documents match.
-  offset: orNull({ takes: '0, since a change cannot skip documents', test: (value) => value === 0 || value === '0' }),
-  fields: FIELDS,
-  onError: FUNCTION,
-};
-const STRICT = 'Leave it out: a change by filter ignores no option. Conditions belong in the filter.';
-const DELETE_ALL = optionsOf('deleteAll()', { ...CHANGE_ALL, atomic: FLAG }, STRICT);
-const PATCH_ALL = optionsOf('patchAll()', { ...CHANGE_ALL, ...EXPIRY, timestamps: KEEP }, STRICT);
-const CLAIM = optionsOf('claim()', { ...SELECTION, ...EXPIRY, timestamps: KEEP }, STRICT);
-const TX_CHANGE_ALL = { ...SELECTION, limit: orWord(COUNT, 'all') };
-export const TX_CHANGES = {
-  deleteAll: optionsOf('tx.deleteAll()', TX_CHANGE_ALL, STRICT),
-  patchAll: optionsOf('tx.patchAll()', { ...TX_CHANGE_ALL, ...EXPIRY }, STRICT),
-};
-
-/** @param {'deleteAll' | 'patchAll' | 'claim'} call @param {{name: string}} collection @param {any} filter
- *  @param {api.ClaimOptions<any>} options @returns {Matches} */
-export function matchesOf(call, { name }, filter, options) {
-  const { q, search, sort, collation } = options;
-  if (q?.trim() === '' || (search && !('q' in options))) {
-    throw new TypeError('The option q has no words, so it selects everything. Add words, or leave out q and search.');
-  }
-  const selection = encodeFilter(filter);
-  if (relatedCollections({ filter: selection.rest }).length > 0) {
-    throw new TypeError(`${call}() takes no $has. List the matches in a transaction, and change them by their ids.`);
-  }
-  return { name, selection, parameters: { ...(q && { q: q.trim(), search }), sort, collation } };
-}
+const CHANGE_ALL = { ...SELECTION, limit: orNull(orWord(COUNT, 'all')), timeoutSeconds: TIMEOUT };
+const DELETE_ALL = optionsOf('deleteAll()', { ...CHANGE_ALL, atomic: FLAG }, IN_FILTER);
+const PATCH_ALL = optionsOf('patchAll()', { ...CHANGE_ALL, ...EXPIRY, ...TIMESTAMPS }, IN_FILTER);
+const CLAIM = optionsOf('claim()', { ...SELECTION, ...EXPIRY, ...TIMESTAMPS }, IN_FILTER);
 
 /** @param {Coracle} db @param {Collection} collection @param {unknown} filter
  *  @param {api.DeleteAllOptions<any>} [given] */
@@ -68,7 +36,9 @@ export async function deleteMatches(db, collection, filter, given) {
  *  @param {api.PatchAllOptions<any>} [given] */
 export async function patchMatches(db, collection, filter, changes, given) {
   const options = checkOptions(PATCH_ALL, given);
-  const [matches, patch] = [matchesOf('patchAll', collection, filter, options), encodePatch(changes)];
+  const matches = matchesOf('patchAll', collection, filter, options);
+  const { patch, needsDocument } = encodeModelPatch(collection, changes);
+  if (needsDocument) return (await patchMatchesChecked(db, collection, filter, changes, options)).count;
   if (hasDottedName(changes, patch)) {
     const { timeoutSeconds = 300, signal } = options;
     await rejectPathsInMatches(db, matches, patch, { attemptSeconds: +timeoutSeconds, signal });
@@ -112,7 +82,9 @@ async function changeMatches(db, matches, patch, options) {
 export async function claimMatch(db, collection, filter, changes, given) {
   const options = checkOptions(CLAIM, given);
   const { timestamps, signal } = options;
-  const [matches, patch] = [matchesOf('claim', collection, filter, options), encodePatch(changes)];
+  const matches = matchesOf('claim', collection, filter, options);
+  const { patch, needsDocument } = encodeModelPatch(collection, changes);
+  if (needsDocument) return claimChecked(db, collection, filter, changes, options);
   const body = stringify(patch);
   if (hasDottedName(changes, patch)) await rejectPathsInMatches(db, matches, patch, { signal });
   const parameters = { limit: 1, ...writeParameters(options), timestamps };

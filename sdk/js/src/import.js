@@ -4,27 +4,35 @@
 // a second copy. The attempts are numbered, so that an abandoned one cannot undo later writes.
 //
 // A new id is a ULID, or a reserved number if the model or the node's refusal says that the ids are serial.
+//
+// An import cannot depend on the stored documents. If a model needs that, the line is a put() or patch() of its own.
 
 import { newAttemptId } from './attempts.js';
+import { checkPatchOf } from './checked.js';
 import { sendNotingDoubt, unknownOutcome } from './doubt.js';
-import { newDocumentOf, query } from './encode.js';
-import { Conflict, CoracleError, Unavailable } from './errors.js';
+import { copyAsJson, newDocumentOf, query } from './encode.js';
+import { Conflict, CoracleError, Unavailable, hasCode } from './errors.js';
 import { FieldsSince } from './fields_since.js';
 import { parse, stringify } from './json.js';
-import { fillForAdd, fillForMerge, hasSerialModel } from './model.js';
+import { fillForAdd, hasSerialModel, hasModelWithRules, modelOf } from './model.js';
+import { encodeModelPatch } from './model_patch.js';
 import { COUNT, ID, check, checkOptions, describeValue, optionsOf } from './options.js';
 import { reserveIds } from './serial.js';
 import { backoffMs, newId, now, pause } from './time.js';
+import { withUnknownFields } from './unknown.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
 /** @import { Collection } from './collection.js' */
 
-/** `result` is the node's last word on the line. With `isInDoubt`, an attempt may have stored it unnoticed.
- *  @typedef {{id: api.Id, text: string, hasNewId: boolean, isInDoubt: boolean, result?: any}} ImportLine */
+/** `result` is the node's last word on the line. With `isInDoubt`, an attempt may have stored it unnoticed. With
+ *  `needsDocument`, the model must see the stored document first. With `lacksId`, the id is not in `text`, since a
+ *  number may still replace it.
+ *  @typedef {{id: api.Id, text: string, lacksId: boolean, hasNewId: boolean, isInDoubt: boolean,
+ *             needsDocument: boolean, result?: any}} ImportLine */
 
 /** All requests of one call have the same preferences. By their change id, one undo takes back all batches.
- *  @typedef {{path: string, prefer: string, fieldsSince: FieldsSince}} Import */
+ *  @typedef {{path: string, prefer: string, fieldsSince: FieldsSince, options: api.AddAllOptions}} Import */
 
 // A batch must fit into the time of one attempt.
 const BATCH_LINES = 1000;
@@ -35,16 +43,75 @@ const ADD_ALL = optionsOf('addAll()', {
   existing: { takes: "'replace' or 'merge'", test: (value) => value === 'replace' || value === 'merge' },
 });
 
-/** @param {unknown} given @param {number} index @param {(given: unknown) => unknown} fill @returns {ImportLine} */
-function lineOf(given, index, fill) {
-  try {
-    const document = newDocumentOf(fill(given));
-    const hasNewId = document.id === undefined;
-    const id = hasNewId ? newId() : check('Its id', ID, document.id);
-    return { id, text: stringify({ ...document, id }), hasNewId, isInDoubt: false };
-  } catch (error) {
-    if (!(error instanceof TypeError)) throw error;
+/** Returns the document as the model lets it be stored. A merge gets no defaults, which would overwrite stored values.
+ *  @param {Collection} collection @param {unknown} given @param {api.AddAllOptions['existing']} existing */
+function preparedDocument(collection, given, existing) {
+  const document = newDocumentOf(given);
+  if (!modelOf(collection)) return { document, needsDocument: false };
+  if (existing !== 'merge' || document.id === undefined) {
+    const filled = fillForAdd(collection, document);
+    const replaces = existing === 'replace' && filled.id !== undefined;
+    return { document: filled, needsDocument: replaces && hasModelWithRules(collection) };
+  }
+  const { patch, needsDocument } = encodeModelPatch(collection, copyAsJson(document), true);
+  return { document: patch, needsDocument };
+}
+
+/** Notes a violation of the model as the line's result, and throws any other error.
+ *  @param {unknown} error @param {ImportLine} line @param {number} index */
+function noteViolation(error, line, index) {
+  if (error instanceof TypeError) {
     throw new TypeError(`addAll() has stored nothing, because of the document at index ${index}. ${error.message}`);
+  }
+  if (!hasCode(error, 'schema_violated', 'patch_not_applicable')) throw error;
+  line.result = error.problem;
+}
+
+/** @param {Collection} collection @param {any} given @param {number} index
+ *  @param {api.AddAllOptions['existing']} existing */
+function lineOf(collection, given, index, existing) {
+  /** @type {ImportLine} */
+  const line = {
+    id: given?.id, text: '', lacksId: false, hasNewId: false, isInDoubt: false, needsDocument: false, result: undefined,
+  };
+  try {
+    const { document, needsDocument } = preparedDocument(collection, given, existing);
+    line.lacksId = line.hasNewId = document.id === undefined;
+    line.id = line.hasNewId ? newId() : check('Its id', ID, document.id);
+    const isPlain = line.lacksId && document.constructor === Object;
+    line.text = stringify(isPlain ? document : { ...document, id: line.lacksId ? undefined : line.id });
+    line.needsDocument = needsDocument;
+  } catch (error) {
+    noteViolation(error, line, index);
+  }
+  return line;
+}
+
+/** @param {ImportLine} line */
+const textOfLine = ({ id, text, lacksId }) =>
+  lacksId ? `${text.slice(0, -1)}${text === '{}' ? '' : ','}"id":${JSON.stringify(id)}}` : text;
+
+/** Lets the model check each line against the document that it will meet, before anything is written.
+ *  @param {Coracle} db @param {Collection} collection @param {ImportLine[]} lines @param {api.AddAllOptions} options */
+async function checkAgainstStored(db, collection, lines, { existing, signal }) {
+  const ids = lines.filter(({ needsDocument }) => needsDocument).map(({ id }) => id);
+  if (ids.length === 0) return;
+  const found = await db.collection(collection.name).getMany(ids, { signal });
+  const documents = new Map(ids.map((id, i) => [String(id), found[i]]));
+
+  for (const [index, line] of lines.entries()) {
+    const key = String(line.id);
+    if (line.result || !documents.has(key)) continue;
+    try {
+      // A later line with this id meets the result.
+      const [stored, given] = [documents.get(key), parse(line.text)];
+      if (existing === 'merge') documents.set(key, checkPatchOf(collection, line.id, stored, given));
+      else documents.set(key, withUnknownFields(modelOf(collection), stored, given));
+    } catch (error) {
+      noteViolation(error, line, index);
+    }
+    // A plain model has only asked whether a new document has its required fields. Other lines keep their order.
+    line.needsDocument = hasModelWithRules(collection);
   }
 }
 
@@ -66,7 +133,7 @@ const needsRetry = (/** @type {ImportLine} */ { result }) =>
 /** Sends the lines, and gives each its result.
  *  @param {Coracle} db @param {Import} target @param {ImportLine[]} lines @param {AbortSignal} [signal] */
 async function sendLines(db, { path, prefer, fieldsSince }, lines, signal) {
-  const encoded = lines.map(({ text }) => `${text}\n`).join('');
+  const encoded = lines.map((line) => `${textOfLine(line)}\n`).join('');
   const headers = { 'Content-Type': 'application/x-ndjson', ...fieldsSince.headers(prefer) };
   const { reply, isRepeat } = await sendNotingDoubt(db, 'POST', path, { encoded, headers, raw: true, signal });
   fieldsSince.note(reply);
@@ -85,15 +152,43 @@ async function sendLines(db, { path, prefer, fieldsSince }, lines, signal) {
 async function recognizeOwn(collection, line, signal) {
   const read = async () => stringify((await collection.get(line.id, { signal })) ?? null);
   // If the schema has changed the line, only the node can compare it.
-  const isOwn = line.hasNewId || (line.result.equal ?? (await read()) === stringify(parse(line.text)));
+  const isOwn = line.hasNewId || (line.result.equal ?? (await read()) === stringify(parse(textOfLine(line))));
   if (isOwn) line.result = { status: 201 };
+}
+
+/** Writes each line only if its document is unchanged since the model has seen it.
+ *  @param {Collection} collection @param {ImportLine[]} lines @param {api.AddAllOptions} options */
+async function writeSingly(collection, lines, { existing, expiresIn, signal }) {
+  /** @param {ImportLine} line */
+  async function write(line) {
+    const document = parse(line.text);
+    try {
+      if (existing === 'merge') await collection.patch(line.id, document, { create: true, expiresIn, signal });
+      else await collection.put(line.id, document, { expiresIn, signal });
+      line.result = { status: 200 };
+    } catch (/** @type {any} */ error) {
+      line.isInDoubt ||= error instanceof CoracleError && error.outcomeUnknown;
+      if (!(error instanceof CoracleError) || error instanceof Unavailable) throw error;
+      line.result = error.problem;
+    }
+  }
+
+  /** The last write of each document, which its next one waits for. @type {Map<string, Promise<void>>} */
+  const writes = new Map();
+  for (const line of lines) {
+    writes.set(String(line.id), Promise.resolve(writes.get(String(line.id))).then(() => write(line)));
+  }
+  // An error tells which documents are stored, so no write may still be under way.
+  await Promise.allSettled(writes.values());
+  await Promise.all(writes.values());
 }
 
 /** @param {Coracle} db @param {Collection} collection @param {Import} target @param {ImportLine[]} batch
  *  @param {AbortSignal} [signal] */
 async function storeBatch(db, collection, target, batch, signal) {
+  await writeSingly(collection, batch.filter(({ needsDocument }) => needsDocument), target.options);
   let deadline;
-  for (let lines = batch, failures = 0; ; failures++) {
+  for (let lines = batch.filter(({ needsDocument }) => !needsDocument), failures = 0; lines.length > 0; failures++) {
     await sendLines(db, target, lines, signal);
     const existing = lines.filter(({ isInDoubt, result }) => isInDoubt && result?.code === 'document_exists');
     const withoutModel = db.collection(collection.name);
@@ -119,9 +214,8 @@ async function numberLines(db, { name }, lines, signal) {
   const first = await reserveIds(db, name, unnumbered.length, lines.map(({ id }) => id), signal);
   if (first === undefined) return;
   for (const [i, line] of unnumbered.entries()) {
-    const text = line.text.replace(`"id":"${line.id}"`, `"id":${first + i}`);
     // Unlike a ULID, a number may be another client's given id, so only an equal document counts as the line's own.
-    Object.assign(line, { id: first + i, text, hasNewId: false, isInDoubt: false, result: undefined });
+    Object.assign(line, { id: first + i, hasNewId: false, isInDoubt: false, result: undefined });
   }
 }
 
@@ -190,15 +284,22 @@ function withProgress(cause, lines) {
 
 /** @param {Coracle} db @param {Collection} collection @param {any} documents @param {api.AddAllOptions} [options] */
 export async function importDocuments(db, collection, documents, options) {
-  const { expiresIn, existing, signal } = checkOptions(ADD_ALL, options);
+  const checked = checkOptions(ADD_ALL, options);
+  const { expiresIn, existing, signal } = checked;
   if (typeof documents !== 'object' || !documents?.[Symbol.iterator]) {
     throw new TypeError(`addAll() has got ${describeValue(documents)}, but takes an array of documents.`);
   }
-  const fill = existing === 'merge' ? fillForMerge : fillForAdd;
-  const lines = Array.from(documents, (given, index) => lineOf(given, index, (each) => fill(collection, each)));
+  const lines = Array.from(documents, (given, index) => lineOf(collection, given, index, existing));
+  await checkAgainstStored(db, collection, lines, checked);
+  const unfit = lines.findIndex(({ result }) => result);
+  if (unfit >= 0) {
+    const detail = `addAll() has stored nothing, because of the document at index ${unfit}.`;
+    throw withProgress(new CoracleError({ code: 'import_incomplete', detail, problem: lines[unfit].result }), lines);
+  }
+
   const prefer = `change=${newId()}, ${newAttemptId()}`;
   const path = collection.path + query({ expires_in: expiresIn, existing });
-  const target = { path, prefer, fieldsSince: new FieldsSince() };
+  const target = { path, prefer, fieldsSince: new FieldsSince(), options: checked };
   try {
     await storeLines(db, collection, target, lines, signal);
   } catch (error) {

@@ -1,14 +1,13 @@
 // The stored form of a job.
 
-import { ID, NUMBER, checkOptions, optionsOf, orNull } from './options.js';
+import { ID, NUMBER, optionsOf, orNull } from './options.js';
 
 /** @import * as api from '../coracle.js' */
 
-const PUSH_OPTIONS = optionsOf('push()', { id: orNull(ID), delaySeconds: orNull(NUMBER) });
+export const PUSH = optionsOf('push()', { id: orNull(ID), delaySeconds: orNull(NUMBER) });
 
-/** @param {unknown} data @param {api.PushOptions} [options] */
-export function newJob(data, options) {
-  const { id, delaySeconds = 0 } = checkOptions(PUSH_OPTIONS, options);
+/** @param {unknown} data @param {api.PushOptions} options checked ones */
+export function newJob(data, { id, delaySeconds = 0 }) {
   return { id: id ?? undefined, data, state: 'ready', due: Math.round(Date.now() + delaySeconds * 1000), tries: 0 };
 }
 

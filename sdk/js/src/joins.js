@@ -3,9 +3,11 @@
 import { nameOf } from './encode.js';
 import { encodeInnerFilter, isRelation } from './filter.js';
 import { modelOf, reviveDocument } from './model.js';
-import { ANY, COUNT, FIELDS, SORTING, TEXT, check, checkOptions, isPlainObject, orNull } from './options.js';
+import {
+  ANY, COUNT, FIELDS, SORTING, TEXT, check, checkOptions, isPlainObject, localOptionsOf, orNull,
+} from './options.js';
 
-/** @import { Kind, Signature } from './options.js' */
+/** @import { Kind } from './options.js' */
 
 /** The parts of a join, by the names of their results. @typedef {Record<string, Record<string, any>>} Joins */
 
@@ -17,15 +19,14 @@ export const JOINS = {
 };
 /** @type {Kind} */
 const JOIN = { takes: "an object such as { one: 'users', by: 'authorId' }", test: isPlainObject };
-/** optionsOf() would make `filter` an option that drop() and deleteAll() pass over if it is undefined.
- *  @type {Signature} */
-const JOIN_OPTIONS = {
-  call: 'a join',
-  kinds: new Map(
-    Object.entries({ by: ANY, filter: ANY, fields: FIELDS, sort: SORTING.sort, limit: orNull(COUNT), join: JOINS }),
-  ),
-  advice: 'Beside its collection, it takes by, filter, fields, sort, limit and join.',
-};
+const JOIN_OPTIONS = localOptionsOf('a join', {
+  by: ANY,
+  filter: ANY,
+  fields: FIELDS,
+  sort: SORTING.sort,
+  limit: orNull(COUNT),
+  join: JOINS,
+});
 
 /** `wantsAuthor && { one: … }` leaves a join out. @param {Joins} [joins] */
 const givenJoins = (joins) => (joins ? Object.entries(joins).filter(([, part]) => part) : []);

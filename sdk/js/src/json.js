@@ -119,13 +119,18 @@ function isPlainData(value, depth) {
   return !value.toJSON;
 }
 
+/** Returns nothing unless the value is a valid Date, whose JSON is the usual one. @param {any} value */
+const textOfDate = (value) =>
+  (value.toJSON === Date.prototype.toJSON && value instanceof Date && value.toJSON()) || undefined;
+
 /** Returns what parse() would make of the value's JSON, or undefined unless that is obvious.
  *  @param {any} value @param {number} depth ends the search in a circle @returns {any} */
 export function copyOfPlainData(value, depth = 64) {
   if (typeof value === 'string' || typeof value === 'boolean' || value === null) return value;
   // JSON has no -0, and parse() makes a bigint of a large integer.
   if (typeof value === 'number') return Math.abs(value) <= Number.MAX_SAFE_INTEGER ? value + 0 : undefined;
-  if (typeof value !== 'object' || depth === 0 || 'toJSON' in value) return undefined;
+  if (typeof value !== 'object' || depth === 0) return undefined;
+  if ('toJSON' in value) return textOfDate(value);
   if (Array.isArray(value)) {
     const elements = [];
     for (let i = 0; i < value.length; i++) elements.push(copyOfPlainData(value[i], depth - 1));

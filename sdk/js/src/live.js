@@ -2,6 +2,7 @@
 
 import { findCurrentNode } from './cluster.js';
 import { findNoMatch } from './concerns.js';
+import { refuseOrderOfDurations } from './durations.js';
 import { query, searchParameters } from './encode.js';
 import { FieldsSince } from './fields_since.js';
 import { encodeFilter } from './filter.js';
@@ -9,7 +10,8 @@ import { stringify } from './json.js';
 import { changesOf } from './matches.js';
 import { reviveChanges } from './model.js';
 import {
-  ANY, FIELDS, FUNCTION, NO_JOINS, POSITIVE, SEARCH, SORTING, check, checkOptions, listOptionsOf, optionsOf,
+  FIELDS, FUNCTION, NO_JOINS, POSITIVE, SEARCH, SORTING, check, checkOptions, isPlainObject, listOptionsOf,
+  localOptionsOf, refused,
 } from './options.js';
 import { listQuery } from './queries.js';
 import { startTask } from './task.js';
@@ -21,35 +23,23 @@ import { readWindow, sortIds } from './window.js';
 /** @import { Coracle } from './client.js' */
 /** @import { Notice } from './watch.js' */
 
+const IN_WINDOW = refused('Write { window: { sort, limit } }');
 const LIVE_OPTIONS = listOptionsOf('live()', {
   ...SEARCH,
   ...NO_JOINS,
+  ...{ sort: IN_WINDOW, collation: IN_WINDOW, limit: IN_WINDOW },
   fields: FIELDS,
-  window: ANY,
+  window: { takes: "an object such as { sort: '-price', limit: 10 }", test: (value) => !value || isPlainObject(value) },
   onError: FUNCTION,
 });
-const WINDOW = optionsOf("live()'s window", { ...SORTING, limit: POSITIVE }, 'It takes sort, collation and limit.');
-const RANGE_OPTIONS = ['sort', 'collation', 'limit', 'offset'];
+const WINDOW = localOptionsOf("live()'s window", { ...SORTING, limit: POSITIVE });
 
-let hasWarnedOfWindow = false;
-
-/** Any other `window` in shared options, such as a span of time, belongs to the program. @param {any} window */
-const isListWindow = (window) => !Array.isArray(window) && RANGE_OPTIONS.some((name) => name in Object(window));
-
-/** These options are no error, since one object may serve list() and live(). @param {any} options */
-function warnOfIgnored(options) {
-  const ignored = RANGE_OPTIONS.filter((name) => options[name]);
-  if (options.window && !isListWindow(options.window)) ignored.push('this window');
-  if (ignored.length === 0 || hasWarnedOfWindow) return;
-  hasWarnedOfWindow = true;
-  console.warn(`coracle: live() ignores ${ignored.join(' and ')}. Write { window: { sort, limit } }.`);
-}
-
-/** @param {string} collection @param {unknown} filter @param {api.LiveOptions<any>} options */
-function windowQuery(collection, filter, { window, fields, q, search }) {
-  if (!isListWindow(window)) return undefined;
+/** @param {{name: string}} source @param {unknown} filter @param {api.LiveOptions<any>} options */
+function windowQuery(source, filter, { window, fields, q, search }) {
+  if (!window || Object.keys(window).length === 0) return undefined;
   const { sort, collation, limit } = checkOptions(WINDOW, window);
-  const wanted = listQuery('list', collection, filter, { sort, collation, limit, q, search });
+  refuseOrderOfDurations(source, undefined, sort);
+  const wanted = listQuery('list', source.name, filter, { sort, collation, limit, q, search });
   return { ...wanted, parameters: { ...wanted.parameters, fields: fields && `${fields},id`, with: 'revision' } };
 }
 
@@ -61,9 +51,9 @@ export function live(db, source, filter, show, given) {
   check('The second argument of live()', FUNCTION, show);
   const options = checkOptions(LIVE_OPTIONS, given);
   const { fields, q, search, onError, signal: stop } = options;
-  warnOfIgnored(options);
-  const windowed = windowQuery(collection, filter, options);
+  const windowed = windowQuery(source, filter, options);
   const [selection, words] = [encodeFilter(filter), searchParameters(q, search)];
+  refuseOrderOfDurations(source, filter);
   const fieldsSince = new FieldsSince();
   const matches = { name: collection, selection, parameters: words, fieldsSince };
   const fetchChanges = changesOf(db, { ...matches, parameters: { ...words, fields } });

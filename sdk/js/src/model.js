@@ -1,13 +1,15 @@
-// Collections and queues with a zod model: documents get its defaults when they are written, and its Dates when they
-// are read. Each function takes a collection or a name, and changes nothing if there is no model.
+// Collections and queues with a zod model: documents get its defaults and must fit it when they are written, and get
+// its Dates when they are read. Each function takes a collection or a name, and changes nothing if there is no model.
 
-import { documentOf, newDocumentOf, stepsOfPath } from './encode.js';
-import { warnOnce } from './errors.js';
+import { copyAsJson, documentOf, newDocumentOf, stepsOfPath } from './encode.js';
+import { containsRules, inspect, withValueAt } from './model_check.js';
 import { FIELD_NAMES, check } from './options.js';
-import { findLostField, hasDefault, metaOf, revive, reviveAt, rulesOf, unwrapped, withDefaults } from './zod.js';
+import {
+  alternativesOf, containsDefaults, hasDefault, metaOf, oncePerSchema, revive, reviveAt, rulesOf, unwrapped,
+  withDefaults,
+} from './zod.js';
 
 /** @import { Kind } from './options.js' */
-/** @import { Transaction } from './transaction.js' */
 /** @import { Zod } from './zod.js' */
 
 /** The key of a collection's model. All copies of the client in a program share it. */
@@ -36,8 +38,10 @@ const TIME_MODEL = {
 /** @param {any} collection @returns {Zod} */
 export const modelOf = (collection) => collection?.[MODEL_KEY];
 
-/** Returns as much of z.object({ data }) as this client reads. @param {Zod} data */
-export const jobModel = (data) => ({ _zod: { def: { type: 'object', shape: { data } } } });
+/** Returns as much of z.looseObject({ data }) as this client reads. @param {Zod} data */
+export const jobModel = (data) => ({
+  _zod: { def: { type: 'object', shape: { data }, catchall: { _zod: { def: { type: 'unknown' } } } } },
+});
 
 /** The field is optional for parse(), since a write would store any time that parse() made up.
  *  @param {string} call @param {'created' | 'updated' | 'default'} kind @param {Zod} time */
@@ -78,39 +82,61 @@ export function hasSerialModel(collection) {
 
 // ---- Writing
 
+/** A model without rules is plain: it has only types and defaults, and its put() replaces a document in one request.
+ *  @param {unknown} collection */
+export const hasModelWithRules = (collection) => containsRules(modelOf(collection));
+
+/** Returns the value, or a copy with the schema's normalizations. Throws unless it fits.
+ *  @param {Zod} schema @param {unknown} value @param {string[]} steps to the value, in its document @returns {any} */
+export function normalized(schema, value, steps) {
+  const normalizations = inspect(schema, value, steps);
+  if (normalizations.length === 0) return value;
+  let result = copyAsJson(value);
+  for (const each of normalizations) {
+    result = withValueAt(result, each.steps.slice(steps.length), copyAsJson(each.value));
+  }
+  return result;
+}
+
 /** @param {unknown} collection @param {any} given */
 export function fillForAdd(collection, given) {
   const model = modelOf(collection);
-  return model ? withDefaults(model, { ...newDocumentOf(given) }) : given;
+  if (!model) return given;
+  const document = newDocumentOf(given);
+  return normalized(model, containsDefaults(model) ? withDefaults(model, { ...document }) : document, []);
 }
 
-/** The call names the id, so the id gets no default. @param {unknown} collection @param {any} given */
-export function fillForPut(collection, given) {
+/** @type {(model: Zod) => (id: unknown) => unknown} */
+const idConverterOf = oncePerSchema((model) => {
+  const schemas = alternativesOf(model).flatMap((each) => alternativesOf(each._zod.def.shape?.id));
+  const takesNumbers = schemas.some(({ _zod }) => ['number', 'bigint'].includes(_zod.def.type));
+  return (id) => {
+    if (schemas.length === 0) return undefined;
+    const takesNumber = takesNumbers || schemas.some(({ _zod }) => _zod.values?.has(Number(id)));
+    if (takesNumber && typeof id === 'number') return id;
+    if (!takesNumber || !/^(0|-?[1-9]\d*)$/.test(`${id}`)) return `${id}`;
+    return Number.isSafeInteger(Number(id)) ? Number(id) : BigInt(`${id}`);
+  };
+});
+
+/** 7 and "7" name one document. Returns the form that the model has, or nothing if it has no id.
+ *  @param {unknown} collection one with a model @param {unknown} id */
+export const idForModel = (collection, id) => idConverterOf(modelOf(collection))(id);
+
+/** The call names the id, so the id gets no default.
+ *  @param {unknown} collection @param {unknown} id @param {any} given */
+export function fillForPut(collection, id, given) {
   const model = modelOf(collection);
   if (!model) return given;
-  const document = documentOf(given);
-  return { ...withDefaults(model, { id: null, ...document }), id: document.id };
-}
-
-/** A default would overwrite the stored value. But a document without an id is new.
- *  @param {unknown} collection @param {any} given */
-export const fillForMerge = (collection, given) =>
-  modelOf(collection) && newDocumentOf(given).id === undefined ? fillForAdd(collection, given) : given;
-
-/** parse() removes the fields that a newer program has added. This only warns, since a migration removes such fields
- *  on purpose. @param {{name: string}} collection @param {unknown} stored @param {object} updated */
-export function warnOfLostField(collection, stored, updated) {
-  const model = modelOf(collection);
-  let steps;
-  try {
-    steps = model && findLostField(model, stored, { id: null, ...documentOf(updated) });
-  } catch {
-    // The program's function may have changed `stored` in any way. A check that only warns must not stop the write.
+  const [document, named] = [documentOf(given), idForModel(collection, id)];
+  const filled = withDefaults(model, { id: null, ...document });
+  filled.id = named;
+  const result = normalized(model, filled, []);
+  if (result !== filled && `${result.id}` !== `${named}`) {
+    throw new TypeError(`The model normalizes the id "${id}" to "${result.id}", which is another document. Pass that id.`);
   }
-  if (!steps) return;
-  const call = `update() of "${collection.name}"`;
-  const remedy = 'If parse() has removed it, parse only your changes, or use patch().';
-  warnOnce(`${call} drops the field "${steps.join('.')}", which the model does not know. ${remedy}`, call);
+  result.id = document.id;
+  return result;
 }
 
 // ---- Reading
@@ -133,32 +159,4 @@ export function groupReviver(collection) {
       for (const field of Object.keys(values)) values[field] = reviveAt(model, stepsOfPath(field), values[field]);
     }
   };
-}
-
-// ---- Transactions
-
-/** Makes the calls for single documents obey models. Lists and groups do so through their queries.
- *  @param {Transaction} tx */
-export function withModels(tx) {
-  /** @type {Record<'get' | 'add' | 'put' | 'queue', Function>} */
-  const { get, add, put, queue } = tx;
-  /** @type {Pick<Transaction, 'get' | 'add' | 'put' | 'queue'>} */
-  const calls = {
-    get(collection, id, options) {
-      const read = get.call(tx, collection, id, options);
-      if (modelOf(collection)) {
-        // This runs before the program gets the document. read.then() would count as the program's use of the read.
-        Promise.prototype.then.call(read, (document) => reviveDocument(collection, document), () => {});
-      }
-      return read;
-    },
-    add: (collection, document, options) => add.call(tx, collection, fillForAdd(collection, document), options),
-    put: (collection, id, document, options) => put.call(tx, collection, id, fillForPut(collection, document), options),
-    queue(name, options) {
-      if (options?.model === undefined) return queue.call(tx, name);
-      const model = jobModel(check('The option model of tx.queue()', MODEL, options.model));
-      return queue.call(tx, { name, [MODEL_KEY]: model });
-    },
-  };
-  return Object.assign(tx, calls);
 }

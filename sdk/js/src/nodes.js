@@ -12,7 +12,6 @@
 // feed. If a request fails at the leader, the client returns to its previous node. It searches again five seconds after
 // such a failure, or after an unsuccessful search.
 
-import { warnOnce } from './errors.js';
 import { prepare } from './request.js';
 import { Monitor, Patience } from './silence.js';
 import { environment, now } from './time.js';
@@ -24,15 +23,21 @@ const SEARCH_AFTER_RESPONSES = 3; // a shorter program would gain nothing from f
 const SEARCH_EVERY_MS = 5000;
 const SEARCH_SECONDS = 2;
 const DATA_PATH = /^\/v1\/(?:collections|reads|changes)\b/;
+const LOOPBACK = /^(localhost|127[.\d]+|\[::1\])$/;
 const STALE_READ = /[?&]consistency=stale(?:&|$)/;
 
-/** No message quotes the address, which may hold a password. @param {unknown} given */
-function nodeUrl(given) {
+/** An authority shows that TLS is meant, unless the node is on this host.
+ *  @param {string} address @param {boolean} hasAuthority */
+const withScheme = (address, hasAuthority) =>
+  `${hasAuthority && !LOOPBACK.test(new URL(`http://${address}`).hostname) ? 'https' : 'http'}://${address}`;
+
+/** No message quotes the address, which may hold a password. @param {unknown} given @param {boolean} hasAuthority */
+function nodeUrl(given, hasAuthority) {
   const node = typeof given === 'string' ? given.trim() : undefined;
   if (node !== undefined && environment.location && /^(\/|$)/.test(node)) return node.replace(/\/+$/, '');
   let url;
   try {
-    if (node) url = new URL(node.includes('://') ? node : `http://${node}`);
+    if (node) url = new URL(node.includes('://') ? node : withScheme(node, hasAuthority));
   } catch {
     // The error below names the remedy.
   }
@@ -45,15 +50,6 @@ function nodeUrl(given) {
 
 /** No redirect may lead from HTTPS to HTTP. @param {string} from @param {string} to */
 const keepsTls = (from, to) => to.startsWith('https:') || from.startsWith('http:');
-
-/** An authority shows that TLS was meant, but HOST:PORT means http://. @param {string | readonly string[]} nodes */
-export function warnOfPlainHttp(nodes) {
-  for (const node of typeof nodes === 'string' ? nodes.split(',') : nodes) {
-    const url = nodeUrl(node);
-    if (node.includes('://') || !/^http:\/\/(?!(localhost|127[.\d]+|\[::1\])([:/]|$))/.test(url)) continue;
-    warnOnce(`"${node.trim()}" means http://, so a token travels unencrypted. Write "https://${node.trim()}".`);
-  }
-}
 
 export class Nodes {
   #urls;
@@ -72,8 +68,9 @@ export class Nodes {
   used;
 
   /** @param {string | readonly string[]} nodes */
-  constructor(nodes) {
-    this.#urls = Array.from(typeof nodes === 'string' ? nodes.split(',') : (nodes ?? []), nodeUrl);
+  constructor(nodes, hasAuthority = false) {
+    const given = typeof nodes === 'string' ? nodes.split(',') : (nodes ?? []);
+    this.#urls = Array.from(given, (node) => nodeUrl(node, hasAuthority));
     if (this.#urls.length === 0) throw new TypeError('Name at least one node, such as "127.0.0.1:8001".');
     this.used = new Set(this.#urls);
     /** Requests that are not for the leader go here until it fails. After a redirect it need not be in the list. */

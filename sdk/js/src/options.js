@@ -1,7 +1,6 @@
 // Checks arguments and options before anything is sent. The client checks types; names of fields and ranges are left
 // to the node. Numbers may come as text, as they do from a URL or the environment.
 
-import { warnOnce } from './errors.js';
 import { isDate, isObjectPrototype } from './realms.js';
 
 /** The values that an argument takes. `takes` says so in an error.
@@ -32,9 +31,8 @@ export const orWord = ({ takes, test }, word) => ({
   test: (value) => value === word || test(value),
 });
 
-const never = () => false;
-/** The kind of an option that a call can neither obey nor safely ignore. @param {string} remedy @returns {Kind} */
-export const refused = (remedy) => ({ takes: `left out. ${remedy}`, test: never });
+/** Stands for the kind of an option that related calls have, but this one lacks. @param {string} remedy */
+export const refused = (remedy) => ({ remedy });
 
 /** The kind of an option that is checked where it is used. @type {Kind} */
 export const ANY = { takes: 'any value', test: () => true };
@@ -76,11 +74,8 @@ export const SORTING = { sort: ORDER, collation: COLLATION };
 /** Nodes may stem words differently, so nothing that they must agree on takes `match`. */
 export const NO_MATCH = 'Only reads outside transactions take match. Use q, or list the matches and pass their ids';
 export const SEARCH = { q: orNull(TEXT), search: FIELDS, match: refused(NO_MATCH) };
-export const RANKED_SEARCH = { ...SEARCH, match: orNull(TEXT), words: ANY };
-/** These are checked only beside `match`. Without it, `words` in shared options belongs to the program. */
-export const MATCHING = {
-  words: orNull({ takes: "'all', 'any' or 'typing'", test: (value) => ['all', 'any', 'typing'].includes(value) }),
-};
+const WORDS = orNull({ takes: "'all', 'any' or 'typing'", test: (value) => ['all', 'any', 'typing'].includes(value) });
+export const RANKED_SEARCH = { ...SEARCH, match: orNull(TEXT), words: WORDS };
 export const NO_JOINS = {
   expand: refused('Only documents from get(), list() and page() can be expanded'),
   join: refused('Only get(), first(), list(), page() and paginate() take joins'),
@@ -90,17 +85,13 @@ export const NO_JOINS = {
 export const isOn = (flag) => flag === true || flag === 1 || flag === 'true';
 export const FLAG = orNull({ takes: 'true or false', test: (v) => isOn(v) || v === false || v === 0 || v === 'false' });
 export const EXPIRY = { expiresIn: orWord(COUNT, 'keep'), renew: FLAG };
-export const WRITE = { ...EXPIRY, ifRevision: COUNT, ifMissing: FLAG, create: FLAG };
+export const ADDING = { expiresIn: EXPIRY.expiresIn };
+export const DELETING = { ifRevision: COUNT };
+export const PUTTING = { ...EXPIRY, ifRevision: COUNT, ifMissing: FLAG };
+export const PATCHING = { ...PUTTING, create: FLAG };
 /** @type {Kind} */
 const FILTER = { takes: 'a filter, such as { tenantId: 1 }', test: isPlainObject };
-/** Ignoring `filter` would drop a condition. */
-const WHERE = { where: FILTER, filter: refused('The option for a condition is called where') };
-/** @type {Kind} */
-export const KEEP = { takes: "'keep'", test: (value) => value === 'keep' };
-/** Shared options may have the `timestamps` of another library, which is no string, and means nothing here. */
-export const TIMESTAMPS = {
-  timestamps: { ...KEEP, test: (/** @type {unknown} */ value) => typeof value !== 'string' || KEEP.test(value) },
-};
+export const TIMESTAMPS = { timestamps: { takes: "'keep'", test: (/** @type {unknown} */ value) => value === 'keep' } };
 const SIGNAL = orNull({ takes: 'an AbortSignal', test: (value) => typeof value?.addEventListener === 'function' });
 
 /** Names a value in an error. Of an object it tells only the class, since its fields may be secret.
@@ -124,155 +115,58 @@ export function check(what, kind, value) {
 
 // ---- The options of a call
 
-/** What other libraries and the HTTP API call our options, in lower case and without underscores.
- *  @type {Record<string, RegExp | undefined>} */
-const OTHER_NAMES = {
-  expiresIn: /^(expir(es?|y|ation)(in|at|after|ttl)?|ttl|timetolive|maxage|[ep]x)(seconds|ms)?$/,
-  ifRevision: /^(if(match|rev|version)|etag|rev|revision)$/,
-  ifMissing: /^(if(nonematch|notexists|absent)|nx)$/,
-  create: /^upsert$/,
-  existing: /^(upsert|replace|merge|overwrite)$/,
-  sort: /^(order|orderby|sortby)$/,
-  limit: /^(take|pagesize|perpage)$/,
-  offset: /^(skip|after)$/,
-  q: /^query$/,
-  cursor: /^(after|next|pagetoken)$/,
-  body: /^(json|data)$/,
-  retrySeconds: /^retry(ms)?$/,
-  attemptSeconds: /^attemptms$/,
-  fields: /^(select|projection)$/,
-  expand: /^(populate|embed)$/,
-  join: /^(include|with|relations)$/,
-  timestamps: /^keeptimestamps$/,
-  by: /^group(by)?$/,
-  avg: /^average$/,
-  min: /^minimum$/,
-  max: /^maximum$/,
-  from: /^(start|initial|default)$/,
-  since: /^(position|after|from)$/,
-  seconds: /^ttl(seconds)?$/,
-  waitSeconds: /^(wait|timeout)(ms)?$/,
-  id: /^(job(id|key)|singletonkey)$/,
-  delaySeconds: /^(delay(ms)?|startafter|runat)$/,
-  tries: /^(max)?(retries|attempts)$/,
-  signal: /^abortsignal$/,
-};
+/** `advice` ends the error for an unknown option. With `isExact`, only `undefined` and `false` count as no options.
+ *  @typedef {{call: string, kinds: Map<string, Kind>, remedies: Map<string, string>, advice?: string,
+ *             isExact?: boolean}} Signature */
+/** @typedef {Record<string, Kind | {remedy: string}>} Kinds */
 
-/** These came after programs had options of their own, such as `mode`. A similar name gets a warning. */
-const LATER_OPTIONS = ['ca', 'shape', 'onlyFields', 'combineWrites', 'model', 'timestamps'];
-
-const LISTS = /^(list|page|paginate|first|count|groups|live|changes)\(/;
-const WRITES = /^(tx\.)?(add|addAll|insert|put|patch|update|delete|push)\(/;
-const ADDS = /^(tx\.)?(add|addAll|insert)\(/;
-/** Options that a call lacks, and whose absence changes its result. Each row has the names, the calls and the remedy.
- *  They get only a warning, unless the call refuses unknown options. @type {[RegExp, RegExp, string][]} */
-const IGNORED_OPTIONS = [
-  [/^(merge|mergeFields|existing)$/, /^(tx\.)?put\(/, 'It replaces the document. To merge, use patch() with create.'],
-  [/^(fields|select|projection)$/, /^(tx\.)?(get|read)\(/, 'It returns all fields. Use first({ id }, { fields }).'],
-  [/^onlyFields$/, /^(get|read|first|list|page|paginate|count|groups)\(/, 'It is for tx.get() and tx.list().'],
-  [/^(where|filter)$/, LISTS, 'Pass the conditions as the filter, before the options.'],
-  [/^(where|filter)$/, WRITES, 'A new document has no condition. To look for a stored one first, use upsert().'],
-  [/^having$/, LISTS, 'Filter the result of groups() in the program.'],
-  [/^(start(After|At)|end(Before|At)|cursor)$/, LISTS, 'Use paginate() with its cursor, or a filter with gt or lt.'],
-  [/^distinct$/, LISTS, 'Use groups() with by.'],
-  [/^(transaction|tx)$/, WRITES, 'In db.transaction(), use the calls of tx, such as tx.put().'],
-  [/^timestamps$/, /^add\(/, 'Use put() or addAll() to store a document with its timestamps.'],
-  [/^(by|onConflict)$/, ADDS, 'Only an id finds a stored document here. To find one by other fields, use upsert().'],
-  [/^(cascade|onDelete)$/, /^(tx\.)?delete\(/, 'Declare that with reference().'],
-  [/^dryRun$/, WRITES, 'It has no dry run, and always writes.'],
-];
-
-/** The options of all calls. One object may serve several calls, so none of these counts as a misspelling. */
-const knownOptions = new Set();
 const NO_OPTIONS = Object.freeze({});
+const ONE_SIGNAL = 'The whole transaction or read has one signal';
 
-/** A call that selects documents refuses unknown options, since they may be a misplaced filter. It ignores only
- *  `shared`, the options of related calls, so that one object can serve them all.
- *  @typedef {{shared: string[], remedy: string}} Selecting */
-/** @typedef {{call: string, kinds: Map<string, Kind>, advice?: string, selecting?: Selecting}} Signature */
+/** The kind of an option that only the client's own calls pass. No error names it. @type {Kind} */
+export const INTERNAL = { ...ANY };
 
-/** @type {Selecting} */
-const BY_ID = {
-  shared: Object.keys({ ...WRITE, ...TIMESTAMPS }),
-  remedy: 'If it is a condition, wrap it in where, as in { where: { tenantId: 1 } }. Otherwise leave it out.',
-};
-/** @type {Selecting} */
-const BY_FILTER = {
-  shared: [
-    'sort', 'collation', 'limit', 'offset', 'fields', 'expand', 'join', 'withScore', 'words', 'cursor', 'window',
-    'onError',
-  ],
-  remedy: 'If it is a condition, put it into the filter, before the options. Otherwise leave it out.',
-};
-
-/** Declares the options of a call, beside `signal`. With `advice`, any other option is an error that ends with it.
- *  @param {string} call @param {Record<string, Kind>} kinds @param {string} [advice] @returns {Signature} */
-export function optionsOf(call, kinds, advice) {
-  for (const name in kinds) if (kinds[name].test !== never) knownOptions.add(name);
-  return { call, kinds: new Map(Object.entries({ ...kinds, signal: SIGNAL })), advice };
+/** Declares the options of a call that sends no request of its own.
+ *  @param {string} call @param {Kinds} declared @param {string} [advice] @returns {Signature} */
+export function localOptionsOf(call, declared, advice) {
+  /** @type {Signature} */
+  const signature = { call, kinds: new Map(), remedies: new Map(), advice, isExact: Boolean(advice) };
+  for (const [name, kind] of Object.entries(declared)) {
+    if ('remedy' in kind) signature.remedies.set(name, kind.remedy);
+    else signature.kinds.set(name, kind);
+  }
+  return signature;
 }
+
+/** Declares the options of a call, beside `signal`. @type {typeof localOptionsOf} */
+export const optionsOf = (call, kinds, advice) => localOptionsOf(call, { ...kinds, signal: SIGNAL }, advice);
 
 /** Declares the options of a call for one document, beside `signal` and `where`.
- *  @param {string} call @param {Record<string, Kind>} kinds @returns {Signature} */
-export const documentOptionsOf = (call, kinds) => ({ ...optionsOf(call, { ...kinds, ...WHERE }), selecting: BY_ID });
+ *  @param {string} call @param {Kinds} kinds @returns {Signature} */
+export const documentOptionsOf = (call, kinds) => ({
+  ...optionsOf(call, { ...kinds, where: FILTER }),
+  advice: 'If it is a condition, wrap it in where, as in { where: { tenantId: 1 } }.',
+});
 
 /** Declares the options of a read that takes a filter before them.
- *  @param {string} call @param {Record<string, Kind>} kinds @returns {Signature} */
-export const listOptionsOf = (call, kinds) => ({ ...optionsOf(call, kinds), selecting: BY_FILTER });
+ *  @param {string} call @param {Kinds} kinds @returns {Signature} */
+export const listOptionsOf = (call, kinds) => ({
+  ...optionsOf(call, kinds),
+  advice: 'If it is a condition, put it into the filter, before the options.',
+});
 
-/** A list takes a `match` or a `join` of null as none, so calls that share its options do too.
- *  @param {string} name @param {unknown} value */
-const isLeftOut = (name, value) => value === undefined || (value === null && (name === 'match' || name === 'join'));
-
-/** Returns the options, unless one has a wrong value or seems to be misspelt.
- *  @template {object} O @param {Signature} signature @param {O | undefined} options @returns {Partial<O>} */
-export function checkOptions(signature, options) {
-  const { call, kinds, advice } = signature;
-  // `ttl && { expiresIn: ttl }` may be any false value. With `advice`, that could also be a missing filter or id.
-  if (advice ? options === undefined || /** @type {unknown} */ (options) === false : !options) return NO_OPTIONS;
-  if (!canHoldOptions(options)) {
-    const remedy = advice ?? `Pass an object with some of these: ${[...kinds.keys()].filter((name) => kinds.get(name)?.test !== never).join(', ')}.`;
-    throw new TypeError(`${call} has got ${describeValue(options)} in place of its options. ${remedy}`);
-  }
-  for (const name in options) {
-    const kind = kinds.get(name);
-    const value = options[name];
-    if (kind) {
-      // With `advice`, a refused option that is undefined may be an unset variable that should have narrowed a delete.
-      const isChecked = !isLeftOut(name, value) || (advice && kind.test === never);
-      if (isChecked && !kind.test(value)) check(`The option ${name} of ${call}`, kind, value);
-    } else {
-      checkUnknown(signature, options, name);
-    }
-  }
-  return /** @type {O} */ (options);
+/** Returns the options of the same call in a transaction or in db.read().
+ *  @param {'tx' | 'view'} owner @param {Signature} signature @param {Kinds} [more] @returns {Signature} */
+export function innerOptionsOf(owner, signature, more = {}) {
+  const remedies = Array.from(signature.remedies, ([name, remedy]) => [name, refused(remedy)]);
+  const declared = { ...Object.fromEntries([...signature.kinds, ...remedies]), ...more, signal: refused(ONE_SIGNAL) };
+  return { ...localOptionsOf(`${owner}.${signature.call}`, declared, signature.advice), isExact: signature.isExact };
 }
 
-/** Refuses an option that the call lacks, warns of it, or lets it pass.
- *  @param {Signature} signature @param {any} options @param {string} name */
-function checkUnknown(signature, options, name) {
-  const { call, advice, selecting } = signature;
-  const value = options[name];
-  if (advice || (selecting && !selecting.shared.includes(name))) {
-    // An unknown name without a value may be the field of a filter.
-    if (value === undefined && knownOptions.has(name)) return;
-    throw new TypeError(`${call} has no option "${name}". ${advice ?? remedyFor(signature, options, name)}`);
-  }
-  if (value === undefined) return;
-  if (!selecting && !knownOptions.has(name)) rejectNearMiss(signature, options, name);
-  const remedy = value && remedyForIgnored(call, name);
-  if (remedy) warnOnce(`${call} ignores the option "${name}". ${remedy}`);
-}
-
-/** @param {string} call @param {string} name */
-const remedyForIgnored = (call, name) =>
-  IGNORED_OPTIONS.find(([names, calls]) => names.test(name) && calls.test(call))?.[2];
-
-/** Says what to do about an option that a call which selects documents lacks.
- *  @param {Signature} signature @param {any} options @param {string} name */
-function remedyFor(signature, options, name) {
-  const meant = meantOption(signature, options, name);
-  return remedyForIgnored(signature.call, name) ?? (meant ? `Did you mean ${meant}?` : signature.selecting?.remedy);
+/** @param {Signature} signature */
+function describeOptions({ kinds }) {
+  const names = [...kinds.keys()].filter((name) => kinds.get(name) !== INTERNAL);
+  return `It has ${names.join(', ') || 'no options'}.`;
 }
 
 /** @param {any} value */
@@ -283,32 +177,32 @@ function canHoldOptions(value) {
   return !(value[Symbol.iterator] || value.then || isDate(value) || isSignal);
 }
 
-/** Returns the call's option of which `name` seems to be a misspelling, or another library's name.
- *  @param {Signature} signature @param {any} options @param {string} name */
-function meantOption({ kinds }, options, name) {
-  const given = name.toLowerCase().replace(/[^a-z]/g, '');
-  for (const [meant, { test }] of kinds) {
-    if (test === never || options[meant] !== undefined) continue;
-    if (isTypo(given, meant.toLowerCase()) || OTHER_NAMES[meant]?.test(given)) return meant;
+/** Returns the options, unless one is unknown or has a wrong value.
+ *  @template {object} O @param {Signature} signature @param {O | undefined} options @returns {Partial<O>} */
+export function checkOptions(signature, options) {
+  const { call, kinds, remedies, advice, isExact } = signature;
+  // `ttl && { expiresIn: ttl }` may be any false value. For some calls, that could also be a missing filter or id.
+  if (isExact ? options === undefined || /** @type {unknown} */ (options) === false : !options) return NO_OPTIONS;
+  if (!canHoldOptions(options)) {
+    const sentences = [`${call} has got ${describeValue(options)} in place of its options.`, describeOptions(signature)];
+    throw new TypeError((isExact ? [...sentences, advice] : sentences).join(' '));
   }
-  return undefined;
+
+  for (const name in options) {
+    const kind = kinds.get(name);
+    // An unknown name is refused even without a value, since it may be a condition whose variable is unset.
+    if (!kind) {
+      const remedy = remedies.has(name) ? `${remedies.get(name)}.` : (advice ?? '');
+      throw new TypeError(`${call} has no option "${name}". ${describeOptions(signature)} ${remedy}`.trim());
+    }
+    const value = options[name];
+    if (value !== undefined && !kind.test(value)) check(`The option ${name} of ${call}`, kind, value);
+  }
+  return /** @type {O} */ (options);
 }
 
-/** @param {Signature} signature @param {any} options @param {string} name */
-function rejectNearMiss(signature, options, name) {
-  const meant = meantOption(signature, options, name);
-  if (!meant) return;
-  const message = `${signature.call} has no option "${name}". Did you mean ${meant}?`;
-  if (!LATER_OPTIONS.includes(meant)) throw new TypeError(message);
-  warnOnce(message);
-}
-
-/** Allows one letter that is wrong, missing, added or swapped. In a short name, or at the start, that would too often
- *  be another word. @param {string} given @param {string} meant */
-function isTypo(given, meant) {
-  if (meant.length < 4 || given[0] !== meant[0]) return given === meant;
-  let at = 0;
-  while (at < meant.length && given[at] === meant[at]) at++;
-  const [a, b] = [given.slice(at), meant.slice(at)];
-  return a.slice(1) === b.slice(1) || a.slice(1) === b || a === b.slice(1) || a === b[1] + b[0] + b.slice(2);
+/** For a call without options. It may serve as a listener, so an event or the name of a signal passes.
+ *  @param {string} call @param {any} given */
+export function refuseOptions(call, given) {
+  if (isPlainObject(given)) checkOptions(localOptionsOf(call, {}), given);
 }

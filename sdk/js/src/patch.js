@@ -1,5 +1,5 @@
-// Applies a patch as a node does, so that a transaction can read what it has patched. The node's result is the one
-// that is stored.
+// Applies a patch as a node does, so that a transaction can read what it has patched, and a model can check it. The
+// node's result is the one that is stored.
 
 import { ELEMENTS, copyAsJson, isPosition } from './encode.js';
 import { Conflict } from './errors.js';
@@ -33,7 +33,7 @@ function parentOf(holder, step, merges) {
 
 /** @param {string} reason @returns {never} */
 function failPatch(reason, code = 'patch_not_applicable') {
-  throw new Conflict({ code, status: 422, detail: `The transaction's patch does not fit its document: ${reason}.` });
+  throw new Conflict({ code, status: 422, detail: `The patch does not fit its document: ${reason}.` });
 }
 
 /** Returns two numbers as integers with a common exponent. @param {unknown[]} numbers */

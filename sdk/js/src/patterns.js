@@ -51,15 +51,25 @@ export function patternOf({ source, flags }) {
   return pattern === source || new TextEncoder().encode(pattern).length <= PATTERN_BYTES_MAX ? pattern : undefined;
 }
 
-/** Returns the `override` for zod's converter, which calls it for each subschema. @param {string[]} warnings
- *  @returns {(subschema: {zodSchema: any, jsonSchema: any}) => void} */
-export const correctZodPatterns = (warnings) => ({ zodSchema, jsonSchema: json }) => {
-  for (const { pattern: regex, format } of rulesOf(zodSchema)) {
-    const holder = regex && [json, ...(json.allOf ?? [])].find((each) => each.pattern === regex.source);
+/** Corrects the patterns that zod has written for one subschema.
+ *  @param {any} model @param {any} json @param {string} field names it in an error */
+export function correctZodPatterns(model, json, field) {
+  const withPatterns = rulesOf(model).filter((rule) => rule.pattern);
+  const rules = [...new Map(withPatterns.map((rule) => [rule.pattern, rule])).values()];
+  const holders = [json, ...(json.allOf ?? [])].filter((each) => each.pattern);
+
+  for (const [i, { pattern: regex, format }] of rules.entries()) {
+    // From 4.7 on, zod spells out the flag i, but still drops the others. The pattern is then found by position.
+    const byPosition = regex.flags.includes('i') && holders.length === rules.length ? holders[i] : undefined;
+    const holder = byPosition ?? holders.find((each) => each.pattern === regex.source);
     if (!holder) continue;
+
     // The position of includes() counts line ends too.
     const pattern = patternOf(format === 'includes' ? RegExp(regex, 's') : regex);
-    holder.pattern = pattern && pattern + (MISSING_ALTERNATIVES.get(format) ?? '');
-    if (!pattern) warnings.push(`The pattern ${regex} is left out, since a node would give it another meaning.`);
+    if (!pattern) {
+      const remedy = 'Rewrite it with the flag u, or move it into refine(), which only writes through the model obey.';
+      throw new TypeError(`${field} has the pattern ${regex}, to which a node would give another meaning. ${remedy}`);
+    }
+    holder.pattern = pattern + (MISSING_ALTERNATIVES.get(format) ?? '');
   }
-};
+}

@@ -4,6 +4,7 @@
 // pages with `POST /v1/reads`. If a node or proxy refuses that request, the client reads short pages with `GET`.
 
 import { BUCKETS, encodeBuckets, withPeriodName } from './buckets.js';
+import { refuseOrderOfDurations } from './durations.js';
 import { isGiven, nameOf, searchParameters } from './encode.js';
 import { FieldsSince } from './fields_since.js';
 import { encodeFilter } from './filter.js';
@@ -11,7 +12,7 @@ import { JOINS, encodeJoins, rowReviver } from './joins.js';
 import { LONG_PAGE_MAX, PAGE_MAX } from './matches.js';
 import { groupReviver } from './model.js';
 import {
-  ANY, COUNT, FIELDS, FLAG, MATCHING, NO_JOINS, POSITIVE, RANKED_SEARCH, SORTING, checkOptions, documentOptionsOf, isOn,
+  ANY, COUNT, FIELDS, FLAG, NO_JOINS, POSITIVE, RANKED_SEARCH, SORTING, checkOptions, documentOptionsOf, isOn,
   isPlainObject, listOptionsOf, optionsOf, orNull, refused,
 } from './options.js';
 
@@ -38,10 +39,10 @@ const EXPAND = orNull({
   test: (value) => isPlainObject(value) && Object.keys(value).length > 0,
 });
 const TOTALS = { sum: FIELDS, min: FIELDS, max: FIELDS, avg: FIELDS };
-const LISTING = { ...RANGE, fields: FIELDS, expand: EXPAND, join: JOINS, withScore: FLAG };
+const NO_CURSOR = { cursor: refused('Only paginate() takes a cursor') };
+const LISTING = { ...RANGE, fields: FIELDS, expand: EXPAND, join: JOINS, withScore: FLAG, ...NO_CURSOR };
 const NO_SCORES = { withScore: refused('Only list() and page() return scores') };
 const DEFAULT_LIMITS = { list: Infinity, page: 100, paginate: 100, first: 1 };
-const WITH_MATCH = optionsOf('a search with match', MATCHING);
 export const READ_CALLS = {
   get: documentOptionsOf('get()', { expand: EXPAND, join: JOINS }),
   getMany: optionsOf('getMany()', {}, 'It returns whole documents. list({ id: { in: ids } }) takes more options.'),
@@ -69,14 +70,11 @@ export function encodeExpand(expand) {
   return expand && Object.entries(expand).map(encode).join();
 }
 
-/** An empty search box finds everything. The result then still has the key `match`, by which a transaction refuses it.
- *  @param {api.RankedSearch<any>} options */
+/** An empty search box finds everything. @param {api.RankedSearch<any>} options */
 function textParameters(options) {
-  const { q, search, match } = options;
+  const { q, search, match, words } = options;
   const unranked = searchParameters(q, search);
-  if (typeof match !== 'string') return unranked;
-  const { words } = checkOptions(WITH_MATCH, options);
-  return match.trim() ? { ...unranked, match, words } : { ...unranked, match: undefined };
+  return match?.trim() ? { ...unranked, match, words } : unranked;
 }
 
 /** @param {keyof typeof DEFAULT_LIMITS} call @param {unknown} collection @param {unknown} filter
@@ -88,9 +86,11 @@ export function listQuery(call, collection, filter, given) {
   const count = call === 'page' ? undefined : false;
   const parameters = { sort, collation, offset, fields, expand: encodeExpand(expand), join: encodeJoins(join), count };
   const scores = { with: hasScores && match?.trim() ? 'score' : undefined };
+  const selection = encodeFilter(filter);
+  refuseOrderOfDurations(collection, filter, sort);
   return {
     name: nameOf(collection),
-    selection: encodeFilter(filter),
+    selection,
     parameters: Object.assign(parameters, textParameters(options), scores),
     limit: Number(limit ?? DEFAULT_LIMITS[call]),
     expanded: expand ? Object.values(expand).map(nameOf) : [],
@@ -116,6 +116,7 @@ export function groupsQuery(collection, filter, given) {
   const grouping = { group: by, buckets: edges, sum, min, max, avg };
   const parameters = { ...grouping, sort, collation, offset, ...textParameters(options) };
   const [name, selection] = [nameOf(collection), encodeFilter(filter)];
+  refuseOrderOfDurations(collection, filter, min, max, sort);
   const reviveRow = groupReviver(collection);
   return { name, selection, parameters, limit: Number(limit), isGrouped: true, periods, reviveRow, signal };
 }

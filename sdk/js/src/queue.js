@@ -1,8 +1,8 @@
 // Queues follow docs/internals/clients.md, so they work together with other clients.
 
-import { segment } from './encode.js';
+import { jsonPatch, segment } from './encode.js';
 import { hasCode, isMismatch } from './errors.js';
-import { newJob } from './job.js';
+import { PUSH, newJob } from './job.js';
 import { jobModel } from './model.js';
 import { FUNCTION, POSITIVE, check, checkOptions, optionsOf } from './options.js';
 import { startTask } from './task.js';
@@ -31,7 +31,8 @@ export class Queue {
 
   /** @type {api.Queue<any>['push']} */
   async push(data, options) {
-    return (await this.jobs.add(newJob(data, options), { signal: options?.signal })).id;
+    const checked = checkOptions(PUSH, options);
+    return (await this.jobs.add(newJob(data, checked), { signal: checked.signal })).id;
   }
 
   /** @type {api.Queue<any>['retry']} */
@@ -50,7 +51,7 @@ export class Queue {
   async retryAll(options) {
     const { signal } = checkOptions(RETRY_ALL_OPTIONS, options);
     const failed = { state: 'failed', due: { exists: true }, tries: { exists: true } };
-    return this.jobs.patchAll(failed, retryPatch(), { signal });
+    return this.jobs.patchAll(failed, jsonPatch(retryPatch()), { signal });
   }
 
   /** @type {api.Queue<any>['work']} */

@@ -4,7 +4,7 @@ import { nameOf, segment } from './encode.js';
 import { CoracleError } from './errors.js';
 import { encodeJoins, rowReviver } from './joins.js';
 import { readOf, sendReads } from './matches.js';
-import { checkOptions, describeValue, isPlainObject } from './options.js';
+import { checkOptions, describeValue, innerOptionsOf, isPlainObject } from './options.js';
 import { READ_CALLS, countQuery, encodeExpand, finishPage, groupsQuery, listQuery, pageRequest } from './queries.js';
 import { filterOfDocument } from './where.js';
 
@@ -12,6 +12,13 @@ import { filterOfDocument } from './where.js';
 /** @import { Coracle } from './client.js' */
 /** @import { Page } from './matches.js' */
 /** @import { Query } from './queries.js' */
+
+const VIEW_CALLS = {
+  get: innerOptionsOf('view', READ_CALLS.get),
+  page: innerOptionsOf('view', READ_CALLS.page),
+  count: innerOptionsOf('view', READ_CALLS.count),
+  groups: innerOptionsOf('view', READ_CALLS.groups),
+};
 
 class PlannedRead {
   /** @param {{path: string, expand?: string, join?: object}} read @param {(result: any) => unknown} finish */
@@ -36,7 +43,7 @@ function planPage(wanted, finish) {
 const VIEW = Object.freeze({
   /** @param {unknown} collection @param {api.Id} id @param {{expand?: any, join?: any, where?: object}} [given] */
   get(collection, id, given) {
-    const options = checkOptions(READ_CALLS.get, given);
+    const options = checkOptions(VIEW_CALLS.get, given);
     const [expand, join] = [encodeExpand(options.expand), encodeJoins(options.join)];
     const reviveRow = rowReviver(collection, options);
     const path = `${segment(nameOf(collection))}/${segment(id)}`;
@@ -53,14 +60,18 @@ const VIEW = Object.freeze({
     });
   },
   /** @param {unknown} collection @param {unknown} filter @param {api.ListOptions<any>} [options] */
-  page: (collection, filter = {}, options = undefined) =>
-    planPage(listQuery('page', collection, filter, options), ({ documents, count }) => ({ documents, total: count })),
+  page: (collection, filter = {}, options = undefined) => {
+    const wanted = listQuery('page', collection, filter, checkOptions(VIEW_CALLS.page, options));
+    return planPage(wanted, ({ documents, count }) => ({ documents, total: count }));
+  },
   /** @param {unknown} collection @param {unknown} filter @param {api.RankedSearch<any>} [options] */
   count: (collection, filter = {}, options = undefined) =>
-    planPage(countQuery(collection, filter, options), ({ count }) => count),
+    planPage(countQuery(collection, filter, checkOptions(VIEW_CALLS.count, options)), ({ count }) => count),
   /** @param {unknown} collection @param {unknown} filter @param {api.GroupOptions<any>} options */
-  groups: (collection, filter, options) =>
-    planPage(groupsQuery(collection, filter, options), ({ documents }) => documents),
+  groups: (collection, filter, options) => {
+    const wanted = groupsQuery(collection, filter, /** @type {any} */ (checkOptions(VIEW_CALLS.groups, options)));
+    return planPage(wanted, ({ documents }) => documents);
+  },
 });
 
 /** Runs a page, or what the options ask for: groups, or the first page of a list. Returns the plan.

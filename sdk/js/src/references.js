@@ -17,13 +17,9 @@ const ON_DELETE = {
   takes: "'refuse', 'cascade' or 'null', as a string",
   test: (value) => ['refuse', 'cascade', 'null'].includes(value),
 };
-const REFERENCE = optionsOf(
-  'reference()',
-  { onDelete: ON_DELETE, dryRun: FLAG, timeoutSeconds: TIMEOUT },
-  'It takes onDelete, dryRun and timeoutSeconds.',
-);
+const REFERENCE = optionsOf('reference()', { onDelete: ON_DELETE, dryRun: FLAG, timeoutSeconds: TIMEOUT });
 const GET_REFERENCES = optionsOf('getReferences()', {});
-const REMOVE_REFERENCE = optionsOf('removeReference()', {}, 'It takes only the field.');
+const REMOVE_REFERENCE = optionsOf('removeReference()', {}, 'It removes the reference of one field.');
 
 /** @param {Collection} collection @param {unknown} field */
 const referencePath = ({ path }, field) =>

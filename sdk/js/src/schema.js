@@ -19,19 +19,14 @@ export const CHECK_SECONDS = 300;
 const FILL_ATTEMPT_SECONDS = 3600;
 const FILL_ROUNDS_MAX = 10;
 
-const DECLARE = optionsOf(
-  'schema()',
-  {
-    existing: { takes: "'check', 'keep' or 'fill'", test: (value) => ['check', 'keep', 'fill'].includes(value) },
-    table: FLAG,
-    strict: FLAG,
-    dryRun: FLAG,
-    nullable: FLAG,
-    timeoutSeconds: TIMEOUT,
-  },
-  // A misspelt dry run would declare the schema.
-  'It takes table, strict, existing, dryRun, nullable and timeoutSeconds.',
-);
+const DECLARE = optionsOf('schema()', {
+  table: FLAG,
+  strict: FLAG,
+  existing: { takes: "'check', 'keep' or 'fill'", test: (value) => ['check', 'keep', 'fill'].includes(value) },
+  dryRun: FLAG,
+  nullable: FLAG,
+  timeoutSeconds: TIMEOUT,
+});
 const GET_SCHEMA = optionsOf('getSchema()', {});
 const REMOVE_SCHEMA = optionsOf('removeSchema()', {}, 'It removes the whole schema.');
 
@@ -89,9 +84,8 @@ function explainMissingFields(withheld, report) {
 /** Returns the warnings of the conversion and of the node, and prints them.
  *  @param {Collection} collection @param {ReturnType<typeof convertModel>} converted
  *  @param {Partial<api.SchemaCheck>} [report] */
-function printWarnings(collection, { warnings, ifStrict, withheld }, report) {
+function printWarnings(collection, { warnings, withheld }, report) {
   const all = [...warnings];
-  if (report?.strict) all.push(...ifStrict);
   if (!modelOf(collection)) {
     const remedy = 'Write through db.collection(name, { model }), which fills it.';
     for (const field of withheld.keys()) all.push(`${field} has a computed default, which a table cannot have. ${remedy}`);

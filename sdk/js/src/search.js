@@ -13,7 +13,7 @@ const WEIGHTS = {
   takes: 'an object with a weight for each field, such as { title: 3, body: 1 }',
   test: (value) => isPlainObject(value) && Object.values(value).every(Number.isFinite),
 };
-const DECLARE_SEARCH = optionsOf('declareSearch()', { language: TEXT }, 'It takes the option language.');
+const DECLARE_SEARCH = optionsOf('declareSearch()', { language: TEXT });
 const GET_SEARCH = optionsOf('getSearch()', {});
 const REMOVE_SEARCH = optionsOf('removeSearch()', {}, 'It removes the whole declaration.');
 

@@ -1,6 +1,7 @@
 // Work that runs in the background until it is stopped.
 
 import { CoracleError } from './errors.js';
+import { refuseOptions } from './options.js';
 import { forwardAbort, pause } from './time.js';
 
 /** @import * as api from '../coracle.js' */
@@ -40,7 +41,8 @@ export function startTask(db, { signal: given, onError = console.error }, step, 
   };
   const unlink = forwardAbort(given, controller);
   const done = run().finally(unlink).finally(close).finally(() => forget());
-  const stop = () => {
+  const stop = (options = undefined) => {
+    refuseOptions('stop()', options);
     controller.abort();
     return done;
   };

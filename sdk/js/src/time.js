@@ -43,9 +43,13 @@ let lastId = 0n;
 export function newId() {
   const time = BigInt(Date.now()) << 80n;
   lastId = (time > lastId ? time : lastId) + (BigInt(randomWord()) << 32n) + BigInt(randomWord()) + 1n;
-  let id = '';
-  for (const digit of lastId.toString(32)) id += '0123456789ABCDEFGHJKMNPQRSTVWXYZ'[parseInt(digit, 32)];
-  return id.padStart(26, '0');
+  const digits = lastId.toString(32).padStart(26, '0');
+  const codes = [];
+  for (let i = 0; i < digits.length; i++) {
+    const code = digits.charCodeAt(i); // of 0 to 9, or of a to v
+    codes.push(code < 97 ? code : 'ABCDEFGHJKMNPQRSTVWXYZ'.charCodeAt(code - 97));
+  }
+  return String.fromCharCode(...codes);
 }
 
 /** Returns a function that tells the milliseconds since now. It uses two clocks, since the monotonic one may stand

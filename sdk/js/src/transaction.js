@@ -3,25 +3,31 @@
 import { collectionOfPath, idOfPath } from './combine.js';
 import { sendCommit } from './commit.js';
 import { fieldsForPaths, hasDottedName, rejectPaths, rejectPathsInDocument } from './dotted.js';
-import { copyAsJson, documentOf, encodePatch, nameOf, query, segment, writeParameters } from './encode.js';
+import { JsonPatch, copyAsJson, documentOf, jsonPatch, nameOf, query, segment, writeParameters } from './encode.js';
 import { Conflict, CoracleError, Unavailable, hasCode, isMismatch } from './errors.js';
-import { TX_CHANGES, matchesOf } from './filtered.js';
 import { getByIds, idValue } from './ids.js';
-import { jobLost, newJob } from './job.js';
-import { JOINS, documentReviver, encodeJoins, relatedCollections } from './joins.js';
+import { PUSH, jobLost, newJob } from './job.js';
+import { documentReviver, encodeJoins, relatedCollections } from './joins.js';
 import { stringify } from './json.js';
 import { relatedTo } from './matches.js';
-import { fillForAdd, hasSerialModel, reviveDocument } from './model.js';
 import {
-  FIELD_NAMES, ID, NO_JOINS, NO_MATCH, WRITE, check, checkOptions, documentOptionsOf, isOn, optionsOf, orNull,
+  MODEL, MODEL_KEY, fillForAdd, fillForPut, hasSerialModel, idForModel, jobModel, hasModelWithRules, modelOf,
+  reviveDocument,
+} from './model.js';
+import { checkPatched, encodeModelPatch } from './model_patch.js';
+import {
+  ADDING, COUNT, DELETING, EXPIRY, FIELD_NAMES, ID, NO_JOINS, NO_MATCH, PATCHING, PUTTING, check, checkOptions,
+  documentOptionsOf, innerOptionsOf, isOn, localOptionsOf, optionsOf, orNull, orWord, refuseOptions, refused,
 } from './options.js';
-import { PartialElements } from './partial.js';
-import { allPages, countQuery, groupsQuery, listQuery } from './queries.js';
+import { PartialReads } from './partial.js';
+import { READ_CALLS, allPages, countQuery, groupsQuery, listQuery } from './queries.js';
+import { IN_FILTER, SELECTION, matchesOf } from './selection.js';
 import { NewIds, reserveIds } from './serial.js';
 import { Snapshot } from './snapshot.js';
 import { newId, nextTask } from './time.js';
 import { Turn } from './turns.js';
-import { parseUpsert } from './upsert_key.js';
+import { withUnknownFields } from './unknown.js';
+import { UPSERT, parseUpsert } from './upsert_key.js';
 import { filterOfDocument, filterOfWrite } from './where.js';
 import { Writes } from './writes.js';
 
@@ -44,19 +50,31 @@ import { Writes } from './writes.js';
 
 /** @type {Kind} */
 const HELD_LOCK = { takes: 'the lock that lock() passes to its function', test: (lock) => Boolean(lock?.lose) };
+const NO_TIMESTAMPS = { timestamps: refused('It holds for a whole transaction, so pass it to db.transaction()') };
 const OPERATIONS = {
-  post: optionsOf('tx.add()', WRITE),
-  put: documentOptionsOf('tx.put()', WRITE),
-  patch: documentOptionsOf('tx.patch()', WRITE),
-  delete: documentOptionsOf('tx.delete()', WRITE),
+  post: innerOptionsOf('tx', optionsOf('add()', ADDING), NO_TIMESTAMPS),
+  put: innerOptionsOf('tx', documentOptionsOf('put()', PUTTING), NO_TIMESTAMPS),
+  patch: innerOptionsOf('tx', documentOptionsOf('patch()', PATCHING), NO_TIMESTAMPS),
+  delete: innerOptionsOf('tx', documentOptionsOf('delete()', DELETING)),
 };
-const INSERT = optionsOf('tx.insert()', WRITE);
+const TX_CHANGE_ALL = { ...SELECTION, limit: orWord(COUNT, 'all') };
+const TX_CALLS = {
+  insert: innerOptionsOf('tx', optionsOf('insert()', ADDING), NO_TIMESTAMPS),
+  upsert: innerOptionsOf('tx', UPSERT),
+  deleteAll: innerOptionsOf('tx', optionsOf('deleteAll()', TX_CHANGE_ALL, IN_FILTER)),
+  patchAll: innerOptionsOf('tx', optionsOf('patchAll()', { ...TX_CHANGE_ALL, ...EXPIRY }, IN_FILTER), NO_TIMESTAMPS),
+  queue: localOptionsOf('tx.queue()', { model: MODEL }),
+  push: innerOptionsOf('tx', PUSH),
+};
 const ONLY_FIELDS = { onlyFields: orNull(FIELD_NAMES) };
+const UNRANKED = { match: refused(NO_MATCH), words: refused(NO_MATCH) };
 const TX_READS = {
-  get: documentOptionsOf('tx.get()', { expand: NO_JOINS.expand, join: JOINS, ...ONLY_FIELDS }),
-  getMany: optionsOf('tx.getMany()', ONLY_FIELDS, 'tx.list({ id: { in: ids } }) takes more options.'),
-  first: optionsOf('tx.first()', ONLY_FIELDS),
-  list: optionsOf('tx.list()', ONLY_FIELDS),
+  get: innerOptionsOf('tx', READ_CALLS.get, { expand: NO_JOINS.expand, ...ONLY_FIELDS }),
+  getMany: innerOptionsOf('tx', READ_CALLS.getMany, ONLY_FIELDS),
+  first: innerOptionsOf('tx', READ_CALLS.first, { ...UNRANKED, ...ONLY_FIELDS }),
+  list: innerOptionsOf('tx', READ_CALLS.list, { ...UNRANKED, withScore: refused(NO_MATCH), ...ONLY_FIELDS }),
+  count: innerOptionsOf('tx', READ_CALLS.count, UNRANKED),
+  groups: innerOptionsOf('tx', READ_CALLS.groups, UNRANKED),
 };
 const WRITES_MAX = 1000;
 const ONE_WRITE =
@@ -122,7 +140,7 @@ export async function runTransaction(db, build, options, commit = (tx) => tx.com
       let isCommitting = false;
       try {
         const result = await build(tx);
-        await snapshot.settle(() => tx.combine());
+        await snapshot.settle(() => tx.endWrites());
         const { sure, possible, checked } = tx.readsItChanges();
         if (await turn.giveWay(sure, possible, checked)) continue;
         isCommitting = true;
@@ -176,7 +194,9 @@ export class Transaction {
   #changes = new Set();
   /** By COLLECTION/ID without escapes, whether a document was read only in part. @type {Map<string, boolean>} */
   #isPartial = new Map();
-  #partialElements = new PartialElements();
+  #partialReads = new PartialReads();
+  /** The patches whose results their models must check. @type {{collection: any, id: api.Id, step: WriteStep}[]} */
+  #unchecked = [];
   #isSent = false;
 
   /** @param {Coracle} db @param {Snapshot} snapshot @param {Turn} turn @param {api.TransactionOptions} options */
@@ -206,7 +226,9 @@ export class Transaction {
       join
         ? this.#getJoined(name, { path, join }, moment, deleted, part, reviveAll)
         : this.#get(name, path, String(id), escapesCascades(this.#written.get(path)) ? [] : deleted, part);
-    return this.#snapshot.track(this.#readAfterDeletes(moment, read));
+    const reading = this.#readAfterDeletes(moment, read);
+    const revive = (/** @type {unknown} */ document) => reviveDocument(collection, document);
+    return this.#snapshot.track(!join && modelOf(collection) ? reading.then(revive) : reading);
   }
 
   /** @param {string} name @param {{path: string, join: Joins}} read @param {Moment} moment
@@ -248,7 +270,7 @@ export class Transaction {
       const { document } = isKnown ? own : await this.#snapshot.read({ path, ...part, overlay }, deleted);
       if (!document) return undefined;
       document.id ??= id;
-      this.#noteRead(name, document, part, overlay);
+      this.#noteRead(name, document, part);
       return document;
     };
     return this.#writes.readOverlaid(steps, read, !part);
@@ -275,37 +297,39 @@ export class Transaction {
 
   /** @param {'first' | 'list'} call @param {unknown} collection @param {unknown} filter @param {any} options */
   #listWith(call, collection, filter, options) {
-    const others = options?.onlyFields === undefined ? options : { ...options, onlyFields: undefined };
-    return this.#list(listQuery(call, collection, filter, others), partParameters(call, options));
+    const part = partParameters(call, options);
+    const others = { ...options };
+    delete others.onlyFields;
+    return this.#list(listQuery(call, collection, filter, others), part);
   }
 
   /** @param {Query} wanted @param {object} [part] */
   #list(wanted, part, moment = this.#now()) {
     const { name, parameters } = wanted;
     const read = this.#read(part ? { ...wanted, parameters: Object.assign({}, parameters, part) } : wanted, moment);
-    return read.then(({ documents, overlay }) => {
+    return read.then(({ documents }) => {
       if (!part && parameters.fields) return documents;
-      for (const row of documents) this.#noteRead(name, parameters.expand ? row.document : row, part, overlay);
+      for (const row of documents) this.#noteRead(name, parameters.expand ? row.document : row, part);
       return documents;
     });
   }
 
-  /** @param {string} name @param {{id: api.Id}} document @param {{fields?: string}} [part]
-   *  @param {Overlay} [overlay] */
-  #noteRead(name, document, part, overlay) {
+  /** @param {string} name @param {{id: api.Id}} document @param {{fields?: string}} [part] */
+  #noteRead(name, document, part) {
     const key = `${name}/${document.id}`;
     if (!part || !this.#isPartial.has(key)) this.#isPartial.set(key, Boolean(part));
-    if (!part?.fields) return;
-    this.#partialElements.noteRead(`${segment(name)}/${segment(document.id)}`, part.fields, document, overlay);
+    if (part?.fields) this.#partialReads.noteRead(`${segment(name)}/${segment(document.id)}`, part.fields);
   }
 
   /** @param {unknown} collection @param {unknown} filter @param {api.Search<any>} [options] */
   count(collection, filter = {}, options = undefined) {
-    return this.#snapshot.track(this.#read(countQuery(collection, filter, options)).then(({ total }) => total));
+    const read = this.#read(countQuery(collection, filter, checkOptions(TX_READS.count, options)));
+    return this.#snapshot.track(read.then(({ total }) => total));
   }
 
   /** @param {unknown} collection @param {unknown} filter @param {api.GroupOptions<any>} options */
   groups(collection, filter, options) {
+    checkOptions(TX_READS.groups, options);
     const read = this.#read(groupsQuery(collection, filter, options));
     return this.#snapshot.track(read.then(({ documents }) => documents));
   }
@@ -315,9 +339,8 @@ export class Transaction {
     return { called: this.#calls++, length: this.#writes.steps.length, changes: [...this.#changes] };
   }
 
-  /** @param {Query} wanted @returns {Promise<{documents: any[], total: number, overlay?: Overlay}>} */
+  /** @param {Query} wanted @returns {Promise<{documents: any[], total: number}>} */
   #read(wanted, moment = this.#now()) {
-    if ('match' in wanted.parameters) throw new TypeError(`${NO_MATCH}.`);
     // No write can change this result.
     if (wanted.limit === 0 && wanted.parameters.count === false) return Promise.resolve({ documents: [], total: 0 });
     return this.#readAfterDeletes(moment, (deleted) => this.#readPages(wanted, moment, deleted));
@@ -359,10 +382,9 @@ export class Transaction {
   async #readOverlaid(wanted, moment, names, deleted) {
     const steps = await this.#stepsBefore(moment, names);
     if (relatedTo(wanted).length > 0) requireNoWrites(steps);
-    return this.#writes.readOverlaid(steps, async (overlay) => {
-      const { documents, total } = await allPages(wanted, this.#snapshot.pageReader(wanted.limit, deleted, overlay));
-      return { documents, total, overlay };
-    });
+    return this.#writes.readOverlaid(steps, (overlay) =>
+      allPages(wanted, this.#snapshot.pageReader(wanted.limit, deleted, overlay)),
+    );
   }
 
   /** Returns the writes that a read of these collections shows. @param {Moment} moment @param {string[]} names */
@@ -382,7 +404,8 @@ export class Transaction {
   }
 
   /** @type {api.Transaction['add']} */
-  add(collection, document, options) {
+  add(collection, draft, options) {
+    const document = fillForAdd(collection, draft);
     const body = copyAsJson(documentOf(document));
     const given = body.id ?? /** @type {any} */ (document).id ?? undefined;
     if (given === undefined && hasSerialModel(collection)) {
@@ -396,10 +419,10 @@ export class Transaction {
 
   /** @param {unknown} collection @param {unknown} document @param {api.PatchOptions} [options] */
   insert(collection, document, options) {
-    const filled = fillForAdd(collection, document);
-    const [name, body] = [nameOf(collection), copyAsJson(documentOf(filled))];
-    const checked = { ...checkOptions(INSERT, options) };
     const addAndRead = async () => {
+      const checked = { ...checkOptions(TX_CALLS.insert, options) };
+      const filled = fillForAdd(collection, document);
+      const [name, body] = [nameOf(collection), copyAsJson(documentOf(filled))];
       body.id = check('The id', ID, body.id ?? filled.id ?? (await this.#newIdsOf(name).next()));
       this.#append('post', name, '', body, checked);
       return this.get(collection, body.id);
@@ -424,12 +447,16 @@ export class Transaction {
 
   /** @param {unknown} collection @param {unknown} key @param {{create?: unknown, update?: any}} [options] */
   upsert(collection, key, options) {
-    return this.upsertParsed(collection, parseUpsert(key, options));
+    try {
+      return this.upsertParsed(collection, parseUpsert(collection, key, checkOptions(TX_CALLS.upsert, options)));
+    } catch (error) {
+      return this.#snapshot.dependOn(Promise.reject(error)); // Like any later failure, this ends the transaction.
+    }
   }
 
   /** An upsert waits for the earlier upserts and inserts, since one of them may add the document with its key.
    *  @param {unknown} collection @param {ReturnType<typeof parseUpsert>} parsed */
-  upsertParsed(collection, { key, document, update, patch }) {
+  upsertParsed(collection, { key, document, update, patch, needsDocument }) {
     const name = nameOf(collection);
     const findAndWrite = async () => {
       const stored = await this.#findByKey(name, key);
@@ -442,7 +469,7 @@ export class Transaction {
       if (!patch) return reviveDocument(collection, stored);
       const path = `${segment(name)}/${segment(stored.id)}`;
       const wasWritten = this.#written.has(path);
-      const step = this.#appendPatch(name, stored.id, update, patch);
+      const step = this.#appendPatch(collection, stored.id, update, { patch, needsDocument });
       const patched = wasWritten
         ? this.#getOverlaid(name, path, `${stored.id}`, [])
         : this.#writes.preview(step, stored);
@@ -486,21 +513,38 @@ export class Transaction {
     if (this.#isPartial.get(key)) {
       throw new TypeError(`"${key}" was read with onlyFields, so put() would remove its other fields. Use patch().`);
     }
-    this.#append('put', collection, idPath, copyAsJson(documentOf(document)), options);
+    const body = copyAsJson(documentOf(fillForPut(collection, id, document)));
+    const { ifMissing } = checkOptions(OPERATIONS.put, options);
+    if (!hasModelWithRules(collection) || isOn(ifMissing) || this.#isSent) {
+      this.#append('put', collection, idPath, body, options);
+      return;
+    }
+
+    // The read begins before the write is known, so it shows the document that the put replaces.
+    const name = nameOf(collection);
+    const reading = this.#get(name, segment(name) + idPath, String(id), []);
+    this.#snapshot.dependOn(reading);
+    const { write } = this.#append('put', collection, idPath, body, options);
+    const keep = (/** @type {object} */ stored) => (write.body = withUnknownFields(modelOf(collection), stored, body));
+    this.#snapshot.dependOn(reading.then(keep));
   }
 
   /** @type {api.Transaction['patch']} */
   patch(collection, id, changes, options) {
-    this.#appendPatch(collection, id, changes, copyAsJson(encodePatch(changes)), options);
+    const { create } = checkOptions(OPERATIONS.patch, options);
+    const { patch, needsDocument } = encodeModelPatch(collection, changes, isOn(create));
+    this.#appendPatch(collection, id, changes, { patch: copyAsJson(patch), needsDocument }, options);
   }
 
-  /** @param {string | {name: string}} collection @param {api.Id} id @param {unknown} changes
-   *  @param {unknown} body a copy of the encoded changes @param {api.PatchOptions} [options] */
-  #appendPatch(collection, id, changes, body, options) {
-    const step = this.#append('patch', collection, `/${segment(id)}`, body, options);
-    step.isMerge = !Array.isArray(changes);
-    if (step.isMerge && hasDottedName(changes, body)) this.#dotted.push(step.write);
-    this.#partialElements.notePatch(step.path, changes);
+  /** @param {any} collection @param {api.Id} id @param {unknown} changes
+   *  @param {{patch: any, needsDocument?: boolean}} encoded with a copy of the patch
+   *  @param {api.PatchOptions} [options] */
+  #appendPatch(collection, id, changes, { patch, needsDocument }, options) {
+    this.#partialReads.checkPatch(`${segment(nameOf(collection))}/${segment(id)}`, patch);
+    const step = this.#append('patch', collection, `/${segment(id)}`, patch, options);
+    step.isMerge = !(changes instanceof JsonPatch);
+    if (hasDottedName(changes, patch)) this.#dotted.push(step.write);
+    if (needsDocument) this.#unchecked.push({ collection, id, step });
     return step;
   }
 
@@ -529,13 +573,13 @@ export class Transaction {
     return change.given;
   }
 
-  /** @param {keyof typeof TX_CHANGES} call @param {unknown} collection @param {unknown} filter @param {unknown} changes
-   *  @param {api.PatchAllOptions<any>} [given] */
+  /** @param {'deleteAll' | 'patchAll'} call @param {unknown} collection @param {unknown} filter
+   *  @param {unknown} changes @param {api.PatchAllOptions<any>} [given] */
   async #changeAll(call, collection, filter, changes, given) {
-    const { limit = 'all', expiresIn, renew, ...options } = checkOptions(TX_CHANGES[call], given);
+    const { limit = 'all', expiresIn, renew, ...options } = checkOptions(TX_CALLS[call], given);
     const name = nameOf(collection);
-    const matches = matchesOf(call, { name }, filter, options);
-    const patch = call === 'patchAll' ? encodePatch(changes) : undefined;
+    const matches = matchesOf(call, collection, filter, options);
+    const { patch, needsDocument } = call === 'patchAll' ? encodeModelPatch(collection, changes) : {};
     const [body, isDotted] = patch ? [copyAsJson(patch), hasDottedName(changes, patch)] : [];
     const guard = body ?? 'delete';
     const fields = isDotted ? fieldsForPaths(body) : 'id';
@@ -560,9 +604,10 @@ export class Transaction {
     for (const document of documents) {
       if (isDotted) rejectPaths(document, body);
       const idPath = `/${segment(document.id)}`;
-      const step = this.#append(patch ? 'patch' : 'delete', name, idPath, body, { expiresIn, renew });
-      Object.assign(step, { called: moment.called, isMerge: !Array.isArray(changes) });
-      this.#partialElements.notePatch(step.path, changes);
+      if (patch) this.#partialReads.checkPatch(segment(name) + idPath, body);
+      const step = this.#append(patch ? 'patch' : 'delete', name, idPath, body, patch && { expiresIn, renew });
+      Object.assign(step, { called: moment.called, isMerge: !(changes instanceof JsonPatch) });
+      if (needsDocument) this.#unchecked.push({ collection, id: document.id, step });
     }
     return documents.length;
   }
@@ -581,16 +626,19 @@ export class Transaction {
   }
 
   /** @type {api.Transaction['queue']} */
-  queue(name) {
-    return { push: (data, options) => String(this.add(name, newJob(data, options))) };
+  queue(name, given) {
+    const { model } = checkOptions(TX_CALLS.queue, given);
+    const jobs = /** @type {any} */ (model ? { name, [MODEL_KEY]: jobModel(model) } : name);
+    return { push: (data, options) => String(this.add(jobs, newJob(data, checkOptions(TX_CALLS.push, options)))) };
   }
 
-  /** @param {Lock} lock */
-  holding(lock) {
+  /** @param {Lock} lock @param {unknown} [options] */
+  holding(lock, options) {
+    refuseOptions('tx.holding()', options);
     check('The argument of holding()', HELD_LOCK, lock);
     if (!lock.held) throw lock.loss;
     this.#errors.set(this.#writes.steps.length, () => lock.lose());
-    this.patch(lock.collection, lock.name, lock.test);
+    this.patch(lock.collection, lock.name, jsonPatch(lock.test));
   }
 
   /** @param {string} queue @param {string} id */
@@ -606,18 +654,15 @@ export class Transaction {
 
   /** @param {keyof typeof OPERATIONS} method @param {string | {name: string}} collection @param {string} idPath
    *  @param {unknown} body a copy, since the caller may reuse its object
-   *  @param {api.PatchOptions & api.Where<any> & api.Timestamps} [given] */
+   *  @param {api.PatchOptions & api.Where<any>} [given] */
   #append(method, collection, idPath, body, given) {
     if (this.#isSent) throw new TypeError('The transaction was sent already. Await all work inside its function.');
     const options = checkOptions(OPERATIONS[method], given);
-    if (options.timestamps === 'keep' && !this.#timestamps) {
-      throw new TypeError('The option timestamps holds for a whole transaction. Pass it to db.transaction().');
-    }
     const name = segment(nameOf(collection));
     /** @type {Write} */
     const operation = { method, path: name + idPath, body };
     if (given) Object.assign(operation, conditionsOfWrite(options), writeParameters(options));
-    if (options.where && method !== 'post') operation.filter = filterOfWrite(options.where);
+    if (options.where) operation.filter = filterOfWrite(options.where);
     const { steps } = this.#writes;
     /** @type {WriteStep} */
     const step = { write: operation, index: steps.length, called: this.#calls++, path: documentPathOf(operation) };
@@ -631,8 +676,38 @@ export class Transaction {
     return step;
   }
 
-  /** Ends the writes, if some must be combined. */
-  combine() {
+  /** Makes the last reads, if the writes need some. */
+  endWrites() {
+    if (this.#unchecked.length === 0) return this.#combine();
+    this.#isSent = true;
+    return this.#checkPatches().then(() => this.#combine());
+  }
+
+  /** Like a schema, a model checks only the final document. The commit checks these reads like any other, so it fails
+   *  if a document has changed since. */
+  async #checkPatches() {
+    for (const collection of new Set(this.#unchecked.map((each) => each.collection))) {
+      const name = nameOf(collection);
+      const list = (/** @type {object} */ filter, /** @type {Moment} */ moment) =>
+        this.#readOverlaid(listQuery('list', name, filter), moment, [name], []).then(({ documents }) => documents);
+      const own = this.#unchecked.filter((each) => each.collection === collection);
+      const results = await getByIds(own.map(({ id }) => id), (filter) => list(filter, this.#now()));
+
+      for (const [i, { id, step }] of own.entries()) {
+        if (!results[i]) continue;
+        try {
+          checkPatched(collection, { ...results[i], id: idForModel(collection, id) }, step.write.body);
+        } catch (error) {
+          // A document that fails `where` counts as missing, which the commit reports. No error may tell more of it.
+          const { filter } = step.write;
+          const beforeWrites = { called: 0, length: 0, changes: [] };
+          if (!filter || (await list(filterOfDocument(id, filter), beforeWrites)).length > 0) throw error;
+        }
+      }
+    }
+  }
+
+  #combine() {
     if (!this.#combines || this.#repeats === 0) return undefined;
     this.#isSent = true;
     return this.#writes.combine(({ index }) => this.#errors.has(index));
@@ -675,7 +750,6 @@ export class Transaction {
         const url = `/v1/collections/${path}${query({ filter: filter && stringify(filter) })}`;
         await rejectPathsInDocument(this.#db, url, body, this.#signal);
       }
-      if (this.#partialElements.areReused) await this.#partialElements.check(this.#db, this.#signal);
 
       // The writes can change their form without another run of the function. The checks cannot.
       const refusal = await this.#send(writes, isFolded, receive);

@@ -1,7 +1,8 @@
 // upsert() of a collection, whose result and errors are those of a single write.
 //
-// With an update, it is one operation upsert. Otherwise, and if the node refuses that operation, the call is a
-// transaction with one tx.upsert(). That needs no unique index, and has the errors that programs know.
+// With an update that the model can check by itself, it is one operation upsert. Otherwise, and if the node refuses
+// that operation, the call is a transaction with one tx.upsert(). That needs no unique index, and has the errors that
+// programs know.
 //
 // After a conflict, that transaction checks only which document has the key, so that patches cannot starve it. Only the
 // response then tells the result.
@@ -10,9 +11,9 @@ import { sendCommit } from './commit.js';
 import { hasDottedName } from './dotted.js';
 import { unknownOutcome } from './doubt.js';
 import { copyAsJson, documentOf, segment } from './encode.js';
-import { CoracleError, hasCode } from './errors.js';
-import { errorOfProblem } from './failures.js';
-import { fillForAdd, reviveDocument, withModels } from './model.js';
+import { CoracleError } from './errors.js';
+import { errorOfProblem, throwAsSingleWrite } from './failures.js';
+import { fillForAdd, hasModelWithRules, reviveDocument } from './model.js';
 import { ID, checkOptions } from './options.js';
 import { now } from './time.js';
 import { runTransaction } from './transaction.js';
@@ -45,11 +46,12 @@ function noteMissingIndex(db, index) {
 const unknownResult = ({ name }) => unknownOutcome(`upsert() has written to "${name}", but cannot read the result back.`);
 
 /** Returns the new document with the model's defaults. Returns nothing if it has a mistake, which counts only if no
- *  document has the key. @param {Target} collection @param {object} document */
-function filledDocument(collection, document) {
+ *  document has the key. @param {Target} collection @param {ReturnType<typeof parseUpsert>} parsed */
+function filledDocument(collection, { key, document }) {
   try {
     const filled = fillForAdd(collection, document);
     const body = copyAsJson(documentOf(filled));
+    if (hasModelWithRules(collection)) key.checkCreated(body); // The model may have changed the key.
     body.id ??= null; // The node puts its id there, which is where a transaction stores it too.
     return body.id === null || ID.test(body.id) ? body : undefined;
   } catch {
@@ -59,12 +61,13 @@ function filledDocument(collection, document) {
 
 /** Returns the operation upsert, or nothing if the call needs the stored document.
  *  @param {Target} collection @param {ReturnType<typeof parseUpsert>} parsed */
-function upsertOperation(collection, { key, document, update, patch }) {
+function upsertOperation(collection, parsed) {
+  const { key, update, patch } = parsed;
   // Only the stored document tells a dotted name from a path.
-  if (!Array.isArray(update) && hasDottedName(update, patch)) return undefined;
+  if (hasDottedName(update, patch)) return undefined;
   // Beside other fields, a node takes 7 and "7" for two ids.
   if (key.hasId && key.names.length > 1) return undefined;
-  const create = filledDocument(collection, document);
+  const create = filledDocument(collection, parsed);
   return create && { method: 'upsert', path: segment(collection.name), key: key.values, create, update: patch };
 }
 
@@ -104,9 +107,10 @@ async function upsertAtNode(db, collection, parsed, signal) {
 
 /** @param {Coracle} db @param {Target} collection @param {unknown} key @param {any} given */
 export async function upsertAlone(db, collection, key, given) {
-  const { signal } = checkOptions(UPSERT, given);
-  const parsed = parseUpsert(key, given); // The program may change its objects once the call has begun.
-  if (parsed.patch) {
+  const { signal, ...options } = checkOptions(UPSERT, given);
+  const parsed = parseUpsert(collection, key, options); // The program may change its objects once the call has begun.
+  const isBlind = Boolean(parsed.patch) && !parsed.needsDocument;
+  if (isBlind) {
     const document = await upsertAtNode(db, collection, parsed, signal);
     if (document) return document;
   }
@@ -116,16 +120,13 @@ export async function upsertAlone(db, collection, key, given) {
   let hasRun = false;
   let hasCheckedOnlyIds = false;
   const checksOnlyIds = () => {
-    hasCheckedOnlyIds = hasRun && Boolean(parsed.patch);
+    hasCheckedOnlyIds = hasRun && isBlind;
     hasRun = true;
     return hasCheckedOnlyIds;
   };
-  const upsert = (/** @type {Transaction} */ tx) => withModels(tx).upsertParsed(collection, parsed);
+  const upsert = (/** @type {Transaction} */ tx) => tx.upsertParsed(collection, parsed);
   const commit = (/** @type {Transaction} */ tx) => tx.commit((received) => (reply = received));
-  const expected = await runTransaction(db, upsert, { signal, checksOnlyIds }, commit).catch((error) => {
-    const ofWrite = hasCode(error, 'transaction_failed') && error.problem.problem;
-    throw ofWrite ? errorOfProblem(ofWrite) : error;
-  });
+  const expected = await runTransaction(db, upsert, { signal, checksOnlyIds }, commit).catch(throwAsSingleWrite);
   const stored = reply?.body?.results?.[0]?.body;
   if (stored) return reviveDocument(collection, stored);
   if (hasCheckedOnlyIds) throw unknownResult(collection);

@@ -2,11 +2,11 @@
 //
 // A write that lost the key would make each repetition of the upsert add another document. So it is refused.
 
-import { copyAsJson, encodePatch, newDocumentOf, operationsOfMerge, stepsOfPath } from './encode.js';
-import { warnOnce } from './errors.js';
+import { copyAsJson, newDocumentOf, operationsOfMerge, stepsOfPath } from './encode.js';
 import { keyOfField } from './filter.js';
 import { ExactNumber } from './json.js';
-import { ANY, ID, check, checkOptions, describeValue, isPlainObject, optionsOf } from './options.js';
+import { encodeModelPatch, normalizedAt } from './model_patch.js';
+import { ANY, ID, check, describeValue, isPlainObject, optionsOf } from './options.js';
 import { childOf, isEqual, setField } from './patch.js';
 import { isDate } from './realms.js';
 import { readUnlessHidden } from './schema_kinds.js';
@@ -21,7 +21,7 @@ import { readUnlessHidden } from './schema_kinds.js';
 
 export const UPSERT = optionsOf('upsert()', { create: ANY, update: ANY }, 'Put the fields into create or update.');
 const UPDATE_WITHOUT_CREATE =
-  'upsert() has update but no create, so a new document does not get the values of update. ' +
+  'upsert() has update but no create, so a new document would not get the values of update. ' +
   'Put them into create too, or pass create: {} if the key is all that it needs.';
 const BEGINS_AS_TIME = /^\d{4}-\d\d-\d\d[t ]\d\d:/i;
 /** @type {Kind} */
@@ -146,6 +146,12 @@ export class UpsertKey {
     return document;
   }
 
+  /** Gives the key the form in which the model stores it, or it would never find the document that it has added.
+   *  @param {unknown} collection */
+  normalize(collection) {
+    for (const field of this.#fields) field.value = normalizedAt(collection, field.steps, field.value);
+  }
+
   /** Refuses a patch that may change a field of the key. @param {any} patch as it is sent */
   checkPatch(patch) {
     for (const { op, path, from, value } of Array.isArray(patch) ? patch : operationsOfMerge(patch)) {
@@ -175,14 +181,18 @@ export class UpsertKey {
 }
 
 /** Checks the arguments of an upsert. Returns its key, its new document, and its update as given and as it is sent.
- *  @param {unknown} givenKey @param {{create?: unknown, update?: any}} [options] */
-export function parseUpsert(givenKey, options) {
+ *  @param {unknown} collection @param {unknown} givenKey
+ *  @param {{create?: unknown, update?: any}} options checked ones */
+export function parseUpsert(collection, givenKey, { create, update }) {
   const key = new UpsertKey(givenKey);
-  const { create, update } = checkOptions(UPSERT, options);
   const document = key.newDocument(create ?? {});
-  const patch = update === undefined || update === null ? undefined : copyAsJson(encodePatch(update));
-  if (patch) key.checkPatch(patch);
-  // This warns even if the document exists, so that a program learns of the mistake before a new key meets it.
-  if (patch && (create === undefined || create === null)) warnOnce(UPDATE_WITHOUT_CREATE);
-  return { key, document, update, patch };
+  key.normalize(collection);
+  if (update === undefined || update === null) return { key, document };
+
+  const { patch, needsDocument } = encodeModelPatch(collection, update);
+  const body = copyAsJson(patch);
+  key.checkPatch(body);
+  // This throws even if the document exists, so that a program learns of the mistake before a new key meets it.
+  if (create === undefined || create === null) throw new TypeError(UPDATE_WITHOUT_CREATE);
+  return { key, document, update, patch: body, needsDocument };
 }

@@ -22,6 +22,7 @@ import { Lease, RENEW_AFTER } from './lease.js';
 import { Lock } from './lock.js';
 import { fetchPage } from './matches.js';
 import { reviveDocument } from './model.js';
+import { refuseOptions } from './options.js';
 import { allPages } from './queries.js';
 import { newId, now } from './time.js';
 import { Watch } from './watch.js';
@@ -251,7 +252,8 @@ export class QueueWorker {
     }
     let isFinished = false;
     /** @type {api.Job<unknown>['finish']} */
-    const finish = async (build) => {
+    const finish = async (build, options = undefined) => {
+      refuseOptions('finish()', options);
       await claim.finish(build);
       isFinished = true;
       if (!(lease instanceof Lock)) lease.stopRenewing();

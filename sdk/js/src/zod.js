@@ -1,26 +1,38 @@
 // Walks a value along a schema of zod 4. The client does not import zod: it reads the definitions in `_zod`, which
-// zod offers to libraries. Nothing here validates, so a value that does not fit stays as it is.
+// zod offers to libraries. Nothing here validates, so a value that does not fit stays as it is; see model_check.js.
 
 import { isPlainObject } from './options.js';
 import { isDate } from './realms.js';
 
 /** @typedef {any} Zod */
+/** @typedef {(value: any) => any} Reviver */
 
-const ZONED_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;
+const DAY_TEXT = /\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01])/.source;
+const CLOCK_TEXT = /(?:[01]\d|2[0-3]):[0-5]\d/.source;
+const ZONED_TIME = new RegExp(String.raw`^${DAY_TEXT}T${CLOCK_TEXT}(?::[0-5]\d(?:\.\d+)?)?(?:Z|[+-]${CLOCK_TEXT})$`);
 const DEFAULT_TYPES = ['default', 'prefault', 'catch'];
 
 /** @param {unknown} value @returns {value is string} */
-const isTimeText = (value) =>
-  typeof value === 'string' && ZONED_TIME.test(value) && !Number.isNaN(Date.parse(value));
+export const isTimeText = (value) => typeof value === 'string' && ZONED_TIME.test(value);
 
 /** Returns the schema that optional(), lazy(), a pipe or the like puts out. @param {Zod} schema @returns {Zod} */
-const innerOf = ({ _zod: internals }) => internals.def.innerType ?? internals.def.out ?? internals.innerType;
+export const innerOf = ({ _zod: internals }) => internals.def.innerType ?? internals.def.out ?? internals.innerType;
 
 /** @param {Zod} schema @returns {Zod} */
 export const unwrapped = (schema) => (innerOf(schema) ? unwrapped(innerOf(schema)) : schema);
 
 /** Returns the schema and all that it wraps, from the outside in. @param {Zod} schema @returns {Zod[]} */
 export const layersOf = (schema) => (schema ? [schema, ...layersOf(innerOf(schema))] : []);
+
+/** Returns the unwrapped schemas that may describe a value: the options of unions, and the sides of intersections.
+ *  @param {Zod} schema or none @returns {Zod[]} */
+export function alternativesOf(schema) {
+  if (!schema) return [];
+  const inner = unwrapped(schema);
+  const { type, options, left, right } = inner._zod.def;
+  if (type !== 'union' && type !== 'intersection') return [inner];
+  return (options ?? [left, right]).flatMap(alternativesOf);
+}
 
 /** Returns the definitions of a schema and of its checks. @param {Zod} schema */
 export const rulesOf = (schema) => [schema, ...(schema._zod.def.checks ?? [])].map((rule) => rule._zod.def);
@@ -58,14 +70,15 @@ export function fieldNames(def) {
   return Object.keys(def.shape ?? {});
 }
 
-/** Returns a function that tells whether a schema has one of these types at any depth. A walk skips the other parts.
- *  @param {string[]} types */
-function searchForTypes(types) {
+/** Returns a function that tells whether a schema has such a part at any depth. A walk skips the other schemas.
+ *  @param {(part: Zod) => unknown} isWanted */
+export function searchFor(isWanted) {
   /** @type {WeakMap<Zod, boolean>} */
   const results = new WeakMap();
   return (/** @type {Zod} */ schema) => {
     if (!schema) return false;
-    if (results.has(schema)) return results.get(schema);
+    const known = results.get(schema);
+    if (known !== undefined) return known;
     // The loop also visits what it adds, and the set ends a recursive schema.
     const reached = new Set([schema]);
     for (const each of reached) {
@@ -73,12 +86,14 @@ function searchForTypes(types) {
       const parts = [Object.values(shape), options, items, element, valueType, catchall, rest, left, right, input];
       for (const part of [innerOf(each), ...parts.flat()]) if (part?._zod) reached.add(part);
     }
-    results.set(schema, [...reached].some((each) => types.includes(each._zod.def.type)));
-    return results.get(schema);
+    const isFound = [...reached].some(isWanted);
+    results.set(schema, isFound);
+    return isFound;
   };
 }
 
-const containsDefaults = searchForTypes(DEFAULT_TYPES);
+const searchForTypes = (/** @type {string[]} */ types) => searchFor((part) => types.includes(part._zod.def.type));
+export const containsDefaults = searchForTypes(DEFAULT_TYPES);
 const needsReviving = searchForTypes(['date', 'bigint', 'number']);
 
 // ---- Unions
@@ -122,7 +137,7 @@ const differencesOfOptions = ({ options }, value) => options.map((option) => cou
 
 /** Returns the schemas of a union or an intersection that describe the value, and nothing for any other type.
  *  @param {any} def @param {any} value @returns {Zod[] | undefined} */
-function branchesFor(def, value) {
+export function branchesFor(def, value) {
   if (def.type === 'intersection') return [def.left, def.right];
   if (def.type !== 'union') return undefined;
   const tag = def.discriminator && value[def.discriminator];
@@ -134,7 +149,7 @@ function branchesFor(def, value) {
 // ---- Writing and reading
 
 /** Returns the value of a missing field, if it has one. The leader sets the timestamps. @param {Zod} schema */
-function defaultOf(schema) {
+export function defaultOf(schema) {
   if (!hasDefault(schema) || isTimestamp(schema)) return undefined;
   const { def } = schema._zod;
   return def.type === 'default' ? def.defaultValue : schema.safeParse(undefined).data;
@@ -169,39 +184,71 @@ export function withDefaults(schema, given) {
   return Object.fromEntries(fields);
 }
 
-/** Returns the steps to a field that the schema does not know, and that only `before` has.
- *  @param {Zod} schema @param {any} before @param {any} after @returns {string[] | undefined} */
-export function findLostField(schema, before, after) {
-  if (!schema || ![before, after].every((value) => isPlainObject(value) || Array.isArray(value))) return undefined;
-  const { def } = unwrapped(schema)._zod;
-  if (def.type === 'union') return findLostField(branchesFor(def, before)?.[0], before, after);
-  for (const key of Object.keys(before)) {
-    const child = childSchema(def, key);
-    if (def.type === 'object' && !child && !(key in after)) return [key];
-    const steps = findLostField(child, before[key], after[key]);
-    if (steps) return [key, ...steps];
+/** @param {any} value */
+const reviveDate = (value) => (isTimeText(value) ? new Date(value) : value);
+/** @param {any} value */
+const reviveBigint = (value) => (Number.isInteger(value) ? BigInt(value) : value);
+/** It stays a bigint if a number would be written back with other digits. @param {any} value */
+const reviveNumber = (value) =>
+  typeof value === 'bigint' && `${Number(value)}` === `${value}` ? Number(value) : value;
+/** @type {Record<string, Reviver | undefined>} */
+const SCALAR_REVIVERS = { date: reviveDate, bigint: reviveBigint, number: reviveNumber };
+
+/** @param {any} def @returns {Reviver} */
+function containerReviver(def) {
+  // The usual object has a fixed list of fields, of which few need anything.
+  if (def.type === 'object' && !needsReviving(def.catchall)) {
+    const names = Object.keys(def.shape).filter((name) => needsReviving(def.shape[name]));
+    const revivers = names.map((name) => reviverOf(def.shape[name]));
+    return (value) => {
+      if (!isPlainObject(value)) return value;
+      for (let i = 0; i < names.length; i++) {
+        const given = value[names[i]];
+        const revived = revivers[i](given);
+        if (revived !== given) value[names[i]] = revived;
+      }
+      return value;
+    };
   }
-  return undefined;
+
+  const element = def.element && reviverOf(def.element);
+  return (value) => {
+    if (value === undefined || value === null) return value;
+    const branches = branchesFor(def, value);
+    if (branches) return branches.reduce((revived, branch) => revive(branch, revived), value);
+    if (element && Array.isArray(value)) {
+      for (let i = 0; i < value.length; i++) value[i] = element(value[i]);
+    } else if (isPlainObject(value) || Array.isArray(value)) {
+      for (const key of Object.keys(value)) value[key] = revive(childSchema(def, key), value[key]);
+    }
+    return value;
+  };
 }
+
+/** Returns a function that makes a function for a schema once, also for a recursive one.
+ *  @template {(...given: any[]) => any} F @param {(schema: Zod) => F} make @returns {(schema: Zod) => F} */
+export function oncePerSchema(make) {
+  /** @type {WeakMap<Zod, any>} */
+  const made = new WeakMap();
+  return (schema) => {
+    if (!made.has(schema)) {
+      // A recursive schema meets itself before its function is complete.
+      made.set(schema, (/** @type {unknown[]} */ ...given) => made.get(schema)(...given));
+      made.set(schema, make(schema));
+    }
+    return made.get(schema);
+  };
+}
+
+/** @type {(schema: Zod) => Reviver} */
+const reviverOf = oncePerSchema((schema) => {
+  const { def } = unwrapped(schema)._zod;
+  return SCALAR_REVIVERS[def.type] ?? containerReviver(def);
+});
 
 /** Gives parsed JSON the schema's Dates, bigints and numbers. Objects and arrays are changed in place.
  *  @param {Zod} schema @param {any} value @returns {any} */
-export function revive(schema, value) {
-  if (!needsReviving(schema) || value === undefined || value === null) return value;
-  const { def } = unwrapped(schema)._zod;
-  if (def.type === 'date') return isTimeText(value) ? new Date(value) : value;
-  if (def.type === 'bigint') return Number.isInteger(value) ? BigInt(value) : value;
-  if (def.type === 'number' && typeof value === 'bigint') {
-    // It stays a bigint if a number would be written back with other digits.
-    return `${Number(value)}` === `${value}` ? Number(value) : value;
-  }
-  const branches = branchesFor(def, value);
-  if (branches) return branches.reduce((revived, branch) => revive(branch, revived), value);
-  if (isPlainObject(value) || Array.isArray(value)) {
-    for (const key of Object.keys(value)) value[key] = revive(childSchema(def, key), value[key]);
-  }
-  return value;
-}
+export const revive = (schema, value) => (needsReviving(schema) ? reviverOf(schema)(value) : value);
 
 /** Like revive(), for a group's value of the field at these steps.
  *  @param {Zod} schema @param {string[]} steps @param {unknown} value @returns {unknown} */

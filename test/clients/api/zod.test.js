@@ -182,8 +182,8 @@ for (const [name, schema] of Object.entries(DRAFT_7)) {
   compareWith('ajv', name, schema, trip, (document) => (validate(document) ? undefined : validate.errors[0]));
 }
 
-test("zod's patterns keep their flags, or are left out with a warning", async (t) => {
-  const regexes = [/^[-a-c]\x78{1,2}$/i, /^(?<x>[^a-cé])+$/i, /^é\b|^\w$/iu, /^a.[.b]$/s, /^b$/m, /b|x/y];
+test("zod's patterns keep their flags, or are refused", async () => {
+  const regexes = [/^[-a-c]\x78{1,2}$/i, /^(?<x>[^a-cé])+$/i, /^é\b|^\w$/iu, /^a.[.b]$/s, /^b$/m, /b|x/y, /^A.B$/is, /^B$/im];
   const fields = [
     ...regexes.map((regex) => z.string().regex(regex)),
     z.string().regex(/A/i).regex(/x/i).describe('two').nullable(),
@@ -199,10 +199,8 @@ test("zod's patterns keep their flags, or are left out with a warning", async (t
     assert.deepEqual(texts.filter((_, i) => taken[i]), texts.filter((each) => field.safeParse(each).success));
   }
 
-  const { mock } = t.mock.method(console, 'warn', () => {});
-  const { warnings } = await connect('emoji').schema(z.object({ text: z.string().regex(/^[\u0080-\uffff]+$/) }));
-  assert.match(warnings[0], /is left out/);
-  assert.ok(mock.calls[0].arguments[0].endsWith(warnings[0]));
+  const model = z.object({ text: z.string().regex(/^[\u0080-\uffff]+$/) });
+  await assert.rejects(connect('emoji').schema(model), { name: 'TypeError', message: /"text" has the pattern.*flag u/ });
   await connect('emoji').add({ text: '😀' });
 });
 

@@ -1,87 +1,57 @@
-// Habits from other libraries get an error or a warning that names the right call.
+// Habits from other libraries get an error, and change nothing.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { z } from 'zod';
 import { Coracle, increment } from '../../../sdk/js/coracle.js';
 import { withCluster } from '../lib/cluster.js';
 
 const cluster = withCluster();
 
-/** Runs each call twice. It must warn once if it has a pattern, and otherwise never. */
-async function expectWarnings(t, cases) {
-  const warnings = [];
-  t.mock.method(console, 'warn', (text) => warnings.push(text));
-  for (const [call, pattern] of cases) {
-    await call();
-    await call();
-    assert.equal(warnings.length, pattern ? 1 : 0, String(call));
-    if (pattern) assert.match(warnings.pop(), pattern);
-  }
-}
-
-test('an option that is ignored gets a warning if it would change the result', async (t) => {
-  const db = new Coracle(cluster.leader.url);
-  const users = db.collection('users');
-  await expectWarnings(t, [
-    [() => users.get('a', { expiresIn: 60, create: true })],
-    [() => users.add({}, { transaction: undefined, label: 'mine' })],
-    [() => users.count({}, { sort: 'n', limit: 5, fields: 'id' })],
-    [() => users.page({}, { cursor: 'a' }), /"cursor".*paginate/],
-    [() => users.add({}, { transaction: {} }), /"transaction".*tx\.put/],
-    [() => users.add({}, { where: { n: 1 } }), /add\(\).*"where".*upsert/],
-  ]);
-});
-
-test('an add by a key stores another document, and its warning names upsert', async (t) => {
+test('a call refuses what it would have to ignore or guess', async () => {
   const db = new Coracle(cluster.leader.url);
   const prices = db.collection('prices');
   const row = { sku: 'A1' };
-  await expectWarnings(t, [
-    [() => prices.addAll([row], { by: undefined, existing: 'merge' })],
-    [() => prices.addAll([row], { by: 'sku', existing: 'merge' }), /addAll\(\) ignores the option "by".*upsert\(\)/],
-    [() => prices.add(row, { onConflict: 'sku' }), /add\(\).*"onConflict".*upsert\(\)/],
-    [() => db.transaction((tx) => tx.add(prices, row, { by: ['sku'] })), /tx\.add\(\).*upsert\(\)/],
-    [() => db.transaction((tx) => tx.insert(prices, row, { by: 'sku' })), /tx\.insert\(\).*upsert\(\)/],
-  ]);
-  assert.equal(await prices.count(row), 10);
+  for (const [call, message] of [
+    [() => prices.get('a', { expiresIn: 60 }), /"expiresIn"/],
+    [() => prices.delete('a', { ifMissing: true }), /"ifMissing"/],
+    [() => prices.count({}, { limit: 5 }), /"limit"/],
+    [() => prices.list({}, { cursor: 'a' }), /"cursor".*paginate/],
+    [() => prices.add(row, { transaction: {} }), /"transaction"/],
+    [() => prices.add(row, { dryRun: true }), /"dryRun"/],
+    [() => prices.add(row, { where: { n: 1 } }), /"where"/],
+    [() => prices.add(row, { timestamps: 'keep' }), /"timestamps"/],
+    [() => prices.put('a', row, { timestamps: false }), /must be 'keep'/],
+    [() => prices.addAll([row], { onConflict: 'sku' }), /"onConflict"/],
+    [() => db.transaction((tx) => tx.add(prices, row, { by: ['sku'] })), /tx\.add\(\).*"by"/],
+    [() => db.transaction((tx) => tx.put(prices, 'a', row, { timestamps: 'keep' })), /pass it to db\.transaction/],
+    [() => db.transaction((tx) => tx.get(prices, 'a', { signal: AbortSignal.abort() })), /one signal/],
+    [() => prices.patch('a', { n: increment(undefined) }, { create: true }), /increment\(\) is undefined/],
+    [() => prices.upsert(row, { update: { sold: increment(5) } }), /has update but no create/],
+    [() => db.transaction((tx) => tx.upsert(prices, row, { update: { n: 1 }, create: null })), /no create/],
+    [() => db.collection('prices', z.object({})), /Write \{ model \}/],
+  ]) {
+    await assert.rejects(async () => call(), { name: 'TypeError', message }, String(call));
+  }
+  assert.equal(await prices.count(), 0);
+  assert.equal((await prices.patch('a', { n: increment() }, { create: true })).n, 1);
 });
 
-test('a program that turns warnings into errors gets them before anything is written', async (t) => {
-  const settings = new Coracle(cluster.leader.url).collection('settings');
-  t.mock.method(console, 'warn', (text) => assert.fail(text));
-  await assert.rejects(settings.upsert({ user: 'ada' }, { update: { theme: 'dark' } }), /has update but no create/);
-  await assert.rejects(settings.add({ user: 'ada' }, { by: 'user' }), /ignores the option "by"/);
-  assert.equal(await settings.count(), 0);
-});
-
-test('a change that is not what it seems gets a warning', async (t) => {
-  const counters = new Coracle(cluster.leader.url).collection('counters');
-  const patch = (changes) => counters.patch('a', changes, { create: true });
-  await expectWarnings(t, [
-    [() => patch({ n: increment() })],
-    [() => patch({ increment: 1 })],
-    [() => patch({ slider: { increment: 1, max: 9 }, label: { decrement: 'Less' } })],
-    [() => patch({ n: increment(undefined) }), /increment\(undefined\) adds 1/],
-    [() => patch({ a: { decrement: 1 } }), /\{ decrement: n \}.*increment\(-n\)/],
-    [() => patch({ b: { c: { $inc: 1 } }, n: increment() }), /\{ \$inc: n \}/],
-  ]);
-});
-
-test('a call that selects documents refuses the options of other libraries, and names the remedy', async () => {
+test('a call that selects documents refuses the options of other libraries', async () => {
   const db = new Coracle(cluster.leader.url);
   const items = db.collection('items');
   const stored = await items.put('a', { n: 1 });
   for (const [call, message] of [
-    [() => items.put('a', {}, { merge: true }), /put\(\) has no option "merge".*use patch\(\)/],
-    [() => db.transaction((tx) => tx.put(items, 'a', {}, { existing: 'merge' })), /tx\.put\(\).*use patch\(\)/],
-    [() => items.patch('a', { n: 2 }, { transaction: {} }), /"transaction".*tx\.put/],
-    [() => items.delete('a', { dryRun: true }), /no dry run/],
-    [() => items.get('a', { fields: ['name'] }), /get\(\).*first\(/],
-    [() => db.transaction((tx) => tx.get(items, 'a', { select: ['name'] })), /tx\.get\(\).*first\(/],
+    [() => items.put('a', {}, { merge: true }), /put\(\) has no option "merge"/],
+    [() => db.transaction((tx) => tx.put(items, 'a', {}, { existing: 'merge' })), /tx\.put\(\).*"existing"/],
+    [() => items.patch('a', { n: 2 }, { transaction: {} }), /"transaction"/],
+    [() => items.delete('a', { dryRun: true }), /"dryRun"/],
+    [() => items.get('a', { fields: ['name'] }), /get\(\).*"fields"/],
+    [() => db.transaction((tx) => tx.get(items, 'a', { select: ['name'] })), /tx\.get\(\).*"select".*onlyFields/],
     [() => items.groups({}, { by: 'n', having: { count: 1 } }), /"having"/],
-    [() => items.page({}, { startAfter: 'a' }), /"startAfter".*paginate/],
-    [() => items.count({}, { math: true }), /Did you mean match/],
-    [() => items.page({}, { limti: 1 }), /Did you mean limit/],
+    [() => items.page({}, { startAfter: 'a' }), /"startAfter"/],
+    [() => items.count({}, { math: true }), /"math".*match/],
+    [() => items.page({}, { limti: 1 }), /"limti".*limit/],
   ]) {
     await assert.rejects(call, { name: 'TypeError', message });
   }
@@ -120,7 +90,7 @@ test('a misplaced filter is refused before anything is sent', async (t) => {
     for (const call of byFilter) await expectRefusal(call, filter, /put it into the filter/);
   }
   for (const call of byFilter) {
-    for (const name of ['where', 'filter']) await expectRefusal(call, { [name]: { tenantId: 1 } }, /as the filter/);
+    for (const name of ['where', 'filter']) await expectRefusal(call, { [name]: { tenantId: 1 } }, /put it into the filter/);
   }
   assert.equal(request.mock.callCount(), 0);
   assert.deepEqual(await notes.get(7), stored);

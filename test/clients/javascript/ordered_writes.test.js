@@ -35,5 +35,5 @@ test('a patch cannot store elements of an own document that were read in part', 
     tx.patch('orders', 'a', {}, { create: true });
     tx.patch('orders', 'a', await tx.get('orders', 'a', { onlyFields: 'lines.*.qty' }));
   };
-  await assert.rejects(db.transaction(change), /would remove "lines.\*.sku"/);
+  await assert.rejects(db.transaction(change), /replaces "lines"/);
 });

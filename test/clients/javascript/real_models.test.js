@@ -110,8 +110,9 @@ const NAMED = {
   season: [{ year: z.int().default(started.getFullYear()), day: text.default(started.toDateString()) }, /"year".*"day"/],
   device: [{ key: z.uuid().default(randomUUID()) }, /"key".*withheld.*pass a function/],
   batch: [{ code: text.default(`B-${Date.now().toString(36)}`) }, /"code".*withheld.*pass a function/],
-  pinned: [{ api: text.default('2023-10-16').nullable() }, /"api" becomes null.*\.meta\(/],
-  pair: [{ left: sharedKey, right: sharedKey }, /"left" becomes null.*"right" becomes null/],
+  pinned: [{ api: text.default('2023-10-16').nullable() }, /"api" would become null.*\.meta\(/],
+  pair: [{ left: sharedKey, right: sharedKey }, /"left" would become null/],
+  twin: [{ left: sharedKey.meta({ default: null }), right: sharedKey }, /"right" would become null/],
   birthday: [{ on: z.instanceof(Date) }, /"on".*z\.date\(\)/],
   tenant: [{ id: z.uuid() }, /id.* is a UUID/],
   drizzleSerial: [createSelectSchema(articles), /id.* must be an integer/],
@@ -194,14 +195,14 @@ test('the rules hold for a table when a later call omits the option, and for no 
   }
 });
 
-test('a time with a further rule is a time in a table, and a strict schema warns', async () => {
+test('a time with a further rule is a time in a strict schema and in a table', async () => {
   for (const [name, due] of Object.entries({ prefix: z.iso.datetime().startsWith('20'), regex: text.datetime().regex(/Z$/) })) {
     const [model, bills] = [z.object({ due: due.nullable() }), open(name)];
-    assert.equal((await bills.schema(model)).warnings, undefined);
-    assert.match((await bills.schema(model, { strict: true })).warnings[0], /"due" is compared as text/);
-    assert.equal((await bills.schema(model, { table: true })).warnings, undefined);
-    await bills.add({ due: AT });
-    assert.equal(await bills.count({ due: { lt: '2026-03-01T12:00:00+03:00' } }), 0);
+    for (const level of [{ strict: true }, { table: true }]) {
+      assert.equal((await bills.schema(model, level)).warnings, undefined);
+      await bills.add({ due: AT });
+      assert.equal(await bills.count({ due: { lt: '2026-03-01T12:00:00+03:00' } }), 0);
+    }
   }
 });
 
@@ -228,6 +229,21 @@ test("another library's computed defaults stay out of a table too", (t) => {
     key: { type: 'string' }, default: { type: 'string' }, state: { type: 'string', default: 'new' },
   });
   assert.match(mock.calls[0].arguments[0], /"key".*withheld/);
+  assert.deepEqual(jsonSchema(toStandardJsonSchema(model)).required, ['key', 'default']);
+  const nullable = v.object({ key: v.optional(v.nullable(v.string()), () => randomUUID()) });
+  assert.throws(() => jsonSchema(toStandardJsonSchema(nullable)), /"key".*would have null/);
+});
+
+test('a model gives the same table in every year', (t) => {
+  const model = z.object({ year: z.int().default(2031), timeout: z.int().default(2000), most: z.int().default(2 ** 31 - 1) });
+  const tables = [2027, 2031, 2037].map((year) => {
+    t.mock.timers.enable({ apis: ['Date'], now: Date.UTC(year, 5) });
+    const table = jsonSchema(model);
+    t.mock.timers.reset();
+    return table;
+  });
+  assert.deepEqual(tables, [tables[0], tables[0], tables[0]]);
+  assert.deepEqual(defaultsIn(tables[0]), [2000, 2 ** 31 - 1]);
 });
 
 test('a read with fields gives the others no defaults', async () => {

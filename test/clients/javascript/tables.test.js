@@ -257,17 +257,15 @@ test('a new field with a withheld default is named, and both remedies work', LIM
   assert.equal(new Set((await orders.get('a')).lines.map((line) => line.key)).size, 2);
 });
 
-test("an older program's update() keeps a new field, or warns that it drops it", LIMIT, async (t) => {
-  const { mock } = t.mock.method(console, 'warn', () => {});
+test("an older program's update() keeps a new field", LIMIT, async (t) => {
   const db = await connect(t);
   const Old = z.object({ n: z.int(), lines: z.array(z.object({})) });
   await declare(db, 't-older', Old.extend({ lines: z.array(z.object({ tax: z.int().default(0) })) }));
   const orders = db.collection('t-older', { model: Old });
   await orders.put('a', { n: 1, lines: [{ tax: 9 }] });
   const { lines } = await orders.update('a', (old) => ({ ...old, ...Old.pick({ n: true }).parse({ n: 2 }) }));
-  assert.deepEqual([lines, mock.calls.length], [[{ tax: 9 }], 0]);
-  await orders.update('a', (old) => Old.parse(old));
-  assert.match(mock.calls[0].arguments[0], /drops the field "lines\.0\.tax"/);
+  assert.deepEqual(lines, [{ tax: 9 }]);
+  assert.deepEqual((await orders.update('a', (old) => Old.parse(old))).lines, [{ tax: 9 }]);
 });
 
 const Mail = z.object({ at: z.date(), key: z.string().default(randomUUID) });

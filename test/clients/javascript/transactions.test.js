@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Coracle, increment, setTo } from '../../../sdk/js/coracle.js';
+import { Coracle, increment, jsonPatch, setTo } from '../../../sdk/js/coracle.js';
 import { copyAsJson } from '../../../sdk/js/src/encode.js';
 import { parse, stringify } from '../../../sdk/js/src/json.js';
 import { Turn } from '../../../sdk/js/src/turns.js';
@@ -215,8 +215,7 @@ test('a patch keeps the fields of elements that the transaction has written itse
         tx[write]('own', 1, { lines: [line] });
         tx.patch('own', 1, { lines: (await tx[read]('own', which, part)).lines });
       };
-      await assert.rejects(db.transaction(rewrite({ qty: 1, sku: 2 }), { combineWrites: true }), /remove "lines.\*.sku"/);
-      await db.transaction(rewrite({ qty: 1 }), { combineWrites: true });
+      await assert.rejects(db.transaction(rewrite({ qty: 1, sku: 2 }), { combineWrites: true }), /replaces "lines"/);
     }
   }
 });
@@ -248,20 +247,27 @@ test('a patch keeps the fields of elements that onlyFields has left out', async 
   const db = connect();
   const orders = db.collection('partial');
   for (const [onlyFields, patch, lost] of [
-    ['lines.*.qty', (lines) => ({ lines: lines.reverse(), n: increment(1) }), 'lines.*.parts'],
-    ['lines.*.qty', (lines) => ({ lines: { 0: setTo(lines[0]) } }), 'lines.*.parts'],
-    ['lines.*.qty', (lines) => [{ op: 'add', path: '/lines', value: lines }], 'lines.*.parts'],
-    ['lines.*.parts.*.n', ([{ parts }]) => ({ lines: { 0: { parts } } }), 'lines.*.parts.*.sku'],
-    ['lines.*.qty', (lines) => ({ lines: lines.slice(1) })],
+    ['lines.*.qty', (lines) => ({ lines: lines.reverse(), n: increment(1) }), 'lines'],
+    ['lines.*.qty', (lines) => ({ lines: lines.map((line) => ({ ...line, qty: line.qty + 1 })) }), 'lines'],
+    ['lines.qty', (lines) => ({ lines: structuredClone(lines) }), 'lines'],
+    ['lines.*.qty', (lines) => ({ lines: { 0: setTo(lines[0]) } }), 'lines.0'],
+    ['lines.qty', (lines) => ({ lines: { 0: setTo({ ...lines[0] }) } }), 'lines.0'],
+    ['lines.*.qty', (lines) => jsonPatch([{ op: 'add', path: '/lines', value: lines }]), 'lines'],
+    ['lines.*.parts.*.n', ([{ parts }]) => ({ lines: { 0: { parts } } }), 'lines.0.parts'],
+    ['lines.*.qty', (lines) => ({ lines: lines.slice(1) }), 'lines'],
+    ['lines.1', (lines) => ({ lines }), 'lines'],
     ['lines.*.qty', (lines) => ({ lines: { 0: lines[0] } })],
-    ['lines.*.qty', (lines) => ({ lines: [{ qty: 1 }], before: lines })],
-    ['lines.*.qty', (lines) => [{ op: 'add', path: '/lines/0', value: lines[0] }]],
-    ['lines.1', (lines) => ({ lines })],
+    ['lines.*.qty', (lines) => ({ lines: [], before: lines })],
+    ['lines.*.qty', (lines) => jsonPatch([{ op: 'add', path: '/lines/0', value: lines[0] }])],
+    ['lines.*.parts', ([{ parts }]) => ({ lines: { 0: { parts } } })],
+    ['lines.1', ([line]) => ({ lines: { 1: setTo(line) } })],
+    ['lines.*', (lines) => ({ lines })],
+    [['lines.*.qty', 'lines'], (lines) => ({ lines })],
     ['lines', (lines) => ({ lines })],
   ]) {
     const before = await orders.put(1, { lines: [{ qty: 1, parts: [{ n: 1, sku: 'oar' }] }, { qty: 2 }] });
     const change = async (tx) => tx.patch(orders, 1, patch((await tx.get(orders, 1, { onlyFields })).lines));
-    const refusal = await db.transaction(change).catch((error) => /would remove "(.*?)"/.exec(error)?.[1] ?? error);
+    const refusal = await db.transaction(change).catch((error) => /replaces "(.*?)"/.exec(error)?.[1] ?? error);
     assert.equal(refusal, lost, String(patch));
     if (lost) assert.deepEqual(await orders.get(1), before);
   }

@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline';
 
 // conftest.py names the joined file, since the tests in JavaScript have the sources.
 const client = process.env.CORACLE_CLIENT_JS ?? '../../../sdk/js/coracle.js';
-const { Coracle, CoracleError, ExactNumber, exclude, include, increment, setTo } = await import(client);
+const { Coracle, CoracleError, ExactNumber, exclude, include, increment, jsonPatch, setTo } = await import(client);
 
 const VALUES = {
   $increment: ([value, bounds]) => increment(value, bounds),
@@ -38,6 +38,14 @@ function decode(value) {
 
 const camelCase = (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
 
+/** An array in the place of a patch stands for a JSON patch. */
+function callOf(holder, method, ...values) {
+  const [changes, options] = values.slice(-2);
+  if (['patch', 'patch_all', 'claim'].includes(method) && Array.isArray(changes)) values.splice(-2, 1, jsonPatch(changes));
+  if (method === 'upsert' && Array.isArray(options?.update)) options.update = jsonPatch(options.update);
+  return holder[camelCase(method)](...values);
+}
+
 function encode(_, value) {
   if (value === Infinity) return { $infinity: true };
   return typeof value === 'bigint' || value instanceof ExactNumber ? { $exact: `${value}` } : value;
@@ -57,7 +65,7 @@ const COMMANDS = {
     db = new Coracle(nodes, options);
   },
   async collection(name, method, ...rest) {
-    const result = await db.collection(name)[camelCase(method)](...rest);
+    const result = await callOf(db.collection(name), method, ...rest);
     if (['read', 'claim'].includes(method)) return result && [result.document, result.revision];
     if (method === 'page') return [result.documents, result.total];
     return method === 'list' ? result.toArray() : result;
@@ -86,8 +94,8 @@ const COMMANDS = {
   transact: (options) => db.transaction(obeyingFunction(), options),
   finish_reading: () => job.finish(obeyingFunction()),
   tx: (method, ...rest) =>
-    method === 'holding' ? transaction.holding(lock) : transaction[camelCase(method)](...rest),
-  tx_together: (calls) => Promise.all(calls.map(([method, ...rest]) => transaction[camelCase(method)](...rest))),
+    method === 'holding' ? transaction.holding(lock) : callOf(transaction, method, ...rest),
+  tx_together: (calls) => Promise.all(calls.map(([method, ...rest]) => callOf(transaction, method, ...rest))),
   upserts: (name, keys, options) => Promise.all(keys.map((key) => db.collection(name).upsert(key, options))),
   async increments(name, id, n) {
     const increase = async (tx) => tx.put(name, id, { n: ((await tx.get(name, id))?.n ?? 0) + 1 });
@@ -152,7 +160,7 @@ function collect(tx, operations) {
   return operations.map(([method, ...rest]) => {
     if (method === 'holding') return tx.holding(lock);
     const options = Object.fromEntries(Object.entries(rest.pop()).map(([name, value]) => [camelCase(name), value]));
-    return method === 'push' ? tx.queue(rest[0]).push(rest[1], options) : tx[method](...rest, options);
+    return method === 'push' ? tx.queue(rest[0]).push(rest[1], options) : callOf(tx, method, ...rest, options);
   });
 }
 

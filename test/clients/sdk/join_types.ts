@@ -128,6 +128,8 @@ typeOf((await notes.page({}, { match: 'a', withScore: true, join: { card } })).d
 typeOf((await db.collection('any').list({}, { join: { card } }).toArray())[0].card!.due).is<Date>();
 typeOf(await lists.list({}, { fields: 'id', join: { size } }).toArray()).is<{ id: number; size: number }[]>();
 typeOf((await lists.first({}, { join: { size: added.id > 1 && size } }))!.size).is<number | undefined>();
+typeOf((await lists.get(1, { join: added.id > 1 ? { size } : undefined }))!.size).is<number | undefined>();
+typeOf((await lists.page({}, { join: added.id > 1 ? { size } : undefined })).documents[0].size).is<number | undefined>();
 // @ts-expect-error
 notes.list({}, { join: { card: { one: cards, by: 'cardid' } } });
 

@@ -164,7 +164,7 @@ export async function together(tx: Transaction, anything: any) {
   typeOf((await tx.get(orders, 'a'))!.created).is<Date>();
   typeOf(await tx.getMany(orders, ['a'], { onlyFields: 'total' })).is<({ id: string; total: number } | undefined)[]>();
   typeOf(await tx.list(orders, { status: 'open' }, { fields: 'created' })).is<{ created: Date }[]>();
-  typeOf((await tx.groups(orders, {}, { by: 'flags' }))[0].group).is<{ flags: 'gift' | 'rush' }>();
+  typeOf((await tx.groups(orders, {}, { by: 'flags' }))[0].group).is<{ flags: 'gift' | 'rush' | undefined }>();
   await tx.patchAll(orders, { status: 'open' }, { status: 'paid' });
   const [one, page] = await db.read((view) => [view.get(orders, 'a'), view.page(orders, {}, { fields: 'total' })]);
   typeOf(one!.created).is<Date>();

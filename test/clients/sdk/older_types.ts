@@ -3,8 +3,8 @@
 import type { JsonSchema as ValibotSchema } from '@valibot/to-json-schema';
 import { z } from 'zod';
 import {
-  type Collection, type CollectionOf, type Coracle, type DocumentOf, type JsonSchema, type Model, type Patch,
-  type Transaction, setTo,
+  type Collection, type CollectionOf, type Coracle, type DocumentOf, type JsonPatch, type JsonSchema, type Model,
+  type Patch, type Transaction, setTo,
 } from '../../../sdk/js/coracle.js';
 
 interface User {
@@ -23,7 +23,7 @@ for await (const row of users.list({}, options)) console.log(row.expanded.boss?.
 console.log((await users.page({}, options)).documents[0].expanded.boss);
 console.log((await db.read((view) => [view.page(users, {}, options)]))[0].documents[0].expanded.boss);
 
-export function describe(patch: Exclude<Patch<User>, readonly unknown[]>) {
+export function describe(patch: Exclude<Patch<User>, JsonPatch>) {
   const role: 'guest' | 'admin' | null | undefined = patch.role;
   return [role, patch.name?.toUpperCase(), patch.address?.city?.length, patch.address?.geo?.lat];
 }

@@ -140,7 +140,10 @@ REFUSED = [
     Call("groups", {}, group="user", sum="n").names("group"),
     Call("index", "n", uniqe=True).names("uniqe"),
     *js(
-        Call("put", "a", {}, {"expires_in": 60}).names("Did you mean expiresIn"),
+        Call("put", "a", {}, {"expires_in": 60}).names("It has expiresIn"),
+        Call("get", "c", expires_in=60).names("expiresIn"),
+        Call("count", ADA, limit=1).names("limit"),
+        Call("delete_all", ADA, if_revision=UNDEFINED).names("ifRevision"),
         Call("put", "a", {}, 60).names("options"),
         Call("put", "a", {}, PROMISE).names("await"),
         Call("put", "a", {}, expires_in=None).names("expiresIn"),
@@ -174,11 +177,9 @@ UNDERSTOOD = [
     Call("patch", "c", {"hits": {"example.com": increment(1)}}).gives({**DOCUMENTS[2], "hits": {"example.com": 2}}),
     *js(
         Call("count", {"at": {"gte": {"$zoned": "2026-06-01T21:00:00+09:00"}}}).gives(1),
-        # One object of options serves related calls.
-        Call("get", "c", expires_in=60, signal=None).gives(DOCUMENTS[2]),
-        Call("count", ADA, sort="n", limit=1, fields="n").gives(2),
+        Call("get", "c", signal=None).gives(DOCUMENTS[2]),
         Call("put", "a", {}, expires_in=60).gives({"id": "a"}),
-        Call("delete_all", ADA, sort="-n", limit=1, offset=0, fields="n", if_revision=UNDEFINED).leaves("ac"),
+        Call("delete_all", ADA, sort="-n", limit=1, collation=UNDEFINED).leaves("ac"),
         Call("get", "c", 0, ["c"]).gives(DOCUMENTS[2]),  # as in ids.map(collection.get, collection)
         *(Call("put", "a", {}, nothing).gives({"id": "a"}) for nothing in (False, 0)),  # as in ttl && { expiresIn }
         Call("list", ADA, sort=False, fields="n").gives([{"n": 1}, {"n": 2}]),

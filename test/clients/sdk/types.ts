@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import {
   type Collection, Conflict, Coracle, type CoracleError, type Filter, type ListOptions, type Patch, exclude, include,
-  increment, mergePatch, setTo,
+  increment, jsonPatch, setTo,
 } from '../../../sdk/js/coracle.js';
 
 interface Ticket {
@@ -195,10 +195,12 @@ export async function patchFromUser(users: Collection<{ name: string; role: 'gue
   await users.patch('ada', { role: setTo('guest') });
   // @ts-expect-error: the name cannot be null
   await users.patch('ada', { name: setTo(null) });
-  await users.patch('ada', mergePatch(body));
-  await users.patch('ada', mergePatch({ role: 'guest' }));
+  await users.patch('ada', body);
+  await users.patch('ada', jsonPatch([{ op: 'remove', path: '/role' }]));
+  // @ts-expect-error: operations need jsonPatch()
+  await users.patch('ada', [{ op: 'remove', path: '/role' }]);
   // @ts-expect-error
-  await users.patch('ada', mergePatch({ name: 5 }));
+  increment(undefined);
 }
 
 // ---- Arguments that are built apart from their call, with dates and with values that may be undefined

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import {
   type Collection, type Coracle, type Draft, type Key, type OnlyKey, type Transaction, type Upsert, type View, createdAt,
-  increment, serial,
+  increment, jsonPatch, serial,
 } from '../../../sdk/js/coracle.js';
 
 interface User {
@@ -33,10 +33,12 @@ const ada = await users.upsert({ email }, { create: { name: 'Ada', address }, up
 export const texts: string[] = [ada.id, ada.name, (await tx.upsert(users, { email }, { create: ada })).id];
 await users.upsert({ email, 'address.city': 'Oslo' }, { create: { name: 'Ada' } });
 await users.upsert({ id: 'ada', email, name: 'Ada', 'address.city': 'Oslo', role: 'admin' });
-await tx.upsert(users, { email, name: 'Ada' }, { create: { address }, update: [{ op: 'remove', path: '/role' }] });
+await tx.upsert(users, { email, name: 'Ada' }, { create: { address }, update: jsonPatch([{ op: 'remove', path: '/role' }]) });
 await db.collection('any').upsert({ n: 7 });
 await db.collection('any').upsert({ n: 7 }, { create: { a: 1 }, update: { b: increment(1) }, signal: AbortSignal.abort() });
-console.log((await tx.upsert('any', { n: 7, at }, { update: { b: 1 } })).b, (await tx.upsert(untyped, { n: 7 })).id);
+console.log((await tx.upsert('any', { n: 7, at }, { create: {}, update: { b: 1 } })).b, (await tx.upsert(untyped, { n: 7 })).id);
+// @ts-expect-error: update needs create
+await db.collection('any').upsert({ n: 7 }, { update: { b: 1 } });
 console.log((await tx.upsert<User>('users', { email }, { create: { name: 'Ada', address } })).name);
 const events = db.collection<{ at: Date; n: number }>('events');
 export const time: string = (await events.upsert({ at }, { create: { n: 1 } })).at;

@@ -1,0 +1,120 @@
+// Writes through a model that need the stored document. They read it first, and write only if it is unchanged.
+
+import { unknownOutcome } from './doubt.js';
+import { copyAsJson, segment } from './encode.js';
+import { hasCode, revisionOf } from './errors.js';
+import { throwAsSingleWrite } from './failures.js';
+import { idForModel, modelOf, reviveDocument } from './model.js';
+import { checkPatched } from './model_patch.js';
+import { isOn } from './options.js';
+import { applyPatch } from './patch.js';
+import { runTransaction } from './transaction.js';
+import { Turn } from './turns.js';
+import { withUnknownFields } from './unknown.js';
+import { queryWithWhere } from './where.js';
+
+/** @import * as api from '../coracle.js' */
+/** @import { Coracle } from './client.js' */
+/** @import { Collection } from './collection.js' */
+/** @import { Transaction } from './transaction.js' */
+
+/** @typedef {api.PatchOptions & api.Where<any> & api.Timestamps & api.Abortable} WriteOptions */
+
+/** Calls `write` with the stored document and the conditions that it is unchanged, until they hold.
+ *  @template R @param {Coracle} db @param {Collection} collection @param {api.Id} id @param {WriteOptions} options
+ *  @param {(stored: any, conditions: WriteOptions) => Promise<R>} write
+ *  @param {(options: WriteOptions) => Promise<R>} writeUnchecked is called only where the node must refuse it */
+async function writeIfUnchanged(db, collection, id, options, write, writeUnchecked) {
+  const { ifRevision, ifMissing, where, signal } = options;
+  const key = `${segment(collection.name)}/${segment(id)}`;
+  const path = `${collection.path}/${segment(id)}${queryWithWhere(where)}`;
+  const turn = new Turn(db, signal, write);
+  try {
+    await turn.beforeReads(new Map([[key, { path: key }]]));
+    for (;;) {
+      const reply = await db.request('GET', path, { signal }).catch((error) => {
+        // Only a write without `where` may create the document.
+        if (where || !hasCode(error, 'document_not_found')) throw error;
+      });
+      const revision = reply ? revisionOf(reply) : undefined;
+      // A revision never returns, so the node gives this write its usual error.
+      if (ifRevision !== undefined && Number(ifRevision) < (revision ?? Infinity)) return await writeUnchecked(options);
+      if (await turn.giveWay([key])) continue;
+
+      // With a condition of the program, a conflict is the result.
+      const hasCondition = ifRevision !== undefined || isOn(ifMissing);
+      const unchanged = reply ? { ifRevision: revision } : { ifMissing: true };
+      try {
+        const result = await write(reply?.body, hasCondition ? options : { ...options, ...unchanged });
+        turn.succeed();
+        return result;
+      } catch (error) {
+        const isOutdated = hasCode(error, 'precondition_failed') || (reply && hasCode(error, 'document_not_found'));
+        if (hasCondition || !isOutdated || !(await turn.afterConflict(key))) throw error;
+      }
+    }
+  } finally {
+    turn.leave();
+  }
+}
+
+/** @template R @param {Coracle} db @param {Collection} collection @param {api.Id} id @param {object} given
+ *  @param {WriteOptions} options @param {(document: object, conditions: WriteOptions) => Promise<R>} send */
+export function putChecked(db, collection, id, given, options, send) {
+  const document = copyAsJson(given); // The program may change its object once the call has begun.
+  const write = async (/** @type {unknown} */ stored, /** @type {WriteOptions} */ conditions) =>
+    send(withUnknownFields(modelOf(collection), stored, document), conditions);
+  return writeIfUnchanged(db, collection, id, options, write, (conditions) => send(document, conditions));
+}
+
+/** Returns the patched document, and throws unless it fits the model.
+ *  @param {Collection} collection @param {api.Id} id @param {any} stored or none; it is changed
+ *  @param {unknown} patch */
+export function checkPatchOf(collection, id, stored, patch) {
+  const patched = applyPatch(stored ?? { id }, copyAsJson(patch));
+  checkPatched(collection, { ...patched, id: idForModel(collection, id) }, patch);
+  return patched;
+}
+
+/** @template R @param {Coracle} db @param {Collection} collection @param {api.Id} id @param {unknown} patch
+ *  @param {WriteOptions} options @param {(conditions: WriteOptions) => Promise<R>} send */
+export function patchChecked(db, collection, id, patch, options, send) {
+  const write = async (/** @type {unknown} */ stored, /** @type {WriteOptions} */ conditions) => {
+    // If the patch has no document to apply to, the node refuses it.
+    const base = isOn(options.ifMissing) ? undefined : stored;
+    if (base || isOn(options.create)) checkPatchOf(collection, id, base, patch);
+    return send(conditions);
+  };
+  return writeIfUnchanged(db, collection, id, options, write, send);
+}
+
+/** A change by filter cannot depend on its documents, but a transaction can.
+ *  @param {Coracle} db @param {Collection} collection @param {unknown} filter @param {unknown} changes
+ *  @param {api.PatchAllOptions<any> & api.Timestamps} options */
+export async function patchMatchesChecked(db, collection, filter, changes, options) {
+  const { signal, timestamps, ...others } = options;
+  delete others.timeoutSeconds; // It limits the wait for one long request, and a transaction has only short ones.
+
+  /** @type {api.Reply | undefined} */
+  let reply;
+  const patchAll = (/** @type {Transaction} */ tx) => tx.patchAll(collection, filter, changes, others);
+  const commit = (/** @type {Transaction} */ tx) => tx.commit((received) => (reply = received));
+  const count = await runTransaction(db, patchAll, { signal, timestamps }, commit).catch((error) => {
+    if (!hasCode(error, 'transaction_too_large')) return throwAsSingleWrite(error);
+    error.message =
+      "The model's rules must see each patched document, so this patchAll() is one transaction. " +
+      `${error.message} To skip the rules, use the collection without its model.`;
+    throw error;
+  });
+  return { count, results: reply?.body?.results };
+}
+
+/** @param {Coracle} db @param {Collection} collection @param {unknown} filter @param {unknown} changes
+ *  @param {api.ClaimOptions<any> & api.Timestamps} options */
+export async function claimChecked(db, collection, filter, changes, options) {
+  const { count, results } = await patchMatchesChecked(db, collection, filter, changes, { ...options, limit: 1 });
+  if (count === 0) return undefined;
+  const { body, etag } = results?.[0] ?? {};
+  if (!body) throw unknownOutcome(`claim() has patched a document of "${collection.name}", but cannot read it back.`);
+  return { document: reviveDocument(collection, body), revision: Number(etag.replace(/\D/g, '')) };
+}

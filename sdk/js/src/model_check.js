@@ -1,0 +1,413 @@
+// Checks a value against a zod model, as far as the model describes what is stored.
+//
+// zod's own parse() would not do. It takes a model's input, so it would transform a stored value again, hide a wrong
+// one with catch(), and strip the fields of a newer program. So the client follows the model's structure itself, and
+// lets zod run the checks, refinements and normalizations of each part.
+
+import { pointerStep } from './encode.js';
+import { CoracleError } from './errors.js';
+import { ExactNumber, stringify } from './json.js';
+import { setField } from './patch.js';
+import { isDate } from './realms.js';
+import { branchesFor, defaultOf, fieldNames, innerOf, isTimeText, oncePerSchema, rulesOf, searchFor } from './zod.js';
+
+/** @import { Zod } from './zod.js' */
+
+/** Returns the value as refinements see it, or FAILED. @typedef {(value: any, run: Inspection) => any} Checker */
+/** @typedef {{steps: string[], value: unknown}} Normalization */
+
+const FAILED = Symbol('failed');
+const WRAPPERS = ['optional', 'nullable', 'default', 'prefault', 'catch', 'nonoptional', 'readonly', 'lazy'];
+/** The keywords by which a node reports the same faults, for the lower and the upper bound. */
+const BOUNDS = { string: ['minLength', 'maxLength'], array: ['minItems', 'maxItems'], other: ['minimum', 'maximum'] };
+/** @type {Record<string, string | undefined>} */
+const RULES_OF_ISSUES = {
+  invalid_type: 'type', invalid_value: 'enum', not_multiple_of: 'multipleOf', custom: 'refine',
+};
+
+/** The state of one check. */
+class Inspection {
+  /** @type {Normalization[]} */
+  normalizations = [];
+  /** The last fault. @type {{steps: string[], rule: string, message: string, cause?: unknown} | undefined} */
+  fault;
+  /** Refinements further out will see the value, so it must have its Dates and defaults. */
+  isWatched = false;
+
+  /** @param {string[]} steps @param {boolean} allowsUnknown even in a strict object */
+  constructor(steps, allowsUnknown) {
+    this.steps = steps;
+    this.allowsUnknown = allowsUnknown;
+  }
+
+  /** @param {string} rule @param {string} message @param {string[]} [inner] @param {unknown} [cause] */
+  fail(rule, message, inner = [], cause = undefined) {
+    this.fault = { steps: [...this.steps, ...inner], rule, message, cause };
+    return FAILED;
+  }
+
+  failMissing() {
+    return this.fail('required', 'It is required');
+  }
+
+  /** @param {string} expected @param {unknown} value */
+  failType(expected, value) {
+    return value === undefined ? this.failMissing() : this.fail('type', `It must be ${expected}`);
+  }
+
+  /** @param {Checker} checker @param {string} step @param {unknown} value */
+  enter(checker, step, value) {
+    this.steps.push(step);
+    const seen = checker(value, this);
+    this.steps.pop();
+    return seen;
+  }
+}
+
+/** @param {string[]} steps */
+export const describeSteps = (steps) => (steps.length > 0 ? `The field "${steps.join('.')}"` : 'The document');
+
+/** The error is that of a node's schema, so that one handler serves both.
+ *  @param {NonNullable<Inspection['fault']>} fault */
+export function violationOf({ steps, rule, message, cause }) {
+  const detail = `${describeSteps(steps)} does not fit the model. ${message.replace(/[^.!?]$/, '$&.')}`;
+  const problem = { code: 'schema_violated', status: 422, detail, path: steps.map(pointerStep).join(''), rule };
+  return new CoracleError(problem, cause ? { cause } : undefined);
+}
+
+/** @param {any} issue of zod */
+function ruleOfIssue({ code, origin, format }) {
+  const bounds = origin === 'string' ? BOUNDS.string : origin === 'array' ? BOUNDS.array : BOUNDS.other;
+  if (code === 'too_small' || code === 'too_big') return bounds[Number(code === 'too_big')];
+  if (code === 'invalid_format') return format === 'regex' ? 'pattern' : 'format';
+  return RULES_OF_ISSUES[code] ?? code;
+}
+
+/** @param {Zod} schema @param {unknown} value @param {Inspection} run */
+function parseWithZod(schema, value, run) {
+  let result;
+  try {
+    result = schema.safeParse(value);
+  } catch (/** @type {any} */ error) {
+    if (!/Promise during synchronous parse/.test(error?.message)) throw error;
+    const remedy = 'Leave it out of the model of the collection, and run it with parseAsync() before the write.';
+    throw new TypeError(`${describeSteps(run.steps)} has an asynchronous refinement, which no write runs. ${remedy}`);
+  }
+  if (result.success) return result.data;
+  const [issue] = result.error.issues;
+  return run.fail(ruleOfIssue(issue), issue.message, issue.path.map(String), result.error);
+}
+
+// ---- The rules of one part
+
+/** z.int() and z.iso.datetime() are checks for zod, but only types here. @param {any} rule */
+const isConstraint = ({ check, format }) =>
+  check && !['describe', 'meta'].includes(check) && !['safeint', 'datetime', 'date'].includes(format);
+
+/** Tells whether the schema itself, apart from those inside it, has a check, a refinement or a normalization.
+ *  @param {Zod} schema */
+export const hasOwnRules = (schema) => rulesOf(schema).some(isConstraint);
+export const containsRules = searchFor(hasOwnRules);
+
+/** @param {any} a @param {any} b */
+const isSameJson = (a, b) => a === b || (a !== undefined && b !== undefined && stringify(a) === stringify(b));
+
+const unchanged = (/** @type {unknown} */ value) => value;
+
+/** Adds a schema's own rules to the checker of its structure. @param {Zod} schema @param {Checker} structure
+ *  @returns {Checker} */
+function withOwnRules(schema, structure) {
+  // This copy of the schema takes any value as it is, and then runs its checks.
+  const rules = new schema._zod.constr(schema._zod.def);
+  rules._zod.parse = unchanged;
+  const overwrites = rulesOf(schema).some(({ check }) => check === 'overwrite');
+
+  return (value, run) => {
+    const { isWatched } = run;
+    run.isWatched = true;
+    const seen = structure(value, run);
+    run.isWatched = isWatched;
+    if (seen === FAILED) return FAILED;
+
+    // overwrite() may change an object in place.
+    const before = overwrites && typeof seen === 'object' ? stringify(seen) : undefined;
+    const result = parseWithZod(rules, seen, run);
+    if (result === FAILED || (before === undefined ? isSameJson(seen, result) : before === stringify(result))) {
+      return result;
+    }
+
+    // Each later write runs the normalization again, so it must leave its own result alone.
+    const normalized = stringify({ result });
+    const again = parseWithZod(rules, result, run);
+    if (again === FAILED) return FAILED;
+    if (stringify({ result: again }) !== normalized) {
+      const remedy = 'Use transform(), and parse the input before the write.';
+      throw new TypeError(`${describeSteps(run.steps)} has an overwrite() that changes it at each write. ${remedy}`);
+    }
+    run.normalizations.push({ steps: [...run.steps], value: result });
+    return result;
+  };
+}
+
+// ---- The structure
+
+/** Returns what JSON would store for an instance of a class, but keeps a Date. @param {any} value */
+const storedForm = (value) => (typeof value?.toJSON === 'function' && !isDate(value) ? value.toJSON('') : value);
+
+/** @param {any} value */
+function isObject(value) {
+  if (typeof value !== 'object' || value === null) return false;
+  return value.constructor === Object || !(Array.isArray(value) || isDate(value) || value instanceof Number);
+}
+
+/** The types that JSON or this client hold in more than one form. @type {Record<string, Checker | undefined>} */
+const SCALARS = {
+  string(value, run) {
+    if (typeof value === 'string') return value;
+    const text = value?.toJSON?.('');
+    return typeof text === 'string' ? text : run.failType('a string', value);
+  },
+  number(value, run) {
+    if (Number.isFinite(value)) return value;
+    const number = storedForm(value);
+    const isNumber = Number.isFinite(number) || typeof number === 'bigint' || number instanceof ExactNumber;
+    return isNumber ? Number(number) : run.failType('a number', value);
+  },
+  bigint: (value, run) =>
+    typeof value === 'bigint' || Number.isInteger(value) ? BigInt(value) : run.failType('an integer', value),
+  boolean: (value, run) => (typeof value === 'boolean' ? value : run.failType('true or false', value)),
+  date(value, run) {
+    if (value instanceof Date && !Number.isNaN(value.getTime())) return value;
+    const time = typeof value === 'string' ? value : storedForm(value);
+    if (isTimeText(time)) return run.isWatched ? new Date(time) : time;
+    return isDate(time) && !Number.isNaN(+time) ? time : run.failType('a Date, or an ISO 8601 time with a zone', value);
+  },
+};
+
+/** @type {Checker} */
+function checkInteger(value, run) {
+  if (Number.isSafeInteger(value)) return value;
+  const number = SCALARS.number?.(value, run);
+  return number === FAILED || Number.isSafeInteger(number) ? number : run.failType('a safe integer', value);
+}
+
+/** @param {Zod} schema @returns {Checker} */
+function wrapperChecker(schema) {
+  const { type } = schema._zod.def;
+  const inner = checkerOf(innerOf(schema));
+  if (type === 'optional') return (value, run) => (value === undefined ? value : inner(value, run));
+  // A table stores null in a nullable field that a write leaves out.
+  if (type === 'nullable') {
+    const isOptional = Boolean(schema._zod.optin);
+    return (value, run) => (value === null || (value === undefined && !isOptional) ? null : inner(value, run));
+  }
+  if (type === 'nonoptional') return (value, run) => (value === undefined ? run.failMissing() : inner(value, run));
+  if (type === 'readonly' || type === 'lazy') return inner;
+
+  return (value, run) => {
+    if (value === undefined) return run.isWatched ? defaultOf(schema) : value;
+    const seen = inner(value, run);
+    // zod does not check a default, so z.email().default('') stores a value that it would otherwise refuse.
+    return seen === FAILED && type === 'default' && isSameJson(value, defaultOf(schema)) ? value : seen;
+  };
+}
+
+const converts = searchFor(({ _zod: { def } }) => def.type === 'transform' || def.transform || def.coerce);
+
+/** The stored value is the pipe's output. It is also its input, unless something converts it.
+ *  @param {Zod} schema @returns {Checker} */
+function pipeChecker(schema) {
+  const [input, output] = [checkerOf(schema._zod.def.in), checkerOf(schema._zod.def.out)];
+  if (converts(schema)) {
+    // The input says whether the field may be missing.
+    return (value, run) => (value === undefined && schema._zod.optin ? undefined : output(value, run));
+  }
+  return (value, run) => {
+    const { isWatched } = run;
+    run.isWatched = true;
+    const seen = input(value, run);
+    run.isWatched = isWatched;
+    return seen === FAILED || seen === undefined ? seen : output(seen, run);
+  };
+}
+
+/** @param {any} def @returns {Checker} */
+function objectChecker(def) {
+  const names = Object.keys(def.shape);
+  const checkers = names.map((name) => checkerOf(def.shape[name]));
+  const isInherited = names.map((name) => name in Object.prototype);
+
+  return (given, run) => {
+    const value = storedForm(given);
+    if (!isObject(value)) return run.failType('an object', value);
+    const seen = run.isWatched ? { ...value } : value;
+    // The cluster or the call gives a document its id, whatever the model says of that.
+    const isDocument = run.steps.length === 0;
+    // JSON has only an object's own fields.
+    const mayInherit = value.constructor !== Object;
+
+    for (let i = 0; i < names.length; i++) {
+      const name = names[i];
+      const field = (mayInherit || isInherited[i]) && !Object.hasOwn(value, name) ? undefined : value[name];
+      if (isDocument && name === 'id' && field === undefined) continue;
+      const inner = run.enter(checkers[i], name, field);
+      if (inner === FAILED) return FAILED;
+      if (run.isWatched && inner !== undefined) setField(seen, name, inner);
+    }
+    return def.catchall ? checkOtherFields(def, value, seen, run) : seen;
+  };
+}
+
+/** Checks the fields that an object's shape does not name.
+ *  @param {any} def @param {any} value @param {any} seen the value as refinements see it @param {Inspection} run */
+function checkOtherFields({ shape, catchall }, value, seen, run) {
+  const isStrict = catchall._zod.def.type === 'never';
+  if (isStrict && run.allowsUnknown) return seen;
+  for (const name of Object.keys(value)) {
+    if (Object.hasOwn(shape, name) || value[name] === undefined || (run.steps.length === 0 && name === 'id')) continue;
+    if (isStrict) return run.fail('additionalProperties', 'The model has no such field', [name]);
+    const inner = run.enter(checkerOf(catchall), name, value[name]);
+    if (inner === FAILED) return FAILED;
+    if (run.isWatched) setField(seen, name, inner);
+  }
+  return seen;
+}
+
+/** Returns whether a record takes this key as it is. @param {any} def @param {string} key */
+export function isKeyOfRecord({ keyType }, key) {
+  return [key, Number(key)].some((form) => {
+    const run = new Inspection([key], false);
+    return checkerOf(keyType)(form, run) !== FAILED && run.normalizations.length === 0;
+  });
+}
+
+/** @param {any} def @returns {Checker} */
+function recordChecker(def) {
+  const [required, checker] = [fieldNames(def), checkerOf(def.valueType)];
+  const takesAnyKey = def.keyType._zod.def.type === 'string' && !rulesOf(def.keyType).some(({ check }) => check);
+
+  return (given, run) => {
+    const value = storedForm(given);
+    if (!isObject(value)) return run.failType('an object', value);
+    const seen = run.isWatched ? { ...value } : value;
+    for (const key of new Set([...Object.keys(value).filter((name) => value[name] !== undefined), ...required])) {
+      if (run.steps.length === 0 && key === 'id') continue;
+      if (!takesAnyKey && !isKeyOfRecord(def, key)) {
+        if (def.mode === 'loose') continue;
+        return run.fail('propertyNames', 'The record takes no key in this form', [key]);
+      }
+      const inner = run.enter(checker, key, value[key]);
+      if (inner === FAILED) return FAILED;
+      if (run.isWatched && inner !== undefined) setField(seen, key, inner);
+    }
+    return seen;
+  };
+}
+
+/** @param {any} def of an array or a tuple @returns {Checker} */
+function arrayChecker(def) {
+  const items = (def.items ?? []).map(checkerOf);
+  const rest = (def.element ?? def.rest) && checkerOf(def.element ?? def.rest);
+
+  return (given, run) => {
+    const value = storedForm(given);
+    if (!Array.isArray(value)) return run.failType('an array', value);
+    if (!rest && value.length > items.length) return run.fail('maxItems', `It takes ${items.length} elements`);
+    const seen = run.isWatched ? [...value] : value;
+    for (let i = 0; i < Math.max(value.length, items.length); i++) {
+      const inner = run.enter(items[i] ?? rest, `${i}`, value[i]);
+      if (inner === FAILED) return FAILED;
+      if (run.isWatched && inner !== undefined) seen[i] = inner;
+    }
+    return seen;
+  };
+}
+
+/** As in zod, the first option that fits counts. @param {any} def @returns {Checker} */
+function unionChecker(def) {
+  /** @type {Checker[]} */
+  const options = def.options.map(checkerOf);
+  const isExclusive = def.inclusive === false && !def.discriminator;
+
+  return (value, run) => {
+    const { length } = run.normalizations;
+    const faults = [];
+    for (const [i, option] of options.entries()) {
+      const seen = option(value, run);
+      if (seen !== FAILED) {
+        const fits = (/** @type {Checker} */ other) => other(value, new Inspection(run.steps, false)) !== FAILED;
+        return isExclusive && options.slice(i + 1).some(fits) ? run.fail('oneOf', 'It fits several options') : seen;
+      }
+      faults.push(run.fault);
+      run.normalizations.length = length;
+    }
+
+    // The option that is most like the value tells best what is wrong.
+    const [nearest] = value === undefined || value === null ? [] : (branchesFor(def, value) ?? []);
+    if (!nearest) return value === undefined ? run.failMissing() : run.fail('anyOf', 'It fits no option');
+    run.fault = faults[def.options.indexOf(nearest)];
+    return FAILED;
+  };
+}
+
+/** A field of one side is unknown to the other. @param {any} def @returns {Checker} */
+function intersectionChecker(def) {
+  const [left, right] = [checkerOf(def.left), checkerOf(def.right)];
+  return (value, run) => {
+    const { allowsUnknown, isWatched } = run;
+    Object.assign(run, { allowsUnknown: true, isWatched: true });
+    const first = left(value, run);
+    const seen = first === FAILED ? FAILED : right(first, run);
+    Object.assign(run, { allowsUnknown, isWatched });
+    return seen;
+  };
+}
+
+/** @param {Zod} schema @returns {Checker} */
+function structureChecker(schema) {
+  const { def, values } = schema._zod;
+  if (WRAPPERS.includes(def.type)) return wrapperChecker(schema);
+  if (def.type === 'pipe') return pipeChecker(schema);
+  if (def.type === 'object') return objectChecker(def);
+  if (def.type === 'record') return recordChecker(def);
+  if (def.type === 'array' || def.type === 'tuple') return arrayChecker(def);
+  if (def.type === 'union') return unionChecker(def);
+  if (def.type === 'intersection') return intersectionChecker(def);
+  if (['any', 'unknown', 'transform', 'custom'].includes(def.type)) return unchanged;
+  if (def.type === 'number' && rulesOf(schema).some(({ format }) => format === 'safeint')) return checkInteger;
+
+  // zod checks the other types, such as an enum, but without their rules. These may include null, like nullable().
+  const bare = SCALARS[def.type] ? undefined : new schema._zod.constr({ ...def, checks: [] });
+  return SCALARS[def.type] ?? ((value, run) => {
+    if (values?.has(value)) return value;
+    if (value === undefined) return values?.has(null) ? null : run.failMissing();
+    return parseWithZod(bare, storedForm(value), run);
+  });
+}
+
+/** @type {(schema: Zod) => Checker} */
+const checkerOf = oncePerSchema((schema) => {
+  const structure = structureChecker(schema);
+  const needsZod = rulesOf(schema).some(({ check, format }) => check && format !== 'safeint');
+  return needsZod ? withOwnRules(schema, structure) : structure;
+});
+
+// ---- Checking
+
+/** Throws unless the value fits. Returns what the model's normalizations change, from the inside out.
+ *  @param {Zod} schema @param {unknown} value @param {string[]} [steps] to the value, in its document
+ *  @param {boolean} [allowsUnknown] even in a strict object */
+export function inspect(schema, value, steps = [], allowsUnknown = false) {
+  const run = new Inspection([...steps], allowsUnknown);
+  if (checkerOf(schema)(value, run) === FAILED && run.fault) throw violationOf(run.fault);
+  return run.normalizations;
+}
+
+/** @param {Zod} schema */
+export const mayBeMissing = (schema) => checkerOf(schema)(undefined, new Inspection(['field'], false)) !== FAILED;
+
+/** Returns the value with another one at these steps. It may change the value.
+ *  @param {any} holder @param {string[]} steps @param {unknown} value @returns {any} */
+export function withValueAt(holder, [step, ...rest], value) {
+  return step === undefined ? value : setField(holder, step, withValueAt(holder[step], rest, value));
+}

@@ -1,0 +1,37 @@
+// The documents that a change by filter selects, inside a transaction and outside.
+
+import { refuseOrderOfDurations } from './durations.js';
+import { nameOf } from './encode.js';
+import { encodeFilter, operatorsIn } from './filter.js';
+import { relatedCollections } from './joins.js';
+import { SEARCH, SORTING } from './options.js';
+
+/** @import * as api from '../coracle.js' */
+/** @import { Matches } from './matches.js' */
+
+export const SELECTION = { ...SEARCH, ...SORTING };
+export const IN_FILTER = 'If it is a condition, put it into the filter, before the options.';
+
+/** @param {'deleteAll' | 'patchAll' | 'claim'} call @param {unknown} collection @param {any} filter
+ *  @param {api.ClaimOptions<any>} options @returns {Matches} */
+export function matchesOf(call, collection, filter, options) {
+  const { q, search, sort, collation } = options;
+  if (q?.trim() === '' || (search && !('q' in options))) {
+    throw new TypeError('The option q has no words, so it selects everything. Add words, or leave out q and search.');
+  }
+
+  const selection = encodeFilter(filter);
+  if (relatedCollections({ filter: selection.rest }).length > 0) {
+    throw new TypeError(`${call}() takes no $has. List the matches in a transaction, and change them by their ids.`);
+  }
+  // Hardly any value equals a whole array, so the change would take the documents that it should spare.
+  for (const { steps, operator, operand } of operatorsIn(filter)) {
+    if (operator !== 'ne' || !Array.isArray(operand)) continue;
+    throw new TypeError(
+      `The filter of ${call}() on "${steps.join('.')}" has an array for ne. For several values, use notIn. ` +
+        'To compare with the whole array, use $not with eq.',
+    );
+  }
+  refuseOrderOfDurations(collection, filter, sort);
+  return { name: nameOf(collection), selection, parameters: { ...(q && { q: q.trim(), search }), sort, collation } };
+}
