@@ -23,12 +23,11 @@ export interface CoracleAdapterOptions {
  *    may have gaps.
  *  - `joins: true` reads a session and its user in one request. A one-to-many join takes further requests.
  *
- *  The adapter passes better-auth 1.7's test suites, except for the test of a rollback. It differs from PostgreSQL in
- *  these ways:
- *  - Transactions run as separate writes. A sign-up that fails halfway may leave a user without a password; a password
- *    reset mends that.
- *  - The adapter enforces `references` itself, in separate requests. So a row that is added during a deletion may refer
- *    to a deleted row.
+ *  The adapter passes better-auth 1.7's test suites. It differs from PostgreSQL in these ways:
+ *  - A transaction, such as a sign-up, takes no locks. It runs again, with its `before` hooks, if another write changes
+ *    what it has read. It may write 1,000 rows, and reports a duplicate only when it commits.
+ *  - The adapter enforces `references` itself. Outside a transaction that takes separate requests, so a row that is
+ *    added during a deletion may refer to a deleted row.
  *  - When a node fails, an update or deletion gets up to three attempts. `updateMany` and `deleteMany` count only the
  *    last attempt's rows.
  *  - `contains` always ignores case and accents, and `ends_with` always ignores case. `lt`, `lte`, `gt` and `gte` never

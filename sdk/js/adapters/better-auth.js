@@ -1,13 +1,16 @@
 // A database adapter for better-auth. Each model is a collection, and the nodes do all filtering and sorting.
 
 import { createAdapterFactory } from 'better-auth/adapters';
-import { increment } from '../coracle.js';
+import { increment, jsonPatch } from '../coracle.js';
 import { filtersFor, releaseDependents } from './references.js';
 import { repeatAfterFailover } from './repeat.js';
+import { Scope } from './transactional.js';
 
 /** @import { AdapterFactoryCustomizeAdapterCreator, CleanedWhere, CustomAdapter } from 'better-auth/adapters' */
-/** @import { Collection, Coracle, Operation } from '../coracle.js' */
-/** @import { Reference, Row } from './references.js' */
+/** @import { BetterAuthOptions } from 'better-auth' */
+/** @import { DBAdapter } from 'better-auth/adapters' */
+/** @import { Collection, Coracle, Operation, Transaction } from '../coracle.js' */
+/** @import { Reference, Row, Rows } from './references.js' */
 
 /** @typedef {Parameters<AdapterFactoryCustomizeAdapterCreator>[0]} Context */
 /** @typedef {{model: string, modelKey?: string}} Model */
@@ -102,9 +105,9 @@ async function declareIndexes(rows, indexes) {
 }
 
 /** Returns the fields of all models that refer to this one.
- *  @param {Coracle} db @param {string} prefix @param {Context} context @param {string} parentKey
+ *  @param {Scope} scope @param {string} prefix @param {Context} context @param {string} parentKey
  *  @returns {Reference[]} */
-function findReferences(db, prefix, { schema, getFieldName, getModelName }, parentKey) {
+function findReferences(scope, prefix, { schema, getFieldName, getModelName }, parentKey) {
   // A reference names a model's key or its table. It may also name a table that better-auth does not know.
   const isParent = (/** @type {string} */ name) => name === (schema[name] ? parentKey : schema[parentKey].modelName);
   return Object.entries(schema).flatMap(([modelKey, { fields }]) =>
@@ -116,11 +119,11 @@ function findReferences(db, prefix, { schema, getFieldName, getModelName }, pare
       return {
         modelKey,
         // Without open(), so that models that nobody uses take no indexes.
-        rows: db.collection(prefix + getModelName(modelKey)),
+        rows: scope.rows(prefix + getModelName(modelKey)),
         field: fieldOf(fieldName),
         parentField: getFieldName({ model: parentKey, field: references.field }),
         onDelete,
-        patch: onDelete.startsWith('set ') ? assignmentsOf({ [fieldName]: value }) : undefined,
+        patch: onDelete.startsWith('set ') ? jsonPatch(assignmentsOf({ [fieldName]: value })) : undefined,
       };
     }),
   );
@@ -128,9 +131,9 @@ function findReferences(db, prefix, { schema, getFieldName, getModelName }, pare
 
 /** A node refuses a filter that selects too much, but only in a change. It checks all matches before the first write,
  *  at which this change fails.
- *  @param {Collection<Row>} rows @param {Row} filter */
+ *  @param {Rows} rows @param {Row} filter */
 async function checkAsChange(rows, filter) {
-  const failingPatch = [{ op: 'test', path: '/id', value: null }];
+  const failingPatch = jsonPatch([{ op: 'test', path: '/id', value: null }]);
   await repeatAfterFailover(() => rows.patchAll(filter, failingPatch)).catch((error) => {
     if (error.code !== 'patch_test_failed') throw error;
   });
@@ -139,37 +142,40 @@ async function checkAsChange(rows, filter) {
 /** better-auth knows a duplicate by the codes and words of other databases, also in an error's cause.
  *  @param {any} error @returns {never} */
 function markDuplicate(error) {
-  const { code } = error.problem?.problem ?? error;
+  const { code } = error?.problem?.problem ?? error ?? {};
   if (code === 'not_unique' || code === 'document_exists') error.cause = new Error('The row has a duplicate key.');
   throw error;
 }
 
-/** Adds a row with the next number of a counter. Like a sequence in SQL, the counter never gives a number twice.
- *  @param {Coracle} db @param {Collection<Row>} counters @param {Collection<Row>} rows @param {Row} data */
-async function addWithSerialId(db, counters, rows, data) {
+/** Returns the next number of a counter. Like a sequence in SQL, the counter never gives a number twice, and takes no
+ *  part in a transaction.
+ *  @param {Coracle} db @param {Collection<Row>} counters @param {Collection<Row>} rows @returns {Promise<number>} */
+async function nextSerialId(db, counters, rows) {
   for (;;) {
-    try {
-      const counter = await counters.patch(rows.name, { last: increment(1) });
-      // A patch whose response was lost may have no result.
-      if (counter) return await rows.add({ ...data, id: counter.last });
-    } catch (/** @type {any} */ error) {
-      if (error.code !== 'document_not_found' && error.code !== 'document_exists') throw error;
-      // The counter is new, or imported rows are ahead of it.
-      const [group] = await rows.groups({}, { max: 'id' });
-      const last = Math.max(0, Number(group?.max.id) || 0);
-      await db.transaction(async (tx) => {
-        if (((await tx.get(counters, rows.name))?.last ?? -1) < last) tx.put(counters, rows.name, { last });
-      });
-    }
+    // A patch whose response was lost may have no result either.
+    const counter = await counters.patch(rows.name, { last: increment(1) }).catch((error) => {
+      if (error.code !== 'document_not_found') throw error;
+    });
+    if (counter && !(await rows.get(counter.last))) return counter.last;
+
+    // The counter is new, or imported rows are ahead of it.
+    const [group] = await rows.groups({}, { max: 'id' });
+    const last = Math.max(0, Number(group?.max.id) || 0);
+    await db.transaction(async (tx) => {
+      if (((await tx.get(counters, rows.name))?.last ?? -1) < last) tx.put(counters, rows.name, { last });
+    });
   }
 }
 
-/** @param {Coracle} db @param {string} prefix @param {Map<string, Promise<void>>} declared by collection and indexes
+/** @param {Coracle} db @param {Scope} scope @param {string} prefix
+ *  @param {Map<string, Promise<void>>} declared by collection and indexes
  *  @param {Context} context @returns {CustomAdapter} */
-function operationsOf(db, prefix, declared, context) {
+function operationsOf(db, scope, prefix, declared, context) {
   const isSerial = context.options.advanced?.database?.generateId === 'serial';
   const keyOf = (/** @type {Model} */ { model, modelKey }) => modelKey ?? context.getDefaultModelName(model);
-  const referencesTo = (/** @type {string} */ modelKey) => findReferences(db, prefix, context, modelKey);
+  const referencesIn = (/** @type {Scope} */ own) => (/** @type {string} */ modelKey) =>
+    findReferences(own, prefix, context, modelKey);
+  const referencesTo = referencesIn(scope);
 
   /** Returns a model's collection, once it has its indexes. @param {Model} request */
   async function open(request) {
@@ -181,7 +187,7 @@ function operationsOf(db, prefix, declared, context) {
       declared.delete(key);
       throw error;
     });
-    return rows;
+    return scope.rows(rows.name);
   }
 
   /** @param {Parameters<CustomAdapter['findMany']>[0]} request @returns {Promise<any[]>} */
@@ -208,7 +214,8 @@ function operationsOf(db, prefix, declared, context) {
   async function deleteMany(request) {
     const [rows, filter] = [await open(request), filterOf(request.where)];
     if (referencesTo(keyOf(request)).length === 0) return repeatAfterFailover(() => rows.deleteAll(filter));
-    if (request.where.some(({ operator }) => operator !== 'eq')) await checkAsChange(rows, filter);
+    // In a transaction, a refusal of the last change takes the earlier ones back.
+    if (!scope.tx && request.where.some(({ operator }) => operator !== 'eq')) await checkAsChange(rows, filter);
     const parents = await rows.list(filter).toArray();
     await releaseDependents(referencesTo, keyOf(request), parents);
     let count = 0;
@@ -222,18 +229,19 @@ function operationsOf(db, prefix, declared, context) {
   const findOne = async (request) => (await findMany({ ...request, limit: 1 }))[0] ?? null;
 
   /** @param {Model & {where: CleanedWhere[]}} request @param {Operation[]} patch @returns {Promise<any>} */
-  const patchOne = async (request, patch) =>
-    (await (await open(request)).claim(filterOf(request.where), patch).catch(markDuplicate))?.document ?? null;
+  async function patchOne(request, patch) {
+    const rows = await open(request);
+    return (await rows.claim(filterOf(request.where), jsonPatch(patch)).catch(markDuplicate))?.document ?? null;
+  }
 
   /** Runs `write` on the first match, in a transaction that runs again if that row changes meanwhile.
    *  @param {Model & {where: CleanedWhere[]}} request
-   *  @param {(tx: import('../coracle.js').Transaction, rows: Collection<Row>, row: Row) => Row} write
-   *  @returns {Promise<any>} */
+   *  @param {(own: Scope & {tx: Transaction}, name: string, row: Row) => Row} write @returns {Promise<any>} */
   async function writeOne(request, write) {
-    const rows = await open(request);
-    return db.transaction(async (tx) => {
-      const [row] = await tx.list(rows, filterOf(request.where), { limit: 1 });
-      return row ? write(tx, rows, row) : null;
+    const { name } = await open(request);
+    return scope.atomically(async (own) => {
+      const row = await own.tx.first(name, filterOf(request.where));
+      return row ? write(own, name, row) : null;
     }).catch(markDuplicate);
   }
 
@@ -256,14 +264,15 @@ function operationsOf(db, prefix, declared, context) {
 
     async updateMany(request) {
       const [rows, filter, patch] = [await open(request), filterOf(request.where), assignmentsOf(request.update)];
-      return repeatAfterFailover(() => rows.patchAll(filter, patch)).catch(markDuplicate);
+      return repeatAfterFailover(() => rows.patchAll(filter, jsonPatch(patch))).catch(markDuplicate);
     },
 
     /** @returns {Promise<any>} */
     async create(request) {
       const [rows, data] = [await open(request), request.data];
       if (!isSerial || data.id !== undefined) return rows.add(data).catch(markDuplicate);
-      return addWithSerialId(db, db.collection(`${prefix}serial_ids`), rows, data).catch(markDuplicate);
+      const id = await nextSerialId(db, db.collection(`${prefix}serial_ids`), db.collection(rows.name));
+      return rows.add({ ...data, id }).catch(markDuplicate);
     },
 
     async delete(request) {
@@ -271,27 +280,30 @@ function operationsOf(db, prefix, declared, context) {
     },
 
     consumeOne: (request) =>
-      writeOne(request, async (tx, rows, row) => {
-        await releaseDependents(referencesTo, keyOf(request), [row]);
-        tx.delete(rows, row.id);
+      writeOne(request, async (own, name, row) => {
+        await releaseDependents(referencesIn(own), keyOf(request), [row]);
+        own.tx.delete(name, row.id);
         return row;
       }),
 
     async incrementOne(request) {
       const steps = Object.entries(request.increment);
       const patch = steps.map(([name, value]) => ({ op: 'increment', path: pointerTo(name), value, from: 0 }));
-      try {
-        return await patchOne(request, [...patch, ...assignmentsOf(request.set)]);
-      } catch (/** @type {any} */ error) {
-        if (error.code !== 'patch_not_applicable') throw error;
-        // better-auth counts null as 0, and a node does not.
-        return writeOne(request, (tx, rows, row) => {
-          if (steps.some(([name]) => typeof (row[name] ?? 0) !== 'number')) throw error;
-          const sums = Object.fromEntries(steps.map(([name, value]) => [name, (row[name] ?? 0) + value]));
-          tx.patch(rows, row.id, assignmentsOf({ ...sums, ...request.set }));
-          return { ...row, ...sums, ...request.set };
+      const whole = [...patch, ...assignmentsOf(request.set)];
+
+      // better-auth counts null as 0, and a node does not.
+      const readAndPatch = () =>
+        writeOne(request, ({ tx }, name, row) => {
+          const zeros = Object.fromEntries(steps.filter(([field]) => row[field] === null).map(([field]) => [field, 0]));
+          tx.patch(name, row.id, jsonPatch([...assignmentsOf(zeros), ...whole]));
+          return tx.get(name, row.id);
         });
-      }
+      // A failed patch would end the whole transaction.
+      if (scope.tx) return readAndPatch();
+      return patchOne(request, whole).catch((error) => {
+        if (error.code !== 'patch_not_applicable') throw error;
+        return readAndPatch().catch((again) => Promise.reject(again.code === 'transaction_failed' ? error : again));
+      });
     },
   };
 }
@@ -302,7 +314,9 @@ export function coracleAdapter(db, { prefix = '', usePlural, debugLogs, ...other
   const [other] = Object.keys(others);
   if (other) throw new TypeError(`coracleAdapter() has no option "${other}". It has prefix, usePlural and debugLogs.`);
   const declared = new Map();
-  return createAdapterFactory({
+
+  /** @param {Scope} scope @param {BetterAuthOptions} options @returns {DBAdapter} */
+  const adapterIn = (scope, options) => createAdapterFactory({
     config: {
       adapterId: 'coracle',
       adapterName: 'Coracle',
@@ -311,11 +325,12 @@ export function coracleAdapter(db, { prefix = '', usePlural, debugLogs, ...other
       supportsJSON: true,
       supportsArrays: true,
       supportsDates: false,
-      transaction: false,
+      transaction: (work) => scope.atomically((own) => work(adapterIn(own, options))).catch(markDuplicate),
       // The client reads an integer beyond 2^53 as a bigint.
       customTransformOutput: ({ data, fieldAttributes }) =>
         fieldAttributes.type === 'number' && typeof data === 'bigint' ? Number(data) : data,
     },
-    adapter: (context) => operationsOf(db, prefix, declared, context),
-  });
+    adapter: (context) => operationsOf(db, scope, prefix, declared, context),
+  })(options);
+  return (/** @type {BetterAuthOptions} */ options) => adapterIn(new Scope(db), options);
 }

@@ -14,8 +14,7 @@ export interface KeyvCoracleOptions {
  *    you set `throwOnErrors`.
  *  - `clear` and `iterator` cover one namespace. `setMany`, `deleteMany` and `clear` are not atomic.
  *
- *  The store passes Keyv 5's test suite. It also works with Keyv 6, where `deleteMany` reports `false` for every key if
- *  any one key was missing. */
+ *  The store passes Keyv 5's test suite. It also works with Keyv 6. */
 export class KeyvCoracle {
   constructor(db: Coracle, options?: KeyvCoracleOptions);
   namespace: string | undefined;
@@ -30,8 +29,8 @@ export class KeyvCoracle {
   /** Returns `true` for each entry. Keyv passes that on, although its own type says `void`. */
   setMany(entries: { key: string; value: unknown; ttl?: number }[]): Promise<any>;
   delete(key: string): Promise<boolean>;
-  /** Returns whether all keys existed. */
-  deleteMany(keys: string[]): Promise<boolean>;
+  /** For Keyv 6, returns whether each key existed, and otherwise whether all did. */
+  deleteMany(keys: string[]): Promise<any>;
   /** Deletes the entries of this store's namespace. */
   clear(): Promise<void>;
   iterator(namespace?: string): AsyncGenerator<[key: string, value: any], void>;

@@ -50,13 +50,20 @@ export class KeyvCoracle {
   #entries;
   /** @type {((error: unknown) => void)[]} */
   #errorListeners = [];
+  #reportsEachKey = false;
 
   /** @param {Coracle} db @param {{collection?: string}} [options] */
   constructor(db, { collection = 'keyv', ...others } = {}) {
     if (typeof db?.collection !== 'function') throw new TypeError('KeyvCoracle needs a client: new Coracle(nodes).');
     const [other] = Object.keys(others);
-    if (other) throw new TypeError(`KeyvCoracle has no option "${other}". Pass namespace and ttl to new Keyv().`);
+    if (other) throw new TypeError(`KeyvCoracle has no option "${other}". It has collection. Pass namespace and ttl to new Keyv().`);
     this.#entries = /** @type {import('../coracle.js').Collection<Entry>} */ (db.collection(collection));
+  }
+
+  /** Keyv 6 asks for this when it gets its store. Keyv 5 never does, and expects another result of deleteMany(). */
+  get capabilities() {
+    this.#reportsEachKey = true;
+    return { expires: false };
   }
 
   /** @param {string} event @param {(error: unknown) => void} listener */
@@ -125,8 +132,10 @@ export class KeyvCoracle {
 
   /** @param {string[]} keys */
   async deleteMany(keys) {
-    const existed = await inBatches([...new Set(keys)], (batch) => Promise.all(batch.map((key) => this.delete(key))));
-    return existed.every(Boolean);
+    const distinct = [...new Set(keys)];
+    const existed = await inBatches(distinct, (batch) => Promise.all(batch.map((key) => this.delete(key))));
+    const deleted = new Set(distinct.filter((_, i) => existed[i]));
+    return this.#reportsEachKey ? keys.map((key) => deleted.has(key)) : existed.every(Boolean);
   }
 
   async clear() {

@@ -5,14 +5,15 @@
 import { Conflict } from '../coracle.js';
 import { repeatAfterFailover } from './repeat.js';
 
-/** @import { Collection, Operation } from '../coracle.js' */
+/** @import { Collection, JsonPatch } from '../coracle.js' */
 
 /** @typedef {Record<string, any>} Row */
+/** @typedef {Pick<Collection<Row>, 'name' | 'list' | 'count' | 'add' | 'claim' | 'patchAll' | 'deleteAll'>} Rows */
 
 /** `field` of `rows` holds the `parentField` of a parent. Unless `onDelete` is "cascade", `patch` detaches a row from
  *  its parent. Without a patch, the row forbids the deletion.
- *  @typedef {{modelKey: string, rows: Collection<Row>, field: string, parentField: string, onDelete: string,
- *             patch?: Operation[]}} Reference */
+ *  @typedef {{modelKey: string, rows: Rows, field: string, parentField: string, onDelete: string,
+ *             patch?: JsonPatch}} Reference */
 
 const FILTER_VALUES_MAX = 1000;
 

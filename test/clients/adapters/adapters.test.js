@@ -47,6 +47,39 @@ async function indexesOf(prefix) {
 }
 
 for (const [name, database] of Object.entries({ plain: {}, serial: { generateId: 'serial', joins: true } })) {
+  test(`a sign-up that fails halfway leaves nothing: ${name}`, async () => {
+    let isDown = true;
+    const before = async () => assert.ok(!isDown, 'A service is down.');
+    const auth = newAuth(`halfway-${name}.`, { advanced: { database }, databaseHooks: { account: { create: { before } } } });
+    await assert.rejects(auth.api.signUpEmail({ body: ADA }), /service is down/);
+    assert.equal(await client().collection(`halfway-${name}.user`).count(), 0);
+    isDown = false;
+    await auth.api.signUpEmail({ body: ADA });
+    assert.equal((await auth.api.signInEmail({ body: ADA })).user.email, ADA.email);
+  });
+
+  test(`each call of a transaction sees its writes, and none stays after a failure: ${name}`, async () => {
+    const fields = { n: { type: 'number', required: false }, userId: { type: 'string', references: { model: 'user', field: 'id' } } };
+    const adapter = withItems(`atomic-${name}.`, fields, { advanced: { database } });
+    const { id } = await adapter.create({ model: 'user', data: { name: 'Ada', email: ADA.email } });
+    const [model, own] = ['item', where('userId', id)];
+    await adapter.create({ model, data: { n: null, userId: id } });
+    const work = async (trx) => {
+      assert.equal((await trx.incrementOne({ model, where: own, increment: { n: 2 } })).n, 2);
+      await trx.create({ model, data: { n: 5, userId: id } });
+      assert.equal((await trx.update({ model, where: where('n', 5), update: { n: 6 } })).n, 6);
+      assert.equal(await trx.updateMany({ model, where: own, update: { n: 7 } }), 2);
+      assert.equal((await trx.consumeOne({ model, where: own })).n, 7);
+      assert.equal(await trx.count({ model }), 1);
+      await trx.delete({ model: 'user', where: where('id', id) });
+      assert.deepEqual(await trx.findMany({ model }), []);
+    };
+    await assert.rejects(adapter.transaction((trx) => work(trx).then(() => Promise.reject(new Error('Cancelled')))), /Cancelled/);
+    assert.deepEqual((await adapter.findMany({ model })).map(({ n }) => n), [null]);
+    const ended = await adapter.transaction((trx) => work(trx).then(() => trx));
+    assert.deepEqual([await adapter.count({ model }), await ended.count({ model: 'user' })], [0, 0]);
+  });
+
   test(`sign up, sign in at another server, and sign out: ${name}`, async () => {
     const [one, two] = [0, 1].map(() => newAuth(`${name}.`, { advanced: { database } }));
     const { user } = await one.api.signUpEmail({ body: ADA });
@@ -275,6 +308,13 @@ test('Keyv: bulk calls beyond one batch', async () => {
   assert.equal(await cache.deleteMany(['key1', ...keys.slice(1)]), true);
   assert.equal(await cache.deleteMany(['key1']), false);
   assert.deepEqual(await entriesOf(cache), new Map([['key0', 0]]));
+});
+
+test('Keyv 6 learns of each key whether it was deleted', async () => {
+  const store = new KeyvCoracle(client(), { collection: 'sixth' });
+  assert.equal(store.capabilities.expires, false); // Keyv 6 reads this first.
+  await store.set('a', 1);
+  assert.deepEqual(await store.deleteMany(['none', 'a']), [false, true]);
 });
 
 test('Keyv: each error is reported or thrown, once', async () => {

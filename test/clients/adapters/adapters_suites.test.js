@@ -26,14 +26,10 @@ async function runSuite(t, file) {
   return cases;
 }
 
-for (const [file, passes, skips] of [
-  // The case skips itself for an adapter without transactions.
-  ['better_auth.suite.js', 467, ['transaction ─ should rollback failing transaction']],
-  ['keyv.suite.js', 42, []],
-]) {
+for (const [file, passes] of [['better_auth.suite.js', 468], ['keyv.suite.js', 42]]) {
   test(file, { timeout: 900000, skip: NO_ADAPTERS }, async (t) => {
     const cases = await runSuite(t, file);
     const others = cases.filter(({ status }) => status !== 'passed').map(({ title }) => stripVTControlCharacters(title));
-    assert.deepEqual([cases.length - others.length, others], [passes, skips]);
+    assert.deepEqual([cases.length - others.length, others], [passes, []]);
   });
 }
