@@ -22,7 +22,8 @@ from .live import Window as Window  # noqa: F401
 from .lock import AsyncLock, Lock
 from .messages import Reply
 from .model_schemas import Schema as Schema, json_schema as json_schema  # noqa: F401
-from .patches import Patch as Patch, exclude, include, increment, merge_patch, set_to as set_to  # noqa: F401
+from .patches import JsonPatch as JsonPatch, Patch as Patch, exclude, include, increment  # noqa: F401
+from .patches import json_patch as json_patch, set_to as set_to  # noqa: F401
 from .queries import Collation as Collation, Expand as Expand, Page, Row as Row, T as T  # noqa: F401
 from .queries import CursorPage as CursorPage, Scored as Scored, Words as Words  # noqa: F401
 from .reads import Read as Read, View as View  # noqa: F401
@@ -33,7 +34,7 @@ from .timestamps import CreatedAt as CreatedAt, DefaultNow as DefaultNow, Update
 from .transaction import AsyncTransaction, Transaction
 
 __version__ = "0.11.0"
-# merge_patch, json_schema and the names of types, such as Document, are public too. They are left out here, since
+# json_patch, json_schema and the names of types, such as Document, are public too. They are left out here, since
 # programs have such names as well.
 __all__ = [
     "AsyncCollection", "AsyncCoracle", "AsyncJob", "AsyncLock", "AsyncQueue", "AsyncTransaction", "Changes",

@@ -8,17 +8,63 @@ coroutine to its end, without an event loop.
     @_call   a coroutine      returns the result            the coroutine
     @_loop   yields items     an iterator                   an asynchronous iterator
     @_block  yields once      a context manager             an asynchronous context manager
+
+Each public method of these subclasses also refuses an unknown option, and names the known ones.
 """
 
 from __future__ import annotations
 
 import functools
+import inspect
 import sys
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Generator, Iterator
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, asynccontextmanager, contextmanager
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast, overload
 
 _R = TypeVar("_R")
+_Checked = TypeVar("_Checked", bound=Callable[..., Any])
+
+
+def _option_names(function: Callable[..., Any]) -> list[str]:
+    parameters = inspect.signature(function).parameters.values()
+    return [each.name for each in parameters if each.kind is each.KEYWORD_ONLY]
+
+
+def _unknown_option(call: str, name: str, options: list[str]) -> TypeError:
+    known = f"It has {', '.join(options)}." if options else "It has no options."
+    return TypeError(f'{call}() has no option "{name}". {known}')
+
+
+def _checks_options(function: _Checked) -> _Checked:
+    """Python refuses an unknown option too, but does not name the known ones. Its error is only reworded, so a correct
+    call pays for no check."""
+    def reword(options: dict[str, Any]) -> None:
+        parameters = inspect.signature(function).parameters
+        if any(each.kind is each.VAR_KEYWORD for each in parameters.values()):
+            return
+        call = function.__name__.replace("__init__", "Coracle")
+        for name in options:
+            if name not in parameters:
+                raise _unknown_option(call, name, _option_names(function)) from None
+
+    def call(*values: Any, **options: Any) -> Any:
+        try:
+            return function(*values, **options)
+        except TypeError:
+            reword(options)
+            raise
+
+    async def call_later(*values: Any, **options: Any) -> Any:
+        """Frameworks and mocks ask whether a method is an `async def`, so it stays one."""
+        return await call(*values, **options)
+
+    return cast(_Checked, functools.wraps(function)(call_later if inspect.iscoroutinefunction(function) else call))
+
+
+def _check_all_options(cls: type) -> None:
+    for name in dir(cls):
+        if not name.startswith("_") and inspect.isfunction(method := getattr(cls, name)):
+            setattr(cls, name, _checks_options(method))
 
 
 def _run(coroutine: Coroutine[Any, Any, _R]) -> _R:
@@ -75,6 +121,7 @@ def _adapt_methods(cls: type, side: int) -> None:
         function = getattr(cls, name, None)
         if callable(function) and function in _ADAPTERS:
             setattr(cls, name, _ADAPTERS[function][side](function))
+    _check_all_options(cls)
 
 
 class _Blocking:

@@ -11,7 +11,7 @@ from .arguments import Fields, Id, Timestamps, _function, _name, _positive, _sec
 from .calls import _R, _Awaiting, _block, _Blocking, _call
 from .cluster import _Cluster, _repeated_by_caller
 from .collection import AsyncCollection, Collection
-from .errors import Document, _warn_once
+from .errors import Document
 from .jobs import AsyncQueue, Queue, _Queue
 from .lock import _L, AsyncLock, Lock, _wait_for_lock
 from .messages import Reply
@@ -29,11 +29,9 @@ _Q = TypeVar("_Q", bound=_Queue[Any])
 _Shape = TypeVar("_Shape", bound=Mapping[str, Any])
 
 
-def _warn_of_model_as_shape(shape: Any, model: object) -> None:
-    """A program may rely on the dicts that it gets, so the shape does not become the model."""
-    if model is None and _is_model(shape):
-        message = "collection() ignores %s as its second argument, and gives dicts. To get instances, write model=%s."
-        _warn_once(message, shape.__name__, shape.__name__, key=shape.__name__)
+def _refuse_model_as_shape(shape: Any) -> None:
+    if _is_model(shape):
+        raise TypeError(f"The second argument of collection() is for a TypedDict. Write model={shape.__name__}.")
 
 
 class _Client(_Cluster, Generic[_L, _Q]):
@@ -114,7 +112,7 @@ class Coracle(_Client[Lock, Queue], _Blocking):
     fraction is read as a float, or as a Decimal if a float would round it; `parse_float` fixes one of the two.
     A datetime with a zone is written in UTC: as "12:00:00.000Z", or with time_format="isoformat" as "12:00:00+00:00".
     `ca` is the only certificate authority to trust, as a file or in PEM; the default is CORACLE_CA and the system's.
-    `tls` takes an ssl.SSLContext in place of `ca`.
+    `tls` takes an ssl.SSLContext in place of `ca`. With either, HOST:PORT means HTTPS, unless the host is loopback.
 
     The "isoformat" form keeps microseconds. datetime.fromisoformat() needs it before Python 3.11, since it cannot read
     a Z. A table converts it to the default form, and a strict schema refuses its microseconds. In other collections,
@@ -175,7 +173,7 @@ class Coracle(_Client[Lock, Queue], _Blocking):
         masked field, unless you have assigned another.
 
         With `store_excluded`, a table of SQLModel stores its columns with exclude=True too, as SQL does."""
-        _warn_of_model_as_shape(shape, model)
+        _refuse_model_as_shape(shape)
         return Collection(self, name, model, derived, masked, store_excluded)
 
     @overload
@@ -244,7 +242,7 @@ class AsyncCoracle(_Client[AsyncLock, AsyncQueue], _Awaiting):
         masked: Fields = None, store_excluded: bool = False,
     ) -> AsyncCollection[Any]:
         """Like Coracle.collection()."""
-        _warn_of_model_as_shape(shape, model)
+        _refuse_model_as_shape(shape)
         return AsyncCollection(self, name, model, derived, masked, store_excluded)
 
     @overload

@@ -16,7 +16,7 @@ from weakref import WeakValueDictionary
 
 from .arguments import _flag, _function, _seconds, _timeout, _wrong
 from .attempts import _Attempts
-from .calls import _call
+from .calls import _call, _checks_options
 from .clock import _backoff_seconds
 from .errors import (
     _NOT_RUN, CoracleError, _error_of_problem, _is_final, _is_from_signal, _is_peer_failure, _NotSent, _unavailable,
@@ -56,6 +56,7 @@ class _Cluster:
     _runtime: _Runtime[Any]
     _transport: _Transport
 
+    @_checks_options
     def __init__(
         self, nodes: str | Sequence[str], *,
         token: str | Callable[[], str | None | Awaitable[str | None]] | None = None,

@@ -41,7 +41,7 @@ from .model_schemas import Schema
 from .models import _dump_model, _is_model, _with_own_forms
 from .names import _filter_paths, _listed_paths, _patch_paths, _UnstoredName, _unstored_names, _warn_of_hidden_changes
 from .patch_values import _decimals_in, _refuse_unreadable, _unfit_field, _warn_of_unfit, _with_stored_forms
-from .patches import Patch, _EncodedPatch, _may_remove_fields, _pointer
+from .patches import Patch, _EncodedPatch, _may_remove_fields, _pointer, _require_patch
 from .queries import (
     Collation, CursorPage, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _first_query,
     _groups_query, _list_query, _loader, _matches, _matches_to_change, _model_of, _Named, _order, _Query, _ranked,
@@ -66,6 +66,7 @@ if TYPE_CHECKING:
 def _encode_patch(
     db: _Cluster, collection: object, changes: object, as_text: Container[_PatchDecimal] = ()
 ) -> _EncodedPatch:
+    _require_patch(changes)
     is_table = db._schema_kinds.of(_collection_name(collection)) == "table"
     if model := _model_of(collection):
         _warn_of_hidden_changes(model, changes, is_table)
@@ -311,8 +312,8 @@ class _Collection(_Named[T]):
     async def upsert(self, key: Key, *, create: T | Mapping[str, Any] | None = None, update: Patch | None = None) -> T:
         """Patches the document that has the key with `update`, or adds one with the key and `create`. Returns the
         stored document. The key's values match as in a unique index, and two matches raise ambiguous_key. Neither
-        option may give a field of the key another value. A new document does not get `update`, so `update` without
-        `create` warns once. Pass `create={}` if the key is all that it needs.
+        option may give a field of the key another value. A new document does not get `update`, so `update` needs
+        `create`. Pass `create={}` if the key is all that it needs.
 
         With a model, `create` is an instance, or a dict that gets the model's defaults. Name fields as they are stored,
         so by their aliases. If the model cannot read the result, nothing is written."""
@@ -368,7 +369,7 @@ class _Collection(_Named[T]):
         query = _list_query(
             self._db, self, filter, sort, collation, limit, None, fields, expand, q, search, join, into, counts=False
         )
-        return await _paginate(self._db, _ranked(query, match, words), cursor)
+        return await _paginate(self._db, _ranked(query, match, words), self._rules, cursor)
 
     @_call
     async def first(

@@ -13,7 +13,8 @@ from .cluster import _Cluster
 from .errors import CoracleError
 from .lists import _Pages
 from .matches import _send_reads
-from .names import _check_computed
+from .field_rules import _FieldRules
+from .names import _check_computed, _listed_paths, _sort_paths
 from .queries import CursorPage, _Query
 from .values import _stringify
 
@@ -41,7 +42,19 @@ def _decode_cursor(cursor: object, order: str) -> str:
     return after
 
 
-async def _paginate(db: _Cluster, query: _Query, cursor: object) -> CursorPage[Any]:
+def _require_visible_sort(query: _Query, rules: _FieldRules) -> None:
+    """A cursor holds the stored sort values of its page's last document, and its reader can decode them."""
+    fields = [("id",), *_listed_paths(query.parameters["fields"])] if query.parameters.get("fields") else [()]
+    for path in _sort_paths(query.parameters.get("sort")):
+        name = ".".join(path)
+        if not any(path[:len(field)] == field for field in fields):
+            raise TypeError(f'paginate() sorts by "{name}", which fields omits, but the cursor would show it. Add it.')
+        if rules.is_masked(path):
+            raise TypeError(f'paginate() sorts by the masked "{name}", but the cursor would show it. Use page().')
+
+
+async def _paginate(db: _Cluster, query: _Query, rules: _FieldRules, cursor: object) -> CursorPage[Any]:
+    _require_visible_sort(query, rules)
     sort, collation, match = (query.parameters.get(name) or "" for name in ("sort", "collation", "match"))
     order = f"{sort};{collation};{match and 'match'}\n"
     after = None if cursor in (None, "") else _decode_cursor(cursor, order)

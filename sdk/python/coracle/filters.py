@@ -137,6 +137,17 @@ def _refuse_has(encoded: Document, message: str) -> None:
         raise TypeError(message)
 
 
+def _refuse_ne_with_list(encoded: Document) -> None:
+    """In a change, such a filter is nearly always meant as notIn, and would select every document."""
+    for key, value in encoded.items():
+        for inner in (value if isinstance(value, list) else [value]) if key in _JUNCTIONS else ():
+            _refuse_ne_with_list(inner)
+        if key not in _JUNCTIONS and isinstance(value, dict):
+            if isinstance(value.get("ne"), list):
+                raise TypeError(f'The filter on "{key}" has a list for ne, which takes one value. Use notIn.')
+            _refuse_ne_with_list(value.get("any", {}))
+
+
 def _key_of_field(name: str) -> str:
     """$and, $or and $not are always operators, so a filter needs a JSON pointer for a field of such a name."""
     return f"/{name}" if name in _JUNCTIONS else name

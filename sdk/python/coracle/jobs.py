@@ -19,6 +19,7 @@ from .clock import _now_ms
 from .cluster import _Cluster
 from .collection import AsyncCollection, Collection
 from .errors import _MISMATCH, CoracleError, Document, Unavailable, _ignoring, _is_outage, _log
+from .patches import JsonPatch
 from .runtime import _E
 from .transaction import _Transaction
 from .worker import _Worker
@@ -99,16 +100,16 @@ class AsyncJob(_Job["asyncio.Event"], _Awaiting):
 _J = TypeVar("_J", bound=_Job[Any])
 
 
-def _retry_patch() -> list[Document]:
+def _retry_patch() -> JsonPatch:
     """It fails for a job that has not failed, and for a document that is no job."""
-    return [
+    return JsonPatch([
         {"op": "test", "path": "/state", "value": "failed"},
         {"op": "replace", "path": "/state", "value": "ready"},
         {"op": "replace", "path": "/due", "value": _now_ms()},
         {"op": "replace", "path": "/tries", "value": 0},
         {"op": "add", "path": "/error", "value": None},  # To remove a missing field is an error.
         {"op": "remove", "path": "/error"},
-    ]
+    ])
 
 
 class _Queue(Generic[_J]):

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import Annotated, Any, Optional, TypeVar
 
 from .arguments import _wrong
+from .calls import _checks_options
 from .errors import Document
 from .timestamps import _field_hint_parts
 from .values import _kind_of
@@ -33,6 +34,7 @@ def _old_names(call: str, names: tuple[str, ...]) -> list[str]:
     return list(names)
 
 
+@_checks_options
 def renamed_from(name: str, /, *older: str) -> _Keywords:
     """Names a field's former names, as in `title: Annotated[str, renamed_from("subject")]`. schema(existing="fill")
     then moves the stored values."""
@@ -40,6 +42,7 @@ def renamed_from(name: str, /, *older: str) -> _Keywords:
     return _Keywords({"x-renamed-from": names if older else name})
 
 
+@_checks_options
 def removed_fields(name: str, /, *others: str) -> Callable[[_Class], _Class]:
     """Decorates a model with the fields that it no longer has. schema(existing="fill") then removes their stored
     values."""

@@ -10,13 +10,14 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from .arguments import _conditions, _query, _segment
-from .calls import _Blocking
+from .calls import _Blocking, _checks_options
 from .clock import _new_id
 from .cluster import _Cluster
 from .errors import _MISMATCH, Conflict, CoracleError, Unavailable, _ignoring, _is_from_signal
 from .filters import _encode_filter
 from .lease import _RENEW_AFTER, _Lease
 from .matches import _collection_path
+from .patches import JsonPatch
 from .runtime import _E, _running_loop
 from .watch import _Watch
 
@@ -37,9 +38,10 @@ class _Lock(_Lease[_E]):
         self.name, self.token, self._on_lost = name, 0, on_lost
         self._collection, self._path = collection, f"{_collection_path(collection)}/{_segment(name)}"
         self._holder, self._pid = _new_id(), os.getpid()
-        self._test = [{"op": "test", "path": "/holder", "value": self._holder}]
+        self._test = JsonPatch([{"op": "test", "path": "/holder", "value": self._holder}])
         self._revision = 0
 
+    @_checks_options
     def check(self) -> None:
         """Raises lock_lost unless the lock is held."""
         if not self.held:

@@ -13,8 +13,6 @@ from contextlib import suppress
 from typing import Any, Literal, NamedTuple
 from urllib.parse import urlsplit
 
-from .errors import _warn_once
-
 # The kind of connection that a request takes in AsyncCoracle; pipelines.py has the rules.
 _Lane = Literal["read", "write", "slow", "poll", "urgent"]
 
@@ -22,6 +20,7 @@ _HEAD_BYTES_MAX = 1 << 20
 _is_token = re.compile(r"[-!#$%&'*+.^_`|~0-9A-Za-z]+").fullmatch
 _is_path = re.compile(r"/[!-~]*").fullmatch
 _is_header_value = re.compile(r"[\t -~\x80-\xff]*").fullmatch
+_is_loopback = re.compile(r"(localhost|127[.\d]+|\[::1\])([:/].*)?", re.IGNORECASE).fullmatch
 _match_status = re.compile(r"HTTP/1\.([01]) ([1-5][0-9][0-9])").match
 _find_framing = re.compile(r"\r\n(content-length|transfer-encoding|connection|keep-alive):[ \t]*([^\r]*)").findall
 
@@ -51,7 +50,9 @@ class _Node:
     """The address of a node."""
 
     def __init__(self, url: str, tls: ssl.SSLContext | None) -> None:
-        self.url = (url if "://" in url else f"http://{url}").rstrip("/")
+        # A program that names an authority expects encryption. Loopback needs none, and may be a TLS tunnel's end.
+        scheme = "https" if tls and not _is_loopback(url) else "http"
+        self.url = (url if "://" in url else f"{scheme}://{url}").rstrip("/")
         is_valid = False
         with suppress(ValueError):  # Its message may quote a part of a password.
             parts = urlsplit(self.url)
@@ -64,9 +65,6 @@ class _Node:
         if not is_valid or not _is_path(f"/{self.authority}{self.prefix}"):
             shown = re.sub(r":(?!//).+", ":...", url)  # A comma in a password ends the address before its @.
             raise ValueError(f'"{shown}" is no address of a node. Write HOST:PORT, or a URL.')
-        is_local = re.fullmatch(r"localhost|127[.\d]+|::1", self.host)
-        if "://" not in url and not is_local and (tls or os.environ.get("CORACLE_CA")):
-            _warn_once('"%s" means http://, so a token travels unencrypted. Write "https://%s".', url, url, key=url)
         self.tls = (tls or _default_tls()) if parts.scheme == "https" else None
         self.is_new = True  # No attempt at this node has ended yet.
         self.heard_at = -math.inf  # The monotonic time at which its latest bytes have come.

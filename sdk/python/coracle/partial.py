@@ -1,5 +1,5 @@
 """A read with only_fields may return the elements of an array without some of their fields. A patch replaces an array
-as a whole, so it would remove those fields if it stored such elements again."""
+as a whole, so it would remove those fields if it stored such elements again, or copies of them."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def _field_paths(value: object) -> set[str]:
     return {*map(str, value), *(f"{name}.{path}" for name, child in value.items() for path in _field_paths(child))}
 
 
-def _lost_field(part: Any, whole: Any, steps: _Path, patched: set[str]) -> str | None:
+def _lost_field(part: Any, whole: Any, steps: _Path, patched: frozenset[str]) -> str | None:
     """Returns a stored field that the element at `steps` has neither in the read nor in the patch."""
     candidates = [whole]
     for step in steps:
@@ -89,19 +89,24 @@ async def _document_of_entry(db: _Cluster, text: str) -> Any:
 
 class _PartialElements:
     def __init__(self) -> None:
-        self._returned: dict[int, tuple[object, _PartialRead, _Path]] = {}  # It holds each element, to keep its id().
-        self._reused: dict[_PartialRead, list[tuple[_Path, set[str]]]] = {}
+        # The elements that were read, by their documents and starred paths, and then by their id(). Holding each
+        # element keeps that unique.
+        self._returned: dict[tuple[str, str], dict[int, tuple[object, _PartialRead, _Path]]] = {}
+        self._reused: dict[_PartialRead, set[tuple[_Path, frozenset[str]]]] = {}
 
     def note_read(self, path: str, fields: str, document: Document, own: Document | None) -> None:
         if "." in fields or "/" in fields:
             read = _PartialRead(path, fields, _stringify(document), None if own is None else _stringify(own))
-            self._returned.update({id(each): (each, read, steps) for each, steps in _elements_in(document, ())})
+            for each, steps in _elements_in(document, ()):
+                self._returned.setdefault((path, _starred_path(steps)), {})[id(each)] = each, read, steps
 
     def note_patch(self, path: str, changes: object) -> None:
         for element, target in _elements_in_patch(changes) if self._returned else ():
-            _, read, steps = self._returned.get(id(element), (None, None, ()))
-            if read and read.path == path and _starred_path(steps) == _starred_path(target):
-                self._reused.setdefault(read, []).append((steps, _field_paths(element)))
+            returned = self._returned.get((path, _starred_path(target)), {})
+            patched = frozenset(_field_paths(element))
+            # A dict that no read has returned may be a copy of any of them.
+            for _, read, steps in [returned[id(element)]] if id(element) in returned else returned.values():
+                self._reused.setdefault(read, set()).add((steps, patched))
 
     async def check(self, db: _Cluster) -> None:
         """Raises if a patch would remove fields that the program has not seen."""
@@ -113,7 +118,7 @@ class _PartialElements:
                 part, whole = (result["document"] for result in reply["results"])
                 if _stringify(part) != text:  # The commit will report the conflict.
                     continue
-            for steps, patched in elements:
+            for steps, patched in sorted(elements, key=repr):
                 if (lost := _lost_field(part, whole, steps, patched)) is not None:
                     raise TypeError(
                         f'The patch of "{path}" would remove "{_starred_path(steps)}.{lost}", which only_fields has '

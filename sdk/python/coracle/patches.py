@@ -8,11 +8,19 @@ from decimal import Decimal
 from typing import Any, NamedTuple, Union
 
 from .arguments import Number, _wrong
-from .errors import Document, _warn_once
+from .calls import _checks_options
+from .errors import Document
 from .models import _dump_model, _is_model
 from .values import _Change, _kind_of, _stringify
 
-Patch = Union[Mapping[str, Any], Sequence[Mapping[str, Any]]]
+
+class JsonPatch(list[Mapping[str, Any]]):
+    """The result of json_patch(). No parsed JSON has this class, so a user's body can only name fields."""
+
+    _coracle_kind = "json patch"
+
+
+Patch = Union[Mapping[str, Any], JsonPatch]
 
 _PLAIN_TYPES = (str, int, float, bool)  # They are much quicker to recognise than a Mapping is to rule out.
 _match_path = re.compile(r"([^.\[\]]+)[.\[\]]+[^.\[\]]").match
@@ -31,6 +39,7 @@ _OTHER_OPERATORS = {
 _REMOVAL = _Change({"op": "remove"})
 
 
+@_checks_options
 def increment(value: Number = 1, *, min: Number | None = None, max: Number | None = None, start: Number = 0) -> _Change:
     """Adds to a number atomically. A missing field counts as `start`. Passing `min` or `max` is a Conflict."""
     bounds = {name: bound for name, bound in (("min", min), ("max", max)) if bound is not None}
@@ -40,27 +49,36 @@ def increment(value: Number = 1, *, min: Number | None = None, max: Number | Non
     return _Change({"op": "increment", "value": value, "from": start, **bounds})
 
 
+@_checks_options
 def include(value: object) -> _Change:
     """Appends the value to an array, unless it is there."""
     return _Change({"op": "include", "value": value})
 
 
+@_checks_options
 def exclude(value: object) -> _Change:
     """Removes the value from an array."""
     return _Change({"op": "exclude", "value": value})
 
 
+@_checks_options
 def set_to(value: object) -> _Change:
     """Stores exactly this value: None does not remove the field, and a dict is not merged."""
     return _Change({"op": "add", "value": value})
 
 
-def merge_patch(changes: object) -> Mapping[str, Any]:
-    """Returns the changes if they are a dict. Use it for a user's JSON: as a list that would be a JSON patch, which can
-    reach any field."""
-    if not isinstance(changes, Mapping):
-        raise _wrong("The merge patch", changes, "a dict")
-    return changes
+@_checks_options
+def json_patch(operations: Sequence[Mapping[str, Any]]) -> JsonPatch:
+    """Makes a patch of operations, such as [{"op": "move", "from": "/a", "path": "/b"}]. These can reach any field, so
+    do not take them from a user."""
+    if not isinstance(operations, (list, tuple)):
+        raise _wrong("The argument of json_patch()", operations, "a list of operations")
+    return JsonPatch(operations)
+
+
+def _require_patch(changes: object) -> None:
+    if not isinstance(changes, (dict, Mapping)) and _kind_of(changes) != "json patch":
+        raise _wrong("The patch", changes, 'a dict such as {"n": increment(1)}. For operations, use json_patch([...])')
 
 
 def _pointer(steps: Sequence[str]) -> str:
@@ -91,8 +109,6 @@ class _EncodedPatch:
     """`body` is what to send. The caller must check the `dotted` names against the stored documents first."""
 
     def __init__(self, changes: object) -> None:
-        if not isinstance(changes, (dict, Mapping, list, tuple)):
-            raise _wrong("The patch", changes, 'a dict such as {"n": increment(1)}, or a list of operations')
         self.dotted: list[_DottedName] = []
         self.body: object = list(self._operations(changes, ())) if _has_change(changes) else _marked(changes, True)
 
@@ -108,7 +124,7 @@ class _EncodedPatch:
             yield from self._operations(_dump_model(value), steps)
         elif isinstance(value, Mapping):
             if steps:
-                _warn_of_operator(value)
+                _refuse_operator(value)
             fields = [(_field_name(field), inner) for field, inner in value.items()]
             # An empty object needs an operation that only makes its parents.
             for name, inner in fields or [(_ELEMENTS, exclude(None))]:
@@ -128,10 +144,13 @@ def _operations_of_merge(body: Document) -> tuple[list[Document], list[_DottedNa
     return operations, patch.dotted
 
 
-def _warn_of_operator(value: Mapping[Any, Any]) -> None:
+def _refuse_operator(value: Mapping[Any, Any]) -> None:
     for name, operand in value.items() if len(value) == 1 else ():
         if name in _OTHER_OPERATORS and type(operand) in (int, float, Decimal):
-            _warn_once(f'A patch stores {{"{name}": n}} as a dict. To change a number, use {_OTHER_OPERATORS[name]}.')
+            raise TypeError(
+                f'The patch would store {{"{name}": n}} as a dict. To change a number, use {_OTHER_OPERATORS[name]}. '
+                "To store that dict, use set_to()."
+            )
 
 
 def _marked(value: object, is_root: bool = False) -> object:
@@ -139,7 +158,7 @@ def _marked(value: object, is_root: bool = False) -> object:
     if type(value) in _PLAIN_TYPES or not isinstance(value, Mapping):
         return value
     if not is_root:
-        _warn_of_operator(value)
+        _refuse_operator(value)
     marked = {field: _marked(inner) for field, inner in value.items()}
     if marked and not is_root and all(_is_position(_field_name(field)) for field in marked):
         marked[_ELEMENTS] = None

@@ -12,7 +12,7 @@ from .buckets import _encode_buckets
 from .calls import _R
 from .cluster import _Cluster
 from .errors import Document
-from .filters import _encode_filter, _filtered_collections, _refuse_has, _Selection
+from .filters import _encode_filter, _filtered_collections, _refuse_has, _refuse_ne_with_list, _Selection
 from .joins import _joined_collections, _Joining
 from .layouts import _value_at
 from .loading import _load_document
@@ -231,6 +231,7 @@ def _matches_to_change(
     _refuse_has(
         selection.whole, "A change by filter cannot use $has. List the matches in a transaction, and change each."
     )
+    _refuse_ne_with_list(selection.whole)
     query = _Query(name, selection, {**_words(q, search), **_order(sort, collation)})
     return _with_unstored(query, collection, changes)
 

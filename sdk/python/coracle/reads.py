@@ -7,7 +7,7 @@ from typing import Any, Generic, Literal, NoReturn, TypeVar, overload
 
 from .arguments import Fields, Id, _count, _flag, _wrong
 from .buckets import Buckets
-from .calls import _R
+from .calls import _R, _check_all_options, _option_names, _unknown_option
 from .cluster import _Cluster
 from .errors import CoracleError, Document
 from .filters import Filter
@@ -183,7 +183,15 @@ class View:
         return Read(_Pages(self._db, query).next_query().as_read(), finish, query)
 
 
+_check_all_options(View)
+
+
 async def _explain(db: _Cluster, collection: _Named[Any], filter: Filter | None, options: Document) -> Document:
+    known = list(dict.fromkeys(["count", *_option_names(View.page), *_option_names(View.groups)]))
+    for name in options:
+        if name not in known:
+            raise _unknown_option("explain", name, known)
+
     is_grouped = any(options.get(name) for name in ("by", "sum", "min", "max", "avg"))
     is_list = _flag("count", options.pop("count", None)) is False and not is_grouped
     if is_list and options.get("limit") is None:

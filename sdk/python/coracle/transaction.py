@@ -49,7 +49,7 @@ from .signatures import (
 )
 from .snapshot import _Snapshot
 from .turns import _Turn
-from .upsert_keys import Key, _UpsertKey, _warn_of_missing_create
+from .upsert_keys import Key, _UpsertKey, _require_create
 from .values import _stringify
 from .where import _filter_of_document, _filter_of_write
 from .writes import _Writes
@@ -369,11 +369,12 @@ class _Transaction:
         inserts. Patching a document twice needs combine_writes. If it fails, the whole transaction fails."""
         name, rules = _collection_name(collection), _rules_of(collection)
         upsert_key = _UpsertKey(self._db, rules, key)
+        if update is not None:
+            _require_create(create)
         async with self._upsert_mutex:  # Otherwise two upserts with one key could both find nothing.
             new = await upsert_key.new_document(name, {} if create is None else create)
             if update is not None:
                 upsert_key.check_patch((await _prepare_patch(self._db, collection, update)).body)
-                _warn_of_missing_create(create)
             await self._wait_for_inserts(name)
             document = await self._find_by_key(name, upsert_key)
             if document is None:

@@ -22,7 +22,7 @@ from .field_rules import _rules_of
 from .messages import Reply
 from .queries import _document_path, _load
 from .transaction import _run_transaction, _Transaction
-from .upsert_keys import _UpsertKey, _warn_of_missing_create
+from .upsert_keys import _UpsertKey, _require_create
 from .values import _stringify
 
 _MISSING_INDEX_SECONDS = 60
@@ -50,7 +50,6 @@ async def _upsert_at_node(db: _Cluster, collection: object, given_key: object, c
     new = await key.new_document(name, {} if create is None else create)
     patch = await _prepare_patch(db, collection, update)
     key.check_patch(patch.body)
-    _warn_of_missing_create(create)
     if patch.dotted:  # Only the stored document tells such a name from a path.
         return None
 
@@ -83,6 +82,9 @@ async def _upsert_at_node(db: _Cluster, collection: object, given_key: object, c
 async def _upsert_alone(
     db: _Cluster, begin: Callable[[], _Transaction], collection: object, key: object, create: object, update: object
 ) -> Any:
+    if update is not None:
+        _require_create(create)
+
     # Nothing may be written that a model cannot read, and that depends on the stored document.
     may_patch_any_version = update is not None and not _rules_of(collection).model
     if may_patch_any_version and (document := await _upsert_at_node(db, collection, key, create, update)) is not None:

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from .arguments import _name, _wrong
 from .cluster import _Cluster
 from .documents import _returned_document, _try_read
-from .errors import Document, _warn_once
+from .errors import Document
 from .field_rules import _FieldRules
 from .filters import _key_of_field, _Selection
 from .loading import _has_id_alias
@@ -87,11 +87,11 @@ def _require_stored_names(model: Any, paths: Iterable[_Steps]) -> None:
         raise TypeError(f"upsert() has written nothing: {name.advice()}")
 
 
-def _warn_of_missing_create(create: object) -> None:
-    """This warns even if the document exists, so that a program learns of the mistake before a new key meets it."""
+def _require_create(create: object) -> None:
+    """This raises even if the document exists, so that a program learns of the mistake before a new key meets it."""
     if create is None:
-        _warn_once(
-            "upsert() has update but no create, so a new document does not get the values of update. "
+        raise TypeError(
+            "upsert() has update but no create, so a new document would not get the values of update. "
             "Put them into create too, or pass create={} if the key is all that it needs."
         )
 
