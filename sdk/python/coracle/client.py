@@ -158,23 +158,21 @@ class Coracle(_Client[Lock, Queue], _Blocking):
 
     @overload
     def collection(
-        self, name: Id, *, model: type[T], derived: Fields = None, masked: Fields = None, store_excluded: bool = False
+        self, name: Id, *, model: type[T], derived: Fields = None, masked: Fields = None
     ) -> Collection[T]: ...
 
     def collection(
         self, name: Id, shape: object = None, *, model: type[Any] | None = None, derived: Fields = None,
-        masked: Fields = None, store_excluded: bool = False,
+        masked: Fields = None,
     ) -> Collection[Any]:
         """Like db[name]. With a TypedDict as `shape`, a type checker knows the documents' fields. With a dataclass or
         a pydantic model as `model`, documents are returned as its instances.
 
         `derived` and `masked` name fields that the model's validators change, such as ["status", "lines.*.amount"].
-        A write of a whole document stores the validator's value of a derived field. It keeps the stored value of a
-        masked field, unless you have assigned another.
-
-        With `store_excluded`, a table of SQLModel stores its columns with exclude=True too, as SQL does."""
+        A write stores the validator's value of a derived field. Of a masked field it keeps the stored value, unless you
+        have assigned another. A write in which a validator changes any other field raises a ValueError."""
         _refuse_model_as_shape(shape)
-        return Collection(self, name, model, derived, masked, store_excluded)
+        return Collection(self, name, model, derived, masked)
 
     @overload
     def transaction(
@@ -234,16 +232,16 @@ class AsyncCoracle(_Client[AsyncLock, AsyncQueue], _Awaiting):
 
     @overload
     def collection(
-        self, name: Id, *, model: type[T], derived: Fields = None, masked: Fields = None, store_excluded: bool = False
+        self, name: Id, *, model: type[T], derived: Fields = None, masked: Fields = None
     ) -> AsyncCollection[T]: ...
 
     def collection(
         self, name: Id, shape: object = None, *, model: type[Any] | None = None, derived: Fields = None,
-        masked: Fields = None, store_excluded: bool = False,
+        masked: Fields = None,
     ) -> AsyncCollection[Any]:
         """Like Coracle.collection()."""
         _refuse_model_as_shape(shape)
-        return AsyncCollection(self, name, model, derived, masked, store_excluded)
+        return AsyncCollection(self, name, model, derived, masked)
 
     @overload
     def transaction(

@@ -91,7 +91,6 @@ class _Cluster:
         self.token = os.environ.get("CORACLE_TOKEN") if token is None else token
         self.retry_seconds = _seconds("retry_seconds", retry_seconds)
         self.attempt_seconds = _timeout("attempt_seconds", math.inf if attempt_seconds is None else attempt_seconds)
-        self._stored_computed_fields: set[tuple[str, str]] = set()  # names.py has found these in their collections.
         self._polls: list[Any] = []  # The long polls that readers share; watch.py keeps them.
         self._questions: dict[object, Any] = {}  # concerns.py keeps the unsent request of each event loop here.
         self._contention: WeakValueDictionary[object, Any] = WeakValueDictionary()  # turns.py keeps its lines here.

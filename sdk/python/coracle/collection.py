@@ -3,113 +3,82 @@
 from __future__ import annotations
 
 import builtins
-import copy
+import functools
 import math
 import os
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal, cast
 
 from .arguments import (
-    Expiry, Fields, Id, Timestamps, _collection_name, _conditions, _count, _fields, _flag, _function, _name, _positive,
-    _query, _segment, _timeout, _timestamps_option, _write_options, _wrong,
+    Expiry, Fields, Id, Timestamps, _conditions, _count, _fields, _flag, _function, _name, _positive, _query, _segment,
+    _timeout, _timestamps_option, _write_options, _wrong,
 )
 from .buckets import Buckets
-from .calls import _Awaiting, _Blocking, _call, _loop
+from .calls import _R, _Awaiting, _Blocking, _call, _loop
 from .clock import _backoff_seconds, _new_id
 from .cluster import _Cluster
-from .commit import _operation
 from .cursors import _paginate
-from .decimals import _decimals_as_text, _PatchDecimal
-from .documents import (
-    _dump_in_patch, _load_written, _returned_document, _try_read, _updated, _warn_of_outdated, _with_rules,
-)
-from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _is_final, _pass_on_warning, _unavailable
-from .field_rules import _NO_RULES, _FieldRules
+from .errors import CoracleError, Document, Unavailable, _ignoring, _is_final, _pass_on_warning, _unavailable
+from .field_rules import _FieldRules
 from .filters import Filter
-from .hidden import _InstanceState
 from .ids import _get_by_ids
 from .imports import _import
 from .joins import Join
-from .layouts import _layout_of, _unknown_paths
-from .lists import Changes, _check_unstored, _DistinctPages, _find_current_node, _follow, _Pages
+from .lists import Changes, _DistinctPages, _find_current_node, _follow, _Pages
 from .live import Window, _live, _live_window, _window_query
-from .loading import _has_id_alias, _load_document
-from .matches import _changes_query, _collection_path, _send_bulk_change, _send_change
+from .loading import _load_document
+from .matches import _changes_query, _collection_path, _send_bulk_change, _send_change, _send_reads
 from .messages import Reply
+from .model_patches import _CollectionPatch, _prepare_patch
 from .model_schemas import Schema
-from .models import _dump_model, _is_model, _with_own_forms
-from .names import _filter_paths, _listed_paths, _patch_paths, _UnstoredName, _unstored_names, _warn_of_hidden_changes
-from .patch_values import _decimals_in, _refuse_unreadable, _unfit_field, _warn_of_unfit, _with_stored_forms
-from .patches import Patch, _EncodedPatch, _may_remove_fields, _pointer, _require_patch
+from .model_writes import _GivenDocument, _StoredDocument
+from .models import _is_model
+from .names import _listed_paths, _require_query_names
+from .patches import Patch, _EncodedPatch, _pointer
 from .queries import (
     Collation, CursorPage, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _first_query,
-    _groups_query, _list_query, _loader, _matches, _matches_to_change, _model_of, _Named, _order, _Query, _ranked,
-    _Source, _with_unstored,
+    _groups_query, _list_query, _loader, _matches, _matches_to_change, _Named, _order, _Query, _ranked,
+    _require_parameter_names, _Source,
 )
 from .reads import View, _explain, _read_together
 from .references import OnDelete, Reference, _declare_reference, _reference_path, _request_references
-from .replays import _completed_document, _replayed_document
+from .replays import _replayed_document
+from .rewrites import _OUTDATED, _Rewriter
 from .schemas import SchemaCheck, _declare_schema, _request_schema
 from .serial_ids import _is_serial_id, _provisional_id, _reserve_ids
 from .signatures import _First, _Get, _Later, _List, _Paginate, _Stream
 from .silence import _Silence
-from .sqlmodels import _excluded_columns
+from .sqlmodels import _give_sql_id
 from .turns import _Turn
 from .upsert_keys import Key
-from .where import _filter_of_write, _query_with_where
+from .where import _query_with_where
 
 if TYPE_CHECKING:
     from .client import _Client
 
-
-def _encode_patch(
-    db: _Cluster, collection: object, changes: object, as_text: Container[_PatchDecimal] = ()
-) -> _EncodedPatch:
-    _require_patch(changes)
-    is_table = db._schema_kinds.of(_collection_name(collection)) == "table"
-    if model := _model_of(collection):
-        _warn_of_hidden_changes(model, changes, is_table)
-        changes = _with_stored_forms(model, changes, lambda each, given: each.in_table(as_text) if is_table else given)
-    return _EncodedPatch(_dump_in_patch(db, model, changes, is_table))
+_CLAIM_CANDIDATES_MAX = 32
 
 
-async def _prepare_patch(
-    db: _Cluster, collection: object, changes: object, reads_result: bool = False
-) -> _EncodedPatch:
-    """With a model, a table needs fewer removals, no warning of them, and its own form of Decimals. A call that reads
-    its result must not store a form for which it would then raise."""
-    model, name = _model_of(collection), _collection_name(collection)
-    decimals = _decimals_in(model, changes) if model else []
-    if decimals or (model and _may_remove_fields(changes)):
-        await db._schema_kinds.load(db, {name})
-    decimals = [each for each in decimals if not (reads_result and each.needs_number)]
-    return _encode_patch(db, collection, changes, await _decimals_as_text(db, name, decimals))
-
-
-def _aliased_names(collection: object, changes: object) -> list[_UnstoredName]:
-    return [name for name in _unstored_names(_model_of(collection), _patch_paths(changes)) if name.stored]
+def _bulk_limit(limit: object) -> int | str:
+    """The limit is always sent, since a DELETE without any parameter would drop the collection."""
+    return "all" if limit == "all" else _count("limit", limit, "all")
 
 
 class _Collection(_Named[T]):
     """Here `list` is a method, so the type is spelt `builtins.list`."""
 
     def __init__(
-        self, db: _Cluster, name: Id, model: type[T] | None = None, derived: Fields = None, masked: Fields = None,
-        store_excluded: bool = False,
+        self, db: _Cluster, name: Id, model: type[T] | None = None, derived: Fields = None, masked: Fields = None
     ) -> None:
         if model is not None and not _is_model(model):
             raise _wrong("model", model, "a dataclass or a pydantic model. A TypedDict is the second argument")
-        self._db, self._model, self._rules = db, model, _FieldRules(model, derived, masked, store_excluded)
+        self._db, self._model, self._rules = db, model, _FieldRules(model, derived, masked)
         self.name = _name(name)
         self._path = _collection_path(name)
 
     def _load(self, document: object) -> T:
         return cast(T, _load_document(self._model, document))
-
-    async def _is_table(self) -> bool:
-        await self._db._schema_kinds.load(self._db, {self.name})
-        return self._db._schema_kinds.of(self.name) == "table"
 
     # ---- One document
 
@@ -151,7 +120,8 @@ class _Collection(_Named[T]):
         return None if reply is None else float(reply.headers.get("Coracle-Expires-In", math.inf))
 
     def _url(self, id: Id, where: Filter | None, /, **parameters: object) -> str:
-        query = _query_with_where(self._db, where, **parameters) if parameters or where is not None else ""
+        has_query = parameters or where is not None
+        query = _query_with_where(self._db, self._model, where, **parameters) if has_query else ""
         return f"{self._path}/{_segment(id)}{query}"
 
     async def _get(self, id: Id, where: Filter | None = None) -> Reply | None:
@@ -164,35 +134,24 @@ class _Collection(_Named[T]):
 
     @_call
     async def add(self, document: T, *, expires_in: int | None = None) -> T:
-        """Stores a new document, and returns it. The cluster makes an id if it has none."""
-        number = await _provisional_id(self._db, self.name, self._rules, document) if self._model else None
-        body = _returned_document(self._db, self._rules, document, number)
+        """Stores a new document, and returns it. The cluster makes an id if it has none. A table of SQLModel also
+        gets that id in the given instance."""
+        path = self._path + _query(**_write_options(expires_in))
+        given = _GivenDocument(self._db, self._rules, document)
+        number = await _provisional_id(self._db, self.name, self._rules, given.fields) if self._model else None
         if number and self._rules.derived:  # A value may be derived from the id.
-            body = {**body, "id": await _reserve_ids(self._db, self.name, 1)}
-        body = _with_rules(self._db, self._rules, body)
+            given.fields["id"] = await _reserve_ids(self._db, self.name, 1)
+        await given.ask_table(self.name, number)
+        body = given.body(number)
+
+        reply = await self._db._request("POST", path, body)
         id: Any = body.get("id")
-        await self._check_readable(document, number if id is None else id)
-        reply = await self._db._request("POST", self._path + _query(**_write_options(expires_in)), body)
         if not reply.body and id is None:
             id = reply.headers.get("Location", "").rpartition("/")[2]
             body = {**body, "id": int(id) if _is_serial_id(id) else id}
         stored = reply.body or await _replayed_document(self._db, self.name, id, body, reply)
-        return cast(T, _load_written(self._db, self._model, stored, body))
-
-    def _body(self, document: object, id: Id, stored: Document | None) -> Mapping[str, Any]:
-        body = _returned_document(self._db, self._rules, document, id)
-        return _with_rules(self._db, self._rules, body, id, stored)
-
-    async def _check_readable(self, document: object, id: Id | None) -> None:
-        """In a table, raises the model's error before the write. _returned_document() checks only its own instances."""
-        if self._model is None or type(document) is self._model or not await self._is_table():
-            return
-        body = dict(_returned_document(self._db, _NO_RULES, document, id))
-        if body.get("id") is None:
-            body["id"] = _new_id() if id is None else _name(id)
-        if isinstance(_try_read(self._db, self._model, body), Exception):  # The table may add what is missing.
-            completed = await _completed_document(self._db, _document_path(self, body["id"]), body)
-            _load_written(self._db, self._model, completed, body)
+        _give_sql_id(document, stored["id"])
+        return self._load(stored)
 
     @_call
     async def put(
@@ -201,29 +160,60 @@ class _Collection(_Named[T]):
         where: Filter | None = None,
     ) -> T:
         """Creates or replaces the document. Without `expires_in`, it becomes permanent. With timestamps="keep", here
-        and in the other writes, a table leaves its `updated` alone."""
+        and in the other writes, a table leaves its `updated` alone.
+
+        With a model that is not plain, the stored fields that it lacks or excludes stay."""
         options = _write_options(expires_in, renew) | _timestamps_option(timestamps)
         conditions = _conditions(if_revision, if_missing)
-        await self._check_readable(document, id)
-        old = await self._get(id, where) if self._rules.masked and not if_missing else None
-        return await self._put(id, self._body(document, id, old.body if old else None), options, conditions, where)
+        path, given = self._url(id, where, **options), _GivenDocument(self._db, self._rules, document, id)
+        await given.ask_table(self.name, id)
+        if self._rules.is_plain or "If-None-Match" in conditions:
+            return await self._put(id, path, given.body(id), conditions)
 
-    async def _put(
-        self, id: Id, document: object, options: Document, conditions: dict[str, str], where: Filter | None
-    ) -> T:
-        path = self._url(id, where, **options)
-        body = _returned_document(self._db, self._rules, document, id)
+        async def prepare(stored: Document | None) -> Document:
+            return given.body(id, stored)
+
+        return await self._write_if_unchanged(id, where, prepare, functools.partial(self._put, id, path), conditions)
+
+    async def _put(self, id: Id, path: str, body: Document, conditions: dict[str, str]) -> T:
         reply = await self._db._request("PUT", path, body, headers=conditions)
-        stored = reply.body or await _replayed_document(self._db, self.name, id, body, reply)
-        return cast(T, _load_written(self._db, self._model, stored, body))
+        return self._load(reply.body or await _replayed_document(self._db, self.name, id, body, reply))
+
+    async def _write_if_unchanged(
+        self, id: Id, where: Filter | None, prepare: Callable[[Any], Awaitable[Any]],
+        send: Callable[[Any, dict[str, str]], Awaitable[_R]], conditions: dict[str, str], may_create: bool = True,
+        function: object = None,
+    ) -> _R:
+        """Reads the document, and sends the body that `prepare` makes of it, until no other write comes in between.
+        The program's own `conditions` name the revision already, so they get one attempt. `function` is the program's.
+        """
+        key, url = _document_path(self, id), self._url(id, where)
+        with _Turn(self._db, function or prepare) as turn:
+            await turn.before_reads({key: {"path": key}})
+            while True:
+                reply = await (self._get(id, where) if may_create else self._db._request("GET", url))
+                body = await prepare(reply.body if reply else None)
+                if await turn.give_way([key]):
+                    continue
+
+                unchanged = _conditions(reply.revision) if reply else _conditions(None, True)
+                try:
+                    result = await send(body, conditions or unchanged)
+                    turn.succeed({}, [key])
+                    return result
+                except CoracleError as error:
+                    # If the read has found nothing either, a 404 is the write's own answer.
+                    is_outdated = error.code in _OUTDATED and (reply or error.code == "precondition_failed")
+                    if conditions or not is_outdated or not await turn.after_conflict(key, [], key):
+                        raise
 
     @_call
     async def patch(
         self, id: Id, changes: Patch, *, create: bool = False, expires_in: Expiry = None, renew: bool | None = None,
         if_revision: int | None = None, timestamps: Timestamps = None, where: Filter | None = None,
     ) -> T | None:
-        """Sets fields; None removes one, unless a table allows null there. Returns the patched document, or None if
-        the response was lost, and its replay has no body.
+        """Sets fields; None removes one, unless a table allows null there, or the model's field takes None and has
+        another default. Returns the patched document, or None if the response was lost, and its replay has no body.
 
         An instance as a field's value writes all its fields, also its defaults, and a dict within it replaces the
         stored dict. If the field's type is a union of classes, the other classes' fields are removed. An instance's
@@ -235,28 +225,26 @@ class _Collection(_Named[T]):
         `set_to`."""
         options = _write_options(expires_in, renew, create)
         path = self._url(id, where, **options, **_timestamps_option(timestamps))
-        patch, conditions = await _prepare_patch(self._db, self, changes, reads_result=True), _conditions(if_revision)
-        if patch.dotted:
-            await self._check_names(id, patch, where)
-        if aliased := _aliased_names(self, changes):
-            await self._check_aliases(id, aliased, where)
-        if _unfit_field(self._db, self._model, changes):
-            operation = _operation("patch", self.name, id, if_revision, body=patch.body, **options)
-            await _refuse_unreadable(self._db, self._model, self.name, operation | _filter_of_write(self._db, where))
-        reply = await self._db._request("PATCH", path, patch.body, headers=conditions)
-        if reply.body:
-            _warn_of_outdated(self._db, self._rules, reply.body)
-            return self._load(reply.body)
-        return None  # A replay may lack its body.
+        creates, conditions = "create" in options, _conditions(if_revision)
+        patch = await _prepare_patch(self._db, self, changes, creates)
+        if not patch.needs_read(id if creates else None):
+            if patch.dotted:
+                await self._check_names(id, patch, where)
+            return await self._patch(path, patch.body, conditions)
+
+        async def prepare(stored: Document | None) -> object:
+            return patch.body_for(id, stored)
+
+        send = functools.partial(self._patch, path)
+        return await self._write_if_unchanged(id, where, prepare, send, conditions, creates)
+
+    async def _patch(self, path: str, body: object, conditions: dict[str, str]) -> T | None:
+        reply = await self._db._request("PATCH", path, body, headers=conditions)
+        return self._load(reply.body) if reply.body else None  # A replay may lack its body.
 
     async def _check_names(self, id: Id, patch: _EncodedPatch, where: Filter | None) -> None:
         if stored := await self._get(id, where):
             for name in patch.dotted:
-                name.check(stored.body)
-
-    async def _check_aliases(self, id: Id, names: Sequence[_UnstoredName], where: Filter | None) -> None:
-        if stored := await self._get(id, where):
-            for name in names:
                 name.check(stored.body)
 
     @_call
@@ -267,46 +255,20 @@ class _Collection(_Named[T]):
         """Replaces the document by the result of `change`, which runs again if another write came in between. The
         document keeps its time to live, unless you give `expires_in`.
 
-        Stored fields that the model lacks stay, except within an array that you change. In a table they stay there too,
-        in each element that is the same object or an unambiguous, equal copy; a changed copy gets a warning. If a
-        validator upgrades an old format, the old fields that would trigger it again are removed.
-
-        The collection's options `derived` and `masked` say which of the validators' values to store. Without them, a
-        value such as a total is recomputed if it was correct for the old document, does not depend on its old value,
-        and you have not set a derived field yourself. If the model has an excluded field or an InitVar, the old value
-        stays, with a warning. Only `derived` recomputes a dataclass's field(init=False), which gets no warning."""
+        Stored fields that the model lacks or excludes stay. In an array they stay with each element that is the same
+        object or an unambiguous, equal copy. If one may have become a changed copy, the call raises a ValueError."""
         options = _write_options(expires_in, renew) | _timestamps_option(timestamps)
         _function("The second argument of update()", change, self._db)
-        key = _document_path(self, id)
-        with _Turn(self._db, change) as turn:
-            await turn.before_reads({key: {"path": key}})
-            while True:
-                reply = await self._db._request("GET", self._url(id, where))
-                document = await self._changed(reply.body, change)
-                if await turn.give_way([key]):
-                    continue
-                try:
-                    stored = await self._put(id, document, options, _conditions(reply.revision), where)
-                    turn.succeed({}, [key])
-                    return stored
-                except Conflict as error:
-                    if error.code != "precondition_failed" or not await turn.after_conflict(key, [], key):
-                        raise
 
-    async def _changed(self, stored: Document, change: Callable[[T], object]) -> object:
-        """Returns the document that update() stores. It keeps the fields that a model does not know."""
-        old = self._load(copy.deepcopy(stored) if self._model else stored)
-        before = None
-        if self._model:
-            in_arrays = [path for path in _unknown_paths(_layout_of(self._model), stored) if int in map(type, path)]
-            dump = _dump_model(old)
-            if self._rules.stores_excluded:
-                dump |= _with_own_forms(*_excluded_columns(old))
-            before = _InstanceState(old, dump, in_arrays if in_arrays and await self._is_table() else ())
-        new = await self._db._runtime.resolve(change(old))
-        if new is None:
-            raise TypeError("The function of update() must return the new document.")
-        return _updated(self._db, self._rules, stored, before, new) if before else new
+        async def prepare(stored: Document) -> Document:
+            old = _StoredDocument(self._db, self._rules, id, stored) if self._model else None
+            new = await self._db._runtime.resolve(change(old.instance() if old else cast(T, stored)))
+            if new is None:
+                raise TypeError("The function of update() must return the new document.")
+            return old.updated(new) if old else _GivenDocument(self._db, self._rules, new, id).fields
+
+        send = functools.partial(self._put, id, self._url(id, where, **options))
+        return await self._write_if_unchanged(id, where, prepare, send, {}, False, change)
 
     @_call
     async def upsert(self, key: Key, *, create: T | Mapping[str, Any] | None = None, update: Patch | None = None) -> T:
@@ -434,7 +396,9 @@ class _Collection(_Named[T]):
         changes = _changes_query(query)  # A window's poll needs a filter that fits into a URL too.
         if window is None:
             return _live(self._db, changes)
-        return _live_window(self._db, _with_unstored(_window_query(query, window), self))
+        query = _window_query(query, window)
+        _require_parameter_names(query, self)
+        return _live_window(self._db, query)
 
     # ---- Writing many
 
@@ -446,15 +410,11 @@ class _Collection(_Named[T]):
         """Stores the documents, and returns their ids. This is no transaction: if some are refused, the others are
         stored, and the error import_incomplete lists both. A document may refer to a later one.
 
-        With existing="merge", an instance's None works as in patch(), but a None inside a dict removes its key. Each
-        document that gets a new null needs a separate request. A merge writes all fields of a dataclass. With pydantic,
-        a field that you have not set keeps its stored value. Its default is written instead in these cases:
-        - The default is computed, as with `default_factory=now` or the field's `validate_default`. An empty container
-          does not count as computed.
-        - The field is a `Literal` of one value.
-        - Keeping the stored value would change how the model reads the merged document. For example, an old `version`
-          would make a validator upgrade the document, or a validator would now cap the value. The client warns once of
-          such a reset."""
+        The model checks all documents before the first is written.
+
+        With existing="merge", an instance's None is stored, but a None inside a dict removes its key. A merge writes
+        all fields of a dataclass. With pydantic, a field that you have not set keeps its stored value, and gets its
+        default only if the document lacks it."""
         if existing not in (None, "replace", "merge"):
             raise _wrong("existing", existing, '"replace" or "merge"')
         options = {"existing": existing, **_write_options(expires_in)}
@@ -467,11 +427,45 @@ class _Collection(_Named[T]):
         renew: bool | None = None, timestamps: Timestamps = None, timeout_seconds: float = 300,
     ) -> int:
         """Returns the number of changed documents. This is no transaction. If a node fails, the call continues at
-        another, but a sorted one raises change_incomplete."""
-        query = _matches_to_change(self._db, self, filter, q, search, sort, collation, changes)
-        query = query.with_parameters(**_write_options(expires_in, renew), **_timestamps_option(timestamps))
-        _warn_of_unfit(self._db, self._model, changes)
-        return await self._change_all(query, await _prepare_patch(self._db, self, changes), limit, timeout_seconds)
+        another, but a sorted one raises change_incomplete.
+
+        If a model must check the results, the call reads all matches first, and checks them before its first write."""
+        query = _matches_to_change(self._db, self, filter, q, search, sort, collation)
+        options = _write_options(expires_in, renew) | _timestamps_option(timestamps)
+        most, seconds = _bulk_limit(limit), _timeout("timeout_seconds", timeout_seconds)
+        patch = await _prepare_patch(self._db, self, changes)
+        if patch.needs_read():
+            return await self._patch_each(query, patch, options, None if most == "all" else int(most))
+        return await self._change_all(query.with_parameters(**options), patch, most, seconds)
+
+    async def _matching_rows(self, query: _Query, patch: _EncodedPatch, limit: int | None) -> builtins.list[Document]:
+        """Returns the matches with their revisions. The node checks the filter as it does for a change."""
+        async def fetch(page: _Query) -> Document:
+            return (await _send_reads(self._db, [page.as_read()]))[0]
+
+        query = query.with_parameters(guard=patch.body, count=False, **{"with": "revision"})._replace(limit=limit)
+        rows = (await _Pages(self._db, query).all(fetch)).documents if limit != 0 else []
+        # A write can move a document from one page into a later one.
+        return [*{str(row["document"]["id"]): row for row in rows}.values()]
+
+    async def _patch_each(self, query: _Query, patch: _CollectionPatch, options: Document, limit: int | None) -> int:
+        def make(stored: Document | None) -> tuple[str, object] | None:
+            return None if stored is None else ("patch", patch.body_for(stored["id"], stored))
+
+        def note_end(id: str, error: CoracleError | None) -> None:
+            if error:
+                error.problem["id"] = id
+                raise error
+            changed.append(id)
+
+        rewriter = _Rewriter(self._db, query, options, f"change={_new_id()}")
+        rows, changed = await self._matching_rows(query, patch, limit), builtins.list[str]()
+        try:
+            await rewriter.send([rewriter.prepare(str(row["document"]["id"]), row, make) for row in rows], note_end)
+        except CoracleError as error:
+            error.problem["changed"] = len(changed)
+            raise
+        return len(changed)
 
     @_call
     async def delete_all(
@@ -483,13 +477,9 @@ class _Collection(_Named[T]):
         query = _matches_to_change(self._db, self, filter, q, search, sort, collation)
         if _flag("atomic", atomic) is False:
             query = query.with_parameters(atomic=False)
-        return await self._change_all(query, None, limit, timeout_seconds)
+        return await self._change_all(query, None, _bulk_limit(limit), _timeout("timeout_seconds", timeout_seconds))
 
-    async def _change_all(self, query: _Query, patch: _EncodedPatch | None, limit: object, seconds: float) -> int:
-        # The limit is always sent, since a DELETE without any parameter would drop the collection.
-        limit = str(limit) if limit is None else limit if limit == "all" else _count("limit", limit, "all")
-        seconds = _timeout("timeout_seconds", seconds)
-        await self._check_filter(query)
+    async def _change_all(self, query: _Query, patch: _EncodedPatch | None, limit: int | str, seconds: float) -> int:
         method, changes = ("PATCH", await self._checked_body(query, patch)) if patch else ("DELETE", None)
 
         def send(url: str, body: object) -> Awaitable[Reply]:
@@ -497,16 +487,6 @@ class _Collection(_Named[T]):
 
         await _find_current_node(self._db, self.name)
         return int((await _send_change(query.with_parameters(limit=limit), changes, send)).body["changed"])
-
-    async def _check_filter(self, query: _Query) -> None:
-        """Refuses a change whose filter would miss a value that the model shows."""
-        await _check_unstored(self._db, query)
-        if not self._model or not _has_id_alias(self._model):
-            return
-        if ("_id",) in _filter_paths(query.selection.whole, with_exists=False) and await self._is_table():
-            without = _count_query(self._db, self.name, {"_id": {"isNull": True}}, None, None)
-            if (await _Pages(self._db, without).all()).total:
-                raise TypeError('Nothing was changed, since some documents have no id in "_id". Filter on "id".')
 
     async def _checked_body(self, query: _Query, patch: _EncodedPatch) -> object:
         """Checks the patch's dotted names against a sample of the documents that could give them another meaning."""
@@ -526,17 +506,33 @@ class _Collection(_Named[T]):
     ) -> tuple[T, int] | None:
         """Patches the first matching document that no other client is about to change. Returns it with its revision,
         or None if nothing matches."""
-        query = _matches_to_change(self._db, self, filter, q, search, sort, collation, changes)
+        query = _matches_to_change(self._db, self, filter, q, search, sort, collation)
         options = _write_options(expires_in, renew) | _timestamps_option(timestamps)
-        patch = await _prepare_patch(self._db, self, changes, reads_result=True)
-        await self._check_filter(query)
+        patch = await _prepare_patch(self._db, self, changes)
+        if patch.needs_read():
+            return await self._claim_checked(query, patch, options)
         body = await self._checked_body(query, patch)
-        if _unfit_field(self._db, self._model, changes):
-            first = query.with_parameters(fields="id", count=False)._replace(limit=1)
-            for match in (await _Pages(self._db, first).all()).documents:
-                operation = _operation("patch", self.name, match["id"], body=body)
-                await _refuse_unreadable(self._db, self._model, self.name, operation)
         return await _send_change(query.with_parameters(limit=1, **options), body, self._send_claim)
+
+    async def _claim_checked(self, query: _Query, patch: _CollectionPatch, options: Document) -> tuple[T, int] | None:
+        """If another client has changed the first match, the next one is tried. So workers spread over the matches."""
+        deadline, conflicts = time.monotonic() + self._db.retry_seconds, 0
+        while rows := await self._matching_rows(query, patch, min(2**conflicts, _CLAIM_CANDIDATES_MAX)):
+            for row in rows:
+                id = row["document"]["id"]
+                body, conditions = patch.body_for(id, row["document"]), _conditions(row["revision"])
+                try:
+                    reply = await self._db._request("PATCH", self._url(id, None, **options), body, headers=conditions)
+                except CoracleError as error:
+                    if error.code not in _OUTDATED or (conflicts and time.monotonic() >= deadline):
+                        raise
+                    continue
+                if not reply.body:  # Any other error would invite a second claim.
+                    cause = ConnectionError("The document was stored, but cannot be read back.")
+                    raise _unavailable(f"PATCH {self._path}", cause, outcome_unknown=True)
+                return self._load(reply.body), reply.revision
+            conflicts += 1
+        return None
 
     async def _send_claim(self, path: str, body: object) -> tuple[T, int] | None:
         key = {"Idempotency-Key": os.urandom(16).hex()}
@@ -581,7 +577,7 @@ class _Collection(_Named[T]):
         unique="caseless" keeps the stored one of "ascii" and "unicode", and otherwise means "unicode". `arrays` says
         what a unique index does with a document in which a path meets an array without *; a new one refuses."""
         name = _segment(_name(_fields("The index's list of fields", fields), "The index's list of fields"))
-        _unstored_names(self._model, _listed_paths(_fields("fields", fields)))  # It warns of an alias.
+        _require_query_names(self._model, _listed_paths(_fields("fields", fields)))
         uniqueness = unique if unique in ("caseless", "ascii", "unicode") else _flag("unique", unique) or None
         if arrays not in (None, "refuse", "skip"):
             raise _wrong("arrays", arrays, '"refuse", "skip" or None')
@@ -599,7 +595,7 @@ class _Collection(_Named[T]):
 
         `on_delete` says what the delete of a parent does: "refuse" raises still_referenced, "cascade" deletes its
         children too, and "null" sets their field to None. The reference brings its index."""
-        _unstored_names(self._model, _listed_paths(_name(field, "The field of a reference")))  # It warns of an alias.
+        _require_query_names(self._model, _listed_paths(_name(field, "The field of a reference")))
         seconds = _timeout("timeout_seconds", timeout_seconds)
         return await _declare_reference(self._db, self.name, field, to, on_delete, dry_run, seconds)
 
@@ -623,7 +619,7 @@ class _Collection(_Named[T]):
         such as "english", a word also finds its other forms."""
         if not isinstance(fields, Mapping):
             raise _wrong("fields", fields, 'a dict with a weight for each field, such as {"title": 3, "body": 1}')
-        _unstored_names(self._model, _listed_paths(*map(str, fields)))  # It warns of an alias.
+        _require_query_names(self._model, _listed_paths(*map(str, fields)))
         if reply := await self._request_search("PUT", body={"fields": fields, "language": language}):
             _pass_on_warning(self.name, reply.body)
 
@@ -673,8 +669,7 @@ class _Collection(_Named[T]):
             "nullable": _flag("nullable", nullable) or None,
         }
         seconds = None if timeout_seconds is None else _timeout("timeout_seconds", timeout_seconds)
-        check = await _declare_schema(self._db, self.name, schema, options, seconds, self._rules.stores_excluded)
-        return cast(SchemaCheck, check)
+        return cast(SchemaCheck, await _declare_schema(self._db, self.name, schema, options, seconds))
 
     @_call
     async def get_schema(self) -> Document | bool | None:
@@ -697,9 +692,6 @@ class Collection(_Collection[T], _Blocking):
     -------
     A field with the alias _id counts as the id. `fields` and `only_fields` are refused, since the model would fill in
     defaults; use db[name] to read some fields. A document that does not fit the model raises a ValueError or TypeError.
-    patch() and claim() raise it before they write if a value does not fit its field's type; other patches only warn.
-    If the result is unreadable for another reason, the write has taken effect. A table keeps most such documents out.
-    If a table has a field that the model forbids, only add() and put() work, with a warning.
 
     The client builds a dataclass from its type hints. It understands nested and generic classes, containers, unions,
     aliases such as `type Day = date`, dates, times, UUIDs, Enums and Decimals. Fields of other types get the JSON as it
@@ -712,32 +704,26 @@ class Collection(_Collection[T], _Blocking):
 
     Writing
     -------
-    Before the client writes an instance of the collection's model, it checks that a read would return the same values.
-    The check runs the validators again, so they should have no side effects. `add_all`, `tx.add` and `tx.put` skip the
-    check for a dataclass without nested models. These calls construct a new instance of such a dataclass only if its
-    `id` is `None`.
-    - If the model refuses the document, `add`, `put` and `update` raise the model's error and write nothing. For
-      example, `item.left -= 1` may break the rule `ge=0`. `add_all` and a transaction store the document and warn once,
-      since a program may use a model only to write. In a table, `add` and `put` also check a dict in this way.
-    - If a validator or `__post_init__` would change a value on a read, the call stores the value that you gave, and
-      warns once. The options `derived` and `masked` of db.collection() change that.
+    Before each write, the client checks that the model can read the result, and raises the model's error otherwise. The
+    check runs the validators again, so they should have no side effects. A field that the document lacks is stored with
+    its default.
+    - If a validator or `__post_init__` changes a value, the options `derived` and `masked` of db.collection() say which
+      to store. For a field in neither, the call raises a `ValueError` and writes nothing.
     - If the client's conversions would change a value, the call raises a `ValueError` and writes nothing. For example,
       a validator of pydantic may derive the local day from a time, which the client converts to UTC. Harmless changes
-      pass, such as `19.9` for `Decimal("19.90")`. A dataclass whose `__post_init__` derives such a value only gets the
-      warning.
+      pass, such as `19.9` for `Decimal("19.90")`.
 
-    For an instance inside a patch, the client checks only the last case, its own conversions. If the instance's class
-    is not the collection's model, a failed check is only a warning.
+    A model is plain if it has no validators, serializers, constraints or excluded fields, and allows unknown ones. Its
+    put() replaces the document in one request. Its patch is one request too if the types show that the values fit. If
+    the stored document was unreadable before, such a patch takes effect, and the call then raises the model's error.
 
-    put() and add_all(existing="replace") remove the stored fields that the model lacks. update(), patch() and
-    add_all(existing="merge") keep them.
+    Any other model reads the document first, and writes only if that is unchanged. Its put() keeps the stored fields
+    that the model lacks or excludes. To erase those, use db[name].
 
     Aliases
     -------
-    Suppose that paid_at has the alias paidAt. The client does not translate names, because documents made by
-    model_dump() do have paid_at. It warns when you use paid_at, and refuses a write whose filter or patch uses it if a
-    selected document has only paidAt. A filter or patch with both names is not checked, so that you can migrate. To
-    remove a stray field, call patch_all({"paid_at": {"exists": True}}, {"paid_at": None})."""
+    Suppose that paid_at has the alias paidAt. Filters, patches, indexes and dicts must use paidAt, and paid_at raises a
+    TypeError. Documents made by model_dump() do have paid_at; use db[name] to migrate them."""
 
     get: _Get[T | None, Row[T] | None, Any]  # type: ignore[assignment]
     list: _List[Iterator[T], Iterator[Row[T]], Iterator[Scored[T]], Iterator[Any]]  # type: ignore[assignment]

@@ -14,7 +14,7 @@ from .errors import CoracleError
 from .lists import _Pages
 from .matches import _send_reads
 from .field_rules import _FieldRules
-from .names import _check_computed, _listed_paths, _sort_paths
+from .names import _listed_paths, _sort_paths
 from .queries import CursorPage, _Query
 from .values import _stringify
 
@@ -58,7 +58,6 @@ async def _paginate(db: _Cluster, query: _Query, rules: _FieldRules, cursor: obj
     sort, collation, match = (query.parameters.get(name) or "" for name in ("sort", "collation", "match"))
     order = f"{sort};{collation};{match and 'match'}\n"
     after = None if cursor in (None, "") else _decode_cursor(cursor, order)
-    await _check_computed(db, query.collection, query.unstored)
     pages = _Pages(db, query.with_parameters(after=after))
     try:
         [result] = await _send_reads(db, [pages.next_query().as_read()])

@@ -30,8 +30,7 @@ _KEYWORDS_WITH_PARTS = {
 class _PatchDecimal(NamedTuple):
     steps: tuple[str, ...]
     text: str
-    needs_number: bool  # The model could not read it from text.
-    may_be_text: bool  # The model reads that, or the caller has given a string.
+    may_be_text: bool  # The model can read it from text.
 
     def in_table(self, as_text: Container[_PatchDecimal]) -> str | Decimal:
         return self.text if self in as_text else Decimal(self.text)

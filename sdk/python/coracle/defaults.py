@@ -1,14 +1,13 @@
-"""Decides which defaults of a model become the defaults of a table, and warns of fields that a table cannot store.
+"""Decides which defaults of a model become the defaults of a table, and warns of values that a table will refuse.
 
 A table gets only constant defaults, in the form in which the client stores them. A field with any other default is
-required, and the model fills it. A field stays missing where a default or null would change what the model reads."""
+required, and the model fills it. If such a field takes None, a table would fill it with null, so it is refused."""
 
 from __future__ import annotations
 
 import dataclasses
 import re
 import sys
-import time
 from collections.abc import Iterator
 from datetime import datetime, timezone
 from decimal import Decimal
@@ -20,13 +19,14 @@ from .keywords import _field_keywords
 from .layouts import _ABSENT, _layout_of
 from .loading import _has_id_alias
 from .models import _is_model, _pydantic_dumps, _with_own_forms
-from .sqlmodels import _excluded_columns, _excluded_warnings, _is_filled_by_sql, _is_sql_table
+from .sqlmodels import _excluded_columns, _is_filled_by_sql, _is_sql_table
 from .timestamps import _field_hint_parts, _timestamp_event
 from .values import _through_json
 from .warning_checks import _only_warning
 
-_DAY_SECONDS = 24 * 3600
-_NEAR_CLOCK_SECONDS = 400 * _DAY_SECONDS  # A default may be an expiry in a year.
+# A default in these ranges may come from the clock. They are fixed, so that a model gives the same table in every year.
+_CLOCK_SECONDS = range(1_767_225_600, 4_102_444_800)  # from 2026 to 2099
+_is_clock_stamp = re.compile("20(2[6-9]|[3-9][0-9])([01][0-9]([0-9][0-9])*)?").fullmatch  # as in 2026 and 20260301
 _find_date_or_time = re.compile(r"^\d{4}-\d\d-\d\d|^\d\d[./]\d\d[./]\d\d$|(?<![\w:])\d\d:\d\d:\d\d(?!:)").search
 _is_time_with_zone = re.compile(r"\d{4}-\d\d-\d\d.\d\d:\d\d.*(Z|[-+]\d\d:?\d\d)").fullmatch
 _is_whole_minute = re.compile(r"\d\d:\d\d:00(Z|[-+]\d\d:\d\d)?").fullmatch
@@ -46,15 +46,16 @@ class _DeclaredField(NamedTuple):
 
 
 class _TableRules:
-    def __init__(self, model: object, stores_excluded: bool) -> None:
-        self._model, self._stores_excluded = model, stores_excluded and _is_sql_table(model)
-        self.warnings = [] if stores_excluded else _excluded_warnings(model)
+    def __init__(self, model: object) -> None:
+        self._model = model
+        self.warnings: list[str] = []
+        self.refusals: list[str] = []
 
     def apply(self, field: _DeclaredField, holder: Document) -> None:
         """Changes `holder`, the schema of the field's object, which lacks the defaults that pydantic would write."""
         schema = holder["properties"][field.stored]
         required = holder.setdefault("required", [])
-        if field.is_excluded and not (self._stores_excluded and field.owner is self._model):
+        if field.is_excluded and not (_is_sql_table(self._model) and field.owner is self._model):
             holder["required"] = [name for name in required if name != field.stored]
             return
         schema.update(_field_keywords(field.owner, field.name))
@@ -67,33 +68,35 @@ class _TableRules:
             schema["x-timestamp"] = event
         is_timestamp = "x-timestamp" in schema
         with _only_warning():
-            for problem in _problems_of_field(field, is_timestamp):
+            for problem in _problems_of_field(field):
                 self._warn(field, problem)
             hints = _field_hint_parts(field.owner, field.name)
             if schema and any(type(part).__name__ == "SkipJsonSchema" for part in hints):
                 self._warn(field, "has a type in SkipJsonSchema, whose values a table refuses. Remove SkipJsonSchema.")
 
-        if "default" in schema:  # The model has declared it with json_schema_extra.
+        if not is_timestamp and "default" not in schema and _is_filled_by_sql(field.owner, field.name):
+            self._refuse(field, f"is set by SQL, which Coracle does not run. {_advice_for_sql(field)}")
+        # A default in the schema comes from json_schema_extra.
+        if "default" in schema or (field.default is _ABSENT and field.factory is None):
+            if "default" not in schema and _names_null(schema) and (source := self._other_source(field)):
+                self._refuse(field, f"would get null in the table, which would hide {source}. Remove Optional.")
             return
-        has_default = field.default is not _ABSENT or field.factory is not None
-        gets_null = _names_null(schema) and not is_timestamp  # A table gives null to such a field if it is required.
-        default = self._constant_default(field, schema) if has_default and not is_timestamp else _ABSENT
-        if (default is not _ABSENT or gets_null) and (source := self._other_source(field)):
+
+        default = _ABSENT if is_timestamp else self._constant_default(field, schema)
+        if default is not _ABSENT and (source := self._other_source(field)):
             self._warn(field, f"gets no default in the table, which would hide {source}. {_CONSTANT_ADVICE}")
-            holder["required"] = [name for name in required if name != field.stored]
-        elif default is not _ABSENT:
+            default = _ABSENT
+        if default is not _ABSENT:
             schema["default"] = default
-        elif has_default and gets_null:
-            problem = "is Optional and has no constant default, so documents may lack it, and filters miss those."
-            self._warn(field, f"{problem} To require it, remove Optional. {_CONSTANT_ADVICE}")
-        elif has_default and field.stored not in required:
+        elif _names_null(schema) and not is_timestamp:
+            problem = "is Optional, and the table cannot take its default, so documents would lack it or get null."
+            self._refuse(field, f"{problem} To require it, remove Optional. {_CONSTANT_ADVICE}")
+        elif field.stored not in required:
             required.append(field.stored)
 
     def _apply_to_id(self, field: _DeclaredField, schema: Document) -> bool:
         """Returns whether the field shows the document's id, which never gets a default."""
         if field.stored == "_id" and _has_id_alias(field.owner) and field.default is not _ABSENT:
-            problem = 'has the alias "_id", but a generated id is stored only as "id", so filters on "_id" go wrong.'
-            self._warn(field, f'{problem} Filter on "id", and remove the alias or give the field a default_factory.')
             return True
         if field.stored != "id":
             return False
@@ -149,9 +152,22 @@ class _TableRules:
         return _ABSENT
 
     def _warn(self, field: _DeclaredField, problem: str) -> None:
-        sentence = f"{field.owner.__name__}.{field.name} {problem}"
-        if sentence not in self.warnings:  # pydantic may describe a class several times.
-            self.warnings.append(sentence)
+        _note_problem(self.warnings, field, problem)
+
+    def _refuse(self, field: _DeclaredField, problem: str) -> None:
+        _note_problem(self.refusals, field, problem)
+
+
+def _note_problem(sentences: list[str], field: _DeclaredField, problem: str) -> None:
+    sentence = f"{field.owner.__name__}.{field.name} {problem}"
+    if sentence not in sentences:  # pydantic may describe a class several times.
+        sentences.append(sentence)
+
+
+def _advice_for_sql(field: _DeclaredField) -> str:
+    if field.owner.__mapper__.columns[field.name].primary_key:
+        return 'A table numbers only "id", so rename the field to that, or make it required.'
+    return "Give the field a default, or the type CreatedAt or UpdatedAt. DefaultNow is SQL's DEFAULT now()."
 
 
 def _names_null(schema: Document) -> bool:
@@ -257,23 +273,27 @@ def _holds_clock_value(form: object) -> bool:
         numbers = [Decimal(digits) for digits in re.findall("[0-9]+", form)]
         return bool(_find_date_or_time(form)) or _holds_clock_value(numbers)
     if isinstance(form, (int, float, Decimal)):
-        return _is_near_clock(Decimal(form))
+        return _may_be_clock(Decimal(form))
     return False
 
 
-def _is_near_clock(number: Decimal) -> bool:
-    """The number may be Unix time in any unit down to nanoseconds, or this year as in 2026 and 20260301."""
-    now = int(time.time())
-    if any(abs(number / 1000**power - now) < _NEAR_CLOCK_SECONDS for power in range(4)):
-        return True
-    years = "|".join(str(time.gmtime(now + shift).tm_year) for shift in (-_DAY_SECONDS, _DAY_SECONDS))  # in any zone
-    return bool(re.fullmatch(f"({years})([01][0-9]([0-9][0-9])*)?", str(number)))
+def _may_be_clock(number: Decimal) -> bool:
+    """The number may be a year, a date in digits, or Unix time in any unit down to nanoseconds. A limit is more likely
+    if it is next to a power of two, or has at most three leading digits."""
+    if not number.is_finite() or not 0 < number < _CLOCK_SECONDS.stop * 1000**3:
+        return False
+    whole = int(number)
+    if whole == number and (whole & (whole - 1) == 0 or whole & (whole + 1) == 0):
+        return False
+    is_round = whole == number and len(str(whole).rstrip("0")) <= 3
+    is_unix_time = not is_round and any(whole // 1000**power in _CLOCK_SECONDS for power in range(4))
+    return is_unix_time or bool(_is_clock_stamp(str(number)))
 
 
 # ---- Warnings
 
 
-def _problems_of_field(field: _DeclaredField, is_timestamp: bool) -> Iterator[str]:
+def _problems_of_field(field: _DeclaredField) -> Iterator[str]:
     """Yields the ends of sentences that begin with the field's name."""
     classes = [part for part in _field_hint_parts(field.owner, field.name) if isinstance(part, type)]
     classes = [cls for cls in classes if cls is not type(None)]  # noqa: E721
@@ -288,11 +308,6 @@ def _problems_of_field(field: _DeclaredField, is_timestamp: bool) -> Iterator[st
     for secret in (cls for cls in classes if cls.__name__ == "SecretStr"):
         if _stored_result(field, lambda: secret("example")) is _ABSENT:
             yield "is a secret, which pydantic would store as asterisks. Give the field a serializer."
-    if not is_timestamp and _is_filled_by_sql(field.owner, field.name):
-        advice = "Give the field a default, or the type CreatedAt or UpdatedAt. DefaultNow is SQL's DEFAULT now()."
-        if classes == [int] and field.owner.__mapper__.columns[field.name].primary_key:
-            advice = 'A table numbers only "id", so rename the field to that, or set it yourself.'
-        yield f"is set by SQL, which Coracle does not run. {advice}"
 
 
 def _gives_time_without_zone(factory: Any) -> bool:

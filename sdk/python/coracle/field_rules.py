@@ -1,32 +1,28 @@
-"""A collection's options `derived`, `masked` and `store_excluded`.
+"""A collection's options `derived` and `masked`.
 
 A validator that sets a status looks like one that hides a phone number. Only the program knows which value to store.
-derived.py and hidden.py apply these rules, and guess for the fields that have none."""
+derived.py and hidden.py apply these rules."""
 
 from __future__ import annotations
 
 import difflib
+import functools
 import itertools
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from .arguments import Fields, _flag, _wrong
+from .arguments import Fields, _wrong
 from .layouts import _Layout, _layout_of
 from .models import _Path
 from .names import _steps
-from .sqlmodels import _is_sql_table
 
 
 class _FieldRules:
     """A collection's model, or None, and its rules. A rule is a path of stored names, with "*" for the elements of an
     array or a dict. It also covers the values within that field."""
 
-    def __init__(
-        self, model: Any = None, derived: Fields = None, masked: Fields = None, store_excluded: bool = False
-    ) -> None:
-        self.model, self.stores_excluded = model, bool(_flag("store_excluded", store_excluded))
-        if self.stores_excluded and not _is_sql_table(model):
-            raise TypeError("store_excluded needs a model of SQLModel with table=True. In others, remove exclude=True.")
+    def __init__(self, model: Any = None, derived: Fields = None, masked: Fields = None) -> None:
+        self.model = model
         self.derived, self.masked = self._parse("derived", derived), self._parse("masked", masked)
         for one, other in itertools.product(self.derived, self.masked):
             if one[:len(other)] == other[:len(one)]:
@@ -34,6 +30,11 @@ class _FieldRules:
                     f'derived has "{".".join(one)}", and masked has "{".".join(other)}". A write stores either the '
                     "validator's value or the old one, so give each field to only one option."
                 )
+
+    @functools.cached_property
+    def is_plain(self) -> bool:
+        """Tells whether a whole document can be written without reading the stored one."""
+        return self.model is None or (_layout_of(self.model).is_plain and not self.derived and not self.masked)
 
     def is_derived(self, path: _Path) -> bool:
         return self._covers(self.derived, path)
@@ -102,7 +103,7 @@ def _without_root(layout: _Layout) -> _Layout:
 
 def _mistake_in_step(layout: _Layout, holder: str, step: str) -> str | None:
     if fields := layout.named(step):
-        is_stored = any(field.inputs and not field.is_excluded for field in fields)
+        is_stored = any(field.inputs and (layout.sql_table or not field.is_excluded) for field in fields)
         return None if is_stored else f'"{step}" is computed or excluded, and so not stored. Make it an ordinary field.'
     if step == "*" and any(choice.elements for choice in layout.choices):
         return None

@@ -16,6 +16,7 @@ from urllib.parse import quote
 
 from .arguments import _collection_name, _wrong
 from .errors import Document
+from .names import _listed_paths, _require_filter_names, _require_query_names
 from .values import _encode_other, _is_uuid, _stringify, _TimeFormat
 
 Filter = Mapping[str, Any]
@@ -45,7 +46,11 @@ class _Selection(NamedTuple):
 
     def with_field(self, field: str) -> _Selection:
         """Selects only those of the documents that have the field."""
-        other = _encode_filter({field: {"exists": True}})
+        return self.narrowed(_encode_filter({field: {"exists": True}}))
+
+    def narrowed(self, other: _Selection) -> _Selection:
+        """`other` must fit into a URL."""
+        assert other.rest is None
         return _Selection(self.conditions + other.conditions, self.rest, {"$and": [self.whole, other.whole]})
 
 
@@ -57,10 +62,11 @@ class _Part(NamedTuple):
     url: Sequence[str] = ()  # It is empty if a URL cannot hold the part with the same meaning.
 
 
-def _encode_filter(conditions: object, time_format: _TimeFormat = "javascript") -> _Selection:
+def _encode_filter(conditions: object, time_format: _TimeFormat = "javascript", model: Any = None) -> _Selection:
     parts = _parts(conditions, "top", time_format)
-    only_in_json = [part for part in parts if not part.url]
-    return _Selection([each for part in parts for each in part.url], _join(only_in_json) or None, _join(parts))
+    only_in_json, whole = [part for part in parts if not part.url], _join(parts)
+    _require_filter_names(model, whole)
+    return _Selection([each for part in parts for each in part.url], _join(only_in_json) or None, whole)
 
 
 def _join(parts: Sequence[_Part]) -> Document:
@@ -116,8 +122,11 @@ def _encode_relation(what: str, given: Any, kinds: Sequence[str], time_format: _
         raise TypeError(f'{what} needs "by": the name of the field that holds the id.')
     [kind] = found
     relation: Document = {kind: _collection_name(given[kind]), **{key: given[key] for key in given if key != kind}}
+    model = getattr(given[kind], "_model", None)
+    if kind != "one":
+        _require_query_names(model, _listed_paths(given["by"]))
     if "filter" in given:  # None is refused, since an unset variable must not widen a check of permissions.
-        relation["filter"] = _join(_parts(given["filter"], "top", time_format))
+        relation["filter"] = _encode_filter(given["filter"], time_format, model).whole
     return kind, relation
 
 

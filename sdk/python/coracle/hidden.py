@@ -1,11 +1,8 @@
-"""Keeps the stored values that a model hides from the function of update().
+"""Keeps the stored values that a model hides: the fields of the option `masked`, and those that it lacks or excludes.
 
-A validator may mask, cap or round a value on each read. The function returns that output, although it has not touched
-the value. update() would store it within a changed array, and where the stored value would now read differently.
-The fields of the option `masked` always keep their values, also in other writes. For the others the client guesses.
-
-A model also hides the fields that it lacks. If a changed array lost them, a table would reset them to their defaults.
-"""
+A program that saves an instance returns the masks that it has got, and nothing for the other fields. Each such value
+belongs to an object, which the program may have moved or copied. If that object cannot be found for certain, the write
+is refused."""
 
 from __future__ import annotations
 
@@ -14,30 +11,45 @@ import itertools
 import json
 import re
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from enum import Enum
-from typing import Any, NamedTuple
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any
 
-from .derived import _changed_paths, _is_blank, _warn_of_differences
-from .errors import Document, _is_from_signal, _warn_once
+from .errors import Document
 from .field_rules import _FieldRules, _rule_path
-from .layouts import _ABSENT, _Layout, _layout_of, _value_at, _with_value, _with_values
-from .models import _dump_model, _is_model, _key_text, _Path
-from .round_trips import _fields_of, _Judge, _ThroughJson, _without_keys
-from .warning_checks import _only_warning
+from .layouts import _ABSENT, _Layout, _layout_of, _value_at, _with_value, _with_values, _without_values
+from .models import _is_model, _key_text, _Path
+from .round_trips import _fields_of, _ThroughJson
 
 _find_mask = re.compile("[*\N{BULLET}]{2}").search
+
+
+def _hidden_paths(layout: _Layout, value: Any, path: _Path = ()) -> Iterator[_Path]:
+    """Yields the paths of the stored fields that the model lacks or excludes."""
+    if not layout.deep_fields:
+        return
+    if isinstance(value, list):
+        for index, inner in enumerate(value):
+            yield from _hidden_paths(layout.child("*"), inner, (*path, index))
+    elif isinstance(value, dict):
+        stores_excluded = layout.sql_table and not path
+        for name, inner in value.items():
+            fields = layout.named(name)
+            if all(each.is_excluded for each in fields) and (not stores_excluded if fields else layout.hides(name)):
+                if path or name != "id":
+                    yield (*path, name)
+            elif isinstance(inner, (dict, list)):
+                yield from _hidden_paths(layout.child(name), inner, (*path, name))
 
 
 class _InstanceState:
     """An instance at one moment. update() takes this before and after its function, which may change the instance."""
 
-    def __init__(self, instance: object, dump: Any, unknown: Sequence[_Path] = ()) -> None:
-        self.dump = dump
-        self.unknown = unknown  # the stored fields within arrays that the model lacks, and that must stay
+    def __init__(self, instance: object, dump: Any, hidden: Sequence[_Path] = ()) -> None:
+        self.instance, self.dump = instance, dump  # The instance is None if the model cannot read the document.
+        self.hidden = hidden  # from _hidden_paths()
         self.elements: dict[_Path, object] = {}  # the nested objects and arrays, by their stored paths
         layout = _layout_of(type(instance))
-        if unknown or "validator" in layout.deep_traits:
+        if hidden or layout.alters_values:
             self._find_elements(layout, instance, dump, ())
 
     def _find_elements(self, layout: _Layout, value: Any, form: Any, path: _Path) -> None:
@@ -53,17 +65,6 @@ class _InstanceState:
             if isinstance(child_form := _value_at(form, (step,)), (dict, list)):
                 self.elements[(*path, step)] = child
                 self._find_elements(layout.child(step), child, child_form, (*path, step))
-
-
-class _HiddenValue(NamedTuple):
-    old_path: _Path
-    path: _Path  # An element of an array may have moved.
-    stored: Any
-    shown: Any
-
-    @property
-    def is_masked(self) -> bool:
-        return bool(_find_mask(str(self.shown))) and not _find_mask(str(self.stored))
 
 
 class _EnclosingObjects:
@@ -85,19 +86,22 @@ class _EnclosingObjects:
 
 
 class _HiddenValues:
+    """`new` is the program's document, and `after` its dump. `shown` returns the JSON that a read of a document would
+    give, or _ABSENT."""
+
     def __init__(
         self, rules: _FieldRules, stored: Document, before: _InstanceState, new: object, after: Document,
-        read: Callable[[Document], object], through_json: _ThroughJson,
+        shown: Callable[[Document], Any], through_json: _ThroughJson,
     ) -> None:
         self._rules, self._model = rules, rules.model
-        self._stored, self._before, self._new, self._after = stored, before, new, after
-        self._read, self._through_json = read, through_json
-        self._new_elements = _InstanceState(new, after, before.unknown).elements
+        self._stored, self._before, self._after = stored, before, after
+        self._shown, self._through_json = shown, through_json
+        self._new_elements = _InstanceState(new, after, before.hidden).elements
 
     def restore(self, document: Document) -> Document:
-        return self._restore_unknown(self.restore_masked(self._restore_validated(document)))
+        return self._restore_masked(self._restore_hidden(document))
 
-    def restore_masked(self, document: Document) -> Document:
+    def _restore_masked(self, document: Document) -> Document:
         """Gives the fields of the option `masked` their stored values, unless the program has assigned others."""
         if not self._rules.masked:
             return document
@@ -171,7 +175,8 @@ class _HiddenValues:
             hidden = [old for old, value in candidates.items() if value != given]
             if not hidden:
                 continue
-            if _is_blank(given) and not in_copy and (in_known_object or staying.issuperset(hidden)):
+            is_blank = not given and given is not False
+            if is_blank and not in_copy and (in_known_object or staying.issuperset(hidden)):
                 continue  # The program has cleared the field, or has left it empty.
             # A new object may have the mask of another by chance, and a number may be meant as it is.
             is_copied = in_copy or (in_known_object and isinstance(given, str))
@@ -226,7 +231,7 @@ class _HiddenValues:
         masks, lost = shown - old, old - new
         for field, text in new - old:
             is_mask = (field, text) in masks and any(each[0] == field for each in lost & (old - shown))
-            if is_mask or (_find_mask(text) and any(each[0] == field for each in lost)):
+            if is_mask or (_find_mask(text) and any(each[0] == field and not _find_mask(each[1]) for each in lost)):
                 raise self._mask_error(field)
 
     def _mask_error(self, path: _Path) -> ValueError:
@@ -236,42 +241,56 @@ class _HiddenValues:
             "or let update() change or move the objects that it has read, without copying them."
         )
 
-    @_only_warning()
-    def warn_of_kept(self, document: Document) -> None:
-        """Warns of the stored values that stay although the function has returned others. They may be outdated."""
-        layout = _layout_of(self._model)
-        if "validator" not in layout.deep_traits:
-            return
-        kept, after = self._through_json([document, self._after])
-        paths = []
-        for path in _changed_paths(layout, kept, after):
-            given = _value_at(self._after, path)
-            is_converted = isinstance(_value_at(after, path), str) and not isinstance(given, (str, Enum))  # as a time
-            if path[:1] not in ((), ("id",), ("_id",)) and not is_converted and not _find_mask(str(given)):
-                paths.append(path)
-        _warn_of_differences(self._model, self._rules, paths)
-
-    def _restore_unknown(self, document: Document) -> Document:
-        """Gives each object that is still there its unknown fields back."""
-        lost = [path for path in self._before.unknown if self._is_in_changed_array(path, document)]
-        if not lost:
+    def _restore_hidden(self, document: Document) -> Document:
+        """Gives each object that is still there the fields back that the model lacks or excludes."""
+        holders: dict[_Path, list[str]] = defaultdict(list)  # the names of those fields, by their objects' old paths
+        for path in self._before.hidden:
+            if len(path) > 1:  # The document itself never moves.
+                holders[path[:-1]].append(path[-1])
+        if not holders:
             return document
-        after, new_path = self._through_json(self._after), self._path_follower(self._warn_of_reset)
-        values = {}
-        for old in lost:
-            if (path := new_path(old[:-1])) and isinstance(_value_at(document, path), dict):
-                # Another member of a union has other fields.
-                if isinstance(self._new_elements.get(path), (dict, type(self._before.elements.get(old[:-1])))):
-                    if _value_at(after, (*path, old[-1])) is _ABSENT:
-                        values[(*path, old[-1])] = _value_at(self._stored, old)
-        restored = _with_values(document, values)
-        if self._reads_alike(restored, document, self._new):
-            return restored
-        self._warn_of_reset(lost[0][:-1])  # A validator takes such a field for a sign of an old format.
+
+        after, doubts = self._through_json(self._after), set[_Path]()
+        new_path, origins = self._path_follower(doubts.add), {}
+        for old, names in holders.items():
+            if any(isinstance(step, int) for step in old) and not self._is_in_changed_array(old, document):
+                continue
+            if moved := new_path(old):
+                origins[moved] = old
+            elif any(old[:end] in doubts for end in range(len(old) + 1)) and not self._is_given(old, names, after):
+                raise self._hidden_error((*old, names[0]))
+
+        # An object brings its own fields, also if it replaces another one or is now in several places.
+        for path, old in self._same_objects.items():
+            origins[path] = old
+            if path != old:
+                stale = [(*path, name) for name in holders.get(path, ()) if _value_at(after, (*path, name)) is _ABSENT]
+                document = _without_values(document, stale)
+
+        for path, old in origins.items():
+            # Another member of a union has other fields.
+            is_alike = isinstance(self._new_elements.get(path), (dict, type(self._before.elements.get(old))))
+            if old in holders and is_alike and isinstance(_value_at(document, path), dict):
+                names = [name for name in holders[old] if _value_at(after, (*path, name)) is _ABSENT]
+                values = {(*path, name): _value_at(self._stored, (*old, name)) for name in names}
+                document = _with_values(document, values)
         return document
 
-    def _path_follower(self, warn: Callable[[_Path], None]) -> Callable[[_Path], _Path | None]:
-        """Returns a function that tells where a stored value is now, or None. `warn` learns of the doubtful cases."""
+    def _is_given(self, holder: _Path, names: list[str], after: Document) -> bool:
+        """A dict may have these fields itself."""
+        return all(_value_at(after, (*holder, name)) is not _ABSENT for name in names)
+
+    def _hidden_error(self, path: _Path) -> ValueError:
+        field = ".".join([*_rule_path(self._model, path[:-1]), path[-1]])
+        return ValueError(
+            f'The write may lose the stored "{field}", which {self._model.__name__} lacks or excludes, so nothing was '
+            "written. The client cannot tell which element has it. Let update() change the elements in place, use "
+            "patch() with their positions, or use the collection without its model."
+        )
+
+    def _path_follower(self, doubt: Callable[[_Path], None]) -> Callable[[_Path], _Path | None]:
+        """Returns a function that tells where a stored value is now, or None. `doubt` gets the old path of each array
+        whose elements cannot all be followed."""
         before, after = self._through_json([self._before.dump, self._after])
         new_paths = {id(each): path for path, each in self._new_elements.items()}
 
@@ -285,13 +304,13 @@ class _HiddenValues:
             arrays = _value_at(self._stored, array), _value_at(before, array), _value_at(after, path)
             if not isinstance(arrays[2], list):
                 return {}
-            return dict(self._kept_elements(*arrays, array, path, warn))
+            return dict(self._kept_elements(*arrays, array, path, doubt))
 
         def new_path(old: _Path) -> _Path | None:
             if not old:
                 return ()
             if not all(keeps_order(old[:i]) for i, step in enumerate(old) if isinstance(step, int)):
-                warn(old)
+                doubt(old)
                 return None
             if moved := new_paths.get(id(self._before.elements.get(old))):
                 return moved
@@ -306,115 +325,14 @@ class _HiddenValues:
         array = tuple(itertools.takewhile(lambda step: isinstance(step, str), path))
         return _value_at(document, array) is not _value_at(self._stored, array)
 
-    def _warn_of_reset(self, path: _Path) -> None:
-        message = (
-            'update() may reset the fields within "%s" that %s lacks, since it cannot tell which element had them. Add '
-            "them to the model, change the elements in place, or use patch()."
-        )
-        name = self._model.__name__
-        _warn_once(message, ".".join(_without_keys(_layout_of(self._model), path)), name, key=name)
-
-    def _restore_validated(self, document: Document) -> Document:
-        """Returns the document with the hidden values in place of the validators' output, and warns of the others."""
-        layout = _layout_of(self._model)
-        if "validator" not in layout.deep_traits:
-            return document
-        try:
-            before, after = self._through_json([self._before.dump, self._after])
-        except (TypeError, ValueError):  # The function may have replaced a value that JSON cannot hold.
-            return document
-        fields = defaultdict(list)  # All elements of an array share their reads.
-        for value in self._find_all(layout, self._through_json(self._stored), before, after):
-            if self._rules.has_rule(value.path):
-                continue
-            if not _is_blank(value.stored) and _value_at(document, value.path) not in (value.stored, _ABSENT):
-                fields[_without_keys(layout, value.path)].append(value)
-        for values in fields.values():
-            if not self._have_old_format(values):
-                document = self._restore_field(document, values)
-        return document
-
-    def _have_old_format(self, values: list[_HiddenValue]) -> bool:
-        """Tells whether the values mean something else in a document that the model has written, such as euros where
-        it has cents. update() must store their conversion."""
-        written = self._before.dump
-        mixed = _with_values(written, {value.old_path: value.stored for value in values})
-        return not self._reads_alike(mixed, written, self._read(self._stored))
-
-    def _restore_field(self, document: Document, values: list[_HiddenValue]) -> Document:
-        def restored(chosen: list[_HiddenValue]) -> Document:
-            return _with_values(document, {value.path: value.stored for value in chosen})
-
-        # If a stored value would show again, the function's value wins: a cap that is lifted cannot be told from a
-        # lowest price so far. Only a mask is never meant to be stored.
-        masked = [value for value in values if value.is_masked]
-        if masked and self._shown(restored(masked)) is not _ABSENT:
-            document = restored(masked)
-        without, with_all = self._shown(document), self._shown(restored(values))
-        unseen = [
-            each for each in values if _value_at(with_all, each.path) in (each.shown, _value_at(without, each.path))
-        ]
-        if self._reads_alike(restored(unseen), document, self._new):
-            document = restored(unseen)
-        if any(_value_at(document, value.path) != value.stored for value in values):
-            self._warn(values[0].path)
-        return document
-
-    def _find_all(self, layout: _Layout, stored: Any, before: Any, after: Any) -> Iterable[_HiddenValue]:
-        """Like _find(), but also follows the objects that have moved to another field, key or array."""
-        found: dict[_Path, _HiddenValue] = {}
-        followed: set[tuple[_Path, _Path]] = set()  # the old and the new path of each object around a found value
-        keeps_order: dict[_Path, bool] = {}
-
-        def follow(old_path: _Path, path: _Path) -> None:
-            inner = _value_at(stored, old_path), _value_at(before, old_path), _value_at(after, path)
-            inner_layout = functools.reduce(_Layout.child, path, layout)
-            if inner[0] is _ABSENT or not _is_altered(inner_layout, inner[0], inner[1]):
-                return
-            for array in (old_path[:i] for i, step in enumerate(old_path) if isinstance(step, int)):
-                if array not in keeps_order:
-                    keeps_order[array] = self._keeps_order(_value_at(stored, array), _value_at(before, array), array)
-                if not keeps_order[array]:
-                    return self._warn(path)
-            for value in self._find(inner_layout, *inner, old_path, path):
-                found[value.path] = value
-                for up in range(len(value.path) - len(path) + 1):
-                    followed.add((value.old_path[:len(value.old_path) - up], value.path[:len(value.path) - up]))
-
-        follow((), ())
-        old_paths = {id(each): path for path, each in self._before.elements.items() if _value_at(before, path)}
-        for path, each in self._new_elements.items():
-            has_moved = id(each) in old_paths and self._before.elements.get(path) is not each
-            if has_moved and (old_paths[id(each)], path) not in followed:
-                follow(old_paths[id(each)], path)
-        return found.values()
-
-    def _find(
-        self, layout: _Layout, stored: Any, before: Any, after: Any, old_path: _Path, path: _Path
-    ) -> Iterator[_HiddenValue]:
-        """Yields the stored values that the function has got in another form, and has not changed."""
-        if not _is_altered(layout, stored, before):
-            return
-        steps: list[tuple[Any, Any]] = []
-        are_dicts = all(isinstance(each, dict) for each in (stored, before, after))
-        if are_dicts and (before != after or layout.own_fields or stored.keys() == before.keys()):
-            steps = [(name, name) for name in stored if name in before and name in after]
-        elif before == after:
-            yield _HiddenValue(old_path, path, _value_at(self._stored, old_path), before)
-        elif all(isinstance(each, list) for each in (stored, before, after)) and after:
-            steps = self._kept_elements(stored, before, after, old_path, path, self._warn)
-        for old, new in steps:
-            inner = stored[old], before[old], after[new]
-            yield from self._find(layout.child(new), *inner, (*old_path, old), (*path, new))
-
     def _kept_elements(
         self, stored: list[Any], before: list[Any], after: list[Any], old_path: _Path, path: _Path,
-        warn: Callable[[_Path], None],
+        doubt: Callable[[_Path], None],
     ) -> list[tuple[int, int]]:
         """Returns the old and the new position of each element that is still there: as the same object, or else with
         the same values. It never guesses, since an element must not get the hidden values of another."""
         if not self._keeps_order(stored, before, old_path):
-            warn(path)
+            doubt(old_path)
             return []
         objects = {old: self._before.elements.get((*old_path, old)) for old in range(len(before))}
         positions = {id(each): old for old, each in objects.items() if each is not None}
@@ -431,48 +349,17 @@ class _HiddenValues:
             if len(olds) == len(news) or (olds == news[:len(olds)] and after[:len(before)] == before):
                 pairs += zip(olds, news)
         if len(pairs) < len(after) and any(stored[old] != before[old] for old in objects.keys() - dict(pairs).keys()):
-            warn(path)  # A new element may be a changed copy of one that is gone.
+            doubt(old_path)  # A new element may be a changed copy of one that is gone.
         return pairs
 
     def _keeps_order(self, stored: list[Any], before: list[Any], path: _Path) -> bool:
         """Tells whether a read leaves each element of the array in its place. A validator may sort them."""
         if len(stored) != len(before):
             return False
+        if self._before.instance is None or not _layout_of(self._model).alters_values:
+            return True
         rotated = _with_value(self._stored, path, stored[1:] + stored[:1])
         return bool(_value_at(self._shown(rotated), path) == before[1:] + before[:1])
-
-    def _shown(self, document: Document) -> Any:
-        """Returns the JSON of the instance that a read gives, or _ABSENT."""
-        try:
-            return self._through_json(_dump_model(self._read(document)))
-        except Exception as error:  # A validator may raise anything.
-            if _is_from_signal(error):
-                raise
-            return _ABSENT
-
-    def _reads_alike(self, document: Document, other: Document, instance: object) -> bool:
-        """Tells whether each value of the document reads as in the other one, or as the instance has it."""
-        judge = _Judge(instance, self._through_json, lambda: self._read(other))
-        return not judge.wrong_paths(lambda: self._read(document))
-
-    @functools.cached_property
-    def _has_rules_for_all(self) -> bool:
-        """Tells whether the options `derived` and `masked` name all that the validators have altered."""
-        stored, before = self._through_json([self._stored, self._before.dump])
-        altered = list(_changed_paths(_layout_of(self._model), stored, before))
-        return bool(altered) and all(map(self._rules.has_rule, altered))
-
-    @_only_warning()
-    def _warn(self, path: _Path) -> None:
-        if self._has_rules_for_all:
-            return
-        message = (
-            'update() replaces the stored "%s" with what the validators of %s have made of it. To keep stored values '
-            "as they are, name them in the collection's option masked, or use patch(). If they are meant to be "
-            "replaced, name them in derived."
-        )
-        name = self._model.__name__
-        _warn_once(message, ".".join(_without_keys(_layout_of(self._model), path)), name, key=name)
 
 
 def _sorted_json(value: Any) -> str:
@@ -500,15 +387,3 @@ def _common_parts(stored: Any, shown: Any, path: _Path) -> Iterator[_Path]:
     elif isinstance(stored, list) and isinstance(shown, list) and len(stored) == len(shown):
         for index, pair in enumerate(zip(stored, shown)):
             yield from _common_parts(*pair, (*path, index))
-
-
-def _is_altered(layout: _Layout, stored: Any, shown: Any) -> bool:
-    """Compares JSON. It skips the order of an array, defaults, and the fields that a model lacks."""
-    if stored == shown:
-        return False
-    if isinstance(stored, dict) and isinstance(shown, dict) and (layout.own_fields or stored.keys() == shown.keys()):
-        return any(_is_altered(layout.child(name), stored[name], shown[name]) for name in stored if name in shown)
-    if isinstance(stored, list) and isinstance(shown, list) and len(stored) == len(shown):
-        is_reordered = sorted(map(repr, stored)) == sorted(map(repr, shown))
-        return not is_reordered and any(_is_altered(layout.child("*"), *pair) for pair in zip(stored, shown))
-    return True

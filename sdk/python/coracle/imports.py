@@ -3,6 +3,7 @@ The attempts are numbered, so that an abandoned one cannot undo later writes."""
 
 from __future__ import annotations
 
+import functools
 import time
 from collections.abc import Awaitable, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
@@ -10,21 +11,23 @@ from typing import Any, NamedTuple
 from .arguments import _name, _query, _segment, _wrong
 from .attempts import _new_attempt_id
 from .clock import _backoff_seconds, _new_id
-from .cluster import _MINIMAL, _Cluster
-from .documents import _document, _with_rules
+from .cluster import _Cluster
 from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _unavailable
 from .field_rules import _FieldRules
 from .fields_since import _FieldsSince
-from .ids import _get_by_ids
-from .lists import _Pages
+from .filters import _encode_filter
 from .matches import _collection_path
-from .merges import _Merge, _with_result
-from .models import _dump_model, _is_model
-from .patches import _EncodedPatch, _has_change
+from .merges import _Merge
+from .model_patches import _patch_between
+from .model_writes import _GivenDocument
+from .models import _is_model
+from .queries import _Query
+from .rewrites import _Rewrite, _Rewriter
 from .serial_ids import _provisional_id, _reserve_ids
 from .silence import _Silence
+from .sqlmodels import _give_sql_id, _is_sql_table
 from .timestamps import _without_unset_timestamps
-from .values import _THROUGH_JSON, _Encoded, _parse_exactly, _stringify
+from .values import _Encoded, _parse_exactly, _stringify
 
 _BATCH_LINES_MAX, _BATCH_CHARACTERS_MAX = 1000, 512 * 1024
 
@@ -34,8 +37,15 @@ class _Line(NamedTuple):
     id: str | int
     text: str
     has_new_id: bool  # The client has made the id, so no other document can have it.
-    is_patch: bool = False  # The text is a JSON patch, since a merging import cannot store null.
     is_given_id: bool = True
+
+
+class _Dependent(NamedTuple):
+    """A document whose result depends on the stored one."""
+
+    number: int
+    given: _GivenDocument
+    merge: _Merge | None
 
 
 async def _import(
@@ -43,57 +53,110 @@ async def _import(
 ) -> list[str | int]:
     if not isinstance(documents, Iterable) or isinstance(documents, (str, bytes, Mapping, Awaitable)):
         raise _wrong("The argument of add_all()", documents, "a list or another iterable of documents")
-    lines: list[_Line] = []
-    dependent: list[tuple[_Line, _Merge | Document]] = []  # These lines depend on their stored documents.
+    job, of_sqlmodel = _Import(db, collection, rules, options), {}
     for number, each in enumerate(documents):  # Each is encoded at once, since a generator may reuse its document.
-        provisional = await _provisional_id(db, collection, rules, each) if rules.model else None
-        body = _without_unset_timestamps(type(each), _document(db, rules, each, provisional))
-        existing = None if body.get("id") is None else options["existing"]
-        line = _encode_line(db, number, body if existing == "merge" or provisional else _with_rules(db, rules, body))
-        lines.append(line._replace(is_given_id=False) if body.get("id") is None else line)
-        if existing == "merge" and _is_model(type(each)):
-            dependent.append((line, _Merge(rules.model, each, body, _THROUGH_JSON[db._time_format])))
-        elif existing == "replace" and rules.masked:
-            dependent.append((line, _dump_model(body)))
-    found = await _get_by_ids(db, collection, [line.id for line, _ in dependent], lambda query: _Pages(db, query).all())
-    earlier: Document = {}  # A document may be merged into one that the same call stores.
-    for (line, given), stored in zip(dependent, found):
-        stored = earlier.get(str(line.id)) or stored or {}
-        if isinstance(given, _Merge):
-            patch, merged = given.into(stored)
-            earlier[str(line.id)] = _with_rules(db, rules, merged, stored=stored)
-            body = _with_result(patch, merged, earlier[str(line.id)])
-        else:
-            body = _with_rules(db, rules, given, stored=stored)
-        if _has_change(body):
-            text = _stringify(_EncodedPatch(body).body, db._time_format)
-            lines[line.number] = line._replace(text=text, is_patch=True)
-        else:
-            lines[line.number] = _encode_line(db, line.number, body)
-    return await _Import(db, collection, rules, options, lines).run()
+        await job.add(each)
+        if _is_sql_table(type(each)):
+            of_sqlmodel[number] = each
+    ids = await job.run()
+    for number, instance in of_sqlmodel.items():
+        _give_sql_id(instance, ids[number])
+    return ids
 
 
 class _Import:
-    def __init__(
-        self, db: _Cluster, collection: str, rules: _FieldRules, options: Document, lines: list[_Line]
-    ) -> None:
-        self._db, self._collection, self._rules = db, collection, rules
+    """An import has no conditions. So if a model needs the stored documents, only the new ones are imported, and a
+    _Rewriter writes the others."""
+
+    def __init__(self, db: _Cluster, collection: str, rules: _FieldRules, options: Document) -> None:
+        self._db, self._collection, self._rules, self._existing = db, collection, rules, options["existing"]
+        self._reads_first = bool(rules.model and self._existing) and (self._existing == "merge" or not rules.is_plain)
         self._path = _collection_path(collection)
-        self._url = self._path + _query(**options)
-        self._patch_query = _query(**{**options, "existing": None, "create": True})
-        self._lines = lines
-        self._ids: list[str | int | None] = [None] * len(self._lines)  # The ids of the documents that are stored.
+        self._url = self._path + _query(**{**options, "existing": None if self._reads_first else self._existing})
+        self._lines: list[_Line] = []
+        self._ids: list[str | int | None] = []  # The ids of the documents that are stored.
         self._failures: list[Document] = []
         self._missing_parents: dict[int, str] = {}  # Each of these lines refers to a missing id of this collection.
         self._in_doubt: set[int] = set()  # An attempt may have stored these lines.
         self._change = f"change={_new_id()}"  # With this id, an undo takes all batches back together.
         self._attempt_id, self._fields_since = _new_attempt_id(), _FieldsSince()
 
+        self._dependents: dict[str, list[_Dependent]] = {}  # by their ids; the last line of each is sent for all
+        self._rewrites: dict[int, _Rewrite] = {}  # The documents of these lines are stored already.
+        self._unnumbered: dict[int, _GivenDocument] = {}  # These lines may derive a value from a serial id.
+        expiry = {name: value for name, value in options.items() if name != "existing"}
+        self._rewriter = _Rewriter(db, _Query(collection, _encode_filter({}), {}), expiry, self._change)
+
+    async def add(self, document: object) -> None:
+        db, rules, number = self._db, self._rules, len(self._lines)
+        given = _GivenDocument(db, rules, document)
+        has_id = given.fields.get("id") is not None
+        provisional = await _provisional_id(db, self._collection, rules, given.fields) if rules.model else None
+        if rules.model:  # A table adds the same fields to each document.
+            await given.ask_table(self._collection, provisional, checks_extra=number == 0)
+
+        merges_instance = self._existing == "merge" and _is_model(type(document))
+        if is_dependent := has_id and (self._reads_first or merges_instance):
+            given.fields = dict(_without_unset_timestamps(type(document), given.fields))
+        body = given.fields if is_dependent else _without_unset_timestamps(type(document), given.body(provisional))
+        line = _encode_line(db, number, body)
+        self._lines.append(line if has_id else line._replace(is_given_id=False))
+        self._ids.append(None)
+        if is_dependent:
+            merge = _Merge(document, given.fields) if self._existing == "merge" else None
+            self._dependents.setdefault(str(line.id), []).append(_Dependent(number, given, merge))
+        elif rules.derived and not has_id:
+            self._unnumbered[number] = given
+
+    async def _prepare_dependents(self) -> None:
+        rows = await self._rewriter.read(self._dependents)
+        for id, dependents in self._dependents.items():
+            last = dependents[-1].number
+            if not self._reads_first:  # Without a model, the node merges. It must only not get the unset fields.
+                stored = rows[id]["document"] if id in rows else {}
+                for number, given, merge in dependents:
+                    self._lines[number] = _encode_line(self._db, number, merge.as_patch(stored) if merge else {})
+                    stored = {**given.fields, **stored}
+            elif id in rows:
+                self._rewrites[last] = self._rewriter.prepare(id, rows[id], functools.partial(self._write_for, id))
+            else:
+                self._lines[last] = _encode_line(self._db, last, self._result_for(id, None))
+        if not self._reads_first:
+            self._dependents.clear()
+
+    def _result_for(self, id: str, stored: Document | None) -> Document:
+        """A document may be merged into one that the same call stores."""
+        for _, given, merge in self._dependents[id]:
+            stored = given.merged_into(id, stored, merge) if merge else given.body(id, stored)
+        assert stored is not None
+        return stored
+
+    def _write_for(self, id: str, stored: Document | None) -> tuple[str, object]:
+        """A merge is a patch, since it keeps the document's time to live."""
+        result = self._result_for(id, stored)
+        if stored is not None and self._existing == "merge":
+            return "patch", _patch_between(self._db, stored, result)
+        return "put", result
+
+    def _note_rewrite(self, id: str, error: CoracleError | None) -> None:
+        line = self._lines[self._dependents[id][-1].number]
+        if error:
+            self._note_failure(line, error.problem)
+        else:
+            self._note_stored(line)
+
+    def _note_stored(self, line: _Line) -> None:
+        self._ids[line.number] = line.id
+        for each in self._dependents.get(str(line.id), ()):
+            self._ids[each.number] = self._lines[each.number].id
+
     async def run(self) -> list[str | int]:
+        await self._prepare_dependents()
+        replaced = {each.number for dependents in self._dependents.values() for each in dependents[:-1]}
         try:
             if self._collection in self._db._schema_kinds.serial:
                 await self._give_numbers()
-            await self._send(range(len(self._lines)))
+            await self._send([number for number in range(len(self._lines)) if number not in replaced])
             await self._repeat_orphans()
         except CoracleError as error:
             error.problem.update(ids=self._ids, failures=self._failures)
@@ -120,7 +183,10 @@ class _Import:
         if first is None:
             return False
         for id, line in enumerate(lines, first):
-            body = _with_rules(self._db, self._rules, {**_parse_exactly(line.text.encode()), "id": id})
+            if given := self._unnumbered.get(line.number):
+                body = _without_unset_timestamps(self._rules.model, {**given.body(id), "id": id})
+            else:
+                body = {**_parse_exactly(line.text.encode()), "id": id}
             self._lines[line.number] = _encode_line(self._db, line.number, body)._replace(is_given_id=False)
             self._in_doubt.discard(line.number)
         return True
@@ -154,35 +220,23 @@ class _Import:
             if self._missing_parents == parents:
                 return
 
-    async def _send(self, numbers: Iterable[int]) -> None:
-        for batch in self._batches(numbers):
-            await (self._patch(batch[0]) if batch[0].is_patch else self._store(batch))
+    async def _send(self, numbers: list[int]) -> None:
+        for batch in self._batches(number for number in numbers if number not in self._rewrites):
+            await self._store(batch)
+        rewrites = [self._rewrites[number] for number in numbers if number in self._rewrites]
+        await self._rewriter.send(rewrites, self._note_rewrite)
 
     def _batches(self, numbers: Iterable[int]) -> Iterator[list[_Line]]:
         batch: list[_Line] = []
         size = 0
         for line in (self._lines[number] for number in numbers):
-            if line.is_patch and batch:
-                yield batch
-                batch = []
             batch.append(line)
             size += len(line.text)
-            if line.is_patch or len(batch) == _BATCH_LINES_MAX or size >= _BATCH_CHARACTERS_MAX:
+            if len(batch) == _BATCH_LINES_MAX or size >= _BATCH_CHARACTERS_MAX:
                 yield batch
                 batch, size = [], 0
         if batch:
             yield batch
-
-    async def _patch(self, line: _Line) -> None:
-        url = f"{self._path}/{_segment(line.id)}{self._patch_query}"
-        headers = self._fields_since.headers(_MINIMAL["Prefer"], self._change)
-        try:
-            self._fields_since.note(await self._db._request("PATCH", url, _Encoded(line.text), headers=headers))
-            self._ids[line.number] = line.id
-        except CoracleError as error:
-            if isinstance(error, Unavailable) or error.status in (401, 403):  # These end a batch too.
-                raise
-            self._note_failure(line, error.problem)
 
     def _note_failure(self, line: _Line, result: Document) -> None:
         problem = {name: result.get(name) for name in ("status", "code", "detail")}
@@ -223,7 +277,12 @@ class _Import:
                     again.append(line)
                     cause = CoracleError({"detail": "A document was not stored.", **result})
                 elif result["status"] < 300 or await self._was_stored_before(line, result):
-                    self._ids[line.number] = line.id
+                    self._note_stored(line)
+                elif result["code"] == "document_exists" and (id := str(line.id)) in self._dependents:
+                    # Another client has created it since the read. _send() goes on with the rewrites.
+                    row = (await self._rewriter.read([id])).get(id)
+                    make = functools.partial(self._write_for, id)
+                    self._rewrites[line.number] = self._rewriter.prepare(id, row, make)
                 elif self._needs_number(line, result):
                     unnumbered[line] = result
                 else:

@@ -11,12 +11,11 @@ from .field_rules import _rules_of
 from .filters import _encode_relation, _filtered_collections
 from .loading import _load_document
 from .models import _is_model
-from .names import _filter_paths, _listed_paths, _sort_paths, _unstored_names
+from .names import _listed_paths, _require_query_names, _sort_paths
 from .projections import _Projection, _projection, _without_unread
 from .relationships import _load_with_relationships, _relationship_parts, _without_links
 from .sqlmodels import _is_sql_table
 from .values import _TimeFormat
-from .warning_checks import _only_warning
 
 _Relationships = Union[list[str], tuple[str, ...]]
 Join = Union[Mapping[str, Mapping[str, Any]], _Relationships]
@@ -70,9 +69,8 @@ def _encode_join(model: Any, join: object, time_format: _TimeFormat) -> Document
         part["limit"] = _optional_count("limit", given.get("limit"))
         if given.get("join") is not None:
             part["join"] = _encode_join(related, given["join"], time_format)
-        with _only_warning():  # of aliases
-            _unstored_names(model if kind == "one" else related, _listed_paths(part["by"]))
-            _unstored_names(related, [*_filter_paths(part.get("filter", {})), *_sort_paths(part["sort"])])
+        _require_query_names(model, _listed_paths(part["by"] if kind == "one" else None))
+        _require_query_names(related, ordered=_sort_paths(part["sort"]))
         parts[name] = {option: value for option, value in part.items() if value is not None}
     return parts
 

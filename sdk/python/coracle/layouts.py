@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import dataclasses
 import functools
+import inspect
+import types
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from typing import Any, Literal, NamedTuple, get_args, get_origin, get_type_hints
@@ -19,7 +21,15 @@ _ABSENT: Any = object()
 
 # These traits can make a read differ from the instance. A "raw validator" gets the JSON before it is
 # converted. An "unstored input" is an excluded field or an InitVar.
-_Trait = Literal["validator", "raw validator", "serializer", "union", "unstored input"]
+_Trait = Literal["validator", "raw validator", "serializer", "union", "unstored input", "constraint"]
+
+# The keys of a core schema or its configuration that limit a value, and those that change one.
+_CONSTRAINTS = (
+    "gt", "ge", "lt", "le", "multiple_of", "min_length", "max_length", "pattern", "max_digits", "decimal_places",
+    "now_op", "tz_constraint", "str_min_length", "str_max_length",
+)
+_NORMALIZATIONS = ("strip_whitespace", "to_lower", "to_upper")
+_TEMPORAL_KINDS = ("datetime", "date", "time", "timedelta")
 
 
 class _Field(NamedTuple):
@@ -27,7 +37,6 @@ class _Field(NamedTuple):
     stored: str
     inputs: list[_Path]  # The model reads the first of these that a document has. A computed field has none.
     layout: _Layout
-    defaults_to_none: bool = True
     tags: list[Any] | None = None  # the values of a Literal
     is_excluded: bool = False
     is_argument: bool = True  # A read sets a dataclass's field(init=False) after __post_init__().
@@ -52,6 +61,7 @@ class _Layout:
         self.extra = "ignore"  # or "allow" or "forbid"
         self.traits: set[_Trait] = set()
         self.sql_table: type | None = None  # its class, if that is a table of SQLModel
+        self.is_text_duration = False  # It is stored as text such as "PT9S", which does not sort by its length.
         self._children: dict[object, _Layout] = {}
 
     def add_validator(self, is_raw: bool) -> None:
@@ -91,6 +101,34 @@ class _Layout:
         return [layout.sql_table for layout in self._reach(True) if layout.sql_table]
 
     @functools.cached_property
+    def alters_values(self) -> bool:
+        """Tells whether the program's code may show another value than the stored one."""
+        return not self.deep_traits.isdisjoint(("validator", "serializer"))
+
+    @functools.cached_property
+    def forbids_extra(self) -> bool:
+        return any(layout.extra == "forbid" for layout in self._reach(True))
+
+    @functools.cached_property
+    def is_plain(self) -> bool:
+        """Tells whether the types of its fields say all about the model."""
+        return self.deep_traits <= {"union"} and not self.forbids_extra
+
+    @functools.cached_property
+    def reads_own_values(self) -> bool:
+        """Tells whether it reads a dump with Python's times and numbers just as it reads that dump's JSON."""
+        return not (self.is_ambiguous or self.alters_values or self.sql_table or self.kind == "dataclass")
+
+    @functools.cached_property
+    def has_text_durations(self) -> bool:
+        return any(layout.is_text_duration for layout in self._reach(True))
+
+    def may_be_text_duration(self) -> bool:
+        """A serializer around the duration may write a number."""
+        choices = list(self._reach(False))
+        return any(each.is_text_duration for each in choices) and all("serializer" not in x.traits for x in choices)
+
+    @functools.cached_property
     def is_ambiguous(self) -> bool:
         """Tells whether a document can be misread even without validators. Only pydantic drops the fields of a
         subclass on purpose, so any class within a dataclass counts."""
@@ -106,11 +144,6 @@ class _Layout:
     @functools.cached_property
     def has_renamed(self) -> bool:
         return any(field.is_renamed for field in self.deep_fields)
-
-    @functools.cached_property
-    def serializes_renamed(self) -> bool:
-        renamed = [field.layout for field in self.deep_fields if field.is_renamed]
-        return "serializer" in _Layout(renamed).deep_traits
 
     @functools.cached_property
     def has_unstored_names(self) -> bool:
@@ -195,27 +228,49 @@ def _layout_of_hint(hint: Any, known: dict[Any, _Layout]) -> _Layout:
         by_name = cls.__config__.allow_population_by_field_name
         for name, field in cls.__fields__.items():
             inputs: list[_Path] = [(field.alias,), (name,)] if by_name else [(field.alias,)]
-            is_none = not field.required and field.default is None and not field.default_factory
             inner, is_excluded = _layout_of_old_field(field, known), getattr(field.field_info, "exclude", None) is True
-            layout.fields.append(_Field(name, field.alias, inputs, inner, is_none, is_excluded=is_excluded))
+            layout.fields.append(_Field(name, field.alias, inputs, inner, is_excluded=is_excluded))
         layout.extra = cls.__config__.extra
         has_init = any("__init__" in vars(each) for each in cls.__mro__[:-1] if not _is_of_pydantic(each))
         if has_init or cls.__pre_root_validators__ or cls.__post_root_validators__:
             layout.add_validator(has_init or bool(cls.__pre_root_validators__))
         if getattr(cls, "__exclude_fields__", None):  # since pydantic 1.9
             layout.traits.add("unstored input")
+        if any(getattr(cls.__config__, f"anystr_{name}", False) for name in ("strip_whitespace", "lower", "upper")):
+            layout.add_validator(False)
+        if cls.__config__.min_anystr_length or cls.__config__.max_anystr_length:
+            layout.traits.add("constraint")
+        if cls.__config__.json_encoders:
+            layout.traits.add("serializer")
     else:
         hints = _known_hints(cls)
         for field in dataclasses.fields(cls):
             name, inner = field.name, _layout_of_hint(hints.get(field.name), known)
-            layout.fields.append(_Field(name, name, [(name,)], inner, field.default is None, is_argument=field.init))
+            layout.fields.append(_Field(name, name, [(name,)], inner, is_argument=field.init))
         layout.kind = "dataclass"
         is_validated = hasattr(cls, "__pydantic_validator__") or hasattr(cls, "__pydantic_model__")
-        if is_validated or hasattr(cls, "__post_init__"):
+        if is_validated or hasattr(cls, "__post_init__") or _has_own_assignments(cls):
             layout.add_validator(is_validated)
         if any(each is dataclasses.InitVar or isinstance(each, dataclasses.InitVar) for each in hints.values()):
             layout.traits.add("unstored input")
     return layout
+
+
+def _has_own_assignments(cls: Any) -> bool:
+    """Tells whether the program's code gets the values of a dataclass. A generated method has no file."""
+    codes = [getattr(method, "__code__", None) for method in (cls.__init__, cls.__setattr__)]
+    attributes = [inspect.getattr_static(cls, field.name, None) for field in dataclasses.fields(cls)]
+    return any(code and code.co_filename != "<string>" for code in codes) or any(
+        hasattr(each, "__set__") and not isinstance(each, types.MemberDescriptorType) for each in attributes
+    )
+
+
+def _has_own_init(cls: Any) -> bool:
+    """Takes a model of pydantic 2. SQLModel has a constructor, and SQLAlchemy wraps that of each table."""
+    init = cls.__init__
+    while hasattr(init, "_sa_original_init"):
+        init = init._sa_original_init
+    return str(getattr(init, "__module__", "")).partition(".")[0] not in ("pydantic", "sqlmodel", "sqlalchemy")
 
 
 def _known_hints(cls: type) -> dict[str, Any]:
@@ -240,6 +295,11 @@ def _layout_of_old_field(field: Any, known: dict[Any, _Layout]) -> _Layout:
         layout.add_validator(validator.pre)
     if hasattr(field.type_, "__get_validators__") and not (_is_model(field.type_) or _is_of_pydantic(field.type_)):
         layout.add_validator(True)
+    for cls in (field.type_, field.outer_type_):  # pydantic makes a class of a field's constraints.
+        if hasattr(cls, "__get_validators__") and not (_is_model(cls) or _is_model(get_origin(cls))):
+            layout.traits.add("constraint")
+            if any(getattr(cls, name, None) for name in (*_NORMALIZATIONS, "curtail_length")):
+                layout.add_validator(False)
     return layout
 
 
@@ -253,11 +313,7 @@ class _CoreSchema:
         kind, cls, config = schema.get("type"), schema.get("cls"), schema.get("config", config)
         layout = self._definition(schema["ref"]) if "ref" in schema else _Layout()
         layout.kind = kind
-        is_raw = kind in ("function-before", "function-wrap", "function-plain") or bool(schema.get("custom_init"))
-        if is_raw or kind == "function-after" or schema.get("post_init"):
-            layout.add_validator(is_raw)
-        if "serialization" in schema:
-            layout.traits.add("serializer")
+        self._note_traits(layout, schema, config)
         if kind in ("union", "tagged-union", "json-or-python"):
             layout.traits.add("union")
         self._inner(schema, config, "definitions")
@@ -282,6 +338,27 @@ class _CoreSchema:
             layout.options = self._inner(schema, config, *keys)
         return layout
 
+    def _note_traits(self, layout: _Layout, schema: Any, config: Any) -> None:
+        kind, cls = schema.get("type"), schema.get("cls")
+        has_init = bool(schema.get("custom_init")) and _has_own_init(cls)
+        is_raw = kind in ("function-before", "function-wrap", "function-plain") or has_init
+        # pydantic's own hook for private attributes sets no field.
+        hook = getattr(getattr(cls, "model_post_init", None), "__name__", "")
+        has_hook = schema.get("post_init") and hook != "init_private_attributes"
+        normalizes = kind == "str" and any(schema.get(name, config.get(f"str_{name}")) for name in _NORMALIZATIONS)
+        if is_raw or kind == "function-after" or has_hook or normalizes:
+            layout.add_validator(is_raw)
+        if any(name in schema or (kind == "str" and name in config) for name in _CONSTRAINTS):
+            layout.traits.add("constraint")
+
+        # pydantic does not read all forms that these options write.
+        is_encoded = kind == "bytes" and config.get("ser_json_bytes", "utf8") != "utf8"
+        is_scaled = kind in _TEMPORAL_KINDS and config.get("ser_json_temporal") == "milliseconds"
+        if "serialization" in schema or is_encoded or is_scaled:
+            layout.traits.add("serializer")
+        forms = config.get("ser_json_temporal", "iso8601"), config.get("ser_json_timedelta", "iso8601")
+        layout.is_text_duration = kind == "timedelta" and set(forms) == {"iso8601"} and "serialization" not in schema
+
     def _definition(self, ref: str) -> _Layout:
         return self._known.setdefault((self._model, ref), _Layout())
 
@@ -302,24 +379,8 @@ class _CoreSchema:
         schema = field["schema"]["schema"] if field["schema"]["type"] == "default" else field["schema"]
         tags = [getattr(tag, "value", tag) for tag in schema["expected"]] if schema["type"] == "literal" else None
         stored = field.get("serialization_alias") or name
-        is_none = field["schema"].get("default", _ABSENT) is None or field.get("required") is False
         layout, is_excluded = self.layout(field["schema"], config), bool(field.get("serialization_exclude"))
-        return _Field(name, stored, list(map(tuple, paths)), layout, is_none, tags, is_excluded)
-
-
-def _unknown_paths(layout: _Layout, value: Any, path: _Path = ()) -> Iterator[_Path]:
-    """Yields the paths of the stored fields that the model lacks."""
-    if not layout.deep_fields:
-        return
-    if isinstance(value, list):
-        for index, inner in enumerate(value):
-            yield from _unknown_paths(layout.child("*"), inner, (*path, index))
-    elif isinstance(value, dict):
-        for name, inner in value.items():
-            if not layout.named(name) and layout.hides(name):
-                yield (*path, name)
-            else:
-                yield from _unknown_paths(layout.child(name), inner, (*path, name))
+        return _Field(name, stored, list(map(tuple, paths)), layout, tags, is_excluded)
 
 
 def _value_at(value: Any, path: _Path) -> Any:
@@ -348,6 +409,22 @@ def _with_values(document: Document, values: dict[_Path, Any]) -> Document:
     for path, value in values.items():
         document = _with_value(document, path, value)
     return document
+
+
+def _without_values(document: Document, paths: Iterable[_Path]) -> Document:
+    """Returns a copy that lacks these fields of objects."""
+    for path in paths:
+        if isinstance(holder := _value_at(document, path[:-1]), dict):
+            document = _with_value(document, path[:-1], {name: holder[name] for name in holder if name != path[-1]})
+    return document
+
+
+def _with_missing_fields(given: Any, complete: Any) -> Any:
+    if isinstance(given, list) and isinstance(complete, list) and len(given) == len(complete):
+        return list(map(_with_missing_fields, given, complete))
+    if not (isinstance(given, dict) and isinstance(complete, dict) and complete):
+        return given
+    return {**complete, **{name: _with_missing_fields(value, complete.get(name)) for name, value in given.items()}}
 
 
 def _as_input(layout: _Layout, value: Any) -> Any:

@@ -9,8 +9,7 @@ from .cluster import _Cluster
 from .errors import Document
 from .fields_since import _FieldsSince
 from .matches import _LONG_PAGE_MAX, _PAGE_MAX, _collection_path, _fetch_changes, _fetch_page
-from .names import _check_computed, _listed_paths
-from .patches import _pointer
+from .names import _listed_paths
 from .queries import Page, _Query
 
 _COSTLY_FACTOR = 4  # A page is costly if the node examines so many documents for each that it returns.
@@ -56,8 +55,6 @@ class _Pages:
         return Page(documents, result.get("count", 0))
 
     async def _next(self, fetch: Callable[[_Query], Awaitable[Document]] | None = None) -> Page[Any]:
-        if self._query.unstored and not self._position:
-            await _check_computed(self._db, self._query.collection, self._query.unstored)
         query = self.next_query()
         return self.take(await (fetch(query) if fetch else _fetch_page(self._db, query, self._fields_since)))
 
@@ -113,29 +110,10 @@ class _DistinctPages(_Pages):
         return is_new
 
 
-async def _check_unstored(db: _Cluster, query: _Query) -> None:
-    """Refuses a change by filter that would miss a field of its model. Only documents that have the alias are read,
-    and the first of them ends the search unless it has both names."""
-    await _check_computed(db, query.collection, query.unstored)
-    for name in query.unstored:
-        if name.stored:
-            parameters = {"q": query.parameters.get("q"), "search": query.parameters.get("search"), "count": False}
-            selection = query.selection.with_field(_pointer([*name.parents, name.stored]))
-            if name.is_removed:  # If a document has both names, the patch is taken for a cleanup of the stray one.
-                both = selection.with_field(_pointer([*name.parents, name.name]))
-                if (await _Pages(db, _Query(query.collection, both, parameters, limit=1)).all()).documents:
-                    continue
-            pages = _Pages(db, _Query(query.collection, selection, parameters), 100)
-            while not pages.is_complete:
-                for document in (await pages._next()).documents:
-                    name.check(document)
-
-
 async def _follow(db: _Cluster, query: _Query, since: str | None) -> AsyncIterator[Changes]:
     """The first batch comes at once, even if it is empty, since its position tells where the changes begin."""
     is_first = is_quiet = True
     fields_since = _FieldsSince()
-    await _check_computed(db, query.collection, query.unstored)
     while True:
         if is_quiet:  # A node that is cut off reports no changes, and no error either.
             await _find_current_node(db, query.collection, lane="poll")

@@ -12,7 +12,6 @@ from .errors import CoracleError, Document, _is_outage, _log
 from .fields_since import _FieldsSince
 from .lists import _find_current_node
 from .matches import _fetch_changes
-from .names import _check_computed
 from .queries import Collation, _order, _Query
 from .watch import _POLL_SECONDS, _Notice, _Watch
 from .windows import _read_window
@@ -64,7 +63,6 @@ async def _live_window(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
     try:
         while True:
             try:
-                await _check_computed(db, query.collection, query.unstored)
                 rows = await _read_window(db, query, fields_since)
             except CoracleError as error:
                 if not _is_outage(error):
@@ -92,7 +90,6 @@ async def _live(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
     earliest = ""  # A document that was passed over may match until this position, so no earlier state is shown.
     notice: _Notice | None = _Notice()
     watch: _Watch | None = None
-    await _check_computed(db, query.collection, query.unstored)
     try:
         while True:
             if notice and notice.end != since and not _is_earlier(notice.end, since):

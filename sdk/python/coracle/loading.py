@@ -15,10 +15,10 @@ from decimal import Decimal
 from enum import Enum
 from typing import Any, Final, Literal, TypeVar, Union, get_args, get_origin, get_type_hints
 
-from .errors import Document, _warn_once
+from .errors import Document
 from .layouts import _as_input, _layout_of
 from .models import _dump_model, _is_model, _key_text, _pydantic_dumps, _with_own_forms
-from .sqlmodels import _load_sql_table
+from .sqlmodels import _converted_column, _load_sql_table
 
 _UNIONS = (Union, getattr(types, "UnionType", Union))  # Python 3.9 has no `int | None`.
 _ARRAYS: dict[Any, type] = {
@@ -55,16 +55,19 @@ def _load_document(model: Any, document: Any, is_partial: bool = False) -> Any:
     return _load_pydantic(model, document, is_partial=is_partial)
 
 
-def _load_pydantic(model: Any, value: Any, is_lenient: bool = True, is_partial: bool = False) -> Any:
+def _load_pydantic(model: Any, value: Any, is_partial: bool = False) -> Any:
     if not hasattr(model, "model_validate"):
         return model.parse_obj(value)
     layout = _layout_of(model)
     renamed = _as_input(layout, value)
     if layout.sql_table:
         return _load_sql_table(model, renamed, is_partial)
-    if layout.deep_sql_tables:
-        message = "SQLModel does not validate %s within %s, so a date is read as text. Nest a class without table=True."
-        _warn_once(message, layout.deep_sql_tables[0].__name__, model.__name__, key=model.__name__)
+    for table in layout.deep_sql_tables:
+        if name := _converted_column(table):
+            raise TypeError(
+                f'SQLModel does not validate {table.__name__} within {model.__name__}, so its "{name}" would have the '
+                "wrong type. Nest a class without table=True."
+            )
     if layout.mixes_days_and_times:  # Only from JSON does pydantic read a day as a date, and not as midnight.
         with suppress(TypeError, ValueError):
             return model.model_validate_json(json.dumps(renamed, default=str))
@@ -75,12 +78,6 @@ def _load_pydantic(model: Any, value: Any, is_lenient: bool = True, is_partial: 
     except (TypeError, ValueError) as error:
         with suppress(TypeError, ValueError):  # Some types are read only from JSON, such as a key that is a number.
             return model.model_validate_json(json.dumps(renamed))
-        if is_lenient and layout.serializes_renamed:
-            with suppress(TypeError, ValueError):  # A serializer may write something that was never meant to be read.
-                instance = model.model_validate(value, strict=False)
-                message = "%s ignores the stored fields that have an alias, since one of them does not fit."
-                _warn_once(message, model.__name__, key=model.__name__)
-                return instance
         raise error
 
 

@@ -9,13 +9,13 @@ from enum import Flag
 from typing import Any, Protocol, Union
 
 from .arguments import _flag, _wrong
+from .calls import _checks_options
 from .defaults import _DeclaredField, _TableRules
 from .errors import Document, _log
 from .keywords import _has_table_keywords, _removed_names
 from .layouts import _ABSENT, _layout_of
 from .models import _is_model
 from .patterns import _correct_patterns, _pattern_uses, _PatternUses
-from .warning_checks import _only_warning
 
 
 class _Model(Protocol):
@@ -33,31 +33,31 @@ class _OldModel(Protocol):
 Schema = Union[Mapping[str, Any], bool, _Model, _OldModel]
 
 
-def json_schema(
-    model: _Model | _OldModel, *, table: bool = True, strict: bool = False, store_excluded: bool = False
-) -> Document:
+@_checks_options
+def json_schema(model: _Model | _OldModel, *, table: bool = True, strict: bool = False) -> Document:
     """Returns the JSON Schema that schema() sends for a table, and logs the client's warnings. With table=False, it
-    is the one for a plain or a `strict` schema. `store_excluded` is the option of db.collection().
+    is the one for a plain or a `strict` schema.
 
     Tables and strict schemas use the stored names. A plain schema uses the names that pydantic accepts as input, such
     as a `validation_alias`. All use pydantic's input types, except that a table refuses a `Decimal` as text. If your
     documents have other names or types, edit the result. A table also checks `max_digits` and `decimal_places`. It
     stores a `NaiveDatetime` as text, any integer for a `Flag`, and any value for a field with `SkipJsonSchema`.
 
-    A table does not get these defaults, and each causes a warning:
-    - A value with a date, a time, this year, or a number within 400 days of the Unix time. It may come from the clock,
-      so the field is required. Values of an Enum or Literal count as constants.
+    A table does not get these defaults. The field is required instead, and the client warns. If the field is Optional,
+    the call raises a ValueError, since a table would store null in it.
+    - A value with a date, a time, a year from 2026 to 2099, or a Unix time in these years that is no round number. It
+      may come from the clock. Values of an Enum or Literal count as constants.
     - The default of a field that a model with extra="allow" also reads under another name. It would hide that value.
     - The default of a field whose name is a string in a before-validator or __init__, since the model may derive it.
       The client cannot see a name in a variable or another function. Store such values with update() before you fill.
-    - The default of an id with the alias _id. Filter on id, since _id lacks a generated id.
-    - default_factory=datetime.utcnow or datetime.now, whose times have no zone and are refused. Use CreatedAt, or
+
+    A table refuses the values of these defaults, and the client warns:
+    - default_factory=datetime.utcnow or datetime.now, whose times have no zone. Use CreatedAt, or
       `lambda: datetime.now(UTC)`.
     - `name: str = None` in pydantic 2. Write Optional[str]."""
     if not _has_json_schema(model):
         raise _wrong("The model", model, "a model of pydantic")
-    rules = _TableRules(model, bool(_flag("store_excluded", store_excluded)))
-    schema, warnings = _schema_of_model(model, rules, bool(_flag("table", table)), bool(_flag("strict", strict)))
+    schema, warnings = _schema_of_model(model, bool(_flag("table", table)), bool(_flag("strict", strict)))
     for sentence in warnings:
         _log.warning("%s", sentence)
     return schema
@@ -76,9 +76,11 @@ def _stores_other_names(model: object) -> bool:
     return any(field.inputs and field.inputs[0] != (field.stored,) for field in fields)
 
 
-def _schema_of_model(model: Any, rules: _TableRules, is_table: bool, is_strict: bool) -> tuple[Document, list[str]]:
+def _schema_of_model(model: Any, is_table: bool, is_strict: bool) -> tuple[Document, list[str]]:
     """Returns the schema and the warnings."""
-    patterns = None
+    if not is_table and _is_model(model) and _has_table_keywords(model):
+        raise ValueError("Serial, renamed_from() and removed_fields() work only in a table. Pass table=True.")
+    rules, patterns = _TableRules(model), None
     if _is_old_model(model) and (is_table or not hasattr(model, "model_json_schema")):
         old = _OldSchema(model, rules if is_table else None)
         schema, patterns = old.schema, old.patterns
@@ -90,10 +92,10 @@ def _schema_of_model(model: Any, rules: _TableRules, is_table: bool, is_strict: 
         schema = model.model_json_schema()
     if is_table and _removed_names(model):
         schema["x-removed"] = _removed_names(model)
-    with _only_warning():
-        if not is_table and _has_table_keywords(model):
-            rules.warnings.append("Serial, renamed_from() and removed_fields() work only in a table. Pass table=True.")
-    return schema, rules.warnings + _correct_patterns(schema, _pattern_uses(model) if patterns is None else patterns)
+    if rules.refusals:
+        raise ValueError(" ".join(rules.refusals))
+    _correct_patterns(schema, _pattern_uses(model) if patterns is None else patterns)
+    return schema, rules.warnings
 
 
 def _limit_digits(schema: Document, digits: int | None, places: int | None) -> None:
@@ -173,8 +175,20 @@ def _generator_for_table(rules: _TableRules) -> Any:
         _limit_digits(result, schema.get("max_digits"), schema.get("decimal_places"))
         return result
 
+    def writes_number(self: Any, schema: Any) -> bool:
+        """pydantic's schema for validation names text, whatever the model writes."""
+        config = self._config.config_dict
+        is_float = schema["type"] == "timedelta" and config.get("ser_json_timedelta") == "float"
+        return bool(is_float or config.get("ser_json_temporal", "iso8601") != "iso8601")
+
+    def temporal_schema(self: Any, schema: Any) -> Any:
+        of_base = getattr(base, f"{schema['type']}_schema")
+        return {"type": "number"} if writes_number(self, schema) else of_base(self, schema)
+
     def datetime_schema(self: Any, schema: Any) -> Any:
         """The format date-time needs a zone."""
+        if writes_number(self, schema):
+            return {"type": "number"}
         if schema.get("tz_constraint") == "naive":
             return {"type": "string", "pattern": r"^[0-9]{4}(-[0-9]{2}){2}T[0-9]{2}(:[0-9]{2}){2}(\.[0-9]+)?$"}
         return base.datetime_schema(self, schema)
@@ -186,7 +200,8 @@ def _generator_for_table(rules: _TableRules) -> Any:
         return result
 
     methods = (generate_inner, default_schema, decimal_schema, datetime_schema, enum_schema)
-    return type("TableSchema", (base,), {method.__name__: method for method in methods})
+    temporal = dict.fromkeys(("date_schema", "time_schema", "timedelta_schema"), temporal_schema)
+    return type("TableSchema", (base,), {method.__name__: method for method in methods} | temporal)
 
 
 def _declared_fields(owner: type, core_fields: Any) -> list[_DeclaredField]:

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import copy
 import dataclasses
+import functools
 import json
 import sys
+import types
 from collections import abc
 from collections.abc import Callable
 from datetime import date, datetime
@@ -60,9 +62,50 @@ def _pydantic_dumps(value: Any, round_trip: bool = True) -> tuple[Any, Any]:
     options = {"by_alias": True, "round_trip": round_trip}
     dumped = value.model_dump(mode="json", **options)
     try:
-        return dumped, value.model_dump(**options)
+        native = value.model_dump(**options)
     except TypeError:  # A set of models would become a set of dicts.
-        return dumped, _without_sets(value).model_dump(warnings=False, **options)
+        native = _without_sets(value).model_dump(warnings=False, **options)
+    model: Any = type(value)
+    if _may_omit_fields(model):
+        _add_omitted_fields(value, dumped, native)
+    return dumped, native
+
+
+@functools.lru_cache(maxsize=1024)
+def _may_omit_fields(model: Any) -> bool:
+    """Tells whether a field has exclude_if, at any depth."""
+    parts, seen = [model.__pydantic_core_schema__], set()
+    for part in parts:
+        if isinstance(part, (dict, list, tuple)) and id(part) not in seen:
+            seen.add(id(part))
+            if isinstance(part, dict) and part.get("serialization_exclude_if"):
+                return True
+            parts += part.values() if isinstance(part, dict) else part
+    return False
+
+
+def _add_omitted_fields(value: Any, dumped: Any, native: Any) -> None:
+    """exclude_if is meant for responses. In a document, the missing field would be read as its default."""
+    if isinstance(dumped, list) and isinstance(native, (list, tuple)) and isinstance(value, abc.Collection):
+        for parts in zip(value, dumped, native):
+            _add_omitted_fields(*parts)
+    elif isinstance(value, abc.Mapping) and isinstance(dumped, dict) and isinstance(native, dict):
+        for parts in zip(value.values(), dumped.values(), native.values()):
+            _add_omitted_fields(*parts)
+    elif getattr(value, "__pydantic_root_model__", False):
+        _add_omitted_fields(value.root, dumped, native)
+    elif isinstance(dumped, dict) and isinstance(native, dict):
+        for name, field in getattr(type(value), "__pydantic_fields__", {}).items():
+            stored = field.serialization_alias or name
+            if stored not in dumped and getattr(field, "exclude_if", None) and not field.exclude:
+                # In a list, the value takes its owner's configuration.
+                config = getattr(value, "model_config", None)
+                hint = types.GenericAlias(list, field.rebuild_annotation())
+                adapter = sys.modules["pydantic"].TypeAdapter(hint, config=config)
+                for dump, mode in ((dumped, "json"), (native, "python")):
+                    [dump[stored]] = adapter.dump_python([getattr(value, name)], mode=mode, by_alias=True)
+            if stored in dumped:
+                _add_omitted_fields(getattr(value, name), dumped[stored], native.get(stored))
 
 
 def _without_sets(value: Any) -> Any:

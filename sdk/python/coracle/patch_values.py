@@ -1,7 +1,8 @@
 """Compares the values of a patch with the types of the collection's model.
 
 A patch from model_dump() has values that JSON cannot hold, or a Decimal as text. They get the form in which an instance
-stores them. A value that does not fit its type would make every list of the collection fail, so it is not sent."""
+stores them. A patch whose values fit their types keeps any document of a plain model readable, so it needs no
+read. model_writes.py checks the result of every other patch."""
 
 from __future__ import annotations
 
@@ -12,71 +13,19 @@ import sys
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from decimal import Decimal, InvalidOperation
-from typing import Any, NamedTuple, get_args, get_origin
+from typing import Any, get_args, get_origin
 
-from .clock import _new_id
 from .cluster import _Cluster
 from .decimals import _ARRAY_END, _PatchDecimal
-from .defaults import _DeclaredField, _stored_result
-from .documents import _try_read
-from .errors import CoracleError, Document, _is_from_signal, _warn_once
-from .layouts import _ABSENT, _known_hints, _layout_of
-from .loading import _ARRAYS, _UNIONS, _load_value, _resolve
-from .matches import _fetch_reads
-from .models import _SCALARS, _is_model, _key_text, _with_own_forms
+from .defaults import _stored_result
+from .errors import Document
+from .layouts import _ABSENT
+from .loading import _ARRAYS
+from .models import _SCALARS, _is_model, _with_own_forms
 from .names import _steps
-from .patches import _field_name
-from .queries import _document_path
+from .patches import set_to
+from .places import _attempt, _places_of_fields, _type_reader, _TypedPlace
 from .values import _THROUGH_JSON, _Change, _kind_of, _stringify
-from .warning_checks import _only_warning
-
-
-class _TypedPlace(NamedTuple):
-    """A field of `owner`, or a value within one. Its hint is Any where the model leaves the type open."""
-
-    owner: Any
-    hint: Any
-    field: _DeclaredField | None = None  # It is None within a field.
-    steps: tuple[str, ...] = ()  # from the top of the document
-
-    def only_type(self) -> Any:
-        """Returns the type without its annotations and without None, or Any if there are several."""
-        try:
-            hint = _resolve(self.hint)
-            if get_origin(hint) not in _UNIONS:
-                return hint
-            members = [each for each in get_args(hint) if each is not type(None)]  # noqa: E721
-            return _resolve(members[0]) if len(members) == 1 else Any
-        except NameError:  # `type Day = date` is evaluated only now, and may name what only a type checker imports.
-            return Any
-
-    def child(self, step: object) -> _TypedPlace:
-        return self._child_type(step)._replace(steps=(*self.steps, _field_name(_key_text(step))))
-
-    def _child_type(self, step: object) -> _TypedPlace:
-        hint = self.only_type()
-        if _is_model(hint):
-            return _places_of_fields(hint).get(step) or _TypedPlace(hint, Any)
-        origin, inner = get_origin(hint), get_args(hint)
-        if inner and origin in (dict, Mapping):
-            return _TypedPlace(self.owner, inner[1])
-        has_one_type = inner and origin in _ARRAYS and (origin is not tuple or ... in inner)
-        return _TypedPlace(self.owner, inner[0] if has_one_type else Any)
-
-
-@functools.lru_cache(maxsize=1024)
-def _places_of_fields(model: Any) -> dict[object, _TypedPlace]:
-    """Returns the fields by their stored names."""
-    fields = _layout_of(model).own_fields
-    if hasattr(model, "model_validate"):
-        hints = {name: field.rebuild_annotation() for name, field in model.model_fields.items()}
-    elif hasattr(model, "parse_obj"):
-        hints = {name: field.outer_type_ for name, field in model.__fields__.items()}
-    else:
-        hints = _known_hints(model)
-    declared = [_DeclaredField(model, each.name, each.stored, _ABSENT, None, False) for each in fields]
-    return {each.stored: _TypedPlace(model, hints[each.name], each) for each in declared if each.name in hints}
-
 
 _ConvertValue = Callable[[_TypedPlace, Any], Any]
 
@@ -119,9 +68,7 @@ def _with_stored_forms(model: Any, changes: object, decimal_form: Callable[[_Pat
         if isinstance(value, (str, Decimal)) and _is_stored_decimal(place, value):
             text = str.__str__(value) if isinstance(value, str) else str(value)
             is_in_dataclass = dataclasses.is_dataclass(model) and dataclasses.is_dataclass(place.owner)
-            needs_number = is_in_dataclass and not is_compared
-            may_be_text = isinstance(value, str) or not needs_number
-            return decimal_form(_PatchDecimal(place.steps, text, needs_number, may_be_text), value)
+            return decimal_form(_PatchDecimal(place.steps, text, is_compared or not is_in_dataclass), value)
         if type(value) in _SCALARS or _is_model(type(value)):
             return value
         if isinstance(value, Mapping):
@@ -169,80 +116,95 @@ def _pydantic_form(place: _TypedPlace, value: object) -> object:
     return value
 
 
-# ---- Values that do not fit
+def _with_nulls(model: Any, changes: Any) -> Any:
+    """None in a patch removes a field, which is then read as its default. So None is stored where the field takes it,
+    and has another default."""
+    def convert(places: list[_TypedPlace], value: Any) -> Any:
+        """Within a union, there is a place for each member."""
+        if isinstance(value, Mapping):
+            members = [place._replace(hint=each) for place in places for each in place.types()]
+            return {name: convert([each.child(name) for each in members], inner) for name, inner in value.items()}
+        if value is None and any(x.field and x.field.default is not None and x.allows_none() for x in places):
+            return set_to(None)
+        return value
+
+    return convert([_TypedPlace(model, model)], changes)
 
 
-@functools.lru_cache(maxsize=1024)
-def _type_reader(owner: Any, hint: Any) -> Callable[[Any], object]:
-    """Returns a function that reads a value of the type, without the owner's validators."""
-    if dataclasses.is_dataclass(owner):
-        return functools.partial(_load_value, hint)
-    if hasattr(owner, "model_validate"):
-        # In a list, even a model takes its owner's configuration.
-        adapter = sys.modules["pydantic"].TypeAdapter(list[hint], config=owner.model_config)
-        return lambda value: adapter.validate_python([value], strict=False)
-    field_class = type(next(iter(owner.__fields__.values())))
-    field = field_class(name="value", type_=hint, class_validators=None, model_config=owner.__config__)
-
-    def read(value: object) -> None:
-        if field.validate(value, {}, loc="value")[1]:
-            raise ValueError("The value does not fit.")
-
-    return read
+# ---- Patches that need no read
 
 
-def _unfit_field(db: _Cluster, model: Any, changes: object) -> str | None:
-    """Describes the first field whose value does not fit its type. A validator of the model may still convert it."""
-    unfit: list[_TypedPlace] = []
+def _fits_any_document(db: _Cluster, model: Any, changes: Any) -> bool:
+    """Tells whether a plain model can read each of its documents after the patch. It says no if in doubt."""
+    def fits(place: _TypedPlace, value: Any, is_present: bool) -> bool:
+        if _kind_of(value) == "change":
+            return _operation_fits(db, place, value.operation)
+        if value is None:
+            return _may_be_missing(place)
+        if not isinstance(value, Mapping):
+            return _value_fits(db, place, value)
+        if not _takes_parts(place, is_present):
+            return False
+        is_dict = get_origin(place.only_type()) in (dict, Mapping)
+        children = [(place.child(name), inner) for name, inner in value.items()]
+        return all(fits(child, inner, not is_dict and _is_always_present(child)) for child, inner in children)
 
-    def check(place: _TypedPlace, value: Any) -> None:
-        if value is None or place.hint is Any or place.hint is type(value) or _is_model(type(value)):
-            return
-        with _only_warning():  # pydantic may be unable to use the type alone, or sending may fail.
-            read, stored = _type_reader(place.owner, place.hint), _THROUGH_JSON[db._time_format](value)
-            try:
-                read(stored)
-            except Exception as error:  # A type's validator may raise anything.
-                if _is_from_signal(error):
-                    raise
-                unfit.append(place)
+    def as_merge(operation: Any) -> Any:
+        value: Any = _Change(dict(operation))
+        for step in reversed(_steps(operation["path"])):
+            value = {step: value}
+        return value
 
-    if model is not None:
-        _map_patch(model, _with_stored_forms(model, changes, lambda decimal, _: Decimal(decimal.text)), check)
-    if not unfit:
-        return None
-    owner, _, field, _ = unfit[0]
-    return f"{owner.__name__}.{field.name}" if field else f"an element in {owner.__name__}"
-
-
-def _warn_of_unfit(db: _Cluster, model: Any, changes: object) -> None:
-    """This is for the calls that return no instance. A program may use them to migrate to another model."""
-    if field := _unfit_field(db, model, changes):
-        message = "A patch's value does not fit the type of %s, so reads with this model may fail. Validate it first."
-        _warn_once(message, field, key=field)
+    root = _TypedPlace(model, model)
+    if isinstance(changes, Mapping):
+        return fits(root, changes, True)
+    return _attempt(lambda: all(each["path"] and fits(root, as_merge(each), True) for each in changes)) is True
 
 
-async def _refuse_unreadable(db: _Cluster, model: Any, collection: str, operation: Document) -> None:
-    """Raises the model's error if the node would store the result of this patch, and the model could not read it."""
-    path = operation["path"]
-    overlay = [{"path": path, "writes": [{"method": "patch", "body": operation["body"]}]}]
-    try:
-        [result] = (await _fetch_reads(db, [{"path": path, "overlay": overlay}]))["results"]
-    except (CoracleError, ValueError):  # The patch fails, or a proxy hides the route.
-        return
-    error = _try_read(db, model, result["document"])
-    if isinstance(error, Exception) and await _node_accepts(db, collection, operation):
-        if hasattr(error, "add_note"):  # since Python 3.11
-            error.add_note("The collection's model could not read the patched document, so nothing was written.")
-        raise error
+def _value_fits(db: _Cluster, place: _TypedPlace, value: object) -> bool:
+    if place.hint is Any or (place.hint is type(value) and type(value) in _SCALARS):
+        return True
+    return _attempt(lambda: _type_reader(place.owner, place.hint)(_THROUGH_JSON[db._time_format](value))) is not _ABSENT
 
 
-async def _node_accepts(db: _Cluster, collection: str, operation: Document) -> bool:
-    """Programs catch the node's own errors, such as schema_violated, so those come first. A write has no dry run. This
-    transaction serves as one, since its second operation always fails."""
-    failing = {"method": "delete", "path": _document_path(collection, _new_id()), "if_match": "*"}
-    try:
-        await db._request("POST", "/v1/transactions", {"operations": [operation, failing]})
-    except CoracleError as error:
-        return error.problem.get("operation") == 1
-    return False
+def _operation_fits(db: _Cluster, place: _TypedPlace, operation: Document) -> bool:
+    op, hint = operation.get("op"), place.only_type()
+    if op in ("add", "replace"):
+        return _value_fits(db, place, operation.get("value"))
+    if op == "remove":
+        return _may_be_missing(place)
+    if op == "increment":
+        are_whole = all(type(operation.get(name, 0)) is int for name in ("value", "from"))
+        return place.hint is Any or hint in (float, Decimal) or (hint is int and are_whole)
+    if op in ("include", "exclude"):
+        is_array = place.hint is Any or _ARRAYS.get(get_origin(hint) or hint) in (list, set, frozenset)
+        return is_array and (op == "exclude" or _value_fits(db, place.child(_ARRAY_END), operation.get("value")))
+    return op == "test"
+
+
+def _may_be_missing(place: _TypedPlace) -> bool:
+    """Any other factory would give each read another value."""
+    return not place.field or place.field.default is not _ABSENT or place.field.factory in (list, dict, set)
+
+
+def _has_constant_defaults(model: Any) -> bool:
+    return all(_may_be_missing(each) for each in _places_of_fields(model).values() if each.field and each.field.factory)
+
+
+def _is_always_present(place: _TypedPlace) -> bool:
+    is_required = not place.field or (place.field.default is _ABSENT and not place.field.factory)
+    return is_required and not place.allows_none()
+
+
+def _takes_parts(place: _TypedPlace, is_present: bool) -> bool:
+    """Tells whether a dict in a patch may name only some parts of the value. If the value is missing, that dict becomes
+    the whole value."""
+    hint = place.only_type()
+    origin, inner = get_origin(hint) or hint, get_args(hint)
+    if _is_model(hint):
+        fields = _places_of_fields(hint)
+        is_root_model = "__root__" in fields or getattr(hint, "__pydantic_root_model__", False)
+        return not is_root_model and (is_present or all(map(_may_be_missing, fields.values())))
+    if origin in (dict, Mapping):
+        return not inner or inner[0] is str
+    return place.hint is Any or (origin is list and is_present)

@@ -102,14 +102,14 @@ def _pattern_uses(model: object) -> _PatternUses:
     return uses
 
 
-def _correct_patterns(schema: object, uses: _PatternUses) -> list[str]:
-    """Changes a model's JSON Schema, and returns warnings. Patterns that the model does not run, such as a Decimal's,
-    were written for JSON Schema, and stay."""
-    left_out = []
+def _correct_patterns(schema: object, uses: _PatternUses) -> None:
+    """Changes a model's JSON Schema. Patterns that the model does not run, such as a Decimal's, were written for JSON
+    Schema, and stay."""
     for holder, source in [(each, each["pattern"]) for each, _ in _pattern_holders(schema) if each["pattern"] in uses]:
         try:
             holder["pattern"] = "|".join(sorted({_translate_pattern(source, flags) for flags in uses[source]}))
         except _Untranslatable:
-            holder.pop("pattern", None)
-            left_out.append(f"The pattern /{source}/ is left out, since a node would give it another meaning.")
-    return left_out
+            raise ValueError(
+                f"A node would give the pattern /{source}/ another meaning. Write it without flags and operations on "
+                "classes, or check it in a validator."
+            ) from None

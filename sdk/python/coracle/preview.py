@@ -1,5 +1,5 @@
-"""Applies a patch as a node does, so that a transaction can read what it has patched. The node's result is the one
-that is stored."""
+"""Applies a patch as a node does, so that a transaction can read what it has patched, and a model can check a
+patch's result. The node's result is the one that is stored."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _is_pointer = re.compile("(/([^/~]|~[01])*)*").fullmatch
 
 
 def _patch_error(reason: str, code: str = "patch_not_applicable") -> Conflict:
-    detail = f"The transaction's patch does not fit its document: {reason}."
+    detail = f"The patch does not fit its document: {reason}."
     return Conflict({"code": code, "status": 422, "detail": detail})
 
 

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 from .computed import (
     _computed_fields, _computes_alike, _may_compute_from_input, _may_compute_later, _may_share_instances, _option_of,
 )
-from .errors import Document, _warn_once
+from .errors import Document
 from .layouts import _Field, _Layout, _layout_of
 from .loading import _has_id_alias
 from .models import _is_model, _key_text, _Path
@@ -293,7 +293,7 @@ def _instance_without_unread(instance: Any, plan: _Plan, source: object, is_new:
 
     lacks_something = unread or parts or plan.extra_parts
     if lacks_something and plan.revalidates:
-        _warn_of_revalidation(plan.model)
+        _refuse_revalidation(plan.model)
     if lacks_something or holds_partial:
         is_usual = unread is plan.unread and not parts
         cls = plan.usual_class if is_usual else _partial_class(_Unread(plan.model, unread, parts + plan.extra_parts))
@@ -331,13 +331,12 @@ def _unset_in_relationships(instance: Any, projection: _Projection, source: obje
         _without_unread(related, projection.child(name), _source_at(source, name), False)
 
 
-def _warn_of_revalidation(model: Any) -> None:
-    """pydantic builds the new instance without any call that could refuse it."""
-    message = (
-        "%s has revalidate_instances, so validating a partly read instance gives its unread fields their defaults. "
-        "Do not store the result, or read all its fields."
+def _refuse_revalidation(model: Any) -> None:
+    """pydantic would build the new instance without any call that could refuse it."""
+    raise TypeError(
+        f"{model.__name__} has revalidate_instances, so validating a partly read instance would give its unread fields "
+        "their defaults. Read all its fields, or read into a model that has only the chosen ones."
     )
-    _warn_once(message, model.__name__, key=model.__name__)
 
 
 def _prefers_stored_value(field: object) -> bool:

@@ -14,9 +14,8 @@ from .cluster import _Cluster
 from .errors import Document
 from .filters import _encode_filter, _filtered_collections, _refuse_has, _refuse_ne_with_list, _Selection
 from .joins import _joined_collections, _Joining
-from .layouts import _value_at
 from .loading import _load_document
-from .names import _filter_paths, _listed_paths, _patch_paths, _sort_paths, _UnstoredName, _unstored_names
+from .names import _listed_paths, _require_query_names, _sort_paths
 from .values import _stringify
 
 T = TypeVar("T", bound=Any)  # A dict or a model. With this bound, generic code may still read fields of a T.
@@ -86,7 +85,6 @@ class _Query(NamedTuple):
     is_grouped: bool = False
     expanded: Sequence[str] = ()  # The collections that `expand` names.
     load: Callable[[Document], Any] | None = None  # It makes a model, a Row or a Scored of each document of a page.
-    unstored: Sequence[_UnstoredName] = ()  # The query uses these names, which the collection's model does not store.
     joining: _Joining | None = None  # `load` uses it, if the query has `join` or `into`.
 
     def with_parameters(self, **more: object) -> _Query:
@@ -196,44 +194,37 @@ def _ranked(query: _Query, match: object, words: object, with_score: object = Fa
 def _matches(
     db: _Cluster, collection: object, filter: object, q: object, search: object, **parameters: object
 ) -> _Query:
-    selection = _encode_filter({} if filter is None else filter, db._time_format)
+    selection = _encode_filter({} if filter is None else filter, db._time_format, _model_of(collection))
     query = _Query(_collection_name(collection), selection, {**_words(q, search), **parameters})
-    return _with_unstored(query, collection)
+    _require_parameter_names(query, collection)
+    return query
 
 
-def _with_unstored(query: _Query, collection: object, changes: object = None) -> _Query:
-    """Notes the names that the model does not store. A backfill may ask whether a computed field exists."""
+def _require_parameter_names(query: _Query, collection: object) -> None:
     if (model := _model_of(collection)) is None:
-        return query
-    # The order of groups names their totals, and no fields.
-    listed = [] if "group" in query.parameters else list(_sort_paths(query.parameters.get("sort")))
-    listed += _listed_paths(*map(query.parameters.get, ("group", "sum", "min", "max", "avg", "search")))
-    compared = [*_filter_paths(query.selection.whole, with_exists=False), *listed]
-    selecting = [*_filter_paths(query.selection.whole), *listed]
-    names = [
-        name._replace(is_removed=True)
-        if _value_at(changes, (*name.parents, name.name)) is None and not any(map(name.begins, selecting)) else name
-        for name in _unstored_names(model, selecting, _patch_paths(changes))
-    ]
-    return query._replace(unstored=[name for name in names if name.stored or any(map(name.begins, compared))])
+        return
+    given = query.parameters
+    sorted_by = [] if "group" in given else _sort_paths(given.get("sort"))  # The order of groups names their totals.
+    totals = _listed_paths(*map(given.get, ("sum", "min", "max", "avg")))
+    _require_query_names(model, _listed_paths(given.get("group"), given.get("search")), [*sorted_by, *totals])
 
 
 def _matches_to_change(
-    db: _Cluster, collection: object, filter: object, q: object, search: object, sort: object, collation: object,
-    changes: object = None,
+    db: _Cluster, collection: object, filter: object, q: object, search: object, sort: object, collation: object
 ) -> _Query:
     """A change needs a filter, and an empty search box must not change everything."""
     if isinstance(q, str) and not (q := q.strip()):
         raise TypeError("q is blank, so it would select every document. Give it a word, or leave it out.")
     if q is None and search is not None:
         raise TypeError("search only names the fields in which q is looked for, but q is missing.")
-    name, selection = _collection_name(collection), _encode_filter(filter, db._time_format)
+    name, selection = _collection_name(collection), _encode_filter(filter, db._time_format, _model_of(collection))
     _refuse_has(
         selection.whole, "A change by filter cannot use $has. List the matches in a transaction, and change each."
     )
     _refuse_ne_with_list(selection.whole)
     query = _Query(name, selection, {**_words(q, search), **_order(sort, collation)})
-    return _with_unstored(query, collection, changes)
+    _require_parameter_names(query, collection)
+    return query
 
 
 def _list_query(

@@ -14,10 +14,9 @@ from .filters import Filter
 from .joins import Join, _Relationships
 from .lists import _Pages
 from .matches import _PAGE_MAX, _send_reads
-from .names import _check_computed
 from .queries import (
     Collation, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _encode_expand, _first_query,
-    _groups_query, _joining_of, _list_query, _load, _load_row, _Named, _Query, _ranked, _Source,
+    _groups_query, _joining_of, _list_query, _load, _load_row, _model_of, _Named, _Query, _ranked, _Source,
 )
 from .where import _filter_of_document
 
@@ -27,8 +26,8 @@ _Result = TypeVar("_Result", covariant=True)
 class Read(Generic[_Result]):
     """Describes a read. db.read() returns its result in its place."""
 
-    def __init__(self, request: Document, finish: Callable[[Document], _Result], query: _Query | None = None) -> None:
-        self._request, self._finish, self._query = request, finish, query
+    def __init__(self, request: Document, finish: Callable[[Document], _Result]) -> None:
+        self._request, self._finish = request, finish
 
     def __bool__(self) -> NoReturn:
         raise TypeError("A view only describes reads. Return this one from the function, and test its result.")
@@ -80,7 +79,7 @@ class View:
         self, collection: _Source, id: Id, where: Filter | None, expand: object, join: object, into: object
     ) -> Read[Any]:
         if where is not None:
-            filter = _filter_of_document(self._db, id, where)
+            filter = _filter_of_document(self._db, _model_of(collection), id, where)
             query = _first_query(self._db, collection, filter, None, None, None, None, expand, None, None, join, into)
             return self._one_page(query, lambda page: next(iter(page.documents), None))
         request: Document = {"path": _document_path(collection, id)}
@@ -180,7 +179,7 @@ class View:
                 raise CoracleError({"code": "result_too_large", "detail": detail})
             return pick(page)
 
-        return Read(_Pages(self._db, query).next_query().as_read(), finish, query)
+        return Read(_Pages(self._db, query).next_query().as_read(), finish)
 
 
 _check_all_options(View)
@@ -213,8 +212,6 @@ async def _read_together(db: _Cluster, choose: Callable[[View], object]) -> Any:
     for read in reads:
         if not isinstance(read, Read):
             raise _wrong("A value that read()'s function has returned", read, "a read of its view")
-        if read._query:
-            await _check_computed(db, read._query.collection, read._query.unstored)
     results = await _send_reads(db, [read._request for read in reads]) if reads else []
     values = [read._finish(result) for read, result in zip(reads, results)]
     if isinstance(chosen, Mapping):

@@ -14,17 +14,16 @@ from contextlib import suppress
 from datetime import datetime
 from decimal import Decimal
 from enum import Enum
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, NoReturn
 
-from .errors import _is_from_signal, _warn_once
+from .errors import _is_from_signal
 from .layouts import _ABSENT, _as_input, _Layout, _layout_of
 from .loading import _load_pydantic, _load_value
 from .models import _dump_model, _is_model, _key_text, _Path, _pydantic_dumps, _with_own_forms
-from .sqlmodels import _excluded_columns, _warn_of_relationships
+from .sqlmodels import _excluded_columns, _read_sql_table
 
 _Facts = dict[_Path, Any]  # Each value within an instance, in a form that can be compared. It is empty after an error.
 _ThroughJson = Callable[[Any], Any]  # It writes a value as the client does, and parses the text.
-_OnRead = Callable[[_Facts, _Facts], None]  # It gets the facts of the instance, and those of its read.
 
 
 def _fields_of(instance: Any) -> dict[str, Any]:
@@ -116,54 +115,45 @@ class _Misread(NamedTuple):
     model: type
     path: _Path
     advice: str
-    is_minor: bool = False  # Its only cause is that a time or a number is rounded, or that a value stays JSON.
 
 
-def _report(misreads: list[_Misread], is_required: bool) -> None:
-    """Warns, or with `is_required` raises a ValueError unless all are minor."""
-    for model, path, advice, is_minor in misreads:
-        field = ".".join("*" if isinstance(step, int) else str(step) for step in path)
-        what = f'The field "{field}" of {model.__name__}' if path else f"This {model.__name__}"
-        if is_required and not is_minor:
-            raise ValueError(f"{what} would not be read back as it is, so nothing was written. {advice}")
-        _warn_once("%s is stored, but cannot be read back as it is. %s", what, advice, key=model.__name__)
+def _raise_misread(misread: _Misread) -> NoReturn:
+    model, path, advice = misread
+    field = ".".join("*" if isinstance(step, int) else str(step) for step in path)
+    what = f'The field "{field}" of {model.__name__}' if path else f"This {model.__name__}"
+    raise ValueError(f"{what} would not be read back as it is, so nothing was written. {advice}")
 
 
-def _checked_dump(
-    instance: Any, through_json: _ThroughJson, is_required: bool = False, with_excluded: bool = False
-) -> Any:
-    form, misreads = _dump_and_misreads(instance, through_json, is_required, None, with_excluded)
-    _report(misreads, is_required)
+def _checked_dump(instance: Any, through_json: _ThroughJson, is_read: bool = False) -> Any:
+    """`is_read` means that the collection's model will read the instance back. Otherwise a dict may be all it needs."""
+    form, misreads = _dump_and_misreads(instance, through_json, is_read)
+    if misreads and is_read:
+        _raise_misread(misreads[0])
     return form
 
 
 def _dump_and_misreads(
-    instance: Any, through_json: _ThroughJson, checks: bool = False, on_read: _OnRead | None = None,
-    with_excluded: bool = False,
+    instance: Any, through_json: _ThroughJson, checks: bool = False, is_document: bool = False
 ) -> tuple[Any, list[_Misread]]:
     """Like _dump_model(), but chooses the forms that read back best. Validators may be slow or have effects, so without
-    `checks` it reads only the models that have a choice of forms. `on_read` learns of a read that may differ through
-    the model's own doing."""
+    `checks` it reads only the models that have a choice of forms. A whole document of SQLModel has its excluded columns
+    too."""
     misreads: list[_Misread] = []
 
     def dump_pydantic(value: Any) -> Any:
-        listener = on_read if value is instance else None
-        form, wrong, is_minor = _best_form(value, through_json, checks, listener, with_excluded)
+        form, wrong = _best_form(value, through_json, checks, is_document and value is instance)
         advice = (
             "Check its aliases, unions and validators: they get a time in UTC and to milliseconds, a Decimal as a "
             "number, and a UUID as text. In a union with a dict, put the model first, with union_mode='left_to_right'."
         )
-        misreads.extend(_Misread(type(value), path, advice, is_minor) for path in wrong)
+        misreads.extend(_Misread(type(value), path, advice) for path in wrong)
         return form
 
     form, model = _dump_model(instance, dump_pydantic), type(instance)
     if checks and dataclasses.is_dataclass(instance) and _has_nested_model(_layout_of(model)):
         # Other differences come from __post_init__(), or from a value that has another type than its hint.
         judge = _Judge(instance, through_json, lambda: instance)
-        facts = judge.facts(lambda: _load_value(model, through_json(form)))
-        if on_read:
-            on_read(judge.given, facts)
-        for path, found in facts.items():
+        for path, found in judge.facts(lambda: _load_value(model, through_json(form))).items():
             given: Any = judge.given.get(path)
             if _is_model(found) and _is_model(given) and found is not given:
                 advice = "Name both classes in a union, and give each a field with a Literal of its own."
@@ -188,16 +178,12 @@ def _is_serialized(written: Any, value: Any) -> bool:
     return not (_is_iso_text(written, value) or written == str(value) or written == value)
 
 
-def _best_form(
-    instance: Any, through_json: _ThroughJson, checks: bool, on_read: _OnRead | None, with_excluded: bool
-) -> tuple[Any, list[_Path], bool]:
-    """Returns the form in which to store a model of pydantic, the paths that still read back wrong, and whether they
-    are minor."""
+def _best_form(instance: Any, through_json: _ThroughJson, checks: bool, is_document: bool) -> tuple[Any, list[_Path]]:
+    """Returns the form in which to store a model of pydantic, and the paths that still read back wrong. A time or a
+    number that is only rounded does not count, and neither does a value that is read as its text."""
     model, (dumped, native) = type(instance), _pydantic_dumps(instance)
     layout = _layout_of(model)
-    if layout.sql_table:
-        _warn_of_relationships(instance)
-    if with_excluded:
+    if layout.sql_table and is_document:
         for dump, columns in zip((dumped, native), _excluded_columns(instance)):
             dump.update(columns)
 
@@ -208,7 +194,7 @@ def _best_form(
 
     own = _with_own_forms(dumped, native, own_form)
     if not checks:
-        return own, [], False
+        return own, []
 
     def read_json(form: object) -> object:
         if not hasattr(model, "model_validate"):
@@ -222,40 +208,44 @@ def _best_form(
                     return instance
         return read_json(dumped)
 
+    def read(document: object) -> object:
+        """An ordinary read would warn of a value that does not fit SQLModel."""
+        if layout.sql_table:
+            return _read_sql_table(model, _as_input(layout, document))[0]
+        return _load_pydantic(model, document)
+
     def wrong_paths(judge: _Judge, form: object) -> list[_Path]:
-        return judge.wrong_paths(lambda: _load_pydantic(model, through_json(form), is_lenient=False))
+        return judge.wrong_paths(lambda: read(through_json(form)))
 
     def rounded(_: _Path, written: Any, value: Any) -> Any:
         if _is_iso_text(written, value) and value.utcoffset() is not None:
-            return value.isoformat(timespec="milliseconds")  # It keeps its offset: another day or hour is not minor.
+            return value.isoformat(timespec="milliseconds")  # It keeps its offset, since another hour counts.
         return str(through_json(value)) if isinstance(value, Decimal) and written == str(value) else written
 
     try:
         stored = through_json(own)
     except (TypeError, ValueError):  # The caller meets the same error, unless the value is a change within a patch.
-        return own, [], False
+        return own, []
     judge = _Judge(instance, through_json, read_own_json)
-    if (found := judge.facts(lambda: _load_pydantic(model, stored, is_lenient=False))) == judge.given:
-        return own, [], False
+    if (found := judge.facts(lambda: read(stored))) == judge.given:
+        return own, []
     if not (wrong := wrong_paths(judge, own)):
-        if on_read:
-            on_read(judge.given, found)
-        return own, [], False
+        return own, []
     if (form := _form_with_serializers(layout, dumped, native, functools.partial(wrong_paths, judge))) is not _ABSENT:
-        return form, [], False
+        return form, []
 
     read_rounded = functools.partial(read_json, _with_own_forms(dumped, native, rounded))
     lenient = _Judge(instance, through_json, read_rounded, as_text=True)
-    # A document does not tell a model from a dict with the same fields, and as a dict it loses none of them.
+    # A document does not tell a model from a dict with the same fields, whatever the form.
     dicts = [path for path in wrong if found.get(path) is dict and _is_model(judge.given.get(path))]
     if all(any(path[:len(each)] == each for each in dicts) for path in wrong):
-        return own, dicts, True
+        return own, dicts
     if not lenient.facts(read_rounded) or judge.wrong_paths(lambda: read_json(dumped)):
-        return own, wrong, False
+        return own, wrong
     if not wrong_paths(lenient, own):
-        return own, wrong, True
+        return own, []
     form = _form_with_serializers(layout, dumped, native, functools.partial(wrong_paths, lenient))
-    return (own, wrong, False) if form is _ABSENT else (form, wrong_paths(judge, form), True)
+    return (own, wrong) if form is _ABSENT else (form, [])
 
 
 def _form_with_serializers(layout: _Layout, dumped: Any, native: Any, wrong_paths: Callable[[Any], object]) -> Any:

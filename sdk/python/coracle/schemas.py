@@ -10,14 +10,14 @@ from typing import Any, TypedDict
 from .arguments import _query, _wrong
 from .attempts import _new_attempt_id
 from .cluster import _Cluster
-from .defaults import _CONSTANT_ADVICE, _TableRules
+from .defaults import _CONSTANT_ADVICE
 from .errors import CoracleError, Document, Unavailable, Violation, _log
 from .lists import _find_current_node
 from .matches import _collection_path
 from .messages import Reply
 from .model_schemas import _has_json_schema, _schema_of_model, _stores_other_names
 from .schema_kinds import _list_schemas
-from .sqlmodels import _ignored_key_warnings
+from .sqlmodels import _refuse_keys
 
 _DECLARATION_SECONDS = 300
 _FILLING_ATTEMPT_SECONDS = 3600  # It ends only a connection that has vanished. The next attempt continues the filling.
@@ -78,19 +78,17 @@ async def _will_be_table(db: _Cluster, collection: str, options: Document) -> bo
     return reply is not None and "Coracle-Table" in reply.headers
 
 
-async def _schema_to_send(
-    db: _Cluster, collection: str, schema: object, options: Document, stores_excluded: bool
-) -> tuple[Any, list[str]]:
+async def _schema_to_send(db: _Cluster, collection: str, schema: object, options: Document) -> tuple[Any, list[str]]:
     """Returns the JSON Schema and the client's warnings. Without an option, the collection stays what it is."""
     if isinstance(schema, (Mapping, bool)):
         return schema, []
     if not _has_json_schema(schema):
         raise _wrong("The schema", schema, "a JSON Schema as a dict, or a model of pydantic")
+    _refuse_keys(schema)
     is_table, is_strict = await _will_be_table(db, collection, options), options["strict"]
     if is_strict is None and not is_table and _stores_other_names(schema):
         is_strict = await _is_strict(db, collection)
-    body, warnings = _schema_of_model(schema, _TableRules(schema, stores_excluded), is_table, bool(is_strict))
-    return body, warnings + _ignored_key_warnings(schema)
+    return _schema_of_model(schema, is_table, bool(is_strict))
 
 
 async def _fill_table(db: _Cluster, collection: str, query: str, body: object, seconds: float) -> Reply | None:
@@ -133,9 +131,9 @@ def _name_violating_fields(problem: Document) -> None:
 
 
 async def _declare_schema(
-    db: _Cluster, collection: str, schema: object, options: Document, seconds: float | None, stores_excluded: bool
+    db: _Cluster, collection: str, schema: object, options: Document, seconds: float | None
 ) -> Any:
-    body, sentences = await _schema_to_send(db, collection, schema, options, stores_excluded)
+    body, sentences = await _schema_to_send(db, collection, schema, options)
     query = _query(**options)
     await _find_current_node(db, collection)  # A node that hangs must not get the long attempt.
     try:

@@ -17,7 +17,6 @@ from .ids import _is_integer_id
 from .keywords import _field_keywords
 from .layouts import _layout_of
 from .matches import _collection_path
-from .sqlmodels import _is_sql_table
 from .timestamps import _field_hint_parts
 
 _SERIAL_ID_MAX = 2**53 - 1
@@ -93,8 +92,7 @@ async def _provisional_id(db: _Cluster, collection: str, rules: _FieldRules, doc
     if collection in db._schema_kinds.serial:
         return _PROVISIONAL_ID
     # That answer may be outdated. So the leader is asked before the model refuses a generated string.
-    refuses_text = id_type and type(document) is rules.model and not _is_sql_table(rules.model)
-    if (refuses_text or id_type == "serial") and await _reserve_ids(db, collection, 0) is not None:
+    if id_type and await _reserve_ids(db, collection, 0) is not None:
         return _PROVISIONAL_ID
     _refuse_undeclared_serial(collection, rules.model)
     return None

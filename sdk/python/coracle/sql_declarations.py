@@ -6,27 +6,27 @@ import operator
 import sys
 from typing import Any
 
-from .arguments import _flag, _wrong
-from .defaults import _forbid_null, _TableRules
+from .arguments import _wrong
+from .calls import _checks_options
+from .defaults import _forbid_null
 from .errors import Document, _log
 from .model_schemas import _schema_of_model
 from .relationships import _model_of_table, _sort_field
 from .sqlmodels import _is_sql_table, _sql_text, _stored_column, _unique_keys
-from .warning_checks import _only_warning
 
 _INDEX_FIELDS_MAX = 4
 _SQL_ACTIONS = {"CASCADE": "cascade", "SET NULL": "null", "RESTRICT": "refuse", "NO ACTION": "refuse"}
 
 
-def declarations(*models: type, store_excluded: bool = False) -> Document:
-    """Returns the declarations for these tables of SQLModel, and logs a warning for all that they cannot carry.
-    `store_excluded` is the option of db.collection().
+@_checks_options
+def declarations(*models: type) -> Document:
+    """Returns the declarations for these tables of SQLModel. It raises a ValueError that names each key, check and
+    cascade that they cannot carry.
 
     Each collection has its table's name, and gets the schema, indexes and references. An integer primary key `id`
     becomes a serial id, and a primary key of other fields a unique index. A reference follows `cascade_delete`, or else
     `ondelete`. Without these it does what SQLAlchemy's session does: if the parent has a relationship, links are
     deleted, and children get None where that is allowed. Otherwise the delete is refused."""
-    stores_excluded = bool(_flag("store_excluded", store_excluded))
     collections = {}
     for model in dict.fromkeys(models):
         if not isinstance(model, type) or not _is_sql_table(model):
@@ -34,7 +34,10 @@ def declarations(*models: type, store_excluded: bool = False) -> Document:
         table = _SqlTable(model)
         if table.name in collections:
             raise ValueError(f'Two of the classes have the table "{table.name}". Give one another __tablename__.')
-        collections[table.name] = table.declaration(stores_excluded)
+        collections[table.name] = table.declaration()
+        if table.refusals:
+            advice = f"Change the class, or write its declaration yourself, with json_schema({model.__name__})."
+            raise ValueError(f"{model.__name__} cannot be declared. {' '.join(sorted(table.refusals))} {advice}")
         for sentence in sorted(table.warnings):
             _log.warning("%s", sentence)
     return {"collections": collections}
@@ -45,29 +48,29 @@ class _SqlTable:
         self._model, self._table = model, model.__table__
         self.name = str(self._table.name)
         self.warnings: list[str] = []
+        self.refusals: list[str] = []
 
-    def declaration(self, stores_excluded: bool) -> Document:
+    def declaration(self) -> Document:
         for constraint in self._table.constraints.union(*(column.constraints for column in self._table.columns)):
             if isinstance(constraint, sys.modules["sqlalchemy"].CheckConstraint):
-                self._warn(f"The check ({_sql_text(constraint.sqltext)}) is left out. Use a rule such as Field(ge=0).")
-        with _only_warning():
-            for each in self._model.__mapper__.relationships:
-                if each.cascade.delete and each.direction.name != "ONETOMANY":
-                    self._warn(f'The cascade of "{each.key}" is left out, since a delete reaches only children.')
+                self._refuse(f"The check ({_sql_text(constraint.sqltext)}) is SQL. Use a rule such as Field(ge=0).")
+        for each in self._model.__mapper__.relationships:
+            if each.cascade.delete and each.direction.name != "ONETOMANY":
+                self._refuse(f'The cascade of "{each.key}" cannot be declared, since a delete reaches only children.')
         keys = {"indexes": self._indexes(), "references": self._references()}
         # SQLAlchemy keeps keys in sets, but the file must be the same each time.
         ordered = {name: dict(sorted(entries.items())) for name, entries in keys.items() if entries}
-        return {"table": True, "schema": self._schema(stores_excluded), **ordered}
+        return {"table": True, "schema": self._schema(), **ordered}
 
-    def _schema(self, stores_excluded: bool) -> Document:
-        schema, warnings = _schema_of_model(self._model, _TableRules(self._model, stores_excluded), True, True)
+    def _schema(self) -> Document:
+        schema, warnings = _schema_of_model(self._model, True, True)
         self.warnings += warnings
         for column in self._table.columns:
             name = _stored_column(self._model, column)
             field = schema["properties"][name]
             if name == "id":
                 if self._fields(self._table.primary_key) != "id":
-                    self._warn('"id" is not its primary key, but must be unique here. Otherwise rename it.')
+                    self._refuse('"id" is not its primary key, but must be unique here. Otherwise rename it.')
                 elif column is self._table.autoincrement_column:
                     _forbid_null(field)
                     field["x-serial"] = True
@@ -86,14 +89,15 @@ class _SqlTable:
             what = f"The {'unique key' if is_unique else 'index'} ({', '.join(map(_sql_text, expressions))})"
             fields = [name.removeprefix("-") for each in expressions if (name := _sort_field(self._model, each))]
             is_partial = any(name.endswith("_where") and key.kwargs[name] is not None for name in key.kwargs)
+            note = self._refuse if is_unique else self._warn  # Without an ordinary index, a query is only slower.
             if len(fields) < len(expressions) or (is_unique and is_partial):
-                self._warn(f"{what} is left out, since it has a formula or a condition.")
+                note(f"{what} cannot be declared, since it has a formula or a condition.")
             elif len(fields) > _INDEX_FIELDS_MAX:
-                self._warn(f"{what} is left out, since it has more than {_INDEX_FIELDS_MAX} fields.")
+                note(f"{what} cannot be declared, since it has more than {_INDEX_FIELDS_MAX} fields.")
             elif fields != ["id"]:
                 indexes[",".join(fields)] = {"unique": True} if is_unique else {}
                 if is_unique and any(getattr(column.type, "collation", None) for column in key.columns):
-                    self._warn(f'{what} loses its collation. To ignore case, change it to "unique": "caseless".')
+                    self._refuse(f'{what} has a collation. To ignore case, an index needs "unique": "caseless".')
         return indexes
 
     def _references(self) -> Document:
@@ -103,7 +107,7 @@ class _SqlTable:
             parent = _model_of_table(self._model, key.column.table)
             target = _stored_column(parent, key.column) if parent else key.column.name
             if len(constraint.elements) > 1 or target != "id":
-                self._warn(f'The foreign key ({field}) is left out, since a reference can name only a field "id".')
+                self._refuse(f'The foreign key ({field}) cannot be declared, since a reference names only an "id".')
             else:
                 references[field] = {"to": str(key.column.table.name), "on_delete": self._action(key, field, parent)}
         return references
@@ -117,7 +121,7 @@ class _SqlTable:
                 continue
             conditions = [each for each in (relationship.primaryjoin, relationship.secondaryjoin) if each is not None]
             if any(getattr(each, "operator", None) is not operator.eq for each in conditions):
-                self._warn(f"A delete does not follow {relationship}, since a reference cannot have its condition.")
+                self._refuse(f"A delete cannot follow {relationship}, since a reference cannot have its condition.")
                 continue
             if relationship.cascade.delete:
                 return "cascade"
@@ -129,7 +133,7 @@ class _SqlTable:
             return in_session or "refuse"
         action = _SQL_ACTIONS.get(key.ondelete.upper())
         if action is None or (action == "null" and not key.parent.nullable):
-            self._warn(f'"{field}" cannot have ondelete="{key.ondelete}", so it refuses the delete of its parent.')
+            self._refuse(f'"{field}" cannot have ondelete="{key.ondelete}".')
             return "refuse"
         if in_session not in (None, action):
             advice = f'To make both agree, give the relationship of {parent.__name__} passive_deletes="all".'
@@ -138,6 +142,9 @@ class _SqlTable:
 
     def _fields(self, columns: Any) -> str:
         return ",".join(_stored_column(self._model, column) for column in columns)
+
+    def _refuse(self, sentence: str) -> None:
+        self.refusals.append(sentence)
 
     def _warn(self, sentence: str) -> None:
         self.warnings.append(f"{self._model.__name__}: {sentence}")

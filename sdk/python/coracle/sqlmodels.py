@@ -6,8 +6,9 @@ from __future__ import annotations
 import copy
 import functools
 import sys
+import types
 from contextlib import suppress
-from typing import Any
+from typing import Any, get_args
 
 from .errors import Document, _warn_once
 from .warning_checks import _only_warning
@@ -20,12 +21,22 @@ def _is_sql_table(cls: Any) -> bool:
 
 
 def _load_sql_table(model: Any, document: object, is_partial: bool) -> Any:
-    """A table's instance may hold values that do not fit, such as a generated id in a field for an int. Programs store
-    and read such instances, so those values only cause a warning."""
+    """A table's instance may hold values that do not fit, such as a generated id in a field for an int. No write stores
+    one, but stored documents may have them, and are shown as they are."""
+    instance, unfit = _read_sql_table(model, document, is_partial)
+    if unfit:
+        message = 'The field "%s" of a document does not fit %s, and is read as it is. Correct the value or its type.'
+        _warn_once(message, unfit[0], model.__name__, key=(model.__name__, unfit[0]))
+    return instance
+
+
+def _read_sql_table(model: Any, document: object, is_partial: bool = False) -> tuple[Any, list[str]]:
+    """Returns the instance, and the fields that are missing or do not fit."""
     if not isinstance(document, dict):
         raise TypeError(f"The value is of the type {type(document).__name__}, but {model.__name__} needs an object.")
     with suppress(TypeError, ValueError, AttributeError):
-        return model.model_validate(_as_table_input(model, copy.deepcopy(document)), strict=False)
+        return _validate_sql_table(model, document), []
+
     relationships = model.__sqlmodel_relationships__
     instance = model(**{name: value for name, value in document.items() if name not in relationships})
     unfit = [] if is_partial else [name for name in model.model_fields if name not in vars(instance)]
@@ -34,10 +45,27 @@ def _load_sql_table(model: Any, document: object, is_partial: bool) -> Any:
             model.__pydantic_validator__.validate_assignment(instance, name, getattr(instance, name), strict=False)
         except (TypeError, ValueError, AttributeError):  # A validator may meet a field that is not converted yet.
             unfit.append(name)
-    if unfit:
-        message = 'The field "%s" of a document does not fit %s, and is read as it is. Correct the value or its type.'
-        _warn_once(message, unfit[0], model.__name__, key=(model.__name__, unfit[0]))
-    return instance
+    return instance, unfit
+
+
+def _validate_sql_table(model: Any, document: Document) -> Any:
+    return model.model_validate(_as_table_input(model, copy.deepcopy(document)), strict=False)
+
+
+@functools.lru_cache(maxsize=1024)
+def _converted_column(model: Any) -> str | None:
+    """Returns a field whose type JSON lacks, such as a date."""
+    def is_json(hint: Any) -> bool:
+        inner = get_args(hint)
+        return all(map(is_json, inner)) if inner else hint in (str, int, float, bool, type(None), Any, list, dict)
+
+    return next((name for name, field in model.model_fields.items() if not is_json(field.annotation)), None)
+
+
+def _give_sql_id(instance: Any, id: object) -> None:
+    """Gives a new instance its id, as SQLModel's session does. Programs use that in the foreign keys of children."""
+    if _is_sql_table(type(instance)) and "id" in type(instance).model_fields and vars(instance).get("id") is None:
+        instance.id = id
 
 
 def _as_table_input(model: Any, document: Document) -> Document:
@@ -57,25 +85,31 @@ class _DictWithoutMethods(dict[str, Any]):
         return super().__getattribute__(name)
 
 
-@_only_warning()
-def _warn_of_relationships(instance: Any) -> None:
-    model = type(instance)
+def _refuse_relationships(instance: Any) -> None:
+    """SQLModel's session would store the related objects, and set the foreign keys. A write stores one document."""
+    model, state = type(instance), vars(instance).get("_sa_instance_state")
     # The attribute would ask the SQL database for a relationship that is not loaded.
     for name in (name for name in model.__sqlmodel_relationships__ if name in vars(instance)):
-        state, value = instance._sa_instance_state, vars(instance)[name]
-        if name in state.info.get(_JOINED_RELATIONSHIPS, ()):
-            is_lost = state.attrs[name].history.has_changes()
+        value, relationship = vars(instance)[name], model.__mapper__.relationships[name]
+        if state and name in state.info.get(_JOINED_RELATIONSHIPS, ()) and not state.attrs[name].history.has_changes():
+            continue
+        if relationship.direction.name != "MANYTOONE":
+            is_lost = bool(value) or bool(state and state.attrs[name].history.deleted)
+            advice = "Store its objects yourself, and set their foreign keys."
         else:
-            is_lost = bool(value)
-        relationship = model.__mapper__.relationships[name]
-        if value is None and relationship.direction.name == "MANYTOONE":
-            keys = [_field_of_column(model, column) for column in relationship.local_columns]
-            if name in state.committed_state and vars(instance).get(keys[0]) is not None:  # None was assigned.
-                message = 'None in the relationship "%s" of %s leaves its foreign key as it is. Set "%s" to None.'
-                _warn_once(message, name, model.__name__, keys[0], key=(model.__name__, name))
-        elif is_lost:
-            message = 'The relationship "%s" of %s is not stored. Store its objects yourself, and set the foreign keys.'
-            _warn_once(message, name, model.__name__, key=(model.__name__, name))
+            key, target = relationship.local_remote_pairs[0]
+            field = _field_of_column(model, key)
+            advice = f'Store its object first, and set "{field}" in its place.'
+            if value is None:
+                is_lost = bool(state) and name in state.committed_state and vars(instance).get(field) is not None
+                advice = f'Set "{field}" to None.'
+            else:
+                id = vars(value).get(_field_of_column(type(value), target))
+                is_lost = id is None or id != vars(instance).get(field)
+        if is_lost:
+            raise ValueError(
+                f'The relationship "{name}" of {model.__name__} cannot be stored, so nothing was written. {advice}'
+            )
 
 
 def _field_of_column(model: Any, column: object) -> str:
@@ -93,11 +127,11 @@ def _stored_column(model: Any, column: Any) -> str:
 
 @functools.lru_cache(maxsize=1024)
 def _excluded_adapters(model: Any) -> dict[str, Any]:
-    """Returns a TypeAdapter for each column with exclude=True. In SQLModel, that only hides it from responses."""
+    """Returns a TypeAdapter for a list of each column with exclude=True. In SQLModel, that only hides the column from
+    responses. In a list, a value takes its owner's configuration."""
     fields = model.model_fields.items() if _is_sql_table(model) else ()
-    return {
-        name: sys.modules["pydantic"].TypeAdapter(field.rebuild_annotation()) for name, field in fields if field.exclude
-    }
+    hints = {name: types.GenericAlias(list, field.rebuild_annotation()) for name, field in fields if field.exclude}
+    return {name: sys.modules["pydantic"].TypeAdapter(hint, config=model.model_config) for name, hint in hints.items()}
 
 
 def _excluded_columns(instance: Any) -> tuple[Document, Document]:
@@ -107,39 +141,29 @@ def _excluded_columns(instance: Any) -> tuple[Document, Document]:
     for name, adapter in _excluded_adapters(model).items():
         if name in vars(instance):
             stored, value = _stored_name(model, name), vars(instance)[name]
-            dumped[stored] = adapter.dump_python(value, mode="json", by_alias=True, round_trip=True)
-            native[stored] = adapter.dump_python(value, by_alias=True, round_trip=True)
+            [dumped[stored]] = adapter.dump_python([value], mode="json", by_alias=True, round_trip=True)
+            [native[stored]] = adapter.dump_python([value], by_alias=True, round_trip=True)
     return dumped, native
 
 
-def _excluded_warnings(model: Any) -> list[str]:
-    if not _is_sql_table(model):
-        return []
-    return [
-        f"{model.__name__}.{name} has exclude=True, so it is not stored, unlike in SQL. To store it, give the "
-        "collection the option store_excluded=True." for name, field in model.model_fields.items() if field.exclude
-    ]
-
-
-def _ignored_key_warnings(model: Any) -> list[str]:
+def _refuse_keys(model: Any) -> None:
     """A schema cannot declare these keys."""
     if not _is_sql_table(model):
-        return []
+        return
 
     def names(key: Any) -> str:
         fields = {column: name for name, column in model.__mapper__.columns.items()}
         return ", ".join(fields.get(each) or _sql_text(each) for each in getattr(key, "expressions", key.columns))
 
-    keys: list[str] = []
-    with _only_warning():
-        table = model.__table__
-        keys += [f"the primary key ({names(table.primary_key)})"] if names(table.primary_key) != "id" else []
-        keys += sorted(f"the unique key ({names(each)})" for each in _unique_keys(table))
-        keys += sorted(f"the foreign key ({names(each)})" for each in table.foreign_key_constraints)
-    if not keys:
-        return []
-    advice = "Declare them with coracle.declarations(), or with index(unique=True) and reference()."
-    return [f"A schema ignores these keys of {model.__name__}: {', '.join(keys)}. {advice}"]
+    table = model.__table__
+    keys = [f"the primary key ({names(table.primary_key)})"] if names(table.primary_key) != "id" else []
+    keys += sorted(f"the unique key ({names(each)})" for each in _unique_keys(table))
+    keys += sorted(f"the foreign key ({names(each)})" for each in table.foreign_key_constraints)
+    if keys:
+        raise ValueError(
+            f"A schema cannot declare these keys of {model.__name__}: {', '.join(keys)}. Use coracle.declarations(). "
+            f"To declare only the fields, pass json_schema({model.__name__})."
+        )
 
 
 def _sql_text(expression: object) -> str:

@@ -19,22 +19,23 @@ from .calls import _Awaiting, _Blocking, _call
 from .claim import _WRITE_ATTEMPTS_MAX, _Claim, _new_job
 from .clock import _new_id
 from .cluster import _Cluster
-from .collection import AsyncCollection, _aliased_names, _encode_patch, _prepare_patch
+from .collection import AsyncCollection
+from .combine import _WriteStep
 from .commit import _operation, _send_commit
 from .decimals import _TableBody
-from .documents import _document, _dump_in_patch, _returned_document, _warn_of_outdated, _with_rules
 from .errors import _MISMATCH, Conflict, CoracleError, Document, _is_from_signal
-from .field_rules import _rules_of
+from .field_rules import _FieldRules, _rules_of
 from .filters import Filter
 from .ids import _get_by_ids
 from .joins import Join, _joined_collections, _Joining, _without_joined
-from .lists import _check_unstored, _Pages
+from .lists import _Pages
 from .matches import _LONG_PAGE_MAX
 from .messages import Reply
+from .model_patches import _checked_patch, _CollectionPatch, _encode_patch, _prepare_patch
+from .model_writes import _GivenDocument
 from .models import _Storable
-from .names import _UnstoredName
 from .partial import _PartialElements
-from .patch_values import _warn_of_unfit, _with_stored_forms
+from .patch_values import _decimals_in
 from .patches import Patch, _EncodedPatch, _pointer
 from .predictions import _ChangedReads
 from .queries import (
@@ -48,6 +49,7 @@ from .signatures import (
     _TransactionInsert, _TransactionList, _TransactionUpsert,
 )
 from .snapshot import _Snapshot
+from .sqlmodels import _give_sql_id
 from .turns import _Turn
 from .upsert_keys import Key, _UpsertKey, _require_create
 from .values import _stringify
@@ -115,7 +117,6 @@ class _Transaction:
         self._targets: dict[str, dict[str, int]] = {}  # The index of each document's last write, by collection and id.
         self._deletes: dict[str, dict[str, int]] = {}  # Those of these writes that are deletes.
         self._is_partial: dict[tuple[str, str], bool] = {}  # Whether a document was read only with only_fields.
-        self._unmasked: dict[str, Document | None] = {}  # by path: the documents that were read with masked fields
         self._partial_elements = _PartialElements()
         self._unfinished_changes = 0
         self._change_mutex, self._upsert_mutex = db._runtime.new_mutex(), db._runtime.new_mutex()
@@ -124,8 +125,10 @@ class _Transaction:
         self._locks: dict[int, _Lock[Any]] = {}  # The operation at each index tests that lock.
         self._claims: dict[int, _Claim] = {}  # The operation at each index finishes that job.
         self._unchecked: list[tuple[str, Id, _EncodedPatch, Filter | None]] = []  # These have dotted names.
-        # These patches name fields that have an alias.
-        self._aliased: list[tuple[str, Id, list[_UnstoredName], Filter | None]] = []
+        # A write cannot wait for its stored document. So the model checks these before the next read or the commit.
+        # Each is a whole document or a patch, by its index.
+        self._model_writes: dict[int, tuple[_FieldRules, _GivenDocument | None]] = {}
+        self._model_mutex = db._runtime.new_mutex()
 
     # ---- Reads
 
@@ -140,14 +143,12 @@ class _Transaction:
         A read with `join` or $has must come before the transaction's writes to any of its collections."""
         part = _part_parameters(collection, only_fields)
         if where is not None:
-            filter = _filter_of_document(self._db, id, where)
+            filter = _filter_of_document(self._db, _model_of(collection), id, where)
             query = _first_query(self._db, collection, filter, None, None, None, None, None, None, None, join, into)
             return next(iter((await self._list(collection, query, part)).documents), None)
         if join is not None or into is not None:
             return await self._get_joined(collection, id, part, _Joining(collection, join, into, self._db._time_format))
-        document = await self._get(_collection_name(collection), _name(id), part)
-        self._note_unmasked(collection, id, document)
-        return _load(collection, document)
+        return _load(collection, await self._get(_collection_name(collection), _name(id), part))
 
     async def _get_joined(self, collection: _Source, id: Id, part: Document, joining: _Joining) -> Any:
         name = _collection_name(collection)
@@ -159,7 +160,6 @@ class _Transaction:
                 self._note_read(name, _without_joined(document, joining.parts), part, {})
         else:
             document = await self._get(name, _name(id), part)
-        self._note_unmasked(collection, id, document and _without_joined(document, joining.parts))
         return joining.load(document, part.get("fields"))
 
     def _require_unwritten(self, *names: str) -> None:
@@ -176,13 +176,10 @@ class _Transaction:
         end = len(self._operations) if written is None else written
         return [name for name, ids in self._deletes.copy().items() if min(ids.values(), default=end) < end]
 
-    def _note_unmasked(self, collection: _Source, id: Id, document: Document | None) -> None:
-        """put() needs the stored values of masked fields, and cannot wait for a read."""
-        if _rules_of(collection).masked:
-            self._unmasked[_document_path(collection, id)] = copy.deepcopy(document)
-
     async def _get(self, name: str, id: str, part: Document) -> Any:
         self._snapshot.require_open()
+        if self._model_writes and id in self._targets.get(name, ()):
+            await self._check_model_writes()
         own = self._targets.get(name, {}).get(id)
         step = None if own is None else self._writes.step(own)
         method = step.write["method"] if step else None
@@ -253,7 +250,6 @@ class _Transaction:
         def note(row: Document) -> Any:
             document = row["document"] if query.expanded else _without_joined(row, query.parameters.get("join"))
             self._note_read(query.collection, document, part, own)
-            self._note_unmasked(collection, document["id"], document)
             if query.joining:
                 return query.joining.load(row, part.get("fields"))
             return query.load(row) if query.load else row
@@ -310,6 +306,7 @@ class _Transaction:
         names = [name for name in (query.collection, *query.expanded) if name in self._targets]
         if not names:
             return await read([])
+        await self._check_model_writes()
         steps = [step for step in self._writes.steps(written) if step.collection in names]
         return await self._writes.read_overlaid(steps, read)
 
@@ -320,12 +317,48 @@ class _Transaction:
         rules = _rules_of(collection)
         if _id_type(rules.model) == "serial" and _lacks_id(document):
             raise TypeError("tx.add() returns at once, so it cannot know a serial id. Use tx.insert().")
-        document = _with_rules(self._db, rules, _document(self._db, rules, document))
-        given = document.get("id")
-        id: str | int = _new_id() if given is None else given
-        body = {"id": id, **{field: value for field, value in document.items() if field != "id"}}
-        self._append("post", collection, id, body=body, **_write_options(expires_in))
+        id = self._add(collection, _GivenDocument(self._db, rules, document), expires_in)
+        _give_sql_id(document, id)
         return id
+
+    def _add(self, collection: _Source, given: _GivenDocument, expires_in: int | None) -> str | int:
+        waits = given.needs_table(None)
+        fields = given.fields if waits else given.body()
+        id: str | int = _new_id() if fields.get("id") is None else fields["id"]
+        self._append("post", collection, id, body={"id": id, **fields} | {"id": id}, **_write_options(expires_in))
+        if waits:
+            self._check_later(collection, given)
+        return id
+
+    def _check_later(self, collection: _Source, given: _GivenDocument | None = None) -> None:
+        self._model_writes[len(self._operations) - 1] = _rules_of(collection), given
+
+    async def _check_model_writes(self) -> None:
+        """Gives the waiting writes the bodies that their models have checked. The stored documents become reads of the
+        transaction, so it commits only if they are unchanged. A refused write keeps waiting, and so fails the commit
+        even if the program catches the error."""
+        if not self._model_writes:
+            return
+        async with self._model_mutex:
+            while waiting := self._model_writes.copy():
+                await self._writes.use_table_bodies()
+                async for step, stored in self._writes.with_stored_documents(waiting):
+                    if (body := await self._checked_body(step, stored, *waiting[step.number])) is not None:
+                        self._writes.replace_body(step, body)
+                    del self._model_writes[step.number]
+
+    async def _checked_body(
+        self, step: _WriteStep, stored: Document | None, rules: _FieldRules, given: _GivenDocument | None
+    ) -> object:
+        """Returns None if the write stays as it is."""
+        if given is None:
+            if stored is None and not step.write.get("create"):  # The commit reports that.
+                return None
+            return _checked_patch(self._db, rules, step.id, stored, lambda old: step.patched(copy.deepcopy(old)))
+        if step.write["method"] == "post":
+            given.fields = {"id": step.write["body"]["id"], **given.fields}
+        await given.ask_table(step.collection, step.id)
+        return given.body(step.id, None if rules.is_plain else stored)
 
     @_call
     @_required
@@ -333,18 +366,20 @@ class _Transaction:
         """Like add(), but returns the document with its id and a table's defaults. The commit sets the timestamps
         anew. A serial id is reserved at once, so a run that fails or is repeated leaves a gap."""
         try:
-            id = await self._add_numbered(collection, document, expires_in)
+            given = _GivenDocument(self._db, _rules_of(collection), document)
+            id = await self._add_numbered(collection, given, expires_in)
         finally:
             self._unfinished_changes -= 1
-        completed = await self._get(_collection_name(collection), _name(id), {})
-        self._note_unmasked(collection, id, completed)
-        return _load(collection, completed)
+        _give_sql_id(document, id)
+        return _load(collection, await self._get(_collection_name(collection), _name(id), {}))
 
-    async def _add_numbered(self, collection: _Source, document: _Storable, expires_in: int | None = None) -> str | int:
+    async def _add_numbered(
+        self, collection: _Source, given: _GivenDocument, expires_in: int | None = None
+    ) -> str | int:
         """Inserts that begin together share a reservation, and are numbered in the order of their calls."""
         self._snapshot.require_open()
         name, rules = _collection_name(collection), _rules_of(collection)
-        self._inserts.append(insert := _Insert(name, _lacks_id(document), self._db._runtime.new_event()))
+        self._inserts.append(insert := _Insert(name, _lacks_id(given.fields), self._db._runtime.new_event()))
         try:
             if isinstance(self._db, _Awaiting) and any(each.lacks_id for each in self._inserts):
                 await self._db._runtime.sleep(0)  # The other tasks of a gather() add their inserts now.
@@ -352,10 +387,10 @@ class _Transaction:
                 if insert.lacks_id and not insert.has_asked:
                     await _reserve_for(self._db, insert, self._inserts.copy(), self._writes.created_ids(name))
                 if insert.number:
-                    document = {**_returned_document(self._db, rules, document, insert.number), "id": insert.number}
+                    given.fields["id"] = insert.number
                 elif insert.lacks_id:
                     _refuse_undeclared_serial(name, rules.model)
-                return self.add(collection, document, expires_in=expires_in)
+                return self._add(collection, given, expires_in)
         finally:
             self._inserts.remove(insert)
             insert.ended.set()
@@ -372,21 +407,19 @@ class _Transaction:
         if update is not None:
             _require_create(create)
         async with self._upsert_mutex:  # Otherwise two upserts with one key could both find nothing.
-            new = await upsert_key.new_document(name, {} if create is None else create)
+            new = upsert_key.new_document(create)
             if update is not None:
                 upsert_key.check_patch((await _prepare_patch(self._db, collection, update)).body)
             await self._wait_for_inserts(name)
             document = await self._find_by_key(name, upsert_key)
             if document is None:
-                if upsert_key.id is not None and isinstance(new["id"], str):  # As in put(), "7" may become 7.
+                if upsert_key.id is not None and isinstance(new.fields["id"], str):  # As in put(), "7" may become 7.
                     await self._snapshot.load_kinds({name})
-                    new["id"] = await self._writes.stored_id(name, new["id"])
+                    new.fields["id"] = await self._writes.stored_id(name, new.fields["id"])
                 document = await self._get(name, _name(await self._add_numbered(collection, new)), {})
                 upsert_key.check_created(document)
             elif update is not None:
                 document = await self._patch_and_get(collection, document, update)
-                _warn_of_outdated(self._db, rules, document)
-            self._note_unmasked(collection, document["id"], document)
             result = _load(collection, document)
             self._unfinished_changes -= 1
         return result
@@ -424,6 +457,7 @@ class _Transaction:
         name, id = _collection_name(collection), _name(found["id"])
         was_written = id in self._targets.get(name, {})
         self.patch(collection, id, changes)
+        await self._check_model_writes()
         if was_written:
             return await self._get_overlaid(name, id, {}, [])
         return await self._writes.preview(self._writes.step(self._targets[name][id]), found)
@@ -434,46 +468,49 @@ class _Transaction:
         where: Filter | None = None,
     ) -> None:
         """With `where`, here and in patch() and delete(), the commit fails unless the stored document matches. Such a
-        write must be the only one to its document."""
-        options, rules, path = _write_options(expires_in, renew), _rules_of(collection), _document_path(collection, id)
-        if rules.masked and not if_missing and path not in self._unmasked:
-            raise TypeError(f'put() needs the stored "{id}" to keep its masked fields. Call tx.get() first.')
-        body = _with_rules(self._db, rules, _document(self._db, rules, document, id), id, self._unmasked.get(path))
+        write must be the only one to its document.
+
+        If a model needs the stored document to check a write, its error comes from the next read or the commit."""
+        options, rules = _write_options(expires_in, renew), _rules_of(collection)
+        given = _GivenDocument(self._db, rules, document, id)
         if self._is_partial.get((_collection_name(collection), _name(id))):
             raise TypeError(f'"{id}" was read with only_fields, so put() would remove its other fields. Use patch().')
-        options |= _filter_of_write(self._db, where)
+        options |= _filter_of_write(self._db, rules.model, where)
+        waits = not (rules.is_plain or _flag("if_missing", if_missing)) or given.needs_table(id)
+        body = given.fields if waits else given.body(id)
         self._append("put", collection, id, if_revision, if_missing, body=body, **options)
+        if waits:
+            self._check_later(collection, given)
 
     def patch(
         self, collection: _Source, id: Id, changes: Patch, *, create: bool = False, expires_in: Expiry = None,
         renew: bool | None = None, if_revision: int | None = None, where: Filter | None = None,
     ) -> None:
         patch, options = _encode_patch(self._db, collection, changes), _write_options(expires_in, renew, create)
-        options |= _filter_of_write(self._db, where)
+        options |= _filter_of_write(self._db, _model_of(collection), where)
+        needs_read = patch.needs_read(id if "create" in options else None)
         self._append("patch", collection, id, if_revision, body=patch.body, **options)
-        _warn_of_unfit(self._db, _model_of(collection), changes)
+        if needs_read:
+            self._check_later(collection)
         self._note_table_form(collection, changes)
         self._partial_elements.note_patch(_document_path(_collection_name(collection), id), changes)
         if patch.dotted:
             self._writes.dotted[len(self._operations) - 1] = patch.dotted
             self._unchecked.append((_collection_name(collection), id, patch, options.get("filter")))
-        if aliased := _aliased_names(collection, changes):
-            self._aliased.append((_collection_name(collection), id, aliased, options.get("filter")))
 
     def _note_table_form(self, collection: _Source, changes: Patch) -> None:
         """patch() cannot wait to learn whether the collection is a table, which has its own form of Decimals."""
-        if model := _model_of(collection):
+        rules = _rules_of(collection)
+        if rules.model and _decimals_in(rules.model, changes):
             table_body = _TableBody()
-            converted = _with_stored_forms(model, changes, table_body.placeholder)
-            if table_body.decimals:
-                body = _EncodedPatch(_dump_in_patch(self._db, model, converted, True)).body
-                table_body.template = _stringify(body, self._db._time_format)
-                self._writes.table_bodies[len(self._operations) - 1] = table_body
+            body = _CollectionPatch(self._db, rules, changes, True, table_body.placeholder).body
+            table_body.template = _stringify(body, self._db._time_format)
+            self._writes.table_bodies[len(self._operations) - 1] = table_body
 
     def delete(
         self, collection: _Source, id: Id, *, if_revision: int | None = None, where: Filter | None = None
     ) -> None:
-        self._append("delete", collection, id, if_revision, **_filter_of_write(self._db, where))
+        self._append("delete", collection, id, if_revision, **_filter_of_write(self._db, _model_of(collection), where))
         self._is_partial.pop((_collection_name(collection), _name(id)), None)  # It has no fields left to lose.
 
     @_call
@@ -485,15 +522,17 @@ class _Transaction:
     ) -> int:
         """Lists the matches, patches each, and returns their number. If it fails, as with transaction_too_large
         beyond 1,000 writes, the whole transaction fails."""
-        query = _matches_to_change(self._db, collection, filter, q, search, sort, collation, changes)
+        query = _matches_to_change(self._db, collection, filter, q, search, sort, collation)
         patch, options = _encode_patch(self._db, collection, changes), _write_options(expires_in, renew)
         query = query.with_parameters(fields=_fields_for_paths(patch), guard=patch.body)
-        _warn_of_unfit(self._db, _model_of(collection), changes)
+        needs_read = patch.needs_read()
 
         def write(document: Document) -> None:
             for name in patch.dotted:
                 name.check(document)
             self._append("patch", collection, document["id"], body=patch.body, **options)
+            if needs_read:
+                self._check_later(collection)
             self._note_table_form(collection, changes)
             self._partial_elements.note_patch(_document_path(query.collection, document["id"]), changes)
 
@@ -515,7 +554,6 @@ class _Transaction:
         may match no longer, so the change then chooses again. Without combine_writes the commit refuses such a pair."""
         most = _WRITES_MAX + 1 if limit == "all" else min(_count("limit", limit, "all"), _WRITES_MAX + 1)
         written = len(self._operations)
-        await _check_unstored(self._db, query)
         query = query.with_parameters(count=False, etag="content")._replace(limit=most)
         documents = await self._list_to_change(query, written)
         async with self._change_mutex:
@@ -582,6 +620,7 @@ class _Transaction:
     async def _combine(self) -> None:
         """Ends the writes, if some must be combined."""
         await self._writes.use_table_bodies()
+        await self._check_model_writes()
         if self._combines and self._repeats and not self._unfinished_changes:
             self._is_combined = True
             await self._writes.combine({*self._locks, *self._claims})
@@ -629,10 +668,9 @@ class _Transaction:
                 "delete_all() or patch_all() has failed or was not awaited, so nothing is committed. "
                 "The same holds for upsert(), and insert() must be awaited too."
             )
+        assert not self._model_writes
         for collection, id, patch, where in self._unchecked:
             await AsyncCollection[Document](self._db, collection)._check_names(id, patch, where)
-        for collection, id, aliased, where in self._aliased:
-            await AsyncCollection[Document](self._db, collection)._check_aliases(id, aliased, where)
         await self._partial_elements.check(self._db)
         for attempts_left in reversed(range(_WRITE_ATTEMPTS_MAX)):
             for index, claim in self._claims.items():

@@ -14,12 +14,11 @@ from typing import Any
 
 from .arguments import _collection_name, _segment
 from .cluster import _Cluster
-from .collection import _prepare_patch
 from .commit import _send_commit
-from .documents import _document
 from .errors import CoracleError, Document, _error_of_problem, _unavailable
 from .field_rules import _rules_of
 from .messages import Reply
+from .model_patches import _prepare_patch
 from .queries import _document_path, _load
 from .transaction import _run_transaction, _Transaction
 from .upsert_keys import _UpsertKey, _require_create
@@ -47,7 +46,7 @@ async def _upsert_at_node(db: _Cluster, collection: object, given_key: object, c
     if time.monotonic() < db._missing_indexes.get(index, 0) or (key.id is not None and len(key.names) > 1):
         return None
 
-    new = await key.new_document(name, {} if create is None else create)
+    new = key.new_document(create).fields
     patch = await _prepare_patch(db, collection, update)
     key.check_patch(patch.body)
     if patch.dotted:  # Only the stored document tells such a name from a path.
@@ -55,7 +54,7 @@ async def _upsert_at_node(db: _Cluster, collection: object, given_key: object, c
 
     if "id" in new:  # A transaction stores it as the first field too.
         new = {"id": new["id"], **new}
-    fields: Document = {"key": key.values, "create": _document(db, rules, new), "update": patch.body}
+    fields: Document = {"key": key.values, "create": new, "update": patch.body}
     operation = _stringify({"method": "upsert", "path": _segment(name), **fields}, db._time_format)
     replies: list[Reply] = []
     try:

@@ -5,7 +5,7 @@ A write that lost the key would make each repetition of the upsert add another d
 from __future__ import annotations
 
 import re
-from collections.abc import Container, Iterable, Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from datetime import date, datetime, timedelta
 from decimal import Decimal
 from enum import Enum
@@ -13,16 +13,15 @@ from typing import Any, NamedTuple
 
 from .arguments import _name, _wrong
 from .cluster import _Cluster
-from .documents import _returned_document, _try_read
 from .errors import Document
 from .field_rules import _FieldRules
 from .filters import _key_of_field, _Selection
 from .loading import _has_id_alias
-from .names import _patch_paths, _Steps, _steps, _unstored_names
+from .model_writes import _GivenDocument
+from .names import _require_stored_names, _Steps, _steps
 from .patches import _operations_of_merge
 from .preview import _is_equal
 from .schema_kinds import _read_unless_hidden
-from .serial_ids import _provisional_id
 from .values import _is_uuid, _parse_exactly, _stringify
 
 Key = Mapping[str, Any]
@@ -67,12 +66,6 @@ def _nested_value(holder: Any, steps: Sequence[str]) -> Any:
     return holder
 
 
-def _with_missing_fields(given: object, complete: Any) -> Any:
-    if not (isinstance(given, dict) and isinstance(complete, dict)):
-        return given
-    return {**complete, **{name: _with_missing_fields(value, complete.get(name)) for name, value in given.items()}}
-
-
 def _is_same_time(a: object, b: object) -> bool:
     """A table stores a time in UTC, to the millisecond."""
     try:
@@ -80,11 +73,6 @@ def _is_same_time(a: object, b: object) -> bool:
         return abs(first - second) < timedelta(milliseconds=1)
     except (TypeError, ValueError):  # Before Python 3.11, only the node can read some spellings.
         return bool(_begins_as_time(str(a)) and _begins_as_time(str(b)))
-
-
-def _require_stored_names(model: Any, paths: Iterable[_Steps]) -> None:
-    for name in _unstored_names(model, paths):
-        raise TypeError(f"upsert() has written nothing: {name.advice()}")
 
 
 def _require_create(create: object) -> None:
@@ -157,24 +145,12 @@ class _UpsertKey:
                         foldings[field.name] = index.get("folding", "ascii")
         return foldings
 
-    async def new_document(self, collection: str, create: object) -> Document:
-        """Returns the fields of `create` with the key. A dict also gets the defaults of the collection's model."""
-        db, model = self._db, self._rules.model
-        if not isinstance(create, Mapping):
-            return self._with_key(await self._dump(collection, create))
-        document = self._with_key(create)
-        _require_stored_names(model, _patch_paths({name: inner for name, inner in document.items() if name != "_id"}))
-        if model is None or isinstance(instance := _try_read(db, model, document), Exception):
-            return document  # The model may need only the id, or a table's default.
-        return dict(_with_missing_fields(document, _as_json(db, await self._dump(collection, instance))))
-
-    async def _dump(self, collection: str, instance: object) -> Mapping[str, Any]:
-        id = await _provisional_id(self._db, collection, self._rules, instance) if self.id is None else self.id
-        return _returned_document(self._db, self._rules, instance, id)
-
-    def _with_key(self, fields: Mapping[str, Any]) -> Document:
-        """A None among the fields is no value."""
-        document: Document = _as_json(self._db, fields)
+    def new_document(self, create: object) -> _GivenDocument:
+        """Returns `create` with the key. A None among its fields is no value."""
+        if isinstance(create, Mapping) and self.id is not None and create.get("id") is None:
+            create = {**create, "id": self.id}  # Otherwise the model's factory would give it another.
+        given = _GivenDocument(self._db, self._rules, {} if create is None else create, self.id)
+        given.fields = document = _as_json(self._db, given.fields)
         for field in self._fields:
             holder: Any = document
             for depth, step in enumerate(field.steps, 1):
@@ -184,7 +160,7 @@ class _UpsertKey:
             if not field.is_value(holder):
                 advice = "Leave that field out."
                 raise TypeError(f'The option create of upsert() contradicts the key\'s "{field.name}". {advice}')
-        return document
+        return given
 
     def check_patch(self, body: object) -> None:
         """Refuses a patch that may change a field of the key."""

@@ -2,33 +2,35 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from .arguments import Id, _name, _query
 from .cluster import _Cluster
 from .errors import Document
 from .filters import Filter, _encode_filter, _Selection
 
 
-def _encode_where(db: _Cluster, where: Filter) -> _Selection:
-    selection = _encode_filter(where, db._time_format)
+def _encode_where(db: _Cluster, model: Any, where: Filter) -> _Selection:
+    selection = _encode_filter(where, db._time_format, model)
     if not where:
         raise TypeError("where is empty, so every document would match. Give it a condition.")
     return selection
 
 
-def _query_with_where(db: _Cluster, where: Filter | None, /, **parameters: object) -> str:
+def _query_with_where(db: _Cluster, model: Any, where: Filter | None, /, **parameters: object) -> str:
     """Returns the query of a document's URL."""
     if where is None:
         return _query(**parameters)
-    conditions, rest, _ = _encode_where(db, where)
+    conditions, rest, _ = _encode_where(db, model, where)
     return _query(conditions, **parameters, filter=rest)
 
 
-def _filter_of_write(db: _Cluster, where: Filter | None) -> Document:
+def _filter_of_write(db: _Cluster, model: Any, where: Filter | None) -> Document:
     """Returns the field `filter` of a transaction's write, or no field."""
-    return {} if where is None else {"filter": _encode_where(db, where).whole}
+    return {} if where is None else {"filter": _encode_where(db, model, where).whole}
 
 
-def _filter_of_document(db: _Cluster, id: Id, where: Filter) -> Filter:
+def _filter_of_document(db: _Cluster, model: Any, id: Id, where: Filter) -> Filter:
     """A read of /v1/reads takes a filter only for a list. Returns the filter of a list with at most this document."""
-    _encode_where(db, where)
+    _encode_where(db, model, where)
     return {"$and": [{"id": _name(id, "An id")}, where]}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 import re
-from collections.abc import Awaitable, Callable, Container, Iterable, Iterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Container, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
@@ -120,6 +120,33 @@ class _Writes:
                     write = self.step(number).write  # Callers hold the step already, so it is changed in place.
                     write["body"] = _parse_exactly(body.text(as_text).encode())
                     self.texts[number] = _stringify(write)
+
+    async def with_stored_documents(self, numbers: Container[int]) -> AsyncIterator[tuple[_WriteStep, Document | None]]:
+        """Yields each of these writes with the document that it changes. The caller may replace its body meanwhile."""
+        documents = [own for own in _by_document(self.steps()) if any(step.number in numbers for step in own)]
+        firsts = [own[0] for own in documents if own[0].number in numbers and own[0].write["method"] != "post"]
+        await self._read_bases(step for step in firsts if "filter" not in step.write)
+        for own in documents:
+            for at, step in enumerate(own):
+                if step.number in numbers:
+                    yield step, await self._document_before(step, [self.step(each.number) for each in own[:at]])
+
+    async def _document_before(self, step: _WriteStep, earlier: list[_WriteStep]) -> Any:
+        if step.write["method"] == "post":
+            return None
+        if "filter" in step.write:  # A model's error may show values, so it must not see a document that is not meant.
+            filter = {"$and": [{"id": {"eq": step.id}}, step.write["filter"]]}
+            read = {"path": step.path.partition("/")[0], "filter": filter, "count": False, "limit": 1}
+            return next(iter((await self._snapshot.read(read, is_exact=True))["documents"]), None)
+        if not earlier:
+            return self._bases[step.path].get("document")
+        result = await self.read_overlaid(earlier, lambda own: self._snapshot.read({"path": step.path, "overlay": own}))
+        return result["document"]
+
+    def replace_body(self, step: _WriteStep, body: object) -> None:
+        self.texts[step.number] = _stringify({**step.write, "body": body}, self._db._time_format)
+        self.dotted.pop(step.number, None)
+        del self._steps[step.number]
 
     async def read_overlaid(
         self, steps: list[_WriteStep], read: Callable[[list[Document]], Awaitable[_R]], is_for_program: bool = False

@@ -25,15 +25,18 @@ class Example(NamedTuple):
     computed: set[str]  # These fields have a default in the model, but must have none in the table.
     warning: str  # a pattern; without it the declaration must not warn
     is_storable: bool
+    refusal: str  # a pattern, if the model cannot be declared
 
 
 EXAMPLES: dict[type, Example] = {}
 
 
-def example(computed: str = "", warns: str = "", must_change: str = "", **values: Any) -> Callable[[type], type]:
+def example(
+    computed: str = "", warns: str = "", must_change: str = "", refused: str = "", **values: Any
+) -> Callable[[type], type]:
     """With `must_change`, the smallest instance is refused, and the declaration must have given that warning."""
     def register(model: type) -> type:
-        EXAMPLES[model] = Example(values, set(computed.split()), warns or must_change, not must_change)
+        EXAMPLES[model] = Example(values, set(computed.split()), warns or must_change, not must_change, refused)
         return model
 
     return register
@@ -97,7 +100,7 @@ class Remark(BaseModel):
     written: datetime = Field(default_factory=datetime.utcnow)
 
 
-@example(computed="began", must_change="Chat.began .* without a zone")
+@example(refused="Chat.began is Optional")
 class Chat(BaseModel):
     began: Optional[datetime] = Field(default_factory=datetime.now)
     turns: List[Dict[str, str]] = []
@@ -115,7 +118,7 @@ class Article(BaseModel):
     views: int = 0
 
 
-@example(computed="seen", must_change="Visit.seen .* clock")
+@example(refused="Visit.seen is Optional")
 class Visit(BaseModel):
     seen: Optional[datetime] = datetime.now()
 

@@ -54,7 +54,7 @@ class Workspace(SQLModel, table=True):
     owner_id: Optional[UUID] = Field(default=None, foreign_key="account.id")
 
 
-@example(warns="Course.course_id is set by SQL, which Coracle does not run. A table numbers only")
+@example(refused="Course.course_id is set by SQL, which Coracle does not run. A table numbers only")
 class Course(SQLModel, table=True):
     course_id: Optional[int] = Field(default=None, primary_key=True)
     credits: int = Field(default=5, ge=1)
@@ -77,7 +77,7 @@ class Letter(Keyed, table=True):
     sent: datetime = Field(default_factory=datetime.utcnow, nullable=False)
 
 
-@example(computed="edited", must_change="Draft.edited .* without a zone")
+@example(refused="Draft.edited is set by SQL")
 class Draft(Keyed, table=True):
     edited: Optional[datetime] = Field(default_factory=datetime.now, sa_column_kwargs={"onupdate": datetime.now})
 
@@ -103,22 +103,22 @@ class Permit(Keyed, table=True):
     ends: datetime = Field(default_factory=lambda: now() + timedelta(days=30))
 
 
-@example(warns="Photo.taken is set by SQL")
+@example(refused="Photo.taken is set by SQL")
 class Photo(Keyed, table=True):
     taken: Optional[datetime] = Field(default=None, sa_column=Column(DateTime, server_default=func.now()))
 
 
-@example(must_change="Alarm.raised is set by SQL")
+@example(refused="Alarm.raised is set by SQL")
 class Alarm(Keyed, table=True):
     raised: datetime = Field(sa_column_kwargs={"server_default": func.now()})
 
 
-@example(must_change="Feature.is_on is set by SQL")
+@example(refused="Feature.is_on is set by SQL")
 class Feature(Keyed, table=True):
     is_on: bool = Field(sa_column=Column(Boolean, default=False))
 
 
-@example(computed="changed", warns="WikiPage.changed is set by SQL")
+@example(refused="WikiPage.changed is set by SQL")
 class WikiPage(Keyed, table=True):
     changed: datetime = Field(default_factory=now, sa_column_kwargs={"onupdate": now})
 
@@ -179,7 +179,7 @@ class Sample(Keyed, table=True):
     booted: int = int(time.time())
 
 
-@example(computed="scratch")
+@example()
 class Device(Keyed, table=True):
     firmware: bytes = b""
     scratch: str = Field(default="", exclude=True)

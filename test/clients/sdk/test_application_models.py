@@ -28,10 +28,14 @@ def root_of(schema: Any) -> Any:
 
 @pytest.mark.filterwarnings("ignore:.*(utcnow|Pydantic serializer)")
 @pytest.mark.parametrize("model", EXAMPLES)
-def test_a_model(of: Any, plain: Any, model: Any) -> None:
-    values, computed, warning, is_storable = EXAMPLES[model]
-    warnings = plain.schema(model, table=True).get("warnings", [])
-    warnings = [each for each in warnings if not re.search("ignores these keys|store_excluded", each)]  # SQLModel's
+def test_a_model(of: Any, plain: Any, model: Any, caplog: Any) -> None:
+    values, computed, warning, is_storable, refusal = EXAMPLES[model]
+    if refusal:
+        with pytest.raises(ValueError, match=refusal):
+            json_schema(model)
+        return
+    # A schema takes no keys, which a class of SQLModel may have.
+    warnings = plain.schema(json_schema(model), table=True).get("warnings", []) + caplog.messages
     if warning:
         assert any(re.search(warning, sentence) for sentence in warnings), warnings
     else:

@@ -4,7 +4,6 @@ Each test has a model with which that is hard. Those that need pydantic 2 are sk
 With CORACLE_PYDANTIC=1 or 2, the file fails unless that version is the installed one."""
 
 import enum
-import logging
 import os
 import sys
 from dataclasses import dataclass, field
@@ -20,7 +19,7 @@ from typing_extensions import TypedDict
 
 sys.path.append(str(ROOT / "sdk/python"))
 
-from coracle import AsyncCoracle, Coracle, CoracleError, errors, increment  # noqa: E402
+from coracle import AsyncCoracle, Coracle, CoracleError, errors, increment, json_patch  # noqa: E402
 from pydantic import BaseModel, Field  # noqa: E402
 
 assert pydantic.VERSION.startswith(os.environ.get("CORACLE_PYDANTIC", "")), "Debian 12 has pydantic 1, and 13 has 2"
@@ -47,7 +46,7 @@ def plain(db, name):
 @pytest.fixture
 def of(db, name):
     """of(Model) is the collection `plain` with a model."""
-    return lambda model: db.collection(name, model=model)
+    return lambda model, **rules: db.collection(name, model=model, **rules)
 
 
 def changed(instance, **values):
@@ -55,14 +54,11 @@ def changed(instance, **values):
 
 
 @pytest.mark.parametrize("client", [Coracle, AsyncCoracle])
-def test_a_model_in_place_of_a_shape_is_warned_of(cluster: Any, db: Any, name: str, client: type, caplog: Any) -> None:
+def test_a_model_in_place_of_a_shape_is_refused(cluster, name, client):
     other = client(cluster.leader.url)
     other.collection(name, TypedDict("Shape", {"price": int}))
-    other.collection(name, Item, model=Item)
-    assert not caplog.messages
-    other.collection(name, Item)
-    assert "write model=Item" in caplog.text
-    assert db.collection(name, Item).put("a", {"price": 1}) == {"id": "a", "price": 1} and len(caplog.messages) == 1
+    with pytest.raises(TypeError, match="Write model=Item"):
+        other.collection(name, Item)
 
 
 # ---- update()
@@ -77,11 +73,21 @@ class Item(BaseModel):
         return {"price": old["price"] * 100} if old.get("version") == 1 or "currency" in old else old
 
 
-@pytest.mark.parametrize("mark", [{"version": 1}, {"currency": "EUR"}])
-def test_an_update_converts_an_old_document_once(of, plain, mark):
-    plain.put("oar", {**mark, "price": 20, "note": "kept"})
-    assert of(Item).update("oar", lambda item: Item(price=item.price + 50)).price == 2050
+@pytest.mark.parametrize("rules", [{}, {"derived": "price"}, {"derived": ["price", "version"]}])
+@pytest.mark.parametrize("write", [
+    lambda items: items.update("oar", lambda item: Item(price=item.price + 50)),
+    lambda items: items.put("oar", Item(price=2050)), lambda items: items.patch("oar", {"price": increment(50)}),
+], ids=["update", "put", "patch"])
+def test_a_write_converts_an_old_document_once(of, plain, rules, write):
+    plain.put("oar", {"version": 1, "price": 20, "note": "kept"})
+    assert write(of(Item, **rules)).price == 2050
     assert plain.get("oar") == {"id": "oar", "version": 2, "price": 2050, "note": "kept"}
+
+    # No write removes a field that the model lacks, and this one would convert the new price too.
+    stored = plain.put("oar", {"currency": "EUR", "price": 20})
+    with pytest.raises(ValueError, match='"price"'):
+        write(of(Item, **rules))
+    assert plain.get("oar") == stored
 
 
 def test_an_update_converts_within_a_dataclass_and_an_array(of, plain):
@@ -149,9 +155,15 @@ def test_a_model_may_change_and_omit_values(of, plain):
         def stamp(cls, values):
             return {**values, "n": values["n"] + 1, "seen": os.urandom(8).hex()}
 
-    assert of(Login).put("a", Login(n=0, password="secret")).n == 2 and "password" not in plain.get("a")
-    plain.patch("a", {"password": "stored"})
-    assert of(Login).update("a", lambda _: Login(n=10)).n == 12 and plain.get("a")["password"] == "stored"
+    with pytest.raises(ValueError, match='changes "n"'):
+        of(Login).put("a", Login(n=0))
+    logins = of(Login, masked=["n", "seen"])
+    assert logins.put("a", Login(n=0, password="secret")).n == 2 and "password" not in plain.get("a")
+    logins.patch("a", {"password": "stored"})
+    assert logins.update("a", lambda _: Login(n=10)).n == 12 and logins.put("a", logins.get("a"))
+    with pytest.raises(ValueError, match='excludes "password"'):
+        logins.update("a", lambda login: changed(login, password="another"))
+    assert plain.get("a")["password"] == "stored"
 
 
 # ---- Aliases
@@ -178,7 +190,7 @@ def test_an_alias_of_one_direction(of, plain, kind, stored):
 
 
 @needs_pydantic_2
-def test_aliases_that_cannot_be_read_back(of, plain, caplog):
+def test_aliases_that_cannot_be_read_back(of, plain):
     class Person(BaseModel):
         first: str = Field(serialization_alias="name")
         last: str = Field(serialization_alias="name")
@@ -188,8 +200,9 @@ def test_aliases_that_cannot_be_read_back(of, plain, caplog):
 
     with pytest.raises(ValueError, match='"first" of Person would not be read back'):
         of(Person).put("a", Person(first="Ada", last="King"))
+    with pytest.raises(ValueError):
+        of(Report).put("a", Report(days=3))
     assert plain.count() == 0
-    assert of(Report).put("a", Report(days=3)).days == 0 and "Report ignores" in caplog.text
 
 
 class Line(BaseModel, **BY_NAME):
@@ -214,11 +227,13 @@ MISTAKES = [
     ("delete_all", [{"lines.unit_price": {"ne": 1}}], {}), ("delete_all", [{"paid_at": None}], {}),
     ("patch", ["a", {"paid_at": None}], {}), ("patch", ["a", {"bestLine": {"unit_price": increment()}}], {}),
     ("patch", ["a", {"by_day": {"monday": {"unit_price": 2}}}], {}),
-    ("patch", ["a", [{"op": "add", "path": "/lines/0/unit_price", "value": 2}]], {}),
+    ("patch", ["a", json_patch([{"op": "add", "path": "/lines/0/unit_price", "value": 2}])], {}),
+    ("patch", ["a", {"lines": [{"unit_price": 2}]}], {}), ("put", ["a", {"paid_at": "now"}], {}),
+    ("delete", ["a"], {"where": UNPAID}), ("get", ["a"], {"where": UNPAID}),
 ]
 
 
-def test_a_change_stops_before_a_document_that_has_only_the_alias(db, of, plain):
+def test_the_python_name_of_an_aliased_field_is_refused(db, of, plain):
     orders = of(Order)
     orders.put("a", Order(paid_at="2026-03-01"))
     stored = plain.get("a")
@@ -233,39 +248,22 @@ def test_a_change_stops_before_a_document_that_has_only_the_alias(db, of, plain)
 
 
 def test_documents_with_the_names_of_the_model_work(of, plain):
-    orders = of(Order)
-    plain.add_all([{"id": "paid", "paid_at": "2026-03-01"}, {"id": "unpaid", "paid_at": None}, {"id": "new"}])
-    assert orders.patch("new", {"paid_at": "today"}).paid_at == "today"
-    assert orders.update("new", lambda order: changed(order, paid_at=None)).paid_at is None
-    assert orders.delete_all(UNPAID) == 2 and orders.count() == 1
-    plain.put("other", {"paidAt": "2026-03-02"})  # A migration has both names.
-    move = [{"op": "move", "from": "/paidAt", "path": "/paid_at"}]
-    assert orders.patch_all({"paid_at": {"exists": False}}, move) == 1
-
-
-def test_a_stray_field_can_be_removed(db, of, plain):
-    every = {"id": {"exists": True}}
-    for patch_all in (of(Order).patch_all, lambda *values: db.transaction(lambda tx: tx.patch_all(of(Order), *values))):
-        plain.add_all([{"id": "a", "paidAt": "x", "paid_at": "y"}, {"id": "b", "paidAt": "x"}], existing="replace")
-        for mistake in ((every, {"paid_at": "z"}), (UNPAID, {"paid_at": None}), ({"id": "b"}, {"paid_at": None})):
-            with pytest.raises(TypeError, match="Order stores"):
-                patch_all(*mistake)
-        patch_all(every, {"paid_at": None})
-        assert list(plain.list()) == [{"id": "a", "paidAt": "x"}, {"id": "b", "paidAt": "x"}]
-        assert patch_all({"paid_at": {"exists": True}}, {"paid_at": None}) == 0
+    plain.put("paid", {"paid_at": "2026-03-01"})
+    assert of(Order).get("paid").paid_at == "2026-03-01"
+    assert of(Order).update("paid", lambda order: changed(order, paid_at=None)).paid_at is None
 
 
 @pytest.mark.parametrize("read", [
     lambda orders: orders.count(UNPAID), lambda orders: orders.page(sort="paid_at"),
     lambda orders: orders.groups(by="paid_at"), lambda orders: orders.index("paid_at", unique=True),
-    lambda orders: next(orders.live(window={"sort": "paid_at"})),
+    lambda orders: next(orders.live(window={"sort": "paid_at"})), lambda orders: orders.reference("paid_at", "days"),
+    lambda orders: orders.count({"$has": {"one": orders, "by": "id", "filter": UNPAID}}),
+    lambda orders: orders.first({}, join={"same": {"many": orders, "by": "paid_at"}}),
 ])
-def test_a_read_warns_once(of, read, caplog):
-    with caplog.at_level(logging.WARNING):
-        assert of(Order).count({"paidAt": None, "id": "a"}) == 0 and not caplog.messages
+def test_a_read_refuses_that_name_too(of, read):
+    assert of(Order).count({"paidAt": None, "id": "a"}) == 0
+    with pytest.raises(TypeError, match='Order stores "paid_at" as "paidAt". Use that name.'):
         read(of(Order))
-        read(of(Order))
-    assert caplog.messages == ['Order stores "paid_at" as "paidAt". Use that name.']
 
 
 # ---- Times and numbers
@@ -287,7 +285,7 @@ def test_a_price_in_cents(of, plain, is_cents, stored):
     assert repr(plain.put("b", {"offer": offer})["offer"]["price"]) == repr(stored)
 
 
-def test_a_time_that_would_change_a_value_is_refused(db, of, plain, caplog):
+def test_a_time_that_would_change_a_value_is_refused(db, of, plain):
     class Shift(BaseModel):
         at: datetime
         hour: str = ""
@@ -304,13 +302,61 @@ def test_a_time_that_would_change_a_value_is_refused(db, of, plain, caplog):
         with pytest.raises(ValueError, match='"hour" of Shift'):
             write()
     assert plain.count() == 0
-    assert plain.add(shift)["hour"] == "14" and "cannot be read back" in caplog.text  # It may be read only as a dict.
+    assert plain.add(shift)["hour"] == "14"  # It may be read only as a dict.
 
 
-def test_a_value_that_follows_a_rounded_time_gets_a_warning(of, caplog):
+def test_a_value_that_follows_a_rounded_time_needs_a_rule(of, plain):
     stay = Stay(start="2026-03-01T00:00:00.123456Z", end="2026-03-01T00:00:09.654321Z", price=Decimal("19.90"))
-    assert of(Stay).add(stay).summary == "2026-03-01, 0:00:09.531000, 19.9 EUR"
-    assert '"summary" of Stay is stored, but' in caplog.text
+    with pytest.raises(ValueError, match='changes "summary"'):
+        of(Stay).add(stay)
+    summary = of(Stay, derived="summary").add(stay).summary
+    assert summary == plain.first({})["summary"] == "2026-03-01, 0:00:09.531000, 19.9 EUR"
+
+
+@pytest.mark.skipif(tuple(map(int, pydantic.VERSION.split(".")[:2])) < (2, 12), reason="it needs pydantic 2.12")
+def test_the_forms_of_newer_options(of, plain):
+    class Job(BaseModel, ser_json_temporal="milliseconds"):
+        timeout: timedelta
+
+    class Photo(BaseModel, ser_json_bytes="base64"):
+        data: bytes
+
+    for instance in (Job(timeout=90), Photo(data=b"a photo")):
+        with pytest.raises(ValueError, match="back as it writes it"):
+            of(type(instance)).put("a", instance)
+    assert plain.count() == 0
+
+    class User(BaseModel):
+        active: bool = Field(True, exclude_if=lambda value: not value)
+        others: list["User"] = []
+
+    user = User(active=False, others=[User(active=False)])
+    assert of(User).put("a", user) == user and plain.delete("a")
+
+    for option in ({"ser_json_timedelta": "float"}, {"ser_json_temporal": "seconds"}):
+        class Run(BaseModel, **option):
+            took: timedelta
+
+        of(Run).schema(Run, table=True)
+        of(Run).put("a", Run(took=90))
+        assert plain.get("a") == {"id": "a", "took": 90} and of(Run).first({}, sort="took")
+
+
+@needs_pydantic_2
+def test_a_duration_as_text_has_no_order(of):
+    class Run(BaseModel):
+        took: Optional[timedelta]
+        laps: list[timedelta] = []
+
+    runs = of(Run)
+    runs.add(Run(took=9))
+    for query in (
+        lambda: runs.page(sort="-took"), lambda: runs.count({"took": {"lt": "PT10M"}}), lambda: runs.groups(min="took"),
+        lambda: runs.count({"laps": {"any": {"gt": "PT1S"}}}), lambda: runs.delete_all({"$not": {"took": {"gt": "P"}}}),
+    ):
+        with pytest.raises(TypeError, match="9 seconds come after 10 minutes"):
+            query()
+    assert runs.count({"took": "PT9S"}) == 1
 
 
 @needs_pydantic_2
@@ -485,7 +531,7 @@ def test_a_merging_import_keeps_unset_fields(of, plain):
     assert customers.get("a") == changed(given, credit=500, address=Address(city="Ulm", floor=None))
 
 
-def test_a_merging_import_writes_the_defaults_that_mean_something(of, plain):
+def test_a_merging_import_replaces_a_member_of_a_union_and_keeps_the_rest(of, plain):
     class ByCard(BaseModel):
         kind: Literal["card"] = "card"
         fee: int = 0
@@ -514,12 +560,15 @@ def test_a_merging_import_writes_the_defaults_that_mean_something(of, plain):
     plain.put("a", {"version": 1, "price": 5, "pay": {"kind": "card", "fee": 3}, "token": "x", "high": 5, "credit": 9})
     plain.patch("a", {"status": "closed"})
     given = Account(id="a", price=700, pay=ByBank(), low=50)
+    with pytest.raises(ValueError, match="range is empty"):
+        of(Account).add_all([given], existing="merge")
+    given.low = 2
     of(Account).add_all([given], existing="merge")
-    assert of(Account).get("a") == changed(given, credit=9, status="closed")
+    assert of(Account).get("a") == changed(given, token="x", high=5, credit=9, status="closed")
 
 
 @needs_pydantic_2
-def test_a_merging_import_writes_derived_defaults(of, plain):
+def test_a_merging_import_leaves_computed_defaults_alone(of, plain):
     class Post(BaseModel):
         id: str
         name: str
@@ -532,7 +581,7 @@ def test_a_merging_import_writes_derived_defaults(of, plain):
 
     of(Post).put("a", Post(id="a", name="Older"))
     of(Post).add_all([Post(id="a", name="New")], existing="merge")
-    assert plain.get("a") == {"id": "a", "name": "New", "is_long": False, "slug": "new"}
+    assert plain.get("a") == {"id": "a", "name": "New", "is_long": True, "slug": "older"}
 
 
 def test_a_merging_import_stores_none(of, plain):
@@ -548,7 +597,7 @@ def test_a_merging_import_stores_none(of, plain):
     for _ in range(2):
         assert of(Seat).add_all(seats, existing="merge", expires_in=600) == [1, 2, 3, 4, 4, 4]
         assert list(of(Seat).list()) == seats[:4] and plain.time_left(2) <= 600
-    assert plain.get(2) == {"id": 2, "guest": None, "row": 5} and plain.get(3)["unknown"] == "kept"
+    assert plain.get(2) == {"id": 2, "guest": None, "row": 5, "note": None} and plain.get(3)["unknown"] == "kept"
 
     plain.schema({"properties": {"row": {"type": "integer"}}}, existing="keep")
     with pytest.raises(CoracleError) as caught:
@@ -571,7 +620,7 @@ def test_a_model_in_a_patch_is_read_back(db, of, plain):
 
 
 @needs_pydantic_2
-def test_computed_fields(db, of, plain, caplog):
+def test_computed_fields(db, of, plain):
     class Visit(BaseModel):
         start: int
         later: list["Visit"] = []  # noqa: F821
@@ -581,7 +630,6 @@ def test_computed_fields(db, of, plain, caplog):
             return self.start + 2
 
     visits, late = of(Visit), {"end": {"gt": 11}}
-    assert visits.count(late) == 0  # The program may be about to store such documents.
     visits.put("a", Visit(start=10, later=[Visit(start=20)]))
     for query in (
         lambda: visits.count(late), lambda: visits.paginate(sort="end"), lambda: visits.groups(sum="end"),
@@ -591,11 +639,10 @@ def test_computed_fields(db, of, plain, caplog):
     ):
         with pytest.raises(TypeError, match='Visit computes ".*end"'):
             query()
-    assert visits.count({"end": {"exists": False}}) == 1
+    assert plain.count({"end": {"exists": False}}) == 1
     visits.update("a", changed)
     assert "end" not in plain.get("a")
 
     plain.put("b", Visit(start=10, later=[Visit(start=20)]).model_dump())
-    assert visits.count(late) == 1 and "Some documents" in caplog.text
     visits.update("b", lambda _: Visit(start=0, later=[Visit(start=5)]))
     assert plain.get("b") == {"id": "b", **Visit(start=0, later=[Visit(start=5)]).model_dump()}

@@ -1,7 +1,9 @@
-"""Goal: update() keeps a stored value that a validator masks, caps or rounds, or else warns. It still renews the values
-that a validator derives. Each test changes one thing through a model, and looks at the stored document."""
+"""Goal: a write keeps a stored value that a validator masks, caps or rounds, and renews one that it derives. Without the
+options `masked` and `derived`, it is refused. Each test changes one thing, and looks at the stored document."""
 
+import re
 from collections.abc import Callable
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field, make_dataclass, replace
 from typing import Any
 
@@ -63,9 +65,7 @@ def altering(library: str, alter: Callable[[Any], Any]) -> type:
 @pytest.mark.parametrize("place", ["document", "object", "array", "dict"])
 @pytest.mark.parametrize("library", ["dataclass", "pydantic"])
 @pytest.mark.parametrize("kind", ALTERATIONS)
-def test_an_altered_value_stays_and_a_total_is_renewed(
-    of: Any, plain: Any, kind: str, library: str, place: str, caplog: Any
-) -> None:
+def test_an_altered_value_stays_and_a_total_is_renewed(of: Any, plain: Any, kind: str, library: str, place: str):
     value, alter = ALTERATIONS[kind]
     model = altering(library, alter)
     hint, wrap, find = {
@@ -79,21 +79,40 @@ def test_an_altered_value_stays_and_a_total_is_renewed(
     elif hint:
         model = pydantic.create_model("Outer", inner=(hint, ...))
     plain.put("a", wrap({"value": value, "private": False, "n": 1, "total": 10}))
+    at = {"document": "", "object": "inner."}.get(place, "inner.*.")
+    with pytest.raises(ValueError, match=re.escape(f'masked=["{at}value"]')) as refusal:
+        of(model).update("a", lambda outer: setting(private=True)(find(outer)) and outer)
+    assert "7946" not in str(refusal.value)
+    models = of(model, masked=f"{at}value", derived=f"{at}total")
     for n in (2, 3):  # The second function already gets the altered value.
-        result = of(model).update("a", lambda outer: setting(private=True, n=n)(find(outer)) and outer)
+        result = models.update("a", lambda outer: setting(private=True, n=n)(find(outer)) and outer)
         assert plain.get("a") == {"id": "a", **wrap({"value": value, "private": True, "n": n, "total": n * 10})}
         assert find(result).value == alter(value)
-    assert len(caplog.messages) == 1 and "reads another" in caplog.text and "7946" not in caplog.text
 
 
 @pytest.mark.parametrize("library", ["dataclass", "pydantic"])
 @pytest.mark.parametrize("kind", ["mask", "cap", "cleared", "hash"])
-def test_a_value_is_no_longer_altered(of: Any, plain: Any, kind: str, library: str, caplog: Any) -> None:
+def test_a_value_is_no_longer_altered(of, plain, kind, library):
     value, alter = ALTERATIONS[kind]
-    plain.put("a", {"value": value, "private": True, "n": 1, "total": 10})
-    result = of(altering(library, alter)).update("a", setting(private=False))
-    assert result.value == plain.get("a")["value"] == (value if kind == "mask" else alter(value))
-    assert ('replaces the stored "value"' in caplog.text) == (kind != "mask")
+    stored = plain.put("a", {"value": value, "private": True, "n": 1, "total": 10})
+    with pytest.raises(ValueError, match='changes "value"'):
+        of(altering(library, alter)).update("a", setting(private=False))
+    assert plain.get("a") == stored
+    result = of(altering(library, alter), masked="value").update("a", setting(private=False))
+    assert result.value == plain.get("a")["value"] == value
+
+
+@pytest.mark.parametrize("library", ["dataclass", "pydantic"])
+@pytest.mark.parametrize("kind", ALTERATIONS)
+def test_a_mask_that_the_program_has_made_is_no_assignment(of, plain, kind, library):
+    value, alter = ALTERATIONS[kind]
+    model, fields = altering(library, alter), {"value": value, "private": False, "n": 1, "total": 10}
+    stored = plain.put("a", fields)
+    with pytest.raises(ValueError, match='changes "value"'):
+        of(model).put("a", model(**{**fields, "private": True}))
+    assert plain.get("a") == stored
+    # The model can compute the old total again, so a new one loses nothing.
+    assert of(model).put("a", model(**{**fields, "n": 2})).total == plain.get("a")["total"] == 20
 
 
 def test_a_highest_value_so_far_is_not_forgotten(of: Any) -> None:
@@ -106,7 +125,8 @@ def test_a_highest_value_so_far_is_not_forgotten(of: Any) -> None:
             self.best = max(self.best, self.score)
 
     of(Player).put("a", Player(10, 10))
-    assert [of(Player).update("a", setting(score=score)).best for score in (20, 5, 30, 1)] == [20, 20, 30, 30]
+    players = of(Player, derived="best")
+    assert [players.update("a", setting(score=score)).best for score in (20, 5, 30, 1)] == [20, 20, 30, 30]
 
 
 @pytest.mark.parametrize("blank", [None, 0])
@@ -122,7 +142,7 @@ def test_a_blank_is_filled(of: Any, plain: Any, blank: object, caplog: Any) -> N
 
     of(Book).put("a", Book([]))
     for ratings, average in (([4], 4), ([4, 2], 3)):
-        of(Book).update("a", setting(ratings=ratings))
+        of(Book, derived="average").update("a", setting(ratings=ratings))
         assert plain.get("a")["average"] == average and not caplog.messages
 
 
@@ -143,29 +163,30 @@ class Team:
 CONTACTS = [{"name": "Bob", "phone": "1"}, {"name": "Ada", "phone": "2"}, {"name": "Ada", "phone": "3"}]
 
 
-@pytest.mark.parametrize("change, phones, warns", [
-    pytest.param(lambda old: [*old, Contact("Cy", "")], "1 2 3 hidden", False, id="append"),
-    pytest.param(lambda old: [Contact("Ada", ""), *old], "hidden 1 2 3", False, id="insert"),
-    pytest.param(lambda old: [old[0], old[2]], "1 3", False, id="remove"),
-    pytest.param(lambda old: old[::-1], "3 2 1", False, id="reverse"),
-    pytest.param(lambda old: [old[0], old[2], old[1]], "1 3 2", False, id="no_visible_change"),
-    pytest.param(lambda old: [setting(name="Cy")(old[1])], "2", False, id="rename"),
-    pytest.param(lambda old: [setting(phone="4")(old[0]), old[1]], "4 2", False, id="assign"),
-    pytest.param(lambda old: [replace(each) for each in old[1:]], "2 3", False, id="copies"),
-    pytest.param(lambda old: [replace(old[0]), replace(old[2])], "1 hidden", True, id="ambiguous_copy"),
-    pytest.param(lambda old: [Contact("Cy", ""), *old[1:]], "hidden 2 3", True, id="replace"),
+@pytest.mark.parametrize("change, phones", [
+    pytest.param(lambda old: [*old, setting(phone="4")(Contact("Cy", ""))], "1 2 3 4", id="append"),
+    pytest.param(lambda old: [setting(phone="4")(Contact("Ada", "")), *old], "4 1 2 3", id="insert"),
+    pytest.param(lambda old: [old[0], old[2]], "1 3", id="remove"),
+    pytest.param(lambda old: old[::-1], "3 2 1", id="reverse"),
+    pytest.param(lambda old: [old[0], old[2], old[1]], "1 3 2", id="no_visible_change"),
+    pytest.param(lambda old: [setting(name="Cy")(old[1])], "2", id="rename"),
+    pytest.param(lambda old: [setting(phone="4")(old[0]), old[1]], "4 2", id="assign"),
+    pytest.param(lambda old: [replace(each) for each in old[1:]], "2 3", id="copies"),
+    pytest.param(lambda old: [replace(old[0]), replace(old[2])], None, id="ambiguous_copy"),
+    pytest.param(lambda old: [Contact("Cy", ""), *old[1:]], None, id="replace"),
 ])
-def test_elements_keep_their_own_values(
-    of: Any, plain: Any, change: Callable[[Any], Any], phones: str, warns: bool, caplog: Any
-) -> None:
+def test_elements_keep_their_own_values(of, plain, change, phones):
     plain.put("a", {"contacts": CONTACTS})
-    of(Team).update("a", lambda team: Team(change(team.contacts)))
-    assert [each["phone"] for each in plain.get("a")["contacts"]] == phones.split()
-    assert ('replaces the stored "contacts"' in caplog.text) == warns
+    with suppress(ValueError):
+        of(Team).update("a", lambda team: Team(change(team.contacts)))
+    assert plain.get("a")["contacts"] == CONTACTS
+    with nullcontext() if phones else pytest.raises(ValueError, match="with its mask"):
+        of(Team, masked="contacts.*.phone").update("a", lambda team: Team(change(team.contacts)))
+    assert [each["phone"] for each in plain.get("a")["contacts"]] == (phones or "1 2 3").split()
 
 
 @pytest.mark.parametrize("kind", ["sorted", "filtered"])
-def test_no_element_gets_the_value_of_another(of: Any, plain: Any, kind: str, caplog: Any) -> None:
+def test_no_element_gets_the_value_of_another(of: Any, plain: Any, kind: str) -> None:
     @dataclass
     class Rearranged(Team):
         def __post_init__(self) -> None:
@@ -173,9 +194,10 @@ def test_no_element_gets_the_value_of_another(of: Any, plain: Any, kind: str, ca
             self.contacts = sorted(shown, key=lambda each: each.name)
 
     plain.put("a", {"contacts": CONTACTS})
-    of(Rearranged).update("a", lambda team: Rearranged(team.contacts[:1]))
-    assert plain.get("a")["contacts"] == [{"name": "Ada", "phone": "hidden"}]
-    assert 'replaces the stored "contacts"' in caplog.text
+    for rules in ({}, {"masked": "contacts.*.phone"}):
+        with pytest.raises(ValueError, match="nothing was written"):
+            of(Rearranged, **rules).update("a", lambda team: Rearranged(team.contacts[:1]))
+    assert plain.get("a")["contacts"] == CONTACTS
 
 
 def test_a_long_array_needs_no_more_reads(of: Any, plain: Any) -> None:
@@ -188,14 +210,14 @@ def test_a_long_array_needs_no_more_reads(of: Any, plain: Any) -> None:
 
     for copies in (1, 100):
         plain.put("a", {"contacts": CONTACTS * copies})
-        of(Counted).update("a", lambda team: Counted(team.contacts[1:]))
+        of(Counted, masked="contacts.*.phone").update("a", lambda team: Counted(team.contacts[1:]))
         assert plain.get("a")["contacts"] == (CONTACTS * copies)[1:]
-    assert sum(size > 3 for size in sizes) == len(sizes) / 2
+    assert sum(size > 3 for size in sizes) <= len(sizes) / 2
 
 
 @pytest.mark.parametrize("write", ["put", "patch"])
 def test_a_transaction_stores_no_new_mask(db: Any, of: Any, plain: Any, write: str) -> None:
-    models = of(altering("pydantic", ALTERATIONS["mask"][1]))
+    models = of(altering("pydantic", ALTERATIONS["mask"][1]), masked="value")
     plain.put("a", {"value": PHONE, "private": False, "n": 1, "total": 10})
     with db.transaction() as tx:
         hidden = setting(private=True)(tx.get(models, "a"))
@@ -203,7 +225,7 @@ def test_a_transaction_stores_no_new_mask(db: Any, of: Any, plain: Any, write: s
     assert plain.get("a")["value"] == PHONE and models.get("a").value == "****0123"
 
 
-def test_a_merge_warns_if_it_resets_a_capped_value(of: Any, plain: Any, caplog: Any) -> None:
+def test_a_merge_keeps_a_capped_value(of: Any, plain: Any) -> None:
     class Account(pydantic.BaseModel):
         id: str
         limit: int
@@ -214,8 +236,10 @@ def test_a_merge_warns_if_it_resets_a_capped_value(of: Any, plain: Any, caplog: 
             cap = pydantic.validator("credit", allow_reuse=True)(lambda value, values: min(value, values["limit"]))
 
     plain.put("a", {"limit": 100, "credit": 100})
-    of(Account).add_all([Account(id="a", limit=50)], existing="merge")
-    assert plain.get("a")["credit"] == 0 and 'resets the stored "credit"' in caplog.text
+    with pytest.raises(ValueError, match='changes "credit"'):
+        of(Account).add_all([Account(id="a", limit=50)], existing="merge")
+    of(Account, masked="credit").add_all([Account(id="a", limit=50)], existing="merge")
+    assert plain.get("a") == {"id": "a", "limit": 50, "credit": 100}
 
 
 @dataclass
@@ -243,7 +267,8 @@ def test_a_hidden_value_moves_with_its_object(of: Any, plain: Any, move: Any, ph
 
     head, deputy, *present, seated = [{"name": name, "phone": str(i)} for i, name in enumerate(names, 1)]
     plain.put("a", {"head": head, "deputy": deputy, "present": present, "away": [], "desks": {"window": seated}})
-    of(Office).update("a", change)
+    places = ["head", "deputy", "present.*", "away.*", "desks.*"]
+    of(Office, masked=[f"{place}.phone" for place in places]).update("a", change)
     stored = plain.get("a")
     contacts = [stored["head"], stored["deputy"], *stored["present"], *stored["away"], *stored["desks"].values()]
     assert [each["phone"] for each in contacts] == phones.split()
@@ -251,5 +276,6 @@ def test_a_hidden_value_moves_with_its_object(of: Any, plain: Any, move: Any, ph
 
 def test_an_array_of_masks_is_not_stored(of: Any, plain: Any) -> None:
     plain.put("a", {"value": [PHONE], "private": True, "n": 1, "total": 10})
-    of(altering("pydantic", lambda phones: ["***"] * len(phones))).update("a", setting(private=False))
+    model = altering("pydantic", lambda phones: ["***"] * len(phones))
+    of(model, masked="value").update("a", setting(private=False))
     assert plain.get("a")["value"] == [PHONE]

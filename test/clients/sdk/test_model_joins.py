@@ -11,7 +11,7 @@ from pydantic import BaseModel
 from test_model_faults import db, of, plain  # noqa: F401
 from test_python_tables import client, next_of, run  # noqa: F401
 
-from coracle import Conflict, Coracle, increment
+from coracle import Conflict, Coracle, increment, set_to
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -78,7 +78,7 @@ def test_refusals(db: Any, plain: Any, cards: Any) -> None:
     ]:
         with pytest.raises(TypeError, match=words):
             call()
-    plain.patch(1, [{"op": "add", "path": "/$has", "value": 5}])
+    plain.patch(1, {"$has": set_to(5)})
     assert plain.delete_all({"$has": {"gt": 4}}) == 1
 
 
@@ -95,7 +95,7 @@ def test_a_joined_change_is_a_conflict(db: Any, plain: Any, cards: Any, earlier_
             for id in range(earlier_reads):
                 tx.get(plain, f"other{id}")
             before(tx)
-            cards.patch(changed, {"n": increment(), "due": "2026-01-01"}, create=True)
+            db[cards.name].patch(changed, {"n": increment(), "due": "2026-01-01"}, create=True)
             after(tx)
 
     for steps in [

@@ -12,7 +12,7 @@ import pytest
 from pydantic import BaseModel, Field, create_model
 from test_model_faults import BY_NAME, before_validation, changed, db, needs_pydantic_2, of, plain  # noqa: F401
 
-from coracle import CoracleError, increment
+from coracle import CoracleError, increment, json_schema
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -27,10 +27,10 @@ def fill(plain: Any, model: Any) -> str:
 def test_an_aliased_id_gets_no_default(of: Any, plain: Any, hint: Any, default: Any) -> None:
     model = create_model("User", id=(hint, Field(default, alias="_id")))
     plain.put("a", {})
-    assert "User.id has the alias" in fill(plain, model)
+    assert not fill(plain, model)
     assert of(model).get("a").id == "a"
     of(model).add(model())
-    with pytest.raises(TypeError, match='Filter on "id"'):
+    with pytest.raises(TypeError, match='only as "id"'):
         of(model).delete_all({"_id": {"ne": "a"}})
     assert of(model).delete_all({"id": {"ne": "a"}}) == 1
 
@@ -55,9 +55,12 @@ def test_no_default_hides_another_value(of: Any, plain: Any, validator: Any) -> 
             return {"label": values["room"], **values}
 
     stored = plain.put("a", {"is_on": False, "max_watts": 9, "room": "hall"})
-    before, warnings = of(Lamp).get("a"), fill(plain, Lamp)
-    assert all(f"Lamp.{name} " in warnings for name in ("is_on", "max_watts", "label", "roles"))
-    assert of(Lamp).get("a") == before and plain.get("a") == {**stored, "size": 1}
+    with pytest.raises(ValueError, match="Lamp.max_watts would get null.* Lamp.roles is Optional"):
+        fill(plain, Lamp)
+    required = create_model("Required", __base__=Lamp, max_watts=(int, Field(..., alias="maxWatts")), roles=(list, []))
+    with pytest.raises(CoracleError, match="lack /"):
+        fill(plain, required)
+    assert {"isOn", "label"} <= set(json_schema(required)["required"]) and plain.get("a") == stored
 
 
 @needs_pydantic_2
@@ -66,7 +69,9 @@ def test_no_default_hides_a_choice_of_aliases(of: Any, plain: Any) -> None:
         size: int = Field(1, validation_alias=pydantic.AliasChoices("size", "old"))
 
     plain.put("a", {"old": 5})
-    assert '"old"' in fill(plain, Box) and of(Box).get("a").size == 5
+    with pytest.raises(CoracleError, match="lack /size"):
+        fill(plain, Box)
+    assert of(Box).get("a").size == 5
 
 
 def test_round_times_and_declared_constants_are_filled(plain: Any) -> None:
@@ -109,7 +114,7 @@ def test_uuids(plain: Any) -> None:
         plain.add({})
 
 
-def test_an_old_model_keeps_new_fields_in_arrays(of: Any, plain: Any, caplog: Any) -> None:
+def test_an_old_model_keeps_new_fields_in_arrays(of: Any, plain: Any) -> None:
     line = create_model("Line", sku=(str, ...))
     taxed = create_model("Taxed", __base__=line, tax=(int, 7))
     old, new = (create_model("Order", lines=(List[each], []), returned=(List[each], [])) for each in (line, taxed))
@@ -120,30 +125,31 @@ def test_an_old_model_keeps_new_fields_in_arrays(of: Any, plain: Any, caplog: An
         stored = plain.get("a")
         return [each.get("tax") for each in stored["lines"] + stored["returned"]]
 
-    assert taxes_after(lambda order: order.lines.reverse()) == [None, None]
+    assert taxes_after(lambda order: order.lines.reverse()) == [0, 19]
     fill(plain, new)
     assert taxes_after(lambda order: order.lines.reverse()) == [0, 19]
     assert taxes_after(lambda order: order.lines.append(line(sku="a"))) == [19, 0, 7]
     assert taxes_after(lambda order: setattr(order.lines[0], "sku", "c")) == [19, 0]
     assert taxes_after(lambda order: order.returned.append(order.lines.pop(0))) == [0, 19]
     assert taxes_after(lambda order: old(lines=copy.deepcopy(order.lines[1:]))) == [0]
-    assert not caplog.messages
-    assert taxes_after(lambda order: old(lines=[changed(order.lines[0], sku="c"), order.lines[1]])) == [7, 0]
-    assert 'reset the fields within "lines"' in caplog.text
+    with pytest.raises(ValueError, match='may lose the stored "lines.*.tax"'):
+        taxes_after(lambda order: old(lines=[changed(order.lines[0], sku="c"), order.lines[1]]))
+    assert plain.get("a")["lines"][0] == {"sku": "a", "tax": 19}
 
 
-def test_a_write_either_succeeds_or_stores_nothing(of: Any, plain: Any, caplog: Any) -> None:
+def test_a_write_either_succeeds_or_stores_nothing(db: Any, of: Any, plain: Any) -> None:
     class Closed(BaseModel, extra="forbid"):
         link: Optional[UUID] = Field(...)
 
     fill(plain, create_model("Wider", __base__=Closed, size=(int, 1)))
-    for write in (of(Closed).add, lambda document: of(Closed).put("a", document)):
-        with pytest.raises(pydantic.ValidationError):
-            write({"link": "x"})
-        assert plain.count() == 0
-        assert write(Closed(link=None)) == write({}) == Closed(link=None)
-        assert plain.delete_all({"size": 1})
-    assert 'adds the field "size"' in caplog.text
+    for write in (
+        of(Closed).add, lambda document: of(Closed).put("a", document), lambda document: of(Closed).add_all([document]),
+        lambda document: db.transaction(lambda tx: tx.add(of(Closed), document)),
+    ):
+        for document in ({"link": "x"}, Closed(link=None), {}):  # The table adds a field that the model forbids.
+            with pytest.raises(pydantic.ValidationError):
+                write(document)
+    assert plain.count() == 0
 
 
 @pytest.mark.parametrize("limits, fitting, others", [
@@ -162,7 +168,7 @@ def test_the_digits_of_a_decimal(of: Any, plain: Any, limits: Any, fitting: str,
         assert of(model).patch(id, {"amount": increment(amount)}, create=True).amount == amount
     for amount in map(Decimal, others.split()):
         with pytest.raises(CoracleError) as caught:
-            of(model).patch("a", {"amount": increment(amount)}, create=True)
+            plain.patch("a", {"amount": increment(amount)}, create=True)
         assert caught.value.code == "schema_violated"
 
 

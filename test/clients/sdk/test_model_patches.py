@@ -9,7 +9,7 @@ import pytest
 from pydantic import BaseModel, HttpUrl, ValidationError, validator
 from test_model_faults import IS_NEW, db, needs_pydantic_2, of, plain  # noqa: F401
 
-from coracle import Coracle, CoracleError, exclude, include, set_to
+from coracle import Coracle, CoracleError, exclude, include, increment, json_patch, set_to
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -96,9 +96,9 @@ def test_a_decimal_is_text_where_a_table_takes_no_number(cluster: Any, plain: An
     plain.put("a", {"price": "1.00"})
     price, fare = form("20.90"), {"fee": form("20.90")}
     merge = {"price": price, "tax": price, "fare": fare, "fares": [fare], "by_zone": {"1": price, "2": price}}
-    operations = [
+    operations = json_patch([
         {"op": "add", "path": "/fares/-", "value": fare}, {"op": "replace", "path": "/fares/0/fee", "value": price},
-    ]
+    ])
     with Coracle(cluster.leader.url) as other:  # At first, it does not know that this is a table.
         for changes in (merge, operations, {"fares": include({"fee": form("1.0")}), "fare": set_to(fare)}):
             PATCHES[call](other, other.collection(plain.name, model=Ticket), changes)
@@ -119,7 +119,8 @@ def test_each_kind_of_schema_for_a_decimal(of: Any, plain: Any) -> None:
         ({"enum": ["0.1", 0.1]}, {"table": True}, "0.1", 0.1),
     ]:
         plain.schema({"properties": {"price": price}}, **options)
-        of(Ticket).patch("a", {"price": given}, create=True)
+        plain.put("a", {})
+        of(Ticket).patch("a", {"price": given})
         assert plain.get("a")["price"] == stored and plain.delete("a") and plain.remove_schema()
 
 
@@ -159,28 +160,22 @@ def test_a_proxy_may_hide_the_schema(proxy: Any, plain: Any, hidden: Any, change
     assert plain.get("a") == {"id": "a", **stored}
 
 
-@pytest.mark.parametrize("call", ["patch", "claim"])
+@pytest.mark.parametrize("call", PATCHES)
 def test_an_unreadable_value_is_refused(db: Any, tours: Any, call: str) -> None:
     wrong, before = {"site": "example.org"}, tours.read("a")
     operation = {"op": "replace", "path": "/end/site", "value": "example.org"}
     nested = [{"end": wrong}, {"end": set_to(wrong)}, {"stops": [wrong]}, {"stops": include(wrong)}]
-    for changes in (wrong, [operation], *nested):
+    for changes in (wrong, json_patch([operation]), *nested):
         with pytest.raises(ValidationError):
             PATCHES[call](db, tours, changes)
         assert tours.read("a") == before and tours.count() == 1
 
 
-@pytest.mark.parametrize("call", ["patch_all", "tx.patch", "tx.patch_all"])
-def test_the_other_calls_warn(db: Any, tours: Any, plain: Any, call: str, caplog: Any) -> None:
-    PATCHES[call](db, tours, {"site": "example.org"})
-    assert plain.get("a")["site"] == "example.org" and "does not fit the type of Tour.site" in caplog.text
-
-
-def test_the_nodes_errors_come_first(tours: Any) -> None:
+def test_a_checked_patch_has_the_nodes_errors(tours: Any) -> None:
     for code, call in {
-        "schema_violated": lambda: tours.patch("a", {"price": "much"}),
+        "increment_out_of_range": lambda: tours.patch("a", {"price": increment(-9, min=0)}),
         "document_not_found": lambda: tours.patch("b", {"site": "example.org"}),
-        "precondition_failed": lambda: tours.patch("a", {"site": "example.org"}, if_revision=1),
+        "precondition_failed": lambda: tours.patch("a", {"site": SITE}, if_revision=1),
     }.items():
         with pytest.raises(CoracleError) as raised:
             call()
@@ -193,7 +188,9 @@ def test_a_validator_may_convert_the_value(of: Any) -> None:
         tags: list[str]
         _split = validator("tags", pre=True)(lambda cls, value: value.split())
 
-    assert of(Post).patch("a", {"tags": "x y"}, create=True).tags == ["x", "y"]
+    with pytest.raises(ValueError, match='changes "tags"'):
+        of(Post).patch("a", {"tags": "x y"}, create=True)
+    assert of(Post, masked="tags").patch("a", {"tags": "x y"}, create=True).tags == ["x", "y"]
 
 
 def test_a_dataclass(of: Any, plain: Any) -> None:
@@ -209,11 +206,11 @@ def test_a_compared_decimal_is_text_too(db: Any, of: Any, plain: Any, call: str)
     ticket = of(Ticket).get("a")
     for changes in [
         {"fares": exclude({"fee": Decimal("1.10")})},
-        [
+        json_patch([
             {"op": "test", "path": "/price", "value": ticket.price},
             {"op": "test", "path": "/tax", "value": ticket.tax},
             {"op": "exclude", "path": "/fares", "value": {"fee": "2.20"}},
-        ],
+        ]),
     ]:
         PATCHES[call](db, of(Ticket), changes)
     assert plain.get("a")["fares"] == [{"fee": "3.30"}]
@@ -224,10 +221,6 @@ def test_a_compared_decimal_is_text_too(db: Any, of: Any, plain: Any, call: str)
 def test_a_dataclass_stores_no_text_that_it_cannot_read(db: Any, of: Any, plain: Any, call: str, form: Any) -> None:
     plain.schema(TICKETS, table=True)
     stored, priced = plain.put("a", {"price": "1.00"}), of(make_dataclass("Priced", [("price", Decimal)]))
-    if form is str and call not in ("patch", "claim"):  # These calls read nothing, and 0.7.0 stored the string too.
-        PATCHES[call](db, priced, {"price": "2.50"})
-        assert plain.get("a")["price"] == "2.50"
-        return
     with pytest.raises(CoracleError, match="price"):
         PATCHES[call](db, priced, {"price": form("2.50")})
     assert plain.get("a") == stored

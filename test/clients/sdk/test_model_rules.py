@@ -12,9 +12,10 @@ import pytest
 from pydantic import BaseModel, Field, create_model
 from test_model_faults import db, needs_exclude, of, plain
 from test_model_hidden_values import ALTERATIONS, CONTACTS, Contact, Team, altering, setting
+from test_model_patches import PATCHES
 from test_model_validators import derives
 
-from coracle import AsyncCoracle
+from coracle import AsyncCoracle, increment
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F401, F811
@@ -116,15 +117,17 @@ def test_asyncio(cluster: Any, plain: Any) -> None:
 
 
 @both_models
-def test_without_rules_each_field_gets_a_warning(of: Any, plain: Any, model: type, caplog: Any) -> None:
-    plain.put("a", {**OPEN, "card": ""})
-    assert of(model).update("a", setting(paid=10)).status == "paid" and plain.get("a")["status"] == "open"
-    assert 'derived=["status"]' in caplog.text and 'masked=["status"]' in caplog.text
-    plain.patch("a", {"lines": [{"n": 5, "amount": 10}]})
-    for _ in range(2):
-        of(model).update("a", lambda order: order.lines.append(type(order.lines[0])(n=1)) or order)
-    assert plain.get("a")["lines"][0] == {"n": 5, "amount": 10}
-    assert 'derived=["lines.*.amount"]' in caplog.text and len(caplog.messages) == 2
+@pytest.mark.parametrize("write", CHANGES)
+def test_without_rules_a_changed_field_is_refused(db, of, plain, model, write):
+    stored = plain.put("a", {**OPEN, "card": ""})
+    with pytest.raises(ValueError, match=r'derived=\["status"\].*masked=\["status"\]'):
+        CHANGES[write](db, of(model), setting(paid=10))
+    assert plain.get("a") == stored
+
+    # A write that leaves the value alone needs no rule.
+    plain.put("a", {**OPEN, "note": "stays"})
+    CHANGES[write](db, of(model), setting(paid=5))
+    assert plain.get("a") == {**OPEN, "paid": 5, "note": "stays"}
 
 
 def test_another_spelling_gets_no_warning(of: Any, plain: Any, caplog: Any) -> None:
@@ -136,15 +139,15 @@ def test_another_spelling_gets_no_warning(of: Any, plain: Any, caplog: Any) -> N
     assert not caplog.messages
 
 
-def test_a_patch_warns_and_an_update_repairs(db: Any, plain: Any, caplog: Any) -> None:
-    orders = db.collection(plain.name, model=Order, **RULES)
-    plain.put("a", {**OPEN, "note": "stays"})
-    orders.patch("a", {"paid": 5})
-    assert not caplog.messages
-    orders.patch("a", {"paid": 20, "lines": [{"n": 2, "amount": 10, "note": "stays"}]})
-    assert 'left the derived "status"' in caplog.text
-    orders.update("a", lambda same: same)
-    assert plain.get("a") == {**PAID, "note": "stays", "lines": [{"n": 2, "amount": 20, "note": "stays"}]}
+@both_models
+@pytest.mark.parametrize("call", PATCHES)
+def test_a_patch_follows_the_rules(db, of, plain, model, call):
+    stored, changes = plain.put("a", {**OPEN, "note": "stays"}), {"paid": increment(20), "lines": {"0": {"n": 2}}}
+    with pytest.raises(ValueError, match="nothing was written"):
+        PATCHES[call](db, of(model), changes)
+    assert plain.get("a") == stored
+    PATCHES[call](db, of(model, **RULES), {**changes, "card": "11"})
+    assert plain.get("a") == {**PAID, "note": "stays"}
 
 
 @pytest.mark.parametrize("write", ["update", "put"])
@@ -293,12 +296,11 @@ def test_hidden_elements_are_not_dropped(db: Any, plain: Any) -> None:
         models.update("a", setting(value=[1, 3]))
 
 
-def test_a_transaction_must_read_what_it_keeps(db: Any, plain: Any) -> None:
+def test_a_transaction_reads_what_it_keeps(db: Any, plain: Any) -> None:
     orders = db.collection(plain.name, model=Order, **RULES)
     order = orders.put("a", OPEN)
-    with pytest.raises(TypeError, match=r"tx.get\(\) first"):
-        db.transaction(lambda tx: tx.put(orders, "a", order))
-    assert plain.get("a") == OPEN
+    db.transaction(lambda tx: tx.put(orders, "a", pay(order)))
+    assert plain.get("a") == PAID
 
 
 @pytest.mark.parametrize("path", ["by_shop.*.net_amount", "byShop.*.netAmount", "/byShop/*/netAmount", "byShop"])

@@ -130,7 +130,8 @@ def test_renamed_and_removed_fields(of: Any, plain: Any) -> None:
         body: Annotated[Optional[str], renamed_from("text")] = None
         updated: UpdatedAt = None
 
-    assert "only in a table" in str(plain.schema(Memo, strict=False)["warnings"])
+    with pytest.raises(ValueError, match="only in a table"):
+        plain.schema(Memo)
     plain.schema(Note, table=True)
     old = plain.add({"text": "a"})
     assert plain.schema(Memo, existing="fill", dry_run=True)["removed_values"] == {"seen": 1}

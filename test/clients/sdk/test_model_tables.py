@@ -136,7 +136,9 @@ def test_the_clock_is_told_from_constants() -> None:
     times = [now().time(), LONG_AGO, time.time_ns(), time.time() + 86400 * 365, str(time.time()), [{"at": now()}]]
     assert list(filter(has_default, texts + times)) == []
     constants = [0, True, -1.5, 1e300, 10**400, 86400, 2**63 - 1, "1.2.3", "09:00", "00:00:00:00:00:00", "9" * 5000]
+    constants += [2025, 2048, 2 * 10**9, 2**31 - 1]
     assert list(filter(has_default, constants)) == constants
+    assert not any(map(has_default, (2026, 2071, 3_456_789_012))), "a model gives the same table in every year"
 
 
 def test_only_factories_without_a_zone_are_warned_of(caplog: Any) -> None:

@@ -377,9 +377,9 @@ def test_a_dump_warns_once_of_what_a_write_would_lose(plain: Any, caplog: Any) -
 
 
 @needs_pydantic_2
-def test_revalidation_warns(plain: Any, notes: Any, caplog: Any) -> None:
+def test_revalidation_is_refused(plain: Any, notes: Any) -> None:
     class Revalidated(Account, revalidate_instances="always"):
         pass
 
-    assert_partial(plain.first({}, fields=CHOSEN, into=Revalidated), Revalidated)
-    assert len(caplog.messages) == 1 and "revalidate_instances" in caplog.text
+    with pytest.raises(TypeError, match="revalidate_instances"):
+        plain.first({}, fields=CHOSEN, into=Revalidated)

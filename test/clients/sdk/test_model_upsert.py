@@ -110,14 +110,8 @@ def test_a_dataclass(db, name, plain):
     assert second == visits.get("b") == Visit(NOON, "home", ["new"], "b")
 
 
-@pytest.mark.filterwarnings("error")
-def test_the_warning_is_no_error_of_the_module_warnings(plain, caplog):
-    assert plain.upsert({"id": "a"}, update={"n": 1}) == {"id": "a"}
-    assert "has update but no create" in caplog.text
-
-
 def test_add_all_refuses_a_key(plain):
-    with pytest.raises(TypeError, match="'by'"):
+    with pytest.raises(TypeError, match='"by"'):
         plain.add_all([ADA], by="email", existing="merge")
     assert plain.count() == 0
 
@@ -146,7 +140,7 @@ def test_a_derived_key_is_not_doubled(db, name, plain):
 
 def test_a_caught_failure_commits_nothing(db, name, plain):
     visits = db.collection(name, model=Visit)
-    with pytest.raises(TypeError, match="upsert"), db.transaction() as tx, pytest.raises(ValueError):
+    with pytest.raises(ValueError, match="does not fit"), db.transaction() as tx, pytest.raises(ValueError):
         tx.upsert(visits, {"at": "never"})
     assert plain.count() == 0
 
@@ -161,7 +155,7 @@ def test_sqlmodel(db, name):
         visits: int = 0
         secret: str = sqlmodel.Field(default="", exclude=True)
 
-    accounts = db.collection(name, model=Subscriber, store_excluded=True)
+    accounts = db.collection(name, model=Subscriber)
     accounts.schema(Subscriber, table=True)
     assert accounts.upsert(ADA, create=Subscriber(secret="a")).id == 1
     assert accounts.upsert({"email": "bob@example.org"}, create={"secret": "b"}).secret == "b"

@@ -1,5 +1,5 @@
-"""Goal: a write runs a model's validators only where it must, renews only stale values, and returns no instance
-that they refuse. A patch or a merge warns of what the model would hide."""
+"""Goal: no write stores what a model's validators refuse, and none converts a value twice. If a validator changes a
+value, the collection's options say which to store, or the write is refused."""
 
 from dataclasses import InitVar, dataclass
 from datetime import date, datetime, timezone
@@ -12,7 +12,7 @@ import pytest
 from pydantic import BaseModel, Field
 from test_model_faults import IS_NEW, Customer, changed, db, needs_exclude, needs_pydantic_2, of, plain
 
-from coracle import include, increment, set_to
+from coracle import include, increment, json_patch, set_to
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F401, F811
@@ -25,7 +25,6 @@ WRITES = {
     "merge": lambda db, models, new: models.add_all([new], existing="merge"),
     "transaction": lambda db, models, new: db.transaction(lambda tx: tx.put(models, "a", new)),
 }
-ONLY_WRITES = ["replace", "merge", "transaction"]
 
 
 def changed_id(instance, id):
@@ -70,23 +69,21 @@ class Cart:
 
 @pytest.mark.parametrize("write", WRITES)
 @pytest.mark.parametrize("model", [Order, Cart])
-def test_a_changed_instance_is_validated(db, of, plain, model, write, caplog):
+def test_a_changed_instance_is_validated(db, of, plain, model, write):
     order = of(model).add(model(id="a", lines=[Line(n=1)]))
     before = list(plain.list())
     order.lines[0].n = -1
-    if write not in ONLY_WRITES:
-        with pytest.raises(pydantic.ValidationError if model is Order else ValueError):
-            WRITES[write](db, of(model), order)
-    assert list(plain.list()) == before
+    with pytest.raises(pydantic.ValidationError if model is Order else ValueError):
+        WRITES[write](db, of(model), order)
     order.lines[0].n = 4
-    WRITES[write](db, of(model), order)
-    knows_stored = write == "update"
-    total = 10 if knows_stored else 2.5
-    assert plain.get(order.id) == {"id": order.id, "lines": [{"n": 4, "price": total}], "total": total}
-    assert caplog.text.count('reads another "lines.0.price"') == len(caplog.messages) == (not knows_stored)
+    with pytest.raises(ValueError, match='changes "lines.*.price"'):
+        WRITES[write](db, of(model), order)
+    assert list(plain.list()) == before
+    WRITES[write](db, of(model, derived=["lines.*.price", "total"]), order)
+    assert plain.get(order.id) == {"id": order.id, "lines": [{"n": 4, "price": 10}], "total": 10}
 
 
-@pytest.mark.parametrize("write", ["add", "put", "update"])
+@pytest.mark.parametrize("write", WRITES)
 @pytest.mark.parametrize("error", [AssertionError, KeyError])
 def test_any_error_of_a_model_comes_before_the_write(db, of, plain, write, error):
     @dataclass
@@ -131,28 +128,41 @@ CONSUMING = {
 
 @pytest.mark.parametrize("write", WRITES)
 @pytest.mark.parametrize("kind", CONSUMING)
-def test_a_fresh_instance_keeps_its_values(db, of, plain, kind, write, caplog):
+def test_a_fresh_instance_keeps_its_values(db, of, plain, kind, write):
     model = CONSUMING[kind]
     plain.put("a", model("a", ""))
     fresh = model("a", "41112222")
-    WRITES[write](db, of(model), fresh)
+    with pytest.raises(ValueError, match="A validator of Account changes"):
+        WRITES[write](db, of(model), fresh)
+    WRITES[write](db, of(model, masked=["secret", "derived"]), fresh)
     assert plain.get(fresh.id) == vars(fresh)
-    assert caplog.text.count("Account reads another") == (write not in ONLY_WRITES) and "2222" not in caplog.text
 
 
 def test_a_value_stays_if_the_stored_one_is_misread_too(of, plain):
     card = CONSUMING["masked"]
-    of(card).add(card("a", "41112222"))
-    of(card).add_all([card("a", "41113333")], existing="merge")
+    cards = of(card, masked="derived")
+    cards.add(card("a", "41112222"))
+    cards.add_all([card("a", "41113333")], existing="merge")
     assert plain.get("a") == {"id": "a", "secret": "****3333", "derived": True}
 
 
-@pytest.mark.parametrize("kind, derived", [("cleared", "H(new)"), ("tag", "H(n")])
-def test_an_assigned_password_is_not_lost(of, plain, kind, derived, caplog):
-    model = CONSUMING[kind]
-    plain.put("a", model("a", ""))
-    assert of(model).update("a", lambda user: setattr(user, "secret", "new") or user).derived == derived
-    assert 'reads another "secret"' in caplog.text
+@pytest.mark.parametrize("write", [*WRITES, "patch"])
+def test_an_assigned_password_is_stored_as_its_hash_or_not_at_all(db, of, plain, write):
+    class User(BaseModel):
+        id: str
+        password: str
+        hashed = derives("password", lambda user: user["password"] if "#" in user["password"] else "#new")
+
+    def change(users):
+        user = changed(users.get("a"), password="plain text")
+        return users.patch("a", {"password": user.password}) if write == "patch" else WRITES[write](db, users, user)
+
+    plain.put("a", {"password": "#old"})
+    with pytest.raises(ValueError, match='derived=."password".* masked=."password"') as refusal:
+        change(of(User))
+    assert "plain text" not in str(refusal.value) and [each["password"] for each in plain.list()] == ["#old"]
+    change(of(User, derived="password"))
+    assert plain.count({"password": "#new"}) == 1 and plain.count({"password": "plain text"}) == 0
 
 
 def test_only_whole_instances_of_the_own_model_are_refused(of, plain):
@@ -167,9 +177,9 @@ def test_only_whole_instances_of_the_own_model_are_refused(of, plain):
     assert plain.get("a") == {"id": "a", "lines": [], "total": 0}
 
 
-@pytest.mark.parametrize("write", ONLY_WRITES)
+@pytest.mark.parametrize("write", sorted(WRITES.keys() - {"update"}))
 @needs_exclude
-def test_a_call_that_only_writes_stores_an_unreadable_instance(db, of, plain, write, caplog):
+def test_no_call_stores_an_unreadable_instance(db, of, plain, write):
     class Hidden(BaseModel):
         id: str
         password: str = Field(exclude=True)
@@ -184,42 +194,10 @@ def test_a_call_that_only_writes_stores_an_unreadable_instance(db, of, plain, wr
         id: str
         password: InitVar[str]
 
-    for model, stored in ((Hidden, {}), (Guest, {}), (Hashed, {"password": "hash(x)"})):
+    for model in (Hidden, Guest, Hashed):
         with pytest.raises((TypeError, ValueError)):
-            of(model).put("a", model(id="a", password="x"))
-        assert plain.count() == 0
-        WRITES[write](db, of(model), model(id="a", password="x"))
-        assert plain.get("a") == {"id": "a", **stored}
-        plain.delete("a")
-    assert "Hidden cannot read" in caplog.text and "Hashed cannot read" in caplog.text
-
-
-@pytest.mark.parametrize("write", ONLY_WRITES)
-def test_a_call_that_only_writes_makes_no_further_instances(db, of, plain, write):
-    runs = []
-
-    @dataclass
-    class Ticket:
-        id: str
-        number: int = 0
-
-        def __post_init__(self):
-            runs.append(1)
-            self.number = len(runs)
-
-    class Price(BaseModel):
-        id: str
-        amount: Union[Decimal, None, bool]
-        checked: bool = True
-        count = derives("checked", lambda _: runs.append(1) or True)
-
-    for number in (1, 2, 3):
-        WRITES[write](db, of(Ticket), Ticket("a"))
-        assert plain.get("a")["number"] == number
-    price = Price(id="a", amount=Decimal(20))
-    runs.clear()
-    WRITES[write](db, of(Price), price)
-    assert len(runs) == 1
+            WRITES[write](db, of(model), model(id="a", password="x"))
+    assert plain.count() == 0
 
 
 def test_validators_run_only_for_the_own_model(db, of, plain):
@@ -238,11 +216,11 @@ def test_validators_run_only_for_the_own_model(db, of, plain):
     plain.add_all([invoice])
     assert len(runs) == 1
     of(Invoice).add_all([invoice])
-    assert len(runs) == 3, "one read checks the values, and one the generated id"
+    assert len(runs) == 3, "one read chooses the forms, and one checks the document with its id"
 
 
 @pytest.mark.parametrize("write", WRITES)
-def test_no_password_is_hashed_twice(db, of, plain, write, caplog):
+def test_no_password_is_hashed_twice(db, of, plain, write):
     class Login(BaseModel):
         password: str
         hashed = derives("password", lambda login: f"hash({login['password']})")
@@ -253,13 +231,15 @@ def test_no_password_is_hashed_twice(db, of, plain, write, caplog):
     plain.put("a", {"lines": [], "login": {"password": "old"}})
     user = User(id="a", lines=[Line(n=2)], login={"password": "x"})
     user.lines.append(Line(n=2))
-    WRITES[write](db, of(User), user)
-    assert (plain.get(user.id)["login"], plain.get(user.id)["total"]) == ({"password": "hash(x)"}, 5)
-    assert "User reads another" in caplog.text
+    for rules in ({"derived": "total"}, {"derived": ["total", "login.password"]}):
+        with pytest.raises(ValueError, match='"login.password"'):
+            WRITES[write](db, of(User, **rules), user)
+    WRITES[write](db, of(User, derived="total", masked="login.password"), user)
+    assert (plain.get(user.id)["login"], plain.get(user.id)["total"]) == ({"password": "hash(x)"}, 10)
 
 
 @needs_exclude
-def test_a_value_from_an_input_that_is_not_stored_stays(of, plain, caplog):
+def test_a_value_from_an_input_that_is_not_stored_stays(of, plain):
     class User(BaseModel):
         password: str = Field("", exclude=True)
         hash: str = ""
@@ -274,8 +254,10 @@ def test_a_value_from_an_input_that_is_not_stored_stays(of, plain, caplog):
             self.hash = f"hash({password})"
 
     for model in (User, Guest):
-        of(model).put("a", model(password="x"))
-        assert plain.get("a")["hash"] == "hash(x)" and f'{model.__name__} reads another "hash"' in caplog.text
+        with pytest.raises(ValueError, match='changes "hash"'):
+            of(model).add(model(password="x"))
+        of(model, masked="hash").put("a", model(password="x"))
+        assert plain.get("a") == {"id": "a", "hash": "hash(x)"} and plain.delete("a")
 
 
 def test_nothing_is_derived_from_an_id_that_is_not_the_real_one(of, plain):
@@ -284,34 +266,31 @@ def test_nothing_is_derived_from_an_id_that_is_not_the_real_one(of, plain):
         slug: Optional[str] = None
         name = derives("slug", lambda post: post["slug"] or post["id"])
 
-    post = of(Post).add(Post())
-    assert post.slug == post.id and plain.get(post.id)["slug"] is None
+    with pytest.raises(ValueError, match='changes "slug"'):
+        of(Post).add(Post())
+    post = of(Post, derived="slug").add(Post())
+    assert post.slug == post.id == plain.get(post.id)["slug"]
 
 
-@pytest.mark.parametrize("patch, warning", [
-    ({"password": "secret"}, 'stores the field "password"'),
-    ({"address": set_to({"password": "secret"})}, 'stores the field "password"'),
-    ([{"op": "add", "path": "/address/password", "value": "secret"}], 'stores the field "password"'),
-    ({"address": {"floor": None}}, 'removes the field "floor"'),
-    ({"id": "a", "stray": None, "credit": increment(), "tags": include("new")}, None),
-    ({"address": {"note": None, "floor": set_to(None), "rooms": {"any": 1, "other": None}}}, None),
+@pytest.mark.parametrize("patch", [
+    {"password": "secret"}, {"address": set_to({"password": "secret"})},
+    json_patch([{"op": "add", "path": "/address/password", "value": "secret"}]),
 ])
-def test_a_patch_warns_of_what_a_read_hides(db, patch, warning, caplog):
-    customers = db.collection("patched", model=Customer)
-    customers.put("a", Customer(id="a"))
-    customers.patch("a", patch)
-    db.transaction(lambda tx: tx.patch(customers, "a", patch))
-    assert [warning in each for each in caplog.messages] == [True] * bool(warning) and "secret" not in caplog.text
+def test_a_patch_stores_no_field_that_the_model_lacks(db, of, plain, patch):
+    stored = plain.put("a", Customer(id="a"))
+    for write in (of(Customer).patch, lambda *values: db.transaction(lambda tx: tx.patch(of(Customer), *values))):
+        with pytest.raises(TypeError, match='"password", which Customer lacks') as refusal:
+            write("a", patch)
+        assert "secret" not in str(refusal.value) and plain.get("a") == stored
 
 
-def test_a_merge_warns_if_it_keeps_another_value_than_the_default(of, plain, caplog):
-    given = Customer(id="a")
-    for credit, warnings in ((0, 0), (5, 1), (6, 1)):
-        plain.put("a", {"credit": credit, "tags": []})
-        of(Customer).add_all([given], existing="merge")
-        assert caplog.text.count('keeps the stored "credit"') == len(caplog.messages) == warnings
-    of(Customer).add_all([(given.model_dump if IS_NEW else given.dict)(by_alias=True)], existing="merge")
-    assert plain.get("a")["credit"] == 0
+def test_none_in_a_patch_does_not_bring_the_default_back(db, of, plain):
+    for write in (of(Customer).patch, lambda *values: db.transaction(lambda tx: tx.patch(of(Customer), *values))):
+        plain.put("a", {"stray": 1, "address": {"floor": 3, "note": "old", "rooms": {"other": 2}}})
+        write("a", {"id": "a", "stray": None, "credit": increment(), "tags": include("new")})
+        write("a", {"address": {"note": None, "floor": None, "rooms": {"any": 1, "other": None}}})
+        address = {"floor": None, "rooms": {"any": 1}}
+        assert plain.get("a") == {"id": "a", "credit": 1, "tags": ["new"], "address": address}
 
 
 @needs_pydantic_2
@@ -331,7 +310,7 @@ def test_a_union_with_a_model_that_allows_any_field(of):
 
 
 @needs_pydantic_2
-def test_a_union_of_a_model_and_a_dict(of, caplog):
+def test_a_union_of_a_model_and_a_dict(of):
     class Cash(BaseModel):
         day: date
 
@@ -344,9 +323,10 @@ def test_a_union_of_a_model_and_a_dict(of, caplog):
     cash, as_dict = Cash(day="2026-06-01"), {"day": "2026-06-01"}
     assert of(Ordered).put("a", Ordered(payment=cash)).payment == cash
     bill = Bill(payment=as_dict)
-    assert of(Bill).put("a", bill) == bill and not caplog.messages
-    assert of(Bill).put("a", Bill(payment=cash)) == bill
-    assert ("left_to_right" in caplog.text) == (bill.payment == as_dict)  # That depends on pydantic's version.
+    assert of(Bill).put("a", bill) == bill
+    if bill.payment == as_dict:  # That depends on pydantic's version.
+        with pytest.raises(ValueError, match="left_to_right"):
+            of(Bill).put("a", Bill(payment=cash))
 
 
 @needs_pydantic_2

@@ -4,14 +4,15 @@ import dataclasses
 import importlib.util
 import logging
 import warnings
+from datetime import datetime
 from pathlib import Path
 from typing import Annotated, Any, Optional, Union
 
 import pytest
-from pydantic import BaseModel
+from pydantic import BaseModel, Field as ModelField, create_model
 from test_model_faults import db, needs_pydantic_2, of, plain  # noqa: F401
 
-from coracle import Coracle, declarations
+from coracle import Coracle, declarations, json_schema
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -66,7 +67,7 @@ def test_a_type_that_works_only_within_its_model(of: Any, plain: Any) -> None:
     assert of(Item).patch("a", {"n": 1}, create=True).n == 1 and of(Item).patch_all({"n": 1}, {"n": 2}) == 1
 
 
-def test_a_program_may_turn_warnings_into_errors(of: Any, plain: Any, tmp_path: Path, monkeypatch: Any) -> None:
+def test_a_program_may_turn_warnings_into_errors(tmp_path: Path, monkeypatch: Any) -> None:
     def as_warning(record: logging.LogRecord) -> None:
         warnings.warn(record.getMessage())
 
@@ -74,17 +75,14 @@ def test_a_program_may_turn_warnings_into_errors(of: Any, plain: Any, tmp_path: 
     monkeypatch.setenv("CORACLE_CA", str(tmp_path / "missing"))
     with warnings.catch_warnings():
         warnings.simplefilter("error")
-        with pytest.raises(UserWarning, match="which Upload lacks"):
-            of(Upload).patch("a", {"colour": "red"}, create=True)
-        with pytest.raises(UserWarning, match="has update but no create"):
-            plain.upsert({"file": "a"}, update={"downloads": 1})
+        with pytest.raises(UserWarning, match="without a zone"):
+            json_schema(create_model("Event", at=(datetime, ModelField(default_factory=datetime.now))))
         with pytest.raises(UserWarning, match="CORACLE_CA cannot be used"):
             Coracle("https://127.0.0.1:1")
-    assert plain.count() == 0
 
 
 @needs_sqlmodel
-def test_an_excluded_column_of_an_unknown_class(db: Any, of: Any, plain: Any, caplog: Any) -> None:
+def test_an_excluded_column_of_an_unknown_class(db: Any, of: Any, plain: Any) -> None:
     class Base(SQLModel, registry=registry()):
         model_config = {"arbitrary_types_allowed": True}
 
@@ -95,15 +93,17 @@ def test_an_excluded_column_of_an_unknown_class(db: Any, of: Any, plain: Any, ca
         id: str = Field(primary_key=True)
         embedding: Optional[Vector] = Field(default=None, sa_type=sqlalchemy.PickleType, exclude=True)
 
-    of(Article).add(Article(id="a", embedding=Vector()))
+    with pytest.raises(ValueError, match="Vector"):
+        of(Article).add(Article(id="a", embedding=Vector()))
+    of(Article).add(Article(id="a"))
     of(Article).add_all([Article(id="b")])
     db.transaction(lambda tx: tx.put(of(Article), "c", Article(id="c")))
     of(Article).update("a", lambda same: same)
-    assert list(plain.list()) == [{"id": id} for id in "abc"] and "Article.embedding has exclude=True" in caplog.text
+    assert list(plain.list()) == [{"id": id, "embedding": None} for id in "abc"]
 
 
 @needs_sqlmodel
-def test_indexes_on_expressions(of: Any, caplog: Any) -> None:
+def test_indexes_on_expressions(of: Any) -> None:
     class Base(SQLModel, registry=registry()):
         pass
 
@@ -121,11 +121,12 @@ def test_indexes_on_expressions(of: Any, caplog: Any) -> None:
         id: str = Field(primary_key=True)
         email: str = Field(unique=True)
 
-    [warning] = of(Member).schema(Member, table=True)["warnings"]
+    with pytest.raises(ValueError) as refusal:
+        of(Member).schema(Member, table=True)
     for key in ("lower(email)", "upper(email)", "a formula", "email"):
-        assert f"the unique key ({key})" in warning
-    assert declarations(Member)["collections"]["member"]["indexes"] == {"email": {"unique": True}}
-    assert "(a formula) is left out" in caplog.text
+        assert f"the unique key ({key})" in str(refusal.value)
+    with pytest.raises(ValueError, match=r"\(a formula\) cannot be declared"):
+        declarations(Member)
 
 
 @needs_sqlmodel

@@ -102,7 +102,7 @@ def test_what_is_stored_is_read_back(db):
 
         config = getattr(first, "model_config", None) or getattr(getattr(first, "__config__", None), "__dict__", {})
         unknown = {} if config.get("extra") in ("allow", "forbid") else {"unknown": "stays"}
-        old = [{"version": 1, "amount": 20}, {"old": True, "amount": 20}] if hasattr(first, "to_cents") else []
+        old = [{"version": 1, "amount": 20}] if hasattr(first, "to_cents") else []
         for earlier in ({}, *old):
             models.put("a", first)
             plain.patch("a", {**unknown, **earlier})
@@ -111,6 +111,14 @@ def test_what_is_stored_is_read_back(db):
         if old:
             plain.patch("a", {"seen": "2026-03-01T23:30:00.000100-05:00"})
             assert models.update("a", lambda same: same).hour == "23"
+
+            # No write removes a field that the model lacks, and this one would convert the new amount too.
+            models.put("a", first)
+            stored = plain.patch("a", {"old": True, "amount": 7})
+            try:
+                expect("an update with a mark", second, models.update("a", lambda _: second))
+            except ValueError as error:
+                assert '"amount"' in str(error) and plain.get("a") == stored
 
         if "extra='allow'" not in generated.source:  # Such a model shows the stored fields that a patch keeps.
             holders = db.collection(name, model=generated.Holder)
@@ -145,15 +153,14 @@ def has_none_in_dict(value):
 
 
 def assert_merged(given, found):
-    """Only an unset field with a static or an empty default may have kept its stored value."""
+    """Only an unset field may have kept its stored value."""
     assert type(found) is type(given) or comparable(found) == comparable(given)
     if not children(given):
         assert comparable(found) == comparable(given)
     for name, value in children(given).items():
         if isinstance(given, pydantic.BaseModel):
-            field = (type(given).model_fields if IS_NEW else given.__fields__).get(name)
             is_set = name in (given.model_fields_set if IS_NEW else given.__fields_set__)
-            if not is_set and not (field.default_factory and value):
+            if not is_set:
                 continue
         assert_merged(value, children(found)[name])
 

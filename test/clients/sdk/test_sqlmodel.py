@@ -1,4 +1,4 @@
-"""Goal: a table of SQLModel is read with its types, and the client warns of what SQLModel drops or does not validate.
+"""Goal: a table of SQLModel is read with its types, and the client refuses what it would drop or could not validate.
 `make test-pydantic` has SQLModel; without it, the tests are skipped."""
 
 from dataclasses import make_dataclass
@@ -10,6 +10,8 @@ import pydantic
 import pytest
 from test_model_faults import db, of, plain  # noqa: F401
 from test_model_validators import WRITES
+
+from coracle import json_schema
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -49,8 +51,10 @@ def test_a_relationship_may_be_named_like_a_method_of_dict(of: Any, plain: Any, 
 
 def test_a_value_that_does_not_fit_leaves_the_others_converted(of: Any, plain: Any, tables: Any, caplog: Any) -> None:
     Bill, Line = tables
-    line = of(Line).add(Line())
-    assert line.day == DAY and plain.get(line.id) and '"id" of a document does not fit Line' in caplog.text
+    with pytest.raises(ValueError, match="A generated id is a string"):
+        of(Line).add(Line())
+    line = of(Line).get(plain.add({})["id"])
+    assert line.day == DAY and '"id" of a document does not fit Line' in caplog.text
     plain.put("a", {**STORED, "day": "soon"})
     bill = of(Bill).get("a")
     assert (bill.day, bill.total, bill.items) == ("soon", TOTAL, []) and '"day" of a document' in caplog.text
@@ -59,24 +63,32 @@ def test_a_value_that_does_not_fit_leaves_the_others_converted(of: Any, plain: A
     assert of(Bill).get("b").day == DAY and '"total" of a document' in caplog.text
 
 
-def test_a_table_within_a_model_is_warned_of(of: Any, plain: Any, tables: Any, caplog: Any) -> None:
+def test_a_table_within_a_model_is_refused(of: Any, plain: Any, tables: Any) -> None:
     Bill, _ = tables
     plain.put("a", {"bills": [{"id": "a", **STORED}]})
-    of(pydantic.create_model("Folder", bills=(list[Bill], ...))).get("a")
-    assert "does not validate Bill within Folder" in caplog.text
+    with pytest.raises(TypeError, match="does not validate Bill within Folder"):
+        of(pydantic.create_model("Folder", bills=(list[Bill], ...))).get("a")
 
 
 @pytest.mark.parametrize("write", WRITES)
-@pytest.mark.parametrize("lines", [0, 1])
-def test_a_dropped_relationship_is_warned_of(
-    db: Any, of: Any, plain: Any, tables: Any, write: str, lines: int, caplog: Any
-) -> None:
+def test_a_relationship_is_refused(db: Any, of: Any, plain: Any, tables: Any, write: str) -> None:
     Bill, Line = tables
-    plain.put("a", {**STORED, "total": 1})
-    bill = Bill(id="a", day=DAY, total=TOTAL, items=[Line(id=1)] * lines)
-    WRITES[write](db, of(Bill), bill)
+    stored = plain.put("a", {**STORED, "total": 1})
+    with pytest.raises(ValueError, match='relationship "items" of Bill cannot be stored'):
+        WRITES[write](db, of(Bill), Bill(id="a", day=DAY, total=TOTAL, items=[Line(id=1)]))
+    assert list(plain.list()) == [stored]
+    WRITES[write](db, of(Bill), bill := Bill(id="a", day=DAY, total=TOTAL, items=[]))
     assert plain.get(bill.id) == {"id": bill.id, **STORED}
-    assert caplog.text.count('relationship "items" of Bill is not stored') == len(caplog.messages) == lines
+
+
+def test_add_sets_the_id_of_its_instance(db: Any, of: Any, plain: Any, tables: Any) -> None:
+    _, Line = tables
+    plain.schema({"properties": {"id": {"type": "integer", "x-serial": True}, "day": {}, "bill_id": {}}}, table=True)
+    lines = [Line() for _ in range(4)]
+    of(Line).add(lines[0])
+    of(Line).add_all(lines[1:3])
+    db.transaction(lambda tx: tx.insert(of(Line), lines[3]))
+    assert [line.id for line in lines] == [each["id"] for each in plain.list()] == [1, 2, 3, 4]
 
 
 @pytest.fixture(scope="module")
@@ -95,27 +107,21 @@ def rowers() -> Any:
 
 
 @pytest.mark.parametrize("write", WRITES)
-def test_excluded_columns(db: Any, of: Any, plain: Any, rowers: Any, write: str, caplog: Any) -> None:
-    storing = db.collection(plain.name, model=rowers, store_excluded=True)
-    assert "store_excluded" in str(plain.schema(rowers, table=True)["warnings"])
-    assert "store_excluded" not in str(storing.schema(rowers)["warnings"])
+def test_excluded_columns(db: Any, of: Any, plain: Any, rowers: Any, write: str) -> None:
+    storing = of(rowers)
+    plain.schema(json_schema(rowers), table=True)
     assert "digest" in plain.get_schema()["required"] and plain.get_schema()["properties"]["tries"]["default"] == 0
     plain.put("a", {"digest": "old", "since": "2020-01-01", "tries": 3})
-    caplog.clear()
     WRITES[write](db, storing, new := rowers(id="a", digest="new", since=DAY))
     found = storing.get(new.id)
     assert (found.digest, found.since, found.tries) == ("new", DAY, 3 if write == "merge" else 0)
-    assert len(caplog.messages) == (write == "merge") and "digest" not in found.model_dump()
-
-    plain.remove_schema()
-    plain.delete("b")
-    WRITES[write](db, of(rowers), rowers(id="a", digest="lost"))
-    assert not plain.count({"digest": "lost"}) and "store_excluded=True" in caplog.text
+    assert "digest" not in found.model_dump()
 
 
-def test_a_cleared_relationship_is_warned_of(of: Any, plain: Any, rowers: Any, caplog: Any) -> None:
+def test_a_relationship_must_agree_with_its_key(of: Any, plain: Any, rowers: Any) -> None:
     plain.put("a", {"digest": "", "mate_id": "b"})
     of(rowers).update("a", lambda old: old.mate or old)
-    assert "mate" not in caplog.text
-    of(rowers).update("a", lambda old: setattr(old, "mate", None) or old)
-    assert 'Set "mate_id" to None' in caplog.text
+    of(rowers).update("a", lambda old: setattr(old, "mate", rowers(id="b")) or old)
+    for mate, advice in ((None, 'Set "mate_id" to None'), (rowers(id="c"), 'set "mate_id" in its place')):
+        with pytest.raises(ValueError, match=advice):
+            of(rowers).update("a", lambda old: setattr(old, "mate", mate) or old)

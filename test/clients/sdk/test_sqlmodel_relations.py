@@ -74,6 +74,8 @@ def test_random_writes_agree_with_sqlite(tables: Any, caplog: Any) -> None:
                     tables[model].add(model(**values))
             except CoracleError as error:
                 refusals.add(code := error.code)
+            except ValueError:  # The model refuses None for a required field.
+                code = "unfit"
             try:
                 session.commit()
                 assert code is None
@@ -107,8 +109,8 @@ def test_a_joined_instance_is_written_back_without_a_copy(db: Any, tables: Any, 
     assert heroes.get(id, join={"team": {"one": "team", "by": "team_id"}}, into=Hero).team.id == team.id
     assert not caplog.messages
     hero.team = Team()
-    heroes.put(id, hero)
-    assert 'relationship "team" of Hero is not stored' in caplog.text
+    with pytest.raises(ValueError, match='relationship "team" of Hero cannot be stored'):
+        heroes.put(id, hero)
     with pytest.raises(TypeError, match="It has: team, mentor, powers"):
         heroes.get(id, join=["teams"])
     with pytest.raises(TypeError, match="Remove order_by"):
@@ -124,15 +126,15 @@ def test_the_clients_types_work_in_a_table(db: Any, name: str, caplog: Any) -> N
         at: DefaultNow = None
         code: Annotated[str, renamed_from("pin")] = Field(exclude=True)
 
-    schema = declarations(Visit, store_excluded=True)["collections"]["visit"]["schema"]
-    visits = db.collection(name, model=Visit, store_excluded=True)
+    schema = declarations(Visit)["collections"]["visit"]["schema"]
+    visits = db.collection(name, model=Visit)
     visits.schema(Visit, table=True)
     assert visits.get_schema() == schema and schema["properties"]["code"]["x-renamed-from"] == "pin"
     visit = visits.add(Visit(code="x"))
     assert (visit.id, visit.code) == (1, "x") and visit.at and not caplog.messages
 
 
-def test_what_is_left_out_is_warned_of(db: Any, name: str, caplog: Any) -> None:
+def test_what_cannot_be_declared_is_refused(db: Any, name: str) -> None:
     class Other(SQLModel, registry=registry()):
         pass
 
@@ -145,15 +147,15 @@ def test_what_is_left_out_is_warned_of(db: Any, name: str, caplog: Any) -> None:
         credit: int = 0
         boss: Optional[str] = Field(default=None, foreign_key="account.login")
 
-    declared = declarations(Account)["collections"]["account"]
-    assert declared["indexes"] == {"login": {"unique": True}} and "references" not in declared
+    with pytest.raises(ValueError) as refusal:
+        declarations(Account)
     for part in ("check (credit >= 0)", "key (lower(login))", "key (account.credit)", "foreign key (boss)"):
-        assert f"{part} is left out" in caplog.text
-    [warning] = db[name].schema(Account, table=True)["warnings"]
-    assert "the primary key (login)" in warning and "the foreign key (boss)" in warning
+        assert part in str(refusal.value)
+    with pytest.raises(ValueError, match=r"the primary key \(login\).*the foreign key \(boss\)"):
+        db[name].schema(Account, table=True)
 
 
-def test_a_relationship_with_a_condition_does_not_delete_all_children(caplog: Any) -> None:
+def test_a_relationship_with_a_condition_does_not_delete_all_children() -> None:
     class Other(SQLModel, registry=registry()):
         id: int = Field(primary_key=True)
 
@@ -166,5 +168,5 @@ def test_a_relationship_with_a_condition_does_not_delete_all_children(caplog: An
             "primaryjoin": "and_(Author.id == Post.author_id, Post.is_draft)",
         })
 
-    assert declarations(Author, Post)["collections"]["post"]["references"]["author_id"]["on_delete"] == "refuse"
-    assert "does not follow Author.drafts" in caplog.text
+    with pytest.raises(ValueError, match="cannot follow Author.drafts"):
+        declarations(Author, Post)

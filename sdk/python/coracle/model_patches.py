@@ -1,0 +1,102 @@
+"""The patches of a collection, from the program's changes to the body that is sent."""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Callable, Container
+from typing import Any
+
+from .arguments import _collection_name, _name
+from .cluster import _Cluster
+from .combine import _difference
+from .decimals import _decimals_as_text, _PatchDecimal
+from .dumps import _dump_in_patch
+from .errors import Conflict, Document, _error_of_problem
+from .field_rules import _FieldRules, _rules_of
+from .layouts import _ABSENT
+from .model_writes import _StoredDocument
+from .names import _require_known_fields, _require_stored_names, _value_paths
+from .patch_values import _decimals_in, _fits_any_document, _has_constant_defaults, _with_nulls, _with_stored_forms
+from .patches import _EncodedPatch, _may_remove_fields, _require_patch
+from .places import _attempt
+from .preview import _apply_patch
+from .values import _parse_exactly, _stringify
+
+
+class _CollectionPatch(_EncodedPatch):
+    """`decimal_form` is for _with_stored_forms()."""
+
+    def __init__(
+        self, db: _Cluster, rules: _FieldRules, changes: Any, is_table: bool,
+        decimal_form: Callable[[_PatchDecimal, Any], object],
+    ) -> None:
+        _require_patch(changes)
+        self._db, self._rules, self._is_table = db, rules, is_table
+        if model := rules.model:
+            _require_stored_names(model, _value_paths(changes))
+            _require_known_fields(model, changes)
+            changes = _with_stored_forms(model, changes, decimal_form)
+            if _may_remove_fields(changes):
+                changes = _with_nulls(model, changes)
+        self._changes = _dump_in_patch(db, model, changes, is_table)
+        super().__init__(self._changes)
+
+    def needs_read(self, created_id: object = None) -> bool:
+        """Tells whether the model must check the result. `created_id` is given if the patch may create its document."""
+        if self._rules.model is None:
+            return False
+        if not self._rules.is_plain or not _fits_any_document(self._db, self._rules.model, self._changes):
+            return True
+        if created_id is None:
+            return False
+
+        # A new document may lack a required field, or a default. A table stores the constant defaults itself.
+        body = _attempt(self.body_for, created_id, None)
+        table_fills = self._is_table and _has_constant_defaults(self._rules.model)
+        return body is _ABSENT or not (body is self.body or table_fills)
+
+    def body_for(self, id: object, stored: Document | None) -> object:
+        """Returns the body whose result the model has checked. It is right only while the document is `stored`."""
+        def apply(document: Document) -> Document:
+            for name in self.dotted:
+                name.check(document)
+            body = _parse_exactly(_stringify(self.body, self._db._time_format).encode())
+            try:
+                return _apply_patch(copy.deepcopy(document), body, _parse_exactly)
+            except Conflict as error:
+                raise _error_of_problem(error.problem) from None
+
+        corrected = _checked_patch(self._db, self._rules, _name(id), stored, apply)
+        return self.body if corrected is None else corrected
+
+
+def _checked_patch(
+    db: _Cluster, rules: _FieldRules, id: str, stored: Document | None, apply: Callable[[Document], Document]
+) -> list[Document] | None:
+    """Returns the JSON patch to send in place of the program's, or None if that stores the right document itself."""
+    document = _StoredDocument(db, rules, id, stored).patched(apply)
+    return None if document is None else _patch_between(db, stored or {}, document)
+
+
+def _patch_between(db: _Cluster, stored: Document, document: Document) -> list[Document]:
+    """No patch changes an id."""
+    old, new = (_parse_exactly(_stringify({**each, "id": 0}, db._time_format).encode()) for each in (stored, document))
+    return _difference(old, new)
+
+
+def _encode_patch(
+    db: _Cluster, collection: object, changes: object, as_text: Container[_PatchDecimal] = ()
+) -> _CollectionPatch:
+    is_table = db._schema_kinds.of(_collection_name(collection)) == "table"
+    return _CollectionPatch(
+        db, _rules_of(collection), changes, is_table, lambda each, given: each.in_table(as_text) if is_table else given
+    )
+
+
+async def _prepare_patch(db: _Cluster, collection: object, changes: object, creates: bool = False) -> _CollectionPatch:
+    """With a model, a table needs fewer removals, and its own form of Decimals."""
+    model, name = _rules_of(collection).model, _collection_name(collection)
+    decimals = _decimals_in(model, changes) if model else []
+    if decimals or (model and (creates or _may_remove_fields(changes))):
+        await db._schema_kinds.load(db, {name})
+    return _encode_patch(db, collection, changes, await _decimals_as_text(db, name, decimals))

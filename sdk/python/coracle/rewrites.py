@@ -1,0 +1,104 @@
+"""Changes many documents whose results a model must check. Each is written only if it is unchanged since its read.
+
+All results are made before the first write, so a document that the model refuses stops the call in time. Transactions
+only bundle the writes: if one is refused, its writes are sent singly, and a changed document is read again."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import NamedTuple
+
+from .clock import _backoff_seconds
+from .cluster import _MINIMAL, _Cluster
+from .commit import _operation
+from .errors import CoracleError, Document, Unavailable, _error_of_problem
+from .filters import _encode_filter
+from .ids import _IDS_PER_LIST
+from .lists import _Pages
+from .queries import _Query
+from .values import _Encoded, _stringify
+
+_BUNDLE_WRITES_MAX, _BUNDLE_CHARACTERS_MAX = 200, 200 * 1024
+_OUTDATED = ("precondition_failed", "document_not_found")
+
+# It takes the stored document or None, and returns the method and the body of the write, or None for no write.
+_MakeWrite = Callable[["Document | None"], "tuple[str, object] | None"]
+
+
+class _Rewrite(NamedTuple):
+    id: str
+    make: _MakeWrite
+    operation: str | None  # It is None if nothing is to be written.
+
+
+class _Rewriter:
+    """A document that does not match the query counts as missing. `change` is the preference that names the change."""
+
+    def __init__(self, db: _Cluster, query: _Query, options: Document, change: str) -> None:
+        self._db, self._query = db, query
+        self._options = {name: value for name, value in options.items() if name != "timestamps"}
+        self._url = "/v1/transactions" + ("?timestamps=keep" if "timestamps" in options else "")
+        self._headers = {"Prefer": f"{_MINIMAL['Prefer']}, {change}, change-kind=batch"}
+
+    async def read(self, ids: Iterable[str]) -> dict[str, Document]:
+        """Returns rows with a `document` and its `revision`, by their ids."""
+        rows, distinct = {}, list(dict.fromkeys(ids))
+        words = {name: self._query.parameters.get(name) for name in ("q", "search")}
+        for start in range(0, len(distinct), _IDS_PER_LIST):
+            selection = self._query.selection.narrowed(_encode_filter({"id": {"in": distinct[start:][:_IDS_PER_LIST]}}))
+            query = _Query(self._query.collection, selection, {**words, "with": "revision", "count": False})
+            rows.update({str(row["document"]["id"]): row for row in (await _Pages(self._db, query).all()).documents})
+        return rows
+
+    def prepare(self, id: str, row: Mapping[str, Document] | None, make: _MakeWrite) -> _Rewrite:
+        write = make(row["document"] if row else None)
+        if write is None:
+            return _Rewrite(id, make, None)
+        conditions = row["revision"] if row else None, not row
+        operation = _operation(write[0], self._query.collection, id, *conditions, body=write[1], **self._options)
+        return _Rewrite(id, make, _stringify(operation, self._db._time_format))
+
+    async def send(self, rewrites: list[_Rewrite], on_end: Callable[[str, CoracleError | None], None]) -> None:
+        """`on_end` gets the id of each document that is written or refused, and the error of a single write."""
+        for bundle in _bundles(rewrites):
+            if len(bundle) > 1 and not await self._refusal_of(bundle):
+                for each in bundle:
+                    on_end(each.id, None)
+            else:
+                for each in bundle:
+                    await self.send_alone(each, on_end)
+
+    async def send_alone(self, rewrite: _Rewrite, on_end: Callable[[str, CoracleError | None], None]) -> None:
+        deadline, conflicts = time.monotonic() + self._db.retry_seconds, 0
+        while rewrite.operation:
+            refusal = await self._refusal_of([rewrite])
+            if not refusal or refusal.code not in _OUTDATED or (conflicts and time.monotonic() >= deadline):
+                return on_end(rewrite.id, refusal)
+            await self._db._runtime.sleep(_backoff_seconds(conflicts))
+            conflicts += 1
+            rewrite = self.prepare(rewrite.id, (await self.read([rewrite.id])).get(rewrite.id), rewrite.make)
+
+    async def _refusal_of(self, bundle: list[_Rewrite]) -> CoracleError | None:
+        """Raises the errors after which a write may still take effect, or which all other writes would get too."""
+        body = _Encoded(f'{{"operations":[{",".join(each.operation or "" for each in bundle)}]}}')
+        try:
+            await self._db._request("POST", self._url, body, headers=self._headers)
+        except CoracleError as error:
+            if isinstance(error, Unavailable) or error.outcome_unknown or error.status in (401, 403):
+                raise
+            return _error_of_problem(error.problem["problem"]) if "problem" in error.problem else error
+        return None
+
+
+def _bundles(rewrites: list[_Rewrite]) -> Iterator[list[_Rewrite]]:
+    bundle: list[_Rewrite] = []
+    size = 0
+    for rewrite in (each for each in rewrites if each.operation):
+        bundle.append(rewrite)
+        size += len(rewrite.operation or "")
+        if len(bundle) == _BUNDLE_WRITES_MAX or size >= _BUNDLE_CHARACTERS_MAX:
+            yield bundle
+            bundle, size = [], 0
+    if bundle:
+        yield bundle
