@@ -112,7 +112,7 @@ class Coracle(_Client[Lock, Queue], _Blocking):
     fraction is read as a float, or as a Decimal if a float would round it; `parse_float` fixes one of the two.
     A datetime with a zone is written in UTC: as "12:00:00.000Z", or with time_format="isoformat" as "12:00:00+00:00".
     `ca` is the only certificate authority to trust, as a file or in PEM; the default is CORACLE_CA and the system's.
-    `tls` takes an ssl.SSLContext in place of `ca`. With either, HOST:PORT means HTTPS, unless the host is loopback.
+    `tls` takes an ssl.SSLContext in place of `ca`. With either, or CORACLE_CA, a remote HOST:PORT means HTTPS.
 
     The "isoformat" form keeps microseconds. datetime.fromisoformat() needs it before Python 3.11, since it cannot read
     a Z. A table converts it to the default form, and a strict schema refuses its microseconds. In other collections,

@@ -28,7 +28,7 @@ from .joins import Join
 from .lists import Changes, _DistinctPages, _find_current_node, _follow, _Pages
 from .live import Window, _live, _live_window, _window_query
 from .loading import _load_document
-from .matches import _changes_query, _collection_path, _send_bulk_change, _send_change, _send_reads
+from .matches import _changes_query, _collection_path, _fetch_reads, _send_bulk_change, _send_change
 from .messages import Reply
 from .model_patches import _CollectionPatch, _prepare_patch
 from .model_schemas import Schema
@@ -233,7 +233,7 @@ class _Collection(_Named[T]):
             return await self._patch(path, patch.body, conditions)
 
         async def prepare(stored: Document | None) -> object:
-            return patch.body_for(id, stored)
+            return patch.body_for(id, stored) if stored else await patch.body_for_new(self.name, id)
 
         send = functools.partial(self._patch, path)
         return await self._write_if_unchanged(id, where, prepare, send, conditions, creates)
@@ -435,20 +435,25 @@ class _Collection(_Named[T]):
         most, seconds = _bulk_limit(limit), _timeout("timeout_seconds", timeout_seconds)
         patch = await _prepare_patch(self._db, self, changes)
         if patch.needs_read():
-            return await self._patch_each(query, patch, options, None if most == "all" else int(most))
+            return await self._patch_each(query, patch, options, None if most == "all" else int(most), seconds)
         return await self._change_all(query.with_parameters(**options), patch, most, seconds)
 
-    async def _matching_rows(self, query: _Query, patch: _EncodedPatch, limit: int | None) -> builtins.list[Document]:
+    async def _matching_rows(
+        self, query: _Query, patch: _EncodedPatch, limit: int | None, seconds: float | None = None
+    ) -> builtins.list[Document]:
         """Returns the matches with their revisions. The node checks the filter as it does for a change."""
         async def fetch(page: _Query) -> Document:
-            return (await _send_reads(self._db, [page.as_read()]))[0]
+            reply = await _fetch_reads(self._db, [page.as_read()], attempt_seconds=seconds)
+            return cast(Document, reply["results"][0])
 
         query = query.with_parameters(guard=patch.body, count=False, **{"with": "revision"})._replace(limit=limit)
         rows = (await _Pages(self._db, query).all(fetch)).documents if limit != 0 else []
         # A write can move a document from one page into a later one.
         return [*{str(row["document"]["id"]): row for row in rows}.values()]
 
-    async def _patch_each(self, query: _Query, patch: _CollectionPatch, options: Document, limit: int | None) -> int:
+    async def _patch_each(
+        self, query: _Query, patch: _CollectionPatch, options: Document, limit: int | None, seconds: float
+    ) -> int:
         def make(stored: Document | None) -> tuple[str, object] | None:
             return None if stored is None else ("patch", patch.body_for(stored["id"], stored))
 
@@ -459,7 +464,7 @@ class _Collection(_Named[T]):
             changed.append(id)
 
         rewriter = _Rewriter(self._db, query, options, f"change={_new_id()}")
-        rows, changed = await self._matching_rows(query, patch, limit), builtins.list[str]()
+        rows, changed = await self._matching_rows(query, patch, limit, seconds), builtins.list[str]()
         try:
             await rewriter.send([rewriter.prepare(str(row["document"]["id"]), row, make) for row in rows], note_end)
         except CoracleError as error:

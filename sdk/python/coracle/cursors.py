@@ -14,7 +14,7 @@ from .errors import CoracleError
 from .lists import _Pages
 from .matches import _send_reads
 from .field_rules import _FieldRules
-from .names import _listed_paths, _sort_paths
+from .names import _listed_paths, _sort_paths, _Steps
 from .queries import CursorPage, _Query
 from .values import _stringify
 
@@ -42,15 +42,22 @@ def _decode_cursor(cursor: object, order: str) -> str:
     return after
 
 
+def _leads_to(field: _Steps, path: _Steps) -> bool:
+    return len(field) <= len(path) and all(step in (other, "*") for step, other in zip(field, path))
+
+
 def _require_visible_sort(query: _Query, rules: _FieldRules) -> None:
     """A cursor holds the stored sort values of its page's last document, and its reader can decode them."""
     fields = [("id",), *_listed_paths(query.parameters["fields"])] if query.parameters.get("fields") else [()]
     for path in _sort_paths(query.parameters.get("sort")):
         name = ".".join(path)
-        if not any(path[:len(field)] == field for field in fields):
-            raise TypeError(f'paginate() sorts by "{name}", which fields omits, but the cursor would show it. Add it.')
+        if not any(_leads_to(field, path) for field in fields):
+            raise TypeError(
+                f'paginate() sorts by "{name}", which the option fields leaves out, but its cursor would show it. '
+                "Add it to fields, or sort by another field."
+            )
         if rules.is_masked(path):
-            raise TypeError(f'paginate() sorts by the masked "{name}", but the cursor would show it. Use page().')
+            raise TypeError(f'paginate() sorts by the masked "{name}", but its cursor would show it. Use page().')
 
 
 async def _paginate(db: _Cluster, query: _Query, rules: _FieldRules, cursor: object) -> CursorPage[Any]:

@@ -49,9 +49,9 @@ class _Selection(NamedTuple):
         return self.narrowed(_encode_filter({field: {"exists": True}}))
 
     def narrowed(self, other: _Selection) -> _Selection:
-        """`other` must fit into a URL."""
-        assert other.rest is None
-        return _Selection(self.conditions + other.conditions, self.rest, {"$and": [self.whole, other.whole]})
+        """Selects only those of the documents that the other selection has too."""
+        rest = {"$and": [self.rest, other.rest]} if self.rest and other.rest else self.rest or other.rest
+        return _Selection(self.conditions + other.conditions, rest, {"$and": [self.whole, other.whole]})
 
 
 class _Part(NamedTuple):

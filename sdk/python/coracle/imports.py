@@ -18,7 +18,7 @@ from .fields_since import _FieldsSince
 from .filters import _encode_filter
 from .matches import _collection_path
 from .merges import _Merge
-from .model_patches import _patch_between
+from .model_patches import _merged_dict, _patch_between
 from .model_writes import _GivenDocument
 from .models import _is_model
 from .queries import _Query
@@ -45,7 +45,7 @@ class _Dependent(NamedTuple):
 
     number: int
     given: _GivenDocument
-    merge: _Merge | None
+    merge: _Merge | None  # It is None for a dict, and unless the import merges.
 
 
 async def _import(
@@ -92,18 +92,18 @@ class _Import:
         given = _GivenDocument(db, rules, document)
         has_id = given.fields.get("id") is not None
         provisional = await _provisional_id(db, self._collection, rules, given.fields) if rules.model else None
-        if rules.model:  # A table adds the same fields to each document.
-            await given.ask_table(self._collection, provisional, checks_extra=number == 0)
-
         merges_instance = self._existing == "merge" and _is_model(type(document))
         if is_dependent := has_id and (self._reads_first or merges_instance):
             given.fields = dict(_without_unset_timestamps(type(document), given.fields))
+        if rules.model and not (is_dependent and self._existing == "merge"):
+            await given.ask_table(self._collection, provisional, checks_extra=number == 0)  # It adds the same to each.
+
         body = given.fields if is_dependent else _without_unset_timestamps(type(document), given.body(provisional))
         line = _encode_line(db, number, body)
         self._lines.append(line if has_id else line._replace(is_given_id=False))
         self._ids.append(None)
         if is_dependent:
-            merge = _Merge(document, given.fields) if self._existing == "merge" else None
+            merge = _Merge(document, given.fields) if merges_instance else None
             self._dependents.setdefault(str(line.id), []).append(_Dependent(number, given, merge))
         elif rules.derived and not has_id:
             self._unnumbered[number] = given
@@ -115,11 +115,14 @@ class _Import:
             if not self._reads_first:  # Without a model, the node merges. It must only not get the unset fields.
                 stored = rows[id]["document"] if id in rows else {}
                 for number, given, merge in dependents:
-                    self._lines[number] = _encode_line(self._db, number, merge.as_patch(stored) if merge else {})
+                    assert merge
+                    self._lines[number] = _encode_line(self._db, number, merge.as_patch(stored))
                     stored = {**given.fields, **stored}
             elif id in rows:
                 self._rewrites[last] = self._rewriter.prepare(id, rows[id], functools.partial(self._write_for, id))
             else:
+                if self._existing == "merge":  # Only a new document must be readable by itself.
+                    await dependents[0].given.ask_table(self._collection, id, checks_extra=last == 0)
                 self._lines[last] = _encode_line(self._db, last, self._result_for(id, None))
         if not self._reads_first:
             self._dependents.clear()
@@ -127,7 +130,12 @@ class _Import:
     def _result_for(self, id: str, stored: Document | None) -> Document:
         """A document may be merged into one that the same call stores."""
         for _, given, merge in self._dependents[id]:
-            stored = given.merged_into(id, stored, merge) if merge else given.body(id, stored)
+            if merge:
+                stored = given.merged_into(id, stored, merge)
+            elif self._existing == "merge":
+                stored = _merged_dict(self._db, self._rules, id, stored, given)
+            else:
+                stored = given.body(id, stored)
         assert stored is not None
         return stored
 
@@ -151,11 +159,11 @@ class _Import:
             self._ids[each.number] = self._lines[each.number].id
 
     async def run(self) -> list[str | int]:
-        await self._prepare_dependents()
-        replaced = {each.number for dependents in self._dependents.values() for each in dependents[:-1]}
         try:
+            await self._prepare_dependents()
             if self._collection in self._db._schema_kinds.serial:
                 await self._give_numbers()
+            replaced = {each.number for dependents in self._dependents.values() for each in dependents[:-1]}
             await self._send([number for number in range(len(self._lines)) if number not in replaced])
             await self._repeat_orphans()
         except CoracleError as error:

@@ -51,7 +51,7 @@ class _Node:
 
     def __init__(self, url: str, tls: ssl.SSLContext | None) -> None:
         # A program that names an authority expects encryption. Loopback needs none, and may be a TLS tunnel's end.
-        scheme = "https" if tls and not _is_loopback(url) else "http"
+        scheme = "https" if (tls or os.environ.get("CORACLE_CA")) and not _is_loopback(url) else "http"
         self.url = (url if "://" in url else f"{scheme}://{url}").rstrip("/")
         is_valid = False
         with suppress(ValueError):  # Its message may quote a part of a password.

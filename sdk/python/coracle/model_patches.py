@@ -14,13 +14,15 @@ from .dumps import _dump_in_patch
 from .errors import Conflict, Document, _error_of_problem
 from .field_rules import _FieldRules, _rules_of
 from .layouts import _ABSENT
-from .model_writes import _StoredDocument
+from .model_writes import _GivenDocument, _StoredDocument
 from .names import _require_known_fields, _require_stored_names, _value_paths
 from .patch_values import _decimals_in, _fits_any_document, _has_constant_defaults, _with_nulls, _with_stored_forms
 from .patches import _EncodedPatch, _may_remove_fields, _require_patch
 from .places import _attempt
 from .preview import _apply_patch
 from .values import _parse_exactly, _stringify
+
+_Apply = Callable[[Document], Document]  # It returns a patched copy.
 
 
 class _CollectionPatch(_EncodedPatch):
@@ -55,27 +57,48 @@ class _CollectionPatch(_EncodedPatch):
         table_fills = self._is_table and _has_constant_defaults(self._rules.model)
         return body is _ABSENT or not (body is self.body or table_fills)
 
-    def body_for(self, id: object, stored: Document | None) -> object:
+    def body_for(self, id: object, stored: Document | None, completed: Document | None = None) -> object:
         """Returns the body whose result the model has checked. It is right only while the document is `stored`."""
-        def apply(document: Document) -> Document:
-            for name in self.dotted:
-                name.check(document)
-            body = _parse_exactly(_stringify(self.body, self._db._time_format).encode())
-            try:
-                return _apply_patch(copy.deepcopy(document), body, _parse_exactly)
-            except Conflict as error:
-                raise _error_of_problem(error.problem) from None
-
-        corrected = _checked_patch(self._db, self._rules, _name(id), stored, apply)
+        corrected = _checked_patch(self._db, self._rules, _name(id), stored, _applier(self._db, self), completed)
         return self.body if corrected is None else corrected
+
+    async def body_for_new(self, collection: str, id: object) -> object:
+        completed = await _table_additions(self._db, self._rules, collection, _name(id), _applier(self._db, self))
+        return self.body_for(id, None, completed)
+
+
+def _applier(db: _Cluster, patch: _EncodedPatch) -> _Apply:
+    def apply(document: Document) -> Document:
+        for name in patch.dotted:
+            name.check(document)
+        body = _parse_exactly(_stringify(patch.body, db._time_format).encode())
+        try:
+            return _apply_patch(copy.deepcopy(document), body, _parse_exactly)
+        except Conflict as error:
+            raise _error_of_problem(error.problem) from None
+
+    return apply
+
+
+async def _table_additions(db: _Cluster, rules: _FieldRules, collection: str, id: str, apply: _Apply) -> Document:
+    """Takes a patch that creates its document. Returns the table's fields for it, if the model needs to know them."""
+    given = _GivenDocument(db, rules, {**apply({"id": id}), "id": None}, id)
+    await given.ask_table(collection, id)
+    return given.completed
 
 
 def _checked_patch(
-    db: _Cluster, rules: _FieldRules, id: str, stored: Document | None, apply: Callable[[Document], Document]
+    db: _Cluster, rules: _FieldRules, id: str, stored: Document | None, apply: _Apply, completed: Document | None = None
 ) -> list[Document] | None:
     """Returns the JSON patch to send in place of the program's, or None if that stores the right document itself."""
-    document = _StoredDocument(db, rules, id, stored).patched(apply)
+    document = _StoredDocument(db, rules, id, stored, completed).patched(apply)
     return None if document is None else _patch_between(db, stored or {}, document)
+
+
+def _merged_dict(db: _Cluster, rules: _FieldRules, id: str, stored: Document | None, given: _GivenDocument) -> Document:
+    """Returns the result of a dict in a merging add_all()."""
+    apply = _applier(db, _EncodedPatch(_with_nulls(rules.model, given.fields)))
+    return _StoredDocument(db, rules, id, stored, given.completed).patched(apply) or apply(stored or {"id": id})
 
 
 def _patch_between(db: _Cluster, stored: Document, document: Document) -> list[Document]:

@@ -57,7 +57,7 @@ class _GivenDocument:
     def __init__(self, db: _Cluster, rules: _FieldRules, document: object, id: object = None) -> None:
         self._db, self._rules, self._model = db, rules, rules.model
         self._is_instance = type(document) is self._model
-        self._completed: Document = {}  # The table's defaults, if the model needs them to read the document.
+        self.completed: Document = {}  # The table's defaults, if the model needs them to read the document.
         self._excluded: Document = {}  # The values that the program has given to fields which no dump has.
         if self._model is None:
             is_dict = isinstance(document, (dict, Mapping))
@@ -96,8 +96,8 @@ class _GivenDocument:
         await self._db._schema_kinds.load(self._db, {collection})
         if self._db._schema_kinds.of(collection) == "table":
             path = _document_path(collection, self.fields.get("id", _GENERATED_ID if id is None else id))
-            self._completed = await _completed_document(self._db, path, self.fields)
-            del self._completed["id"]
+            self.completed = await _completed_document(self._db, path, self.fields)
+            del self.completed["id"]
 
     def body(self, id: object = None, stored: Document | None = None) -> Document:
         """Returns the document to store in place of `stored`. Without `id`, it may have none either."""
@@ -112,11 +112,10 @@ class _GivenDocument:
         fields = self.fields
         if self._rules.derived and id is None and "id" not in fields:  # A value may be derived from the id.
             fields = {"id": _new_id(), **fields}
-        return self.written_over(_StoredDocument(self._db, self._rules, id, stored), fields, fields)
+        return self.written_over(_StoredDocument(self._db, self._rules, id, stored, self.completed), fields, fields)
 
     def written_over(self, stored: _StoredDocument, fields: Document, instance: object) -> Document:
         """`instance` has the `fields`. If it is made of objects that `stored` has shown, those can be followed."""
-        stored.completed = self._completed
         stored.require_excluded(self._excluded)
         try:
             document = stored.replaced(fields, instance)
@@ -136,19 +135,24 @@ class _GivenDocument:
         return document
 
     def merged_into(self, id: object, stored: Document | None, merge: _Merge) -> Document:
-        old = _StoredDocument(self._db, self._rules, id, stored)
+        """Takes an instance. A dict is merged as a patch is."""
+        old = _StoredDocument(self._db, self._rules, id, stored, self.completed)
         fields = old.merged(merge)
         return self.written_over(old, fields, fields)
 
 
 class _StoredDocument:
-    """`stored` is None if the write creates the document. `id` is None if the cluster will generate that."""
+    """`stored` is None if the write creates the document. `id` is None if the cluster will generate that. `completed`
+    has the fields that a table will add, if the model needs to know them."""
 
-    def __init__(self, db: _Cluster, rules: _FieldRules, id: object, stored: Document | None = None) -> None:
+    def __init__(
+        self, db: _Cluster, rules: _FieldRules, id: object, stored: Document | None = None,
+        completed: Document | None = None,
+    ) -> None:
         self._db, self._rules, self._model, self._layout = db, rules, rules.model, _layout_of(rules.model)
         self._stored = stored or {}
         self._id = self._stored.get("id", None if id is None else _name(id))
-        self.completed: Document = {}
+        self._completed = completed or {}
 
     def read(self, document: Document) -> Any:
         """Returns the instance that a read would give. The model's code gets a copy of the document."""
@@ -156,7 +160,7 @@ class _StoredDocument:
 
     def _load(self, document: Document) -> Any:
         value = self._db._parse(_stringify(document, self._db._time_format).encode())
-        value = _with_missing_fields(value, copy.deepcopy(self.completed)) if self.completed else value
+        value = _with_missing_fields(value, copy.deepcopy(self._completed)) if self._completed else value
         if not self._layout.sql_table:
             return _load_document(self._model, value)
 
@@ -321,7 +325,7 @@ class _StoredDocument:
             defaults = {name: full[name] for name in missing if fills_none or full[name] is not None}
             return {name: fill(layout.child(name), inner, full.get(name)) for name, inner in value.items()} | defaults
 
-        of_cluster = {"id", "_id", *_stored_timestamps(self._model), *self.completed}
+        of_cluster = {"id", "_id", *_stored_timestamps(self._model), *self._completed}
         return dict(fill(self._layout, document, {name: dump[name] for name in dump if name not in of_cluster}))
 
     def _require_rules(self, old: Document, new: Document, given: Document, shown: Document) -> None:
@@ -360,7 +364,7 @@ class _StoredDocument:
     def _new_masks(self, old: Document, new: Document, shown: Document) -> Iterator[_Path]:
         """The program may have run a validator itself, as a constructor does. Its output then looks like an assignment.
         Yields the places in which the model would have changed the stored value too."""
-        def values_by_field(document: Document) -> dict[str, dict[_Path, Any]]:
+        def values_by_field(document: Document) -> dict[_Path, dict[_Path, Any]]:
             leaves = dict(_leaves(document, ()))
             return {field: {at: leaves[at] for at in paths} for field, paths in self._by_field(list(leaves)).items()}
 
@@ -373,7 +377,10 @@ class _StoredDocument:
             if not lost or self._rules.has_rule(next(iter(values))):
                 continue
             # An element may have moved, so any lost value of the field can stand for its old one.
-            trial = {at: values[at] if values.get(at) in lost else lost[0] for at in now if now[at] != values.get(at)}
+            trial = {}
+            for at in (at for at in now if now[at] != values.get(at)):
+                alike = [values[at]] if values.get(at) in lost else [x for x in lost if isinstance(x, type(now[at]))]
+                trial.update({at: each for each in alike[:1]})
             for path, value in self._altered_in_trial(new, trial):
                 if any(isinstance(step, int) for step in path) or value == _value_at(shown, path):
                     if not self._computes_again(old, {at: now[path] for at in values if values[at] in lost}):
@@ -403,11 +410,11 @@ class _StoredDocument:
     def _field_of(self, path: _Path) -> str:
         return ".".join(_rule_path(self._model, path)).rstrip(".*")
 
-    def _by_field(self, paths: list[_Path]) -> dict[str, list[_Path]]:
+    def _by_field(self, paths: list[_Path]) -> dict[_Path, list[_Path]]:
         """All elements of an array share one trial."""
-        fields: dict[str, list[_Path]] = {}
+        fields: dict[_Path, list[_Path]] = {}
         for path in paths:
-            fields.setdefault(self._field_of(path), []).append(path)
+            fields.setdefault(_rule_path(self._model, path), []).append(path)
         return fields
 
     def _needs_rule(self, path: _Path) -> ValueError:

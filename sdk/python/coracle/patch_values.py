@@ -143,7 +143,7 @@ def _fits_any_document(db: _Cluster, model: Any, changes: Any) -> bool:
             return _may_be_missing(place)
         if not isinstance(value, Mapping):
             return _value_fits(db, place, value)
-        if not _takes_parts(place, is_present):
+        if not (_takes_parts(place, is_present) or (_is_model(place.only_type()) and _value_fits(db, place, value))):
             return False
         is_dict = get_origin(place.only_type()) in (dict, Mapping)
         children = [(place.child(name), inner) for name, inner in value.items()]

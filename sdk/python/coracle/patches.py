@@ -29,12 +29,6 @@ _match_path = re.compile(r"([^.\[\]]+)[.\[\]]+[^.\[\]]").match
 _ELEMENTS = "$elements"
 _is_position = re.compile("0|[1-9][0-9]{0,18}").fullmatch
 
-# How other libraries write a change of a number, and its form here.
-_OTHER_OPERATORS = {
-    "increment": "increment(n)", "$inc": "increment(n)", "decrement": "increment(-n)", "multiply": "update()",
-    "divide": "update()",
-}
-
 # Removes a field also where a table would store None.
 _REMOVAL = _Change({"op": "remove"})
 
@@ -123,8 +117,6 @@ class _EncodedPatch:
         elif _is_model(type(value)):
             yield from self._operations(_dump_model(value), steps)
         elif isinstance(value, Mapping):
-            if steps:
-                _refuse_operator(value)
             fields = [(_field_name(field), inner) for field, inner in value.items()]
             # An empty object needs an operation that only makes its parents.
             for name, inner in fields or [(_ELEMENTS, exclude(None))]:
@@ -144,21 +136,10 @@ def _operations_of_merge(body: Document) -> tuple[list[Document], list[_DottedNa
     return operations, patch.dotted
 
 
-def _refuse_operator(value: Mapping[Any, Any]) -> None:
-    for name, operand in value.items() if len(value) == 1 else ():
-        if name in _OTHER_OPERATORS and type(operand) in (int, float, Decimal):
-            raise TypeError(
-                f'The patch would store {{"{name}": n}} as a dict. To change a number, use {_OTHER_OPERATORS[name]}. '
-                "To store that dict, use set_to()."
-            )
-
-
 def _marked(value: object, is_root: bool = False) -> object:
     """Returns the merge patch with a mark in each object that may name elements."""
     if type(value) in _PLAIN_TYPES or not isinstance(value, Mapping):
         return value
-    if not is_root:
-        _refuse_operator(value)
     marked = {field: _marked(inner) for field, inner in value.items()}
     if marked and not is_root and all(_is_position(_field_name(field)) for field in marked):
         marked[_ELEMENTS] = None

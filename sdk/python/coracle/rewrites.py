@@ -46,7 +46,8 @@ class _Rewriter:
         rows, distinct = {}, list(dict.fromkeys(ids))
         words = {name: self._query.parameters.get(name) for name in ("q", "search")}
         for start in range(0, len(distinct), _IDS_PER_LIST):
-            selection = self._query.selection.narrowed(_encode_filter({"id": {"in": distinct[start:][:_IDS_PER_LIST]}}))
+            of_ids = _encode_filter({"id": {"in": distinct[start:start + _IDS_PER_LIST]}})
+            selection = self._query.selection.narrowed(of_ids)
             query = _Query(self._query.collection, selection, {**words, "with": "revision", "count": False})
             rows.update({str(row["document"]["id"]): row for row in (await _Pages(self._db, query).all()).documents})
         return rows
@@ -67,9 +68,9 @@ class _Rewriter:
                     on_end(each.id, None)
             else:
                 for each in bundle:
-                    await self.send_alone(each, on_end)
+                    await self._send_alone(each, on_end)
 
-    async def send_alone(self, rewrite: _Rewrite, on_end: Callable[[str, CoracleError | None], None]) -> None:
+    async def _send_alone(self, rewrite: _Rewrite, on_end: Callable[[str, CoracleError | None], None]) -> None:
         deadline, conflicts = time.monotonic() + self._db.retry_seconds, 0
         while rewrite.operation:
             refusal = await self._refusal_of([rewrite])

@@ -234,6 +234,11 @@ def _best_form(instance: Any, through_json: _ThroughJson, checks: bool, is_docum
     if (form := _form_with_serializers(layout, dumped, native, functools.partial(wrong_paths, judge))) is not _ABSENT:
         return form, []
 
+    if not found:  # update() may keep the wrong values as they are stored, but the others must be readable.
+        serialized = _with_own_forms(dumped, native, lambda _, text, it: text if _is_serialized(text, it) else it)
+        if judge.facts(lambda: read(through_json(serialized))):
+            return serialized, wrong_paths(judge, serialized)
+
     read_rounded = functools.partial(read_json, _with_own_forms(dumped, native, rounded))
     lenient = _Judge(instance, through_json, read_rounded, as_text=True)
     # A document does not tell a model from a dict with the same fields, whatever the form.

@@ -31,7 +31,7 @@ from .joins import Join, _joined_collections, _Joining, _without_joined
 from .lists import _Pages
 from .matches import _LONG_PAGE_MAX
 from .messages import Reply
-from .model_patches import _checked_patch, _CollectionPatch, _encode_patch, _prepare_patch
+from .model_patches import _checked_patch, _CollectionPatch, _encode_patch, _prepare_patch, _table_additions
 from .model_writes import _GivenDocument
 from .models import _Storable
 from .partial import _PartialElements
@@ -351,10 +351,14 @@ class _Transaction:
         self, step: _WriteStep, stored: Document | None, rules: _FieldRules, given: _GivenDocument | None
     ) -> object:
         """Returns None if the write stays as it is."""
+        def apply(document: Document) -> Document:
+            return step.patched(copy.deepcopy(document))
+
         if given is None:
             if stored is None and not step.write.get("create"):  # The commit reports that.
                 return None
-            return _checked_patch(self._db, rules, step.id, stored, lambda old: step.patched(copy.deepcopy(old)))
+            added = None if stored else await _table_additions(self._db, rules, step.collection, step.id, apply)
+            return _checked_patch(self._db, rules, step.id, stored, apply, added)
         if step.write["method"] == "post":
             given.fields = {"id": step.write["body"]["id"], **given.fields}
         await given.ask_table(step.collection, step.id)

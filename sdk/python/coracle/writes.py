@@ -146,6 +146,7 @@ class _Writes:
     def replace_body(self, step: _WriteStep, body: object) -> None:
         self.texts[step.number] = _stringify({**step.write, "body": body}, self._db._time_format)
         self.dotted.pop(step.number, None)
+        self.table_bodies.pop(step.number, None)
         del self._steps[step.number]
 
     async def read_overlaid(

@@ -64,6 +64,15 @@ def decode(value):
     return VALUES[name](fields[name]) if name in VALUES else fields
 
 
+def call_of(holder, method, *values, **options):
+    """A list in the place of a patch stands for a JSON patch."""
+    if method in ("patch", "patch_all", "claim") and values and isinstance(values[-1], list):
+        values = (*values[:-1], coracle.json_patch(values[-1]))
+    if method == "upsert" and isinstance(options.get("update"), list):
+        options["update"] = coracle.json_patch(options["update"])
+    return getattr(holder, method)(*values, **options)
+
+
 def encode(value):
     if isinstance(value, (CursorPage, Row, Scored)):
         value = {name: each for name, each in value._asdict().items() if name != "expanded" or each}
@@ -152,7 +161,7 @@ class Commands:
         self.db = (AsyncCoracle if IS_ASYNC else Coracle)(nodes, **options)
 
     async def collection(self, name, method, *values, **options):
-        call = getattr(self.db[name], method)(*values, **options)
+        call = call_of(self.db[name], method, *values, **options)
         is_loop = isinstance(call, (Iterator, AsyncIterator))
         return [each async for each in items_of(call)] if is_loop else await result_of(call)
 
@@ -219,7 +228,7 @@ class Commands:
 
     async def tx(self, method, *values, **options):
         if method in AWAITED_IN_TRANSACTION:
-            return await result_of(getattr(self.current, method)(*values, **options))
+            return await result_of(call_of(self.current, method, *values, **options))
         return self.collect(self.current, [[method, *values, options]])[0]
 
     async def tx_together(self, calls):
@@ -284,7 +293,7 @@ class Commands:
 
     def collect(self, tx, operations):
         return [
-            tx.holding(self.held) if method == "holding" else getattr(tx, method)(*rest[:-1], **rest[-1])
+            tx.holding(self.held) if method == "holding" else call_of(tx, method, *rest[:-1], **rest[-1])
             for method, *rest in operations
         ]
 

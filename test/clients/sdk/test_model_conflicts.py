@@ -1,14 +1,16 @@
 """Goal: a plain model writes in one request. Any other reads first, and writes only if the document is unchanged.
 Method: a proxy counts the requests, or lets another client write right after the read."""
 
+import asyncio
 import threading
+from datetime import datetime
 from typing import Optional
 
 import pytest
 from pydantic import BaseModel, Field
 from test_model_faults import db, needs_pydantic_2, of, plain  # noqa: F401
 
-from coracle import Conflict, Coracle, CoracleError, increment
+from coracle import AsyncCoracle, Conflict, Coracle, CoracleError, increment
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -162,3 +164,47 @@ def test_each_of_a_transactions_writes_sees_the_earlier_ones(db, of, plain):
         db.transaction(lambda tx: take(tx, 3), combine_writes=True)
     db.transaction(lambda tx: take(tx, 2), combine_writes=True)
     assert plain.get("a") == {"id": "a", "newer": True, "left": 0, "owner": None}
+
+
+def test_a_merged_dict_is_a_patch(of, plain):
+    plain.put("a", {"left": 1, "days": 7, "newer": {"kept": 1, "gone": 2}})
+    changes = {"days": None, "newer": {"gone": None, "new": 3}}
+    of(PlainStock).add_all([{"id": "a", **changes}, {"id": 7, "left": 2}, {"id": 7, "left": 3}], existing="merge")
+    assert plain.get("a") == {"id": "a", "left": 1, "days": None, "newer": {"kept": 1, "new": 3}}
+    assert plain.get(7) == {"id": 7, "left": 3, "days": 30}
+
+
+def test_a_model_may_require_a_field_that_only_the_table_sets(db, of, plain):
+    class Entry(BaseModel):
+        left: int = Field(ge=0)
+        created: datetime
+
+    created = {"type": "string", "format": "date-time", "x-timestamp": "created"}
+    plain.schema({"properties": {"left": {"type": "integer"}, "created": created}}, table=True)
+    entries, new = of(Entry), {"left": 1}
+    for write in (
+        lambda: entries.add(new), lambda: entries.put("a", new), lambda: entries.patch("b", new, create=True),
+        lambda: entries.add_all([new]), lambda: entries.add_all([{"id": "c", **new}], existing="merge"),
+        lambda: entries.upsert({"id": "d"}, create=new), lambda: db.transaction(lambda tx: tx.add(entries, new)),
+        lambda: db.transaction(lambda tx: tx.patch(entries, "e", new, create=True)),
+    ):
+        write()
+    assert len(list(entries.list())) == 8
+
+
+def test_asyncio_checks_writes_that_begin_together(cluster, plain):
+    async def main():
+        async with AsyncCoracle(cluster.leader.url) as db:
+            stock = db.collection(plain.name, model=Stock)
+            takes = [stock.patch("a", {"left": increment(-1)}) for _ in range(12)]
+            results = await asyncio.gather(*takes, return_exceptions=True)
+            assert sum(isinstance(each, ValueError) for each in results) == 2
+            async with db.transaction() as tx:
+                for id in "bcd":
+                    tx.put(stock, id, Stock(left=1))
+                found = await asyncio.gather(tx.get(plain, "b"), tx.list(plain, {"left": 1}), tx.get(plain, "d"))
+                assert found[0]["newer"] and len(found[1]) == 3
+
+    plain.add_all([{"id": "a", "left": 10}, {"id": "b", "newer": True}])
+    asyncio.run(main())
+    assert plain.get("a")["left"] == 0 and plain.get("b")["newer"]

@@ -328,7 +328,7 @@ def test_the_forms_of_newer_options(of, plain):
 
     class User(BaseModel):
         active: bool = Field(True, exclude_if=lambda value: not value)
-        others: list["User"] = []
+        others: list["User"] = []  # noqa: F821
 
     user = User(active=False, others=[User(active=False)])
     assert of(User).put("a", user) == user and plain.delete("a")

@@ -9,7 +9,7 @@ from test_python import run
 from test_reads import fill
 from test_transactions import begin, end
 
-from coracle import AsyncCoracle, Coracle, set_to
+from coracle import AsyncCoracle, Coracle, json_patch, set_to
 
 SHOP = {"id": "a/b %", "tax": 7, "sales": 0, "place": {"city": "Ulm", "visits": 0}, "owner": "ada"}
 
@@ -75,12 +75,13 @@ def test_put_needs_the_whole_document(connect, cluster, name):
 @pytest.mark.parametrize("field, patch, lost", [
     ("lines.*.qty", lambda lines: {"lines": lines[::-1]}, "lines.*.parts"),
     ("lines.*.qty", lambda lines: {"lines": {0: set_to(lines[0])}}, "lines.*.parts"),
-    ("lines.*.qty", lambda lines: [{"op": "add", "path": "/lines", "value": lines}], "lines.*.parts"),
+    ("lines.*.qty", lambda lines: json_patch([{"op": "add", "path": "/lines", "value": lines}]), "lines.*.parts"),
     ("lines.*.parts.*.n", lambda lines: {"lines": {0: {"parts": lines[0]["parts"]}}}, "lines.*.parts.*.sku"),
     ("lines.*.qty", lambda lines: {"lines": lines[1:]}, None),
     ("lines.*.qty", lambda lines: {"lines": {0: lines[0]}}, None),
-    ("lines.*.qty", lambda lines: {"lines": [{"qty": 1}], "before": lines}, None),
-    ("lines.*.qty", lambda lines: [{"op": "add", "path": "/lines/0", "value": lines[0]}], None),
+    ("lines.*.qty", lambda lines: {"lines": [{**line, "qty": 5} for line in lines]}, "lines.*.parts"),
+    ("lines.*.qty", lambda lines: {"lines": [{"qty": 1, "parts": []}], "before": lines}, None),
+    ("lines.*.qty", lambda lines: json_patch([{"op": "add", "path": "/lines/0", "value": lines[0]}]), None),
     ("lines.1", lambda lines: {"lines": lines}, None),
     ("lines", lambda lines: {"lines": lines}, None),
 ])

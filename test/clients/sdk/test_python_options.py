@@ -93,7 +93,6 @@ OPERATIONS = [{"op": "replace", "path": "/role", "value": "admin"}]
     ("json_patch", lambda db: db.transaction(lambda tx: tx.patch("users", "a", OPERATIONS))),
     ("json_patch", lambda db: db.transaction(lambda tx: tx.patch_all("users", {"id": "a"}, OPERATIONS))),
     ("a list of operations", lambda db: json_patch({"role": "admin"})),
-    ("use increment", lambda db: db["users"].patch("a", {"visits": {"increment": 1}})),
     ("must be a number", lambda db: increment(None)),
     ("no create", lambda db: db["sales"].upsert({"day": 1}, update={"sold": increment(5)})),
     ("no create", lambda db: db.transaction(lambda tx: tx.upsert("sales", {"day": 1}, update={"sold": 5}))),
@@ -112,9 +111,12 @@ def test_a_call_that_cannot_obey_sends_nothing(address, words, call):
     ("127.0.0.1:8001", "http://127.0.0.1:8001"), ("[::1]:8001", "http://[::1]:8001"),
     ("localhost.example:8001", "https://localhost.example:8001"),
 ])
-def test_an_authority_means_https(node, url):
+@pytest.mark.filterwarnings("ignore:CORACLE_CA")
+def test_an_authority_means_https(node, url, monkeypatch):
     """A client connects only at its first call."""
     assert Coracle(node, tls=ssl.create_default_context())._nodes[0].url == url
+    monkeypatch.setenv("CORACLE_CA", "authority.pem")
+    assert Coracle(node)._nodes[0].url == url
 
 
 def test_the_package_has_the_licence():
