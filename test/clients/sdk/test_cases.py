@@ -138,7 +138,7 @@ def test_filters(connect, name):
     for everything in ({}, {"$or": [{}]}, {"$and": []}, {"$not": {}}, {"id": {"notIn": []}}):
         assert fail("delete_all", everything)["problem"]["status"] == 400
     assert call("delete_all", {"v": {"eq": {"ne": ""}}}) == 0  # an object from a user is a value, not an operator
-    assert fail("delete_all", {}, limit=None)["problem"]["status"] == 400
+    assert "limit" in fail("delete_all", {"id": "a"}, limit=None)["message"]
     assert kind(fail("list", {"v": {"greater": 1}})) == ("CoracleError", "invalid_parameter")
     assert call("delete_all", {"v": {"in": []}}) == 0
     assert call("patch_all", {"id": {"lt": "c"}}, {"n": increment(1)}) == 2

@@ -106,11 +106,9 @@ def test_an_undefined_element_leaves_its_array(cluster, name):
     assert json.loads(printed) == {"id": "a", "y": [1, 2], "z": {"y": [[3]]}, "n": 1}
 
 
-def test_an_operator_of_other_libraries_gets_a_warning(connect, name):
+def test_an_operator_of_other_libraries_does_not_replace_a_number(connect, name):
     client = connect()
-    client.collection(name, "patch", "a", {"increment": 1, "a": {"decrement": "Less"}}, create=True)
-    assert client.warnings() == []
-    client.collection(name, "patch", "a", {"n": {"decrement": 1}})
-    client.collection(name, "patch", "a", {"m": {"multiply": 2}, "count": increment(1)})
-    first, second = client.warnings()
-    assert "use increment(-n)" in first and "use update()" in second
+    client.collection(name, "patch", "a", {"n": 5, "increment": 1, "a": {"decrement": "Less"}}, create=True)
+    for changes in ({"n": {"decrement": 1}}, {"n": {"multiply": 2}, "count": increment(1)}):
+        assert client.begin("collection", name, "patch", "a", changes).error()["code"] == "patch_not_applicable"
+    assert client.collection(name, "get", "a")["n"] == 5

@@ -43,12 +43,13 @@ def test_a_doubtful_change_is_refused_before_its_first_write(connect, cluster, n
         {"id": "a", "status": "done", "user": None, "tags": "old"}, {"id": "b", "status": "open", "tags": ["keep"]}
     ]
     call("add_all", documents)
-    for conditions in {"stauts": {"ne": "open"}}, {"user": None}, {"tags": {"ne": "keep"}}, {"id": {"ne": ["a"]}}:
+    for conditions in {"stauts": {"ne": "open"}}, {"user": None}, {"tags": {"ne": "keep"}}:
         for method, *patch in ["delete_all"], ["patch_all", {"old": True}]:
             for wrap in FORMS[:2]:
                 assert fail(method, wrap(conditions), *patch)["problem"]["status"] == 400, conditions
             assert begin(client).begin("tx", method, name, conditions, *patch).error()["problem"]["status"] == 400
             assert "error" in end(client)
+    assert "notIn" in fail("delete_all", {"id": {"ne": ["a"]}})["message"]
     assert stored(cluster, name) == documents
 
 

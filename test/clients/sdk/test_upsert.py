@@ -42,7 +42,7 @@ def test_it_creates_then_patches_or_keeps(connect, cluster, name):
 
 @pytest.mark.parametrize("is_in_transaction", [False, True])
 @pytest.mark.parametrize("options", [{}, {"create": None}], ids=["missing", "null"])
-def test_update_without_create_warns_once(connect, name, is_in_transaction, options):
+def test_update_without_create_is_refused(connect, name, is_in_transaction, options):
     client = connect()
 
     def upsert(user, **given):
@@ -55,13 +55,13 @@ def test_update_without_create_warns_once(connect, name, is_in_transaction, opti
     dark = {"theme": "dark"}
     assert upsert("ada") == upsert("ada", update=None) == {"user": "ada"}
     assert upsert("bob", create={}, update=dark) == {"user": "bob"}
-    assert client.warnings() == []
 
-    assert upsert("ada", update=dark, **options) == {"user": "ada", **dark}
-    (warning,) = client.warnings()
-    assert "has update but no create" in warning and "{}" in warning
-    assert upsert("cy", update=dark, **options) == {"user": "cy"}
-    assert client.warnings() == [warning]
+    for user in ("ada", "cy"):
+        call = (begin(client), "tx", "upsert", name) if is_in_transaction else (client, "collection", name, "upsert")
+        refusal = call[0].begin(*call[1:], {"user": user}, update=dark, **options).error()
+        assert refusal["error"] == "misuse" and "has update but no create" in refusal["message"]
+        assert not is_in_transaction or "error" in end(client)
+    assert client.collection(name, "count") == 2 and client.collection(name, "count", dark) == 0
 
 
 def test_values_match_as_in_a_unique_index(connect, cluster, name):

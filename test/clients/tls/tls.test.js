@@ -158,23 +158,6 @@ for ca, os.environ["CORACLE_CA"], _ in ${inputs}:
     cases.forEach(([, , result], i) => assert.match(output.split('\n')[i], result));
 });
 
-test('both clients warn of an address without https:// if they have an authority', { timeout: LIMIT_MS }, async (t) => {
-  const project = newProject(t);
-  const nodes = 'db1:8001,https://db2:8001,http://db3:8001,127.0.0.1:8001,localhost:8001,[::1]:8001';
-  const inJs = `import { Coracle } from './coracle.mjs';
-    console.warn = console.log;
-    new Coracle('db0:8001');
-    process.env.CORACLE_CA = '${join(folder, 'authority.pem')}';
-    new Coracle('${nodes}');`;
-  const inPython = `import coracle, logging, os, sys
-logging.basicConfig(stream=sys.stdout)
-coracle.Coracle("db0:8001")
-os.environ["CORACLE_CA"] = "${join(folder, 'authority.pem')}"
-coracle.Coracle("${nodes}")`;
-  for (const output of [await runNode(t, project, inJs), await runPython(t, project, inPython)])
-    assert.match(output.trim(), /^.*"db1:8001" means http:.* unencrypted. Write "https:\/\/db1:8001".$/);
-});
-
 test('client.py goes on when the leader dies', { timeout: LIMIT_MS }, async () => {
   const { leader, followers } = cluster;
   const urls = [leader, ...followers].map(({ url }) => url).join(' ');
