@@ -125,7 +125,7 @@ class Visit(BaseModel):
 
 @example(computed="day year", warns="Expense.day .* clock", amount=Decimal("4.20"))
 class Expense(BaseModel):
-    amount: Decimal = Field(..., gt=0, decimal_places=2)
+    amount: pydantic.condecimal(gt=0, decimal_places=2)
     day: date = date.today()
     year: int = date.today().year
 

@@ -46,7 +46,8 @@ def code_of(call: Any, *values: Any, **options: Any) -> str:
 def test_a_new_default_is_warned_of_or_filled(of: Any, plain: Any) -> None:
     plain.schema(OldInvoice, strict=True)
     plain.put("a", {"total": 10})
-    assert "paid" in str(plain.schema(Invoice)["warnings"])
+    payable = create_model("Payable", __base__=OldInvoice, paid=(bool, False))
+    assert "paid" in str(plain.schema(payable)["warnings"])
     assert code_of(plain.schema, Invoice, table=True) == "documents_need_filling"
     assert plain.schema(Invoice, table=True, existing="fill", dry_run=True)["incomplete"] == 1
     assert plain.count({"paid": False}) == 0

@@ -342,7 +342,7 @@ def test_a_strict_schema_has_the_stored_names(of, plain):
         parts: list[Union[Part, "Bill"]] = []
 
     bill = Bill(paid=1, due=2, name="x", parts=[Part(size=3), Bill(paid=4, due=5, name="y")])
-    plain.schema(Bill)
+    plain.schema(Bill, strict=False)
     assert plain.get_schema() == Bill.model_json_schema()
     for strict in (True, None):
         assert plain.schema(Bill, strict=strict)["strict"]
