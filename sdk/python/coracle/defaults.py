@@ -84,6 +84,8 @@ class _TableRules:
 
         default = _ABSENT if is_timestamp else self._constant_default(field, schema)
         if default is not _ABSENT and (source := self._other_source(field)):
+            if default is None:  # The field stays missing, which filters take for null.
+                return
             self._warn(field, f"gets no default in the table, which would hide {source}. {_CONSTANT_ADVICE}")
             default = _ABSENT
         if default is not _ABSENT:

@@ -49,6 +49,7 @@ def test_no_default_hides_another_value(of: Any, plain: Any, validator: Any) -> 
         label: str = "none"
         roles: Optional[List[str]] = Field(default_factory=lambda: ["user"])
         size: int = 1
+        room: Optional[str] = None
 
         @validator
         def derive(cls, values: Any) -> Any:
@@ -60,7 +61,8 @@ def test_no_default_hides_another_value(of: Any, plain: Any, validator: Any) -> 
     required = create_model("Required", __base__=Lamp, max_watts=(int, Field(..., alias="maxWatts")), roles=(list, []))
     with pytest.raises(CoracleError, match="lack /"):
         fill(plain, required)
-    assert {"isOn", "label"} <= set(json_schema(required)["required"]) and plain.get("a") == stored
+    assert set(json_schema(required)["required"]) & {"isOn", "label", "room"} == {"isOn", "label"}
+    assert plain.get("a") == stored
 
 
 @needs_pydantic_2

@@ -8,7 +8,7 @@ from typing import TypedDict
 from coracle import (
     AsyncCoracle, AsyncJob, AsyncTransaction, Conflict, Coracle, Document, Job, Page, Row, T, Transaction, increment,
 )
-from coracle import CreatedAt, json_schema
+from coracle import CreatedAt, json_patch, json_schema
 
 
 class Ticket(TypedDict, total=False):
@@ -22,6 +22,8 @@ db["sessions"].put("7f3a", {"user": 17}, expires_in=1800)
 tickets = db.collection("tickets", Ticket)
 ticket = tickets.add({"subject": "Help"})
 tickets.patch(ticket["id"], {"replies": increment(1)})
+tickets.patch(ticket["id"], json_patch([{"op": "remove", "path": "/replies"}]))
+tickets.patch(ticket["id"], [{"op": "remove", "path": "/replies"}])  # type: ignore
 subjects: list[str] = [found["subject"] for found in tickets.list({"replies": {"gt": 0}}, sort="-replies")]
 try:
     with db.lock("scheduler", seconds=30) as lock, db.transaction() as tx:

@@ -195,7 +195,7 @@ def test_patterns_keep_the_meaning_of_pydantic(pydantic, shared_trio):
             assert accepted_texts(db[f"rust{n}"]) == valid, pattern
 
 
-def test_patterns_keep_the_meaning_of_re(shared_trio, caplog):
+def test_patterns_keep_the_meaning_of_re(shared_trio):
     """This needs no pydantic: the model has only the two parts that the client reads."""
     def model_of(regex):
         schema = {"properties": {"name": {"type": "string", "pattern": regex.pattern}}}
@@ -206,6 +206,6 @@ def test_patterns_keep_the_meaning_of_re(shared_trio, caplog):
         for n, regex in enumerate(map(re.compile, PATTERNS)):
             db[f"re{n}"].schema(model_of(regex))
             assert accepted_texts(db[f"re{n}"]) == set(filter(regex.search, TEXTS)), regex
-        [warning] = db["flags"].schema(model_of(re.compile("^j", re.IGNORECASE)))["warnings"]
-        assert "/^j/ is left out" in warning and warning in caplog.text
-        assert accepted_texts(db["flags"]) == set(TEXTS)
+        with pytest.raises(ValueError, match="another meaning"):
+            db["flags"].schema(model_of(re.compile("^j", re.IGNORECASE)))
+        assert db["flags"].get_schema() is None
