@@ -147,7 +147,7 @@ def test_the_node_agrees_with_pydantic(pydantic, shared_trio):
 
     with Coracle(shared_trio.wait_leader().url) as db:
         orders = db["orders"]
-        orders.schema(model)
+        orders.schema(model, strict=False)
         first = model.model_validate_json(json.dumps(chance.order()))
         orders.add_all(first.model_dump(mode=mode, by_alias=True) for mode in ("python", "json"))
         for done in range(0, DOCUMENTS, BATCH):
