@@ -16,7 +16,7 @@ from weakref import WeakValueDictionary
 
 from .arguments import _flag, _function, _seconds, _timeout, _wrong
 from .attempts import _Attempts
-from .calls import _call
+from .calls import _call, _checks_options
 from .clock import _backoff_seconds
 from .errors import (
     _NOT_RUN, CoracleError, _error_of_problem, _is_final, _is_from_signal, _is_peer_failure, _NotSent, _unavailable,
@@ -56,6 +56,7 @@ class _Cluster:
     _runtime: _Runtime[Any]
     _transport: _Transport
 
+    @_checks_options
     def __init__(
         self, nodes: str | Sequence[str], *,
         token: str | Callable[[], str | None | Awaitable[str | None]] | None = None,
@@ -90,7 +91,6 @@ class _Cluster:
         self.token = os.environ.get("CORACLE_TOKEN") if token is None else token
         self.retry_seconds = _seconds("retry_seconds", retry_seconds)
         self.attempt_seconds = _timeout("attempt_seconds", math.inf if attempt_seconds is None else attempt_seconds)
-        self._stored_computed_fields: set[tuple[str, str]] = set()  # names.py has found these in their collections.
         self._polls: list[Any] = []  # The long polls that readers share; watch.py keeps them.
         self._questions: dict[object, Any] = {}  # concerns.py keeps the unsent request of each event loop here.
         self._contention: WeakValueDictionary[object, Any] = WeakValueDictionary()  # turns.py keeps its lines here.

@@ -14,15 +14,14 @@ from typing import Any
 
 from .arguments import _collection_name, _segment
 from .cluster import _Cluster
-from .collection import _prepare_patch
 from .commit import _send_commit
-from .documents import _document
 from .errors import CoracleError, Document, _error_of_problem, _unavailable
 from .field_rules import _rules_of
 from .messages import Reply
+from .model_patches import _prepare_patch
 from .queries import _document_path, _load
 from .transaction import _run_transaction, _Transaction
-from .upsert_keys import _UpsertKey, _warn_of_missing_create
+from .upsert_keys import _UpsertKey, _require_create
 from .values import _stringify
 
 _MISSING_INDEX_SECONDS = 60
@@ -47,16 +46,15 @@ async def _upsert_at_node(db: _Cluster, collection: object, given_key: object, c
     if time.monotonic() < db._missing_indexes.get(index, 0) or (key.id is not None and len(key.names) > 1):
         return None
 
-    new = await key.new_document(name, {} if create is None else create)
+    new = key.new_document(create).fields
     patch = await _prepare_patch(db, collection, update)
     key.check_patch(patch.body)
-    _warn_of_missing_create(create)
     if patch.dotted:  # Only the stored document tells such a name from a path.
         return None
 
     if "id" in new:  # A transaction stores it as the first field too.
         new = {"id": new["id"], **new}
-    fields: Document = {"key": key.values, "create": _document(db, rules, new), "update": patch.body}
+    fields: Document = {"key": key.values, "create": new, "update": patch.body}
     operation = _stringify({"method": "upsert", "path": _segment(name), **fields}, db._time_format)
     replies: list[Reply] = []
     try:
@@ -83,6 +81,9 @@ async def _upsert_at_node(db: _Cluster, collection: object, given_key: object, c
 async def _upsert_alone(
     db: _Cluster, begin: Callable[[], _Transaction], collection: object, key: object, create: object, update: object
 ) -> Any:
+    if update is not None:
+        _require_create(create)
+
     # Nothing may be written that a model cannot read, and that depends on the stored document.
     may_patch_any_version = update is not None and not _rules_of(collection).model
     if may_patch_any_version and (document := await _upsert_at_node(db, collection, key, create, update)) is not None:

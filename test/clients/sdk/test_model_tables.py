@@ -46,7 +46,8 @@ def code_of(call: Any, *values: Any, **options: Any) -> str:
 def test_a_new_default_is_warned_of_or_filled(of: Any, plain: Any) -> None:
     plain.schema(OldInvoice, strict=True)
     plain.put("a", {"total": 10})
-    assert "paid" in str(plain.schema(Invoice)["warnings"])
+    payable = create_model("Payable", __base__=OldInvoice, paid=(bool, False))
+    assert "paid" in str(plain.schema(payable)["warnings"])
     assert code_of(plain.schema, Invoice, table=True) == "documents_need_filling"
     assert plain.schema(Invoice, table=True, existing="fill", dry_run=True)["incomplete"] == 1
     assert plain.count({"paid": False}) == 0
@@ -136,7 +137,9 @@ def test_the_clock_is_told_from_constants() -> None:
     times = [now().time(), LONG_AGO, time.time_ns(), time.time() + 86400 * 365, str(time.time()), [{"at": now()}]]
     assert list(filter(has_default, texts + times)) == []
     constants = [0, True, -1.5, 1e300, 10**400, 86400, 2**63 - 1, "1.2.3", "09:00", "00:00:00:00:00:00", "9" * 5000]
+    constants += [2025, 2048, 2 * 10**9, 2**31 - 1]
     assert list(filter(has_default, constants)) == constants
+    assert not any(map(has_default, (2026, 2071, 3_456_789_012))), "a model gives the same table in every year"
 
 
 def test_only_factories_without_a_zone_are_warned_of(caplog: Any) -> None:
