@@ -7,7 +7,7 @@
 #include "json/equality.h"
 
 enum {
-  HELD_BYTES_MAX = 64 * 1024 * 1024,
+  HELD_CHILDREN_BYTES_MAX = 64 * 1024 * 1024,
   ROUNDS_MAX = 16,
   LOOKUP_UNITS = 128,             /* of one parent */
   EQUALITY_BYTES_MAX = 16 * 1024, /* longer rows are equal only if their bytes are */
@@ -326,7 +326,7 @@ void restore_parents_hold(struct restore_parents *p, const struct exchange *x, c
   struct postponed_document *copy = queue_push(&p->held);
   postponed_document_init(copy, write, x->view->wall_ms);
   p->held_bytes += postponed_document_memory_bytes(copy);
-  if (p->rounds == 0) p->is_full = p->held_bytes >= smaller_of(HELD_BYTES_MAX, job_bytes_max(x) / 4);
+  if (p->rounds == 0) p->is_full = p->held_bytes >= smaller_of(HELD_CHILDREN_BYTES_MAX, job_bytes_max(x) / 4);
 
   /* A child that was held before is linked to its parents already. */
   const uint64_t hash = document_hash(x->api, write->collection, write->id);

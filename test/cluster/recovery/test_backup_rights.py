@@ -77,6 +77,8 @@ def test_a_restore_names_the_tokens_that_it_changes(news, tmp_path):
     restore = "restore", tmp_path / "all", "--existing", "replace"
     before = news("token", "list").stdout
     assert news(*restore).stdout.splitlines()[1].startswith("4 tokens of the backup are left out.")
+    assert len(news(*restore, "--without-tokens").stdout.splitlines()) == 1
+    assert news(*restore, "--without-tokens", "--tokens").returncode == 2
     assert news("token", "list").stdout == before
     assert news(*restore, "--tokens").stdout.splitlines()[1:] == [
         "Tokens added: gone",
