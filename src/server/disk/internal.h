@@ -232,6 +232,9 @@ struct log_segment {
   uint64_t chain;                 /* as in its header */
   uint64_t bytes;                 /* likewise: of the file */
   bool is_torn;                   /* the start has found a torn frame at its end */
+  uint64_t end;                   /* offset behind its last durable frame; 0: it has none */
+  uint64_t watched_end;           /* the same, when scrub/look.c last found that frame */
+  bool is_overwritten;            /* it has lacked such a frame since */
 };
 
 /* Where to begin to look for an entry, and for those after it up to the next mark. */

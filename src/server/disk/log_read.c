@@ -591,6 +591,7 @@ static int replay_segment(struct reading *r, size_t i) {
   const int error = segment_read(log->files, log->name, &visitor, &r->scan, r->fault);
   if (error != 0) return error;
   log->segments[log->segments_n - 1].is_torn = r->scan.ending == SEGMENT_TORN;
+  if (r->scan.end > SEGMENT_FRAMES_OFFSET) log->segments[log->segments_n - 1].end = r->scan.end;
   return r->scan.ending == SEGMENT_DAMAGED ? CORACLE_EDAMAGED : 0;
 }
 

@@ -69,6 +69,9 @@ enum disk_look {
 enum disk_look disk_look(struct disk *);
 /* Begins to repair such files without waiting for a second look: before a stop, or after a failure. */
 enum disk_look disk_look_at_once(struct disk *);
+/* Notes for the next look whether an older copy was written over the open segment. Call it often while the
+ * log grows: a copy that is both made and put back between two calls is left to the next pass. */
+void disk_watch_open_segment(struct disk *);
 
 /* ---- The only sound copy ---- */
 

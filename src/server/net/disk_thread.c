@@ -277,6 +277,7 @@ static void rebuild_directory(struct disk_thread *t) {
   const uint64_t now_ns = uv_hrtime();
   if (t->forgets || now_ns < t->next_rebuild_ns) return;
   t->next_rebuild_ns = now_ns + CHECKS_APART_MS * 1000000ull;
+  disk_watch_open_segment(t->disk);
   if (!lacks_lock_or_folder(t)) return;
   t->next_rebuild_ns = now_ns + TRIES_APART_MS * 1000000ull;
   if (!t->has_failed_rebuild && disk_may_rebuild(t->disk)) wait_for_end_of_deletions(t);

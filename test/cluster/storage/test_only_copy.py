@@ -6,6 +6,7 @@ import contextlib
 import os
 import shutil
 import subprocess
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -187,6 +188,27 @@ def test_an_old_copy_in_the_place_of_the_log_loses_no_write(make_cluster: Maker,
     node.wait_logged("scrub: repaired log/0")
     assert ids_after_restart(node) == {"kept", "later"}
     assert {path.name: path.read_bytes() for path in (node.data_dir / "log.replaced-1").iterdir()} == copied
+
+
+@pytest.mark.parametrize(
+    "large_n, later_n", [(0, 0), (0, 5), pytest.param(20, 5, marks=pytest.mark.long)], ids=["idle", "busy", "older"]
+)
+def test_an_old_copy_over_the_log_loses_no_write(make_cluster: Maker, large_n: int, later_n: int) -> None:
+    """Method: the files keep their identities and sizes. Large writes move the log to its next segment first."""
+    node = start_with_a_document(make_cluster)
+    copied = {path: path.read_bytes() for path in segments(node)}
+    ids = ["missing", *(f"large{n}" for n in range(large_n)), *(f"later{n}" for n in range(later_n))]
+    for id in ids[:1 + large_n]:
+        assert node.put(id, "{}" if id == "missing" else LARGE).status == 201
+    node.pause()
+    for path, content in copied.items():
+        path.write_bytes(content)
+    time.sleep(0.02)  # The node looks before a write, but at most every 10 ms.
+    node.resume()
+    for id in ids[1 + large_n:]:
+        assert node.put(id, "{}").status == 201
+    assert node.stop() == 0 and node.logged("its last entries were overwritten")
+    assert ids_after_restart(node) == {"kept", *ids}
 
 
 @pytest.mark.long

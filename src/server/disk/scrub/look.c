@@ -1,8 +1,9 @@
-/* Looks for deleted and truncated files between the passes of the scrub (disk/scrub.h). Open files live on
- * then, and also when their directory is moved or unmounted, so no write fails. A look reads no file, and is
- * cheap enough for every second. */
+/* Looks for deleted, truncated and overwritten files between the passes of the scrub (disk/scrub.h). Open
+ * files live on then, and also when their directory is moved or unmounted, so no write fails. A look reads
+ * only a few bytes of each segment, and is cheap enough for every second. */
 #include "disk/internal.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -145,6 +146,49 @@ static bool has_wrong_size(const struct disk *disk) {
   return false;
 }
 
+/* ---- Overwritten segments ----
+ *
+ * An older copy that is written over a segment leaves its identity and its size as they were. But the copy
+ * has zeros where the later frames have their end marks. */
+
+/* An error says nothing. A short read is a truncation, which the size shows unless a copy is under way. */
+static bool lacks_end_mark(const struct files *files, int file, uint64_t end) {
+  uint8_t last[FRAME_END_BYTES];
+  static_assert((int)FRAME_ALIGNMENT <= (int)FRAME_END_BYTES, "a part of the mark must precede the padding");
+  if (end == 0) return false;
+  const int64_t n = files->read(files->context, file, end - sizeof last, last, sizeof last);
+  return n >= 0 && is_all_zero(last, (size_t)n);
+}
+
+/* The newest frame may have come after the copy, so the one that was newest at the last time counts too. */
+static void watch_segment(const struct files *files, struct log_segment *segment) {
+  char name[FILES_NAME_BYTES_MAX];
+  if (segment->is_overwritten || segment->end == 0) return;
+  log_name(segment->number, name);
+  const int file = files->open(files->context, name, FILES_READ);
+  if (file < 0) return;
+
+  segment->is_overwritten =
+      lacks_end_mark(files, file, segment->end) ||
+      (segment->watched_end != segment->end && lacks_end_mark(files, file, segment->watched_end));
+  segment->watched_end = segment->end;
+  files->close(files->context, file);
+}
+
+void disk_watch_open_segment(struct disk *disk) {
+  struct log *log = disk->log;
+  if (log->segments_n > 0) watch_segment(disk->files, &log->segments[log->segments_n - 1]);
+}
+
+static bool has_overwritten_segment(struct disk *disk) {
+  bool has_any = false;
+  for (size_t i = 0; i < disk->log->segments_n; i++) {
+    watch_segment(disk->files, &disk->log->segments[i]);
+    has_any |= disk->log->segments[i].is_overwritten;
+  }
+  return has_any;
+}
+
 /* ---- Missing files ---- */
 
 bool look_lacks_open_segment(const struct disk *disk) {
@@ -189,7 +233,8 @@ static bool lacks_other_file(const struct disk *disk) {
 /* ---- Looks ---- */
 
 static bool is_whole(struct disk *disk) {
-  return has_own_folders(disk) && !lacks_main_file(disk) && !lacks_other_file(disk) && !has_wrong_size(disk);
+  return has_own_folders(disk) && !has_overwritten_segment(disk) && !lacks_main_file(disk) &&
+         !lacks_other_file(disk) && !has_wrong_size(disk);
 }
 
 /* Hands the missing files, and those of a wrong size, to the repair. Returns false if it must not replace

@@ -208,19 +208,23 @@ static bool is_open_segment(const struct disk *disk, struct scrub_file file) {
   return file.kind == SCRUB_SEGMENT && file.number == log_number(disk->log);
 }
 
-/* Reports a file that is missing, replaced or resized. */
+/* Reports a file that is missing, replaced, resized or overwritten. */
 static void report_if_lost(struct disk *disk, struct scrub_file file, const char *name) {
   struct disk_fault problem;
   if (file.kind >= SCRUB_HISTORY_SEGMENT && is_history_deleted(disk)) return;
   const bool is_open = is_open_segment(disk, file);
   const bool is_missing = is_open ? look_lacks_open_segment(disk) : io_is_missing(disk->files, name);
+  const bool is_resized = !is_missing && look_finds_wrong_size(disk, file);
+  const bool is_overwritten =
+      file.kind == SCRUB_SEGMENT && scrub_find_segment(disk, file.number)->is_overwritten;
 
-  if ((!is_missing && !look_finds_wrong_size(disk, file)) || look_may_be_emptied(disk)) return;
+  if ((!is_missing && !is_resized && !is_overwritten) || look_may_be_emptied(disk)) return;
 
   if (is_missing)
     disk_fault_set(&problem, io_is_missing(disk->files, name) ? "%s is missing" : "%s was replaced", name);
   else
-    disk_fault_set(&problem, "%s is damaged: its size has changed", name);
+    disk_fault_set(&problem, "%s is damaged: %s", name,
+                   is_resized ? "its size has changed" : "its last entries were overwritten");
   repairs_add(disk, file, problem.text);
 
   /* The repair of a segment may need the next one at once, and must not get a short file. */

@@ -178,6 +178,10 @@ size_t disk_count_missing_files(const struct disk *disk) {
   return 0;
 }
 
+void disk_watch_open_segment(struct disk *disk) {
+  (void)disk;
+}
+
 bool disk_log_is_replaced(const struct disk *disk) {
   (void)disk;
   return false;
