@@ -52,7 +52,7 @@ export class BackupsView {
       step('Back up', 'Saves one file, even with gigabytes of data.', this.backup),
       step('Back up every day', 'For a daily job. It keeps the last seven files.', this.daily),
       step('Check a file', 'Reads the whole backup, and changes nothing.', this.check),
-      step('Restore', 'Loads the backup into a cluster that has no documents. Add --tokens to restore its tokens too.', this.restore),
+      step('Restore', 'Loads the backup into an empty cluster. Add --tokens for its tokens.', this.restore),
     );
     const head = make('header', {}, make('h1', {}, 'Backups'), this.actions);
     const terminal = make('h2', {}, 'In a terminal');
