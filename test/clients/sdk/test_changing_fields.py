@@ -86,8 +86,8 @@ def test_a_live_list_that_no_change_seems_to_concern(connect, cluster, name, oth
         client = connect([proxy])
         client.begin("follow", "other", name, other_filter).begin("follow", "kept", name, KEPT)
         events = (event for event in iter(client.event, None) if event.get("list") == "kept")
-        are_shown.set()
         assert next(events)["shown"] == []
+        are_shown.set()
         assert next(events)["failed"] == "schema_replaced"
 
 
