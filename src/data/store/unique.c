@@ -125,17 +125,22 @@ static void claim_unlink(struct unique_indexes *m, struct unique_index *u, uint6
   m->bytes -= memory_for_values(claim->n);
 }
 
-static struct store_record *violation_new(const struct unique_index *u, const struct store_record *document,
-                                          struct slice other_id) {
+static struct store_record *violation_of_names(const struct unique_index *u, struct slice collection,
+                                               struct slice id, struct slice other_id) {
   const struct slice name = declaration_member(u->declaration);
-  const size_t names_bytes = (size_t)document->collection_bytes + document->id_bytes;
-  struct store_record *r =
-      record_new(document->collection_bytes, document->id_bytes, 1 + name.n + other_id.n, false);
-  memcpy(r->data, document->data, names_bytes);
+  const size_t names_bytes = collection.n + id.n;
+  struct store_record *r = record_new(collection.n, id.n, 1 + name.n + other_id.n, false);
+  memcpy(r->data, collection.at, collection.n);
+  memcpy(r->data + collection.n, id.at, id.n);
   uint8_t *body = write_uint((uint8_t *)r->data + names_bytes, name.n, 1);
   memcpy(body, name.at, name.n);
   if (other_id.n > 0) memcpy(body + name.n, other_id.at, other_id.n);
   return r;
+}
+
+static struct store_record *violation_new(const struct unique_index *u, const struct store_record *document,
+                                          struct slice other_id) {
+  return violation_of_names(u, store_record_collection(document), store_record_id(document), other_id);
 }
 
 /* Enters a document's values into the table. *claimed is NULL if it has none. If the index rejects the
@@ -199,27 +204,26 @@ static bool repeats_earlier_value(const struct unique_values *values, size_t at)
   return false;
 }
 
-bool unique_forecast_add(struct unique_forecast *f, const struct store *store,
-                         const struct store_record *document, struct slice body,
-                         struct store_operation *violation) {
+bool unique_forecast_add(struct unique_forecast *f, const struct store *store, struct slice collection,
+                         struct slice id, struct slice body, struct store_operation *violation) {
   const struct unique_indexes *m = &store->unique;
-  const struct slice collection = store_record_collection(document);
   struct unique_values values;
   for (size_t i = first_position(m, collection); is_on_collection(m, i, collection); i++) {
     const struct unique_index *u = &m->all[i];
     const enum store_outcome found =
         unique_values_find(&values, u->declaration, u->kind, store->table.hash_key, body);
     if (found != STORE_DONE) {
-      *violation = (struct store_operation){found, violation_new(u, document, (struct slice){0})};
+      *violation = (struct store_operation){found, violation_of_names(u, collection, id, (struct slice){0})};
       return false;
     }
     for (size_t v = 0; v < values.n; v++) {
       const struct claim *claim = table_search(u->table, values.all[v].low, claim_has_value, &values.all[v]);
-      const bool is_kept = claim != NULL && claim->document == document;
+      const bool is_kept = claim != NULL && slice_equal(store_record_id(claim->document), id);
       if (is_kept || repeats_earlier_value(&values, v)) continue;
       if (claim == NULL && add_forecast_value(f, u, values.all[v])) continue;
       const struct slice other_id = claim != NULL ? store_record_id(claim->document) : (struct slice){0};
-      *violation = (struct store_operation){STORE_NOT_UNIQUE, violation_new(u, document, other_id)};
+      *violation =
+          (struct store_operation){STORE_NOT_UNIQUE, violation_of_names(u, collection, id, other_id)};
       return false;
     }
   }

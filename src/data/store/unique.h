@@ -51,10 +51,11 @@ uint64_t store_unique_growth_bytes(const struct store *, const struct command *,
 struct unique_forecast {
   struct hash_table values[64];
 };
-/* Adds the new body of a document that is in the store. Returns false if an index would reject it. The caller
- * then owns a reference to violation->record, whose other id is empty if that is a new version too. */
-bool unique_forecast_add(struct unique_forecast *, const struct store *, const struct store_record *,
-                         struct slice body, struct store_operation *violation);
+/* Adds the new body of a document, which need not be stored yet. Returns false if an index would reject it.
+ * The caller then owns a reference to violation->record, whose other id is empty if that is a new version
+ * too. */
+bool unique_forecast_add(struct unique_forecast *, const struct store *, struct slice collection,
+                         struct slice id, struct slice body, struct store_operation *violation);
 size_t unique_forecast_memory_bytes(const struct unique_forecast *);
 void unique_forecast_clear(struct unique_forecast *);
 

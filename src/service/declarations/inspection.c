@@ -159,7 +159,8 @@ static void check_unique_values(const struct exchange *x, struct inspection *s, 
   /* The indexes know only the newest versions. The filling itself checks what was written since the view. */
   const struct store_record *current = store_get(store, s->collection, store_record_id(s->document));
   if (current == NULL || current->revision != s->document->revision) return;
-  if (unique_forecast_add(&s->forecast, store, current, completed, &rejected)) return;
+  if (unique_forecast_add(&s->forecast, store, s->collection, store_record_id(current), completed, &rejected))
+    return;
 
   const struct slice index = store_record_violation(rejected.record).index;
   outcome_to_error(rejected.outcome, rejected.record, &error);
