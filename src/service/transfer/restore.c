@@ -182,7 +182,7 @@ static bool admits(const struct exchange *x, const struct write *write, size_t *
   if (restore_only_compares(x, r, write)) {
     const struct store_record *kept = store_get(replica_store(x->replica), write->collection, write->id);
     if (kept != NULL && restore_parents_compares(&r->parents, x, write->collection))
-      restore_parents_compare(&r->parents, x, kept, draft_document(&write->draft));
+      restore_parents_compare(&r->parents, x, kept, write->text, draft_document(&write->draft));
     return false;
   }
   const enum child_verdict verdict = restore_parents_judge(&r->parents, x, write, budget, error);
@@ -248,7 +248,6 @@ static enum api_action propose_due(struct exchange *x, struct restore *r, size_t
 static enum api_action propose(struct exchange *x, struct restore *r, size_t *budget) {
   const size_t full = r->filled;
   size_t proposed = 0, bytes = 0;
-  if (r->anyone.must_store && !r->is_dry_run) return restore_close_cluster(x, r);
   for (size_t i = 0; i < BATCHES_MAX; i++) {
     if (r->states[i] == BATCH_OPEN) continue;
     proposed++;
@@ -510,6 +509,8 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
     const struct postponed_document *due = rejections_peek_due(&r->rejections);
     const struct postponed_document *child = restore_parents_peek_due(&r->parents);
     bool is_fine = true;
+    /* The limit comes before the first document is even checked, since that may end the restore. */
+    if (r->anyone.must_store && !r->is_dry_run && r->documents > 0) return restore_close_cluster(x, r);
     if (r->counter.collection.n > 0) return raise_counter(x, r);
     if (r->declaration.name.n > 0)
       return r->job.proposals_n > 0 ? API_WAITING : migrate_and_declare(x, r, budget);

@@ -1,6 +1,7 @@
 #include "transfer/restore_parents.h"
 
 #include "api/access.h"
+#include "api/outcomes.h"
 #include "references/parents.h"
 #include "references/unapplied.h"
 #include "transfer/restore_references.h"
@@ -12,6 +13,9 @@ enum {
   LOOKUP_UNITS = 128,             /* of one parent */
   EQUALITY_BYTES_MAX = 16 * 1024, /* longer rows are equal only if their bytes are */
   BLOCK_ROWS = 64,
+  ANCESTORS_BYTES_MAX = 16 * 1024 * 1024, /* that one search reads, since it takes a single step */
+  ANCESTOR_BYTES_MIN = 1024,              /* a shorter document counts as so long */
+  LONG_SEARCH_BYTES = 16 * 1024,
 };
 
 #define IF_SAME "If the ids name the same rows, use same_ids=true."
@@ -27,6 +31,26 @@ struct row_block {
   uint64_t seen; /* the backup's row has come */
 };
 
+struct descent {
+  uint64_t hash; /* of the collection's name */
+  bool is_from_serial_table;
+};
+
+/* Whether a stored document is the one that the backup's children mean. */
+enum identity {
+  IDENTITY_SAME,
+  IDENTITY_OPEN, /* a row of the backup may still come */
+  IDENTITY_OTHER,
+  IDENTITY_HIDDEN,   /* the token may not read a document that decides it */
+  IDENTITY_TOO_DEEP, /* its ancestors have more than ANCESTORS_BYTES_MAX */
+};
+
+struct search_result {
+  uint64_t hash; /* of the document whose ancestors were searched */
+  enum identity identity;
+};
+#define SEARCHES HASH_LAYOUT(struct search_result)
+
 enum fate {
   FATE_UNKNOWN, /* children wait for the document, but it has not been held */
   FATE_HELD,    /* it is held, or is being tried again */
@@ -38,6 +62,7 @@ struct document_fate {
   uint64_t hash;
   uint32_t first_child; /* as `next` in struct awaiting_child */
   enum fate state;
+  bool is_in_forecast;
 };
 #define FATES HASH_LAYOUT(struct document_fate)
 
@@ -57,7 +82,10 @@ void restore_parents_close(struct restore_parents *p) {
   reference_set_release(p->waived);
   hash_table_close(&p->serial_tables);
   hash_table_close(&p->compared_rows);
+  hash_table_close(&p->descents);
+  hash_table_close(&p->searches);
   hash_table_close(&p->fates);
+  unique_forecast_clear(&p->forecast);
   ARRAY_CLOSE(p->children);
   ARRAY_CLOSE(p->awaited);
   bytes_close(&p->id);
@@ -66,7 +94,9 @@ void restore_parents_close(struct restore_parents *p) {
 size_t restore_parents_memory_bytes(const struct restore_parents *p) {
   return p->held_bytes + ARRAY_BYTES(p->children) + p->fates.capacity * sizeof(struct document_fate) +
          p->compared_rows.capacity * sizeof(struct row_block) +
-         p->serial_tables.capacity * sizeof(struct serial_table);
+         p->serial_tables.capacity * sizeof(struct serial_table) +
+         p->descents.capacity * sizeof(struct descent) + p->searches.capacity * sizeof(struct search_result) +
+         unique_forecast_memory_bytes(&p->forecast);
 }
 
 /* ---- The backup's declarations ---- */
@@ -98,6 +128,7 @@ static void take_references(struct restore_parents *p, const struct exchange *x,
 void restore_parents_take_declaration(struct restore_parents *p, const struct exchange *x,
                                       const struct backup_line *line) {
   if (!collection_name_is_valid(line->collection)) return;
+  hash_table_close(&p->descents);
   if (line->kind == BACKUP_REFERENCES) take_references(p, x, line);
   if (line->kind == BACKUP_COUNTER || line->schema.is_serial)
     hash_table_find_or_add(&p->serial_tables, collection_hash(x, line->collection),
@@ -160,10 +191,180 @@ static bool documents_are_equal(const struct exchange *x, struct slice a, struct
   return is_equal;
 }
 
+/* A table may have renamed or removed a field on which only the backup has a reference. The stored row then
+ * does not show its parent. */
+static bool shows_its_parents(const struct restore_parents *p, const struct exchange *x,
+                              const struct store_record *stored, struct slice in_backup) {
+  const struct reference_list restored = references_from(p->of_backup, store_record_collection(stored));
+  for (size_t i = 0; i < restored.n; i++) {
+    const struct reference *r = restored.at[i];
+    x->call->units += in_backup.n;
+    if (reference_find_value(r, in_backup).at == NULL ||
+        reference_find_value(r, store_record_body(stored)).at != NULL)
+      continue;
+
+    /* The cluster's own reference has moved with its field. */
+    const struct reference_list current =
+        references_from(replica_newest_references(x->replica), r->collection);
+    bool has_moved = false;
+    for (size_t k = 0; k < current.n; k++)
+      has_moved |= slice_equal(current.at[k]->to, r->to) &&
+                   references_find(p->of_backup, r->collection, current.at[k]->field) == NULL;
+    if (!has_moved) return false;
+  }
+  return true;
+}
+
 void restore_parents_compare(struct restore_parents *p, const struct exchange *x,
-                             const struct store_record *stored, struct slice document) {
-  const bool is_same = documents_are_equal(x, document, store_record_body(stored));
+                             const struct store_record *stored, struct slice in_backup,
+                             struct slice completed) {
+  const bool is_same = documents_are_equal(x, completed, store_record_body(stored)) &&
+                       (slice_equal(in_backup, completed) || shows_its_parents(p, x, stored, in_backup));
   note_row(p, place_of_row(x, store_record_collection(stored), store_record_id(stored)), is_same);
+}
+
+static bool has_fate(const struct restore_parents *p, uint64_t hash, enum fate state) {
+  const struct document_fate *fate = hash_table_find(&p->fates, hash, FATES);
+  return fate != NULL && fate->state == state;
+}
+
+/* Before the rounds, any parent may be in a later line, or on its way through the log. */
+static bool may_still_come(const struct restore_parents *p, uint64_t hash) {
+  return p->rounds == 0 || has_fate(p, hash, FATE_HELD);
+}
+
+/* Judges a stored document by itself. Only a serial id can have been given to another row. */
+static enum identity identity_of_row(const struct restore_parents *p, const struct exchange *x,
+                                     struct slice collection, struct slice id, uint64_t hash) {
+  if (!has_serial_parents(p, x, collection)) return IDENTITY_SAME;
+  const struct row_place place = place_of_row(x, collection, id);
+  if (place.bit == 0) return IDENTITY_SAME;
+  if (!access_sees(x, collection)) return IDENTITY_HIDDEN;
+
+  const struct row_block *block =
+      hash_table_find(&p->compared_rows, place.hash, HASH_LAYOUT(struct row_block));
+  if (block != NULL && (block->same & place.bit) != 0) return IDENTITY_SAME;
+  const bool is_seen = block != NULL && (block->seen & place.bit) != 0;
+  return !is_seen && may_still_come(p, hash) ? IDENTITY_OPEN : IDENTITY_OTHER;
+}
+
+/* ---- The ancestors of a stored document ---- */
+
+/* Returns the collection's references one by one, and then NULL: the cluster's, and the backup's on other
+ * fields. *position is 0 at first. */
+static const struct reference *next_reference(const struct restore_parents *p, const struct exchange *x,
+                                              struct slice collection, size_t *position) {
+  const struct reference_set *newest = replica_newest_references(x->replica);
+  const struct reference_list current = references_from(newest, collection);
+  if (*position < current.n) return current.at[(*position)++];
+  const struct reference_list restored = references_from(p->of_backup, collection);
+  while (*position < current.n + restored.n) {
+    const struct reference *r = restored.at[(*position)++ - current.n];
+    if (references_find(newest, collection, r->field) == NULL) return r;
+  }
+  return NULL;
+}
+
+/* A search has each item once, also in a cycle. */
+static bool is_first_visit(struct hash_table *visited, uint64_t hash) {
+  const size_t before_n = visited->n;
+  hash_table_find_or_add(visited, hash, (struct hash_layout){sizeof hash, sizeof hash});
+  return visited->n > before_n;
+}
+
+static bool descends_from_serial_table(struct restore_parents *p, const struct exchange *x,
+                                       struct slice collection) {
+  const uint64_t hash = collection_hash(x, collection);
+  const struct descent *known = hash_table_find(&p->descents, hash, HASH_LAYOUT(struct descent));
+  if (known != NULL) return known->is_from_serial_table;
+
+  ARRAY_OF(struct slice) reached = {0};
+  struct hash_table visited = {0};
+  bool is_found = false;
+  *ARRAY_PUSH(reached) = collection;
+  for (size_t i = 0; i < reached.n && !is_found; i++) {
+    size_t position = 0;
+    for (const struct reference *r; (r = next_reference(p, x, reached.at[i], &position)) != NULL;) {
+      x->call->units += LOOKUP_UNITS;
+      is_found = is_found || has_serial_parents(p, x, r->to);
+      if (is_first_visit(&visited, collection_hash(x, r->to))) *ARRAY_PUSH(reached) = r->to;
+    }
+  }
+  ARRAY_CLOSE(reached);
+  hash_table_close(&visited);
+
+  struct descent *descent = hash_table_add(&p->descents, hash, HASH_LAYOUT(struct descent));
+  descent->is_from_serial_table = is_found;
+  return is_found;
+}
+
+struct ancestor {
+  const struct store_record *record;
+  uint64_t hash;
+};
+
+struct ancestor_search {
+  ARRAY_OF(struct ancestor) reached; /* the first is the document itself */
+  struct hash_table visited;
+  struct bytes id;  /* scratch space; owned */
+  size_t bytes;     /* that it has read */
+  uint64_t awaited; /* with IDENTITY_OPEN: the hash of the row that may still come */
+};
+
+/* Judges the stored parents of a document that the search has reached, and adds them to the search. */
+static enum identity visit_parents(struct restore_parents *p, const struct exchange *x,
+                                   struct ancestor_search *search, struct ancestor child) {
+  const struct slice collection = store_record_collection(child.record),
+                     body = store_record_body(child.record);
+  if (!descends_from_serial_table(p, x, collection)) return IDENTITY_SAME;
+  /* This restore has judged a held child before it has stored it. */
+  if (has_fate(p, child.hash, FATE_STORED) || (p->is_last_round && has_fate(p, child.hash, FATE_HELD)))
+    return IDENTITY_SAME;
+  if (!access_sees(x, collection)) return IDENTITY_HIDDEN;
+  const struct search_result *known = hash_table_find(&p->searches, child.hash, SEARCHES);
+  if (known != NULL) return known->identity;
+  if (search->bytes >= ANCESTORS_BYTES_MAX) return IDENTITY_TOO_DEEP;
+  search->bytes += body.n > ANCESTOR_BYTES_MIN ? body.n : ANCESTOR_BYTES_MIN;
+
+  size_t position = 0;
+  for (const struct reference *r; (r = next_reference(p, x, collection, &position)) != NULL;) {
+    x->call->units += LOOKUP_UNITS + body.n;
+    if (reference_parent_id(r, body, &search->id) != REFERENCE_ID) continue;
+    const struct slice id = slice_of_bytes(&search->id);
+    const struct ancestor parent = {store_get(replica_store(x->replica), r->to, id),
+                                    document_hash(x->api, r->to, id)};
+    if (parent.record == NULL || !is_first_visit(&search->visited, parent.hash)) continue;
+    const enum identity identity = identity_of_row(p, x, r->to, id, parent.hash);
+    search->awaited = parent.hash;
+    if (identity != IDENTITY_SAME) return identity;
+    *ARRAY_PUSH(search->reached) = parent;
+  }
+  return IDENTITY_SAME;
+}
+
+/* Judges a stored document by all the stored ones from which it descends. IDENTITY_OPEN sets *awaited. */
+static enum identity identity_by_ancestors(struct restore_parents *p, const struct exchange *x,
+                                           struct ancestor document, uint64_t *awaited) {
+  if (!descends_from_serial_table(p, x, store_record_collection(document.record))) return IDENTITY_SAME;
+  struct ancestor_search search = {0};
+  enum identity identity = IDENTITY_SAME;
+  *ARRAY_PUSH(search.reached) = document;
+  for (size_t i = 0; i < search.reached.n && identity == IDENTITY_SAME; i++)
+    identity = visit_parents(p, x, &search, search.reached.at[i]);
+  *awaited = search.awaited;
+
+  /* Without this, each child in a chain would search all of it again. A success holds for each ancestor. */
+  if (search.bytes >= LONG_SEARCH_BYTES && identity != IDENTITY_OPEN) {
+    for (size_t i = 0; i < (identity == IDENTITY_SAME ? search.reached.n : 1); i++) {
+      struct search_result *result =
+          hash_table_find_or_add(&p->searches, search.reached.at[i].hash, SEARCHES);
+      result->identity = identity;
+    }
+  }
+  ARRAY_CLOSE(search.reached);
+  hash_table_close(&search.visited);
+  bytes_close(&search.id);
+  return identity;
 }
 
 /* ---- Judging a child ---- */
@@ -183,57 +384,53 @@ static enum child_verdict reject(const struct named_parent *parent, const char *
   return CHILD_IS_REJECTED;
 }
 
-static bool has_fate(const struct restore_parents *p, const struct named_parent *parent, enum fate state) {
-  const struct document_fate *fate = hash_table_find(&p->fates, parent->hash, FATES);
-  return fate != NULL && fate->state == state;
-}
-
 /* The rounds only put back what they have taken out. */
 static bool has_room(const struct restore_parents *p) {
   return p->rounds > 0 || !p->is_full;
 }
 
 bool restore_parents_may_leave_orphans(const struct restore_parents *p) {
-  return p->is_last_round || p->is_full || references_all(p->waived).n > 0;
+  return p->is_last_round || references_all(p->waived).n > 0;
 }
 
-/* The parent's outcome is still open. */
+/* The outcome of `awaited` is still open, which is the parent or one of its ancestors. */
 static enum child_verdict await_parent(struct restore_parents *p, const struct named_parent *parent,
-                                       struct error *error) {
+                                       uint64_t awaited, struct error *error) {
   if (p->is_last_round) return CHILD_PASSES;
   if (!has_room(p))
     return reject(parent,
-                  "and too many documents wait for their parents already. Restore the backup again, which "
-                  "stores more of them.",
+                  "and too many documents wait for their parents already. Restore the backup again. If that "
+                  "stores too few, remove the reference first.",
                   error);
-  *ARRAY_PUSH(p->awaited) = parent->hash;
+  *ARRAY_PUSH(p->awaited) = awaited;
   return CHILD_WAITS;
 }
 
-/* Before the rounds, any parent may be in a later line, or on its way through the log. */
-static bool may_still_come(const struct restore_parents *p, const struct named_parent *parent) {
-  return p->rounds == 0 || has_fate(p, parent, FATE_HELD);
-}
-
-/* The second rule, for a parent that is stored. */
+/* The second rule. */
 static enum child_verdict judge_stored_parent(struct restore_parents *p, const struct exchange *x,
-                                              const struct named_parent *parent, struct error *error) {
-  const struct slice to = parent->reference->to;
-  if (!p->compares_rows || !has_serial_parents(p, x, to)) return CHILD_PASSES;
-  const struct row_place place = place_of_row(x, to, parent->id);
-  if (place.bit == 0) return CHILD_PASSES;
-  if (!access_sees(x, to))
+                                              const struct named_parent *parent,
+                                              const struct store_record *stored, struct error *error) {
+  uint64_t awaited = parent->hash;
+  enum identity identity = identity_of_row(p, x, parent->reference->to, parent->id, parent->hash);
+  if (identity == IDENTITY_OTHER)
+    return reject(parent,
+                  "whose row differs from the backup's, so the serial id may be another row's now. " IF_SAME,
+                  error);
+  if (identity == IDENTITY_HIDDEN)
     return reject(
         parent, "which this token may not read, so it cannot be compared with the backup's. " IF_SAME, error);
 
-  const struct row_block *block =
-      hash_table_find(&p->compared_rows, place.hash, HASH_LAYOUT(struct row_block));
-  if (block != NULL && (block->same & place.bit) != 0) return CHILD_PASSES;
-  const bool is_seen = block != NULL && (block->seen & place.bit) != 0;
-  if (!is_seen && may_still_come(p, parent)) return await_parent(p, parent, error);
-  return reject(parent,
-                "whose row differs from the backup's, so the serial id may be another row's now. " IF_SAME,
-                error);
+  if (identity == IDENTITY_SAME)
+    identity = identity_by_ancestors(p, x, (struct ancestor){stored, parent->hash}, &awaited);
+  if (identity == IDENTITY_OTHER)
+    return reject(parent, "which descends from a serial id whose row differs from the backup's. " IF_SAME,
+                  error);
+  if (identity == IDENTITY_HIDDEN)
+    return reject(parent, "whose ancestors this token may not trace, so they cannot be compared. " IF_SAME,
+                  error);
+  if (identity == IDENTITY_TOO_DEEP)
+    return reject(parent, "which has too many ancestors to compare them with the backup's. " IF_SAME, error);
+  return identity == IDENTITY_OPEN ? await_parent(p, parent, awaited, error) : CHILD_PASSES;
 }
 
 /* Returns true if the backup must have every parent that its documents name under this reference. */
@@ -248,10 +445,14 @@ static enum child_verdict judge_missing_parent(struct restore_parents *p, const 
   if (!restore_scope_has(p->scope, x, parent->reference->to))
     return reject(parent, "which does not exist. Restore that collection too, or create the document.",
                   error);
-  if (!may_still_come(p, parent))
+  if (!may_still_come(p, parent->hash))
     return reject(parent, "which does not exist, and is not restored. Create that document first.", error);
-  if (!has_room(p) && is_vouched_for(p, parent->reference)) return CHILD_PASSES;
-  return await_parent(p, parent, error);
+
+  /* Under a reference that only the backup has, an orphan breaks no rule of the cluster, and is reported. */
+  const struct reference *r = parent->reference;
+  if (!has_room(p) && references_find(replica_newest_references(x->replica), r->collection, r->field) == NULL)
+    return CHILD_PASSES;
+  return await_parent(p, parent, parent->hash, error);
 }
 
 /* An orphan that is stored already may be replaced, as by rule 7 of references/integrity.h. */
@@ -276,15 +477,42 @@ static enum child_verdict judge_value(struct restore_parents *p, const struct ex
 
   const struct slice id = slice_of_bytes(&p->id), to = reference->to;
   if (slice_equal(id, write->id) && slice_equal(to, write->collection)) return CHILD_PASSES;
-  const bool is_stored =
-      store_get(replica_store(x->replica), to, id) != NULL && !unapplied_may_delete(x, to, id);
+  const struct store_record *stored = store_get(replica_store(x->replica), to, id);
+  const bool is_stored = stored != NULL && !unapplied_may_delete(x, to, id);
   if (is_stored && !p->compares_rows) return CHILD_PASSES;
 
   const struct named_parent parent = {reference, id, document_hash(x->api, to, id)};
-  if (is_stored) return judge_stored_parent(p, x, &parent, error);
-  if (!needs_parent || (p->is_dry_run && has_fate(p, &parent, FATE_STORED))) return CHILD_PASSES;
+  if (is_stored) return judge_stored_parent(p, x, &parent, stored, error);
+  if (!needs_parent || (p->is_dry_run && has_fate(p, parent.hash, FATE_STORED))) return CHILD_PASSES;
   if (keeps_value(x, write, reference, value)) return CHILD_PASSES;
   return judge_missing_parent(p, x, &parent, error);
+}
+
+/* Holds a child for the last round, unless a unique index would reject it there. Even one that could pass
+ * waits, so that the indexes stay as the forecast has found them. */
+static enum child_verdict forecast_child(struct restore_parents *p, const struct exchange *x,
+                                         const struct write *write, size_t *budget, struct error *error) {
+  struct document_fate *own =
+      hash_table_find_or_add(&p->fates, document_hash(x->api, write->collection, write->id), FATES);
+  /* The writer may ask twice, and the child would then conflict with itself. */
+  if (p->is_dry_run || own->is_in_forecast) return CHILD_WAITS;
+  const struct slice document = draft_document(&write->draft);
+  struct store_operation violation;
+  budget_spend(budget, LOOKUP_UNITS + document.n);
+  own->is_in_forecast = unique_forecast_add(&p->forecast, replica_store(x->replica), write->collection,
+                                            write->id, document, &violation);
+  if (own->is_in_forecast) return CHILD_WAITS;
+
+  const struct unique_violation details = store_record_violation(violation.record);
+  if (violation.outcome == STORE_NOT_UNIQUE && details.other_id.n == 0)
+    error_set(error, PROBLEM_NOT_UNIQUE,
+              "Another document of the backup has the same value in the unique index %.*s. Remove the index, "
+              "or change one of them.",
+              (int)details.index.n, details.index.at);
+  else
+    outcome_to_error(violation.outcome, violation.record, error);
+  store_record_unref(violation.record);
+  return CHILD_IS_REJECTED;
 }
 
 enum child_verdict restore_parents_judge(struct restore_parents *p, const struct exchange *x,
@@ -316,13 +544,14 @@ enum child_verdict restore_parents_judge(struct restore_parents *p, const struct
     if (judge_value(p, x, write, r, value, needs_parent, error) == CHILD_IS_REJECTED)
       return CHILD_IS_REJECTED;
   }
+  if (p->is_forecast_round) return forecast_child(p, x, write, budget, error);
   return p->awaited.n > 0 ? CHILD_WAITS : CHILD_PASSES;
 }
 
 /* ---- Held children ---- */
 
 void restore_parents_hold(struct restore_parents *p, const struct exchange *x, const struct write *write) {
-  assert(p->awaited.n > 0 && !p->is_last_round);
+  assert((p->awaited.n > 0 || p->is_forecast_round) && !p->is_last_round);
   struct postponed_document *copy = queue_push(&p->held);
   postponed_document_init(copy, write, x->view->wall_ms);
   p->held_bytes += postponed_document_memory_bytes(copy);
@@ -385,7 +614,9 @@ bool restore_parents_begin_round(struct restore_parents *p) {
   /* After a round that has stored nothing, the children that are left wait only for each other. */
   const uint64_t stored = restore_scope_stored(p->scope);
   p->rounds++;
-  p->is_last_round = p->rounds == ROUNDS_MAX || (p->rounds > 1 && stored == p->stored_before);
+  p->is_last_round = p->is_forecast_round;
+  p->is_forecast_round =
+      !p->is_last_round && (p->rounds == ROUNDS_MAX || (p->rounds > 1 && stored == p->stored_before));
   p->stored_before = stored;
   return true;
 }

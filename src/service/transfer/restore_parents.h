@@ -5,14 +5,18 @@
  *   own reference is unverified as well.
  * - A new cluster counts its serial ids from 1 again. So existing=keep compares the parents of another
  *   cluster's backup with the stored rows of the same ids, and rejects the children of those that differ.
- *   This rule follows the references of both the cluster and the backup.
+ *   A stored document also differs if it descends from such a row: two carts of customer 1 may be equal in
+ *   their bytes. This rule follows the references of both the cluster and the backup.
  *
  * A backup is in the order of names, so a child may come before its parent. Such a child is held in memory,
  * and is tried again in rounds when all other documents are stored. Each round stores one generation. The
- * children that are left then form cycles or long chains, and are stored together.
+ * children that are left then form cycles or long chains, and the last round stores them together. They have
+ * passed their schemas, so only a unique index could still reject one of them, and leave its children as
+ * orphans. The round before the last stores nothing, and rejects those with their descendants.
  *
- * If the memory for held children is full, a child passes if the backup's verified reference shows that its
- * parent is still to come. Other children are then rejected, and a repeat of the restore stores them.
+ * If the memory for held children is full, further ones are rejected, since nothing shows that the cluster
+ * will take their parents. A repeat of the restore stores them. Only under a verified reference that the
+ * backup has and the cluster lacks do they pass.
  *
  * Any other child passes only while its parent is stored, as by rule 5 of references/integrity.h, so its
  * reference stays verified. Where children may pass without that, the restore makes their references
@@ -22,6 +26,7 @@
 
 #include "base/hash_table.h"
 #include "store/references.h"
+#include "store/unique.h"
 #include "transfer/backup.h"
 #include "transfer/restore_rejections.h"
 #include "transfer/restore_scope.h"
@@ -45,6 +50,8 @@ struct restore_parents {
   struct reference_set *waived;    /* those of the cluster that may get orphans; owned */
   struct hash_table serial_tables; /* those of the backup */
   struct hash_table compared_rows;
+  struct hash_table descents; /* for each collection, whether its references lead to a serial table */
+  struct hash_table searches; /* the results of long searches through the ancestors of stored documents */
 
   struct queue held, due;  /* of struct postponed_document: for the next round, and for this one */
   size_t held_bytes;       /* memory of both queues */
@@ -54,7 +61,8 @@ struct restore_parents {
   struct bytes id;            /* scratch space; owned */
   unsigned rounds;            /* number of rounds that have begun */
   uint64_t stored_before;     /* documents that the restore had stored when this round began */
-  bool is_last_round;
+  bool is_forecast_round, is_last_round;
+  struct unique_forecast forecast;
   bool is_full; /* before the rounds, no further child is held */
 };
 
@@ -71,9 +79,10 @@ void restore_parents_take_declaration(struct restore_parents *, const struct exc
 /* Returns true if the backup's rows of this collection must be compared with the stored ones. */
 bool restore_parents_compares(const struct restore_parents *, const struct exchange *,
                               struct slice collection);
-/* Compares a row of such a collection with the stored one, and notes the result for its children. */
+/* Compares a row of such a collection, as its table has completed it, with the stored one, and notes the
+ * result for its children. */
 void restore_parents_compare(struct restore_parents *, const struct exchange *, const struct store_record *,
-                             struct slice document);
+                             struct slice in_backup, struct slice completed);
 
 /* ---- Children ---- */
 

@@ -141,6 +141,7 @@ CONSTANTS = {
     "Collections that a restore's dry run lists": ("COUNTED_COLLECTIONS_MAX", 1),
     "Documents that a restore tries again after a unique conflict": ("POSTPONED_BYTES_MAX", 1),
     "Children that wait for their parents in a restore": ("HELD_CHILDREN_BYTES_MAX", 1),
+    "Ancestors that a restore compares for one stored parent": ("ANCESTORS_BYTES_MAX", 1),
     "Imports and restores": ("IMPORTS_MAX", 1),
     "Bytes of a schema": ("SCHEMA_BYTES_MAX", 1),
     "Subschemas that apply to one value": ("SCHEMA_BRANCHES_MAX", 1),

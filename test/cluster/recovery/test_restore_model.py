@@ -23,7 +23,7 @@ ADMIN = {"Authorization": f"Bearer {ADMIN_TOKEN}"}
 RIGHTS = ["nothing", "watch", "read", "write", "manage"]
 # Children come before and after their parents in a backup, and within their own collection.
 REFERENCES = [("lines", "order", "orders"), ("orders", "user", "users"), ("users", "boss", "users"),
-              ("visits", "user", "users")]  # fmt: skip
+              ("visits", "user", "users"), ("carts", "user", "users"), ("items", "cart", "carts")]  # fmt: skip
 COLLECTIONS = [collection for collection, _, _ in REFERENCES]
 MakeCluster = Callable[..., Cluster]
 Documents = dict[str, Any]
@@ -64,16 +64,22 @@ def draw_permissions(rng: random.Random) -> dict[str, Any]:
 
 
 def populate(node: Node, rng: random.Random, origin: str, users_n: int) -> None:
-    """Each row says where it was made. Some of their emails collide with those of another origin."""
+    """Each row but a cart says where it was made. Some emails collide with those of another origin, one of them
+    in a long chain or cycle of bosses."""
     admin = {"name": "admin", "may": "manage", "token": ADMIN_TOKEN}
     assert node.request("POST", "/v1/tokens", json.dumps(admin)).status == 201
     declare_table(node, "users", {"id": ID, "email": {"type": "string"}, "boss": {"type": ["integer", "null"]},
                                   "origin": {"type": "string"}})  # fmt: skip
     db, numbers = Database(node, ADMIN), range(1, users_n + 1)
     db.put("users/indexes/email?unique=true")
-    emails = rng.sample(range(200), users_n)
-    db.load("users", ({"id": n, "email": f"{emails[n - 1]}@example.com", "origin": origin,
-                       "boss": rng.choice([None, rng.choice(numbers)])} for n in numbers))  # fmt: skip
+    emails = dict(zip(numbers, rng.sample(range(1, 200), users_n))) | {rng.choice(numbers[-5:]): 0}
+    bosses = {n: rng.choice([None, rng.choice(numbers)]) if n < 15 else n + 1 for n in numbers}
+    bosses[users_n] = rng.choice([None, min(15, users_n)])
+    db.load("users", ({"id": n, "email": f"{emails[n]}@example.com", "origin": origin, "boss": bosses[n]}
+                      for n in numbers))  # fmt: skip
+    declare_table(node, "carts", {"id": ID, "user": {"type": "integer"}})
+    db.load("carts", ({"id": n, "user": n} for n in numbers))
+    db.load("items", ({"id": f"{origin}{n}", "cart": n, "origin": origin} for n in numbers))
     for collection in ("orders", "visits"):
         db.load(collection, ({"id": f"{origin}{n}", "user": rng.choice(numbers), "origin": origin,
                               "text": "x" * rng.randrange(2000)} for n in range(100)))  # fmt: skip
@@ -117,6 +123,10 @@ def parents_of(path: str, document: Any) -> list[str]:
             if path.startswith(collection) and document.get(field) is not None]
 
 
+def origin_of(path: str, documents: Documents) -> str:
+    return str(documents[path].get("origin") or origin_of(parents_of(path, documents[path])[0], documents))
+
+
 @pytest.mark.parametrize("seed", [1, 2, *(pytest.param(n, marks=pytest.mark.long) for n in range(3, 41))])
 def test_restores_into_a_cluster_with_other_data_and_tokens(make_cluster: MakeCluster, seed: int) -> None:
     rng = random.Random(seed)
@@ -145,7 +155,7 @@ def test_restores_into_a_cluster_with_other_data_and_tokens(make_cluster: MakeCl
             assert document in (before.get(path), saved.get(path)), case
             for parent in parents_of(path, document):
                 assert parent in after, (path, case)
-                assert existing == "replace" or after[parent]["origin"] == document["origin"], (path, case)
+                assert existing == "replace" or origin_of(parent, after) == origin_of(path, after), (path, case)
         if has_succeeded:
             chosen = {path for path in saved if not tables or path.partition("/")[0] in tables}
             assert chosen <= after.keys(), case
@@ -200,6 +210,67 @@ def test_the_way_back_from_a_disaster_may_be_interrupted(make_cluster: MakeClust
     command(node, "token", "set", "anyone", "--may", "read", "--collections=orders,u*", **host)
     assert {each for each in permissions_of(node) if each[0] != "root"} == permissions_of(source)
     assert documents_in(backup_of(node)).keys() == {path for path in documents_in(lines_of(source)) if path[0] in "ou"}
+
+
+@pytest.mark.parametrize("is_leader_closed", [False, True])
+def test_no_node_gains_a_permission_while_each_has_its_own_default(make_cluster: MakeCluster,
+                                                                   is_leader_closed: bool) -> None:  # fmt: skip
+    source, cluster = start(make_cluster), make_cluster(3)
+    populate(source, random.Random(0), "old", users_n=8)
+    manage(source, "PUT", "/v1/tokens/anyone", {"may": "read"})
+    command(source, "backup", "--tokens", source.folder / "all", CORACLE_TOKEN=ADMIN_TOKEN)
+    _, (follower, other) = cluster.start().wait_formed()
+    follower.stop()
+    follower.options.append("--closed")
+    follower.start()
+    wait_until("it serves", lambda: follower.get("/readyz").status == 200)
+    host = {"CORACLE_SECRET_FILE": str(cluster.folder / "secret")}
+    command(other, "lead", (follower if is_leader_closed else other).name, **host)
+    assert [node.get("/v1/collections/users/1").status for node in (follower, other)] == [401, 404]
+
+    said = command(other, "restore", source.folder / "all", **host).stdout
+    assert "anyone now has: --may nothing" in said and "\n  coracle token set anyone --may read\n" in said
+    wait_until("the open node is closed", lambda: other.get("/v1/collections/users/1").status == 401)
+    assert [node.get("/v1/collections/users/1").status for node in cluster.nodes] == [401] * 3
+    command(other, "token", "set", "anyone", "--may", "read", **host)
+    wait_until("the remedy works", lambda: follower.get("/v1/collections/users/1").status == 200)
+
+
+def open_requests(node: Node) -> set[tuple[str, str]]:
+    """Returns some requests that this node lets a client without a token make."""
+    requests = [(method, f"/v1/collections/{name}/none") for method in ("GET", "DELETE") for name in COLLECTIONS]
+    return {each for each in [*requests, ("GET", "/v1/tokens")] if node.request(*each).status != 401}
+
+
+@pytest.mark.parametrize("seed", [1, *(pytest.param(n, marks=pytest.mark.long) for n in range(2, 21))])
+def test_restores_into_open_and_closed_nodes_that_may_be_full(make_cluster: MakeCluster, seed: int) -> None:
+    rng = random.Random(seed)
+    source, cluster = start(make_cluster), make_cluster(3, rng.choice([[], ["--max-data-bytes", "500"]]))
+    populate(source, rng, "old", users_n=8)
+    command(source, "backup", "--tokens", source.folder / "all", CORACLE_TOKEN=ADMIN_TOKEN)
+    for node in cluster.nodes:
+        node.options += rng.choice([[], ["--closed"]])
+    for node in cluster.start().nodes:
+        wait_until("it serves", lambda: node.get("/readyz").status == 200)
+    allowed = [open_requests(node) & open_requests(source) for node in cluster.nodes]
+
+    host = {"CORACLE_SECRET_FILE": str(cluster.folder / "secret")}
+    done = command(rng.choice(cluster.nodes), "restore", source.folder / "all", status=None, **host)
+    assert done.returncode == 0 or "--max-data-bytes" in done.stderr, done.stderr
+    for node, most in zip(cluster.nodes, allowed):
+        wait_until("it allows no more than before, or than the backup", lambda: open_requests(node) <= most)
+
+
+def test_the_limit_applies_although_the_first_document_has_no_room(make_cluster: MakeCluster) -> None:
+    source, node = start(make_cluster), start(make_cluster, "--max-data-bytes", "5000")
+    Database(source).put("notes/a", {"text": "x" * 6000})
+    admin = {"name": "admin", "may": "manage", "token": ADMIN_TOKEN}
+    assert source.request("POST", "/v1/tokens", json.dumps(admin)).status == 201
+    manage(source, "PUT", "/v1/tokens/anyone", {"may": "nothing"})
+    backup = command(source, "backup", "--tokens", "-", CORACLE_TOKEN=ADMIN_TOKEN).stdout
+    answer = node.request("POST", "/v1/collections", backup, NDJSON)
+    assert answer.status == 507 and "Clients without a token now have only" in answer.json()["detail"]
+    assert Database(node).send("PUT", "notes/b", {}).status == 401
 
 
 def test_a_restore_may_still_run_beside_its_repeat(make_cluster: MakeCluster) -> None:

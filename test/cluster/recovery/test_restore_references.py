@@ -127,6 +127,29 @@ def test_chains_and_cycles_are_restored_unless_they_hang_on_nothing(node: Node) 
     assert list(documents_of(node).values()) == sorted((line["document"] for line in sound), key=lambda d: str(d["id"]))
 
 
+@pytest.mark.parametrize("length, last_parent", [(3, 1), (50, None), (50, 1)])
+@pytest.mark.parametrize("rival", [{"id": 900, "name": "taken"}, None], ids=["stored", "restored"])
+def test_a_unique_index_leaves_no_orphan_in_a_cycle_or_a_long_chain(node: Node, length: int, last_parent: Any,
+                                                                    rival: Any) -> None:  # fmt: skip
+    """Card 3 cannot have its name, which a stored card has, or the card of an earlier cycle."""
+    refer(node, "cards", "list", "cards")
+    send(node, "PUT", "cards/indexes/name?unique=true", 201)
+    sound = [card(100, 101), card(101, 100)]
+    chain = [card(n, n + 1) for n in range(1, length)] + [card(length, last_parent)]
+    chain[2]["document"]["name"] = "taken"
+    if rival:
+        store(node, "cards", [rival])
+    else:
+        sound[0]["document"]["name"] = "taken"
+
+    rejected = rejections_of(node, backup_with(*sound, *chain))
+    assert rejected.keys() == {str(n) for n in range(1, (length if last_parent else 3) + 1)}
+    assert "the unique index name" in rejected["3"] and "cards/101" in documents_of(node)
+    assert "unverified" not in send(node, "GET", REFERENCE, 200)
+    send(node, "DELETE", "cards/indexes/name", 204)
+    assert rejections_of(node, backup_with(*sound, *chain)) == {}
+
+
 def test_a_repeat_lets_in_only_the_orphans_that_both_sides_have_had(node: Node) -> None:
     """An interrupted restore has left the reference unverified."""
     refer(node, "cards", "list", "lists")
@@ -150,14 +173,21 @@ def test_more_children_than_the_node_can_hold_come_before_their_parents(node: No
     refer(node, "cards", "list", "lists")
     cards = [{"collection": "cards", "document": {"id": n, "list": 7, "text": "x" * 500_000}} for n in range(150)]
     parent = {"collection": "lists", "document": {"id": 7}}
-    assert rejections_of(node, backup_with(references("cascade"), *cards, parent)) == {}
+    backup = backup_with(references("cascade"), *cards, parent)
 
-    # Without its own reference, the backup does not show that the parent will come.
+    # Although the backup has the parent, the cluster may reject it.
+    send(node, "PUT", "lists/schema/current?strict=true", 201, {"required": ["title"]})
+    assert len(rejections_of(node, backup)) == 150 and documents_of(node) == {}
+    send(node, "DELETE", "lists/schema/current", 204)
+
+    (detail,) = set(rejections_of(node, backup).values())
+    assert "Restore the backup again" in detail and "remove the reference first" in detail
+    assert rejections_of(node, backup) == {}
+
     for collection in ("cards", "lists"):
         send(node, "DELETE", collection, 204)
-    (detail,) = set(rejections_of(node, backup_with(*cards, parent)).values())
-    assert "Restore the backup again" in detail
-    assert rejections_of(node, backup_with(*cards, parent)) == {}
+    send(node, "DELETE", REFERENCE, 204)
+    assert rejections_of(node, backup) == {} and "unverified" not in send(node, "GET", REFERENCE, 200)
 
 
 def test_orphans_of_one_reference_do_not_stop_the_verification_of_others(node: Node) -> None:

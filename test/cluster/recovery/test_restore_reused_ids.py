@@ -117,3 +117,69 @@ def test_a_token_compares_no_row_that_it_may_not_read(file: Path, node: Node) ->
     words = (file, "--tables=visits", "--dry-run")
     assert "visits/1" in rejected(node, *words, CORACLE_TOKEN=new_token(node, "till", "visits"))
     assert "visits/1" not in rejected(node, *words, CORACLE_TOKEN=new_token(node, "shop", "visits", "users"))
+
+
+def declare_carts(node: Node, is_serial: bool, emails: list[str]) -> Database:
+    """Cart n belongs to user n, and box n to cart n. So they are equal in all clusters."""
+    db = declare(node)
+    if is_serial:
+        declare_table(node, "carts", {"id": ID, "user": {"type": "integer"}})
+    for collection, field, to in (("carts", "user", "users"), ("boxes", "cart", "carts"), ("apples", "box", "boxes"),
+                                  ("wines", "box", "boxes")):  # fmt: skip
+        db.refer(collection, field, to)
+    db.load("users", ({"id": n, "email": email} for n, email in enumerate(emails, 1)))
+    db.load("carts", ({"id": n, "user": n} for n in (1, 2)))
+    db.load("boxes", ({"id": n, "cart": n} for n in (1, 2)))
+    return db
+
+
+@pytest.mark.parametrize("is_serial", [True, False])
+def test_equal_rows_differ_if_their_ancestors_do(make_cluster: MakeCluster, node: Node, is_serial: bool) -> None:
+    source = make_cluster(1).start().wait_leader()
+    old = declare_carts(source, is_serial, ["first@example.com", "same@example.com"])
+    for collection in ("apples", "wines"):
+        old.load(collection, ({"id": n, "box": n} for n in (1, 2)))
+    file = source.folder / "all"
+    command(source, "backup", file)
+    db, expected = declare_carts(node, is_serial, ["visitor@example.com", "same@example.com"]), {"apples/1", "wines/1"}
+
+    limited = new_token(node, "till", "wines", "boxes", "users")
+    assert rejected(node, file, "--dry-run", "--tables=wines", CORACLE_TOKEN=limited) == {"wines/1", "wines/2"}
+    assert rejected(node, file, "--dry-run", "--tables=apples,wines") == expected
+    for collection, field in (("carts", "user"), ("boxes", "cart")):
+        assert rejected(node, file) == expected and db.get("apples/2") and db.get("wines/2")
+        db.delete(f"{collection}/references/{field}")  # the backup's suffices
+    assert "descends from a serial id" in command(node, "restore", file, *KEEP, status=1).stderr
+    assert rejected(node, file, "--same-ids") == set() and db.get("wines/1")
+
+
+def test_a_renamed_field_hides_no_ancestor(make_cluster: MakeCluster, node: Node) -> None:
+    source = make_cluster(1).start().wait_leader()
+    declare_carts(source, True, ["first@example.com", "same@example.com"]).load(
+        "boxes", [{"id": 3, "cart": 1}, {"id": 4, "cart": 2}])  # fmt: skip
+    file = source.folder / "all"
+    command(source, "backup", file)
+    db = declare_carts(node, True, ["visitor@example.com", "same@example.com"])
+    schema = {"properties": {"id": ID, "owner": {"type": "integer", "x-renamed-from": "user"}}}
+    db.put("carts/schema/current?table=true&existing=fill", schema)
+    assert rejected(node, file, "--dry-run") == {"boxes/3"}
+    assert db.delete("carts/references/owner").status == 204
+    assert rejected(node, file, "--dry-run") == {"boxes/3", "boxes/4"}
+
+
+def test_a_long_chain_is_restored_and_searched_up_to_a_limit(make_cluster: MakeCluster, node: Node) -> None:
+    source, length = make_cluster(1).start().wait_leader(), 17_000
+    for each in (source, node):
+        declare_table(each, "steps", {"id": ID, "after": {"type": ["integer", "null"]}})
+    old = Database(source)
+    old.load("steps", ({"id": n, "after": n - 1 or None} for n in range(1, length + 1)))
+    old.load("votes", [{"id": "far", "step": length}, {"id": "near", "step": 100}])
+    for db in (old, Database(node)):
+        db.refer("steps", "after", "steps")
+        db.refer("votes", "step", "steps")
+    file = source.folder / "all"
+    command(source, "backup", file)
+    assert rejected(node, file, "--tables=steps") == set()
+    assert rejected(node, file) == {"votes/far"}
+    assert "too many ancestors" in command(node, "restore", file, *KEEP, status=1).stderr
+    assert rejected(node, file, "--same-ids") == set()
