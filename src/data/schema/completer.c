@@ -252,8 +252,10 @@ static bool convert_time(struct completer *c) {
   *c->work += text.n;
   const size_t n = time_convert_to(text, time.n, time.text);
   /* Only a table cuts the digits that are not stored. */
-  if (n == 0 || (n > time.n && !c->schema->is_table)) return false;
+  const bool is_cut = n > time.n;
+  if (n == 0 || (is_cut && (!c->schema->is_table || c->options.keeps_digits))) return false;
   if (!field_type_allows(c->schema, type, JSON_STRING, (struct slice){time.text, time.n})) return false;
+  if (is_cut) c->result.cut_times_n++;
   replace_with_time(c, &time);
   return true;
 }
@@ -279,6 +281,7 @@ static bool visit_value(struct completer *c) {
   if (!fits && c->options.check != CHECK_NOTHING) {
     *c->violation = type_walk_violation(walk, c->schema, c->tape);
     c->violation->converts_times = true;
+    c->violation->keeps_digits = c->options.keeps_digits;
     return false;
   }
   const enum json_type type = tape_type(c->tape, walk->token);
@@ -296,7 +299,7 @@ void completer_begin(struct completer *c, const struct schema *schema, const str
   assert(c->result.text.n == 0);
   c->schema = schema;
   c->options = *options;
-  c->result.clock_offsets_n = 0;
+  c->result.clock_offsets_n = c->result.cut_times_n = 0;
   c->copied = c->tape->text.at;
   c->extended_object = NULL;
   c->present.n = 0;

@@ -59,6 +59,7 @@ struct completion {
   uint64_t wall_ms;  /* the clock, as Unix time */
   size_t bytes_max;  /* a document that would grow beyond this is invalid, with SCHEMA_RULE_SIZE */
   enum completion_check check;
+  bool keeps_digits;    /* a time that the table would cut makes the document invalid */
   bool is_before_write; /* a write completes the result again, so a default of now stays missing until then */
   struct changed_paths
       *changes; /* gets the path of each change; may be NULL; must stay until the last step */
@@ -75,6 +76,7 @@ struct completed_document {
   /* The times that were taken from the clock begin at these offsets of the text, behind their quotes. */
   uint32_t clock_offsets[SCHEMA_TIMESTAMPS_MAX], clock_offsets_n;
   uint32_t removed_n, moved_n; /* values under old names */
+  uint32_t cut_times_n;        /* times that have lost digits other than zeros */
 };
 
 /* Like schema_validator_begin(). The struct is copied. A plain schema completes nothing. */

@@ -53,6 +53,12 @@ static struct type_edge find_edge(const struct schema *s, const struct field_typ
   return s->edges.at[of->first_edge + edge];
 }
 
+bool schema_has_times(const struct schema *s) {
+  for (uint32_t i = 0; i < s->field_types.n; i++)
+    if ((s->field_types.at[i].kinds & KIND_STRING) == KIND_TIME) return true;
+  return false;
+}
+
 bool field_type_has_nullable(const struct schema *s, const struct field_type *of, struct slice name) {
   return find_edge(s, of, name).is_nullable;
 }

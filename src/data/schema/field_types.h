@@ -69,6 +69,8 @@ const struct field_type *field_type_of_step(const struct schema *, const struct 
 const struct field_type *field_type_of_name(const struct schema *, const struct field_type *,
                                             struct slice name);
 
+/* Returns true if a field's strings are times. */
+bool schema_has_times(const struct schema *);
 /* Returns true if the schema lists that name there, which it does not for the keys of a map. */
 bool field_type_lists_field(const struct schema *, const struct field_type *, struct slice name);
 /* Returns true if a merge patch's null is stored in that field, which only a table does. */

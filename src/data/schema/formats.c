@@ -17,14 +17,18 @@ bool format_is_uuid(struct slice format) {
   return slice_is(format, "uuid");
 }
 
-bool uuid_is_stored(struct slice text) {
-  if (text.n != strlen(UUID_EXAMPLE)) return false;
+bool uuid_may_have(struct slice text, size_t offset, bool ignores_case) {
+  if (offset + text.n > UUID_BYTES) return false;
   for (size_t i = 0; i < text.n; i++) {
-    const char c = text.at[i];
+    const int c = ignores_case ? tolower((uint8_t)text.at[i]) : (uint8_t)text.at[i];
     const bool is_digit = (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f');
-    if (UUID_EXAMPLE[i] == '-' ? c != '-' : !is_digit) return false;
+    if (UUID_EXAMPLE[offset + i] == '-' ? c != '-' : !is_digit) return false;
   }
   return true;
+}
+
+bool uuid_is_stored(struct slice text) {
+  return text.n == UUID_BYTES && uuid_may_have(text, 0, false);
 }
 
 /* ---- The keywords of a subschema ---- */

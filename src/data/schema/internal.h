@@ -401,6 +401,7 @@ struct violation {
     VIOLATION_DEFAULT_NOT_READY, /* Only compiling meets this. `numbers` has the automatic field. */
   } kind;
   bool converts_times; /* for a field type: a time need not have the stored form */
+  bool keeps_digits;   /* for a field type: as in struct completion */
   enum keyword keyword;
   uint8_t types;    /* for type: those that are allowed */
   uint32_t tagged;  /* If the value is the tag of an object, this is 1 + the object's token. */

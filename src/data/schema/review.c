@@ -18,6 +18,8 @@ enum finding {
   FINDING_TIME_PATTERN,
   FINDING_UNKNOWN_REQUIRED,
   FINDING_MISSPELT_FORMAT,
+  FINDING_MISSPELT_UUID,
+  FINDING_UNEVALUATED_FORMAT,
   FINDINGS,
 };
 
@@ -52,10 +54,16 @@ static const struct {
          "the field to \"properties\", or remove it from \"required\"."},
     [FINDING_MISSPELT_FORMAT] = {"The format of ", " is unknown, so the values are checked and compared as "
                                                    "text. For a time, write \"format\":\"date-time\"."},
+    [FINDING_MISSPELT_UUID] = {"The format of ", " is unknown, so any text fits. For a UUID, write "
+                                                 "\"format\":\"uuid\"."},
+    [FINDING_UNEVALUATED_FORMAT] = {"The format of ",
+                                    " stands under \"unevaluatedItems\", where the values are stored and "
+                                    "compared as any text. Write \"items\" in place of that keyword."},
 };
 
 /* The place that a subschema describes. All places but the last are certain (placement.h). */
 enum place { PLACE_DOCUMENT, PLACE_TOP_FIELD, PLACE_INNER_FIELD, PLACE_ITEM, PLACE_UNCERTAIN };
+enum { PLACES = PLACE_UNCERTAIN + 1 };
 
 struct position {
   const struct field_type *type;
@@ -66,10 +74,11 @@ struct review {
   struct schema *schema;
   struct last_visit {
     const struct field_type *type;
-    unsigned places; /* a bit for each place in which the node has met that type */
+    unsigned places; /* a bit for each place in which the node has met that type; see visit() */
   } * visited;       /* by node */
   uint32_t visits, depth;
-  struct bytes path; /* with a dot before each step */
+  bool is_unevaluated; /* the walk is under "unevaluatedItems" */
+  struct bytes path;   /* with a dot before each step */
   struct matcher matcher;
   uint64_t pattern_work;
   struct field_list {
@@ -130,6 +139,8 @@ static void review_default(struct review *r, uint32_t value, struct position at)
 }
 
 static void review_format(struct review *r, struct slice format, struct position at) {
+  if (r->schema->has_formats && slice_is_caseless(format, "uuid") && !format_is_uuid(format))
+    report(r, FINDING_MISSPELT_UUID);
   if (is_id(r, at)) {
     if (at.place == PLACE_TOP_FIELD && format_is_uuid(format)) report(r, FINDING_UUID_ID);
     return;
@@ -141,6 +152,18 @@ static void review_format(struct review *r, struct slice format, struct position
              slice_is_caseless(format, "date-time")) {
     report(r, FINDING_MISSPELT_FORMAT);
   }
+}
+
+/* The field types do not follow "unevaluatedItems". A format acts there only if another subschema has it. */
+static void review_unevaluated(struct review *r, uint32_t subschema, const struct field_type *type) {
+  const struct schema *s = r->schema;
+  const uint32_t format = schema_keyword(s, subschema, "format");
+  const bool is_time = format != 0 && tape_type(&s->tape, format) == JSON_STRING &&
+                       (schema_string_is(s, format, "date-time") || schema_string_is(s, format, "date"));
+  if ((is_time && (type->kinds & KIND_TEXT) != 0) ||
+      (subschema_microseconds(s, subschema) != 0 && !type->has_microseconds) ||
+      (subschema_uuid_format(s, subschema) != 0 && !type->is_uuid))
+    report(r, FINDING_UNEVALUATED_FORMAT);
 }
 
 static bool matches(struct review *r, uint32_t pattern, const char *text) {
@@ -269,6 +292,14 @@ static void visit_elements(struct review *r, const struct rule *rule, struct pos
   if (rule->operand != 0) visit_below(r, rule->operand, at, slice_of("*"));
 }
 
+static void visit_unevaluated_items(struct review *r, const struct rule *rule, struct position array) {
+  const bool was_unevaluated = r->is_unevaluated;
+  const struct field_type *elements = field_type_of_element(r->schema, array.type, array.type->n_leading);
+  r->is_unevaluated = true;
+  visit_below(r, rule->operand, (struct position){elements, PLACE_UNCERTAIN}, slice_of("*"));
+  r->is_unevaluated = was_unevaluated;
+}
+
 static void visit_combination(struct review *r, const struct rule *rule, struct position at) {
   const struct tape *tape = &r->schema->tape;
   const uint32_t certain = certain_alternative(r->schema, rule->operand);
@@ -309,6 +340,9 @@ static void visit_rule(struct review *r, const struct rule *rule, struct positio
   case KEYWORD_ITEMS:
     visit_elements(r, rule, at);
     break;
+  case KEYWORD_UNEVALUATED_ITEMS:
+    visit_unevaluated_items(r, rule, at);
+    break;
   /* These rules may contradict the field type. */
   case KEYWORD_REQUIRED:
     if ((at.type->kinds & KIND_OBJECT) != 0) review_required(r, rule->operand, at.type);
@@ -328,13 +362,18 @@ static void visit(struct review *r, uint32_t subschema, struct position at) {
   struct last_visit *last = &r->visited[node - s->nodes.at];
   if (r->visits >= VISITS_MAX || s->result == SCHEMA_INVALID) return;
   r->visits++;
-  if (r->depth == DEPTH_MAX || (last->type == at.type && (last->places >> at.place & 1) != 0)) return;
+  const unsigned place_bit = 1U << (r->is_unevaluated ? (unsigned)PLACES : (unsigned)at.place);
+  if (r->depth == DEPTH_MAX || (last->type == at.type && (last->places & place_bit) != 0)) return;
   if (last->type != at.type) *last = (struct last_visit){.type = at.type};
-  last->places |= 1U << at.place;
+  last->places |= place_bit;
   if (is_id(r, at) && at.place == PLACE_TOP_FIELD && (node->kinds & ~KIND_NULL) == KIND_NUMBER &&
       !schema_is_serial(s))
     report(r, FINDING_INTEGER_ID);
-  review_annotations(r, subschema, at);
+  /* review_annotations() may refuse the schema, and stored tables have not passed it in this place. */
+  if (r->is_unevaluated)
+    review_unevaluated(r, subschema, at.type);
+  else
+    review_annotations(r, subschema, at);
   r->depth++;
   for (uint32_t i = 0; i < node->n_rules; i++) visit_rule(r, &s->rules.at[node->first_rule + i], at);
   r->depth--;
@@ -346,7 +385,9 @@ void review_strict_schema(struct schema *s, uint64_t *work) {
   for (enum finding finding = 0; finding < FINDINGS; finding++) {
     if (r.found[finding].n == 0) continue;
     /* A model writes the other ignored defaults for its own use, and fills them itself. */
-    struct warning warning = {.is_void = finding == FINDING_ID_DEFAULT || finding == FINDING_MISSPELT_FORMAT};
+    struct warning warning = {.is_void =
+                                  finding == FINDING_ID_DEFAULT || finding == FINDING_MISSPELT_FORMAT ||
+                                  finding == FINDING_MISSPELT_UUID || finding == FINDING_UNEVALUATED_FORMAT};
     bytes_append_string(&warning.detail, messages[finding].before);
     bytes_append_slice(&warning.detail, slice_of_bytes(&r.found[finding].names));
     bytes_append_string(&warning.detail, messages[finding].after);

@@ -639,6 +639,15 @@ static uint32_t term_of_edge(struct type_builder *b) {
   return next.omission == OMITTED_FREE ? FREE : next.term;
 }
 
+/* An id may be any string or number, whatever the schema says, unless it is a UUID. Filters must know that
+ * form, since `ne` with another spelling would match the very document that it names. */
+static void pass_uuid_to_id(struct schema *s, const struct type_edge *edge) {
+  const struct field_type *declared = &s->field_types.at[edge->field_type];
+  if (edge->name == 0 || !declared->is_uuid || !schema_string_is(s, edge->name, "id")) return;
+  s->field_types.at[FIELD_TYPE_ID].is_uuid = true;
+  s->field_types.at[FIELD_TYPE_ID].kinds = declared->kinds & (KIND_NUMBER | KIND_TEXT);
+}
+
 static void connect_edge(struct type_builder *b) {
   struct schema *s = b->schema;
   placement_begin(&b->placement);
@@ -646,6 +655,7 @@ static void connect_edge(struct type_builder *b) {
   if (key != NOTHING && b->terms.at[key].field_type == 0)
     b->terms.at[key].field_type = add_field_type(b, key);
   s->edges.at[b->edge].field_type = (uint16_t)b->terms.at[key].field_type;
+  if (b->field_type == FIELD_TYPE_DOCUMENT) pass_uuid_to_id(s, &s->edges.at[b->edge]);
   placement_record(&b->placement, &s->field_types.at[b->field_type], b->edge);
   b->edge++;
   if (b->edge < s->edges.n) return;

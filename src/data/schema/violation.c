@@ -7,6 +7,7 @@
 enum { SHOWN_BYTES = 200, TYPE_TIME = 2 * KIND_TIME, TYPE_DATE = 2 * KIND_DATE };
 
 #define UUID_RULE "must be a UUID in lower case with hyphens, such as \"" UUID_EXAMPLE "\""
+#define UUID_ID_ADVICE " Generated ids are no UUIDs, so give each new document its id."
 
 static void append_quoted(struct bytes *out, struct slice text) {
   struct bytes cut = {0};
@@ -243,6 +244,7 @@ static const char *append_invalid_value(struct bytes *out, const struct violatio
   }
   if (field_type->is_uuid) {
     bytes_append_string(out, UUID_RULE ".");
+    if (v->numbers[0] == FIELD_TYPE_ID) bytes_append_string(out, UUID_ID_ADVICE);
     return "format";
   }
   char time[CONVERTED_TIME_BYTES_MAX];
@@ -254,6 +256,12 @@ static const char *append_invalid_value(struct bytes *out, const struct violatio
                  range_error);
   else if ((kinds & KIND_DATE) != 0)
     bytes_append_string(out, "must be a date, such as \"" DATE_EXAMPLE "\".");
+  else if (v->keeps_digits && time_convert_to(tape_text(document, v->value), time_bytes, time) > time_bytes)
+    bytes_printf(out,
+                 "has more digits than %s, which the table would cut. To keep them, %sremove the schema, and "
+                 "restore again. To cut them, restore without the schema, and then declare it with "
+                 "existing=fill.",
+                 unit, field_type->has_microseconds ? "" : "give the field \"" DIGITS_KEYWORD "\":6 or ");
   else if (tape_size(document, v->value) < SHOWN_BYTES &&
            time_convert_to(tape_text(document, v->value), time_bytes, time) > 0)
     bytes_printf(out, "must be a time in UTC with %s. Write \"%.*s\".", unit, (int)time_bytes, time);
@@ -325,7 +333,7 @@ const char *violation_describe(const struct violation *v, const struct schema *s
       bytes_append_string(out,
                           " A table invents no timestamp for an old document, so make the field nullable.");
     if (!is_part && v->keyword == KEYWORD_UUID && slice_is(trail_pointer(trail), "/id"))
-      bytes_append_string(out, " Generated ids are no UUIDs, so give each new document its id.");
+      bytes_append_string(out, UUID_ID_ADVICE);
     break;
   }
   return keyword_name(trail->ends_at_name ? KEYWORD_PROPERTY_NAMES : v->keyword);

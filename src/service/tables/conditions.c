@@ -127,9 +127,27 @@ static bool may_find_in_time(const struct leaf *leaf, struct slice text) {
   return false;
 }
 
+/* UUIDs are compared as text. So a bound must begin like a stored one, or it would lie elsewhere in their
+ * order. Returns true for any other text that no UUID can have where the operator looks. */
+static bool misses_uuids(const struct leaf *leaf, struct slice text) {
+  const enum query_operator op = leaf->condition->op;
+  if (!leaf->values->is_uuid || use_of(leaf->condition) == USE_EQUAL) return false;
+  if (op == OPERATOR_CONTAINS && (leaf->values->kinds & KIND_ARRAY) != 0) return false;
+  if (text.n > UUID_BYTES) return true;
+
+  const bool must_begin = op != OPERATOR_CONTAINS && op != OPERATOR_ENDS_WITH;
+  const bool must_end = op == OPERATOR_ENDS_WITH || op == OPERATOR_EQ_CASELESS;
+  const bool ignores_case = op != OPERATOR_PREFIX && use_of(leaf->condition) != USE_ORDER;
+  const size_t first = must_end ? UUID_BYTES - text.n : 0, last = must_begin ? 0 : UUID_BYTES - text.n;
+  for (size_t offset = first; offset <= last; offset++)
+    if (uuid_may_have(text, offset, ignores_case)) return false;
+  return true;
+}
+
 static bool text_is_possible(const struct schema *schema, const struct leaf *leaf, struct slice text) {
   const struct condition *c = leaf->condition;
   const struct field_type *equated = equated_type(schema, leaf);
+  if (misses_uuids(leaf, text)) return false;
   /* `contains` may find the text in a string, or else as an element. */
   if (c->op == OPERATOR_CONTAINS) {
     if ((leaf->values->kinds & KIND_TEXT) != 0) return true;
@@ -313,6 +331,13 @@ static bool advise_on_impossible(const struct schema *schema, const struct leaf 
         (leaf->values->kinds & KIND_TIME) != 0 ? time_example(field_type_time_bytes(leaf->values))
                                                : DATE_EXAMPLE,
         name_of(leaf->condition), shown, text.at);
+    return true;
+  }
+  if (o->is_text && misses_uuids(leaf, text)) {
+    bytes_printf(out,
+                 "Its values are UUIDs in lower case with hyphens, such as \"" UUID_EXAMPLE
+                 "\", and %s compares their text. Write \"%.*s\" in that form.",
+                 name_of(leaf->condition), shown, text.at);
     return true;
   }
   if (equated != NULL && equated->is_uuid && o->is_text && !uuid_is_stored(text)) {

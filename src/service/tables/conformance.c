@@ -441,11 +441,13 @@ static void begin_validator(struct conformance *c, const struct demands *d, cons
                              draft_document(draft));
     return;
   }
+  const bool is_restore = x->call->write_origin.kind == ORIGIN_RESTORE;
   const struct completion completion = {.timestamps = draft->timestamps,
                                         .base = draft->base,
                                         .wall_ms = x->view->wall_ms,
                                         .bytes_max = x->api->document_bytes_max,
                                         .check = CHECK_ALL_RULES,
+                                        .keeps_digits = is_restore && schema_is_table(c->held.schema),
                                         .is_stored = writes_stored_versions(x)};
   struct slice text = draft->text;
   if (c->id_type == ID_TYPE_INTEGER) {

@@ -145,6 +145,31 @@ def test_a_uuid_as_id_must_be_given(db):
     assert [db.send("PUT", f"devices/{each}", {}).status for each in (OWNER.upper(), OWNER)] == [422, 201]
 
 
+@pytest.mark.parametrize("field", ["id", "owner"])
+def test_no_other_spelling_of_a_uuid_widens_a_delete(db, field):
+    name = f"spelt-{field}"
+    assert declare(db, name, {"id": UUID, "owner": UUID}).status == 201
+    db.put(f"{name}/{OWNER}", {"owner": OWNER})
+    wrong = [(operator, OWNER.upper()) for operator in ("ne", "notIn", "gt", "gte", "lt", "lte", "prefix")]
+    wrong += [(operator, OWNER.replace("-", "")) for operator in ("ne", "gt", "eqCaseless", "notContains", "endsWith")]
+    for operator, value in [*wrong, ("ne", "banana"), ("ne", "17")]:
+        assert db.delete(f"{name}?{field}:{operator}={value}&limit=all").code == "invalid_field", (operator, value)
+    for condition in (f"eq={OWNER}", f"gte={OWNER}", "lt=b", "gt=abcdefab-0", "startsWith=ABC", "contains=1-4"):
+        assert db.count(name, f"{field}:{condition}") == 1
+
+
+def test_a_uuid_as_id_is_checked_in_stored_documents(db):
+    db.put(f"older/{OWNER.upper()}", {})
+    assert declare(db, "older", {"id": UUID}, "table=true&existing=keep").code == "documents_violate_schema"
+
+
+def test_a_table_refuses_a_format_that_would_not_act(db):
+    for items in (TIME, EXACT, UUID, {"properties": {"at": TIME}}):
+        assert refusal(declare(db, "rest", {"a": {"type": "array", "unevaluatedItems": items}}))[1] == "ignored"
+    assert refusal(declare(db, "rest", {"a": {"type": "string", "format": "UUID"}}))[1] == "ignored"
+    assert declare(db, "rest", {"a": {"prefixItems": [TIME], "unevaluatedItems": {"type": "string"}}}).status == 201
+
+
 # ---- Microseconds ----
 
 
@@ -214,6 +239,53 @@ def test_an_undo_brings_microseconds_back(node, db, fields, query):
 
     undo(node, name, "--to", before, "--declarations")
     assert db.get(f"{name}/a")["at"] == db.send("PUT", f"{name}/b", {"at": MOMENT}).json()["at"] == MOMENT
+
+
+def test_an_undo_cuts_later_microseconds_only_on_request(node, db):
+    assert declare(db, "later", {"at": TIME}).status == 201
+    db.put("later/old", {"at": MOMENT})
+    change = declare(db, "later", {"at": EXACT}, "existing=fill").headers["coracle-change"]
+    db.put("later/exact", {"at": MOMENT})
+    db.put("later/round", {"at": "2026-03-01T09:00:00.500Z"})
+
+    arguments = ("undo", change, "--yes", "--data-dir", node.data_dir)
+    said = command(node, *arguments, status=4)
+    assert "CUT the last digits of 1 time " in said.stdout + said.stderr and "--delete-later-values" in said.stderr
+    assert db.get("later/exact")["at"] == MOMENT
+    command(node, *arguments, "--delete-later-values")
+    assert db.get("later/exact")["at"] == "2026-03-01T09:00:00.123Z"
+
+
+def test_a_restore_cuts_no_microseconds(node, db, tmp_path):
+    assert declare(db, "restored", {"at": EXACT}).status == 201
+    db.put("restored/a", {"at": MOMENT})
+    command(node, "backup", tmp_path / "all.backup")
+    db.delete("restored/a")
+    assert declare(db, "restored", {"at": TIME}, "").status == 200
+
+    arguments = ("restore", tmp_path / "all.backup", "--collections=restored", "--existing")
+    for options in (["keep"], ["replace", "--dry-run"]):
+        said = command(node, *arguments, *options, status=1)
+        assert "which the table would cut" in said.stdout + said.stderr
+    assert db.get("restored/a") is None
+    db.delete("restored/schema/current")
+    command(node, *arguments, "keep")
+    assert db.get("restored/a")["at"] == MOMENT
+
+
+@pytest.mark.parametrize("query", ["table=true&formats=false", "strict=false"])
+def test_an_undo_advises_how_to_declare_the_same_schema_again(node, db, tmp_path, query):
+    name, fields = f"advice-{len(query)}", {"owner": UUID, "at": TIME, "n": {"maximum": 5}}
+    db.load(name, [{"id": id, "owner": OWNER.upper(), "n": n} for id, n in (("a", 9), ("b", 1))])
+    change = db.delete(f"{name}?id:eq=a&limit=all").headers["coracle-change"]
+    assert declare(db, name, fields, query).status == 201
+
+    said = command(node, "undo", change, "--yes", "--data-dir", node.data_dir, status=4)
+    [advice] = [line.split() for line in (said.stdout + said.stderr).splitlines() if " --set schema-" in line]
+    db.delete(f"{name}/schema/current")
+    options = advice[advice.index("--set") + 2:]
+    command(node, "schema", "--set", "-", *options, input=json.dumps({"properties": fields}))
+    assert db.send("POST", name, {"owner": "nobody"}).status == 201
 
 
 def test_a_dump_carries_the_mark(node, db):

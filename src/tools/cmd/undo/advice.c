@@ -106,14 +106,17 @@ static void append_second_undo(const struct undo *undo, bool with_declarations, 
   bytes_append_string(out, "\n");
 }
 
+/* The collection has no schema by then, so the command must say all that the removed one was. */
 static void append_schema_declaration(const struct undo *undo, struct slice collection, struct bytes *out) {
   static const char *const kinds[] = {
-      [SCHEMA_PLAIN] = "", [SCHEMA_STRICT] = " --strict", [SCHEMA_TABLE] = " --table"};
+      [SCHEMA_PLAIN] = " --no-strict", [SCHEMA_STRICT] = " --strict", [SCHEMA_TABLE] = " --table"};
   bytes_append_string(out, "  ");
   begin_command(undo, "schema", out);
   bytes_append_string(out, " --set ");
   append_schema_file(undo, collection, out);
-  bytes_printf(out, "%s --keep-existing", kinds[undo_tables_kind(undo->rules.tables, collection)]);
+  bytes_append_string(out, kinds[undo_tables_kind(undo->rules.tables, collection)]);
+  if (undo_tables_lack_formats(undo->rules.tables, collection)) bytes_append_string(out, " --no-formats");
+  bytes_append_string(out, " --keep-existing");
   append_subject((struct past_subject){.collection = collection}, out);
   bytes_append_string(out, "\n");
 }

@@ -276,6 +276,9 @@ static void describe_fields(const struct undo_declarations *d, const struct undo
     if (later_n > 0) bytes_printf(out, ", including %s that clients have written since", GROUPED(later_n));
     bytes_append_string(out, "\n");
   }
+  if (changes_schema && reversal->cut_times_n > 0)
+    bytes_printf(out, "  %s: CUT the last digits of %s time%s that clients have written since\n",
+                 reversal->collection, GROUPED(reversal->cut_times_n), reversal->cut_times_n == 1 ? "" : "s");
   for (size_t i = 0; writes && i < reversal->lost.n; i++) {
     begin_line(reversal, "bring back the values of", reversal->lost.at[i], out);
     bytes_append_string(out, "\n");

@@ -34,7 +34,8 @@ struct undo_declarations {
 
   struct declarations wanted, present; /* the parts of `before` and `now` that are yet to be taken back */
   struct plan plan;
-  uint64_t later_values_n; /* that clients have written into the fields which the undo removes */
+  uint64_t later_values_n; /* that clients have written into the fields which the undo removes or cuts */
+  uint64_t cut_times_n;    /* those of them that are only cut */
   /* Lines for the user, which are safe for a terminal. */
   struct bytes changes, kept, warnings, failures;
 };

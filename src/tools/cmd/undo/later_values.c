@@ -3,25 +3,31 @@
  *
  * A document does not tell who wrote a value, but the history does. So this replays the collection from the
  * mistake on, and follows each document from the first write in which a client sets a new field. The values
- * in the newest versions of those documents are the count. */
+ * in the newest versions of those documents are the count.
+ *
+ * The times that the old table would cut are counted in the same way. */
 #include "cmd/undo/undo.h"
 
 #include "cmd/undo/fields.h"
 #include "cmd/undo/interim.h"
+#include "cmd/undo/tables.h"
+#include "schema/completion.h"
 
 #include <assert.h>
 #include <search.h>
 
-/* A document in which a client has changed a new field. */
+/* A document in which a client has changed a new field, or has stored a time that would be cut. */
 struct written_document {
   struct slice id;             /* its text follows the struct */
   struct store_record *newest; /* a reference, or NULL after a deletion */
+  bool has_new_value, has_exact_time;
 };
 
 struct value_count {
   const struct undo *undo;
   const struct undo_reversal *reversal;
-  void *tree; /* of the documents, for tsearch() */
+  struct schema_validator *validator; /* owned; NULL unless the old table has times */
+  void *tree;                         /* of the documents, for tsearch() */
   ARRAY_OF(struct written_document *) documents;
   struct past_visitor visitor;
 };
@@ -68,6 +74,26 @@ static bool sets_new_field(const struct value_count *count, const struct past_ch
     if (value.n > 0 && !slice_equal(value, own_value(count, change->previous, added->at[i]))) return true;
   }
   return false;
+}
+
+/* Returns the number of times that would lose digits in the old table. The record may be NULL. */
+static uint64_t count_cut_times(const struct value_count *count, const struct store_record *record) {
+  const struct slice body = undo_version_of(record).body;
+  if (count->validator == NULL || body.at == NULL || !undo_is_json(&count->undo->rules, body)) return 0;
+  if (json_type(json_trim(body)) != JSON_OBJECT) return 0;
+
+  const struct completion completion = {
+      .timestamps = TIMESTAMPS_KEEP, .bytes_max = COMPLETED_BYTES_MAX, .check = CHECK_NOTHING};
+  struct bytes text = {0};
+  struct completed_document completed = {0};
+  undo_reversal_append_document(count->reversal, record, &text);
+  schema_validator_begin_completing(count->validator, count->reversal->old, json_trim(slice_of_bytes(&text)),
+                                    &completion);
+  if (schema_validator_step(count->validator, &(size_t){SIZE_MAX}) == SCHEMA_VALID)
+    schema_validator_take_completed(count->validator, &completed);
+  bytes_close(&completed.text);
+  bytes_close(&text);
+  return completed.cut_times_n;
 }
 
 /* Returns true for a client's write that the undo keeps. The user expects to lose all other values. */
@@ -123,12 +149,15 @@ static void follow_change(void *argument, const struct past_change *change) {
   /* The later kinds are about no single document. A drop reports the deletion of each document first. */
   if (change->kind > PAST_EXPIRED) return;
 
+  /* A deletion sets no value. */
+  const bool is_later = change->record != NULL && is_later_write(count->undo, change);
+  const bool has_new_value = is_later && sets_new_field(count, change);
+  const bool has_exact_time = is_later && count_cut_times(count, change->record) > 0;
   struct written_document *document = find_document(count, change->id);
-  if (document == NULL) {
-    if (change->record == NULL) return; /* a deletion sets no value */
-    if (!is_later_write(count->undo, change) || !sets_new_field(count, change)) return;
-    document = add_document(count, change->id);
-  }
+  if (document == NULL && !has_new_value && !has_exact_time) return;
+  if (document == NULL) document = add_document(count, change->id);
+  document->has_new_value |= has_new_value;
+  document->has_exact_time |= has_exact_time;
 
   /* From then on every write counts, whoever made it: a value that is gone again is no loss. */
   store_record_unref(document->newest);
@@ -141,6 +170,10 @@ static void free_document(void *argument) {
   free(document);
 }
 
+static bool may_cut_times(const struct undo_reversal *reversal) {
+  return reversal->old != NULL && schema_is_table(reversal->old) && schema_has_times(reversal->old);
+}
+
 static int count_in_collection(struct undo *undo, struct undo_reversal *reversal, struct past *past,
                                struct disk_fault *fault) {
   /* Only the documents that were written since the mistake need their versions in the replay. */
@@ -150,6 +183,7 @@ static int count_in_collection(struct undo *undo, struct undo_reversal *reversal
   struct value_count count = {
       .undo = undo,
       .reversal = reversal,
+      .validator = may_cut_times(reversal) ? schema_validator_new(undo->rules.seed) : NULL,
       .visitor = {
           .change = follow_change, .argument = &count, .wants_versions = true, .selection = &selection}};
   past_select(past, &selection);
@@ -162,12 +196,19 @@ static int count_in_collection(struct undo *undo, struct undo_reversal *reversal
     for (size_t k = 0; k < count.documents.n; k++) {
       const struct slice value =
           own_value(&count, count.documents.at[k]->newest, reversal->stored_added.at[i]);
-      if (value.n > 0) values_n++;
+      if (value.n > 0 && count.documents.at[k]->has_new_value) values_n++;
     }
     *ARRAY_PUSH(reversal->later_values) = values_n;
     undo->declarations.later_values_n += values_n;
   }
 
+  for (size_t k = 0; k < count.documents.n; k++)
+    if (count.documents.at[k]->has_exact_time)
+      reversal->cut_times_n += count_cut_times(&count, count.documents.at[k]->newest);
+  undo->declarations.later_values_n += reversal->cut_times_n;
+  undo->declarations.cut_times_n += reversal->cut_times_n;
+
+  schema_validator_free(count.validator);
   tdestroy(count.tree, free_document);
   ARRAY_CLOSE(count.documents);
   hash_table_close(&selection.names);
@@ -179,10 +220,10 @@ int undo_count_later_values(struct undo *undo, struct past *past, struct disk_fa
   int error = 0;
   for (size_t i = 0; i < d->reversals.n && error == 0; i++) {
     struct undo_reversal *reversal = d->reversals.at[i];
-    /* The new fields stay if the undo leaves the collection's schema as it is. */
-    const bool removes_fields =
-        reversal->stored_added.n > 0 && undo_declarations_change_schema(d, reversal->collection);
-    if (removes_fields) error = count_in_collection(undo, reversal, past, fault);
+    /* All values stay if the undo leaves the collection's schema as it is. */
+    if (!undo_declarations_change_schema(d, reversal->collection)) continue;
+    if (reversal->stored_added.n > 0 || may_cut_times(reversal))
+      error = count_in_collection(undo, reversal, past, fault);
   }
   return error;
 }

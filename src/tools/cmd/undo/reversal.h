@@ -40,6 +40,7 @@ struct undo_reversal {
   ARRAY_OF(struct bytes) added_rules;       /* for each of those: from the last schema that lists it */
   field_names stored_added;                 /* those of them that no filling has removed since */
   ARRAY_OF(uint64_t) later_values; /* for each of those: the number that clients have written, once counted */
+  uint64_t cut_times_n;            /* the times of clients that the old table cuts, once counted */
   field_names lost;                /* the mistake's fillings have deleted their values */
   ARRAY_OF(char *) texts;          /* of names; owned */
   bool is_taken_back;              /* otherwise the schema stays, and so do its fillings */

@@ -8,8 +8,6 @@
 
 #include <assert.h>
 
-enum { COMPLETED_BYTES_MAX = 4000000 }; /* the most that a node's --max-document-bytes allows */
-
 /* A collection's schema from one revision on. A removal counts as a plain schema. */
 struct schema_version {
   struct bytes collection; /* owned */
@@ -20,6 +18,7 @@ struct schema_version {
   uint64_t noted_first;      /* of an interim schema: the first revision that its undo has taken back */
   uint64_t taken_back_first; /* if an undo has taken this schema back: likewise; otherwise 0 */
   bool is_unfinished;        /* the next version ends its filling */
+  bool has_formats;
   bool knows_updated;
   struct completed_document empty; /* the document {} after an undo, which shows the `updated` fields */
   struct slice updated[SCHEMA_TIMESTAMPS_MAX]; /* their quoted names; they point into `empty` */
@@ -56,6 +55,11 @@ enum schema_kind undo_tables_kind(const struct undo_tables *tables, struct slice
   return newest != NULL ? newest->kind : SCHEMA_PLAIN;
 }
 
+bool undo_tables_lack_formats(const struct undo_tables *tables, struct slice collection) {
+  const struct schema_version *newest = newest_version(tables, collection);
+  return newest != NULL && newest->kind == SCHEMA_TABLE && !newest->has_formats;
+}
+
 const struct undo_reversal *undo_tables_reversal(const struct undo_tables *tables, struct slice collection) {
   return tables != NULL ? undo_reversals_find(&tables->reversals, collection) : NULL;
 }
@@ -73,6 +77,7 @@ static void add_version(void *argument, struct slice collection, uint64_t revisi
   bytes_append_slice(&version.collection, collection);
   if (text.n > 0 && json_check(stored.json, tables->seed, &error)) {
     version.kind = stored.kind;
+    version.has_formats = stored.has_formats;
     bytes_append_slice(&version.json, json_trim(stored.json));
     version.is_unfinished = stored.filling.n > 0;
     version.noted_first = interim_first_revision(json_trim(stored.json));

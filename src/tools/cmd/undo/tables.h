@@ -18,6 +18,8 @@
 #include "offline/past.h"
 #include "store/stored_schema.h"
 
+enum { COMPLETED_BYTES_MAX = 4000000 }; /* the most that a node's --max-document-bytes allows */
+
 struct undo_tables;
 
 /* Reads the schemas that were declared or removed after `since`. `seed` is as for json_check(), and is
@@ -78,6 +80,8 @@ bool undo_tables_removed_field_at(const struct undo_tables *, size_t number, str
 bool undo_tables_reject(const struct undo_tables *, struct slice collection, struct slice body);
 /* Returns the kind of the collection's schema today. */
 enum schema_kind undo_tables_kind(const struct undo_tables *, struct slice collection);
+/* Returns true if the collection is a table without the mark `formats` today. */
+bool undo_tables_lack_formats(const struct undo_tables *, struct slice collection);
 /* Returns true if the collection is a table with an `updated` timestamp today. */
 bool undo_tables_has_updated(const struct undo_tables *, struct slice collection);
 
