@@ -652,6 +652,7 @@ WITH lost_indexes AS (
     (not_null AND 'null' = ANY (findings), 'allows null, since it has some'),
     (choices IS NOT NULL, 'is compared and sorted as text, not in the order of its enum'),
     (typname = 'interval', 'becomes text such as P1DT2H, which is not compared or sorted by its duration'),
+    (typname = 'uuid', 'becomes text, so a UUID in capitals or without hyphens is another value'),
     (typname = 'citext', 'is compared and sorted with case, unless you use eqCaseless and collation=caseless'),
     -- The text of these other types has the order and the equality of their values.
     (kind = 'other' AND choices IS NULL AND typname NOT IN

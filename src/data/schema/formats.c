@@ -10,6 +10,10 @@ void schema_enable_formats(struct schema *s) {
   s->has_formats = true;
 }
 
+bool schema_checks_formats(const struct schema *s) {
+  return s->has_formats;
+}
+
 /* ---- UUIDs ---- */
 
 bool format_is_uuid(struct slice format) {

@@ -15,6 +15,7 @@ enum { UUID_BYTES = sizeof UUID_EXAMPLE - 1 };
 
 /* Makes these keywords act in a table that has not begun to compile. */
 void schema_enable_formats(struct schema *);
+bool schema_checks_formats(const struct schema *);
 
 /* The first returns true if a subschema has either keyword, and the second if one has "x-digits": 6. The text
  * has passed json_check(). */

@@ -163,6 +163,13 @@ def test_a_uuid_as_id_is_checked_in_stored_documents(db):
     assert declare(db, "older", {"id": UUID}, "table=true&existing=keep").code == "documents_violate_schema"
 
 
+def test_an_export_lists_the_rule_of_uuids(node, db, tmp_path):
+    assert declare(db, "exported", {"owner": UUID}).status == 201
+    db.put("exported/a", {"owner": OWNER})
+    said = command(node, "export", "exported", "--file", tmp_path / "exported.db")
+    assert "the schema's other rules for owner" in said.stdout + said.stderr
+
+
 def test_a_table_refuses_a_format_that_would_not_act(db):
     for items in (TIME, EXACT, UUID, {"properties": {"at": TIME}}):
         assert refusal(declare(db, "rest", {"a": {"type": "array", "unevaluatedItems": items}}))[1] == "ignored"
@@ -243,12 +250,19 @@ def test_an_undo_brings_microseconds_back(node, db, fields, query):
 
 def test_an_undo_cuts_later_microseconds_only_on_request(node, db):
     assert declare(db, "later", {"at": TIME}).status == 201
-    db.put("later/old", {"at": MOMENT})
+    db.put("later/indexes/at?unique=true")
+    db.put("later/old", {"at": "2026-01-01T00:00:00Z"})
     change = declare(db, "later", {"at": EXACT}, "existing=fill").headers["coracle-change"]
     db.put("later/exact", {"at": MOMENT})
     db.put("later/round", {"at": "2026-03-01T09:00:00.500Z"})
 
     arguments = ("undo", change, "--yes", "--data-dir", node.data_dir)
+    db.put("later/twin", {"at": "2026-03-01T09:00:00.500001Z"})
+    refused = command(node, *arguments, "--delete-later-values", status=4).stderr
+    assert "nothing was changed, because a unique index" in refused and "twin" in refused
+    assert db.get("later/schema/current") == {"properties": {"at": EXACT}}
+    db.delete("later/twin")
+
     said = command(node, *arguments, status=4)
     assert "CUT the last digits of 1 time " in said.stdout + said.stderr and "--delete-later-values" in said.stderr
     assert db.get("later/exact")["at"] == MOMENT

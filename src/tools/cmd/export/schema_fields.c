@@ -3,6 +3,7 @@
  * $anchor, is still found in the documents. */
 #include "cmd/export/export_plan.h"
 #include "schema/completion.h"
+#include "schema/formats.h"
 
 /* References can multiply the subschemas of a walk. It follows a chain for the document, and one for a field.
  */
@@ -71,6 +72,13 @@ static void read_annotations(struct schema_walk *walk, struct export_field *fiel
                 NAME_OF(field->name));
 }
 
+/* A column of text takes any spelling of a UUID, which the table has refused. */
+static bool has_uuid_rule(const struct schema_walk *walk, struct slice subschema) {
+  struct slice format;
+  if (!schema_checks_formats(walk->table->schema) || !json_member(subschema, "format", &format)) return false;
+  return json_type(format) == JSON_STRING && format_is_uuid((struct slice){format.at + 1, format.n - 2});
+}
+
 static bool visit(struct schema_walk *, struct export_field *, struct slice subschema);
 
 static void visit_properties(struct schema_walk *walk, struct slice properties) {
@@ -98,7 +106,7 @@ static bool visit(struct schema_walk *walk, struct export_field *field, struct s
   walk->depth++;
   bool has_rule = has_any_keyword(subschema, RULES);
   if (field != NULL) {
-    has_rule |= has_any_keyword(subschema, OBJECT_RULES);
+    has_rule |= has_any_keyword(subschema, OBJECT_RULES) || has_uuid_rule(walk, subschema);
     read_annotations(walk, field, subschema);
   } else if (json_member(subschema, "properties", &value) && json_type(value) == JSON_OBJECT) {
     visit_properties(walk, value);
