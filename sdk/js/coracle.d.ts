@@ -448,6 +448,8 @@ export interface SchemaOptions extends Abortable {
   table?: boolean;
   /** Refuse unknown fields, also in queries, and compare times as times. Later schemas stay strict, until `false`. */
   strict?: boolean;
+  /** Whether a table checks UUIDs and obeys `x-digits`. A new one does, and an older one keeps its rule. */
+  formats?: boolean;
   /** With `'keep'`, an existing document must fit only when it is next written. A strict schema still checks its names,
    *  types and times. With `'fill'`, a table gives its defaults to the existing documents. The call then waits until
    *  all are filled, even through a change of leader. */

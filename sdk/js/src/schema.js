@@ -5,6 +5,7 @@ import { DECLARE_CONSTANT, convertModel, isModel } from './convert.js';
 import { unknownOutcome } from './doubt.js';
 import { query, stepsOfPath } from './encode.js';
 import { Conflict, Unavailable, hasCode } from './errors.js';
+import { requireSameDigits } from './microseconds.js';
 import { modelOf } from './model.js';
 import { FLAG, TIMEOUT, checkOptions, isOn, optionsOf } from './options.js';
 import { schemaKindsOf } from './schema_kinds.js';
@@ -22,6 +23,7 @@ const FILL_ROUNDS_MAX = 10;
 const DECLARE = optionsOf('schema()', {
   table: FLAG,
   strict: FLAG,
+  formats: FLAG,
   existing: { takes: "'check', 'keep' or 'fill'", test: (value) => ['check', 'keep', 'fill'].includes(value) },
   dryRun: FLAG,
   nullable: FLAG,
@@ -103,21 +105,25 @@ function printWarnings(collection, { warnings, withheld }, report) {
  *  @param {{table?: boolean, strict?: boolean}} level @param {AbortSignal} [signal] */
 async function convertFor(db, collection, schema, { table, strict }, signal) {
   const converted = convertModel('schema()', schema, Boolean(table));
-  const mustAsk = table === undefined && strict !== false && isModel(schema);
+  const mustAsk = table !== false && strict !== false && isModel(schema);
   const current = mustAsk ? await requestSchema(db, collection, 'GET', { signal }) : undefined;
-  return current?.headers.get('Coracle-Table') ? convertModel('schema()', schema, true) : converted;
+  if (!current?.headers.get('Coracle-Table')) return converted;
+  const forTable = table ? converted : convertModel('schema()', schema, true);
+  requireSameDigits(collection.name, current.body, forTable.schema);
+  return forTable;
 }
 
 /** @param {Coracle} db @param {Collection} collection @param {unknown} schema @param {api.SchemaOptions} [options]
  *  @returns {Promise<api.SchemaCheck>} */
 export async function declareSchema(db, collection, schema, options) {
-  const { table, strict, existing, dryRun, nullable, timeoutSeconds, signal } = checkOptions(DECLARE, options);
+  const { table, strict, formats, existing, dryRun, nullable, timeoutSeconds, signal } = checkOptions(DECLARE, options);
   const level = { table: optionalFlag(table), strict: optionalFlag(strict) };
   const converted = await convertFor(db, collection, schema, level, signal);
   const parameters = {
     table: level.table,
     existing,
     strict: level.strict,
+    formats: optionalFlag(formats),
     dry_run: isOn(dryRun) || undefined,
     nullable: isOn(nullable) || undefined,
   };

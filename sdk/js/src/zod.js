@@ -2,6 +2,7 @@
 // zod offers to libraries. Nothing here validates, so a value that does not fit stays as it is; see model_check.js.
 
 import { isPlainObject } from './options.js';
+import { dateOfText } from './microseconds.js';
 import { isDate } from './realms.js';
 
 /** @typedef {any} Zod */
@@ -185,7 +186,7 @@ export function withDefaults(schema, given) {
 }
 
 /** @param {any} value */
-const reviveDate = (value) => (isTimeText(value) ? new Date(value) : value);
+const reviveDate = (value) => (isTimeText(value) ? dateOfText(value) : value);
 /** @param {any} value */
 const reviveBigint = (value) => (Number.isInteger(value) ? BigInt(value) : value);
 /** It stays a bigint if a number would be written back with other digits. @param {any} value */

@@ -56,7 +56,11 @@ def _checks_options(function: _Checked) -> _Checked:
 
     async def call_later(*values: Any, **options: Any) -> Any:
         """Frameworks and mocks ask whether a method is an `async def`, so it stays one."""
-        return await call(*values, **options)
+        try:
+            return await function(*values, **options)
+        except TypeError:
+            reword(options)
+            raise
 
     return cast(_Checked, functools.wraps(function)(call_later if inspect.iscoroutinefunction(function) else call))
 

@@ -116,8 +116,8 @@ class Coracle(_Client[Lock, Queue], _Blocking):
 
     The "isoformat" form keeps microseconds. datetime.fromisoformat() needs it before Python 3.11, since it cannot read
     a Z. A table converts it to the default form, and a strict schema refuses its microseconds. In other collections,
-    use one form for all times of a field. A date, or a datetime without a zone, is written as its isoformat(). A UUID
-    or a member of an Enum may also be an id.
+    use one form for all times of a field. A table with "x-digits": 6 gets microseconds in both forms. A date, or a
+    datetime without a zone, is written as its isoformat(). A UUID or a member of an Enum may also be an id.
 
     With parse_float=Decimal, averages are Decimals too. parse_float=float rounds long numbers, and update() then stores
     the rounded ones."""

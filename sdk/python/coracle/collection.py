@@ -30,6 +30,7 @@ from .live import Window, _live, _live_window, _window_query
 from .loading import _load_document
 from .matches import _changes_query, _collection_path, _fetch_reads, _send_bulk_change, _send_change
 from .messages import Reply
+from .microseconds import _exact_times, _exact_times_in_bulk, _exact_times_in_loop
 from .model_patches import _CollectionPatch, _prepare_patch
 from .model_schemas import Schema
 from .model_writes import _GivenDocument, _StoredDocument
@@ -83,6 +84,7 @@ class _Collection(_Named[T]):
     # ---- One document
 
     @_call
+    @_exact_times
     async def get(
         self, id: Id, *, where: Filter | None = None, expand: Expand | None = None, join: Join | None = None,
         into: type[Any] | None = None,
@@ -108,12 +110,14 @@ class _Collection(_Named[T]):
         return await _get_by_ids(self._db, self, ids, lambda query: _Pages(self._db, query).all())
 
     @_call
+    @_exact_times
     async def read(self, id: Id, *, where: Filter | None = None) -> tuple[T, int] | None:
         """Returns the document and its revision, for `if_revision`."""
         reply = await self._get(id, where)
         return None if reply is None else (self._load(reply.body), reply.revision)
 
     @_call
+    @_exact_times
     async def time_left(self, id: Id, *, where: Filter | None = None) -> float | None:
         """Returns the seconds until the document expires: math.inf if it is permanent, and None if it is missing."""
         reply = await self._get(id, where)
@@ -133,6 +137,7 @@ class _Collection(_Named[T]):
             return None
 
     @_call
+    @_exact_times
     async def add(self, document: T, *, expires_in: int | None = None) -> T:
         """Stores a new document, and returns it. The cluster makes an id if it has none. A table of SQLModel also
         gets that id in the given instance."""
@@ -154,6 +159,7 @@ class _Collection(_Named[T]):
         return self._load(stored)
 
     @_call
+    @_exact_times
     async def put(
         self, id: Id, document: T, *, expires_in: Expiry = None, renew: bool | None = None,
         if_revision: int | None = None, if_missing: bool = False, timestamps: Timestamps = None,
@@ -208,6 +214,7 @@ class _Collection(_Named[T]):
                         raise
 
     @_call
+    @_exact_times
     async def patch(
         self, id: Id, changes: Patch, *, create: bool = False, expires_in: Expiry = None, renew: bool | None = None,
         if_revision: int | None = None, timestamps: Timestamps = None, where: Filter | None = None,
@@ -248,6 +255,7 @@ class _Collection(_Named[T]):
                 name.check(stored.body)
 
     @_call
+    @_exact_times
     async def update(
         self, id: Id, change: Callable[[T], T | Awaitable[T]], *, expires_in: Expiry = "keep",
         renew: bool | None = None, timestamps: Timestamps = None, where: Filter | None = None,
@@ -271,6 +279,7 @@ class _Collection(_Named[T]):
         return await self._write_if_unchanged(id, where, prepare, send, {}, False, change)
 
     @_call
+    @_exact_times
     async def upsert(self, key: Key, *, create: T | Mapping[str, Any] | None = None, update: Patch | None = None) -> T:
         """Patches the document that has the key with `update`, or adds one with the key and `create`. Returns the
         stored document. The key's values match as in a unique index, and two matches raise ambiguous_key. Neither
@@ -282,6 +291,7 @@ class _Collection(_Named[T]):
         return cast(T, await cast("_Client[Any, Any]", self._db)._upsert(self, key, create, update))
 
     @_call
+    @_exact_times
     async def delete(self, id: Id, *, if_revision: int | None = None, where: Filter | None = None) -> bool:
         """Returns whether the document existed."""
         with _ignoring("document_not_found"):
@@ -292,6 +302,7 @@ class _Collection(_Named[T]):
     # ---- Reading many
 
     @_loop
+    @_exact_times_in_loop
     def list(
         self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
@@ -306,6 +317,7 @@ class _Collection(_Named[T]):
         return _DistinctPages(self._db, _ranked(query, match, words, with_score)).each()
 
     @_call
+    @_exact_times
     async def page(
         self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
         offset: int | None = None, fields: Fields = None, expand: Expand | None = None, q: str | None = None,
@@ -320,6 +332,7 @@ class _Collection(_Named[T]):
         return await _DistinctPages(self._db, _ranked(query, match, words, with_score)).all()
 
     @_call
+    @_exact_times
     async def paginate(
         self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
         cursor: str | None = None, fields: Fields = None, expand: Expand | None = None, q: str | None = None,
@@ -334,6 +347,7 @@ class _Collection(_Named[T]):
         return await _paginate(self._db, _ranked(query, match, words), self._rules, cursor)
 
     @_call
+    @_exact_times
     async def first(
         self, filter: Filter, *, sort: Fields = None, collation: Collation = None, offset: int | None = None,
         fields: Fields = None, expand: Expand | None = None, q: str | None = None, search: Fields = None,
@@ -344,6 +358,7 @@ class _Collection(_Named[T]):
         return next(iter((await _Pages(self._db, _ranked(query, match, words)).all()).documents), None)
 
     @_call
+    @_exact_times
     async def count(
         self, filter: Filter | None = None, *, q: str | None = None, search: Fields = None, match: str | None = None,
         words: Words = None,
@@ -353,6 +368,7 @@ class _Collection(_Named[T]):
         return (await _Pages(self._db, _ranked(query, match, words)).all()).total
 
     @_call
+    @_exact_times
     async def groups(
         self, filter: Filter | None = None, *, by: Fields = None, sum: Fields = None, min: Fields = None,
         max: Fields = None, avg: Fields = None, sort: Fields = None, collation: Collation = None,
@@ -367,12 +383,14 @@ class _Collection(_Named[T]):
         return (await _Pages(self._db, _ranked(query, match, words)).all()).documents
 
     @_call
+    @_exact_times
     async def explain(self, /, filter: Filter | None = None, **options: object) -> Document:
         """Runs page() or groups() with these arguments, and tells how the node has found the documents. With
         count=False it runs the first page of list(), and with limit=0 it runs count()."""
         return await _explain(self._db, self, filter, options)
 
     @_loop
+    @_exact_times_in_loop
     def changes(
         self, filter: Filter | None = None, *, since: str | Literal[0] | None = None, fields: Fields = None,
         q: str | None = None, search: Fields = None,
@@ -385,6 +403,7 @@ class _Collection(_Named[T]):
         return _follow(self._db, query, "0" if since == 0 else since)
 
     @_loop
+    @_exact_times_in_loop
     def live(
         self, filter: Filter | None = None, *, fields: Fields = None, q: str | None = None, search: Fields = None,
         window: Window | None = None,
@@ -403,6 +422,7 @@ class _Collection(_Named[T]):
     # ---- Writing many
 
     @_call
+    @_exact_times_in_bulk
     async def add_all(
         self, documents: Iterable[T], *, expires_in: int | None = None,
         existing: Literal["replace", "merge"] | None = None,
@@ -421,6 +441,7 @@ class _Collection(_Named[T]):
         return await _import(self._db, self.name, self._rules, documents, options)
 
     @_call
+    @_exact_times_in_bulk
     async def patch_all(
         self, filter: Filter, changes: Patch, *, sort: Fields = None, collation: Collation = None,
         limit: int | Literal["all"] = "all", q: str | None = None, search: Fields = None, expires_in: Expiry = None,
@@ -473,6 +494,7 @@ class _Collection(_Named[T]):
         return len(changed)
 
     @_call
+    @_exact_times
     async def delete_all(
         self, filter: Filter, *, sort: Fields = None, collation: Collation = None, limit: int | Literal["all"] = "all",
         q: str | None = None, search: Fields = None, atomic: bool = True, timeout_seconds: float = 300,
@@ -505,6 +527,7 @@ class _Collection(_Named[T]):
         return patch.body
 
     @_call
+    @_exact_times_in_bulk
     async def claim(
         self, filter: Filter, changes: Patch, *, sort: Fields = None, collation: Collation = None, q: str | None = None,
         search: Fields = None, expires_in: Expiry = None, renew: bool | None = None, timestamps: Timestamps = None,
@@ -650,7 +673,7 @@ class _Collection(_Named[T]):
     @_call
     async def schema(
         self, schema: Schema, *, existing: Literal["check", "keep", "fill"] = "check", dry_run: bool = False,
-        strict: bool | None = None, table: bool | None = None, nullable: bool = False,
+        strict: bool | None = None, table: bool | None = None, formats: bool | None = None, nullable: bool = False,
         timeout_seconds: float | None = None,
     ) -> SchemaCheck:
         """Declares the JSON Schema, or pydantic model, that all later writes must fit. If existing documents violate
@@ -660,6 +683,7 @@ class _Collection(_Named[T]):
 
         A `table` is strict, and also stores defaults and timestamps. It stays one until `table` is False. With
         existing="fill", old documents get the defaults too. That has no timeout by default; else it is 300 seconds.
+        `formats` says whether a table checks UUIDs and obeys "x-digits". A new one does, and an old one keeps its rule.
 
         Live lists and workers that filter on a field wait while it is filled. Old documents get None for a new
         timestamp. Warnings go to the logger "coracle", and into the result's "warnings". A dataclass works only within
@@ -670,6 +694,7 @@ class _Collection(_Named[T]):
             "table": None if table is None else _flag("table", table),
             "existing": existing,
             "strict": None if strict is None else _flag("strict", strict),
+            "formats": None if formats is None else _flag("formats", formats),
             "dry_run": _flag("dry_run", dry_run) or None,
             "nullable": _flag("nullable", nullable) or None,
         }

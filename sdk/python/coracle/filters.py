@@ -16,6 +16,7 @@ from urllib.parse import quote
 
 from .arguments import _collection_name, _wrong
 from .errors import Document
+from .microseconds import _for_related
 from .names import _listed_paths, _require_filter_names, _require_query_names
 from .values import _encode_other, _is_uuid, _stringify, _TimeFormat
 
@@ -126,7 +127,8 @@ def _encode_relation(what: str, given: Any, kinds: Sequence[str], time_format: _
     if kind != "one":
         _require_query_names(model, _listed_paths(given["by"]))
     if "filter" in given:  # None is refused, since an unset variable must not widen a check of permissions.
-        relation["filter"] = _encode_filter(given["filter"], time_format, model).whole
+        selection = _for_related(relation[kind], lambda: _encode_filter(given["filter"], time_format, model))
+        relation["filter"] = selection.whole
     return kind, relation
 
 

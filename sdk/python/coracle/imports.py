@@ -18,6 +18,7 @@ from .fields_since import _FieldsSince
 from .filters import _encode_filter
 from .matches import _collection_path
 from .merges import _Merge
+from .microseconds import _knowing_digits
 from .model_patches import _merged_dict, _patch_between
 from .model_writes import _GivenDocument
 from .models import _is_model
@@ -55,7 +56,7 @@ async def _import(
         raise _wrong("The argument of add_all()", documents, "a list or another iterable of documents")
     job, of_sqlmodel = _Import(db, collection, rules, options), {}
     for number, each in enumerate(documents):  # Each is encoded at once, since a generator may reuse its document.
-        await job.add(each)
+        await _knowing_digits(db, functools.partial(job.add, each))
         if _is_sql_table(type(each)):
             of_sqlmodel[number] = each
     ids = await job.run()

@@ -14,6 +14,7 @@ from .filters import Filter
 from .joins import Join, _Relationships
 from .lists import _Pages
 from .matches import _PAGE_MAX, _send_reads
+from .microseconds import _exact_times, _knowing_digits
 from .queries import (
     Collation, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _encode_expand, _first_query,
     _groups_query, _joining_of, _list_query, _load, _load_row, _model_of, _Named, _Query, _ranked, _Source,
@@ -75,6 +76,7 @@ class View:
     ) -> Read[Any]:
         return self._document(collection, id, where, expand, join, into)
 
+    @_exact_times
     def _document(
         self, collection: _Source, id: Id, where: Filter | None, expand: object, join: object, into: object
     ) -> Read[Any]:
@@ -138,6 +140,7 @@ class View:
         into: type[Any] | None = None,
     ) -> Read[Page[Any]]: ...
 
+    @_exact_times
     def page(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int = 100, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
@@ -151,6 +154,7 @@ class View:
         )
         return self._one_page(_ranked(query, match, words, with_score), lambda page: page)
 
+    @_exact_times
     def count(
         self, collection: _Source, filter: Filter | None = None, *, q: str | None = None, search: Fields = None,
         match: str | None = None, words: Words = None,
@@ -158,6 +162,7 @@ class View:
         query = _count_query(self._db, collection, filter, q, search)
         return self._one_page(_ranked(query, match, words), lambda page: page.total)
 
+    @_exact_times
     def groups(
         self, collection: _Source, filter: Filter | None = None, *, by: Fields = None, sum: Fields = None,
         min: Fields = None, max: Fields = None, avg: Fields = None, sort: Fields = None, collation: Collation = None,
@@ -205,7 +210,7 @@ async def _explain(db: _Cluster, collection: _Named[Any], filter: Filter | None,
 async def _read_together(db: _Cluster, choose: Callable[[View], object]) -> Any:
     if not callable(choose):
         raise _wrong("The argument of read()", choose, "a function, such as lambda view: (view.get(...), ...)")
-    chosen = await db._runtime.resolve(choose(View(db)))
+    chosen = await _knowing_digits(db, lambda: db._runtime.resolve(choose(View(db))))
     if not isinstance(chosen, (tuple, list, Mapping)):
         raise _wrong("The result of read()'s function", chosen, "a tuple, a list or a dict of the view's reads")
     reads = list(chosen.values() if isinstance(chosen, Mapping) else chosen)

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 
 from .errors import CoracleError, Unavailable
+from .microseconds import _microsecond_paths, _TimePath
 
 if TYPE_CHECKING:
     from .cluster import _Cluster
@@ -68,6 +69,7 @@ class _SchemaKinds:
         self.serial: set[str] = set()  # The tables with serial ids.
         self.table_schemas: dict[str, object] = {}  # Those that patches have needed since the last list.
         self._needed: set[str] = set()  # The collections that transactions have asked for.
+        self._microseconds: dict[str, tuple[set[_TimePath], float]] = {}  # Each answer has the time of its expiry.
         self._is_list_hidden = False
         self._asked: set[str] = set()  # The collections that ask_if_table() has read since the last list.
         self._expires_at = -math.inf
@@ -96,6 +98,28 @@ class _SchemaKinds:
         schema = await _read_unless_hidden(db, collection, "GET", path)
         self.table_schemas[collection] = schema = schema if isinstance(schema, dict) else None
         return schema
+
+    def microseconds_of(self, collection: str) -> tuple[set[_TimePath], bool]:
+        """Returns the fields that were last known to keep microseconds, and whether that answer is current."""
+        paths, expires_at = self._microseconds.get(collection, (set(), -math.inf))
+        return paths, time.monotonic() < expires_at
+
+    async def load_microseconds(self, db: _Cluster, collection: str) -> set[_TimePath]:
+        paths, is_current = self.microseconds_of(collection)
+        if is_current:
+            return paths
+        if paths := _microsecond_paths(await self.load_table_schema(db, collection)):
+            # Outside a table with formats, the keyword is a note.
+            rows = [row for row in await _list_schemas(db, collection) or [] if row["collection"] == collection]
+            if any(not row.get("table") or row.get("formats") is False for row in rows):
+                paths = set()
+        if len(self._microseconds) >= _NEEDED_NAMES_MAX:
+            self._microseconds.clear()
+        self._microseconds[collection] = paths, time.monotonic() + _SCHEMA_LIST_SECONDS
+        return paths
+
+    def forget_microseconds(self, collection: str) -> None:
+        self._microseconds.pop(collection, None)
 
     def may_be_hidden_table(self, collection: str) -> bool:
         return self._is_list_hidden and collection not in self._asked and self.of(collection) is None

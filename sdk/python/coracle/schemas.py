@@ -15,6 +15,7 @@ from .errors import CoracleError, Document, Unavailable, Violation, _log
 from .lists import _find_current_node
 from .matches import _collection_path
 from .messages import Reply
+from .microseconds import _microsecond_paths, _require_same_digits
 from .model_schemas import _has_json_schema, _schema_of_model, _stores_other_names
 from .schema_kinds import _list_schemas
 from .sqlmodels import _refuse_keys
@@ -64,6 +65,7 @@ async def _request_schema(db: _Cluster, collection: str, method: str, query: str
     finally:
         if method != "GET":
             db._schema_kinds.expire()
+            db._schema_kinds.forget_microseconds(collection)
 
 
 async def _is_strict(db: _Cluster, collection: str) -> bool:
@@ -71,11 +73,12 @@ async def _is_strict(db: _Cluster, collection: str) -> bool:
     return any(each["collection"] == collection and each.get("strict") for each in schemas)
 
 
-async def _will_be_table(db: _Cluster, collection: str, options: Document) -> bool:
-    if options["table"] is not None or options["strict"] is False:
-        return bool(options["table"])
+async def _staying_table(db: _Cluster, collection: str, options: Document) -> Reply | None:
+    """Returns the stored table, unless there is none, or the options end it."""
+    if options["table"] is False or options["strict"] is False:
+        return None
     reply = await _request_schema(db, collection, "GET")
-    return reply is not None and "Coracle-Table" in reply.headers
+    return reply if reply is not None and "Coracle-Table" in reply.headers else None
 
 
 async def _schema_to_send(db: _Cluster, collection: str, schema: object, options: Document) -> tuple[Any, list[str]]:
@@ -85,10 +88,14 @@ async def _schema_to_send(db: _Cluster, collection: str, schema: object, options
     if not _has_json_schema(schema):
         raise _wrong("The schema", schema, "a JSON Schema as a dict, or a model of pydantic")
     _refuse_keys(schema)
-    is_table, is_strict = await _will_be_table(db, collection, options), options["strict"]
+    table = await _staying_table(db, collection, options)
+    is_table, is_strict = bool(options["table"]) or table is not None, options["strict"]
     if is_strict is None and not is_table and _stores_other_names(schema):
         is_strict = await _is_strict(db, collection)
-    return _schema_of_model(schema, is_table, bool(is_strict))
+    converted, warnings = _schema_of_model(schema, is_table, bool(is_strict))
+    if table is not None:
+        _require_same_digits(collection, table.body, converted)
+    return converted, warnings
 
 
 async def _fill_table(db: _Cluster, collection: str, query: str, body: object, seconds: float) -> Reply | None:
@@ -142,6 +149,8 @@ async def _declare_schema(
         else:
             seconds = seconds or _DECLARATION_SECONDS
             reply = await _request_schema(db, collection, "PUT", query, body=body, attempt_seconds=seconds)
+        if _microsecond_paths(body):  # A transaction's writes cannot ask.
+            await db._schema_kinds.load_microseconds(db, collection)
         check = reply.body if reply else {}
         sentences += check.get("warnings", [])
         return {**check, "warnings": sentences} if sentences else check

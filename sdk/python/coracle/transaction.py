@@ -31,6 +31,7 @@ from .joins import Join, _joined_collections, _Joining, _without_joined
 from .lists import _Pages
 from .matches import _LONG_PAGE_MAX
 from .messages import Reply
+from .microseconds import _CutTimes, _exact_times, _exact_times_in_write, _require_right_cuts, _TimeTarget
 from .model_patches import _checked_patch, _CollectionPatch, _encode_patch, _prepare_patch, _table_additions
 from .model_writes import _GivenDocument
 from .models import _Storable
@@ -129,10 +130,12 @@ class _Transaction:
         # Each is a whole document or a patch, by its index.
         self._model_writes: dict[int, tuple[_FieldRules, _GivenDocument | None]] = {}
         self._model_mutex = db._runtime.new_mutex()
+        self._cut_collections: set[str] = set()  # Their times were cut before their schemas were known.
 
     # ---- Reads
 
     @_call
+    @_exact_times
     async def get(
         self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join | None = None,
         into: type[Any] | None = None, where: Filter | None = None,
@@ -221,6 +224,7 @@ class _Transaction:
         return await _get_by_ids(self._db, collection, ids, lambda query: self._list(collection, query, part, written))
 
     @_call
+    @_exact_times
     async def first(
         self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
         offset: int | None = None, fields: Fields = None, expand: Expand | None = None, q: str | None = None,
@@ -233,6 +237,7 @@ class _Transaction:
         return next(iter(page.documents), None)
 
     @_call
+    @_exact_times
     async def list(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
@@ -268,12 +273,14 @@ class _Transaction:
             self._partial_elements.note_read(path, part["fields"], document, own.get(path))
 
     @_call
+    @_exact_times
     async def count(
         self, collection: _Source, filter: Filter | None = None, *, q: str | None = None, search: Fields = None
     ) -> int:
         return (await self._read(_count_query(self._db, collection, filter, q, search))).total
 
     @_call
+    @_exact_times
     async def groups(
         self, collection: _Source, filter: Filter | None = None, *, by: Fields = None, sum: Fields = None,
         min: Fields = None, max: Fields = None, avg: Fields = None, sort: Fields = None, collation: Collation = None,
@@ -312,6 +319,7 @@ class _Transaction:
 
     # ---- Writes
 
+    @_exact_times_in_write
     def add(self, collection: _Source, document: _Storable, *, expires_in: int | None = None) -> str | int:
         """Returns the document's id. It cannot wait for a serial id, so use insert() for those."""
         rules = _rules_of(collection)
@@ -343,8 +351,9 @@ class _Transaction:
             while waiting := self._model_writes.copy():
                 await self._writes.use_table_bodies()
                 async for step, stored in self._writes.with_stored_documents(waiting):
-                    if (body := await self._checked_body(step, stored, *waiting[step.number])) is not None:
-                        self._writes.replace_body(step, body)
+                    with _TimeTarget(self._db, step.collection, self._cut_collections):
+                        if (body := await self._checked_body(step, stored, *waiting[step.number])) is not None:
+                            self._writes.replace_body(step, body)
                     del self._model_writes[step.number]
 
     async def _checked_body(
@@ -365,6 +374,7 @@ class _Transaction:
         return given.body(step.id, None if rules.is_plain else stored)
 
     @_call
+    @_exact_times_in_write
     @_required
     async def insert(self, collection: _Source, document: _Storable, *, expires_in: int | None = None) -> Any:
         """Like add(), but returns the document with its id and a table's defaults. The commit sets the timestamps
@@ -400,6 +410,7 @@ class _Transaction:
             insert.ended.set()
 
     @_call
+    @_exact_times_in_write
     @_required
     async def upsert(
         self, collection: _Source, key: Key, *, create: _Storable | None = None, update: Patch | None = None
@@ -466,6 +477,7 @@ class _Transaction:
             return await self._get_overlaid(name, id, {}, [])
         return await self._writes.preview(self._writes.step(self._targets[name][id]), found)
 
+    @_exact_times_in_write
     def put(
         self, collection: _Source, id: Id, document: _Storable, *, expires_in: Expiry = None,
         renew: bool | None = None, if_revision: int | None = None, if_missing: bool = False,
@@ -486,6 +498,7 @@ class _Transaction:
         if waits:
             self._check_later(collection, given)
 
+    @_exact_times_in_write
     def patch(
         self, collection: _Source, id: Id, changes: Patch, *, create: bool = False, expires_in: Expiry = None,
         renew: bool | None = None, if_revision: int | None = None, where: Filter | None = None,
@@ -511,6 +524,7 @@ class _Transaction:
             table_body.template = _stringify(body, self._db._time_format)
             self._writes.table_bodies[len(self._operations) - 1] = table_body
 
+    @_exact_times_in_write
     def delete(
         self, collection: _Source, id: Id, *, if_revision: int | None = None, where: Filter | None = None
     ) -> None:
@@ -518,6 +532,7 @@ class _Transaction:
         self._is_partial.pop((_collection_name(collection), _name(id)), None)  # It has no fields left to lose.
 
     @_call
+    @_exact_times_in_write
     @_required
     async def patch_all(
         self, collection: _Source, filter: Filter, changes: Patch, *, sort: Fields = None, collation: Collation = None,
@@ -543,6 +558,7 @@ class _Transaction:
         return await self._change_all(query, limit, write)
 
     @_call
+    @_exact_times_in_write
     @_required
     async def delete_all(
         self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
@@ -625,6 +641,7 @@ class _Transaction:
         """Ends the writes, if some must be combined."""
         await self._writes.use_table_bodies()
         await self._check_model_writes()
+        await _require_right_cuts(self._db, self._cut_collections)
         if self._combines and self._repeats and not self._unfinished_changes:
             self._is_combined = True
             await self._writes.combine({*self._locks, *self._claims})
@@ -762,6 +779,8 @@ async def _run_transaction(db: _Cluster, begin: Callable[[], _Transaction], func
                 await tx._commit()
                 turn.succeed(snapshot.etags, written)
                 return result
+            except _CutTimes:
+                continue
             except Exception as error:  # The function may have turned the conflict into an error of its own.
                 if not snapshot.conflict or _is_from_signal(error):
                     raise

@@ -15,6 +15,7 @@ from typing import Any, Literal, get_args
 
 from .clock import _new_id
 from .errors import Document
+from .microseconds import _target_paths
 from .models import _is_model
 from .round_trips import _checked_dump
 
@@ -75,6 +76,11 @@ _TimeFormat = Literal["javascript", "isoformat"]
 _MARK = _new_id()  # json.dumps() sees a Decimal as a string that begins with this
 
 
+def _utc_text(time: datetime, is_exact: bool) -> str:
+    unit = "microseconds" if is_exact else "milliseconds"
+    return time.astimezone(timezone.utc).isoformat(timespec=unit).replace("+00:00", "Z")
+
+
 def _encode_other(time_format: _TimeFormat, value: Any) -> object:
     if isinstance(value, Decimal) and value.is_finite():
         return f"{_MARK}{value}"
@@ -82,7 +88,7 @@ def _encode_other(time_format: _TimeFormat, value: Any) -> object:
         # Times are compared as text, so each moment must have one spelling.
         if time_format == "isoformat":
             return value.astimezone(timezone.utc).isoformat()
-        return value.astimezone(timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+        return _utc_text(value, is_exact=bool(value.microsecond % 1000 and _target_paths()))
     if isinstance(value, date):
         return value.isoformat()
     if isinstance(value, Mapping):

@@ -385,3 +385,32 @@ test("the manual's coracle.json is deployed by its command", LIMIT, async (t) =>
   const { left, created } = await new Coracle(cluster.leader.url).collection('items').add({ price: 1 });
   assert.deepEqual([left, typeof created], [0, 'string']);
 });
+
+test('a Date that a model has read keeps its microseconds, and a model must name them', LIMIT, async (t) => {
+  const db = await connect(t);
+  const exact = '2026-02-01T00:00:00.123456Z';
+  const modelWith = (meta) => z.object({ at: z.date().meta(meta), n: z.int().min(0) });
+  const events = await declare(db, 't-microseconds', modelWith({ 'x-digits': 6 }));
+  const raw = db.collection('t-microseconds');
+  await raw.put('a', { at: exact, n: 0 });
+  const { at } = await events.get('a');
+  const writes = [
+    async () => events.put('a', await events.get('a')),
+    () => events.update('a', (old) => ({ ...old, n: 1 })),
+    () => events.patch('a', { at }),
+    () => events.addAll([{ id: 'a', at, n: 2 }], { existing: 'replace' }),
+    () => db.transaction(async (tx) => tx.put(events, 'a', await tx.get(events, 'a'))),
+  ];
+  for (const write of writes) {
+    await write();
+    assert.equal((await raw.get('a')).at, exact);
+  }
+  assert.deepEqual([await events.count({ at }), await events.count({ at: { gt: at } })], [1, 0]);
+  at.setUTCFullYear(2027);
+  await events.put('b', { at, n: 0 });
+  assert.equal((await raw.get('b')).at, '2027-02-01T00:00:00.123000Z');
+
+  await assert.rejects(events.schema(modelWith({}), { table: true, existing: 'fill' }), /keeps microseconds in "at"/);
+  await events.schema(modelWith({ 'x-digits': 6 }), { formats: false, existing: 'fill' });
+  assert.equal((await raw.get('a')).at, '2026-02-01T00:00:00.123Z');
+});
