@@ -5,7 +5,7 @@ import { copyAsJson, segment } from './encode.js';
 import { hasCode, revisionOf } from './errors.js';
 import { throwAsSingleWrite } from './failures.js';
 import { idForModel, modelOf, reviveDocument } from './model.js';
-import { checkPatched } from './model_patch.js';
+import { checkPatched, withUnknownInArrays } from './model_patch.js';
 import { isOn } from './options.js';
 import { applyPatch } from './patch.js';
 import { runTransaction } from './transaction.js';
@@ -67,54 +67,39 @@ export function putChecked(db, collection, id, given, options, send) {
   return writeIfUnchanged(db, collection, id, options, write, (conditions) => send(document, conditions));
 }
 
-/** Returns the patched document, and throws unless it fits the model.
+/** Returns the patch to send for this document, and its result. Throws unless that fits the model.
  *  @param {Collection} collection @param {api.Id} id @param {any} stored or none; it is changed
  *  @param {unknown} patch */
 export function checkPatchOf(collection, id, stored, patch) {
-  const patched = applyPatch(stored ?? { id }, copyAsJson(patch));
-  checkPatched(collection, { ...patched, id: idForModel(collection, id) }, patch);
-  return patched;
+  const body = withUnknownInArrays(collection, stored, patch);
+  const patched = applyPatch(stored ?? { id }, copyAsJson(body));
+  checkPatched(collection, { ...patched, id: idForModel(collection, id) }, body);
+  return { body, patched };
 }
 
 /** @template R @param {Coracle} db @param {Collection} collection @param {api.Id} id @param {unknown} patch
- *  @param {WriteOptions} options @param {(conditions: WriteOptions) => Promise<R>} send */
+ *  @param {WriteOptions} options @param {(body: unknown, conditions: WriteOptions) => Promise<R>} send */
 export function patchChecked(db, collection, id, patch, options, send) {
   const write = async (/** @type {unknown} */ stored, /** @type {WriteOptions} */ conditions) => {
     // If the patch has no document to apply to, the node refuses it.
     const base = isOn(options.ifMissing) ? undefined : stored;
-    if (base || isOn(options.create)) checkPatchOf(collection, id, base, patch);
-    return send(conditions);
+    return send(base || isOn(options.create) ? checkPatchOf(collection, id, base, patch).body : patch, conditions);
   };
-  return writeIfUnchanged(db, collection, id, options, write, send);
+  return writeIfUnchanged(db, collection, id, options, write, (conditions) => send(patch, conditions));
 }
 
-/** A change by filter cannot depend on its documents, but a transaction can.
+/** A claim cannot depend on its document, but a transaction can.
  *  @param {Coracle} db @param {Collection} collection @param {unknown} filter @param {unknown} changes
- *  @param {api.PatchAllOptions<any> & api.Timestamps} options */
-export async function patchMatchesChecked(db, collection, filter, changes, options) {
-  const { signal, timestamps, ...others } = options;
-  delete others.timeoutSeconds; // It limits the wait for one long request, and a transaction has only short ones.
-
-  /** @type {api.Reply | undefined} */
-  let reply;
-  const patchAll = (/** @type {Transaction} */ tx) => tx.patchAll(collection, filter, changes, others);
-  const commit = (/** @type {Transaction} */ tx) => tx.commit((received) => (reply = received));
-  const count = await runTransaction(db, patchAll, { signal, timestamps }, commit).catch((error) => {
-    if (!hasCode(error, 'transaction_too_large')) return throwAsSingleWrite(error);
-    error.message =
-      "The model's rules must see each patched document, so this patchAll() is one transaction. " +
-      `${error.message} To skip the rules, use the collection without its model.`;
-    throw error;
-  });
-  return { count, results: reply?.body?.results };
-}
-
-/** @param {Coracle} db @param {Collection} collection @param {unknown} filter @param {unknown} changes
  *  @param {api.ClaimOptions<any> & api.Timestamps} options */
 export async function claimChecked(db, collection, filter, changes, options) {
-  const { count, results } = await patchMatchesChecked(db, collection, filter, changes, { ...options, limit: 1 });
+  const { signal, timestamps, ...others } = options;
+  /** @type {api.Reply | undefined} */
+  let reply;
+  const patchOne = (/** @type {Transaction} */ tx) => tx.patchAll(collection, filter, changes, { ...others, limit: 1 });
+  const commit = (/** @type {Transaction} */ tx) => tx.commit((received) => (reply = received));
+  const count = await runTransaction(db, patchOne, { signal, timestamps }, commit).catch(throwAsSingleWrite);
   if (count === 0) return undefined;
-  const { body, etag } = results?.[0] ?? {};
+  const { body, etag } = reply?.body?.results?.[0] ?? {};
   if (!body) throw unknownOutcome(`claim() has patched a document of "${collection.name}", but cannot read it back.`);
   return { document: reviveDocument(collection, body), revision: Number(etag.replace(/\D/g, '')) };
 }

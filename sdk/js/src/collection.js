@@ -11,7 +11,9 @@ import { getByIds } from './ids.js';
 import { importDocuments } from './import.js';
 import { live } from './live.js';
 import { fetchPage } from './matches.js';
-import { MODEL_KEY, fillForAdd, fillForPut, hasModelWithRules, modelOf, reviveDocument } from './model.js';
+import {
+  MODEL_KEY, checkWithCreationTime, fillForAdd, fillForPut, hasModelWithRules, modelOf, reviveDocument,
+} from './model.js';
 import { encodeModelPatch } from './model_patch.js';
 import {
   ADDING, DELETING, EXPIRY, FIELD_NAMES, FLAG, FUNCTION, NO_JOINS, PATCHING, PUTTING, SORTING, TIMESTAMPS, check,
@@ -23,8 +25,9 @@ import { declareReference, deleteReference, readReferences } from './references.
 import { documentOfReplay } from './replayed.js';
 import { declareSchema, deleteSchema, readSchema } from './schema.js';
 import { declareSearch, deleteSearch, readSearch } from './search.js';
+import { getsFittingId, reserveFittingId } from './serial.js';
 import { Turn } from './turns.js';
-import { hasUnknownFields, withUnknownFields } from './unknown.js';
+import { hasHiddenParts, withUnknownFields } from './unknown.js';
 import { upsertAlone } from './upsert.js';
 import { queryWithWhere } from './where.js';
 
@@ -115,7 +118,11 @@ export class Collection {
   /** @type {Methods['add']} */
   async add(given, options, next = undefined) {
     const checked = checkOptions(CALLS.add, unlessMapped(options, next));
-    const document = newDocumentOf(fillForAdd(this, given));
+    let document = newDocumentOf(fillForAdd(this, given));
+    if (document.id === undefined && !getsFittingId(this.#db, this)) {
+      document = copyAsJson(document); // The program may change its object once the call has begun.
+      document.id = await reserveFittingId(this.#db, this, checked.signal);
+    }
     const reply = await this.#write('POST', this.path, document, checked);
     if (reply.body) return reviveDocument(this, reply.body);
     const id = String(copyAsJson(document).id ?? reply.headers.get('Location')?.split('/').pop());
@@ -146,12 +153,13 @@ export class Collection {
   async patch(id, changes, given) {
     const options = checkOptions(CALLS.patch, given);
     const path = `${this.path}/${segment(id)}`;
-    const { patch, needsDocument } = encodeModelPatch(this, changes, isOn(options.create));
+    const { patch, needsDocument } = encodeModelPatch(this, changes, isOn(options.create) ? id : undefined);
     if (hasDottedName(changes, patch)) {
       await rejectPathsInDocument(this.#db, path + queryWithWhere(options.where), patch, options.signal);
     }
-    const send = (/** @type {WriteOptions} */ conditions) => this.#write('PATCH', path, patch, conditions);
-    const reply = await (needsDocument ? patchChecked(this.#db, this, id, patch, options, send) : send(options));
+    const send = (/** @type {unknown} */ body, /** @type {WriteOptions} */ conditions) =>
+      this.#write('PATCH', path, body, conditions);
+    const reply = await (needsDocument ? patchChecked(this.#db, this, id, patch, options, send) : send(patch, options));
     return reply.body ? reviveDocument(this, reply.body) : undefined; // A replay may lack its body.
   }
 
@@ -166,10 +174,11 @@ export class Collection {
       for (;;) {
         const reply = await this.#read(id, { signal, where });
         // The function may change its argument.
-        const original = hasUnknownFields(modelOf(this), reply.body) && copyAsJson(reply.body);
+        const original = hasHiddenParts(modelOf(this), reply.body) && copyAsJson(reply.body);
         const changed = await change(reviveDocument(this, reply.body));
         if (!changed) throw new TypeError('The function of update() must return the new document.');
         const filled = documentOf(fillForPut(this, id, changed));
+        if (!original) checkWithCreationTime(modelOf(this), reply.body, filled);
         const document = original ? withUnknownFields(modelOf(this), original, filled) : filled;
         if (await turn.giveWay([key])) continue;
         try {

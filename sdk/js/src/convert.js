@@ -24,7 +24,9 @@ const JSON_SCHEMA = localOptionsOf('jsonSchema()', { table: FLAG });
 
 /** zod's types that JSON lacks, and what to write instead. @type {Record<string, string | undefined>} */
 const REMEDIES_FOR_TYPES = {
-  transform: 'Say what it returns, as in .transform(…).pipe(z.string())',
+  transform:
+    'No write runs a transform. Use a normalization such as .toLowerCase() or .overwrite(), or say what it returns, ' +
+    'as in .transform(…).pipe(z.string())',
   custom: 'Replace z.custom() or z.instanceof(): use z.date() for a Date, describe the JSON, or use z.unknown()',
   map: 'Use z.record()',
   set: 'Use z.array()',

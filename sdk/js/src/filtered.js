@@ -1,6 +1,6 @@
 // Changes by filter, and claims.
 
-import { claimChecked, patchMatchesChecked } from './checked.js';
+import { claimChecked } from './checked.js';
 import { MINIMAL, findCurrentNode } from './cluster.js';
 import { hasDottedName, rejectPathsInMatches } from './dotted.js';
 import { sendNotingDoubt, unknownOutcome } from './doubt.js';
@@ -11,6 +11,7 @@ import { sendChange } from './matches.js';
 import { reviveDocument } from './model.js';
 import { encodeModelPatch } from './model_patch.js';
 import { COUNT, EXPIRY, FLAG, TIMEOUT, TIMESTAMPS, checkOptions, isOn, optionsOf, orNull, orWord } from './options.js';
+import { patchEach } from './rewrites.js';
 import { IN_FILTER, SELECTION, matchesOf } from './selection.js';
 import { newId, now } from './time.js';
 
@@ -38,7 +39,7 @@ export async function patchMatches(db, collection, filter, changes, given) {
   const options = checkOptions(PATCH_ALL, given);
   const matches = matchesOf('patchAll', collection, filter, options);
   const { patch, needsDocument } = encodeModelPatch(collection, changes);
-  if (needsDocument) return (await patchMatchesChecked(db, collection, filter, changes, options)).count;
+  if (needsDocument) return patchEach(db, collection, matches, patch, hasDottedName(changes, patch), options);
   if (hasDottedName(changes, patch)) {
     const { timeoutSeconds = 300, signal } = options;
     await rejectPathsInMatches(db, matches, patch, { attemptSeconds: +timeoutSeconds, signal });

@@ -6,20 +6,26 @@
 // A new id is a ULID, or a reserved number if the model or the node's refusal says that the ids are serial.
 //
 // An import cannot depend on the stored documents. If a model needs that, the line is a put() or patch() of its own.
+// A merge whose document is missing is first sent as a plain insert, with the model's defaults.
 
 import { newAttemptId } from './attempts.js';
+import { batchesOf } from './batches.js';
 import { checkPatchOf } from './checked.js';
 import { sendNotingDoubt, unknownOutcome } from './doubt.js';
-import { copyAsJson, newDocumentOf, query } from './encode.js';
+import { copyAsJson, newDocumentOf, query, segment } from './encode.js';
 import { Conflict, CoracleError, Unavailable, hasCode } from './errors.js';
 import { FieldsSince } from './fields_since.js';
 import { parse, stringify } from './json.js';
-import { fillForAdd, hasSerialModel, hasModelWithRules, modelOf } from './model.js';
-import { encodeModelPatch } from './model_patch.js';
+import {
+  fillForAdd, hasModelWithRules, hasSerialModel, idForModel, missingIdViolation, modelOf, refusesUlids,
+} from './model.js';
+import { encodeChecked, encodeModelPatch, storesNull } from './model_patch.js';
 import { COUNT, ID, check, checkOptions, describeValue, optionsOf } from './options.js';
+import { schemaKindsOf } from './schema_kinds.js';
 import { reserveIds } from './serial.js';
 import { backoffMs, newId, now, pause } from './time.js';
 import { withUnknownFields } from './unknown.js';
+import { containsDefaults, containsNull } from './zod.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -27,16 +33,17 @@ import { withUnknownFields } from './unknown.js';
 
 /** `result` is the node's last word on the line. With `isInDoubt`, an attempt may have stored it unnoticed. With
  *  `needsDocument`, the model must see the stored document first. With `lacksId`, the id is not in `text`, since a
- *  number may still replace it.
+ *  number may still replace it. A merge has `lacksDefaults` if a new document needs more than its fields, and then
+ *  `insert` if the document was missing. With `storesNull`, it has a null that only a table's import would store.
  *  @typedef {{id: api.Id, text: string, lacksId: boolean, hasNewId: boolean, isInDoubt: boolean,
- *             needsDocument: boolean, result?: any}} ImportLine */
+ *             needsDocument: boolean, lacksDefaults?: boolean, storesNull?: boolean, insert?: string,
+ *             result?: any}} ImportLine */
 
 /** All requests of one call have the same preferences. By their change id, one undo takes back all batches.
  *  @typedef {{path: string, prefer: string, fieldsSince: FieldsSince, options: api.AddAllOptions}} Import */
 
 // A batch must fit into the time of one attempt.
-const BATCH_LINES = 1000;
-const BATCH_CHARACTERS = 512 * 1024;
+const BATCH = { count: 1000, characters: 512 * 1024 };
 
 const ADD_ALL = optionsOf('addAll()', {
   expiresIn: COUNT,
@@ -53,8 +60,21 @@ function preparedDocument(collection, given, existing) {
     const replaces = existing === 'replace' && filled.id !== undefined;
     return { document: filled, needsDocument: replaces && hasModelWithRules(collection) };
   }
-  const { patch, needsDocument } = encodeModelPatch(collection, copyAsJson(document), true);
-  return { document: patch, needsDocument };
+  const changes = copyAsJson(document);
+  const { patch, needsDocument } = encodeChecked(collection, changes, check('Its id', ID, document.id));
+  const merge = { storesNull: storesNull(collection, changes), lacksDefaults: lacksDefaults(collection, patch) };
+  return { document: patch, needsDocument, merge };
+}
+
+/** @param {Collection} collection @param {object} patch a merge */
+function lacksDefaults(collection, patch) {
+  if (!containsDefaults(modelOf(collection)) && !containsNull(modelOf(collection))) return false;
+  try {
+    return stringify(fillForAdd(collection, patch)) !== stringify(patch);
+  } catch (error) {
+    if (hasCode(error, 'schema_violated')) return true; // It may be meant for a stored document.
+    throw error;
+  }
 }
 
 /** Notes a violation of the model as the line's result, and throws any other error.
@@ -75,12 +95,13 @@ function lineOf(collection, given, index, existing) {
     id: given?.id, text: '', lacksId: false, hasNewId: false, isInDoubt: false, needsDocument: false, result: undefined,
   };
   try {
-    const { document, needsDocument } = preparedDocument(collection, given, existing);
+    const { document, needsDocument, merge } = preparedDocument(collection, given, existing);
     line.lacksId = line.hasNewId = document.id === undefined;
     line.id = line.hasNewId ? newId() : check('Its id', ID, document.id);
     const isPlain = line.lacksId && document.constructor === Object;
     line.text = stringify(isPlain ? document : { ...document, id: line.lacksId ? undefined : line.id });
     line.needsDocument = needsDocument;
+    if (merge) Object.assign(line, merge);
   } catch (error) {
     noteViolation(error, line, index);
   }
@@ -91,38 +112,47 @@ function lineOf(collection, given, index, existing) {
 const textOfLine = ({ id, text, lacksId }) =>
   lacksId ? `${text.slice(0, -1)}${text === '{}' ? '' : ','}"id":${JSON.stringify(id)}}` : text;
 
+/** Returns the result of a merge, and gives the line an insert if it creates a document that needs defaults.
+ *  @param {Collection} collection @param {ImportLine} line @param {unknown} stored or none */
+function checkMerge(collection, line, stored) {
+  const { patch } = encodeModelPatch(collection, parse(line.text), line.id);
+  const { patched } = checkPatchOf(collection, line.id, stored, patch);
+  if (stored || !line.lacksDefaults) return patched;
+  line.insert = stringify(fillForAdd(collection, { ...patched, id: idForModel(collection, line.id) ?? line.id }));
+  return parse(line.insert);
+}
+
 /** Lets the model check each line against the document that it will meet, before anything is written.
  *  @param {Coracle} db @param {Collection} collection @param {ImportLine[]} lines @param {api.AddAllOptions} options */
 async function checkAgainstStored(db, collection, lines, { existing, signal }) {
-  const ids = lines.filter(({ needsDocument }) => needsDocument).map(({ id }) => id);
+  const [kinds, name] = [schemaKindsOf(db), segment(collection.name)];
+  const withNull = lines.filter((line) => line.storesNull);
+  if (withNull.length > 0) await kinds.load([name], signal);
+  const writtenSingly = new Set(kinds.of(name) === 'table' ? [] : withNull.map(({ id }) => String(id)));
+
+  const ids = lines
+    .filter((line) => line.needsDocument || line.lacksDefaults || (line.storesNull && writtenSingly.size > 0))
+    .map(({ id }) => id);
   if (ids.length === 0) return;
   const found = await db.collection(collection.name).getMany(ids, { signal });
   const documents = new Map(ids.map((id, i) => [String(id), found[i]]));
+  // A plain model has only asked whether a document is new. Otherwise all lines of an id keep their order.
+  for (const { id, needsDocument } of hasModelWithRules(collection) ? lines : []) {
+    if (needsDocument) writtenSingly.add(String(id));
+  }
 
   for (const [index, line] of lines.entries()) {
     const key = String(line.id);
     if (line.result || !documents.has(key)) continue;
     try {
       // A later line with this id meets the result.
-      const [stored, given] = [documents.get(key), parse(line.text)];
-      if (existing === 'merge') documents.set(key, checkPatchOf(collection, line.id, stored, given));
-      else documents.set(key, withUnknownFields(modelOf(collection), stored, given));
+      const stored = documents.get(key);
+      if (existing === 'merge') documents.set(key, checkMerge(collection, line, stored));
+      else documents.set(key, withUnknownFields(modelOf(collection), stored, parse(line.text)));
     } catch (error) {
       noteViolation(error, line, index);
     }
-    // A plain model has only asked whether a new document has its required fields. Other lines keep their order.
-    line.needsDocument = hasModelWithRules(collection);
-  }
-}
-
-/** @param {ImportLine[]} lines */
-function* batchesOf(lines) {
-  for (let end = 0; end < lines.length; ) {
-    const start = end;
-    for (let size = 0; end < lines.length && end - start < BATCH_LINES && size < BATCH_CHARACTERS; end++) {
-      size += lines[end].text.length;
-    }
-    yield lines.slice(start, end);
+    line.needsDocument = writtenSingly.has(key);
   }
 }
 
@@ -186,9 +216,35 @@ async function writeSingly(collection, lines, { existing, expiresIn, signal }) {
 /** @param {Coracle} db @param {Collection} collection @param {Import} target @param {ImportLine[]} batch
  *  @param {AbortSignal} [signal] */
 async function storeBatch(db, collection, target, batch, signal) {
-  await writeSingly(collection, batch.filter(({ needsDocument }) => needsDocument), target.options);
+  const inserted = await insertMissing(db, collection, target, batch, signal);
+  const others = inserted.size > 0 ? batch.filter((line) => !inserted.has(line)) : batch;
+  await writeSingly(collection, others.filter(({ needsDocument }) => needsDocument), target.options);
+  await importLines(db, collection, target, others.filter(({ needsDocument }) => !needsDocument), signal);
+}
+
+/** Sends the inserts of merges, and returns the lines that need no merge any more.
+ *  @param {Coracle} db @param {Collection} collection @param {Import} target @param {ImportLine[]} batch
+ *  @param {AbortSignal} [signal] */
+async function insertMissing(db, collection, target, batch, signal) {
+  const lines = batch.filter(({ insert }) => insert);
+  const inserts = lines.map((line) => ({ ...line, text: String(line.insert) }));
+  const path = collection.path + query({ expires_in: target.options.expiresIn });
+  try {
+    await importLines(db, collection, { ...target, path }, inserts, signal);
+  } finally {
+    for (const [i, { result, isInDoubt }] of inserts.entries()) {
+      // Another client may have created the document meanwhile.
+      Object.assign(lines[i], { isInDoubt, result: result?.code === 'document_exists' ? undefined : result });
+    }
+  }
+  return new Set(lines.filter(({ result }) => result));
+}
+
+/** @param {Coracle} db @param {Collection} collection @param {Import} target @param {ImportLine[]} all
+ *  @param {AbortSignal} [signal] */
+async function importLines(db, collection, target, all, signal) {
   let deadline;
-  for (let lines = batch.filter(({ needsDocument }) => !needsDocument), failures = 0; lines.length > 0; failures++) {
+  for (let lines = all, failures = 0; lines.length > 0; failures++) {
     await sendLines(db, target, lines, signal);
     const existing = lines.filter(({ isInDoubt, result }) => isInDoubt && result?.code === 'document_exists');
     const withoutModel = db.collection(collection.name);
@@ -248,12 +304,23 @@ function waitingChildren(lines) {
   return children;
 }
 
+/** @param {ImportLine[]} lines of which the model has refused some, before any was sent */
+function refusalOf(lines) {
+  const unfit = lines.findIndex(({ result }) => result);
+  const detail = `addAll() has stored nothing, because of the document at index ${unfit}.`;
+  return new CoracleError({ code: 'import_incomplete', detail, problem: lines[unfit].result });
+}
+
 /** @param {Coracle} db @param {Collection} collection @param {Import} target @param {ImportLine[]} lines
  *  @param {AbortSignal} [signal] */
 async function storeLines(db, collection, target, lines, signal) {
   const store = (/** @type {ImportLine[]} */ batch) => storeBatch(db, collection, target, batch, signal);
-  if (hasSerialModel(collection)) await numberLines(db, collection, lines, signal);
-  for (const batch of batchesOf(lines)) {
+  if (hasSerialModel(collection) || refusesUlids(collection)) await numberLines(db, collection, lines, signal);
+  const unnumbered = refusesUlids(collection) ? lines.filter(({ hasNewId }) => hasNewId) : [];
+  for (const line of unnumbered) line.result = missingIdViolation().problem;
+  if (unnumbered.length > 0) throw refusalOf(lines);
+
+  for (const batch of batchesOf(lines, BATCH)) {
     await store(batch);
     const refused = batch.filter(lacksSerialId);
     if (refused.length === 0) continue;
@@ -264,7 +331,7 @@ async function storeLines(db, collection, target, lines, signal) {
   for (let hasProgress = true; hasProgress; ) {
     const children = waitingChildren(lines);
     const missed = children.map(({ result }) => result.other_id);
-    for (const batch of batchesOf(children)) await store(batch);
+    for (const batch of batchesOf(children, BATCH)) await store(batch);
     hasProgress = children.some((line, i) => isStored(line) || line.result.other_id !== missed[i]);
   }
 }
@@ -291,11 +358,7 @@ export async function importDocuments(db, collection, documents, options) {
   }
   const lines = Array.from(documents, (given, index) => lineOf(collection, given, index, existing));
   await checkAgainstStored(db, collection, lines, checked);
-  const unfit = lines.findIndex(({ result }) => result);
-  if (unfit >= 0) {
-    const detail = `addAll() has stored nothing, because of the document at index ${unfit}.`;
-    throw withProgress(new CoracleError({ code: 'import_incomplete', detail, problem: lines[unfit].result }), lines);
-  }
+  if (lines.some(({ result }) => result)) throw withProgress(refusalOf(lines), lines);
 
   const prefer = `change=${newId()}, ${newAttemptId()}`;
   const path = collection.path + query({ expires_in: expiresIn, existing });

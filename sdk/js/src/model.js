@@ -2,8 +2,9 @@
 // its Dates when they are read. Each function takes a collection or a name, and changes nothing if there is no model.
 
 import { copyAsJson, documentOf, newDocumentOf, stepsOfPath } from './encode.js';
-import { containsRules, inspect, withValueAt } from './model_check.js';
+import { containsRules, fitsAsItIs, inspect, violationOf, withValueAt } from './model_check.js';
 import { FIELD_NAMES, check } from './options.js';
+import { newId } from './time.js';
 import {
   alternativesOf, containsDefaults, hasDefault, metaOf, oncePerSchema, revive, reviveAt, rulesOf, unwrapped,
   withDefaults,
@@ -75,10 +76,7 @@ export const renamedFrom = (names, field) => withOldNames('renamedFrom()', 'x-re
 export const withRemoved = (names, model) => withOldNames('withRemoved()', 'x-removed', names, model);
 
 /** @param {unknown} collection */
-export function hasSerialModel(collection) {
-  const model = modelOf(collection);
-  return Boolean(model && metaOf(unwrapped(model)._zod.def.shape?.id, 'x-serial'));
-}
+export const hasSerialModel = (collection) => Boolean(modelOf(collection)) && newIdsOf(modelOf(collection)).areSerial;
 
 // ---- Writing
 
@@ -106,9 +104,49 @@ export function fillForAdd(collection, given) {
   return normalized(model, containsDefaults(model) ? withDefaults(model, { ...document }) : document, []);
 }
 
+/** Returns the id's schema in each option of the model. @param {Zod} model @returns {Zod[]} */
+const idSchemasOf = (model) => alternativesOf(model).flatMap((each) => each._zod.def.shape?.id ?? []);
+
+/** @type {(model: Zod) => (id: unknown) => boolean} */
+const idTestOf = oncePerSchema((model) => {
+  const schemas = idSchemasOf(model);
+  return (id) => schemas.length === 0 || schemas.some((schema) => fitsAsItIs(schema, id));
+});
+
+/** @type {WeakMap<Zod, {areSerial: boolean, mayBeUlids: boolean}>} */
+const newIds = new WeakMap();
+
+/** Tells which generated ids the model takes. @param {Zod} model */
+function newIdsOf(model) {
+  let known = newIds.get(model);
+  if (!known) {
+    const areSerial = Boolean(metaOf(unwrapped(model)._zod.def.shape?.id, 'x-serial'));
+    known = { areSerial, mayBeUlids: idTestOf(model)(newId()) };
+    newIds.set(model, known);
+  }
+  return known;
+}
+
+/** Tells whether a new document without an id fits the model only if the collection has serial ids.
+ *  @param {unknown} collection */
+export const refusesUlids = (collection) => Boolean(modelOf(collection)) && !newIdsOf(modelOf(collection)).mayBeUlids;
+
+export function missingIdViolation() {
+  const message =
+    'It is missing, and a generated id would not fit. Pass an id, give the field a computed default, or declare a ' +
+    'table with serial()';
+  return violationOf({ steps: ['id'], rule: 'required', message });
+}
+
+/** @template {string | number} I @param {unknown} collection @param {I} id a ULID, or a serial number */
+export function checkGeneratedId(collection, id) {
+  if (typeof id === 'string' && refusesUlids(collection)) throw missingIdViolation();
+  return id;
+}
+
 /** @type {(model: Zod) => (id: unknown) => unknown} */
 const idConverterOf = oncePerSchema((model) => {
-  const schemas = alternativesOf(model).flatMap((each) => alternativesOf(each._zod.def.shape?.id));
+  const schemas = idSchemasOf(model).flatMap(alternativesOf);
   const takesNumbers = schemas.some(({ _zod }) => ['number', 'bigint'].includes(_zod.def.type));
   return (id) => {
     if (schemas.length === 0) return undefined;
@@ -123,6 +161,20 @@ const idConverterOf = oncePerSchema((model) => {
  *  @param {unknown} collection one with a model @param {unknown} id */
 export const idForModel = (collection, id) => idConverterOf(modelOf(collection))(id);
 
+/** @param {unknown} id @param {unknown} result */
+const normalizedIdError = (id, result) =>
+  new TypeError(`The model normalizes the id "${id}" to "${result}", which is another document. Pass that id.`);
+
+/** Returns the id for the body of a patch that may create its document, if the text from the path would not fit.
+ *  Throws if no form of it fits. @param {unknown} collection one with a model @param {unknown} id */
+export function idForCreation(collection, id) {
+  const model = modelOf(collection);
+  if (idTestOf(model)(`${id}`)) return undefined;
+  const named = idForModel(collection, id);
+  if (idTestOf(model)(named)) return named;
+  throw normalizedIdError(id, normalized(idSchemasOf(model)[0], named, ['id']));
+}
+
 /** The call names the id, so the id gets no default.
  *  @param {unknown} collection @param {unknown} id @param {any} given */
 export function fillForPut(collection, id, given) {
@@ -132,11 +184,22 @@ export function fillForPut(collection, id, given) {
   const filled = withDefaults(model, { id: null, ...document });
   filled.id = named;
   const result = normalized(model, filled, []);
-  if (result !== filled && `${result.id}` !== `${named}`) {
-    throw new TypeError(`The model normalizes the id "${id}" to "${result.id}", which is another document. Pass that id.`);
-  }
-  result.id = document.id;
+  if (result !== filled && `${result.id}` !== `${named}`) throw normalizedIdError(id, result.id);
+  // Without a table, a node keeps the id's form from the body, and otherwise stores text.
+  result.id = idTestOf(model)(document.id ?? `${id}`) ? document.id : named;
   return result;
+}
+
+/** A replacement keeps the stored createdAt(). If it lacks that field, fillForPut() has checked it with today's time.
+ *  @param {Zod} model or none @param {any} stored or none @param {any} document */
+export function checkWithCreationTime(model, stored, document) {
+  if (!stored || !containsRules(model)) return;
+  const kept = alternativesOf(model)
+    .flatMap((each) => Object.entries(each._zod.def.shape ?? {}))
+    .filter(([name, schema]) => document[name] === undefined && metaOf(schema, 'x-timestamp') === 'created')
+    .map(([name]) => [name, stored[name]]);
+  if (kept.length === 0) return;
+  inspect(model, { ...document, id: document.id ?? stored.id, ...Object.fromEntries(kept) }, [], true);
 }
 
 // ---- Reading

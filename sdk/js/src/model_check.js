@@ -9,12 +9,16 @@ import { CoracleError } from './errors.js';
 import { ExactNumber, stringify } from './json.js';
 import { setField } from './patch.js';
 import { isDate } from './realms.js';
-import { branchesFor, defaultOf, fieldNames, innerOf, isTimeText, oncePerSchema, rulesOf, searchFor } from './zod.js';
+import {
+  branchesFor, defaultOf, fieldNames, hasOtherType, innerOf, isTimeText, isTimestamp, oncePerSchema, rulesOf, searchFor,
+  unwrapped,
+} from './zod.js';
 
 /** @import { Zod } from './zod.js' */
 
 /** Returns the value as refinements see it, or FAILED. @typedef {(value: any, run: Inspection) => any} Checker */
-/** @typedef {{steps: string[], value: unknown}} Normalization */
+/** With `isMissing`, the value is the null for a field that is left out.
+ *  @typedef {{steps: string[], value: unknown, isMissing?: boolean}} Normalization */
 
 const FAILED = Symbol('failed');
 const WRAPPERS = ['optional', 'nullable', 'default', 'prefault', 'catch', 'nonoptional', 'readonly', 'lazy'];
@@ -25,6 +29,12 @@ const RULES_OF_ISSUES = {
   invalid_type: 'type', invalid_value: 'enum', not_multiple_of: 'multipleOf', custom: 'refine',
 };
 
+const BEFORE_TRANSFORM =
+  'This comes before a transform, which no write runs, so the stored value must fit it too. If it is meant only for ' +
+  "the input, give the collection a model of the transform's result, and parse() the input before the write.";
+
+const asSentence = (/** @type {string} */ text) => text.replace(/[^.!?]$/, '$&.');
+
 /** The state of one check. */
 class Inspection {
   /** @type {Normalization[]} */
@@ -33,6 +43,8 @@ class Inspection {
   fault;
   /** Refinements further out will see the value, so it must have its Dates and defaults. */
   isWatched = false;
+  /** The value has passed the output of a pipe, which says what a transform returns. */
+  fitsOutput = false;
 
   /** @param {string[]} steps @param {boolean} allowsUnknown even in a strict object */
   constructor(steps, allowsUnknown) {
@@ -44,6 +56,12 @@ class Inspection {
   fail(rule, message, inner = [], cause = undefined) {
     this.fault = { steps: [...this.steps, ...inner], rule, message, cause };
     return FAILED;
+  }
+
+  /** Only a table would store null by itself in a nullable field that a write leaves out. */
+  fillNull() {
+    this.normalizations.push({ steps: [...this.steps], value: null, isMissing: true });
+    return null;
   }
 
   failMissing() {
@@ -70,7 +88,7 @@ export const describeSteps = (steps) => (steps.length > 0 ? `The field "${steps.
 /** The error is that of a node's schema, so that one handler serves both.
  *  @param {NonNullable<Inspection['fault']>} fault */
 export function violationOf({ steps, rule, message, cause }) {
-  const detail = `${describeSteps(steps)} does not fit the model. ${message.replace(/[^.!?]$/, '$&.')}`;
+  const detail = `${describeSteps(steps)} does not fit the model. ${asSentence(message)}`;
   const problem = { code: 'schema_violated', status: 422, detail, path: steps.map(pointerStep).join(''), rule };
   return new CoracleError(problem, cause ? { cause } : undefined);
 }
@@ -123,10 +141,7 @@ function withOwnRules(schema, structure) {
   const overwrites = rulesOf(schema).some(({ check }) => check === 'overwrite');
 
   return (value, run) => {
-    const { isWatched } = run;
-    run.isWatched = true;
-    const seen = structure(value, run);
-    run.isWatched = isWatched;
+    const seen = checkWatched(structure, value, run);
     if (seen === FAILED) return FAILED;
 
     // overwrite() may change an object in place.
@@ -195,11 +210,19 @@ function checkInteger(value, run) {
 function wrapperChecker(schema) {
   const { type } = schema._zod.def;
   const inner = checkerOf(innerOf(schema));
+  if (type === 'optional' && isTimestamp(schema)) {
+    // The leader will set the time, so a refinement sees the nearest one that the client has.
+    const isText = unwrapped(schema)._zod.def.type !== 'date';
+    const current = () => (isText ? new Date().toISOString() : new Date());
+    return (value, run) => (value !== undefined ? inner(value, run) : run.isWatched ? current() : value);
+  }
   if (type === 'optional') return (value, run) => (value === undefined ? value : inner(value, run));
-  // A table stores null in a nullable field that a write leaves out.
   if (type === 'nullable') {
     const isOptional = Boolean(schema._zod.optin);
-    return (value, run) => (value === null || (value === undefined && !isOptional) ? null : inner(value, run));
+    return (value, run) => {
+      if (value === undefined && !isOptional) return run.fillNull();
+      return value === null ? null : inner(value, run);
+    };
   }
   if (type === 'nonoptional') return (value, run) => (value === undefined ? run.failMissing() : inner(value, run));
   if (type === 'readonly' || type === 'lazy') return inner;
@@ -214,19 +237,51 @@ function wrapperChecker(schema) {
 
 const converts = searchFor(({ _zod: { def } }) => def.type === 'transform' || def.transform || def.coerce);
 
-/** The stored value is the pipe's output. It is also its input, unless something converts it.
+/** @param {Checker} checker @param {unknown} value @param {Inspection} run */
+function checkWatched(checker, value, run) {
+  const { isWatched } = run;
+  run.isWatched = true;
+  const seen = checker(value, run);
+  run.isWatched = isWatched;
+  return seen;
+}
+
+/** The stored value is the pipe's output. But nothing shows that it has come through parse(), so it must fit the input
+ *  too, unless the output is described and the input has no rule for such a value.
+ *  @param {Zod} schema @returns {Checker} */
+function convertingPipeChecker(schema) {
+  const { def } = schema._zod;
+  const [input, output] = [checkerOf(def.in), checkerOf(def.out)];
+  const describesOutput = unwrapped(def.out)._zod.def.type !== 'transform';
+  const hasRules = containsRules(def.in);
+
+  return (value, run) => {
+    if (value === undefined && schema._zod.optin) return undefined; // The input says whether it may be missing.
+    const fitsOutput = describesOutput || run.fitsOutput;
+    if (fitsOutput && !hasRules) return output(value, run);
+    const seen = checkWatched(output, value, run);
+    if (seen === FAILED || (fitsOutput && hasOtherType(def.in, seen))) return seen;
+
+    // A normalization of the input could undo the transform, so it is only a check here.
+    const before = Object.assign(new Inspection(run.steps, run.allowsUnknown), { fitsOutput });
+    const result = checkWatched(input, seen, before);
+    const changed = before.normalizations.find(({ isMissing }) => !isMissing);
+    if (result !== FAILED && !changed) return describesOutput ? seen : result;
+    const unnormalized = { steps: changed?.steps ?? [], rule: 'overwrite', message: 'It is not normalized' };
+    const fault = (result === FAILED && before.fault) || unnormalized;
+    const isExplained = fault.message.endsWith(BEFORE_TRANSFORM);
+    run.fault = isExplained ? fault : { ...fault, message: `${asSentence(fault.message)} ${BEFORE_TRANSFORM}` };
+    return FAILED;
+  };
+}
+
+/** If nothing converts it, the stored value is the pipe's input and its output.
  *  @param {Zod} schema @returns {Checker} */
 function pipeChecker(schema) {
+  if (converts(schema)) return convertingPipeChecker(schema);
   const [input, output] = [checkerOf(schema._zod.def.in), checkerOf(schema._zod.def.out)];
-  if (converts(schema)) {
-    // The input says whether the field may be missing.
-    return (value, run) => (value === undefined && schema._zod.optin ? undefined : output(value, run));
-  }
   return (value, run) => {
-    const { isWatched } = run;
-    run.isWatched = true;
-    const seen = input(value, run);
-    run.isWatched = isWatched;
+    const seen = checkWatched(input, value, run);
     return seen === FAILED || seen === undefined ? seen : output(seen, run);
   };
 }
@@ -273,13 +328,14 @@ function checkOtherFields({ shape, catchall }, value, seen, run) {
   return seen;
 }
 
-/** Returns whether a record takes this key as it is. @param {any} def @param {string} key */
-export function isKeyOfRecord({ keyType }, key) {
-  return [key, Number(key)].some((form) => {
-    const run = new Inspection([key], false);
-    return checkerOf(keyType)(form, run) !== FAILED && run.normalizations.length === 0;
-  });
+/** Tells whether a field's value fits, and needs no normalization. @param {Zod} schema @param {unknown} value */
+export function fitsAsItIs(schema, value) {
+  const run = new Inspection(['field'], false);
+  return checkerOf(schema)(value, run) !== FAILED && run.normalizations.length === 0;
 }
+
+/** @param {any} def @param {string} key */
+export const isKeyOfRecord = ({ keyType }, key) => fitsAsItIs(keyType, key) || fitsAsItIs(keyType, Number(key));
 
 /** @param {any} def @returns {Checker} */
 function recordChecker(def) {
@@ -380,7 +436,7 @@ function structureChecker(schema) {
   const bare = SCALARS[def.type] ? undefined : new schema._zod.constr({ ...def, checks: [] });
   return SCALARS[def.type] ?? ((value, run) => {
     if (values?.has(value)) return value;
-    if (value === undefined) return values?.has(null) ? null : run.failMissing();
+    if (value === undefined) return values?.has(null) ? run.fillNull() : run.failMissing();
     return parseWithZod(bare, storedForm(value), run);
   });
 }

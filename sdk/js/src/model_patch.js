@@ -3,16 +3,22 @@
 // Most patches can be checked by themselves, since they set whole values. The others need the stored document: a
 // refinement may compare a patched field with another, and only the stored number tells where an increment ends.
 
-import { ELEMENTS, copyAsJson, encodePatch, isPosition, operationsOfMerge, stepsOfPath } from './encode.js';
+import {
+  ELEMENTS, JsonPatch, copyAsJson, encodePatch, isPosition, operationsOfMerge, pointerStep, setTo, stepsOfPath,
+} from './encode.js';
 import { hasCode } from './errors.js';
 import { Change } from './json.js';
-import { modelOf, normalized } from './model.js';
+import { idForCreation, modelOf, normalized } from './model.js';
 import {
   containsRules, describeSteps, hasOwnRules, inspect, isKeyOfRecord, mayBeMissing, violationOf, withValueAt,
 } from './model_check.js';
+import { isPlainObject } from './options.js';
+import { childOf } from './patch.js';
 import { isDate } from './realms.js';
+import { keepUnknownAt } from './unknown.js';
 import {
-  alternativesOf, childSchema, fieldNames, layersOf, namesNull, oncePerSchema, rulesOf, unwrapped,
+  alternativesOf, childSchema, containsNull, fieldNames, hasDefault, layersOf, namesNull, oncePerSchema, rulesOf,
+  searchFor, unwrapped,
 } from './zod.js';
 
 /** @import * as api from '../coracle.js' */
@@ -40,27 +46,93 @@ function editsOf(patch) {
 /** A pipe whose input is stored too has rules on both sides. @param {Zod} schema */
 const hasRulesInLayers = (schema) => layersOf(schema).some((layer) => hasOwnRules(layer) || layer._zod.def.in);
 
+/** @param {Zod} schema */
+const isSafeInteger = (schema) => rulesOf(unwrapped(schema)).some(({ format }) => format === 'safeint');
+
+/** Lets the node refuse a sum that z.int() would not take. @param {any} operation an increment, which is changed */
+function keepSafe(operation) {
+  const { value, min, max } = operation;
+  if (value > 0 && !(max <= Number.MAX_SAFE_INTEGER)) operation.max = Number.MAX_SAFE_INTEGER;
+  if (value < 0 && !(min >= Number.MIN_SAFE_INTEGER)) operation.min = Number.MIN_SAFE_INTEGER;
+}
+
+/** @param {Zod} schema of a number or a bigint @param {any} operation @returns {boolean} whether that was enough */
+function checkIncrement(schema, operation) {
+  const needsIntegers = unwrapped(schema)._zod.def.type === 'bigint' || isSafeInteger(schema);
+  const hasFraction = [operation.value, operation.from ?? 0].some((amount) => !Number.isInteger(Number(amount)));
+  if (hasRulesInLayers(schema) || (needsIntegers && hasFraction)) return false;
+  if (isSafeInteger(schema)) keepSafe(operation);
+  return true;
+}
+
+/** Returns the schemas of a field, in any option of the model's unions. @param {Zod} model @param {string[]} steps */
+function schemasAt(model, steps) {
+  const childrenOf = (/** @type {Zod[]} */ schemas, /** @type {string} */ step) =>
+    schemas.flatMap(alternativesOf).flatMap((each) => childSchema(each._zod.def, step) ?? []);
+  return steps.reduce(childrenOf, [model]);
+}
+
+/** Tells whether a missing field would mean something else than null: it would not fit, or get its default.
+ *  @param {Zod} schema of a field */
+const needsStoredNull = (schema) => namesNull(schema) && (!schema._zod.optout || hasDefault(schema));
+
+/** In a merge, null removes a field, except in a table's nullable ones. Returns the changes, or a copy that stores null
+ *  in such fields of any collection. @param {Zod[]} schemas that may describe the value @param {any} changes
+ *  @returns {any} */
+function withStoredNulls(schemas, changes) {
+  if (!isPlainObject(changes)) return changes;
+  const names = Object.keys(changes).filter((name) => changes[name] === null || isPlainObject(changes[name]));
+  if (names.length === 0) return changes;
+
+  // A patch that chooses another option of a union removes the fields of the old one.
+  const isRuledOut = (/** @type {any} */ { shape = {} }) =>
+    Object.keys(shape).some((name) => changes[name] && shape[name]._zod.values?.has(changes[name]) === false);
+  const all = schemas.flatMap(alternativesOf).map((each) => each._zod.def);
+  const defs = all.length > 1 ? all.filter((def) => !isRuledOut(def)) : all;
+
+  let result = changes;
+  for (const name of names) {
+    const value = changes[name];
+    const holders = value === null ? defs.filter((def) => fieldNames(def).includes(name)) : defs;
+    const children = holders.flatMap((def) => childSchema(def, name) ?? []);
+    const inner = value === null && children.some(needsStoredNull) ? setTo(null) : withStoredNulls(children, value);
+    if (inner !== value) result = { ...result, [name]: inner };
+  }
+  return result;
+}
+
+/** @param {unknown} collection @param {any} changes */
+function changesForModel(collection, changes) {
+  const model = modelOf(collection);
+  if (!containsNull(model) || changes instanceof JsonPatch) return changes;
+  const json = typeof changes?.toJSON === 'function' ? changes.toJSON('') : changes;
+  const isInstance = Object.prototype.toString.call(json) === '[object Object]' && !isPlainObject(json);
+  const fields = isInstance && !(json instanceof Change) ? { ...json } : json;
+  const result = withStoredNulls([model], fields);
+  return result === fields ? changes : result;
+}
+
+/** Tells whether a merge has a null that is to be stored. @param {unknown} collection @param {unknown} changes */
+export const storesNull = (collection, changes) => changesForModel(collection, changes) !== changes;
+
 /** Checks an operation on the field that the schema describes, and normalizes its value.
  *  @param {Zod} schema @param {Edit} edit @param {boolean} isElement @returns {boolean} whether that was enough */
 function checkEdit(schema, { operation, steps }, isElement) {
   const { op } = operation;
-  const inner = unwrapped(schema);
-  const { type, element } = inner._zod.def;
+  const { type, element } = unwrapped(schema)._zod.def;
   if (op === 'add' || op === 'replace') {
     operation.value = normalized(schema, operation.value, steps);
     return true;
   }
   if (op === 'remove') {
-    if (!isElement) inspect(schema, undefined, steps);
+    // As in a table, a nullable field without a default becomes null.
+    const [filled] = isElement ? [] : inspect(schema, undefined, steps);
+    if (filled?.isMissing) Object.assign(operation, { op: 'replace', value: null });
     return true;
   }
 
   if (UNCHECKED_TYPES.includes(type)) return !hasRulesInLayers(schema);
-  if (op === 'increment' && (type === 'number' || type === 'bigint')) {
-    const needsIntegers = type === 'bigint' || rulesOf(inner).some(({ format }) => format === 'safeint');
-    const hasFraction = [operation.value, operation.from ?? 0].some((amount) => !Number.isInteger(Number(amount)));
-    return !hasRulesInLayers(schema) && !(needsIntegers && hasFraction);
-  }
+  if (op === 'increment' && (type === 'number' || type === 'bigint')) return checkIncrement(schema, operation);
   if ((op === 'include' || op === 'exclude') && element) {
     // An element that does not fit may be stored all the same, and must be removable.
     const path = [...steps, '*'];
@@ -120,14 +192,16 @@ function checkEdits(schema, edits, steps, { mayBeNew, isElement = false }) {
 }
 
 /** Returns a test for the usual patch, which sets or increments top-level fields that have no rules. It checks their
- *  types, and needs no copy of the patch. @type {(model: Zod) => (changes: any) => boolean} */
+ *  types, bounds the increments in `encoded`, and needs no copy of the patch.
+ *  @type {(model: Zod) => (changes: any, encoded: any) => boolean} */
 const simplePatchTestOf = oncePerSchema((model) => {
   const { def } = model._zod;
   const fields = def.type === 'object' && !hasOwnRules(model) ? Object.entries(def.shape) : [];
   const simple = new Map(fields.filter(([name, schema]) => name !== 'id' && !containsRules(schema)));
   const counters = new Set([...simple.keys()].filter((name) => unwrapped(simple.get(name))._zod.def.type === 'number'));
+  const integers = new Set([...counters].filter((name) => isSafeInteger(simple.get(name))).map(pointerStep));
 
-  return (changes) => {
+  return (changes, encoded) => {
     if (changes.constructor !== Object) return false;
     for (const name in changes) {
       const value = changes[name];
@@ -139,17 +213,29 @@ const simplePatchTestOf = oncePerSchema((model) => {
         inspect(simple.get(name), value, [name]);
       }
     }
+    if (!Array.isArray(encoded)) return true;
+    for (const operation of encoded) {
+      if (operation.op === 'increment' && integers.has(operation.path)) keepSafe(operation);
+    }
     return true;
   };
 });
 
 /** Like encodePatch(), with the model's normalizations. It throws if a value does not fit. With `needsDocument`, the
- *  caller must also pass the patched document to checkPatched().
- *  @param {unknown} collection @param {unknown} changes @returns {{patch: any, needsDocument: boolean}} */
-export function encodeModelPatch(collection, changes, mayCreate = false) {
-  const model = modelOf(collection);
-  const encoded = encodePatch(changes);
-  if (!model || (!mayCreate && simplePatchTestOf(model)(changes))) return { patch: encoded, needsDocument: false };
+ *  caller must also use withUnknownInArrays(), and pass the patched document to checkPatched().
+ *  @param {unknown} collection @param {unknown} changes @param {unknown} [newId] of a document that it may create
+ *  @returns {{patch: any, needsDocument: boolean}} */
+export function encodeModelPatch(collection, changes, newId = undefined) {
+  if (!modelOf(collection)) return { patch: encodePatch(changes), needsDocument: false };
+  return encodeChecked(collection, changesForModel(collection, changes), newId);
+}
+
+/** Like encodeModelPatch(), but each null stays as it is, as the line of an import needs it.
+ *  @param {unknown} collection one with a model @param {unknown} changes @param {unknown} newId
+ *  @returns {{patch: any, needsDocument: boolean}} */
+export function encodeChecked(collection, changes, newId) {
+  const [model, encoded, mayCreate] = [modelOf(collection), encodePatch(changes), newId !== undefined];
+  if (!mayCreate && simplePatchTestOf(model)(changes, encoded)) return { patch: encoded, needsDocument: false };
 
   const patch = copyAsJson(encoded);
   const edits = editsOf(patch);
@@ -162,15 +248,48 @@ export function encodeModelPatch(collection, changes, mayCreate = false) {
       if (operation.value !== given[i]) withValueAt(patch, steps, operation.value);
     }
   }
+  const id = mayCreate ? idForCreation(collection, newId) : undefined;
+  if (id !== undefined && Array.isArray(patch)) patch.unshift({ op: 'add', path: '/id', value: id });
+  else if (id !== undefined && `${patch.id ?? id}` === `${id}`) patch.id = id;
+
   // A move also removes its source, which may be a required field.
-  return { patch, needsDocument: !isChecked || edits.some(({ operation }) => operation.op === 'move') };
+  const needsStored = (/** @type {Edit} */ edit) => edit.operation.op === 'move' || mayLoseFields(model, edit);
+  return { patch, needsDocument: !isChecked || edits.some(needsStored) };
+}
+
+const containsObjects = searchFor(({ _zod: { def } }) => def.type === 'object');
+
+/** Tells whether an edit replaces an array whose elements may have unknown fields. Like its put(), a plain model's
+ *  patch replaces them. @param {Zod} model @param {Edit} edit */
+function mayLoseFields(model, { operation, steps }) {
+  const { op, path, value, merge } = /** @type {any} */ (operation);
+  if (!Array.isArray(value) || value.length === 0 || !containsRules(model)) return false;
+  const replaces = op === 'replace' || (op === 'add' && (merge !== undefined || !/\/(\d+|-)$/.test(path)));
+  return replaces && schemasAt(model, steps).some(containsObjects);
+}
+
+/** @param {unknown} collection @param {unknown} patch as it is sent */
+export const replacesObjectsInArray = (collection, patch) =>
+  editsOf(patch).some((edit) => mayLoseFields(modelOf(collection), edit));
+
+/** Returns the patch, or a copy whose arrays have the unknown fields of the stored elements. Throws if it cannot tell
+ *  where one belongs. @param {unknown} collection @param {unknown} stored or none @param {any} patch as it is sent */
+export function withUnknownInArrays(collection, stored, patch) {
+  if (!stored || !replacesObjectsInArray(collection, patch)) return patch;
+  const [model, whole] = [modelOf(collection), copyAsJson(patch)];
+  for (const { operation, steps } of editsOf(whole).filter((edit) => mayLoseFields(model, edit))) {
+    keepUnknownAt(model, steps, steps.reduce(childOf, stored), operation.value);
+    if (!Array.isArray(whole)) withValueAt(whole, steps, operation.value);
+  }
+  return whole;
 }
 
 /** Throws unless a patched document fits the model. Fields that the patch leaves alone need not be normalized.
  *  @param {unknown} collection @param {unknown} document @param {unknown} patch as it is sent */
 export function checkPatched(collection, document, patch) {
   const edits = editsOf(patch);
-  for (const { steps } of inspect(modelOf(collection), document, [], true)) {
+  for (const { steps, isMissing } of inspect(modelOf(collection), document, [], true)) {
+    if (isMissing) continue; // A patch fills no field.
     if (!edits.some((edit) => edit.steps.every((step, i) => i >= steps.length || step === steps[i]))) continue;
     throw new TypeError(
       `${describeSteps(steps)} would lack a normalization of the model, which this patch cannot apply. ` +
@@ -192,9 +311,7 @@ function normalizedIfValid(schema, value, steps) {
 /** Returns a field's value as the model would store it. A value that does not fit stays as it is.
  *  @param {unknown} collection @param {string[]} steps @param {unknown} value */
 export function normalizedAt(collection, steps, value) {
-  const childrenOf = (/** @type {Zod[]} */ schemas, /** @type {string} */ step) =>
-    schemas.flatMap(alternativesOf).flatMap((each) => childSchema(each._zod.def, step) ?? []);
   const model = modelOf(collection);
-  const [schema] = containsRules(model) ? steps.reduce(childrenOf, [model]) : [];
+  const [schema] = containsRules(model) ? schemasAt(model, steps) : [];
   return schema ? normalizedIfValid(schema, value, steps) : value;
 }

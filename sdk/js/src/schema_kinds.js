@@ -105,6 +105,12 @@ export class SchemaKinds {
     for (const name of names) this.#kinds.set(segment(name), 'table');
   }
 
+  /** @param {string} name of a collection that has given serial ids */
+  noteSerialIds(name) {
+    this.noteTables([name]);
+    this.#isSerial.set(segment(name), true);
+  }
+
   /** @param {string} needed a collection @param {AbortSignal} [signal] */
   async #fetch(needed, signal) {
     const schemas = await listSchemas(this.#db, needed, signal);

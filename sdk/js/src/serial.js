@@ -3,6 +3,7 @@
 import { query, segment } from './encode.js';
 import { Unavailable, hasCode } from './errors.js';
 import { idValue } from './ids.js';
+import { hasSerialModel, missingIdViolation, refusesUlids } from './model.js';
 import { schemaKindsOf } from './schema_kinds.js';
 import { newId } from './time.js';
 
@@ -26,7 +27,7 @@ export async function reserveIds(db, name, count, givenIds, signal) {
   const parameters = query({ count, after: greatestSerial(givenIds) || undefined });
   try {
     const { body } = await db.request('POST', `/v1/collections/${segment(name)}/ids/next${parameters}`, { signal });
-    schemaKindsOf(db).noteTables([name]);
+    schemaKindsOf(db).noteSerialIds(name);
     return body.first;
   } catch (error) {
     if (hasCode(error, 'not_serial')) return undefined;
@@ -35,6 +36,19 @@ export async function reserveIds(db, name, count, givenIds, signal) {
     const detail = `No node has reserved ids for "${name}" in time, so the documents that need one were not written.`;
     throw new Unavailable({ code: 'unavailable', detail }, { cause: error });
   }
+}
+
+/** Tells whether a new document can leave its id to the node. A model may have `id: z.int()` for a table whose serial
+ *  ids were declared elsewhere. @param {Coracle} db @param {{name: string}} collection */
+export const getsFittingId = (db, collection) =>
+  !refusesUlids(collection) || hasSerialModel(collection) || schemaKindsOf(db).hasSerialIds(segment(collection.name));
+
+/** Returns a serial id for a model that takes no ULID, and throws if the collection has none.
+ *  @param {Coracle} db @param {{name: string}} collection @param {AbortSignal} [signal] */
+export async function reserveFittingId(db, { name }, signal) {
+  const id = await reserveIds(db, name, 1, [], signal);
+  if (id === undefined) throw missingIdViolation();
+  return id;
 }
 
 /** The new ids of one collection in one run of a transaction. Calls that start together share a reservation, and get

@@ -11,10 +11,10 @@ import { documentReviver, encodeJoins, relatedCollections } from './joins.js';
 import { stringify } from './json.js';
 import { relatedTo } from './matches.js';
 import {
-  MODEL, MODEL_KEY, fillForAdd, fillForPut, hasSerialModel, idForModel, jobModel, hasModelWithRules, modelOf,
-  reviveDocument,
+  MODEL, MODEL_KEY, checkGeneratedId, fillForAdd, fillForPut, hasModelWithRules, hasSerialModel, idForModel, jobModel,
+  modelOf, reviveDocument,
 } from './model.js';
-import { checkPatched, encodeModelPatch } from './model_patch.js';
+import { checkPatched, encodeModelPatch, replacesObjectsInArray, withUnknownInArrays } from './model_patch.js';
 import {
   ADDING, COUNT, DELETING, EXPIRY, FIELD_NAMES, ID, NO_JOINS, NO_MATCH, PATCHING, PUTTING, check, checkOptions,
   documentOptionsOf, innerOptionsOf, isOn, localOptionsOf, optionsOf, orNull, orWord, refuseOptions, refused,
@@ -412,7 +412,7 @@ export class Transaction {
       const remedy = 'Use await tx.insert(collection, document).';
       throw new TypeError(`tx.add() returns at once, so it cannot get a serial id of "${nameOf(collection)}". ${remedy}`);
     }
-    const id = (body.id = check('The id', ID, given ?? newId()));
+    const id = (body.id = check('The id', ID, given ?? checkGeneratedId(collection, newId())));
     this.#append('post', collection, '', body, options);
     return id;
   }
@@ -423,7 +423,8 @@ export class Transaction {
       const checked = { ...checkOptions(TX_CALLS.insert, options) };
       const filled = fillForAdd(collection, document);
       const [name, body] = [nameOf(collection), copyAsJson(documentOf(filled))];
-      body.id = check('The id', ID, body.id ?? filled.id ?? (await this.#newIdsOf(name).next()));
+      const given = body.id ?? filled.id;
+      body.id = check('The id', ID, given ?? checkGeneratedId(collection, await this.#newIdsOf(name).next()));
       this.#append('post', name, '', body, checked);
       return this.get(collection, body.id);
     };
@@ -469,7 +470,8 @@ export class Transaction {
       if (!patch) return reviveDocument(collection, stored);
       const path = `${segment(name)}/${segment(stored.id)}`;
       const wasWritten = this.#written.has(path);
-      const step = this.#appendPatch(collection, stored.id, update, { patch, needsDocument });
+      const whole = needsDocument ? withUnknownInArrays(collection, stored, patch) : patch;
+      const step = this.#appendPatch(collection, stored.id, update, { patch: whole, needsDocument });
       const patched = wasWritten
         ? this.#getOverlaid(name, path, `${stored.id}`, [])
         : this.#writes.preview(step, stored);
@@ -532,7 +534,7 @@ export class Transaction {
   /** @type {api.Transaction['patch']} */
   patch(collection, id, changes, options) {
     const { create } = checkOptions(OPERATIONS.patch, options);
-    const { patch, needsDocument } = encodeModelPatch(collection, changes, isOn(create));
+    const { patch, needsDocument } = encodeModelPatch(collection, changes, isOn(create) ? id : undefined);
     this.#appendPatch(collection, id, changes, { patch: copyAsJson(patch), needsDocument }, options);
   }
 
@@ -691,17 +693,33 @@ export class Transaction {
       const list = (/** @type {object} */ filter, /** @type {Moment} */ moment) =>
         this.#readOverlaid(listQuery('list', name, filter), moment, [name], []).then(({ documents }) => documents);
       const own = this.#unchecked.filter((each) => each.collection === collection);
-      const results = await getByIds(own.map(({ id }) => id), (filter) => list(filter, this.#now()));
+      const beforeWrites = { called: 0, length: 0, changes: [] };
+      /** A document that fails `where` counts as missing, which the commit reports. No error may tell more of it.
+       *  @param {unknown} error @param {api.Id} id @param {Write} write */
+      const throwIfMatching = async (error, id, { filter }) => {
+        if (!filter || (await list(filterOfDocument(id, filter), beforeWrites)).length > 0) throw error;
+      };
 
+      const replacing = own.filter(({ step }) => replacesObjectsInArray(collection, step.write.body));
+      const stored = await getByIds(replacing.map(({ id }) => id), (filter) => list(filter, beforeWrites));
+      for (const [i, { id, step }] of replacing.entries()) {
+        const follows = this.#repeats > 0 && this.#writes.steps.find(({ path }) => path === step.path) !== step;
+        const moment = { called: step.called, length: step.index, changes: [] };
+        const base = follows ? (await list({ id: String(id) }, moment))[0] : stored[i];
+        try {
+          step.write.body = withUnknownInArrays(collection, base, step.write.body);
+        } catch (error) {
+          await throwIfMatching(error, id, step.write);
+        }
+      }
+
+      const results = await getByIds(own.map(({ id }) => id), (filter) => list(filter, this.#now()));
       for (const [i, { id, step }] of own.entries()) {
         if (!results[i]) continue;
         try {
           checkPatched(collection, { ...results[i], id: idForModel(collection, id) }, step.write.body);
         } catch (error) {
-          // A document that fails `where` counts as missing, which the commit reports. No error may tell more of it.
-          const { filter } = step.write;
-          const beforeWrites = { called: 0, length: 0, changes: [] };
-          if (!filter || (await list(filterOfDocument(id, filter), beforeWrites)).length > 0) throw error;
+          await throwIfMatching(error, id, step.write);
         }
       }
     }

@@ -1,8 +1,9 @@
 // Keeps the stored fields that a model does not know when a write replaces their document. A newer program may have
-// added them, and the result of zod's parse() lacks them.
+// added them, and the result of zod's parse() lacks them. It also keeps the digits that a read has rounded away.
 
 import { copyAsJson } from './encode.js';
-import { stringify } from './json.js';
+import { ExactNumber, stringify } from './json.js';
+import { checkWithCreationTime } from './model.js';
 import { isPlainObject } from './options.js';
 import { childOf, setField } from './patch.js';
 import { alternativesOf, childSchema, metaOf } from './zod.js';
@@ -108,7 +109,8 @@ function keepInElements(outline, stored, given, steps) {
   if (kept >= Math.min(lost.length, changed.length)) return;
   throw new TypeError(
     `The write would lose "${[...steps, '*', lost[0]].join('.')}", which the model does not know. Copy each changed ` +
-      'element from the stored one, or use patch(). To erase the field, use the collection without its model.',
+      'element from the stored one, or patch it by its position. ' +
+      'To erase the field, use the collection without its model.',
   );
 }
 
@@ -125,14 +127,42 @@ function keepInValue(outline, stored, given, steps) {
   }
 }
 
-/** @param {Zod} model or none @param {unknown} stored */
-export const hasUnknownFields = (model, stored) => Boolean(model && findUnknown(outlineOfModel(model), stored));
+/** Gives the value at these steps the unknown fields of the stored one. Throws if it cannot tell where one belongs.
+ *  @param {Zod} model @param {string[]} steps @param {unknown} stored @param {unknown} given is changed in place */
+export function keepUnknownAt(model, steps, stored, given) {
+  keepInValue(steps.reduce(innerOutline, outlineOfModel(model)), stored, given, steps);
+}
 
-/** Returns the document with the unknown fields of the stored one. Throws if it cannot tell where one belongs.
+/** @param {any} value */
+function hasExactNumber(value) {
+  if (typeof value !== 'object') return false;
+  if (value instanceof ExactNumber) return true;
+  for (const name in value) if (hasExactNumber(value[name])) return true;
+  return false;
+}
+
+/** @param {any} stored @param {any} given is changed in place */
+function keepDigits(stored, given) {
+  for (const [name, value] of Object.entries(stored)) {
+    const own = childOf(given, name);
+    if (value instanceof ExactNumber && own === +value) setField(given, name, value);
+    else if (own && (Array.isArray(value) || isPlainObject(value))) keepDigits(value, own);
+  }
+}
+
+/** Tells whether the model hides a part of the document: an unknown field, or the last digits of a number.
+ *  @param {Zod} model or none @param {unknown} stored */
+export const hasHiddenParts = (model, stored) =>
+  Boolean(model && (findUnknown(outlineOfModel(model), stored) || hasExactNumber(stored)));
+
+/** Returns the document with the unknown fields of the stored one. Throws if it cannot tell where one belongs, or if
+ *  the document does not fit the stored time of its creation.
  *  @param {Zod} model @param {unknown} stored @param {object} document @returns {object} */
 export function withUnknownFields(model, stored, document) {
-  if (!hasUnknownFields(model, stored)) return document;
+  checkWithCreationTime(model, stored, document);
+  if (!hasHiddenParts(model, stored)) return document;
   const whole = copyAsJson(document);
+  keepDigits(stored, whole);
   keepInValue(outlineOfModel(model), stored, whole, []);
   return whole;
 }

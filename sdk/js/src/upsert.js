@@ -15,6 +15,7 @@ import { CoracleError } from './errors.js';
 import { errorOfProblem, throwAsSingleWrite } from './failures.js';
 import { fillForAdd, hasModelWithRules, reviveDocument } from './model.js';
 import { ID, checkOptions } from './options.js';
+import { getsFittingId } from './serial.js';
 import { now } from './time.js';
 import { runTransaction } from './transaction.js';
 import { UPSERT, parseUpsert } from './upsert_key.js';
@@ -88,7 +89,7 @@ async function upsertAtNode(db, collection, parsed, signal) {
   const index = `${collection.name}/${parsed.key.names}`;
   if (now() < (missingIndexes.get(db)?.get(index) ?? 0)) return undefined;
   const operation = upsertOperation(collection, parsed);
-  if (!operation) return undefined;
+  if (!operation || (operation.create.id === null && !getsFittingId(db, collection))) return undefined;
 
   /** @type {api.Reply | undefined} */
   let reply;

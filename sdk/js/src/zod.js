@@ -1,6 +1,7 @@
 // Walks a value along a schema of zod 4. The client does not import zod: it reads the definitions in `_zod`, which
 // zod offers to libraries. Nothing here validates, so a value that does not fit stays as it is; see model_check.js.
 
+import { ExactNumber } from './json.js';
 import { isPlainObject } from './options.js';
 import { isDate } from './realms.js';
 
@@ -94,6 +95,7 @@ export function searchFor(isWanted) {
 
 const searchForTypes = (/** @type {string[]} */ types) => searchFor((part) => types.includes(part._zod.def.type));
 export const containsDefaults = searchForTypes(DEFAULT_TYPES);
+export const containsNull = searchFor(({ _zod: { def, values } }) => def.type === 'nullable' || values?.has(null));
 const needsReviving = searchForTypes(['date', 'bigint', 'number']);
 
 // ---- Unions
@@ -110,6 +112,13 @@ const TYPE_TESTS = {
   array: Array.isArray,
   tuple: Array.isArray,
 };
+
+/** Tells whether the schema is about values of another type. A Date is no string here.
+ *  @param {Zod} schema @param {unknown} value */
+export const hasOtherType = (schema, value) =>
+  alternativesOf(schema).every(({ _zod: { def } }) =>
+    isDate(value) && def.type === 'string' ? true : TYPE_TESTS[def.type]?.(value) === false,
+  );
 
 /** Counts the missing and the unknown fields. A wrong type or literal gives infinity. zod's own parser would not do:
  *  a time is still text, a read may have only some fields, and a newer program may have added others.
@@ -188,9 +197,12 @@ export function withDefaults(schema, given) {
 const reviveDate = (value) => (isTimeText(value) ? new Date(value) : value);
 /** @param {any} value */
 const reviveBigint = (value) => (Number.isInteger(value) ? BigInt(value) : value);
-/** It stays a bigint if a number would be written back with other digits. @param {any} value */
-const reviveNumber = (value) =>
-  typeof value === 'bigint' && `${Number(value)}` === `${value}` ? Number(value) : value;
+/** A node adds decimals exactly, so a sum may have more digits than a number holds. That is rounded. But a large
+ *  integer stays as it is if a number would be written back with other digits. @param {any} value */
+function reviveNumber(value) {
+  if (typeof value === 'bigint') return `${Number(value)}` === `${value}` ? Number(value) : value;
+  return value instanceof ExactNumber && Math.abs(+value) <= Number.MAX_SAFE_INTEGER ? +value : value;
+}
 /** @type {Record<string, Reviver | undefined>} */
 const SCALAR_REVIVERS = { date: reviveDate, bigint: reviveBigint, number: reviveNumber };
 

@@ -5,7 +5,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';
 import * as mini from 'zod/mini';
-import { Coracle, exclude, include, increment, jsonPatch, renamedFrom, setTo } from '../../../sdk/js/coracle.js';
+import {
+  Coracle, createdAt, exclude, include, increment, jsonPatch, renamedFrom, serial, setTo,
+} from '../../../sdk/js/coracle.js';
 import { withCluster } from '../lib/cluster.js';
 
 const cluster = withCluster(['--nodes=1']);
@@ -117,13 +119,46 @@ test('a write that reads first keeps its own conditions, errors and expiry', asy
   assert.deepEqual(await ranges.get('a'), { id: 'a', low: 7, high: 8 });
 });
 
-test('a bulk update that the model must see is one transaction', async () => {
-  const [ranges, raw] = open('bulk', Range);
-  await ranges.addAll(Array.from({ length: 1001 }, (_, n) => ({ low: 0, high: n })));
-  await assert.rejects(ranges.patchAll({ low: 0 }, { low: -1 }), { code: 'transaction_too_large', message: /limit.*without its model/ });
-  await assert.rejects(ranges.patchAll({ high: { lt: 1000 } }, { low: 1 }), UNFIT);
-  assert.equal(await raw.count({ low: 0 }), 1001);
-  assert.equal(await ranges.patchAll({ high: { gt: 0 } }, { low: 1 }), 1000);
+test('a bulk update that the model must see checks all matches first, and is one change', async (t) => {
+  const [ranges, raw, db] = open('bulk', Range);
+  await ranges.addAll(Array.from({ length: 1100 }, (_, n) => ({ id: `r${n}`, low: 0, high: 1099 - n })));
+  const error = await ranges.patchAll({ low: 0 }, { low: 1 }).catch((thrown) => thrown);
+  assert.deepEqual([error.code, error.violation.id, await raw.count({ low: 0 })], ['schema_violated', 'r1099', 1100]);
+
+  const { mock } = t.mock.method(db, 'request');
+  assert.equal(await ranges.patchAll({ low: { lte: 0 } }, { low: increment(-1) }, { timeoutSeconds: 77 }), 1100);
+  const options = mock.calls.map((call) => call.arguments[2]);
+  assert.ok(options.every(({ attemptSeconds }) => attemptSeconds === 77));
+  assert.equal(new Set(options.flatMap(({ headers }) => headers?.Prefer.match(/change=\w+/) ?? [])).size, 1);
+  assert.equal(await raw.count({ low: -1 }), 1100);
+
+  assert.equal(await ranges.patchAll({ low: -1 }, { low: -2 }, { sort: 'high', limit: 2, expiresIn: 60 }), 2);
+  assert.deepEqual((await raw.list({ low: -2 }).toArray()).map(({ high }) => high).sort(), [0, 1]);
+  assert.ok((await raw.timeLeft('r1099')) <= 60);
+  assert.equal(await ranges.patchAll({ low: -1 }, { low: -2 }, { limit: 0 }), 0);
+  await assert.rejects(ranges.patchAll({}, { low: -2 }), { status: 400 });
+});
+
+/** Lets another client write just before the first request of `db` whose path matches. */
+function writeBefore(t, db, pattern, write) {
+  const request = db.request.bind(db);
+  let writing;
+  t.mock.method(db, 'request', async (method, path, options) => {
+    if (pattern.test(`${method} ${path}`)) await (writing ??= write());
+    return request(method, path, options);
+  });
+}
+
+test('a bulk update reads a changed match again, and says how far it has come', async (t) => {
+  const [ranges, , db] = open('overtaken', Range);
+  const [, other] = open('overtaken');
+  await ranges.addAll([...'abcde'].map((id) => ({ id, low: 0, high: 9 })));
+  const changes = [{ id: 'a', high: 7 }, { id: 'b', low: 1 }, { id: 'd', high: 3 }];
+  writeBefore(t, db, /transactions/, () => other.addAll(changes, { existing: 'merge' }));
+  const { code, problem, message } = await ranges.patchAll({ low: 0 }, { low: 5 }).catch((error) => error);
+  assert.deepEqual([code, problem.id, problem.changed], ['schema_violated', 'd', 2]);
+  assert.match(message, /has changed 2 of 5 documents/);
+  assert.deepEqual((await other.list().toArray()).map(({ low }) => low), [5, 1, 5, 0, 0]);
 });
 
 test('a transaction takes as many writes with a model as without', async () => {
@@ -232,4 +267,151 @@ test('a duration that is stored as text has no order', async () => {
     await assert.rejects(async () => call(), /takes" is a duration that is stored as text/, String(call));
   }
   assert.equal(await trips.count({ takes: 'P2D' }), 1);
+});
+
+test('a transform hides no rule that comes before it', async () => {
+  const lower = z.email().transform((text) => text.toLowerCase());
+  const same = (value) => value;
+  const BEFORE = { ...UNFIT, message: /before a transform.*model of the transform's result/ };
+  for (const [field, fitting, unfit] of [
+    [lower, 'a@example.org', 'a'],
+    [lower.pipe(z.string()), 'a@example.org', 'a'],
+    [lower.optional().pipe(z.string()), 'a@example.org', 'a'],
+    [z.string().trim().transform(same), 'a', ' a'],
+    [z.object({ age: z.int() }).transform(same), { age: 1 }, { age: 'abc' }],
+    [z.object({ lower }).pipe(z.object({ lower: z.string() })), { lower: 'a@example.org' }, { lower: 'a' }],
+    [z.string().min(1).transform(Number).refine((n) => n > 0).pipe(z.int()), 1, 0],
+    [z.coerce.number().min(1).pipe(z.int()), 1, 0],
+    [z.codec(z.email(), z.string(), { decode: same, encode: same }), 'a@example.org', 'a'],
+  ]) {
+    const [items] = open('transforms', z.object({ field }));
+    assert.deepEqual((await items.put('a', { field: fitting })).field, fitting);
+    await assert.rejects(items.add({ field: unfit }), BEFORE);
+    await assert.rejects(items.patch('a', { field: unfit }), BEFORE);
+    await items.delete('a');
+  }
+  await assert.rejects(open('transforms', z.object({ age: z.int().min(0) }).transform(same))[0].add({ age: 'abc' }), BEFORE);
+
+  // The rules for a text say nothing about the Date that it becomes.
+  const [days] = open('transforms', z.object({ at: z.string().length(10).transform((text) => new Date(text)).pipe(z.date()) }));
+  assert.deepEqual((await days.add({ at: day(1) })).at, day(1));
+});
+
+for (const table of [false, true]) {
+  const where = table ? 'in a table' : 'without a table';
+  async function declare(name, model) {
+    const opened = open(`${name}${table}`, model);
+    if (table) await opened[0].schema(model, { table });
+    return opened;
+  }
+
+  test(`null stays in a field that needs it, ${where}`, async () => {
+    const note = z.string().nullable();
+    const Note = z.object({ note, days: z.int().nullable().default(30), inner: z.object({ note }), other: note.optional() });
+    const [notes, raw, db] = await declare('nulls', Note);
+    const nulls = { note: null, days: null, inner: { note: null } };
+    for (const write of [
+      (patch) => notes.patch('a', patch),
+      (patch) => notes.patchAll({ id: 'a' }, patch),
+      (update) => notes.upsert({ id: 'a' }, { create: {}, update }),
+      (patch) => notes.addAll([{ id: 'a', ...patch }], { existing: 'merge' }),
+      (patch) => db.transaction((tx) => tx.patch(notes, 'a', patch)),
+    ]) {
+      await notes.put('a', { note: 'a', days: 5, inner: { note: 'b' }, other: 'c' });
+      await write({ ...nulls, other: null });
+      const expected = { id: 'a', ...nulls, ...(table && { other: null }) };
+      assert.deepEqual([await raw.get('a'), await notes.update('a', (old) => old)], [expected, expected], String(write));
+    }
+    assert.deepEqual(await notes.put('b', { inner: {} }), { id: 'b', ...nulls, days: 30 });
+    assert.equal((await notes.patch('b', jsonPatch([{ op: 'remove', path: '/note' }]))).note, null);
+  });
+
+  test(`each id has the model's form, ${where}`, async () => {
+    const [keys, raw, db] = await declare('keys', z.object({ id: z.uuid(), n: z.int() }));
+    await keys.index('n', { unique: true });
+    for (const add of [
+      () => keys.add({ n: 1 }), () => keys.addAll([{ id: crypto.randomUUID(), n: 2 }, { n: 1 }]),
+      () => keys.upsert({ n: 1 }, { create: {}, update: {} }), () => db.transaction((tx) => tx.add(keys, { n: 1 })),
+      () => db.transaction((tx) => tx.insert(keys, { n: 1 })),
+    ]) {
+      await assert.rejects(add(), /"id" does not fit.*Pass an id/, String(add));
+    }
+    await assert.rejects(keys.patch('a', { n: 1 }, { create: true }), UNFIT);
+    assert.equal(await raw.count(), 0);
+
+    const [numbers] = await declare('numbered', z.object({ id: z.int(), n: z.int() }));
+    await numbers.put(1, { n: 1 });
+    await numbers.put('2', { id: '2', n: 1 });
+    await numbers.patch(3, { n: 1 }, { create: true });
+    await numbers.patch(4, { n: increment(1) }, { create: true });
+    await numbers.addAll([{ id: '5', n: 1 }], { existing: 'merge' });
+    await db.transaction((tx) => [tx.put(numbers, 6, { n: 1 }), tx.patch(numbers, 7, { n: 1 }, { create: true })]);
+    assert.deepEqual((await numbers.list().toArray()).map(({ id }) => id), [1, 2, 3, 4, 5, 6, 7]);
+  });
+
+  test(`an increment leaves a number that zod takes, ${where}`, async () => {
+    const [sums, raw] = await declare('sums', z.object({ sum: z.number(), n: z.int(), inner: z.object({ n: z.int() }) }));
+    const { MAX_SAFE_INTEGER: most } = Number;
+    await sums.put('a', { sum: 0.1 + 0.2, n: most, inner: { n: -most } });
+    assert.equal((await sums.patch('a', { sum: increment(100.1) })).sum, 100.4);
+    await sums.update('a', (old) => old);
+    assert.equal((await raw.get('a')).sum.text, '100.40000000000000004');
+    for (const patch of [{ n: increment(1) }, { n: increment(1, { max: 2n ** 60n }) }, { inner: { n: increment(-1) } }]) {
+      await assert.rejects(sums.patch('a', patch), { code: 'increment_out_of_range' });
+    }
+    await assert.rejects(sums.patch('b', { sum: 1, n: { increment: 1 }, inner: { n: 1 } }, { create: true }), UNFIT);
+  });
+
+  test(`a merge gives defaults only to new documents, ${where}`, async (t) => {
+    const Task = z.object({ n: z.int(), key: z.uuid().default(() => crypto.randomUUID()), state: z.string().default('open') });
+    const [tasks, raw, db] = await declare('merges', Task);
+    const old = await tasks.put('old', { n: 1, state: 'done' });
+    writeBefore(t, db, /^POST .*merges/, () => open(tasks.name)[1].put('late', { ...old, id: 'late' }));
+    await tasks.addAll(['old', 'new', 'late'].map((id) => ({ id, n: 2 })).concat({ id: 'new', n: 3 }), { existing: 'merge' });
+    const [late, created, merged] = await raw.list().toArray();
+    assert.deepEqual([merged, late], [{ ...old, n: 2 }, { ...old, id: 'late', n: 2 }]);
+    assert.deepEqual(created, { id: 'new', ...Task.parse({ n: 3, key: created.key }) });
+  });
+}
+
+test('a model with a plain integer id takes the serial ids of its table', async () => {
+  const fresh = () => open('counted', z.object({ id: z.int(), n: z.int() }))[0];
+  await fresh().schema(z.object({ id: serial(z.int()), n: z.int() }), { table: true });
+  await fresh().index('n', { unique: true });
+  const ids = [(await fresh().add({ n: 1 })).id, ...(await fresh().addAll([{ n: 2 }]))];
+  ids.push((await fresh().upsert({ n: 3 }, { create: {}, update: {} })).id);
+  assert.deepEqual(ids, [1, 2, 3]);
+});
+
+test('a refinement sees a time in a timestamp that the leader will set', async () => {
+  const Task = z.object({ created: createdAt(z.date()), due: z.date() }).refine(({ created, due }) => due > created);
+  const [tasks] = open('deadlines', Task);
+  await tasks.schema(Task, { table: true });
+  assert.ok(Task.safeParse(await tasks.add({ due: new Date(9e12) })).success);
+  await assert.rejects(tasks.add({ due: new Date(0) }), UNFIT);
+
+  // A put keeps the stored time.
+  const [logs, raw] = open('logs', z.object({ created: createdAt(z.date()), seen: z.date() }).refine(({ created, seen }) => seen < created));
+  await raw.put('a', { created: new Date(2), seen: new Date(1) });
+  await assert.rejects(logs.put('a', { seen: new Date(3) }), UNFIT);
+  await assert.rejects(logs.update('a', () => ({ seen: new Date(3) })), UNFIT);
+});
+
+test('a patch that replaces an array keeps the unknown fields of its elements, or is refused', async () => {
+  const [orders, raw, db] = open('lines', z.object({ lines: z.array(z.object({ n: z.int().min(0) })) }));
+  const lines = [{ n: 1, tax: 7 }, { n: 2, tax: 19 }];
+  for (const write of [
+    (patch) => orders.patch('a', patch),
+    (patch) => orders.patchAll({ id: 'a' }, patch),
+    (patch) => orders.claim({ id: 'a' }, patch),
+    (update) => orders.upsert({ id: 'a' }, { create: {}, update }),
+    (patch) => orders.addAll([{ id: 'a', ...patch }], { existing: 'merge' }),
+    (patch) => db.transaction((tx) => tx.patch(orders, 'a', patch)),
+    (patch) => db.transaction((tx) => [tx.patch(orders, 'a', {}), tx.patch(orders, 'a', patch)], { combineWrites: true }),
+  ]) {
+    await raw.put('a', { lines });
+    await assert.rejects(write({ lines: [{ n: 1 }, { n: 3 }] }), /would lose "lines\.\*\.tax"/, String(write));
+    await write({ lines: [{ n: 2 }, { n: 1 }] });
+    assert.deepEqual((await raw.get('a')).lines, [lines[1], lines[0]], String(write));
+  }
 });

@@ -21,6 +21,8 @@ const kinds = () => [z.object({ kind: z.literal('a'), n: z.int().max(5) }), z.ob
 const PLAIN_FIELDS = [
   [z.string(), ['a', ' B ', 5]],
   [z.int(), [1, 7, 1.5]],
+  [z.int(), [Number.MAX_SAFE_INTEGER, 7, 2 ** 53]],
+  [z.string().nullable().default('none'), ['a', null, 5]],
   [z.date(), [day(1), day(9), 'soon']],
   [z.enum(['open', 'done']), ['open', 'done', 'opne']],
   [z.array(z.string()), [['a'], [], [1]]],
@@ -37,6 +39,8 @@ const FIELDS_WITH_RULES = [
   [z.date().min(day(3)), [day(3), day(9), day(1)]],
   [z.array(z.string().toUpperCase()).max(2), [['A'], ['a', 'b'], ['a', 'b', 'c']]],
   [z.number().transform((euros) => euros * 100).pipe(z.int().max(900)), [100, 900, 1000], z.int().max(900)],
+  [z.email().transform((text) => text.toLowerCase()), ['a@example.org', 'b@example.org', 'b', 5], z.email()],
+  [z.int().min(0).transform(Math.abs).pipe(z.int()), [1, 7, -1], z.int().min(0)],
   [z.union([z.literal(0), z.string().trim().max(1)]), [0, ' a ', 'ab']],
 ];
 
@@ -105,13 +109,15 @@ function drawPatch(dice, { fields }, stored = {}, allowsChanges = true) {
   const [patch, result] = [{}, { ...stored }];
   for (const [name, field] of Object.entries(fields).filter((_, i) => i === 0 || dice.chance(40))) {
     const old = stored[name];
-    if (dice.chance(10)) {
+    if (field.twin.safeParse(null).success && dice.chance(50)) {
+      patch[name] = result[name] = null;
+    } else if (dice.chance(10) && !field.twin.safeParse(null).success) {
       patch[name] = null;
       delete result[name];
     } else if (field.fields) {
       [patch[name], result[name]] = drawPatch(dice, field, old, allowsChanges);
     } else if (allowsChanges && typeof old === 'number' && dice.chance(50)) {
-      const amount = dice.one([1, 2, -6, 0.5]);
+      const amount = dice.one(old < 2 ** 52 ? [1, 2, -6, 0.5] : [1, -6]);
       [patch[name], result[name]] = [increment(amount), old + amount];
     } else if (allowsChanges && typeof old?.[0] === 'string' && Array.isArray(old)) {
       [patch[name], result[name]] = [include('z'), [...old, 'z']];
@@ -186,7 +192,8 @@ test(`random models obey each write (seed ${SEED})`, async (t) => {
         } catch (error) {
           assert.deepEqual(await raw.get(id), before, context);
           const isAmbiguous = /would lose|would lack a normalization/.test(error.message);
-          assert.ok(isAmbiguous || (error.violation && !expected.success), `${context}: ${error.stack}`);
+          const isUnfit = error.violation || /increment_out_of_range/.test(JSON.stringify(error.problem));
+          assert.ok(isAmbiguous || (isUnfit && !expected.success), `${context}: ${error.stack}`);
           counts[isAmbiguous ? 'ambiguous' : 'unfit']++;
           continue;
         }
@@ -197,11 +204,13 @@ test(`random models obey each write (seed ${SEED})`, async (t) => {
         if (returned) assert.deepEqual(returned, stored, context);
         // A patch fills no default, so only the parsed documents are equal. But parse() must change no stored value.
         const parsed = drawn.twin.parse(stored);
-        assert.deepEqual(withoutHidden(isPatch ? parsed : stored), withoutHidden({ ...expected.data, id }), context);
+        const isFilled = !isPatch || (kind === 'CREATES' && name === 'merge');
+        assert.deepEqual(withoutHidden(isFilled ? stored : parsed), withoutHidden({ ...expected.data, id }), context);
         assertContains(asJson(parsed), asJson(stored), context);
 
         const keepsHidden = kind === 'REPLACES' && (isWhole || name === 'update');
-        const hidden = keepsHidden ? hiddenValues(before, stored) : isPatch ? hiddenValues(meant, meant) : [];
+        const keepsInArrays = kind === 'PATCHES' && hasRules && isWhole;
+        const hidden = keepsHidden || keepsInArrays ? hiddenValues(before, stored) : isPatch ? hiddenValues(meant, meant) : [];
         assert.deepEqual(hidden.filter((each) => !hiddenValues(stored, stored).includes(each)), [], context);
         counts.hidden += hidden.length;
       }
