@@ -3,6 +3,7 @@
 
 import { copyAsJson, documentOf, newDocumentOf, stepsOfPath } from './encode.js';
 import { containsRules, fitsAsItIs, inspect, violationOf, withValueAt } from './model_check.js';
+import { quickTestOf } from './model_quick.js';
 import { FIELD_NAMES, check } from './options.js';
 import { newId } from './time.js';
 import {
@@ -87,6 +88,7 @@ export const hasModelWithRules = (collection) => containsRules(modelOf(collectio
 /** Returns the value, or a copy with the schema's normalizations. Throws unless it fits.
  *  @param {Zod} schema @param {unknown} value @param {string[]} steps to the value, in its document @returns {any} */
 export function normalized(schema, value, steps) {
+  if (quickTestOf(schema)(value)) return value;
   const normalizations = inspect(schema, value, steps);
   if (normalizations.length === 0) return value;
   let result = copyAsJson(value);
