@@ -102,9 +102,11 @@ def has_removed_unopened_file(node):
 
 def has_looked_again(node):
     """The disk thread regularly opens the snapshot for its size, to estimate the room for an undo. It also lists the
-    log, to notice deleted segments. If such a look fails, the next one makes up for it."""
+    log and opens its segments, to notice deleted and overwritten ones. If such a look fails, the next one makes up for
+    it."""
     trace = strace.trace_file(node).read_text(errors="replace")
-    failed = re.search(r'^(\d+ +(?:openat\(\d+, "snapshot/\w+", O_RDONLY|getdents64\()).*INJECTED', trace, re.M)
+    look = r'openat\(\d+, "snapshot/\w+", O_RDONLY|openat\(\d+, "log/0(?=\w+", O_RDONLY)|getdents64\('
+    failed = re.search(rf"^(\d+ +(?:{look})).*INJECTED", trace, re.M)
     if failed is None:
         return False
     thread_and_call, later_lines = failed[1], trace[failed.end():].splitlines()
