@@ -34,10 +34,10 @@ from .timestamps import CreatedAt as CreatedAt, DefaultNow as DefaultNow, Update
 from .transaction import AsyncTransaction, Transaction
 
 __version__ = "0.11.0"
-# json_patch, json_schema and the names of types, such as Document, are public too. They are left out here, since
-# programs have such names as well.
+# json_schema and the other names of types, such as Document, are public too. They are left out here, since programs
+# have such names as well.
 __all__ = [
     "AsyncCollection", "AsyncCoracle", "AsyncJob", "AsyncLock", "AsyncQueue", "AsyncTransaction", "Changes",
-    "Collection", "Conflict", "Coracle", "CoracleError", "Job", "Lock", "Page", "Queue", "Reply", "Transaction",
-    "Unavailable", "exclude", "include", "increment",
+    "Collection", "Conflict", "Coracle", "CoracleError", "Job", "Lock", "Page", "Queue", "Reply", "Serial",
+    "Transaction", "Unavailable", "exclude", "include", "increment", "json_patch", "set_to",
 ]

@@ -19,7 +19,9 @@ from .calls import _R, _Awaiting, _Blocking, _call, _loop
 from .clock import _backoff_seconds, _new_id
 from .cluster import _Cluster
 from .cursors import _paginate
-from .errors import CoracleError, Document, Unavailable, _ignoring, _is_final, _pass_on_warning, _unavailable
+from .errors import (
+    Conflict, CoracleError, Document, Unavailable, _ignoring, _is_final, _pass_on_warning, _unavailable,
+)
 from .field_rules import _FieldRules
 from .filters import Filter
 from .ids import _get_by_ids
@@ -80,6 +82,17 @@ class _Collection(_Named[T]):
 
     def _load(self, document: object) -> T:
         return cast(T, _load_document(self._model, document))
+
+    def _load_patched(self, document: Document) -> T:
+        """A patch that reads nothing may meet a document that was unreadable before. The model's own error would mean
+        that nothing was written."""
+        try:
+            return self._load(document)
+        except (TypeError, ValueError) as error:
+            raise ValueError(
+                f'The patch was stored, so do not repeat it. But the model cannot read "{document["id"]}". Correct '
+                f"that document with the collection without its model. The cause is: {error}"
+            ) from error
 
     # ---- One document
 
@@ -247,7 +260,7 @@ class _Collection(_Named[T]):
 
     async def _patch(self, path: str, body: object, conditions: dict[str, str]) -> T | None:
         reply = await self._db._request("PATCH", path, body, headers=conditions)
-        return self._load(reply.body) if reply.body else None  # A replay may lack its body.
+        return self._load_patched(reply.body) if reply.body else None  # A replay may lack its body.
 
     async def _check_names(self, id: Id, patch: _EncodedPatch, where: Filter | None) -> None:
         if stored := await self._get(id, where):
@@ -450,7 +463,8 @@ class _Collection(_Named[T]):
         """Returns the number of changed documents. This is no transaction. If a node fails, the call continues at
         another, but a sorted one raises change_incomplete.
 
-        If a model must check the results, the call reads all matches first, and checks them before its first write."""
+        If a model must check the results, the call reads all matches first, and checks them before its first write.
+        If it must stop later, change_incomplete has the changed `ids`, and the reason in `problem`."""
         query = _matches_to_change(self._db, self, filter, q, search, sort, collation)
         options = _write_options(expires_in, renew) | _timestamps_option(timestamps)
         most, seconds = _bulk_limit(limit), _timeout("timeout_seconds", timeout_seconds)
@@ -490,7 +504,16 @@ class _Collection(_Named[T]):
             await rewriter.send([rewriter.prepare(str(row["document"]["id"]), row, make) for row in rows], note_end)
         except CoracleError as error:
             error.problem["changed"] = len(changed)
-            raise
+            if not changed:
+                if error.code == "model_refused" and error.__cause__:
+                    raise error.__cause__ from None  # Like any error of a model, it means that nothing was written.
+                raise
+            detail = f"patch_all() has stopped after {len(changed)} of {len(rows)} documents, which stay changed."
+            if isinstance(error, Unavailable) or error.outcome_unknown:
+                error.problem["detail"] = f"{detail} {error.problem['detail']}"
+                raise
+            problem = {"code": "change_incomplete", "status": 409, "detail": detail, "changed": len(changed)}
+            raise Conflict({**problem, "ids": changed, "problem": error.problem}) from error
         return len(changed)
 
     @_call
@@ -582,7 +605,7 @@ class _Collection(_Named[T]):
             await self._db._runtime.sleep(_backoff_seconds(failures))
             failures += 1
         if reply.body["changed"]:
-            return self._load(reply.body["documents"][0]), reply.revision
+            return self._load_patched(reply.body["documents"][0]), reply.revision
         if failures:  # The cluster does not remember an empty result, so the lost attempt may still get a document.
             cause = ConnectionError("A response was lost, and nothing matches now.")
             raise _unavailable(f"PATCH {self._path}", cause, outcome_unknown=True)
@@ -745,7 +768,7 @@ class Collection(_Collection[T], _Blocking):
 
     A model is plain if it has no validators, serializers, constraints or excluded fields, and allows unknown ones. Its
     put() replaces the document in one request. Its patch is one request too if the types show that the values fit. If
-    the stored document was unreadable before, such a patch takes effect, and the call then raises the model's error.
+    the stored document was unreadable before, such a patch takes effect, and a ValueError then says so.
 
     Any other model reads the document first, and writes only if that is unchanged. Its put() keeps the stored fields
     that the model lacks or excludes. To erase those, use db[name].

@@ -289,9 +289,11 @@ class _Import:
                     self._note_stored(line)
                 elif result["code"] == "document_exists" and (id := str(line.id)) in self._dependents:
                     # Another client has created it since the read. _send() goes on with the rewrites.
-                    row = (await self._rewriter.read([id])).get(id)
-                    make = functools.partial(self._write_for, id)
-                    self._rewrites[line.number] = self._rewriter.prepare(id, row, make)
+                    rewrite = await self._rewriter.prepare_again(id, functools.partial(self._write_for, id))
+                    if isinstance(rewrite, CoracleError):
+                        self._note_failure(line, rewrite.problem)
+                    else:
+                        self._rewrites[line.number] = rewrite
                 elif self._needs_number(line, result):
                     unnumbered[line] = result
                 else:

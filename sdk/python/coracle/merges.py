@@ -11,6 +11,7 @@ from .errors import Document
 from .layouts import _ABSENT, _layout_of, _value_at
 from .models import _is_model, _key_text, _Path
 from .places import _attempt
+from .sqlmodels import _is_session_row
 from .unread import _default_of, _described_fields
 
 
@@ -74,6 +75,8 @@ def _given_fields(instance: Any) -> Container[str]:
     """Only pydantic knows which fields the program has left unset."""
     if dataclasses.is_dataclass(instance):
         return {field.name for field in dataclasses.fields(instance)}
+    if _is_session_row(instance):
+        return set(vars(instance))
     return cast(set[str], instance.model_fields_set if hasattr(instance, "model_dump") else instance.__fields_set__)
 
 

@@ -9,7 +9,8 @@ _StoredDocument make the result, and is sent on condition that the document is u
 
 1. A document in an old format gets the values that the model has converted.
 2. The program's changes are applied. All other values stay as they are stored, also those that no instance shows.
-3. The fields of the option `masked` get their stored values, and those of `derived` the validators' values.
+3. The fields of the option `masked` get their stored values, and those of `derived` the validators' values. A new value
+   must not be a mask.
 4. The model reads the result, which may raise. Missing fields get their defaults.
 5. The write is refused if a validator changes a field that neither option names.
 
@@ -36,10 +37,13 @@ from .layouts import (
     _ABSENT, _as_input, _Layout, _layout_of, _value_at, _with_missing_fields, _with_values, _without_values,
 )
 from .loading import _load_document
-from .merges import _given_fields, _Merge
+from .masks import _masked_attributes, _refuse_new_masks, _Serialized, _serialized_values
+from .merges import _given_fields, _is_unset, _Merge
 from .models import _Path
 from .names import _require_stored_names, _value_paths
-from .places import _altered_paths, _attempt, _places_of_fields
+from .patch_bases import _patched_as_read, _require_same_elements
+from .places import _altered_paths, _attempt, _places_of_fields, _with_declared_types
+from .preview import _is_equal
 from .queries import _document_path
 from .replays import _completed_document
 from .round_trips import _dump_and_misreads, _facts_of, _raise_misread
@@ -56,9 +60,11 @@ class _GivenDocument:
 
     def __init__(self, db: _Cluster, rules: _FieldRules, document: object, id: object = None) -> None:
         self._db, self._rules, self._model = db, rules, rules.model
-        self._is_instance = type(document) is self._model
+        self._document, self._is_instance = document, type(document) is self._model
         self.completed: Document = {}  # The table's defaults, if the model needs them to read the document.
         self._excluded: Document = {}  # The values that the program has given to fields which no dump has.
+        self._unset_columns: list[str] = []  # SQLModel's excluded columns, if the program has given them no value
+        self._serialized: dict[_Path, _Serialized] = {}
         if self._model is None:
             is_dict = isinstance(document, (dict, Mapping))
             self.fields = dict(cast(Document, document)) if is_dict else _dump_document(db, document, id, False)[0]
@@ -79,6 +85,14 @@ class _GivenDocument:
             given = _given_fields(document)
             names = [field.name for field in layout.own_fields if field.is_excluded and field.name in given]
             self._excluded = {name: copy.deepcopy(getattr(document, name)) for name in names}
+
+        if layout.sql_table and "unstored input" in layout.deep_traits:  # A copy from model_dump() lacks these columns.
+            self._unset_columns = [
+                field.stored for field in layout.own_fields if field.is_excluded
+                and (_is_unset(document, field.name) if self._is_instance else field.stored not in self.fields)
+            ]
+        if rules.masked and "serializer" in layout.deep_traits:
+            self._serialized = _serialized_values(rules, document, self.fields)
 
     def needs_table(self, id: object, checks_extra: bool = True) -> bool:
         """Tells whether the fields that a table adds may decide if the model can read the document. The model may
@@ -106,8 +120,9 @@ class _GivenDocument:
         layout = _layout_of(self._model)
         if self._is_instance and self._rules.is_plain and stored is None and layout.reads_own_values:
             with suppress(TypeError, ValueError):  # pydantic takes times and numbers as they are, which saves the JSON.
-                _load_document(self._model, {"id": _GENERATED_ID if id is None else _name(id), **self.fields})
-                return self.fields
+                found = _load_document(self._model, {"id": _GENERATED_ID if id is None else _name(id), **self.fields})
+                if _has_same_values(self._document, found):
+                    return self.fields
 
         fields = self.fields
         if self._rules.derived and id is None and "id" not in fields:  # A value may be derived from the id.
@@ -117,6 +132,7 @@ class _GivenDocument:
     def written_over(self, stored: _StoredDocument, fields: Document, instance: object) -> Document:
         """`instance` has the `fields`. If it is made of objects that `stored` has shown, those can be followed."""
         stored.require_excluded(self._excluded)
+        fields = stored.without_serializers(stored.with_columns(fields, self._unset_columns), self._serialized)
         try:
             document = stored.replaced(fields, instance)
         except (TypeError, ValueError):
@@ -164,7 +180,7 @@ class _StoredDocument:
         if not self._layout.sql_table:
             return _load_document(self._model, value)
 
-        # A read of SQLModel shows a value that does not fit. No write stores one, but none can change a stored id.
+        # A read of SQLModel shows an id that does not fit. No write stores one, but none can change a stored id.
         value = _as_input(self._layout, value)
         instance, unfit = _read_sql_table(self._model, value)
         return _validate_sql_table(self._model, value) if unfit and not (unfit == ["id"] and self._stored) else instance
@@ -238,6 +254,34 @@ class _StoredDocument:
                     "Change it with patch()."
                 )
 
+    def with_columns(self, fields: Document, names: list[str]) -> Document:
+        """Returns the fields with the stored values of these columns."""
+        kept = {name: self._before.dump[name] for name in names if name in self._stored and name in self._before.dump}
+        return {**fields, **kept} if kept else fields
+
+    def without_serializers(self, fields: Document, serialized: dict[_Path, _Serialized]) -> Document:
+        """A serializer may mask a value that the instance still has. Returns the fields with such values in place of
+        their masks. Any other serializer keeps its result, since it may encrypt."""
+        def read_values(document: Document) -> dict[_Path, Any]:
+            instance = _attempt(self.read, document)
+            return {} if instance is _ABSENT else _masked_attributes(self._rules, instance, self._dump(instance))
+
+        if not serialized:
+            return fields
+        # _HiddenValues takes care of a value that is unchanged, or that a validator has masked.
+        old = read_values(self._stored) if self._stored else {}
+        stored = [value for _, value in _leaves(self._stored, ())]
+        masks = [value for value in old.values() if value not in stored]
+        values = {
+            path: value for path, (written, value) in serialized.items()
+            if _value_at(fields, path) == written and value != old.get(path, _ABSENT) and value not in masks
+        }
+        as_written, as_given = read_values(fields), read_values(_with_values(fields, values))
+        return _with_values(fields, {
+            path: value for path, value in values.items()
+            if as_given.get(path, _ABSENT) == value != as_written.get(path, _ABSENT)
+        })
+
     # ---- The kinds of writes
 
     def replaced(self, fields: Document, instance: object) -> Document:
@@ -263,9 +307,13 @@ class _StoredDocument:
         """`apply` returns a patched copy of a document. Returns the document to store, or None if that is just what the
         patch makes of the stored one."""
         old, stored = self._in_current_format(), self._stored or {"id": self._id}
-        result = apply(old or stored)
+        result = _patched_as_read(self._model, old or stored, apply, is_new=not old)
+        if old and self._before.instance is not None:
+            shown = {**self._json(self._before.dump), "id": self._id}
+            _require_same_elements(self._model, old, result, shown, _attempt(apply, shown))
         document = self._checked(old, result, result, result, fills_none=False)
-        return None if document == (apply(stored) if old and old is not stored else result) else document
+        as_sent = _attempt(apply, stored)
+        return None if document == as_sent and _is_equal(document, as_sent) else document  # With ==, True equals 1.
 
     # ---- The result
 
@@ -276,17 +324,21 @@ class _StoredDocument:
         if old and (self._rules.masked or self._before.hidden):
             hidden = _HiddenValues(self._rules, old, self._before, instance, given, self._shown, self._json)
             document = hidden.restore(document)
+        if self._rules.masked and self._layout.alters_values:
+            _refuse_new_masks(self._rules, old, document, self._shown)
         if self._rules.derived:
             document = _with_derived(self._rules, document, self._read_or_explain, self._dump, self._json)
 
         found = self._read_or_explain(document)
         document = _with_computed(self._layout, document, old, found)
         compares = self._layout.alters_values or self._layout.is_ambiguous
-        if type(instance) is self._model and not compares:
+        if type(instance) is self._model and not compares and _has_same_values(instance, found):
             return document
 
         # A default that is not stored would be missing for filters, or differ from read to read.
         dump = self._dump(found)
+        if not _is_spelt_alike(document, dump):
+            document = _with_declared_types(self._model, document, old, dump)
         complete = self._with_defaults(document, dump, fills_none)
         if compares:
             shown = self._json(dump if complete == document else self._dump(self._read_or_explain(complete)))
@@ -434,6 +486,17 @@ class _StoredDocument:
             unknown = ", ".join(".".join(map(str, each)) for each in self._before.hidden[:_NAMED_FIELDS_MAX])
             message += f" If one of the fields {unknown} marks an old format, convert the document without the model."
         return ValueError(message)
+
+
+def _is_spelt_alike(document: Document, dump: Document) -> bool:
+    """A quick test that a read has converted no value."""
+    return repr([*document.values()]) == repr([*map(dump.get, document)])
+
+
+def _has_same_values(instance: object, found: object) -> bool:
+    """A quick test for an instance and its read. pydantic lets a program assign a value of any type."""
+    one, other = getattr(instance, "__dict__", {}), getattr(found, "__dict__", {})
+    return _attempt(lambda: {**one, "id": None} == {**other, "id": None}) is True
 
 
 def _is_assigned(path: _Path, old: Document, new: Document) -> bool:

@@ -57,10 +57,13 @@ def _key_text(key: Any) -> Any:
 
 def _pydantic_dumps(value: Any, round_trip: bool = True) -> tuple[Any, Any]:
     """Returns pydantic's JSON, and the same with Python's values. Without `round_trip`, they have computed fields."""
-    if not hasattr(value, "model_dump"):
-        return json.loads(value.json(by_alias=True)), value.dict(by_alias=True)
     options = {"by_alias": True, "round_trip": round_trip}
-    dumped = value.model_dump(mode="json", **options)
+    try:
+        if not hasattr(value, "model_dump"):
+            return json.loads(value.json(by_alias=True)), value.dict(by_alias=True)
+        dumped = value.model_dump(mode="json", **options)
+    except UnicodeDecodeError as error:
+        raise _binary_error(type(value)) from error
     try:
         native = value.model_dump(**options)
     except TypeError:  # A set of models would become a set of dicts.
@@ -69,6 +72,13 @@ def _pydantic_dumps(value: Any, round_trip: bool = True) -> tuple[Any, Any]:
     if _may_omit_fields(model):
         _add_omitted_fields(value, dumped, native)
     return dumped, native
+
+
+def _binary_error(model: type) -> ValueError:
+    advice = "Encode them as text, such as base64."
+    if hasattr(model, "model_dump"):
+        advice = 'Set ser_json_bytes="base64" and val_json_bytes="base64" in the model_config of their class.'
+    return ValueError(f"This {model.__name__} has bytes that are not UTF-8, so nothing was written. {advice}")
 
 
 @functools.lru_cache(maxsize=1024)

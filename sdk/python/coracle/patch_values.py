@@ -19,12 +19,14 @@ from .cluster import _Cluster
 from .decimals import _ARRAY_END, _PatchDecimal
 from .defaults import _stored_result
 from .errors import Document
-from .layouts import _ABSENT
+from .hidden import _leaves
+from .layouts import _ABSENT, _layout_of, _value_at
 from .loading import _ARRAYS
-from .models import _SCALARS, _is_model, _with_own_forms
+from .models import _SCALARS, _dump_model, _is_model, _with_own_forms
 from .names import _steps
+from .patch_bases import _default_at, _fields_with_parts
 from .patches import set_to
-from .places import _attempt, _places_of_fields, _type_reader, _TypedPlace
+from .places import _attempt, _is_converted, _places_of_fields, _type_reader, _TypedPlace
 from .values import _THROUGH_JSON, _Change, _kind_of, _stringify
 
 _ConvertValue = Callable[[_TypedPlace, Any], Any]
@@ -37,7 +39,7 @@ def _map_patch(model: Any, changes: object, written: _ConvertValue, compared: _C
         op = operation.get("op")
         convert = written if op in ("add", "replace", "include") else compared if op in ("exclude", "test") else None
         if "value" not in operation or not convert:
-            return dict(operation)
+            return _with_start(place, operation) if op == "increment" else dict(operation)
         target = place.child(_ARRAY_END) if op in ("include", "exclude") else place
         return {**operation, "value": convert(target, operation["value"])}
 
@@ -55,6 +57,13 @@ def _map_patch(model: Any, changes: object, written: _ConvertValue, compared: _C
             if isinstance(each, Mapping) else each for each in changes
         ]
     return in_merge(root, changes) if isinstance(changes, Mapping) else changes
+
+
+def _with_start(place: _TypedPlace, increment: Mapping[str, Any]) -> Document:
+    """A missing number is read as its default, so an increment starts there."""
+    default = _default_at(place)
+    is_number = type(default) in (int, float, Decimal) and Decimal(default).is_finite()
+    return {**increment, "from": default} if is_number and default and not increment.get("from") else dict(increment)
 
 
 # ---- Stored forms
@@ -135,8 +144,10 @@ def _with_nulls(model: Any, changes: Any) -> Any:
 
 
 def _fits_any_document(db: _Cluster, model: Any, changes: Any) -> bool:
-    """Tells whether a plain model can read each of its documents after the patch. It says no if in doubt."""
+    """Tells whether a plain model reads each of its documents as the patch means it. It says no if in doubt."""
     def fits(place: _TypedPlace, value: Any, is_present: bool) -> bool:
+        if place.field and _depends_on_read(place, value):
+            return False
         if _kind_of(value) == "change":
             return _operation_fits(db, place, value.operation)
         if value is None:
@@ -164,7 +175,33 @@ def _fits_any_document(db: _Cluster, model: Any, changes: Any) -> bool:
 def _value_fits(db: _Cluster, place: _TypedPlace, value: object) -> bool:
     if place.hint is Any or (place.hint is type(value) and type(value) in _SCALARS):
         return True
-    return _attempt(lambda: _type_reader(place.owner, place.hint)(_THROUGH_JSON[db._time_format](value))) is not _ABSENT
+
+    def keeps_types() -> bool:
+        given = _THROUGH_JSON[db._time_format](value)
+        read = _type_reader(place.owner, place.hint)(given)
+        if repr(read) == repr(given):  # With ==, True would equal 1.
+            return True
+        dump = _dump_model(read)
+        return not any(_is_converted(leaf, _value_at(dump, path)) for path, leaf in _leaves(given, ()))
+
+    return _attempt(keeps_types) is True
+
+
+def _depends_on_read(place: _TypedPlace, value: Any) -> bool:
+    """Tells whether the patch of a field may need its default, or the value that is stored under an alias."""
+    assert place.field
+    layout, name = _layout_of(place.owner), place.field.stored
+    has_parts = name in _fields_with_parts(place.owner)
+    if not (has_parts or layout.has_unstored_names):
+        return False
+
+    op = value.operation.get("op") if _kind_of(value) == "change" else "remove" if value is None else None
+    is_replaced = op in ("add", "replace") or not (op or isinstance(value, Mapping))
+    inputs = next(field.inputs for field in layout.named(name))
+    aliases = [path for path in inputs if path not in ((name,), (place.field.name,))]
+    if aliases and not (is_replaced and inputs[0] == (name,)):
+        return True
+    return has_parts and not is_replaced and op != "remove"
 
 
 def _operation_fits(db: _Cluster, place: _TypedPlace, operation: Document) -> bool:
@@ -178,7 +215,10 @@ def _operation_fits(db: _Cluster, place: _TypedPlace, operation: Document) -> bo
         return place.hint is Any or hint in (float, Decimal) or (hint is int and are_whole)
     if op in ("include", "exclude"):
         is_array = place.hint is Any or _ARRAYS.get(get_origin(hint) or hint) in (list, set, frozenset)
-        return is_array and (op == "exclude" or _value_fits(db, place.child(_ARRAY_END), operation.get("value")))
+        element = place.child(_ARRAY_END)
+        if op == "exclude":  # A stored object may have more or fewer fields than its instance.
+            return is_array and not any(map(_is_model, element.types()))
+        return is_array and _value_fits(db, element, operation.get("value"))
     return op == "test"
 
 

@@ -12,12 +12,14 @@ from typing import Any, NamedTuple, Optional, get_args, get_origin
 
 from .defaults import _DeclaredField
 from .errors import _is_from_signal
-from .layouts import _ABSENT, _known_hints, _Layout, _layout_of
+from .layouts import _ABSENT, _known_hints, _Layout, _layout_of, _value_at
 from .loading import _ARRAYS, _UNIONS, _load_value, _resolve
 from .models import _is_model, _key_text, _Path
 from .patches import _field_name
 from .preview import _is_equal
 from .unread import _described_fields
+
+_JSON_TYPES = {str: "string", datetime: "string", int: "number", float: "number", bool: "boolean"}
 
 
 class _TypedPlace(NamedTuple):
@@ -133,6 +135,34 @@ def _altered_paths(model: Any, stored: Any, shown: Any) -> list[_Path]:
             yield path
 
     return list(visit(_layout_of(model), stored, shown, ()))
+
+
+def _is_converted(given: object, read: object) -> bool:
+    """Tells whether a read has given a single value another type of JSON, as when it makes 5 of "5". A Decimal does not
+    count, since a table may need it as text."""
+    old, new = _JSON_TYPES.get(type(given)), _JSON_TYPES.get(type(read))
+    return bool(old and new) and old != new
+
+
+def _with_declared_types(model: Any, document: Any, old: Any, dump: Any, path: _Path = ()) -> Any:
+    """Gives each new value the type of its field, since filters would miss it otherwise. `dump` is that of a read."""
+    def child(step: Any) -> Any:
+        value, read = document[step], _value_at(dump, (step,))
+        if not (isinstance(value, (dict, list)) or _is_converted(value, read)):
+            return value
+        return _with_declared_types(model, value, _value_at(old, (step,)), read, (*path, step))
+
+    if isinstance(document, dict) and isinstance(dump, dict):
+        return {name: child(name) for name in document}
+    if isinstance(document, list) and isinstance(dump, list) and len(document) == len(dump):
+        return list(map(child, range(len(document))))
+    if not _is_converted(document, dump) or _is_equal(document, old) or path in (("id",), ("_id",)):
+        return document
+
+    # The dump may also have a value of a validator or a serializer.
+    place = _place_at(model, path)
+    read = _attempt(lambda: _type_reader(place.owner, place.only_type())(document))
+    return dump if read == dump and not _is_converted(read, dump) else document
 
 
 def _place_at(model: Any, path: _Path) -> _TypedPlace:

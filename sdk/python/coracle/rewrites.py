@@ -12,7 +12,7 @@ from typing import NamedTuple
 from .clock import _backoff_seconds
 from .cluster import _MINIMAL, _Cluster
 from .commit import _operation
-from .errors import CoracleError, Document, Unavailable, _error_of_problem
+from .errors import CoracleError, Document, Unavailable, _error_of_problem, _is_from_signal
 from .filters import _encode_filter
 from .ids import _IDS_PER_LIST
 from .lists import _Pages
@@ -60,12 +60,30 @@ class _Rewriter:
         operation = _operation(write[0], self._query.collection, id, *conditions, body=write[1], **self._options)
         return _Rewrite(id, make, _stringify(operation, self._db._time_format))
 
+    async def prepare_again(self, id: str, make: _MakeWrite) -> _Rewrite | CoracleError:
+        """Reads a document that another client has changed. If its result is refused now, this returns the reason,
+        since the caller must also tell what it has written already."""
+        row = (await self.read([id])).get(id)
+        try:
+            return self.prepare(id, row, make)
+        except CoracleError as error:
+            return error
+        except Exception as error:  # A validator may raise anything.
+            if _is_from_signal(error):
+                raise
+            detail = f'Another client has changed "{id}" meanwhile, and the model refuses the result: {error}'
+            refusal = _error_of_problem({"code": "model_refused", "status": 409, "detail": detail})
+            refusal.__cause__ = error
+            return refusal
+
     async def send(self, rewrites: list[_Rewrite], on_end: Callable[[str, CoracleError | None], None]) -> None:
         """`on_end` gets the id of each document that is written or refused, and the error of a single write."""
         for bundle in _bundles(rewrites):
-            if len(bundle) > 1 and not await self._refusal_of(bundle):
+            refusal = await self._refusal_of(bundle) if len(bundle) > 1 else None
+            # Single writes would take the last room of a full node, and still leave the change incomplete.
+            if len(bundle) > 1 and (not refusal or refusal.status == 507):
                 for each in bundle:
-                    on_end(each.id, None)
+                    on_end(each.id, refusal)
             else:
                 for each in bundle:
                     await self._send_alone(each, on_end)
@@ -78,7 +96,10 @@ class _Rewriter:
                 return on_end(rewrite.id, refusal)
             await self._db._runtime.sleep(_backoff_seconds(conflicts))
             conflicts += 1
-            rewrite = self.prepare(rewrite.id, (await self.read([rewrite.id])).get(rewrite.id), rewrite.make)
+            again = await self.prepare_again(rewrite.id, rewrite.make)
+            if isinstance(again, CoracleError):
+                return on_end(rewrite.id, again)
+            rewrite = again
 
     async def _refusal_of(self, bundle: list[_Rewrite]) -> CoracleError | None:
         """Raises the errors after which a write may still take effect, or which all other writes would get too."""

@@ -20,7 +20,7 @@ from .errors import _is_from_signal
 from .layouts import _ABSENT, _as_input, _Layout, _layout_of
 from .loading import _load_pydantic, _load_value
 from .models import _dump_model, _is_model, _key_text, _Path, _pydantic_dumps, _with_own_forms
-from .sqlmodels import _excluded_columns, _read_sql_table
+from .sqlmodels import _excluded_columns, _load_columns, _read_sql_table
 
 _Facts = dict[_Path, Any]  # Each value within an instance, in a form that can be compared. It is empty after an error.
 _ThroughJson = Callable[[Any], Any]  # It writes a value as the client does, and parses the text.
@@ -181,8 +181,11 @@ def _is_serialized(written: Any, value: Any) -> bool:
 def _best_form(instance: Any, through_json: _ThroughJson, checks: bool, is_document: bool) -> tuple[Any, list[_Path]]:
     """Returns the form in which to store a model of pydantic, and the paths that still read back wrong. A time or a
     number that is only rounded does not count, and neither does a value that is read as its text."""
-    model, (dumped, native) = type(instance), _pydantic_dumps(instance)
+    model: Any = type(instance)
     layout = _layout_of(model)
+    if layout.sql_table:
+        _load_columns(instance)
+    dumped, native = _pydantic_dumps(instance)
     if layout.sql_table and is_document:
         for dump, columns in zip((dumped, native), _excluded_columns(instance)):
             dump.update(columns)
@@ -209,7 +212,7 @@ def _best_form(instance: Any, through_json: _ThroughJson, checks: bool, is_docum
         return read_json(dumped)
 
     def read(document: object) -> object:
-        """An ordinary read would warn of a value that does not fit SQLModel."""
+        """An ordinary read would refuse a value that does not fit SQLModel, or warn of such an id."""
         if layout.sql_table:
             return _read_sql_table(model, _as_input(layout, document))[0]
         return _load_pydantic(model, document)

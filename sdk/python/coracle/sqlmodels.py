@@ -8,9 +8,10 @@ import functools
 import sys
 import types
 from contextlib import suppress
-from typing import Any, get_args
+from typing import Any, cast, get_args
 
-from .errors import Document, _warn_once
+from .errors import Document, _is_from_signal, _warn_once
+from .models import _binary_error
 from .warning_checks import _only_warning
 
 _JOINED_RELATIONSHIPS = "coracle_joined"  # Under this key, an instance's state has the names that a join has filled.
@@ -21,9 +22,11 @@ def _is_sql_table(cls: Any) -> bool:
 
 
 def _load_sql_table(model: Any, document: object, is_partial: bool) -> Any:
-    """A table's instance may hold values that do not fit, such as a generated id in a field for an int. No write stores
-    one, but stored documents may have them, and are shown as they are."""
+    """Like any model, a table raises for a document that does not fit. But no write could correct a generated id in a
+    field for an int, and in a partly read document, a validator may only miss an unread field."""
     instance, unfit = _read_sql_table(model, document, is_partial)
+    if unfit and unfit != ["id"] and not is_partial:
+        return _validate_sql_table(model, cast(Document, document))
     if unfit:
         message = 'The field "%s" of a document does not fit %s, and is read as it is. Correct the value or its type.'
         _warn_once(message, unfit[0], model.__name__, key=(model.__name__, unfit[0]))
@@ -68,6 +71,33 @@ def _give_sql_id(instance: Any, id: object) -> None:
         instance.id = id
 
 
+def _is_session_row(instance: Any) -> bool:
+    """A session fills a row without pydantic, which then takes all its fields for unset. make_transient() removes the
+    row's key, but not the number of its query."""
+    state = vars(instance).get("_sa_instance_state") if _is_sql_table(type(instance)) else None
+    return state is not None and (state.key is not None or state.runid is not None)
+
+
+def _load_columns(instance: Any) -> None:
+    """A dump lacks the deferred and expired columns of a row, so a write would store their defaults."""
+    model = type(instance)
+    for name in (name for name in model.model_fields if name not in vars(instance)):
+        if model.model_fields[name].is_required() and not _is_session_row(instance):
+            continue  # The constructor has not got it. The model's own error says that.
+        cause = None
+        try:
+            getattr(instance, name)
+        except Exception as error:  # The session may be closed, or need `await`.
+            if _is_from_signal(error):
+                raise
+            cause = error
+        if name not in vars(instance):
+            raise ValueError(
+                f'The column "{name}" of this {model.__name__} is deferred or expired, and cannot be loaded. Nothing '
+                f'was written. Load it first, as with session.refresh(row, ["{name}"]), or use patch().'
+            ) from cause
+
+
 def _as_table_input(model: Any, document: Document) -> Document:
     """SQLModel takes each relationship from an attribute of its input, and would find a method such as dict.items."""
     names = [name for name in model.__sqlmodel_relationships__ if hasattr(dict, name)]
@@ -102,7 +132,11 @@ def _refuse_relationships(instance: Any) -> None:
             advice = f'Store its object first, and set "{field}" in its place.'
             if value is None:
                 is_lost = bool(state) and name in state.committed_state and vars(instance).get(field) is not None
-                advice = f'Set "{field}" to None.'
+                advice = (
+                    f'It is None, but "{field}" is not. To remove the link, set "{field}" to None too. To keep it, '
+                    "change the instance with sqlmodel_update(), or copy it from its model_dump(): model_validate() "
+                    "of an instance assigns None to each relationship that was not joined."
+                )
             else:
                 id = vars(value).get(_field_of_column(type(value), target))
                 is_lost = id is None or id != vars(instance).get(field)
@@ -141,7 +175,10 @@ def _excluded_columns(instance: Any) -> tuple[Document, Document]:
     for name, adapter in _excluded_adapters(model).items():
         if name in vars(instance):
             stored, value = _stored_name(model, name), vars(instance)[name]
-            [dumped[stored]] = adapter.dump_python([value], mode="json", by_alias=True, round_trip=True)
+            try:
+                [dumped[stored]] = adapter.dump_python([value], mode="json", by_alias=True, round_trip=True)
+            except UnicodeDecodeError as error:
+                raise _binary_error(model) from error
             [native[stored]] = adapter.dump_python([value], by_alias=True, round_trip=True)
     return dumped, native
 

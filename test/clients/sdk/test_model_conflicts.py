@@ -208,3 +208,34 @@ def test_asyncio_checks_writes_that_begin_together(cluster, plain):
     plain.add_all([{"id": "a", "left": 10}, {"id": "b", "newer": True}])
     asyncio.run(main())
     assert plain.get("a")["left"] == 0 and plain.get("b")["newer"]
+
+
+@pytest.mark.parametrize("exists", [True, False])
+def test_a_merge_lists_the_document_that_another_writer_has_made_unfit(proxy, plain, exists):
+    plain.add_all({"id": id} for id in ("abc" if exists else "ac"))
+    after_first_read(proxy, plain, lambda: plain.put("b", {"left": -1}))
+    with Coracle(proxy.url) as other, pytest.raises(Conflict, match="(?s)1 of 3 documents.*left") as caught:
+        stock = other.collection(plain.name, model=Stock)
+        stock.add_all([{"id": id, "owner": "ada"} for id in "abc"], existing="merge")
+    assert caught.value.problem["ids"] == ["a", None, "c"]
+    assert [(each["id"], each["code"]) for each in caught.value.problem["failures"]] == [("b", "model_refused")]
+    assert [each["id"] for each in plain.list({"owner": "ada"})] == ["a", "c"]
+
+
+def test_a_patch_all_that_stops_names_what_it_has_changed(proxy, plain):
+    plain.add_all({"id": id, "left": 1} for id in "abc")
+    after_first_read(proxy, plain, lambda: plain.put("b", {"left": 0}))
+    with Coracle(proxy.url) as other, pytest.raises(Conflict, match='after 1 of 3 documents.*"b"') as caught:
+        other.collection(plain.name, model=Stock).patch_all({"left": {"gte": 0}}, {"left": increment(-1)})
+    assert (caught.value.code, caught.value.problem["ids"]) == ("change_incomplete", ["a"])
+    assert [each["left"] for each in plain.list()] == [0, 0, 1]
+
+
+def test_a_patch_all_takes_no_part_of_the_last_room(make_cluster):
+    node, _ = make_cluster(1, ["--max-data-bytes", "4000"]).start().wait_formed()
+    with Coracle(node.url) as other:
+        stock = other.collection("stock", model=Stock)
+        stock.add_all(Stock(id=id) for id in "abcdef")
+        with pytest.raises(CoracleError) as caught:
+            stock.patch_all({"left": 0}, {"owner": "x" * 1000})
+        assert caught.value.status == 507 and not any(each.owner for each in stock.list())

@@ -134,7 +134,12 @@ def test_a_fresh_instance_keeps_its_values(db, of, plain, kind, write):
     fresh = model("a", "41112222")
     with pytest.raises(ValueError, match="A validator of Account changes"):
         WRITES[write](db, of(model), fresh)
-    WRITES[write](db, of(model, masked=["secret", "derived"]), fresh)
+    rules = {"masked": ["secret", "derived"]}
+    if kind == "masked":
+        with pytest.raises(ValueError, match="To store only the mask, name the field in derived"):
+            WRITES[write](db, of(model, **rules), fresh)
+        rules = {"derived": "secret", "masked": "derived"}
+    WRITES[write](db, of(model, **rules), fresh)
     assert plain.get(fresh.id) == vars(fresh)
 
 

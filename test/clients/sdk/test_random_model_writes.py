@@ -107,7 +107,7 @@ class Case:
 
         needed = [RULES[name] for name in sorted(features) if RULES[name]]
         rules = needed if draw.random() < 0.6 else [rule for rule in needed if draw.random() < 0.5]
-        self.has_all_rules = rules == needed
+        self.rules, self.has_all_rules = rules, rules == needed
         options = {option: [field for kind, field in rules if kind == option] for option in ("masked", "derived")}
         self.plain = db[f"{library}{seed}"]
         self.models = db.collection(self.plain.name, model=self.Model, **options)
@@ -115,7 +115,7 @@ class Case:
     def stored_names(self, fields):
         return {self.aliases.get(name, name): value for name, value in fields.items()}
 
-    def store(self):
+    def store(self, lacks_days):
         """Stores a document without the model, and returns what it means in the current version."""
         price = self.draw.randint(1, 9)
         lines = [{"n": n, "code": f"{n}77{n}", "tax": n} for n in (1, 2)]
@@ -124,7 +124,11 @@ class Case:
             "total": price * 200, "version": 2, "lines": lines, "secret": "hash", "newer": {"paid": True},
         }
         is_old = "version" in self.features and self.draw.random() < 0.5
-        self.plain.put("a", self.stored_names({**meant, "version": 1, "price": price} if is_old else meant))
+        stored = {**meant, "version": 1, "price": price} if is_old else dict(meant)
+        if lacks_days:
+            meant["days"] = 30
+            del stored["days"]
+        self.plain.put("a", self.stored_names(stored))
         return copy.deepcopy(meant)
 
     def changes(self):
@@ -180,19 +184,26 @@ MOVES = [lambda lines: lines, lambda lines: lines, lambda lines: lines[::-1], la
 
 
 def prepare(case, call):
-    """Returns the call's argument, and the document that it means."""
+    """Returns the call's argument, and the document that it means, or None if the call must raise."""
     changes, draw = case.changes(), case.draw
     if call in ADDS:
         case.plain.delete("a")
         fields = {"id": "a", "card": "4111", **changes}
         defaults = {"name": "", "days": 30, "password": "#0", "count": 0, "price": 0, "total": 0, "version": 2}
         meant = {**defaults, "lines": [], **fields}
+        if ("masked", "card") in case.rules and draw.random() < 0.3:  # A constructor has lost the real value.
+            return case.edited(case.Model(), {**fields, "card": "xx11"}, list), None
         if call != "new merge" and draw.random() < 0.5:
             return case.stored_names(fields), meant
         return case.edited(case.Model(), fields, list), meant
 
-    meant = {**case.store(), **changes}
+    lacks_days = call in PATCHES and "days" not in changes and draw.random() < 0.5
+    meant = {**case.store(lacks_days), **changes}
     if call in PATCHES:
+        if lacks_days:
+            changes["days"], meant["days"] = increment(-1), meant["days"] - 1
+        if "count" in changes and draw.random() < 0.5:  # A form gives its numbers as text.
+            changes["count"] = str(changes["count"])
         if "price" not in changes and draw.random() < 0.5:
             changes["price"], meant["price"] = increment(5), meant["price"] + 5
         if draw.random() < 0.3:
@@ -216,7 +227,7 @@ def try_write(case, call, write):
     argument, meant = prepare(case, call)
     before = case.plain.read("a")
     try:
-        right = case.right_document(meant)
+        right = meant and case.right_document(meant)
     except ValueError:
         right = None
     try:

@@ -49,18 +49,19 @@ def test_a_relationship_may_be_named_like_a_method_of_dict(of: Any, plain: Any, 
     assert not caplog.messages
 
 
-def test_a_value_that_does_not_fit_leaves_the_others_converted(of: Any, plain: Any, tables: Any, caplog: Any) -> None:
+def test_only_an_id_that_does_not_fit_is_read_as_it_is(of: Any, plain: Any, tables: Any, caplog: Any) -> None:
     Bill, Line = tables
     with pytest.raises(ValueError, match="A generated id is a string"):
         of(Line).add(Line())
     line = of(Line).get(plain.add({})["id"])
     assert line.day == DAY and '"id" of a document does not fit Line' in caplog.text
     plain.put("a", {**STORED, "day": "soon"})
-    bill = of(Bill).get("a")
-    assert (bill.day, bill.total, bill.items) == ("soon", TOTAL, []) and '"day" of a document' in caplog.text
+    with pytest.raises(pydantic.ValidationError, match="day"):
+        of(Bill).get("a")
     assert of(Line).update(line.id, lambda old: setattr(old, "bill_id", "a") or old).bill_id == "a"
     plain.put("b", {"day": "2026-03-01"})
-    assert of(Bill).get("b").day == DAY and '"total" of a document' in caplog.text
+    with pytest.raises(pydantic.ValidationError, match="total"):
+        of(Bill).get("b")
 
 
 def test_a_table_within_a_model_is_refused(of: Any, plain: Any, tables: Any) -> None:
@@ -114,7 +115,7 @@ def test_excluded_columns(db: Any, of: Any, plain: Any, rowers: Any, write: str)
     plain.put("a", {"digest": "old", "since": "2020-01-01", "tries": 3})
     WRITES[write](db, storing, new := rowers(id="a", digest="new", since=DAY))
     found = storing.get(new.id)
-    assert (found.digest, found.since, found.tries) == ("new", DAY, 3 if write == "merge" else 0)
+    assert (found.digest, found.since, found.tries) == ("new", DAY, 0 if write == "add" else 3)
     assert "digest" not in found.model_dump()
 
 
@@ -122,6 +123,6 @@ def test_a_relationship_must_agree_with_its_key(of: Any, plain: Any, rowers: Any
     plain.put("a", {"digest": "", "mate_id": "b"})
     of(rowers).update("a", lambda old: old.mate or old)
     of(rowers).update("a", lambda old: setattr(old, "mate", rowers(id="b")) or old)
-    for mate, advice in ((None, 'Set "mate_id" to None'), (rowers(id="c"), 'set "mate_id" in its place')):
+    for mate, advice in ((None, 'set "mate_id" to None'), (rowers(id="c"), 'set "mate_id" in its place')):
         with pytest.raises(ValueError, match=advice):
             of(rowers).update("a", lambda old: setattr(old, "mate", mate) or old)

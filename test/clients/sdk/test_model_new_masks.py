@@ -1,0 +1,103 @@
+"""Goal: a masked field gets the real value if the client has it. No write stores a mask in its place."""
+
+from dataclasses import dataclass, field
+from typing import Optional
+
+import pydantic
+import pytest
+from test_model_faults import db, needs_pydantic_2, of, plain  # noqa: F401
+from test_model_validators import WRITES
+
+from coracle import exclude, include
+
+# flake8 takes the imported fixtures for names that the tests redefine.
+# flake8: noqa: F811
+
+MASKS = {
+    "stars": lambda text: "**" + text[-4:],
+    "letters": lambda text: "xx" + text[-2:],
+    "middle": lambda text: text[:2] + "-" * (len(text) - 4) + text[-2:],
+    "end": lambda text: text[:4] + "...",
+    "constant": lambda text: "hidden",
+}
+STORED = {"id": "a", "cards": [{"number": "41112222", "label": ""}]}
+
+
+def wallets_with(of, mask):
+    @dataclass
+    class Card:
+        number: str = ""
+        label: str = ""
+
+        def __post_init__(self):
+            self.number = mask(self.number)
+
+    @dataclass
+    class Wallet:
+        id: str
+        cards: list[Card] = field(default_factory=list)
+
+    return of(Wallet, masked="cards.*.number"), Card
+
+
+@pytest.mark.parametrize("mask", MASKS)
+def test_a_mask_is_not_stored_as_a_new_value(db, of, plain, mask):
+    wallets, Card = wallets_with(of, MASKS[mask])
+    wallets.add(STORED)
+    moved = wallets.get("a")
+    moved.id = "b"
+    for write in (
+        lambda: db.transaction(lambda tx: (tx.put(wallets, "b", moved), tx.delete(wallets, "a"))),
+        lambda: wallets.add(moved),
+        lambda: wallets.add_all([{"id": "b", "cards": [vars(moved.cards[0])]}]),
+        lambda: wallets.update("a", lambda old: old.cards.append(Card("53334444", "new")) or old),
+        lambda: wallets.patch("a", {"cards": include(Card("53334444", "new"))}),
+        lambda: wallets.patch("a", {"cards": exclude(moved.cards[0])}),
+    ):
+        with pytest.raises(ValueError, match="mask"):
+            write()
+        assert list(plain.list()) == [STORED]
+
+    wallets.patch("a", {"cards": include({"number": "53334444"})})
+    wallets.patch("a", {"cards": exclude({"number": "41112222", "label": ""})})
+    assert plain.get("a")["cards"] == [{"number": "53334444", "label": ""}]
+
+
+def test_a_value_that_hides_nothing_is_stored(of, plain):
+    wallets, Card = wallets_with(of, lambda text: text if text == "cash" else "**" + text[-4:])
+    wallets.add({"id": "a", "cards": [Card("cash"), Card()]})
+    assert [card["number"] for card in plain.get("a")["cards"]] == ["cash", "**"]
+
+
+@needs_pydantic_2
+@pytest.mark.parametrize("write", WRITES)
+@pytest.mark.parametrize("number", ["49998888", "49992222", "41112222"])
+def test_a_serializer_does_not_mask_the_stored_value(db, of, plain, write, number):
+    class Payer(pydantic.BaseModel):
+        id: Optional[str] = None
+        card: str
+        hide = pydantic.field_serializer("card")(lambda self, text: MASKS["stars"](text))
+
+    payers = of(Payer, masked="card")
+    payer = payers.add(Payer(id="a", card="41112222"))
+    payers.put("a", payer.model_dump())
+    assert plain.get("a")["card"] == "41112222"
+
+    payer.card = number
+    WRITES[write](db, payers, payer)
+    assert plain.get(payer.id)["card"] == number
+    payers.update("a", lambda old: setattr(old, "card", "50001111") or old)
+    assert plain.get("a")["card"] == "50001111"
+    with pytest.raises(ValueError, match="is a mask"):
+        payers.put("c", payer.model_dump(exclude={"id"}))
+
+
+@needs_pydantic_2
+def test_a_serializer_that_encrypts_keeps_its_result(of, plain):
+    class Payer(pydantic.BaseModel):
+        card: str
+        encrypt = pydantic.field_serializer("card")(lambda self, text: "#" + text[::-1])
+        decrypt = pydantic.field_validator("card")(lambda cls, text: text[:0:-1] if text[0] == "#" else text)
+
+    assert of(Payer, masked="card").put("a", Payer(card="4123")).card == "4123"
+    assert plain.get("a")["card"] == "#3214"
