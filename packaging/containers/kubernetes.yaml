@@ -132,7 +132,7 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/coracle}
             - {name: secret, mountPath: /etc/coracle, readOnly: true} # where the commands look for it, too
-            - {name: tmp, mountPath: /tmp} # for the temporary files of exports and imports
+            - {name: tmp, mountPath: /tmp} # for the temporary files of exports, imports and restores
       volumes:
         - name: secret
           secret: {secretName: coracle, defaultMode: 0440}

@@ -108,7 +108,7 @@ class Container(Node):
     """One node. It has the files {path: (text, mode)}, and its data at the path `volume`. The files are root's,
     except those of mode 600."""
 
-    empty_volumes = ()  # their paths
+    empty_volumes = ("/tmp",)  # their paths; the image's own /tmp is like one, unless the root is read-only
     token = None  # the test's requests carry it, unless they name their own headers
 
     def __init__(self, folder, place, name, host_name, words, environment, volume, files):
@@ -373,6 +373,7 @@ class Kubernetes(Engine):
         files["/etc/hosts"] = self.dns, 0o444
         place, folder = self.places["coracle-0"], self.cluster.folder / claim_name
         self.containers[name] = Container(folder, place, name, name, container["args"], variables, data, files)
+        self.containers[name].empty_volumes = ()
         return self.containers[name]
 
     def back_up(self):

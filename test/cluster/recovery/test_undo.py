@@ -365,9 +365,10 @@ def backup_line(collection, number):
 
 
 def saved_documents(node):
-    """The part of a backup that has the two collections, without the seconds that are left."""
+    """The part of a backup that has the two collections, without its checksums and the seconds that are left."""
     text = curl("-H", f"Accept: {NDJSON}", node.url + "/v1/collections")
     text = text.partition(b"\n")[2].partition(b'{"collection":"witness"')[0]
+    text = re.sub(rb'(?m)^{"part":.*\n', b"", text)
     assert text.count(b"\n") == DOCUMENTS + DOCUMENTS // 10
     return re.sub(rb'"expires_in":\d+', b'"expires_in":1', text)
 

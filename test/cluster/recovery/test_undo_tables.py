@@ -251,7 +251,8 @@ def run_printed(node: Node, line: str, status: int = 0) -> None:
 def test_the_printed_commands_bring_kept_documents_back(node: Node, kind: str, form: int) -> None:
     write(node, "PUT", "/kept", '{"mail":"far too long"}')
     write(node, "PUT", "/valid", '{"mail":"a"}')
-    declare(node, f"{kind}&existing=keep", mail={"type": "string", "maxLength": 3}, **STAMPS)
+    stamps = STAMPS if kind == "table=true" else {}  # Only a table may declare them.
+    declare(node, f"{kind}&existing=keep", mail={"type": "string", "maxLength": 3}, **stamps)
     before, schema = stored(node), node.get(ITEMS + "/schema/current").json()
     drop = write(node, "DELETE", "")
 
