@@ -71,6 +71,8 @@ foreach(file ${files} operations/backup_with_rclone.py operations/behind_nginx.p
   string(REPLACE test_ sdk_ name ${name})
   coracle_suite(py_${name} COMMAND ${pytest} ${file})
 endforeach()
+# Without SQLModel, which `make test-pydantic` has, pytest finds no test in this file.
+set_tests_properties(clients_py_sdk_sqlmodel_rows PROPERTIES SKIP_RETURN_CODE 5)
 
 coracle_suite(year COMMAND ${pytest} year/test_year.py)
 
