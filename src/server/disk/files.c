@@ -262,13 +262,18 @@ static int real_list(void *context, const char *name, int (*entry)(void *, const
   return result;
 }
 
+static struct files_identity identity_of(const struct stat *about) {
+  const uint64_t changed_ns = (uint64_t)about->st_ctim.tv_sec * 1000000000 + (uint64_t)about->st_ctim.tv_nsec;
+  return (struct files_identity){about->st_dev, about->st_ino, (uint64_t)about->st_size, changed_ns};
+}
+
 static int real_identify(void *context, const char *name, struct files_identity *identity) {
   struct bytes path = {0};
   struct stat about;
   bytes_printf(&path, "%s/%s", ((const struct real_directory *)context)->path, name);
   const int error = stat(bytes_text(&path), &about) == 0 ? 0 : -errno;
   bytes_close(&path);
-  if (error == 0) *identity = (struct files_identity){about.st_dev, about.st_ino, (uint64_t)about.st_size};
+  if (error == 0) *identity = identity_of(&about);
   return error;
 }
 
@@ -276,7 +281,7 @@ static int real_identify_open(void *context, int file, struct files_identity *id
   (void)context;
   struct stat about;
   if (fstat(file, &about) != 0) return -errno;
-  *identity = (struct files_identity){about.st_dev, about.st_ino, (uint64_t)about.st_size};
+  *identity = identity_of(&about);
   return 0;
 }
 

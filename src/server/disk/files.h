@@ -30,7 +30,8 @@ enum files_mode {
 /* Tells files and folders apart, whatever their names are. */
 struct files_identity {
   uint64_t device, inode;
-  uint64_t bytes; /* of a file, now; no part of its identity */
+  uint64_t bytes;      /* of a file, now; no part of its identity */
+  uint64_t changed_ns; /* likewise: the time of its last change, which no copy can set back */
 };
 
 struct files {

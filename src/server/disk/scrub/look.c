@@ -1,6 +1,6 @@
 /* Looks for deleted, truncated and overwritten files between the passes of the scrub (disk/scrub.h). Open
  * files live on then, and also when their directory is moved or unmounted, so no write fails. A look reads
- * only a few bytes of each segment, and is cheap enough for every second. */
+ * only a few bytes of each changed segment, and is cheap enough for every second. */
 #include "disk/internal.h"
 
 #include <assert.h>
@@ -165,6 +165,11 @@ static void watch_segment(const struct files *files, struct log_segment *segment
   char name[FILES_NAME_BYTES_MAX];
   if (segment->is_overwritten || segment->end == 0) return;
   log_name(segment->number, name);
+
+  /* On a slow disk, reading all segments at each look would leave no time for writes. */
+  struct files_identity now;
+  if (files->identify(files->context, name, &now) != 0) return;
+  if (now.changed_ns == segment->watched_changed_ns && segment->end == segment->watched_end) return;
   const int file = files->open(files->context, name, FILES_READ);
   if (file < 0) return;
 
@@ -172,6 +177,7 @@ static void watch_segment(const struct files *files, struct log_segment *segment
       lacks_end_mark(files, file, segment->end) ||
       (segment->watched_end != segment->end && lacks_end_mark(files, file, segment->watched_end));
   segment->watched_end = segment->end;
+  segment->watched_changed_ns = now.changed_ns;
   files->close(files->context, file);
 }
 
