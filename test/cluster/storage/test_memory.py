@@ -90,9 +90,9 @@ def test_a_follower_without_memory_does_not_count(make_cluster, host, tmp_path):
     metrics = leader.get("/metrics").body.decode()
     assert "\ncoracle_voters_may_fail 0\n" in metrics
     assert f'\ncoracle_peer_counts{{peer="{follower.name}",' in metrics
+    leader.wait_logged(f"{follower.name} is short of memory; the cluster now tolerates 0")
     own.set_available(8 << 20)
     wait_until("it counts again", lambda: "3 voters; 1 may fail" in status())
-    leader.wait_logged(f"{follower.name} is short of memory; the cluster now tolerates 0")
 
 
 def test_a_leader_short_of_memory_hands_over(make_cluster, tmp_path):
