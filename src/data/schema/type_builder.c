@@ -37,8 +37,8 @@ struct successor {
   enum omission { OMITTED_NEVER, OMITTED_UNKNOWN, OMITTED_FREE } omission;
 };
 
-/* What a term says of its strings beyond their kinds (formats.h). An alternative without strings says
- * nothing. */
+/* These flags tell which formats a term's strings have (formats.h). Alternatives without strings do not
+ * count. */
 enum {
   SOME_MICROSECONDS = 1 << 0, /* An alternative has "x-digits": 6. */
   ALL_MICROSECONDS = 1 << 1,  /* Every one has. */

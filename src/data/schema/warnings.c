@@ -157,7 +157,7 @@ static bool has_feature(const struct schema *s, uint32_t name, enum schema_featu
     return schema_string_is(s, name, "format") && schema_string_is(s, value, "date-time");
   case FEATURE_TIMESTAMP:
     return is_timestamp && (schema_string_is(s, value, "created") || schema_string_is(s, value, "updated"));
-  case FEATURE_EXTENSION:
+  case FEATURE_EXTENSION: /* a default of now, serial ids, and removed or renamed fields */
     return (is_timestamp && schema_string_is(s, value, "default")) ||
            (schema_string_is(s, name, SERIAL_KEYWORD) && type == JSON_TRUE) ||
            (schema_string_is(s, name, REMOVED_KEYWORD) && type == JSON_ARRAY) ||

@@ -520,7 +520,8 @@ static int append_frame(struct log *log, const void *records, size_t n, struct d
   struct log_record record;
   for (struct reader r = reader_of(records, n); reader_left(&r) > 0 && log_record_get(&r, &record);)
     log_mark(log, &record, log->end);
-  log->end = log->segments[log->segments_n - 1].end = end;
+  log->end = end;
+  log->segments[log->segments_n - 1].end = end;
   log->appended_bytes += bytes;
   log->chain = chain;
   log->place = place;

@@ -10,7 +10,8 @@
 
 #include <assert.h>
 
-/* A voter that lacks the latest configuration might not know the others that stay. */
+/* Returns true if the leader may count on this voter. One that lacks the latest configuration might not know
+ * the others that stay. */
 static bool stays(struct node *node, const struct coracle_raft_status *status,
                   const struct api_member *member) {
   if (member->voter_state != API_VOTER_COUNTS) return false;

@@ -5,7 +5,7 @@
  *   - A collection's first schema names its level, if a plain schema would take a part of it for a note.
  *
  * They apply only to new declarations. A schema that is stored keeps its meaning, so a repeat of it passes.
- * So does an undo, which sends Prefer: handling=lenient. A restore does not come here. */
+ * An undo skips the checks with Prefer: handling=lenient, and a restore never calls them. */
 #ifndef CORACLE_DECLARATIONS_ADMISSION_H
 #define CORACLE_DECLARATIONS_ADMISSION_H
 

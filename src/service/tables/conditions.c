@@ -113,16 +113,26 @@ static bool searches_times(const struct leaf *leaf) {
   return (use == USE_TEXT || use == USE_CONTAINED) && (leaf->values->kinds & (KIND_TIME | KIND_DATE)) != 0;
 }
 
+struct offsets {
+  size_t first, last; /* none if first > last */
+};
+
+/* Returns the offsets at which the operator looks for a text in a value that is at least as long. */
+static struct offsets searched_offsets(enum query_operator op, size_t value_bytes, size_t text_bytes) {
+  const bool must_begin = op != OPERATOR_CONTAINS && op != OPERATOR_ENDS_WITH;
+  const bool must_end = op == OPERATOR_ENDS_WITH || op == OPERATOR_EQ_CASELESS;
+  const size_t at_end = value_bytes - text_bytes;
+  return (struct offsets){must_end ? at_end : 0, must_begin ? 0 : at_end};
+}
+
 /* A date has the form of a time's beginning. */
 static bool may_find_in_time(const struct leaf *leaf, struct slice text) {
   const enum query_operator op = leaf->condition->op;
   const size_t time_bytes = field_type_time_bytes(leaf->values);
   const size_t length = (leaf->values->kinds & KIND_TIME) != 0 ? time_bytes : DATE_BYTES;
-  const bool must_begin = op != OPERATOR_CONTAINS && op != OPERATOR_ENDS_WITH;
-  const bool must_end = op == OPERATOR_ENDS_WITH || op == OPERATOR_EQ_CASELESS;
   if (text.n > length) return false;
-  const size_t first = must_end ? length - text.n : 0, last = must_begin ? 0 : length - text.n;
-  for (size_t offset = first; offset <= last; offset++)
+  const struct offsets searched = searched_offsets(op, length, text.n);
+  for (size_t offset = searched.first; offset <= searched.last; offset++)
     if (time_may_have(text, offset, time_bytes, op != OPERATOR_PREFIX)) return true;
   return false;
 }
@@ -131,15 +141,14 @@ static bool may_find_in_time(const struct leaf *leaf, struct slice text) {
  * order. Returns true for any other text that no UUID can have where the operator looks. */
 static bool misses_uuids(const struct leaf *leaf, struct slice text) {
   const enum query_operator op = leaf->condition->op;
+  /* The caller checks whole values, and `contains` may look for one among an array's elements. */
   if (!leaf->values->is_uuid || use_of(leaf->condition) == USE_EQUAL) return false;
   if (op == OPERATOR_CONTAINS && (leaf->values->kinds & KIND_ARRAY) != 0) return false;
   if (text.n > UUID_BYTES) return true;
 
-  const bool must_begin = op != OPERATOR_CONTAINS && op != OPERATOR_ENDS_WITH;
-  const bool must_end = op == OPERATOR_ENDS_WITH || op == OPERATOR_EQ_CASELESS;
   const bool ignores_case = op != OPERATOR_PREFIX && use_of(leaf->condition) != USE_ORDER;
-  const size_t first = must_end ? UUID_BYTES - text.n : 0, last = must_begin ? 0 : UUID_BYTES - text.n;
-  for (size_t offset = first; offset <= last; offset++)
+  const struct offsets searched = searched_offsets(op, UUID_BYTES, text.n);
+  for (size_t offset = searched.first; offset <= searched.last; offset++)
     if (uuid_may_have(text, offset, ignores_case)) return false;
   return true;
 }

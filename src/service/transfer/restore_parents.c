@@ -464,6 +464,8 @@ static bool keeps_value(const struct exchange *x, const struct write *write,
          reference_has_value(reference, store_record_body(stored), value);
 }
 
+/* Judges the value of one reference's field. Without `needs_parent`, the reference may get orphans, but a
+ * stored parent must still be the backup's. */
 static enum child_verdict judge_value(struct restore_parents *p, const struct exchange *x,
                                       const struct write *write, const struct reference *reference,
                                       struct slice value, bool needs_parent, struct error *error) {
@@ -476,13 +478,18 @@ static enum child_verdict judge_value(struct restore_parents *p, const struct ex
   }
 
   const struct slice id = slice_of_bytes(&p->id), to = reference->to;
+  /* A document that refers to itself brings its own parent. */
   if (slice_equal(id, write->id) && slice_equal(to, write->collection)) return CHILD_PASSES;
+
+  /* A stored parent is enough, unless its serial id may be another row's in this cluster. */
   const struct store_record *stored = store_get(replica_store(x->replica), to, id);
   const bool is_stored = stored != NULL && !unapplied_may_delete(x, to, id);
   if (is_stored && !p->compares_rows) return CHILD_PASSES;
 
   const struct named_parent parent = {reference, id, document_hash(x->api, to, id)};
   if (is_stored) return judge_stored_parent(p, x, &parent, stored, error);
+
+  /* A dry run stores nothing, so its notes say whether the parent would be there. */
   if (!needs_parent || (p->is_dry_run && has_fate(p, parent.hash, FATE_STORED))) return CHILD_PASSES;
   if (keeps_value(x, write, reference, value)) return CHILD_PASSES;
   return judge_missing_parent(p, x, &parent, error);

@@ -151,7 +151,7 @@ static bool has_wrong_size(const struct disk *disk) {
  * An older copy that is written over a segment leaves its identity and its size as they were. But the copy
  * has zeros where the later frames have their end marks. */
 
-/* An error says nothing. A short read is a truncation, which the size shows unless a copy is under way. */
+/* A failed read proves nothing. A short read counts as a missing mark, since a copy first cuts the file. */
 static bool lacks_end_mark(const struct files *files, int file, uint64_t end) {
   uint8_t last[FRAME_END_BYTES];
   static_assert((int)FRAME_ALIGNMENT <= (int)FRAME_END_BYTES, "a part of the mark must precede the padding");
