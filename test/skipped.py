@@ -5,6 +5,7 @@ Under programs.py, a case that was skipped for a missing program fails the run, 
 """
 
 import collections
+import contextlib
 import os
 import re
 import sys
@@ -26,10 +27,17 @@ def skipped_cases(log):
     return reasons
 
 
+def skipped_in_newest_log(build):
+    """Ctest gives the log its final name only after this has run. Another run in the same folder may rename or remove a
+    listed log at any moment, and the folder is then listed again."""
+    while True:
+        logs = Path(build, "Testing/Temporary").glob("LastTest.log*")
+        with contextlib.suppress(FileNotFoundError):
+            return skipped_cases(max(logs, key=lambda path: path.stat().st_mtime_ns))
+
+
 def main(build):
-    # Ctest gives the log its final name only after this has run.
-    log = max(Path(build, "Testing/Temporary").glob("LastTest.log*"), key=lambda path: path.stat().st_mtime_ns)
-    reasons = skipped_cases(log)
+    reasons = skipped_in_newest_log(build)
     # Continuous integration runs these tests again, as root.
     names = sorted({test for tests in reasons.values() for test in tests})
     Path(build, "skipped.txt").write_text("".join(f"{name}\n" for name in names))
