@@ -4,6 +4,7 @@
 
 #include "filter/bound.h"
 #include "filter/internal.h"
+#include "filter/two_fields.h"
 
 /* ---- Fields that a patch writes ---- */
 
@@ -52,6 +53,8 @@ static bool is_written_by_operations(struct slice patch, struct json_path path) 
 }
 
 /* ---- Marking a change ---- */
+
+enum { SEARCH_UNITS = FILTER_CONDITIONS_MAX /* for find_use() */ };
 
 struct marking {
   struct slice patch;
@@ -153,8 +156,30 @@ static unsigned ambiguities_of_range(const struct condition *c, struct field_use
   return ambiguities;
 }
 
+/* A missing side meets every negation, so a misspelt name on either side would take all documents. */
+static unsigned ambiguities_of_two_fields(struct marking *m, struct condition *c, struct scope scope) {
+  unsigned ambiguities = AMBIGUITY_PERIOD | AMBIGUITY_ZONE;
+  for (size_t side = 0; side < 2; side++) {
+    const struct condition alone = {.op = c->op, .field = side == 0 ? c->field : c->other.field};
+    const struct json_path path = {m->steps, scope.steps_n + alone.field.n};
+    if (json_path_may_enter_arrays(&alone.field)) ambiguities |= AMBIGUITY_IN_ARRAY;
+    if (!c->excludes) continue;
+
+    struct field_use use = {0};
+    find_use(scope.filter, &alone, &use);
+    m->units += SEARCH_UNITS;
+    if (use.tests_presence) continue;
+    ambiguities |= AMBIGUITY_TYPE;
+    if (path.n >= JSON_DEPTH_MAX) continue; /* the steps would not fit */
+    memcpy(m->steps + scope.steps_n, alone.field.steps, alone.field.n * sizeof *m->steps);
+    c->other.must_exist[side] = !patch_writes(m, path);
+    if (c->other.must_exist[side]) ambiguities |= AMBIGUITY_ABSENT;
+  }
+  return ambiguities;
+}
+
 static unsigned ambiguities_of_condition(struct marking *m, struct condition *c, struct scope scope) {
-  enum { SEARCH_UNITS = FILTER_CONDITIONS_MAX };
+  if (c->op == OPERATOR_FIELDS) return ambiguities_of_two_fields(m, c, scope);
   if (!c->excludes && !condition_is_comparison(c))
     return condition_contains_empty_text(c) ? AMBIGUITY_EMPTY : 0;
 
@@ -272,7 +297,7 @@ void condition_append_field(const struct condition *c, struct bytes *out) {
   json_path_append(&c->field, 0, out);
 }
 
-static void append_short(struct slice text, struct bytes *out) {
+void ambiguity_append_value(struct slice text, struct bytes *out) {
   enum { SHOWN_BYTES = 60 };
   size_t n = (size_t)smaller_of(text.n, SHOWN_BYTES);
   while (n < text.n && n > 0 && ((uint8_t)text.at[n] & 0xc0) == 0x80) n--; /* it would split a character */
@@ -303,6 +328,10 @@ static void explain_type(const struct condition *c, struct slice value, struct b
 
 void ambiguity_explain(const struct found_ambiguity *found, struct bytes *message) {
   const struct condition *c = found->condition;
+  if (c->op == OPERATOR_FIELDS) {
+    two_fields_explain(found, message);
+    return;
+  }
   condition_append_field(c, message);
   if (found->kind == AMBIGUITY_MISSING) {
     bytes_append_string(message,
@@ -311,7 +340,7 @@ void ambiguity_explain(const struct found_ambiguity *found, struct bytes *messag
     return;
   }
   bytes_append_string(message, " is ");
-  append_short(found->value, message);
+  ambiguity_append_value(found->value, message);
   if (found->kind == AMBIGUITY_TYPE) {
     explain_type(c, found->value, message);
     return;
@@ -322,7 +351,7 @@ void ambiguity_explain(const struct found_ambiguity *found, struct bytes *messag
   }
 
   bytes_append_string(message, c->operands[0].text.n > 0 ? ". The bound " : ". The empty bound");
-  append_short(slice_of_bytes(&c->operands[0].text), message);
+  ambiguity_append_value(slice_of_bytes(&c->operands[0].text), message);
   if (found->kind == AMBIGUITY_NUMBER)
     bytes_append_string(
         message, " gives one result by that string's value, and another by its text. To go by value, store "

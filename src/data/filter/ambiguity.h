@@ -34,5 +34,7 @@ enum ambiguity condition_find_ambiguity(const struct condition *, struct slice v
 void ambiguity_explain(const struct found_ambiguity *, struct bytes *message);
 /* Appends the condition's field, or "an element". */
 void condition_append_field(const struct condition *, struct bytes *out);
+/* Appends a value, or the beginning of a long one. */
+void ambiguity_append_value(struct slice, struct bytes *out);
 
 #endif

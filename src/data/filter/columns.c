@@ -2,6 +2,7 @@
 
 #include "filter/bound.h"
 #include "filter/internal.h"
+#include "filter/two_fields.h"
 
 enum {
   ROW_UNITS = 1,            /* for comparing a row with eight bytes */
@@ -152,6 +153,7 @@ static struct filtered_rows test_whole_column(const struct condition *c, const s
   case OPERATOR_ENDS_WITH:
   case OPERATOR_EQ_CASELESS:
   case OPERATOR_EQ_CONTAINER:
+  case OPERATOR_FIELDS:
   case OPERATOR_ANY:
   case OPERATOR_ID_TEST:
   case OPERATOR_OR:
@@ -180,15 +182,16 @@ static uint64_t sift_copies(const struct json_column *column, uint64_t rows, str
   return rows;
 }
 
-static struct filtered_rows test_condition(struct evaluator *e, const struct condition *c,
-                                           struct json_columns columns, uint64_t rows, size_t *budget) {
+/* Tests the positive form of a condition on one field. */
+static struct filtered_rows test_field(struct evaluator *e, const struct condition *c,
+                                       struct json_columns columns, uint64_t rows, size_t *budget) {
   const struct json_column *column = columns.by_path[c->path];
   const uint64_t present = rows & column->rows[ROWS_PRESENT];
   struct filtered_rows result = {0};
   /* The values within an array are in no column, so such rows stay open. */
   if (c->test == NULL) rows &= ~column->rows[ROWS_IN_ARRAYS];
   /* A test that reads documents may scan, which would move the columns in their cache. */
-  if (*budget == 0 || (c->op == OPERATOR_ID_TEST && !c->test->is_quick)) return result;
+  if (c->op == OPERATOR_ID_TEST && !c->test->is_quick) return result;
   budget_spend(budget, ROW_UNITS);
   if (c->op != OPERATOR_EXISTS) column_prefetch(column, columns.bases, present, budget);
   if (c->rest.n == 0) result = test_whole_column(c, column, columns.bases, present, budget);
@@ -202,6 +205,14 @@ static struct filtered_rows test_condition(struct evaluator *e, const struct con
     result.matches |= (uint64_t)(evaluation == EVALUATION_HOLDS) << i;
     result.failures |= (uint64_t)(evaluation == EVALUATION_FAILS) << i;
   }
+  return result;
+}
+
+static struct filtered_rows test_condition(struct evaluator *e, const struct condition *c,
+                                           struct json_columns columns, uint64_t rows, size_t *budget) {
+  if (*budget == 0) return (struct filtered_rows){0};
+  const struct filtered_rows result = c->op == OPERATOR_FIELDS ? two_fields_filter(c, columns, rows, budget)
+                                                               : test_field(e, c, columns, rows, budget);
   return c->is_negated ? (struct filtered_rows){result.failures, result.matches} : result;
 }
 

@@ -4,6 +4,7 @@
 #include "filter/bound.h"
 #include "filter/caseless.h"
 #include "filter/internal.h"
+#include "filter/two_fields.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -343,6 +344,7 @@ static bool meets(const struct condition *c, struct slice value, size_t *budget)
   case OPERATOR_STARTS_WITH:
   case OPERATOR_ENDS_WITH:
   case OPERATOR_EQ_CONTAINER:
+  case OPERATOR_FIELDS:
   case OPERATOR_ANY:
   case OPERATOR_ID_TEST:
   case OPERATOR_OR:
@@ -412,7 +414,7 @@ static bool lacks_value(struct slice document, const struct json_path *path, con
 
 static inline bool field_fails_by_bytes(const struct condition *c, struct slice document, bool is_far,
                                         size_t *budget) {
-  if (c->is_negated) return false;
+  if (c->is_negated || c->op == OPERATOR_FIELDS) return false;
   if (needs_text(c) && lacks_text(document, slice_of_bytes(&c->operands[0].folded), budget)) return true;
   if (document.n > SIFTED_FIELD_BYTES_MAX && !is_far) return false;
   return !takes_steps(c) && lacks_value(document, &c->field, c, budget);
@@ -499,10 +501,12 @@ static enum evaluation evaluate_array(struct evaluator *e, const struct conditio
 }
 
 static enum evaluation evaluate_container(struct evaluator *e, const struct condition *c, struct slice value,
-                                          size_t *budget) {
+                                          struct slice wanted, size_t *budget) {
   bool is_equal;
   if (e->equality == NULL) e->equality = json_equality_new();
-  if (!e->is_within) json_equality_begin(e->equality, value, c->operands[0].scalar);
+  /* An operand is short, but a second field may have any size. */
+  if (c->op == OPERATOR_FIELDS) json_equality_set_seed(e->equality, c->other.seed);
+  if (!e->is_within) json_equality_begin(e->equality, value, wanted);
   e->is_within = !json_equality_step(e->equality, budget, &is_equal);
   return e->is_within ? EVALUATION_MORE : evaluation_of(is_equal);
 }
@@ -554,24 +558,27 @@ static enum evaluation evaluate_elements(struct evaluator *e, const struct condi
   return evaluation;
 }
 
+/* An ambiguous value first lets its document match, and counts against it in the strict evaluation. */
+static enum evaluation evaluate_ambiguity(struct evaluator *e, struct found_ambiguity found, size_t *budget) {
+  budget_spend(budget, CONDITION_UNITS);
+  e->ambiguity = found;
+  return evaluation_of(e->is_strict == found.condition->excludes);
+}
+
 /* Tests one value against the positive form of a condition. value.at is NULL for a missing field. */
 static enum evaluation evaluate_value(struct evaluator *e, const struct condition *c, struct slice value,
                                       size_t *budget) {
-  /* An ambiguous value first lets its document match, and counts against it in the strict evaluation. */
   const enum ambiguity ambiguity =
       c->ambiguities != 0 && !e->is_within ? condition_find_ambiguity(c, value) : 0;
-  if (ambiguity != 0) {
-    budget_spend(budget, CONDITION_UNITS);
-    e->ambiguity = (struct found_ambiguity){c, ambiguity, value};
-    return evaluation_of(e->is_strict == c->excludes);
-  }
+  if (ambiguity != 0)
+    return evaluate_ambiguity(e, (struct found_ambiguity){c, ambiguity, .value = value}, budget);
   if (value.at == NULL) return EVALUATION_FAILS;
 
   /* Operators that walk through a string or a container may pause. meets() decides the others at once. */
   switch (c->op) {
   case OPERATOR_EQ_CONTAINER:
     if (json_type(value) != c->operands[0].type) return EVALUATION_FAILS;
-    return evaluate_container(e, c, value, budget);
+    return evaluate_container(e, c, value, c->operands[0].scalar, budget);
   case OPERATOR_ANY:
     if (json_type(value) != JSON_ARRAY) return EVALUATION_FAILS;
     return evaluate_elements(e, c, value, budget);
@@ -596,6 +603,7 @@ static enum evaluation evaluate_value(struct evaluator *e, const struct conditio
   case OPERATOR_EXISTS:
   case OPERATOR_NOT_NULL:
   case OPERATOR_EQ_CASELESS:
+  case OPERATOR_FIELDS:
   case OPERATOR_OR:
     break;
   }
@@ -632,17 +640,35 @@ static enum evaluation evaluate_any_value(struct evaluator *e, const struct cond
   return e->has_values || e->has_met_value ? evaluation : evaluate_value(e, c, (struct slice){0}, budget);
 }
 
+/* Tests the positive form of a comparison of two fields. */
+static enum evaluation evaluate_two_fields(struct evaluator *e, const struct condition *c, size_t *budget) {
+  const struct slice value = e->finder.found[c->path], other = e->finder.found[c->other.path];
+  if (c->ambiguities != 0) {
+    const bool is_in_array = (e->finder.in_arrays & (bit_at(c->path) | bit_at(c->other.path))) != 0;
+    const enum ambiguity ambiguity =
+        is_in_array ? c->ambiguities & AMBIGUITY_IN_ARRAY : two_fields_find_ambiguity(c, value, other);
+    if (ambiguity != 0)
+      return evaluate_ambiguity(e, (struct found_ambiguity){c, ambiguity, value, other}, budget);
+  }
+  if (two_fields_are_containers(c, value, other)) return evaluate_container(e, c, value, other, budget);
+  return evaluation_of(two_fields_meet(c, value, other, budget));
+}
+
 static enum evaluation evaluate_condition(struct evaluator *e, const struct condition *c, size_t *budget) {
-  const enum evaluation positive =
-      c->rest.n > 0 || has_entered_array(e, c)
-          ? evaluate_any_value(e, c, budget)
-          : evaluate_value(e, c, c->field.n > 0 ? e->finder.found[c->path] : e->document, budget);
+  enum evaluation positive;
+  if (c->op == OPERATOR_FIELDS)
+    positive = evaluate_two_fields(e, c, budget);
+  else if (c->rest.n > 0 || has_entered_array(e, c))
+    positive = evaluate_any_value(e, c, budget);
+  else
+    positive = evaluate_value(e, c, c->field.n > 0 ? e->finder.found[c->path] : e->document, budget);
   if (positive == EVALUATION_MORE) return positive;
   return evaluation_of((positive == EVALUATION_HOLDS) != c->is_negated);
 }
 
 enum evaluation evaluate_field(struct evaluator *e, const struct condition *c, struct slice value,
                                size_t *budget) {
+  assert(c->op != OPERATOR_FIELDS);
   if (value.n > SIFTED_BYTES_MAX) return EVALUATION_MORE;
   if (needs_text(c) && lacks_text(value, slice_of_bytes(&c->operands[0].folded), budget))
     return EVALUATION_FAILS;
@@ -782,7 +808,8 @@ void evaluator_begin_at(struct evaluator *e, struct slice document, const struct
   assert(first->within == e->query->filter && e->query->words_n == 0);
   for (const struct condition *c = first; c != NULL; c = c->next) {
     assert(c->op != OPERATOR_OR);
-    paths |= UINT64_C(1) << c->path;
+    paths |= bit_at(c->path);
+    if (c->op == OPERATOR_FIELDS) paths |= bit_at(c->other.path);
   }
   evaluator_begin_with_fields(e, document);
   e->condition = first;

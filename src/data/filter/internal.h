@@ -20,6 +20,9 @@ void condition_set_operator(struct condition *, const struct operator_row *);
 struct operand *condition_add_operand(struct query *, struct condition *, struct slice text);
 /* `path` is the number of the field's path in `paths`, and `rest` was split off it. */
 void condition_set_field(struct condition *, const struct json_paths *paths, struct query_field);
+/* Sets the second field of a comparison, after its first. Returns false if one of the two has a *. */
+bool condition_set_other_field(struct query *, struct condition *, const struct json_paths *paths,
+                               struct query_field, struct bytes *fault);
 /* Call this for the last condition of its filter, once that has its operands. If it is `ne` or `notIn` with a
  * null, a missing field then counts as that null. Returns the number of conditions that it has added. */
 size_t condition_count_missing_as_null(struct query *, struct condition *);
@@ -52,6 +55,7 @@ enum operand_form {
   TAKES_ORDERED, /* a number or a string */
   TAKES_STRING,
   TAKES_BOOLEAN, /* false negates the condition */
+  TAKES_FIELD,   /* the path of a second field */
   TAKES_FILTER,
 };
 
@@ -60,6 +64,11 @@ enum operator_flag {
   OP_LIST = 2,    /* it takes a list of values */
   OP_PAUSES = 4,  /* testing one value may take several steps */
   OP_TEXT = 8,    /* a value that meets its `op` has the text of a string operand, in some case */
+
+  /* OPERATOR_FIELDS holds if the first field is less than the second, equal to it, or greater. */
+  OP_IF_LESS = 16,
+  OP_IF_EQUAL = 32,
+  OP_IF_GREATER = 64,
 };
 
 enum blank_kind {
@@ -101,6 +110,9 @@ static inline bool condition_contains_empty_text(const struct condition *c) {
 
 /* Adds a path, or explains what is wrong with it. `parameter` begins that sentence. */
 bool query_add_path(struct json_paths *, const char *parameter, struct slice field, struct bytes *fault);
+
+/* Takes the value of ltField and the like. Returns false if it looks like an expression, and not a field. */
+bool operator_takes_as_field(const struct operator_row *, struct slice value, struct bytes *fault);
 
 /* ---- evaluator.c ---- */
 

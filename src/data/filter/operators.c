@@ -31,6 +31,14 @@ static const struct operator_row operators[] = {
     {"isNull", OPERATOR_NOT_NULL, TAKES_BOOLEAN, OP_NEGATES, BLANK_NONE, BLANK_NONE, "null,is_null"},
     {"eqCaseless", OPERATOR_EQ_CASELESS, TAKES_STRING, OP_TEXT, BLANK_NONE, BLANK_NONE, "ieq,eqi,iexact"},
     {"inCaseless", OPERATOR_EQ_CASELESS, TAKES_STRING, OP_LIST | OP_TEXT, BLANK_NONE, BLANK_NONE, "iin"},
+    {"eqField", OPERATOR_FIELDS, TAKES_FIELD, OP_IF_EQUAL | OP_PAUSES, BLANK_NONE, BLANK_NONE, "eq_field"},
+    {"neField", OPERATOR_FIELDS, TAKES_FIELD, OP_NEGATES | OP_IF_EQUAL | OP_PAUSES, BLANK_NONE, BLANK_NONE,
+     "ne_field"},
+    {"ltField", OPERATOR_FIELDS, TAKES_FIELD, OP_IF_LESS, BLANK_NONE, BLANK_NONE, "lt_field"},
+    {"lteField", OPERATOR_FIELDS, TAKES_FIELD, OP_IF_LESS | OP_IF_EQUAL, BLANK_NONE, BLANK_NONE, "lte_field"},
+    {"gtField", OPERATOR_FIELDS, TAKES_FIELD, OP_IF_GREATER, BLANK_NONE, BLANK_NONE, "gt_field"},
+    {"gteField", OPERATOR_FIELDS, TAKES_FIELD, OP_IF_GREATER | OP_IF_EQUAL, BLANK_NONE, BLANK_NONE,
+     "gte_field"},
     {"any", OPERATOR_ANY, TAKES_FILTER, OP_PAUSES, BLANK_NONE, BLANK_NONE, "elemMatch,some"},
 };
 enum { OPERATORS_N = sizeof operators / sizeof *operators };

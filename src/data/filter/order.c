@@ -330,6 +330,7 @@ size_t ranges_of_condition(const struct condition *c) {
     return 1;
   case OPERATOR_CONTAINS:
   case OPERATOR_ENDS_WITH:
+  case OPERATOR_FIELDS:
   case OPERATOR_ANY:
   case OPERATOR_ID_TEST:
   case OPERATOR_OR:
@@ -419,6 +420,7 @@ bool range_of_condition(const struct condition *c, size_t i, struct key_range *r
     return true;
   case OPERATOR_CONTAINS:
   case OPERATOR_ENDS_WITH:
+  case OPERATOR_FIELDS:
   case OPERATOR_ANY:
   case OPERATOR_ID_TEST:
   case OPERATOR_OR:

@@ -207,3 +207,25 @@ struct compared_rows column_compare_numbers(const struct json_column *c, const v
   result.equal = rows & ~(result.less | result.greater);
   return result;
 }
+
+struct compared_rows column_compare_two_numbers(const struct json_column *c, const struct json_column *other,
+                                                const void *bases, uint64_t rows) {
+  struct compared_rows result = {0};
+  uint64_t long_rows = 0; /* their keys may lack digits */
+  rows &= column_numbers(c) & column_numbers(other);
+  FOR_EACH_BIT (i, rows) {
+    const struct slice a = column_value(c, bases, i), b = column_value(other, bases, i);
+    const int64_t key = key_of_number(a, c->rows[ROWS_INTEGERS] >> i & 1);
+    const int64_t other_key = key_of_number(b, other->rows[ROWS_INTEGERS] >> i & 1);
+    result.less |= (uint64_t)(key < other_key) << i;
+    result.greater |= (uint64_t)(key > other_key) << i;
+    long_rows |= (uint64_t)(a.n > KEY_CHARACTERS || b.n > KEY_CHARACTERS) << i;
+  }
+  FOR_EACH_BIT (i, long_rows & ~(result.less | result.greater)) {
+    const int difference = json_numbers_compare(column_value(c, bases, i), column_value(other, bases, i));
+    result.less |= (uint64_t)(difference < 0) << i;
+    result.greater |= (uint64_t)(difference > 0) << i;
+  }
+  result.equal = rows & ~(result.less | result.greater);
+  return result;
+}

@@ -125,5 +125,18 @@ struct compared_rows column_compare_texts(const struct json_column *, const void
 /* Compares those of the rows that are in column_numbers() with any number. */
 struct compared_rows column_compare_numbers(const struct json_column *, const void *bases, uint64_t rows,
                                             struct slice number);
+/* Compares those of the rows that are in column_numbers() of both columns. */
+struct compared_rows column_compare_two_numbers(const struct json_column *, const struct json_column *other,
+                                                const void *bases, uint64_t rows);
+
+/* Compares two values of ROWS_TEXTS, without their quotes. Returns <0, 0 or >0. Such strings have no zero
+ * byte, so the zeros behind a shorter one sort first. */
+static inline int column_compare_two_texts(struct slice a, struct slice b) {
+  for (size_t at = 0;; at += 8) {
+    const uint64_t x = __builtin_bswap64(column_read_word(a.at + at, a.n - at));
+    const uint64_t y = __builtin_bswap64(column_read_word(b.at + at, b.n - at));
+    if (x != y || a.n - at < 8) return (x > y) - (x < y);
+  }
+}
 
 #endif

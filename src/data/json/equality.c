@@ -24,6 +24,10 @@ void json_equality_free(struct json_equality *e) {
   free(e);
 }
 
+void json_equality_set_seed(struct json_equality *e, const uint8_t seed[JSON_SEED_BYTES]) {
+  e->tree.seed = seed;
+}
+
 void json_equality_begin(struct json_equality *e, struct slice value, struct slice wanted) {
   arena_close(&e->tree.arena);
   e->tree = (struct tree){.seed = e->tree.seed};

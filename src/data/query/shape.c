@@ -71,6 +71,10 @@ static void append_filter(struct description *d, const struct filter *filter) {
       append(d, ":");
       append(d, name);
     }
+    if (c->op == OPERATOR_FIELDS) {
+      append(d, "=");
+      append_path(d, &c->other.field, false);
+    }
     if (c->op != OPERATOR_OR && c->op != OPERATOR_ANY) continue;
     append(d, "(");
     for (const struct filter *inner = c->filters; inner != NULL; inner = inner->next) {

@@ -258,8 +258,12 @@ const struct parameter patch_parameters[] = {
     {0},
 };
 
+bool document_write_validate(struct exchange *x) {
+  return document_filter_validate(x) && document_filter_check_leader(x);
+}
+
 bool document_patch_validate(struct exchange *x) {
-  return document_filter_validate(x) && patch_check_leader(x);
+  return document_write_validate(x) && patch_check_leader(x);
 }
 
 enum api_action document_patch(struct exchange *x) {
@@ -298,7 +302,7 @@ static bool delete_body_has_conditions(struct exchange *x, struct slice body) {
 }
 
 bool document_delete_validate(struct exchange *x) {
-  if (!document_filter_validate(x)) return false;
+  if (!document_write_validate(x)) return false;
   return body_is_blank(x) || !delete_body_has_conditions(x, json_trim(x->body)) ||
          reject_request(
              x, PROBLEM_MALFORMED_REQUEST,

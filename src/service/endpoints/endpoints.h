@@ -9,7 +9,8 @@
 /* Single documents, and dropping a collection: documents.c */
 endpoint document_get, document_post, document_put, document_patch, document_delete, collection_drop;
 bool document_post_validate(struct exchange *), document_delete_validate(struct exchange *);
-bool document_patch_validate(struct exchange *), collection_drop_validate(struct exchange *);
+bool document_write_validate(struct exchange *), document_patch_validate(struct exchange *),
+    collection_drop_validate(struct exchange *);
 extern const struct parameter patch_parameters[], drop_parameters[];
 
 /* Lists of collections and of documents: lists.c */

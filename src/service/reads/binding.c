@@ -103,9 +103,16 @@ static void convert_id(struct binding *b, struct condition *c, const uint8_t *se
 
 /* The schema has checked the condition's field and values, unless it allows anything there. But it does not
  * know whether a text is a number or a time. */
+static unsigned ambiguities_left_by(const struct field_type *values) {
+  if ((values->kinds | KIND_TIME | KIND_DATE) == KIND_ANY) return AMBIGUITIES_ALL;
+  return (values->kinds & KIND_TEXT) != 0 ? AMBIGUITIES_OF_RANGES | AMBIGUITY_EMPTY : AMBIGUITY_EMPTY;
+}
+
 static unsigned ambiguities_left(const struct leaf *leaf) {
-  if ((leaf->values->kinds | KIND_TIME | KIND_DATE) == KIND_ANY) return AMBIGUITIES_ALL;
-  return (leaf->values->kinds & KIND_TEXT) != 0 ? AMBIGUITIES_OF_RANGES | AMBIGUITY_EMPTY : AMBIGUITY_EMPTY;
+  const unsigned left = ambiguities_left_by(leaf->values);
+  if (leaf->other_values == NULL) return left;
+  /* A schema may allow several types in each of two fields, or an array beside an object. */
+  return left | ambiguities_left_by(leaf->other_values) | AMBIGUITY_TYPE | AMBIGUITY_IN_ARRAY;
 }
 
 static void convert_leaf(struct binding *b, const struct leaf *leaf, const uint8_t *seed, size_t *budget) {
@@ -157,8 +164,11 @@ static void add_leaves(struct binding *b, const struct filter *filter, const str
   for (; filter != NULL; filter = filter->next) {
     for (struct condition *c = filter->conditions; c != NULL; c = c->next) {
       const struct field_type *values = path_follow(&silent, scope, c->field, condition_path_way(c));
-      budget_spend(budget, c->field.n * STEP_UNITS);
-      if (c->op != OPERATOR_OR) *ARRAY_PUSH(b->leaves) = (struct leaf){c, scope, values};
+      const struct field_type *other_values =
+          c->op == OPERATOR_FIELDS ? path_follow(&silent, scope, c->other.field, condition_path_way(c))
+                                   : NULL;
+      budget_spend(budget, (c->field.n + c->other.field.n) * STEP_UNITS);
+      if (c->op != OPERATOR_OR) *ARRAY_PUSH(b->leaves) = (struct leaf){c, scope, values, other_values};
       if (c->op == OPERATOR_ANY)
         values = field_type_of_element(silent.schema, values, FIELD_TYPE_ANY_ELEMENT);
       add_leaves(b, c->filters, values, budget);

@@ -16,6 +16,7 @@ enum {
 /* A field that the filter negates, and that no document so far has. */
 struct absent_field {
   struct json_path path;            /* from the document's root; it owns its steps, but not their names */
+  bool is_compared;                 /* with another field */
   size_t similar_step;              /* the step that `similar` is one slip away from */
   char similar[NAME_BYTES_MAX + 1]; /* a name in a match, or empty */
 };
@@ -35,6 +36,14 @@ struct change_check {
 
 /* ---- Fields that no document has ---- */
 
+/* `steps` lead to the document or element in which the field's path begins. */
+static void add_absent_field(struct change_check *k, const struct json_step *steps, size_t steps_n,
+                             struct json_path field, bool is_compared) {
+  const struct json_path path = {memory_alloc((steps_n + field.n) * sizeof *steps), steps_n + field.n};
+  for (size_t i = 0; i < path.n; i++) path.steps[i] = i < steps_n ? steps[i] : field.steps[i - steps_n];
+  *ARRAY_PUSH(k->absent) = (struct absent_field){.path = path, .is_compared = is_compared};
+}
+
 static void add_absent_fields(struct change_check *k, const struct filter *filter, struct json_step *steps,
                               size_t steps_n) {
   for (; filter != NULL; filter = filter->next) {
@@ -43,8 +52,9 @@ static void add_absent_fields(struct change_check *k, const struct filter *filte
       if (n + c->field.n >= JSON_DEPTH_MAX) continue; /* such a condition has no mark */
       for (size_t i = 0; i < c->field.n; i++) steps[n++] = c->field.steps[i];
       if ((c->ambiguities & AMBIGUITY_ABSENT) != 0) {
-        struct json_step *copy = memcpy(memory_alloc(n * sizeof *steps), steps, n * sizeof *steps);
-        *ARRAY_PUSH(k->absent) = (struct absent_field){.path = {copy, n}};
+        const bool compares = c->op == OPERATOR_FIELDS;
+        if (!compares || c->other.must_exist[0]) add_absent_field(k, steps, steps_n, c->field, compares);
+        if (c->other.must_exist[1]) add_absent_field(k, steps, steps_n, c->other.field, compares);
       }
       if (c->op == OPERATOR_ANY) steps[n++] = (struct json_step){slice_of("*"), SIZE_MAX};
       add_absent_fields(k, c->filters, steps, n);
@@ -153,14 +163,17 @@ static enum check_verdict refuse_absent_field(const struct absent_field *field, 
   const struct slice step = field->path.steps[field->similar_step].name;
   if (field->similar[0] != '\0')
     bytes_printf(&advice, "Did you mean %s instead of %.*s?", field->similar, (int)step.n, step.at);
+  else if (field->is_compared)
+    bytes_append_string(&advice, "So its comparison would spare no document. Check the field's name.");
   else
     bytes_append_string(&advice, "So the change would take every document. Check the field's name.");
-  error_set(
-      error, PROBLEM_INVALID_PARAMETER,
-      "Nothing was changed: the filter negates the field %s, which no document has. %s If the name is right, "
-      "add exists or isNull on that field, as in "
-      "{\"$or\":[{FIELD:{\"isNull\":true}},{FIELD:{\"ne\":VALUE}}]}.",
-      bytes_text(&path), bytes_text(&advice));
+  error_set(error, PROBLEM_INVALID_PARAMETER,
+            "Nothing was changed: the filter negates %sthe field %s, which no document has. %s If the name "
+            "is right, "
+            "add exists or isNull on that field, as in "
+            "{\"$or\":[{FIELD:{\"isNull\":true}},{FIELD:{%s}}]}.",
+            field->is_compared ? "a comparison with " : "", bytes_text(&path), bytes_text(&advice),
+            field->is_compared ? "\"neField\":OTHER" : "\"ne\":VALUE");
   bytes_close(&path);
   bytes_close(&advice);
   return CHECK_REFUSES;
@@ -214,10 +227,11 @@ enum check_verdict change_check_match(struct change_check *k, const struct store
   return CHECK_PASSES;
 }
 
-/* A field may simply be new. That is likely if the filter spares a document, and no name is similar. */
+/* A field may simply be new. That is likely if the filter spares a document, and no name is similar.
+ * But nobody compares with a field that never has a value. */
 static void drop_plausible_fields(struct change_check *k) {
   for (size_t i = k->absent.n; i-- > 0;)
-    if (k->absent.at[i].similar[0] == '\0') drop_absent_field(k, i);
+    if (k->absent.at[i].similar[0] == '\0' && !k->absent.at[i].is_compared) drop_absent_field(k, i);
   k->has_spared_document = true;
 }
 
@@ -248,7 +262,7 @@ enum check_verdict change_check_finish(struct change_check *k, const struct stor
   const struct absent_field *field = k->absent.at;
   for (size_t i = 0; i < k->absent.n; i++)
     if (k->absent.at[i].similar[0] != '\0') field = &k->absent.at[i];
-  assert(field->similar[0] != '\0' || !k->has_spared_document);
+  assert(field->similar[0] != '\0' || field->is_compared || !k->has_spared_document);
   return refuse_absent_field(field, error);
 }
 

@@ -8,7 +8,8 @@
  * CHECK_MORE) ...
  *
  * It refuses a match by accident. It also refuses a negated field that no document has, if a match has a name
- * that is one slip away, or if the filter takes every document. */
+ * that is one slip away, or if the filter takes every document. In a comparison of two fields, it always
+ * refuses such a field. */
 #ifndef CORACLE_READS_CHANGE_CHECK_H
 #define CORACLE_READS_CHANGE_CHECK_H
 

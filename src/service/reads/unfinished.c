@@ -48,6 +48,11 @@ static bool check_filter(struct filling_check *f, const struct filter *filter) {
       const bool passes = c->filters != NULL ? check_filter(f, c->filters) : check_steps(f);
       if (!passes) return false;
       f->steps.n = outer_n;
+
+      if (c->op != OPERATOR_FIELDS) continue;
+      for (size_t i = 0; i < c->other.field.n; i++) *ARRAY_PUSH(f->steps) = c->other.field.steps[i];
+      if (!check_steps(f)) return false;
+      f->steps.n = outer_n;
     }
   }
   return true;

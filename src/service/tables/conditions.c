@@ -42,6 +42,7 @@ static enum use use_of(const struct condition *c) {
     return USE_FILTER;
   case OPERATOR_EXISTS:
   case OPERATOR_NOT_NULL:
+  case OPERATOR_FIELDS:
   case OPERATOR_ID_TEST:
   case OPERATOR_OR:
     break;
@@ -382,10 +383,43 @@ static bool stars_fit(const struct path_check *p, const struct field_type *at, s
   return true;
 }
 
+/* Refuses a side of a comparison that the schema lacks, or has only within an array. */
+static bool side_fits(const struct path_check *p, const struct leaf *leaf, struct json_path path,
+                      const struct field_type *values) {
+  if (values->kinds != 0) return true;
+  if (path_follow(p, leaf->scope, path, PATH_BY_NAME)->kinds == 0) return false;
+  const char *name = name_of(leaf->condition);
+  return path_refuse(p, (struct json_path){path.steps, 1},
+                     path_follow_step(p->schema, leaf->scope, path, 0, PATH_BY_NAME)->kinds,
+                     "The path \"%s\" leads through an array, but %s compares single values. To compare two "
+                     "fields of an element, write {\"lines\":{\"any\":{\"a\":{\"%s\":\"b\"}}}}.",
+                     PATH_TEXT(path), name, name);
+}
+
+/* Two fields must share a kind that the operator can compare. Text, times and dates are three kinds. */
+static bool two_fields_fit(const struct path_check *p, const struct leaf *leaf) {
+  const struct condition *c = leaf->condition;
+  if (!side_fits(p, leaf, c->field, leaf->values) || !side_fits(p, leaf, c->other.field, leaf->other_values))
+    return false;
+  const unsigned shared = leaf->values->kinds & leaf->other_values->kinds & ~(unsigned)KIND_NULL;
+  if (condition_orders_fields(c) ? (shared & (KIND_NUMBER | KIND_STRING)) != 0 : shared != 0) return true;
+
+  if (shared != 0)
+    return path_refuse(p, c->field, leaf->values->kinds,
+                       "Such values have no order. Use eqField or neField.");
+  struct bytes kinds = {0};
+  kinds_append(leaf->other_values->kinds, &kinds);
+  path_refuse(p, c->field, leaf->values->kinds, "But \"%s\" is %s, and %s needs two fields of the same type.",
+              PATH_TEXT(c->other.field), bytes_text(&kinds), name_of(c));
+  bytes_close(&kinds);
+  return false;
+}
+
 static bool fits_alone(const struct path_check *p, const struct leaf *leaves, size_t n, size_t at,
                        const uint8_t *seed, size_t *budget) {
   const struct leaf *leaf = &leaves[at];
   const struct condition *c = leaf->condition;
+  if (c->op == OPERATOR_FIELDS) return two_fields_fit(p, leaf);
   if (leaf->values->kinds == 0) {
     if (c->field.n == 0) return path_refuse(p, c->field, 0, "Add the array's items to the schema.");
     /* The path is followed again only to write the error. */

@@ -16,8 +16,9 @@
 /* A condition that is no choice. A filter's leaves are listed in the order of the request. */
 struct leaf {
   struct condition *condition;
-  const struct field_type *scope;  /* where its path begins */
-  const struct field_type *values; /* where its path ends */
+  const struct field_type *scope;        /* where its path begins */
+  const struct field_type *values;       /* where its path ends */
+  const struct field_type *other_values; /* where the second path of OPERATOR_FIELDS ends; else NULL */
 };
 
 static inline enum path_way condition_path_way(const struct condition *c) {

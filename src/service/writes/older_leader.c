@@ -3,6 +3,7 @@
  *
  *   - Its `ne null` takes a missing field, and its `ne` on the id spares only one spelling of a number.
  *   - It takes $and, $or or $not for the name of a field, if its value looks like a field's condition.
+ *   - It lacks eqField and the like. Mostly it refuses them, but inside `any` it may see a field's name.
  *   - It stores a JSON patch's include or exclude as fields, if the operation lacks its array.
  *   - It replaces an array by a merge patch's object of positions, unless that has the clients' mark.
  *
@@ -99,6 +100,32 @@ static bool reject_filter(const struct exchange *x) {
          "field's operator, as in {\"$not\":{\"exists\":{\"eq\":false}}}");
 }
 
+/* Returns true if the text has a name such as ltField. This needs no parsed filter, and also finds those of
+ * joins and $has. */
+static bool has_field_operator(struct slice json) {
+  static const char *const operators[] = {"\"eqField\"",  "\"neField\"", "\"ltField\"",
+                                          "\"lteField\"", "\"gtField\"", "\"gteField\""};
+  struct slice string;
+  for (bool is_name; json_next_string(&json, &string, &is_name);)
+    for (size_t i = 0; is_name && i < sizeof operators / sizeof *operators; i++)
+      if (is_text(string, operators[i])) return true;
+  return false;
+}
+
+/* `query` is an object that may have a filter and joins, or else empty. A leader of this release evaluates
+ * filters itself. */
+static bool check_two_fields(const struct exchange *x, struct slice query) {
+  if (x->view->role == CORACLE_RAFT_LEADER) return true;
+  const struct list_parameters *url = list_parameters_of(x);
+  bool compares = url != NULL && url->selection.query.compares_fields;
+  struct slice part;
+  if (query.n > 0 && find_field(query, "filter", JSON_OBJECT, &part)) compares |= has_field_operator(part);
+  if (query.n > 0 && find_field(query, "join", JSON_OBJECT, &part)) compares |= has_field_operator(part);
+  return !compares ||
+         require_current_nodes(
+             x, "cannot compare two fields. Upgrade that node, or query the ids first, and filter by them");
+}
+
 /* Returns true for a negated number on the id that the filter has not written in both spellings. In a URL, a
  * number without quotes is both. */
 static bool negates_one_spelling(const struct condition *c) {
@@ -145,12 +172,17 @@ static bool check_change_filter(struct exchange *x) {
   struct slice body = {0};
   if (cluster_find_older_node(x->view) == NULL) return true;
   if (list_has_filter_in_body(x))
-    return !read_body(x, &body) || ((!query_differs(body) || reject_filter(x)) && check_negations(x, body));
+    return !read_body(x, &body) || ((!query_differs(body) || reject_filter(x)) && check_two_fields(x, body) &&
+                                    check_negations(x, body));
 
   /* This node has parsed the filter of the URL, so that is valid JSON. */
   const struct slice filter = parameter_text(x, "filter");
   return (filter.n == 0 || !filter_differs(json_trim(filter)) || reject_filter(x)) &&
-         check_negations(x, body);
+         check_two_fields(x, body) && check_negations(x, body);
+}
+
+bool document_filter_check_leader(struct exchange *x) {
+  return check_two_fields(x, (struct slice){0});
 }
 
 /* ---- Patches ---- */
@@ -223,6 +255,7 @@ static bool check_write(const struct exchange *x, struct slice write) {
 static bool check_operation(const struct exchange *x, struct slice operation) {
   struct slice writes, write;
   if (query_differs(operation)) return reject_filter(x);
+  if (!check_two_fields(x, operation)) return false;
   if (!find_field(operation, "writes", JSON_ARRAY, &writes)) return check_write(x, operation);
   for (struct json_cursor cursor = json_open(writes); json_next_element(&cursor, &write);)
     if (!check_write(x, write)) return false;

@@ -35,6 +35,7 @@ static const struct probe {
     {"_sort", "_sort=nn", NULL},
     {"fields", "fields=nn", "\"nn\""},
     {"*", "nn:eq=1", NULL},
+    {"*", "n:eqField=nn", NULL},
     {"*", "nn_gte=1&_limit=1", NULL},
     {"where", "where=nn:eq:or=1", "\"nn:eq=1\""},
     {"filter", "filter=%7B%22nn%22:1%7D", "{\"$not\":{\"nn\":1}}"},
@@ -181,6 +182,49 @@ TEST(a_node_that_may_lag_refuses_nothing) {
   for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
     ask(&c, requests[i][0], requests[i][1], NULL, NULL);
     assert_int_equal(c.status, 504);
+  }
+  client_close(&c);
+}
+
+/* ---- Two fields ---- */
+
+TEST(two_fields_must_be_known_and_alike) {
+  static const char *const rows[][2] = {
+      {"n:ltField=price", NULL},
+      {"at:gteField=end", NULL},
+      {"done:neField=seen", NULL},
+      {"tags:eqField=tags", NULL},
+      {"free:ltField=at", NULL},
+      {"lines.0.n:ltField=n", NULL},
+      {"filter={\"lines\":{\"any\":{\"n\":{\"ltField\":\"sent\"}}}}", NULL},
+      {"filter={\"lines\":{\"any\":{\"n\":{\"ltField\":\"price\"}}}}", "is unknown"},
+      {"n:ltField=prise", "Did you mean \\\"price"},
+      {"prise:ltField=n", "Did you mean \\\"price"},
+      {"n:eqField=name", "same type"},
+      {"day:ltField=at", "same type"},
+      {"at:neField=name", "same type"},
+      {"done:ltField=seen", "no order"},
+      {"lines.n:ltField=n", "leads through an array"},
+      {"n:ltField=lines.n", "leads through an array"},
+  };
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  declare(&c, STRICT_MARK
+          "{\"properties\":{\"n\":{\"type\":\"integer\"},\"price\":{\"type\":[\"number\",\"null\"]},"
+          "\"name\":{\"type\":[\"string\",\"null\"]},\"free\":{},\"tags\":{\"type\":\"array\"},"
+          "\"at\":{\"type\":\"string\",\"format\":\"date-time\"},"
+          "\"end\":{\"type\":\"string\",\"format\":\"date-time\"},"
+          "\"day\":{\"type\":\"string\",\"format\":\"date\"},"
+          "\"done\":{\"type\":\"boolean\"},\"seen\":{\"type\":\"boolean\"},"
+          "\"lines\":{\"type\":\"array\",\"items\":{\"type\":\"object\","
+          "\"properties\":{\"n\":{\"type\":\"number\"},\"sent\":{\"type\":\"number\"}}}}}}");
+  for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    char target[256];
+    snprintf(target, sizeof target, ITEMS "?%s", rows[i][0]);
+    ask(&c, "GET", target, NULL, NULL);
+    if (rows[i][1] == NULL ? c.status != 200 : strstr(c.body, rows[i][1]) == NULL)
+      fail_msg("%s: %s", rows[i][0], c.body);
+    if (rows[i][1] != NULL) assert_problem(&c, 400, "invalid_field");
   }
   client_close(&c);
 }

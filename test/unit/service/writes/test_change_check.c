@@ -67,6 +67,22 @@ TEST(each_way_to_ask_gives_the_same_verdict) {
       {"{'paid':{'ne':true},'team':1}", 9, NULL, NULL},
       {"{'paid':{'ne':5}}", 9, "{'paid':5}", "another type"},
       {"{'$or':[{'paid':{'ne':true}},{'team':1}]}", 2, NULL, NULL},
+      {"{'status':{'neField':'stauts'},'team':1}", 9, NULL, "Did you mean status instead of stauts?"},
+      {"{'colour':{'neField':'status'},'team':1}", 9, NULL, "a comparison with the field colour"},
+      {"{'status':{'neField':'colour'},'team':1}", 2, NULL, "a comparison with the field colour"},
+      {"{'$not':{'team':{'ltField':'colour'}},'team':1}", 9, NULL, "would spare no document"},
+      {"{'$not':{'lines':{'any':{'sku':{'eqField':'old'}}}}}", 9, NULL, "the field lines.*.old"},
+      {"{'team':{'ltField':'colour'}}", 9, NULL, NULL},
+      {"{'team':{'neField':'rare'},'id':'a'}", 9, NULL, NULL},
+      {"{'colour':{'neField':'status'}}", 9, "{'colour':'red'}", NULL},
+      {"{'colour':{'neField':'shade'}}", 9, "{'colour':'red'}", "the field shade"},
+      {"{'status':{'neField':'colour'},'colour':{'isNull':true}}", 9, NULL, NULL},
+      {"{'team':{'neField':'status'}}", 9, NULL, "team is 1, and status is \\\"open\\\""},
+      {"{'team':{'neField':'status','exists':true},'status':{'exists':true}}", 9, NULL, NULL},
+      {"{'paid':{'neField':'isPaid'}}", 9, NULL, NULL},
+      {"{'$not':{'paid':{'ltField':'isPaid'}}}", 9, NULL, "such values never meet"},
+      {"{'lines.sku':{'eqField':'status'}}", 9, NULL, "leads through an array"},
+      {"{'status':{'neField':'lines.sku'}}", 9, NULL, "leads through an array"},
       {"{'rare':null}", 9, NULL, "rare is missing"},
       {"{'rare':{'isNull':true}}", 9, NULL, NULL},
   };
@@ -91,6 +107,28 @@ TEST(each_way_to_ask_gives_the_same_verdict) {
       assert_says(&c, filter, refusal);
       assert_int_equal(replica_applied(c.replica), before);
     }
+    client_close(&c);
+  }
+}
+
+TEST(two_times_are_refused_only_where_their_forms_decide) {
+  static const char *const rows[][4] = {
+      {"2026-01-31", "2026-01-31T10:00:00Z", "ltField", "a time within it"},
+      {"2026-01-31T10:00:00Z", "2026-01-31", "lteField", "a time within it"},
+      {"2026-01-31", "2026-01-31T10:00:00Z", "lteField", "\"changed\":1"},
+      {"2026-01-30", "2026-01-31T10:00:00Z", "ltField", "\"changed\":1"},
+      {"2026-01-31T12:00", "2026-01-31T10:00-08:00", "gtField", "one has no zone"},
+      {"2026-01-31T22:00", "2026-01-31T10:00-08:00", "gtField", "\"changed\":1"},
+      {"2026-01-31T12:00Z", "2026-01-31T10:00-08:00", "gtField", "\"changed\":0"},
+  };
+  for (size_t i = 0; i < COUNT(rows); i++) {
+    char text[128];
+    struct client c;
+    snprintf(text, sizeof text, "{'id':'x','a':'%s','b':'%s'}\n", rows[i][0], rows[i][1]);
+    open_with(&c, text);
+    snprintf(text, sizeof text, "{'a':{'%s':'b'}}", rows[i][2]);
+    change(&c, text, "limit=all", NULL);
+    assert_says(&c, text, rows[i][3]);
     client_close(&c);
   }
 }

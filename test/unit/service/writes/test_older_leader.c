@@ -122,6 +122,24 @@ TEST(a_filter_in_which_the_leader_would_see_a_field_named_not_is_refused) {
   }
 }
 
+TEST(a_comparison_of_two_fields_is_kept_from_the_leader) {
+  static const char *const filters[] = {"{'paid':{'ltField':'total'}}",
+                                        "{'$not':{'a':{'\\u0065qField':'b'}}}",
+                                        "{'lines':{'any':{'a':{'neField':'b'}}}}"};
+  for (size_t i = 0; i < COUNT(filters); i++) {
+    expect_in_urls(TOO_OLD, filters[i]);
+    expect_in_bodies(TOO_OLD, filters[i]);
+  }
+  /* That leader would negate a field named gtField, and so take every document. */
+  expect_in_bodies(TOO_OLD, "{'$not':{'scores':{'any':{'gtField':'limit'}}}}");
+  expect_in_bodies(PASSED_ON, "{'name':'gtField'}");
+
+  expect(TOO_OLD, "DELETE", ITEMS "?limit=all&where=a:gteField=b", NULL, NULL);
+  expect(TOO_OLD, "DELETE", ITEMS "/a?a:lteField=b", NULL, NULL);
+  expect(TOO_OLD, "PUT", ITEMS "/a?a:lteField=b", JSON, "{}");
+  expect(TOO_OLD, "PATCH", ITEMS "/a?a:lteField=b", JSON, "{}");
+}
+
 TEST(every_operator_that_makes_a_field_of_not_is_refused) {
   static const char *const names[] = {"eq",          "ne",     "lt",         "lte",      "gt",
                                       "gte",         "in",     "notIn",      "contains", "containsAny",
