@@ -34,9 +34,10 @@ static void build_value(struct fuzz_input *in, size_t depth, struct bytes *out) 
 
 static void build_filter(struct fuzz_input *in, size_t depth, struct bytes *out) {
   static const char *const names[] = {"a", "$or", "b.*", "$not", "gt", "$and", "a.b", "/b/0", "a.*.a"};
-  static const char *const operators[] = {"eq",          "ne",     "lt",         "in",
-                                          "notIn",       "any",    "any",        "contains",
-                                          "containsAny", "isNull", "inCaseless", "endsWith"};
+  static const char *const operators[] = {"eq",         "ne",       "lt",       "in",          "notIn",
+                                          "any",        "any",      "contains", "containsAny", "isNull",
+                                          "inCaseless", "endsWith", "eqField",  "neField",     "lteField"};
+  static const char *const others[] = {"a", "b", "gt", "a.b", "/b/0", "b.*"};
   const uint8_t choice = fuzz_byte(in);
   bytes_append_string(out, "{");
   for (size_t i = 0; depth <= FILTER_DEPTH_MAX && i < choice % 3U; i++) {
@@ -53,6 +54,8 @@ static void build_filter(struct fuzz_input *in, size_t depth, struct bytes *out)
       bytes_append_string(out, "]");
     } else if (strcmp(name, "gt") == 0) {
       bytes_append_string(out, PICK(scalars));
+    } else if (strstr(op, "Field") != NULL) {
+      bytes_printf(out, "{\"%s\":\"%s\"}", op, PICK(others));
     } else {
       bytes_printf(out, "{\"%s\":", op);
       (strcmp(op, "any") == 0 ? build_filter : build_value)(in, depth + 1, out);

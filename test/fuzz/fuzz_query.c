@@ -4,11 +4,12 @@
  *
  * An input is a byte for the size of the slices, then texts that end with a NUL: the condition's name and
  * value, the order, the members, what is searched for, a string of the document, the searched
- * fields, and the fields of groups and of their totals. */
+ * fields, the fields of groups and of their totals, and `having`. */
 #include "fuzz.h"
 
 #include "filter/order.h"
 #include "query/groups.h"
+#include "query/having.h"
 
 static const uint8_t seed[JSON_SEED_BYTES] = {2, 7, 1};
 
@@ -89,10 +90,10 @@ static void write_groups(const struct grouping *grouping, struct slice document,
   while (!groups_add_document(&groups, &budget)) budget = slice_units;
   bytes_append_slice(out, slice_of_bytes(&groups.error));
   while (groups.error.n == 0 && !groups_sort(&groups, &budget)) budget = slice_units;
-  for (const struct group *group; (group = groups_take_first(&groups, &budget)) != NULL;) {
+  for (const struct group *group; (group = group_order_take(&groups.order, &budget)) != NULL;) {
     for (size_t i = 0; i < grouping->columns_n; i++) {
       char storage[U64_DIGITS_MAX];
-      const struct slice value = group_value(&groups, group, i, storage);
+      const struct slice value = group_value(groups.grouping, group, i, storage);
       FUZZ_CHECK(value.at == NULL || json_check(value, seed, &error));
       FUZZ_CHECK(i != grouping->fields_n || slice_is(value, "1"));
       bytes_append_slice(out, value);
@@ -102,23 +103,26 @@ static void write_groups(const struct grouping *grouping, struct slice document,
 }
 
 /* An empty text stands for fields that the document has. Totals that begin with = are edges of buckets
- * instead. */
-static void check_groups(struct slice fields, struct slice totals, struct slice document,
+ * instead. `having` is left out unless it is JSON. */
+static void check_groups(struct slice fields, struct slice totals, struct slice having, struct slice document,
                          size_t slice_units) {
   struct slice lists[COLUMN_KINDS] = {fields.n > 0 ? fields : slice_of("c:3,a.b.*")};
   struct grouping grouping = {0};
   struct bytes message = {0}, at_once = {0}, sliced = {0};
   for (size_t kind = COLUMN_SUM; kind < COLUMN_KINDS; kind++)
     lists[kind] = totals.n > 0 ? totals : slice_of("c,a.b");
+  struct json_error error;
+  const bool has_having = json_check(having, seed, &error);
   const bool has_edges = totals.n > 0 && totals.at[0] == '=';
   if (has_edges) memset(lists + COLUMN_SUM, 0, (COLUMN_KINDS - COLUMN_SUM) * sizeof *lists);
   if (grouping_read(&grouping, lists, slice_of("-count"), &message) &&
       (!has_edges ||
-       grouping_read_edges(&grouping, (struct slice){totals.at + 1, totals.n - 1}, seed, &message))) {
+       grouping_read_edges(&grouping, (struct slice){totals.at + 1, totals.n - 1}, seed, &message)) &&
+      (!has_having || having_read(&grouping, having, seed, &message))) {
     write_groups(&grouping, document, SIZE_MAX, &at_once);
     write_groups(&grouping, document, slice_units, &sliced);
   }
-  FUZZ_CHECK((message.n == 0) == (at_once.n > 0));
+  FUZZ_CHECK((message.n == 0) == (at_once.n > 0) || (has_having && at_once.n == 0));
   FUZZ_CHECK(slice_equal(slice_of_bytes(&at_once), slice_of_bytes(&sliced)));
   grouping_close(&grouping);
   bytes_close(&message);
@@ -127,8 +131,9 @@ static void check_groups(struct slice fields, struct slice totals, struct slice 
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
-  static const char *const endings[] = {":gte",     ":contains",        ":containsAny:or",
-                                        ".*:notIn", ".*.b:notContains", ":prefix"};
+  static const char *const endings[] = {":gte",      ":contains",        ":containsAny:or",
+                                        ".*:notIn",  ".*.b:notContains", ":prefix",
+                                        ":gteField", ":neField:or"};
   struct fuzz_input in = {data, data + n};
   struct query query = {0};
   struct bytes fault = {0}, name = {0};
@@ -145,7 +150,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
   struct bytes document = make_document(next_text(&in));
   const struct slice searched = next_text(&in), group_fields = next_text(&in), totals = next_text(&in);
   if (searched.n > 0) (void)query_set_searched(&query, searched, &fault);
-  check_groups(group_fields, totals, slice_of_bytes(&document), slice_units);
+  check_groups(group_fields, totals, next_text(&in), slice_of_bytes(&document), slice_units);
   if (is_right) {
     struct place at_once = {.id = slice_of("x")}, sliced = at_once;
     FUZZ_CHECK(evaluator_in_slices(&query, slice_of_bytes(&document), SIZE_MAX, &at_once) ==

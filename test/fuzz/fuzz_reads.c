@@ -29,6 +29,9 @@ static void write_body(struct fuzz_input *in, struct bytes *out) {
       "'sort':['-n','r']", "'collation':'caseless'", "'fields':'l.*.r'", "'with':'revision,expires_in'",
       "'q':'a'", "'search':['r']", "'where':['n:gt=0','id:in=a,7']", "'filter':{'$or':[{'n':1},{'r':'a'}]}",
       "'group':'l.*.r'", "'sum':'n'", "'max':[]", "'explain':true", "'\\u0061vg':null", "'min':{}",
+      "'where':['n:ltField=r']", "'filter':{'l':{'any':{'r':{'neField':'n'}}}}", "'having':{'count':1}",
+      "'group':'r','max':'n','having':{'$or':[{'max.n':{'gtField':'count'}},{'r':{'containsAny':['a',7]}}]}",
+      "'sum':'n','having':{'$not':{'sum.n':{'in':[1,'1',null]},'count':{'eq':{}}}}",
       "'expand':'r:c'", "'expand':['l.*.r:c','l.*.*:c','/l/0:d']", "'expand':'\\'a,:\\':c,l.*.r.*:c'"};
   /* clang-format on */
   const unsigned reads_n = 1 + fuzz_byte(in) % 3u;
@@ -64,11 +67,13 @@ static void write_read(struct fuzz_input *in, struct bytes *out) {
   static const char *const documents[] = {"'path':'c/a'", "'path':'c/new'", "'path':'c/7','expand':'r:c'"};
   static const char *const filters[] = {
       "", "", ",'where':['n:gt=1']", ",'where':['id:in=a,new']", ",'filter':{'$or':[{'n':1},{'r':'a'}]}",
-      ",'q':'a'", ",'where':['l.*.r:ne=a']"};
+      ",'q':'a'", ",'where':['l.*.r:ne=a']", ",'where':['n:gteField=r']"};
   static const char *const shapes[] = {
       "", ",'sort':'-n'", ",'sort':'r,n','collation':'caseless'", ",'after':'7'", ",'fields':'n'",
       ",'sort':'n','after':'[1,\\'a\\']'", ",'expand':'r:c,l.*.r:c'", ",'group':'r'", ",'group':'l.*.r'",
-      ",'sum':'n'", ",'group':'r','avg':'n'", ",'min':'n','max':'n'", ",'count':false"};
+      ",'sum':'n'", ",'group':'r','avg':'n'", ",'min':'n','max':'n'", ",'count':false",
+      ",'group':'r','having':{'count':{'gt':1}}", ",'group':'r','sum':'n','having':{'sum.n':{'gt':2}}",
+      ",'group':'r','max':'n','having':{'max.n':{'lte':2.5}}", ",'avg':'n','having':{'avg.n':{'gt':1}}"};
   static const char *const pages[] = {"", "", ",'limit':0", ",'limit':1", ",'limit':2,'offset':1"};
   /* clang-format on */
   if (fuzz_byte(in) % 8 == 7) {

@@ -125,18 +125,21 @@ static void append_to_head(struct place_head *head, struct slice part, bool desc
   head->n = (uint8_t)n;
 }
 
+bool place_head_append(struct place_head *head, struct slice value, bool descends, bool is_caseless) {
+  struct value_key key;
+  if (value.at == NULL) { /* it is last in both directions; no rank is 0 or UINT8_MAX */
+    append_to_head(head, slice_of("\xff"), false);
+    return true;
+  }
+  value_key_in_order(&key, value, is_caseless);
+  append_to_head(head, value_key_slice(&key), descends);
+  return key.bytes[0] != KEY_NUMBER || value_key_is_exact(value_key_slice(&key));
+}
+
 static struct place_head head_of_place(const struct query *q, const struct place *place) {
   struct place_head head = {0};
-  for (size_t i = 0; i < q->keys_n; i++) {
-    struct value_key key;
-    if (place->values[i].at == NULL) { /* it is last in both directions; no rank is 0 or UINT8_MAX */
-      append_to_head(&head, slice_of("\xff"), false);
-      continue;
-    }
-    value_key_in_order(&key, place->values[i], q->is_caseless);
-    if (key.bytes[0] == KEY_NUMBER && !value_key_is_exact(value_key_slice(&key))) return head;
-    append_to_head(&head, value_key_slice(&key), q->keys[i].descends);
-  }
+  for (size_t i = 0; i < q->keys_n; i++)
+    if (!place_head_append(&head, place->values[i], q->keys[i].descends, q->is_caseless)) return head;
   append_to_head(&head, place->id, false);
   return head;
 }

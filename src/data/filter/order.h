@@ -42,6 +42,10 @@ struct place_head {
   uint8_t bytes[31];
 };
 
+/* Appends a sort value, as far as it fits. Returns false if other values may have the same bytes although
+ * these do not fill the head. Nothing may be appended then. */
+bool place_head_append(struct place_head *, struct slice value, bool descends, bool is_caseless);
+
 struct ranked {
   struct place_head head; /* best_add() sets it in its own copy; the caller leaves it empty */
   struct place place;

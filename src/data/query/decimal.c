@@ -22,6 +22,7 @@ _Static_assert(SUM_DIGITS + sizeof "-." <= DECIMAL_TEXT_BYTES, "every sum fits")
 /* Brings all limbs but the last into [0, LIMB_BASE). The last then has the sign of the sum. */
 static void carry_limbs(struct decimal *d) {
   for (size_t i = 0; i + 1 < DECIMAL_LIMBS; i++) {
+    if ((uint64_t)d->limbs[i] < LIMB_BASE) continue; /* most limbs are 0 */
     const int64_t carried = d->limbs[i] / LIMB_BASE - (d->limbs[i] % LIMB_BASE < 0);
     d->limbs[i] -= carried * LIMB_BASE;
     d->limbs[i + 1] += carried;
@@ -163,15 +164,21 @@ void decimal_add(struct decimal *d, const struct decimal *other) {
   count_numbers(d, other->count);
 }
 
-/* Writes the digits of the sum's magnitude, highest first, into zeroed `digits`. True: the sum is negative.
- */
-static bool spell_out(struct decimal *d, uint8_t digits[SUM_DIGITS]) {
+/* Replaces the sum by its magnitude, with all carries done. Returns true if it was negative. */
+static bool take_sign(struct decimal *d) {
   carry_limbs(d);
   const bool is_negative = d->limbs[DECIMAL_LIMBS - 1] < 0;
   if (is_negative) {
     for (size_t i = 0; i < DECIMAL_LIMBS; i++) d->limbs[i] = -d->limbs[i];
     carry_limbs(d);
   }
+  return is_negative;
+}
+
+/* Writes the digits of the sum's magnitude, highest first, into zeroed `digits`. True: the sum is negative.
+ */
+static bool spell_out(struct decimal *d, uint8_t digits[SUM_DIGITS]) {
+  const bool is_negative = take_sign(d);
   for (size_t i = 0; i < DECIMAL_LIMBS; i++) {
     size_t at = SUM_DIGITS - i * LIMB_DIGITS;
     for (int64_t rest = d->limbs[i]; rest > 0; rest /= 10) digits[--at] = (uint8_t)(rest % 10);
@@ -191,10 +198,33 @@ static void write_digits(bool is_negative, const uint8_t *digits, size_t end, ch
   *text = '\0';
 }
 
+/* Writes a number with zeros in front, and returns the end. */
+static char *write_padded(uint64_t number, size_t digits_n, char *text) {
+  for (size_t i = digits_n; i > 0; i--, number /= 10) text[i - 1] = (char)('0' + number % 10);
+  return text + digits_n;
+}
+
+/* A report writes a sum for each of its groups, so this passes only the limbs that have digits. */
 void decimal_write_sum(struct decimal d, char text[DECIMAL_TEXT_BYTES]) {
-  uint8_t digits[SUM_DIGITS] = {0};
-  const bool is_negative = spell_out(&d, digits);
-  write_digits(is_negative, digits, SUM_DIGITS, text);
+  if (take_sign(&d)) *text++ = '-';
+  size_t highest = DECIMAL_LIMBS - 1, lowest = 0, first_digits_n = 1;
+  while (highest > UNITS_LIMB && d.limbs[highest] == 0) highest--;
+  while (lowest < UNITS_LIMB && d.limbs[lowest] == 0) lowest++;
+  for (int64_t rest = d.limbs[highest]; rest >= 10; rest /= 10) first_digits_n++;
+
+  text = write_padded((uint64_t)d.limbs[highest], first_digits_n, text);
+  for (size_t i = highest; i-- > lowest;) {
+    uint32_t limb = (uint32_t)d.limbs[i];
+    size_t digits_n = LIMB_DIGITS;
+    if (i == UNITS_LIMB - 1) *text++ = '.';
+    /* The last limb of a fraction is not 0, and loses the zeros at its end. */
+    if (i == lowest && i < UNITS_LIMB) {
+      for (; limb % 1000 == 0; limb /= 1000) digits_n -= 3;
+      for (; limb % 10 == 0; limb /= 10) digits_n--;
+    }
+    text = write_padded(limb, digits_n, text);
+  }
+  *text = '\0';
 }
 
 void decimal_write_average(struct decimal d, char text[DECIMAL_TEXT_BYTES]) {

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "query/groups.h"
 #include "query/key_filter.h"
 
 /* ---- What all indexes have in common ---- */
@@ -84,10 +85,11 @@ static bool are_leading_parts_fixed(const struct group_source *way, const struct
 }
 
 /* Estimates the source's runs from a sample. An entry stands for the part of a run that it is. */
-static uint64_t estimate_runs(const struct group_source *way, const struct source *source, size_t *budget) {
-  enum { SAMPLES_MAX = 16, CANDIDATES_PER_SAMPLE = 128 };
+static uint64_t estimate_runs(const struct group_source *way, const struct source *source,
+                              uint64_t samples_max, size_t *budget) {
+  enum { CANDIDATES_PER_SAMPLE = 128 };
   const struct group_layout *l = &way->layout;
-  const uint64_t samples = smaller_of(SAMPLES_MAX, source->candidates / CANDIDATES_PER_SAMPLE);
+  const uint64_t samples = smaller_of(samples_max, source->candidates / CANDIDATES_PER_SAMPLE);
   if (samples == 0 || l->parts_n == 0) return 1;
   struct field_cursor cursor = {.tree = way->index->values};
   const struct range *range = source->ranges;
@@ -112,13 +114,15 @@ static uint64_t estimate_runs(const struct group_source *way, const struct sourc
 static double cost_of_matches(const struct group_plan *p, const struct group_source *way, uint64_t matches,
                               size_t *budget) {
   enum { ENTRIES_PER_RUN = 2 }; /* finding a run and its group takes as long as summing so many */
+  enum { SAMPLES = 16 };
   if (way->method == GROUPS_BY_ELEMENTS) return 0;
   const struct group_layout *l = &way->layout;
   /* Whole groups that are counted by their ranks are as cheap as groups can be. */
   const bool is_ideal = way->method == GROUPS_BY_RANKS && l->is_consecutive && l->totals != TOTALS_IN_KEYS;
   const uint64_t arrays = (uint64_t)(p->array_share * (double)matches), scalars = matches - arrays;
   const bool ignores_runs = is_ideal || p->plan->goal.disabled & NO_ESTIMATES;
-  const uint64_t runs = ignores_runs ? 0 : smaller_of(scalars, estimate_runs(way, &p->found, budget));
+  const uint64_t runs =
+      ignores_runs ? 0 : smaller_of(scalars, estimate_runs(way, &p->found, SAMPLES, budget));
   const uint64_t read = l->totals == TOTALS_IN_DOCUMENTS ? matches : arrays + (l->has_extremes ? runs : 0);
   const uint64_t entries = ENTRIES_PER_RUN * runs + (l->totals == TOTALS_IN_KEYS ? scalars : 0);
   return cost_of_documents((double)read) + (double)entries * COST_ENTRY;
@@ -129,6 +133,16 @@ static bool has_extremes_at_ends(const struct group_layout *l, const struct sour
   for (size_t i = 0; i < source->ranges_n; i++)
     if (source->ranges[i].is_sure && source->ranges[i].fixed < l->leading_n) return false;
   return true;
+}
+
+/* Returns false if the table of groups is all but sure to have space for the source's runs. A sample may miss
+ * runs, so it grows with the source, and must find no more than a third of what fits. */
+static bool may_overfill_table(const struct group_plan *p, const struct group_source *way, size_t *budget) {
+  enum { KEY_BYTES = 64, SAMPLES_PER_TABLE = 24, SAMPLES_MAX = 1024, MARGIN = 3 };
+  const uint64_t fitting = GROUPS_BYTES_MAX / group_size(p->grouping, KEY_BYTES);
+  if (p->found.candidates <= fitting / MARGIN) return false;
+  const uint64_t samples = SAMPLES_PER_TABLE * (1 + p->found.candidates / fitting);
+  return samples > SAMPLES_MAX || estimate_runs(way, &p->found, samples, budget) > fitting / MARGIN;
 }
 
 /* Without estimates, the walk is chosen exactly if it has no more candidates than the scan. */
@@ -142,7 +156,8 @@ static bool try_ranks(const struct group_plan *p, struct group_source *way, size
     l->totals = TOTALS_IN_DOCUMENTS;
   if (!are_leading_parts_fixed(way, source, budget)) l->is_consecutive = false;
   /* Groups with totals are large. If they bypass the table, there may be any number of them. */
-  const bool saves_memory = l->totals != TOTALS_NONE && l->grouped != 0 && l->is_consecutive && p->keeps_few;
+  const bool saves_memory = l->totals != TOTALS_NONE && l->grouped != 0 && l->is_consecutive &&
+                            p->keeps_few && (ignores_cost || may_overfill_table(p, way, budget));
   way->is_required = (ignores_cost || saves_memory || l->totals == TOTALS_AT_ENDS) &&
                      source->candidates <= p->plan->choice.page->candidates;
   /* A walk that reads every document anyway is only worth the memory that it saves. */

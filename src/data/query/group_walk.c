@@ -417,7 +417,7 @@ static void add_run_of_values(struct group_walk *w, struct ranks range, size_t *
   const bool is_whole = w->members == NULL && range.at < run->ranks.at && run->ranks.end < range.end;
   uint64_t count = run->ranks.end - run->ranks.at;
   groups->are_consecutive = is_one_group && bypasses_table(w);
-  if (groups->are_consecutive && is_whole && groups_skip(groups, count, l->ascends)) return;
+  if (groups->are_consecutive && is_whole && groups_skip(groups, count, l->ascends, budget)) return;
 
   RARE_IF(w->members != NULL, "groups come from an intersection");
   RARE_IF(groups->are_consecutive, "groups bypass the table");

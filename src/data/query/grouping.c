@@ -16,14 +16,20 @@ const struct column_type column_types[COLUMN_KINDS] = {
 };
 
 void grouping_close(struct grouping *g) {
-  for (size_t i = 0; i < g->columns_n; i++) bytes_close(&g->columns[i].name);
+  for (size_t i = 0; i < g->columns_n; i++) {
+    bytes_close(&g->columns[i].name);
+    bytes_close(&g->columns[i].json_name);
+  }
+  if (g->having != NULL) query_close(g->having);
+  free(g->having);
   json_paths_close(&g->paths);
   bytes_close(&g->edges_text);
   free(g->edges);
 }
 
 size_t grouping_memory_bytes(const struct grouping *g) {
-  return sizeof *g + g->edges_text.capacity + g->edges_n * sizeof *g->edges;
+  const size_t having_bytes = g->having != NULL ? sizeof *g->having + g->having->filter_bytes : 0;
+  return sizeof *g + having_bytes + g->edges_text.capacity + g->edges_n * sizeof *g->edges;
 }
 
 const struct json_path *grouping_plain_field(const struct grouping *g, size_t column) {
@@ -48,6 +54,13 @@ void group_column_label(const struct group_column *column, struct bytes *out) {
   if (column->kind != COLUMN_GROUP) bytes_append_string(out, column_types[column->kind].name);
   if (column->kind > COLUMN_COUNT) bytes_append_string(out, ".");
   bytes_append_slice(out, slice_of_bytes(&column->name));
+}
+
+void grouping_append_labels(const struct grouping *g, struct bytes *out) {
+  for (size_t i = 0; i < g->columns_n; i++) {
+    group_column_label(&g->columns[i], out);
+    bytes_append_string(out, i + 1 < g->columns_n ? ", " : ".");
+  }
 }
 
 /* Takes :N off the end of an item of ?group=. */
@@ -110,6 +123,8 @@ static bool add_column(struct grouping *g, enum column_kind kind, struct slice i
     bytes_printf(message, "The parameter %s has a field name that is not UTF-8.", parameter);
     return false;
   }
+  name_quote(name, &column->json_name);
+  bytes_append_string(&column->json_name, ":");
   for (const struct group_column *earlier = g->columns; earlier < column; earlier++) {
     if (earlier->kind == kind && slice_equal(slice_of_bytes(&earlier->name), name)) {
       bytes_printf(message, "The parameter %s names %.*s twice; give it once.", parameter, (int)name.n,
@@ -127,9 +142,9 @@ static bool add_column(struct grouping *g, enum column_kind kind, struct slice i
   return true;
 }
 
-/* Returns the column that `sort` means by this name, or columns_n. The last wins, so that "count" is the
- * count even beside a field of that name, which is then group.count. */
-static size_t find_column(const struct grouping *g, struct slice name) {
+/* The last column wins, so that "count" is the count even beside a field of that name, which is then
+ * group.count. */
+size_t grouping_find_column(const struct grouping *g, struct slice name) {
   size_t found = g->columns_n;
   struct bytes label = {0};
   for (size_t i = 0; i < g->columns_n; i++) {
@@ -151,17 +166,14 @@ static bool add_sort_key(struct grouping *g, struct slice *sort, struct bytes *m
   query_next_item(sort, &item);
   if (item.n > 1 && item.at[0] == '"' && item.at[item.n - 1] == '"')
     item = (struct slice){item.at + 1, item.n - 2};
-  const size_t column = find_column(g, item);
+  const size_t column = grouping_find_column(g, item);
   if (column < g->columns_n && g->keys_n < QUERY_KEYS_MAX) {
     g->keys[g->keys_n++] = (struct group_sort_key){column, descends};
     return true;
   }
   bytes_printf(message, "In a request for groups, sort takes up to %d of these names: ", QUERY_KEYS_MAX);
-  for (size_t i = 0; i < g->columns_n; i++) {
-    group_column_label(&g->columns[i], message);
-    bytes_append_string(message, i + 1 < g->columns_n ? ", " : ". ");
-  }
-  bytes_append_string(message, "For example, sort=-count puts the largest group first.");
+  grouping_append_labels(g, message);
+  bytes_append_string(message, " For example, sort=-count puts the largest group first.");
   return false;
 }
 

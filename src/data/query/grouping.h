@@ -39,11 +39,16 @@ struct group_column {
   enum column_kind kind;
   struct query_field field; /* in grouping->paths; the count has none */
   struct bytes name;        /* of the field, as the client wrote it; owned */
+  struct bytes json_name;   /* the same in quotes, and a colon; owned */
   size_t characters;        /* only this many characters of a string count; 0: all */
 };
 
 static inline bool group_column_is_extreme(const struct group_column *column) {
   return column_types[column->kind].accumulator == KEEPS_EXTREME;
+}
+
+static inline bool group_column_is_number(const struct group_column *column) {
+  return column->kind == COLUMN_COUNT || column_types[column->kind].accumulator == KEEPS_SUM;
 }
 
 struct grouping {
@@ -57,6 +62,9 @@ struct grouping {
   } keys[QUERY_KEYS_MAX];
   size_t keys_n;
   bool is_caseless; /* the groups are sorted as with collation=caseless */
+
+  struct query *having;    /* see query/having.h; owned, or NULL */
+  uint64_t tested_columns; /* a bit for each column that it names */
 
   /* If there are edges, the first field's values are grouped into the buckets between them. */
   struct slice *edges; /* ascending JSON numbers or strings, which point into `edges_text`; owned */
@@ -90,5 +98,9 @@ const struct json_path *grouping_plain_field(const struct grouping *, size_t col
 bool grouping_has_indexable_totals(const struct grouping *, const struct json_path **extreme);
 /* Appends the name by which `sort` and CSV know a column, such as team, count or sum.price. */
 void group_column_label(const struct group_column *, struct bytes *out);
+/* Appends all those names, with commas between them and a full stop. */
+void grouping_append_labels(const struct grouping *, struct bytes *out);
+/* Returns the column that `sort` and `having` mean by a name, or columns_n. */
+size_t grouping_find_column(const struct grouping *, struct slice name);
 
 #endif

@@ -5,7 +5,6 @@
 #include <sodium.h>
 #include <stdlib.h>
 
-#include "base/heap.h"
 #include "base/memory.h"
 #include "filter/order.h"
 
@@ -16,15 +15,6 @@ enum {
   DECIMAL_UNITS = 256, /* cost of writing a struct decimal as text */
 };
 
-/* The totals are followed by the key: the text of each field and a NUL. A missing field has no text. */
-struct group {
-  struct group *next; /* in its chain */
-  uint64_t count;
-  uint64_t last_document; /* an array may have a value twice, but its document counts once */
-  uint32_t hash, key_bytes;
-  union group_total totals[];
-};
-
 struct group_block {
   struct group_block *older;
   size_t used_bytes;
@@ -32,7 +22,7 @@ struct group_block {
 };
 
 static size_t totals_n(const struct grouping *grouping) {
-  return grouping->columns_n - grouping->fields_n - 1;
+  return grouping_totals_n(grouping);
 }
 
 static const struct group_column *column_of_total(const struct grouping *grouping, size_t total) {
@@ -40,113 +30,18 @@ static const struct group_column *column_of_total(const struct grouping *groupin
 }
 
 static struct slice key_of(const struct groups *g, const struct group *group) {
-  return (struct slice){(const char *)&group->totals[totals_n(g->grouping)], group->key_bytes};
+  return group_key(g->grouping, group);
 }
 
 static size_t group_bytes(const struct groups *g, size_t key_bytes) {
-  const size_t alignment = _Alignof(struct group), key_at = totals_n(g->grouping) * sizeof(union group_total);
-  return (sizeof(struct group) + key_at + key_bytes + alignment - 1) / alignment * alignment;
+  return group_size(g->grouping, key_bytes);
 }
 
-/* ---- The order of groups ---- */
-
-/* Turns the sums and averages of a complete group into text. */
-static void finish_totals(const struct groups *g, struct group *group, size_t *budget) {
-  for (size_t i = 0; i < totals_n(g->grouping); i++) {
-    const struct column_type *type = &column_types[column_of_total(g->grouping, i)->kind];
-    union group_total *total = &group->totals[i];
-    if (type->write_sum != NULL && total->sum.count >= type->numbers_min)
-      type->write_sum(total->sum, total->text);
-    else if (type->write_sum != NULL)
-      total->text[0] = '\0';
-    budget_spend(budget, DECIMAL_UNITS);
-  }
-}
-
-struct slice group_value(const struct groups *g, const struct group *group, size_t column,
-                         char storage[U64_DIGITS_MAX]) {
-  const struct grouping *grouping = g->grouping;
-  const char *text = key_of(g, group).at;
-  if (column == grouping->fields_n) return slice_of_u64(group->count, storage);
-  if (column > grouping->fields_n) {
-    const union group_total *total = &group->totals[column - grouping->fields_n - 1];
-    if (group_column_is_extreme(&grouping->columns[column])) return total->extreme;
-    text = total->text;
-  } else {
-    for (size_t i = 0; i < column; i++) text += strlen(text) + 1;
-  }
-  return *text != '\0' ? slice_of(text) : (struct slice){0};
-}
-
-/* Compares by the sort keys, and then by the groups' fields. */
-static int compare_groups(const struct groups *g, const struct group *a, const struct group *b,
-                          bool is_caseless, size_t *budget) {
-  const struct grouping *grouping = g->grouping;
-  int difference = 0;
-  for (size_t i = 0; i < grouping->keys_n + grouping->fields_n && difference == 0; i++) {
-    const struct group_sort_key key =
-        i < grouping->keys_n ? grouping->keys[i] : (struct group_sort_key){i - grouping->keys_n, false};
-    if (key.column == grouping->fields_n) {
-      if (a->count != b->count) difference = a->count > b->count ? 1 : -1;
-      if (key.descends) difference = -difference;
-      budget_spend(budget, VALUE_UNITS);
-      continue;
-    }
-    char storage[2][U64_DIGITS_MAX];
-    const struct slice x = group_value(g, a, key.column, storage[0]),
-                       y = group_value(g, b, key.column, storage[1]);
-    if (is_caseless) {
-      difference = order_compare_caseless(x, y, key.descends);
-      budget_spend(budget, order_caseless_units(x) + order_caseless_units(y));
-    } else {
-      difference = order_compare_values(x, y, key.descends);
-    }
-    budget_spend(budget, 2 * (size_t)VALUE_UNITS + (x.n + y.n) / 4);
-  }
-  return difference;
-}
-
-/* Groups have no ids, so their bytes decide between those that differ only in case. */
-static bool comes_before(const struct groups *g, const struct group *a, const struct group *b,
-                         size_t *budget) {
-  const int difference = g->grouping->is_caseless ? compare_groups(g, a, b, true, budget) : 0;
-  return (difference != 0 ? difference : compare_groups(g, a, b, false, budget)) < 0;
-}
-
-static bool is_earlier(const void *g, const void *a, const void *b, size_t *budget) {
-  return comes_before(g, *(struct group *const *)a, *(struct group *const *)b, budget);
-}
-
-static bool is_later(const void *g, const void *a, const void *b, size_t *budget) {
-  return is_earlier(g, b, a, budget);
-}
-
-static struct heap heap_of_kept(const struct groups *g, size_t *budget) {
-  return (struct heap){g->kept.at, sizeof(struct group *), is_later, g, budget, NULL};
-}
-
-static struct heap heap_of_all(const struct groups *g, size_t *budget) {
-  return (struct heap){g->all.at, sizeof(struct group *), is_earlier, g, budget, NULL};
-}
-
-/* Keeps the current group if it is among the first. */
 static void end_current_group(struct groups *g, size_t *budget) {
-  struct group *group = g->current, *unwanted = group;
-  if (group == NULL) return;
+  if (g->current == NULL) return;
+  g->bytes -= group_order_add(&g->order, g->current, /* is_owned */ true, budget);
   g->current = NULL;
   g->latest.group = NULL;
-  finish_totals(g, group, budget);
-  if (g->kept.n < g->wanted) {
-    ARRAY_RESERVE(g->kept, g->kept.n + 1);
-    heap_add(heap_of_kept(g, budget), g->kept.n++, &group);
-    return;
-  }
-  if (comes_before(g, group, g->kept.at[0], budget)) {
-    unwanted = g->kept.at[0];
-    heap_replace(heap_of_kept(g, budget), g->kept.n, 0, &group);
-  }
-  g->bytes -= group_bytes(g, unwanted->key_bytes);
-  free(unwanted);
 }
 
 /* ---- The table ----
@@ -186,12 +81,13 @@ static void *allocate_in_block(struct groups *g, size_t bytes) {
 }
 
 static bool has_space(const struct groups *g, size_t n, size_t bytes_of_each) {
-  return g->bytes + n * bytes_of_each <= g->bytes_max && (g->wanted != UINT64_MAX || g->n + n <= GROUPS_MAX);
+  return g->bytes + n * bytes_of_each <= g->bytes_max &&
+         (g->order.wanted != UINT64_MAX || g->n + n <= GROUPS_MAX);
 }
 
 static bool require_space(struct groups *g, size_t bytes) {
   if (has_space(g, 1, bytes)) return true;
-  if (g->wanted == UINT64_MAX)
+  if (g->order.wanted == UINT64_MAX)
     bytes_printf(&g->error,
                  "The result has more than %s groups, or needs more than %d MiB. Add a limit or filters",
                  GROUPED(GROUPS_MAX), GROUPS_BYTES_MAX / 1024 / 1024);
@@ -235,16 +131,19 @@ static struct group *find_or_add_group(struct groups *g, struct slice key, size_
 
 void groups_open(struct groups *g, const struct grouping *grouping, const uint8_t seed[JSON_SEED_BYTES]) {
   size_t uncharged = 0;
-  *g = (struct groups){.grouping = grouping, .wanted = UINT64_MAX, .bytes_max = GROUPS_BYTES_MAX};
+  *g = (struct groups){.grouping = grouping, .bytes_max = GROUPS_BYTES_MAX};
+  group_order_open(&g->order, grouping);
   memcpy(g->seed, seed, sizeof g->seed);
   *ARRAY_PUSH(g->chains) = NULL;
   /* The group of all matches exists even without documents. */
   if (grouping->fields_n == 0) find_or_add_group(g, slice_of(""), &uncharged);
 }
 
-void groups_limit(struct groups *g, uint64_t wanted, uint64_t memory_bytes) {
-  assert(wanted > 0);
-  g->wanted = wanted;
+void groups_limit(struct groups *g, uint64_t offset, uint64_t limit, uint64_t memory_bytes) {
+  assert(limit > 0);
+  g->wants_all = limit >= UINT64_MAX - offset;
+  if (g->wants_all && g->grouping->having == NULL) return;
+  g->order.wanted = g->wants_all ? GROUPS_MAX : offset + limit;
   if (memory_bytes > GROUPS_BYTES_MAX)
     g->bytes_max = (size_t)smaller_of(memory_bytes, GROUPS_LIMITED_BYTES_MAX);
 }
@@ -259,19 +158,18 @@ void groups_close(struct groups *g) {
   bytes_close(&g->scratch);
   bytes_close(&g->error);
   json_values_close(&g->values);
-  for (size_t i = 0; i < g->kept.n; i++) free(g->kept.at[i]);
+  group_order_close(&g->order);
   free(g->current);
   free(g->cache);
   free((void *)g->by_key);
-  free(g->kept.at);
   free(g->chains.at);
   free(g->all.at);
 }
 
 size_t groups_memory_bytes(const struct groups *g) {
-  const size_t pointers =
-      g->chains.capacity + g->all.capacity + 2 * g->kept.capacity + bit_at(g->by_key_bits);
-  size_t bytes = g->bytes + sizeof *g->block + pointers * sizeof(struct group *);
+  const size_t pointers = g->chains.capacity + g->all.capacity + bit_at(g->by_key_bits);
+  size_t bytes =
+      g->bytes + group_order_memory_bytes(&g->order) + sizeof *g->block + pointers * sizeof(struct group *);
   for (size_t i = 0; i < GROUP_FIELDS_MAX; i++) bytes += g->texts[i].capacity;
   return bytes + g->scratch.capacity + (g->cache != NULL ? sizeof *g->cache << CACHE_BITS : 0);
 }
@@ -687,19 +585,9 @@ struct decimal *group_sum(struct group *group, size_t total) {
   return &group->totals[total].sum;
 }
 
-bool groups_skip(struct groups *g, uint64_t count, bool is_greatest) {
-  const struct grouping *grouping = g->grouping;
-  if (g->kept.n < g->wanted || g->all.n > 0) return false; /* the table may have a part of this group */
-  bool is_after = is_greatest && !grouping->is_caseless;
-  if (grouping->keys_n > 0) {
-    const uint64_t last = g->kept.at[0]->count;
-    const struct group_sort_key *key = &grouping->keys[0];
-    if (key->column != grouping->fields_n) return false;
-    if (grouping->keys_n > 1) is_after = false;
-    if (count != last) is_after = (count < last) == key->descends;
-  }
-  if (is_after) g->n++;
-  return is_after;
+bool groups_skip(struct groups *g, uint64_t count, bool is_greatest, size_t *budget) {
+  /* The table may have a part of this group. */
+  return g->all.n == 0 && group_order_skip(&g->order, count, is_greatest, budget);
 }
 
 /* ---- Adding the rows of columns ----
@@ -881,31 +769,19 @@ uint64_t groups_add_rows(struct groups *g, struct json_columns columns, uint64_t
 /* ---- The result ---- */
 
 bool groups_sort(struct groups *g, size_t *budget) {
-  size_t table_n = g->chains.n - 1;
   end_current_group(g, budget);
-  while (g->heap_n < table_n + g->kept.n) {
+  for (; g->ended_n < g->all.n; g->ended_n++) {
     if (*budget == 0) return false;
-    if (g->heap_n < table_n && g->all.at[g->heap_n]->count == 0 && g->grouping->fields_n > 0) {
-      g->all.at[g->heap_n] = g->all.at[--g->all.n];
-      table_n--;
-      g->chains.n--; /* the table is no longer searched */
-      g->n--;
-      budget_spend(budget, VALUE_UNITS);
-      continue;
-    }
-    if (g->heap_n < table_n)
-      finish_totals(g, g->all.at[g->heap_n], budget);
-    else
-      *ARRAY_PUSH(g->all) = g->kept.at[g->heap_n - table_n];
-    const struct group *group = g->all.at[g->heap_n];
-    heap_add(heap_of_all(g, budget), g->heap_n++, &group);
+    struct group *group = g->all.at[g->ended_n];
+    budget_spend(budget, VALUE_UNITS);
+    /* A subtraction may have emptied it. */
+    if (group->count > 0 || g->grouping->fields_n == 0)
+      group_order_add(&g->order, group, /* is_owned */ false, budget);
   }
-  return true;
-}
-
-const struct group *groups_take_first(struct groups *g, size_t *budget) {
-  if (g->heap_n == 0) return NULL;
-  const struct group *first = g->all.at[0];
-  heap_remove(heap_of_all(g, budget), g->heap_n--, 0);
-  return first;
+  if (g->wants_all && g->order.n > GROUPS_MAX) {
+    bytes_printf(&g->error, "More than %s groups pass having. Add a limit, or narrow having or the filters.",
+                 GROUPED(GROUPS_MAX));
+    return true;
+  }
+  return group_order_sort(&g->order, budget);
 }

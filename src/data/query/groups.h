@@ -5,7 +5,7 @@
  *       groups_begin_document(&groups, id, text);
  *       while (!groups_add_document(&groups, &budget)) ...     // next turn; then check groups.error
  *     while (!groups_sort(&groups, &budget)) ...
- *     while ((group = groups_take_first(&groups, &budget)) != NULL) ... group_value(&groups, group, column)
+ *     while ((group = group_order_take(&groups.order, &budget)) != NULL) ...
  *
  * The result does not depend on the order of the documents, so any index may supply them. The documents must
  * stay in memory until groups_close().
@@ -25,25 +25,15 @@
 #ifndef CORACLE_QUERY_GROUPS_H
 #define CORACLE_QUERY_GROUPS_H
 
-#include "base/array.h"
-#include "query/grouping.h"
+#include "query/group_order.h"
 
 enum {
-  GROUPS_MAX = 100000,                           /* without groups_limit() */
-  GROUPS_BYTES_MAX = 64 * 1024 * 1024,           /* likewise */
-  GROUPS_LIMITED_BYTES_MAX = 1024 * 1024 * 1024, /* with it; freeing more would take too long for one turn */
+  GROUPS_MAX = 100000,                           /* in a result without a limit */
+  GROUPS_BYTES_MAX = 64 * 1024 * 1024,           /* without a limit and `having` */
+  GROUPS_LIMITED_BYTES_MAX = 1024 * 1024 * 1024, /* with one; freeing more would take too long for one turn */
   GROUPS_OF_DOCUMENT_MAX = 10000,                /* combinations of the elements of one document's arrays */
   GROUP_VALUE_BYTES_MAX = 1024,                  /* of a value in group, min or max */
 };
-
-/* The state of one sum, min, max or avg. */
-union group_total {
-  struct decimal sum;            /* for sum and avg */
-  char text[DECIMAL_TEXT_BYTES]; /* their result, after groups_sort() */
-  struct slice extreme;          /* for min and max; points into a document; .at is NULL if there is none */
-};
-
-struct group;
 
 /* Remembers the group of some values, as a document or a key spells them. */
 struct group_cache_entry {
@@ -54,7 +44,7 @@ struct group_cache_entry {
 struct groups {
   const struct grouping *grouping; /* not owned */
   struct bytes error; /* if not empty, a limit was exceeded, and only groups_close() may follow */
-  size_t n;           /* number of groups */
+  size_t n;           /* number of groups that were made; `order` counts the result */
   /* The caller may set this while groups_keep_few(). The next documents are in one group each, and a group
    * gets no more documents once another has begun. */
   bool are_consecutive;
@@ -65,17 +55,16 @@ struct groups {
    * Counts wrap around meanwhile, and groups_sort() drops the groups that end up empty. */
   bool subtracts;
 
-  uint64_t wanted;         /* only so many groups will be taken; UINT64_MAX: all */
-  size_t bytes, bytes_max; /* of the groups in the table and in `kept` */
-  struct group *current;   /* the latest consecutive group, unless that is in the table; owned, or NULL */
-  /* The first `wanted` of the earlier ones: a heap with the last on top. It owns them. */
-  ARRAY_OF(struct group *) kept;
+  struct group_order order; /* takes the complete groups */
+  bool wants_all;           /* `order` must have space for all groups that pass `having` */
+  size_t bytes, bytes_max;  /* of the groups in the table, and of those that `order` owns */
+  struct group *current;    /* the latest consecutive group, unless that is in the table; owned, or NULL */
 
   uint8_t seed[JSON_SEED_BYTES];   /* secret, so that clients cannot provoke hash collisions */
   ARRAY_OF(struct group *) chains; /* the hash table */
-  ARRAY_OF(struct group *) all;    /* the groups of the table; groups_sort() adds those of `kept` */
-  size_t heap_n;             /* after groups_sort(), the groups not yet taken: a heap at the start of `all` */
-  struct group_block *block; /* the newest block of memory for groups; owned, with all older ones */
+  ARRAY_OF(struct group *) all;    /* the groups of the table */
+  size_t ended_n;                  /* number of those that groups_sort() has passed on to `order` */
+  struct group_block *block;       /* the newest block of memory for groups; owned, with all older ones */
 
   /* Most values have come before. The cache saves their rewriting in one spelling, and the keyed hash. */
   struct group_cache_entry latest; /* of the last groups_recall(); its group may be `current` */
@@ -102,11 +91,12 @@ struct groups {
 };
 
 void groups_open(struct groups *, const struct grouping *, const uint8_t seed[JSON_SEED_BYTES]);
-/* Says that only the first `wanted` groups will be taken. Then there may be any number of groups, in up to
- * `memory_bytes`, which is kept between GROUPS_BYTES_MAX and GROUPS_LIMITED_BYTES_MAX. */
-void groups_limit(struct groups *, uint64_t wanted, uint64_t memory_bytes);
+/* Says which groups will be taken; `limit` may be UINT64_MAX. With a limit or `having`, there may be any
+ * number of groups, in up to `memory_bytes`, which is kept between GROUPS_BYTES_MAX and
+ * GROUPS_LIMITED_BYTES_MAX. */
+void groups_limit(struct groups *, uint64_t offset, uint64_t limit, uint64_t memory_bytes);
 static inline bool groups_keep_few(const struct groups *g) {
-  return g->wanted <= GROUPS_MAX;
+  return g->order.wanted <= GROUPS_MAX;
 }
 void groups_close(struct groups *);
 /* Returns the bytes that the groups have allocated, and those that their next growth will take. */
@@ -115,7 +105,7 @@ size_t groups_memory_bytes(const struct groups *);
 void groups_begin_document(struct groups *, struct slice id, struct slice document);
 /* Both return false if the budget ran out; then call them again. */
 bool groups_add_document(struct groups *, size_t *budget);
-bool groups_sort(struct groups *, size_t *budget);
+bool groups_sort(struct groups *, size_t *budget); /* it too may set groups->error */
 
 /* Adds the documents of those rows whose values are simple, and returns these rows. It sets no error. */
 uint64_t groups_add_rows(struct groups *, struct json_columns, uint64_t rows, size_t *budget);
@@ -132,15 +122,7 @@ struct group *groups_find(struct groups *, const struct slice *values, size_t *b
 void group_add_count(struct group *, uint64_t count);
 /* `total` counts from the first column after the count. */
 struct decimal *group_sum(struct group *, size_t total);
-/* Returns true if the size of the next consecutive group shows that it is not wanted; then it must not be
- * added. `is_greatest` says that its values come after those of all earlier groups. */
-bool groups_skip(struct groups *, uint64_t count, bool is_greatest);
-
-/* Returns the next group in the grouping's order, or NULL after the last. */
-const struct group *groups_take_first(struct groups *, size_t *budget);
-/* Returns a column as JSON text. .at is NULL for a missing field, and for a total other than a sum that had
- * no values. The count is written to `storage`. */
-struct slice group_value(const struct groups *, const struct group *, size_t column,
-                         char storage[U64_DIGITS_MAX]);
+/* Applies group_order_skip() to the next consecutive group. */
+bool groups_skip(struct groups *, uint64_t count, bool is_greatest, size_t *budget);
 
 #endif

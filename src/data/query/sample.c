@@ -154,8 +154,7 @@ static void open_scan(struct sample *s, const struct selection *selection, const
   s->results[s->run] = (struct run_result){.planning_units = scan_take_opening_units(&c->scan)};
   if (selection->grouping == NULL) return;
   groups_open(&c->groups, selection->grouping, s->seed);
-  if (selection->limit < UINT64_MAX - selection->offset)
-    groups_limit(&c->groups, selection->offset + selection->limit, 0);
+  groups_limit(&c->groups, selection->offset, selection->limit, 0);
   c->walk = group_walk_new(&c->scan, &c->groups);
 }
 

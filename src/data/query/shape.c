@@ -98,6 +98,7 @@ static void append_grouping(struct description *d, const struct grouping *groupi
     append_path(d, &grouping->paths.paths[column->field.path], false);
     append_path(d, &column->field.rest, true);
   }
+  if (grouping->having != NULL) begin_word(d, "having");
 }
 
 bool selection_describe(const struct selection *s, char *text, size_t size) {

@@ -176,6 +176,39 @@ static void add_leaves(struct binding *b, const struct filter *filter, const str
   }
 }
 
+/* Returns the type of a column that has whole values of the documents. Otherwise it returns NULL. */
+static const struct field_type *type_of_column(const struct schema *schema, const struct grouping *g,
+                                               size_t number) {
+  const struct group_column *column = &g->columns[number];
+  if (group_column_is_number(column) || column->characters > 0 || (number == 0 && g->edges_n > 0))
+    return NULL;
+  const struct json_path path = path_joined(&g->paths.paths[column->field.path], column->field.rest);
+  const struct field_type *values =
+      path_follow(&(struct path_check){.schema = schema}, schema_document_type(schema), path, PATH_BY_NAME);
+  if ((values->kinds & ~(unsigned)KIND_NULL) == KIND_ARRAY)
+    values = field_type_of_element(schema, values, FIELD_TYPE_ANY_ELEMENT);
+  return values->kinds != 0 && (values->kinds & KIND_ARRAY) == 0 ? values : NULL;
+}
+
+/* The conditions of `having` on such columns are checked and converted like those on the documents. */
+static void add_leaves_of_having(struct binding *b, const struct grouping *g, const struct filter *filter,
+                                 size_t *budget) {
+  const struct schema *schema = schema_for_filters(b->strict.held.schema);
+  for (; filter != NULL; filter = filter->next) {
+    for (struct condition *c = filter->conditions; c != NULL; c = c->next) {
+      if (c->op == OPERATOR_OR) {
+        add_leaves_of_having(b, g, c->filters, budget);
+        continue;
+      }
+      const bool compares = c->op == OPERATOR_FIELDS;
+      const struct leaf leaf = {c, schema_document_type(schema), type_of_column(schema, g, c->path),
+                                compares ? type_of_column(schema, g, c->other.path) : NULL};
+      budget_spend(budget, PART_UNITS);
+      if (leaf.values != NULL && (!compares || leaf.other_values != NULL)) *ARRAY_PUSH(b->leaves) = leaf;
+    }
+  }
+}
+
 /* Edges are compared as text. So one for times must begin like a stored time, as the clients' edges do. */
 static bool edge_fits(const struct path_check *p, struct json_path path, unsigned kinds, size_t time_bytes,
                       struct slice edge) {
@@ -276,8 +309,11 @@ static enum schema_result check_parts(struct list_parameters *listing, const str
                                       size_t *budget, struct error *error) {
   struct binding *b = listing->binding;
   const struct schema *schema = schema_for_filters(b->strict.held.schema);
+  const struct grouping *grouping = listing->selection.grouping;
   if (b->stage == BINDING_NEW)
     add_leaves(b, listing->selection.query.filter, schema_document_type(schema), budget);
+  if (b->stage == BINDING_NEW && grouping != NULL && grouping->having != NULL)
+    add_leaves_of_having(b, grouping, grouping->having->filter, budget);
   b->stage = BINDING_CHECKS;
   for (; *budget > 0; b->at++) {
     const bool may_refuse = refusable == NULL || (refusable->bits[b->at / 64] >> b->at % 64 & 1) != 0;

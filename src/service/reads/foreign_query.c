@@ -274,7 +274,7 @@ static const char *advice_for_name(const struct exchange *x, struct slice name) 
       {"expand,embed,include,populate,lookup,join", "To add the documents that a field refers to, write "
                                                     "expand=FIELD:COLLECTION, such as expand=user:users."},
       {"bucket,boundaries,histogram,bins", "For a histogram, write group=FIELD&buckets=0,10,100."},
-      {"having", "Groups cannot be filtered, but sort=-count&limit=10 returns the ten largest."},
+      {"having", "To choose groups, write group=FIELD&having={\"count\":{\"gt\":1}}."},
       {"select", "To choose fields, write fields=a,b. For counts and totals, write group=FIELD&sum=FIELD."},
       {"or", "For alternatives, add :or to each filter, as in assignee:eq:or=u1&requester:eq:or=u1."},
       {"searchFields,search_fields,searchIn,query_by",

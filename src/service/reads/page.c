@@ -325,11 +325,9 @@ void group_page_open(struct group_page *p, struct reading *r, const struct excha
       &p->scan, r->view, replica_store(x->replica), collection, s,
       &(struct scan_goal){.first = UINT64_MAX, .is_unordered = true, .disabled = r->disabled_plans});
   groups_open(&p->groups, s->grouping, x->api->secret);
-  if (s->limit < UINT64_MAX - s->offset) {
-    const struct measures *measures = x->view->measures;
-    groups_limit(&p->groups, s->offset + s->limit,
-                 measures != NULL ? measures->memory_max_bytes / API_CLIENTS_MEMORY_PART : 0);
-  }
+  const struct measures *measures = x->view->measures;
+  groups_limit(&p->groups, s->offset, s->limit,
+               measures != NULL ? measures->memory_max_bytes / API_CLIENTS_MEMORY_PART : 0);
   p->walk = group_walk_new(&p->scan, &p->groups);
 }
 
@@ -366,10 +364,10 @@ bool group_page_find(struct group_page *p, struct reading *r, const struct excha
   if (r->overlay != NULL && !group_overlay(p, r->overlay, budget)) return false;
   if (!search_check_scan(&p->scan, &r->error)) r->has_failed = true;
   if (r->has_failed || !narrow_groups(p, budget) || !group_walk_step(p->walk, budget)) return false;
+  if (p->groups.error.n == 0 && !groups_sort(&p->groups, budget)) return false;
   if (p->groups.error.n > 0) return reading_fail(r, "%s", bytes_text(&p->groups.error));
-  if (!groups_sort(&p->groups, budget)) return false;
-  p->first = smaller_of(s->offset, p->groups.n);
-  p->end = p->first + smaller_of(s->limit, p->groups.n - p->first);
+  p->first = smaller_of(s->offset, p->groups.order.n);
+  p->end = p->first + smaller_of(s->limit, p->groups.order.n - p->first);
   p->is_computed = true;
   related_count_work(p->listing, x);
   relations_freeze(p->listing->relations);
@@ -377,7 +375,7 @@ bool group_page_find(struct group_page *p, struct reading *r, const struct excha
 }
 
 const struct group *group_page_take(struct group_page *p, size_t *budget) {
-  const struct group *group = groups_take_first(&p->groups, budget);
+  const struct group *group = group_order_take(&p->groups.order, budget);
   const bool is_before_page = p->taken < p->first;
   p->taken++;
   return is_before_page ? NULL : group;
@@ -389,7 +387,7 @@ void group_append_json(const struct groups *groups, const struct group *group, s
   for (size_t i = 0; i < grouping->columns_n; i++) {
     const struct group_column *column = &grouping->columns[i];
     char storage[U64_DIGITS_MAX];
-    const struct slice value = group_value(groups, group, i, storage);
+    const struct slice value = group_value(grouping, group, i, storage);
     if (column->kind == COLUMN_COUNT) {
       bytes_append_string(out, "},\"count\":");
       bytes_append_slice(out, value);
@@ -399,8 +397,7 @@ void group_append_json(const struct groups *groups, const struct group *group, s
     if (i > 0 && column[-1].kind != column->kind)
       field_open_nested(out, column_types[column->kind].name, "{");
     if (out->data[out->n - 1] != '{') bytes_append_string(out, ",");
-    name_quote(slice_of_bytes(&column->name), out);
-    bytes_append_string(out, ":");
+    bytes_append_slice(out, slice_of_bytes(&column->json_name));
     bytes_append_slice(out, value.at != NULL ? value : slice_of("null"));
     if (column->kind != COLUMN_GROUP && (i + 1 == grouping->columns_n || column[1].kind != column->kind))
       bytes_append_string(out, "}");

@@ -222,8 +222,8 @@ static bool write_groups(struct read_result *result, struct reading *r, const st
     budget_spend(budget, ENTRY_UNITS + r->text.n - from);
   }
   bytes_append_string(&r->text, "]");
-  const bool has_more = !result->read->only_counts && page->taken < page->groups.n;
-  end_list(result, r, page->groups.n, has_more);
+  const bool has_more = !result->read->only_counts && page->taken < page->groups.order.n;
+  end_list(result, r, page->groups.order.n, has_more);
   if (has_more) bytes_append_u64(&r->text, page->taken);
   explain_save_log_advice(x, &page->scan.report);
   return true;

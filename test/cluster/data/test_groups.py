@@ -7,6 +7,7 @@ its text. A collation orders these values, and compares numbers with Python's de
 
 import decimal
 import json
+import operator as operators
 import os
 import random
 import sqlite3
@@ -209,6 +210,21 @@ def expected_groups(database, condition, groups, total):
         yield [*map(order_of, values), count, exact_sum, order_of(least or NULL), order_of(greatest or NULL), average]
 
 
+def random_choice_of_groups(rng, rows, total):
+    """Returns having, sort, offset and limit as parameters, and the page that they leave of SQLite's rows."""
+    columns = {"count": -5, f"sum.{total}": -4, f"avg.{total}": -1}
+    tested, relation = rng.choice(list(columns)), rng.choice(list(COMPARISONS))
+    meets = getattr(operators, relation.replace("te", "e"))
+    bound = rng.choice([row[columns[tested]] or 1 for row in rows] or [1])
+    rows = [row for row in rows if row[columns[tested]] is not None and meets(row[columns[tested]], bound)]
+
+    key, descends = rng.choice(list(columns)), rng.random() < 0.5
+    rows.sort(key=lambda row: (row[columns[key]] is not None, row[columns[key]] or 0), reverse=descends)
+    offset, limit = rng.choice([0, 0, 2]), rng.choice([1, 3, 1000])
+    parameters = {"having": f'{{"{tested}":{{"{relation}":{bound}}}}}', "sort": "-" * descends + key}
+    return [*parameters.items(), ("offset", offset), ("limit", limit)], rows[offset:offset + limit]
+
+
 # ---- Coracle
 
 
@@ -282,6 +298,10 @@ def test_filters_and_groups_agree_with_sqlite(shared_trio, seed):
         expected = list(expected_groups(database, condition, groups, total))
         assert list(actual_groups(body, groups, total)) == expected, parameters
         assert get(node, indexed, parameters) == body, parameters
+
+        choice, page = random_choice_of_groups(rng, expected, total)
+        for path in (plain, indexed):
+            assert list(actual_groups(get(node, path, parameters + choice), groups, total)) == page, parameters + choice
 
     for path in (*indexes, plain, indexed):
         assert leader.request("DELETE", path).status == 204

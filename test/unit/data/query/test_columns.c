@@ -110,8 +110,14 @@ static void append_filter(struct world *w, size_t depth, struct bytes *out) {
   static const char *const ordered[] = {"lt", "lte", "gt", "gte"}, *const scalar[] = {"eq", "ne", "contains"};
   static const char *const textual[] = {"prefix", "startsWith", "endsWith", "notContains", "eqCaseless"};
   static const char *const whole[] = {"'exists':true", "'isNull':true", "'eq':[1]", "'any':{'a':{'gt':1}}"};
+  static const char *const single[] = {"a", "b", "number", "text", "a.a", "b.0", "id"};
+  static const char *const relations[] = {"eq", "ne", "lt", "lte", "gt", "gte"};
   const size_t kind = below(w, depth > 0 ? 10 : 6);
-  if (kind == 6) {
+  if (kind < 6 && below(w, 5) == 0) {
+    bytes_printf(out, "{'%s':", PICK(w, single));
+    bytes_printf(out, "{'%sField':", PICK(w, relations));
+    bytes_printf(out, "'%s'}", PICK(w, single));
+  } else if (kind == 6) {
     bytes_append_string(out, "{'$not':");
     append_filter(w, depth - 1, out);
   } else if (kind > 6) {
@@ -233,10 +239,11 @@ static size_t run(struct world *w, const struct selection *s, struct scan_goal g
       bytes_append_string(out, "refused");
     }
     assert_true(is_refused || groups_sort(&groups, &budget));
-    for (const struct group *group; !is_refused && (group = groups_take_first(&groups, &budget)) != NULL;)
+    for (const struct group *group;
+         !is_refused && (group = group_order_take(&groups.order, &budget)) != NULL;)
       for (size_t i = 0; i < s->grouping->columns_n; i++) {
         bytes_append_string(out, i == 0 ? "; " : " ");
-        bytes_append_slice(out, group_value(&groups, group, i, count));
+        bytes_append_slice(out, group_value(groups.grouping, group, i, count));
       }
     group_walk_free(walk);
     groups_close(&groups);

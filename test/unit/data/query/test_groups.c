@@ -309,7 +309,7 @@ TEST(wrong_requests_are_told_the_right_form) {
       {"q=a&search=*", "names of fields"},
       {"min=5&max=9", "price:gte=5"},
       {"group=team&count:gt=1", "not groups"},
-      {"group=team&sum=billed&where=sum.billed:gt=1", "sort=-sum.billed&"},
+      {"group=team&sum=billed&where=sum.billed:gt=1", "write having="},
       {"team:notIn=(a,b)", "without brackets"},
       {"team:notIn=a,%20b", "without brackets"},
       {"team:notIn='a','b'", "without brackets"},
@@ -397,6 +397,27 @@ TEST(advice_leads_to_groups_from_an_index) {
     } else {
       assert_non_null(strstr(c.body, "\"advice\":null"));
     }
+  }
+  bytes_close(&lines);
+  client_close(&c);
+}
+
+/* Such a walk reads each document, and only saves memory. Sixteen totals make the groups large. */
+TEST(a_limit_takes_the_order_of_an_index_only_for_very_many_groups) {
+  static const char *const rows[][2] = {{"team", "\"method\":\"scan\""}, {"n", "\"method\":\"groups\""}};
+  struct client c;
+  struct bytes lines = {0};
+  char text[128];
+  client_open(&c, LEADER, API_REDIRECT);
+  for (int n = 0; n < 15000; n++) bytes_printf(&lines, "{\"n\":%d,\"team\":%d,\"a\":1}\n", n, n % 200);
+  ask(&c, "POST", ITEMS, "Content-Type: " NDJSON, bytes_text(&lines));
+  for (size_t i = 0; i < 2; i++) {
+    snprintf(text, sizeof text, ITEMS "/indexes/%s", rows[i][0]);
+    ask(&c, "PUT", text, NULL, NULL);
+    snprintf(text, sizeof text, "group=%s&sum=a,b,c,d,e,f,g,h&avg=a,b,c,d,e,f,g,h&limit=5&explain=true",
+             rows[i][0]);
+    get(&c, text, NULL);
+    if (strstr(c.body, rows[i][1]) == NULL) fail_msg("%s: %s", text, c.body);
   }
   bytes_close(&lines);
   client_close(&c);

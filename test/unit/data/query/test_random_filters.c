@@ -112,7 +112,24 @@ static bool some_value_meets(json_t *value, const char *path, const char *op, js
   return some_value_meets(json_object_get(value, key), rest, op, operand);
 }
 
+/* Follows a path without a *. A name looks into no array. */
+static json_t *single_value(json_t *value, const char *path) {
+  const size_t n = strcspn(path, ".");
+  value = json_is_array(value) && *path == '0' ? json_array_get(value, 0) : json_object_getn(value, path, n);
+  return path[n] == '.' ? single_value(value, path + n + 1) : value;
+}
+
+/* No other field has the value of an id, so the model needs no rule for those. */
+static bool fields_meet(json_t *a, const char *op, json_t *b) {
+  char relation[4];
+  snprintf(relation, sizeof relation, "%.*s", (int)strcspn(op, "F"), op);
+  if (is(relation, "ne")) return !fields_meet(a, "eqField", b);
+  return a != NULL && b != NULL && !json_is_null(a) && value_meets(a, relation, b);
+}
+
 static bool condition_holds(json_t *document, const char *path, const char *op, json_t *operand) {
+  if (strstr(op, "Field") != NULL)
+    return fields_meet(single_value(document, path), op, single_value(document, json_string_value(operand)));
   const char *positive = is(op, "ne")            ? "eq"
                          : is(op, "notIn")       ? "in"
                          : is(op, "notContains") ? "contains"
@@ -226,6 +243,14 @@ static json_t *random_operand(struct world *w, const char *field, const char *op
 
 static json_t *random_filter(struct world *w, size_t depth, bool is_element);
 
+static void add_random_comparison(struct world *w, json_t *condition, bool is_element) {
+  static const char *const comparisons[] = {"eqField",  "neField", "ltField",
+                                            "lteField", "gtField", "gteField"};
+  static const char *const others[] = {"a", "b", "t", "tags", "tags.0", "a.b", "lines.a", "name", "id"};
+  const char *other = others[below(w, is_element ? 2 : sizeof others / sizeof *others)];
+  json_object_set_new(condition, PICK(comparisons), json_string(other));
+}
+
 static void add_random_condition(struct world *w, json_t *filter, size_t depth, bool is_element) {
   static const char *const fields[] = {
       "a",  "a",  "b",    "b",    "t",    "tags",      "tags",  "tags.*", "tags.0",    "a.b",
@@ -245,6 +270,8 @@ static void add_random_condition(struct world *w, json_t *filter, size_t depth, 
     const char *op = holds_mail(field) ? PICK(for_mail) : PICK(operators);
     if (depth > 0 && one_in(w, is(field, "lines") ? 1 : is(field, "tags") || is_element ? 4 : 20))
       json_object_set_new(condition, "any", random_filter(w, depth - 1, true));
+    else if (strchr(field, '*') == NULL && one_in(w, 6))
+      add_random_comparison(w, condition, is_element);
     else
       json_object_set_new(condition, op, random_operand(w, field, op));
   }

@@ -260,6 +260,15 @@ static void churn_once_between_slices(struct client *c) {
   churn_indexes(&w->churn, &w->random, c->replica, NULL);
 }
 
+static void append_having(struct world *w, size_t kind, struct bytes *out) {
+  static const char *const tests[] = {"{'gt':1}", "{'lt':4}", "{'ne':2}", "{'in':[1,3,7]}"};
+  const char *fields = kinds[kind].fields, *name = "count";
+  if (strstr(fields, "'sum':'n") != NULL && below(w, 2) == 0) name = "sum.n";
+  if (strstr(fields, "'max':'a'") != NULL && below(w, 2) == 0) name = "max.a";
+  if (strstr(fields, "'group':'a'") != NULL && below(w, 3) == 0) name = "a";
+  bytes_printf(out, ",'having':{'%s':%s}", name, PICK(w, tests));
+}
+
 static void compare_read(struct world *w, size_t kind, bool has_limit) {
   static const char *const filters[] = {"'k:eq=1'",
                                         "'k:in=0,2'",
@@ -295,6 +304,7 @@ static void compare_read(struct world *w, size_t kind, bool has_limit) {
   if (has_filter) bytes_printf(&fields, ",'where':[%s]", PICK(w, filters));
   if (below(w, 4) > 0) bytes_printf(&fields, ",'sort':'%s'", PICK(w, orders));
   if (below(w, 5) == 0) bytes_append_string(&fields, ",'collation':'caseless'");
+  if (below(w, 3) == 0) append_having(w, kind, &fields);
   if (has_limit) bytes_printf(&fields, ",'limit':%zu", 1 + below(w, below(w, 2) ? 5 : 60));
   if (below(w, 5) == 0) bytes_printf(&fields, ",'offset':%zu", below(w, 9));
 
@@ -314,6 +324,8 @@ static void compare_read(struct world *w, size_t kind, bool has_limit) {
     fail_msg("seed %" PRIu64 ": %s\n%.400s\n%.400s", w->seed, bytes_text(&fields), expected, c->body);
   c->budget = 0;
   c->between = NULL;
+  /* By the estimates, so few groups are not worth a walk that reads every document. */
+  if (kinds[kind].ways == ONLY_WITH_LIMIT) api_disable_plans(c->api, NO_ADVICE | NO_ESTIMATES);
   const char *plan = read_groups(c, "items", bytes_text(&fields), ",'explain':true");
   if (strstr(plan, "\"method\":\"groups\"") != NULL) {
     const unsigned long examined = number_after(plan, "\"examined\":");
