@@ -1,6 +1,7 @@
 #include "filter/columns.h"
 
 #include "filter/bound.h"
+#include "filter/derivation.h"
 #include "filter/internal.h"
 #include "filter/two_fields.h"
 
@@ -219,7 +220,8 @@ static struct filtered_rows test_condition(struct evaluator *e, const struct con
 static struct filtered_rows test_conditions(struct evaluator *e, const struct condition *c,
                                             struct json_columns columns, uint64_t rows, size_t *budget) {
   struct filtered_rows all = {.matches = rows};
-  for (; c != NULL && all.failures != rows; c = c->next) {
+  const struct condition *end = e->query->derivation != NULL ? e->query->derivation->test.condition : NULL;
+  for (; c != NULL && c != end && all.failures != rows; c = c->next) {
     const uint64_t left = rows & ~all.failures;
     struct filtered_rows one = {.failures = left};
     if (c->op != OPERATOR_OR) one = test_condition(e, c, columns, left, budget);
@@ -294,6 +296,7 @@ struct compared_rows columns_compare(const struct query *q, struct json_columns 
                                      const struct place *place, size_t *budget) {
   struct compared_rows all = {.equal = rows};
   for (size_t i = 0; i < q->keys_n && all.equal != 0; i++) {
+    if (q->keys[i].derived.n > 0) return (struct compared_rows){.less = all.less, .greater = all.greater};
     const struct compared_rows one =
         compare_by_key(q, &q->keys[i], columns, all.equal, place->values[i], budget);
     all = (struct compared_rows){all.less | one.less, one.equal, all.greater | one.greater};

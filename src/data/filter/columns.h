@@ -12,8 +12,8 @@ struct filtered_rows {
   uint64_t matches, failures; /* a row in neither is open */
 };
 
-/* Tests the rows against the query's conditions, as far as the budget goes. The evaluator must be between two
- * documents. */
+/* Tests the rows against the query's conditions, as far as the budget goes. A derivation is left to the
+ * caller. The evaluator must be between two documents. */
 struct filtered_rows columns_filter(struct evaluator *, struct json_columns, uint64_t rows, size_t *budget);
 /* Compares the rows' sort values with those of a place. Rows that are `less` come before it. */
 struct compared_rows columns_compare(const struct query *, struct json_columns, uint64_t rows,

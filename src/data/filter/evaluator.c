@@ -3,6 +3,7 @@
 #include "filter/ambiguity.h"
 #include "filter/bound.h"
 #include "filter/caseless.h"
+#include "filter/derivation.h"
 #include "filter/internal.h"
 #include "filter/two_fields.h"
 
@@ -583,7 +584,10 @@ static enum evaluation evaluate_value(struct evaluator *e, const struct conditio
     if (json_type(value) != JSON_ARRAY) return EVALUATION_FAILS;
     return evaluate_elements(e, c, value, budget);
   case OPERATOR_ID_TEST: {
-    const enum evaluation evaluation = c->test->evaluate(c->test, value, budget);
+    struct derivation *derivation = e->query->derivation;
+    const enum evaluation evaluation = derivation != NULL && c->test == &derivation->test
+                                           ? derivation->evaluate(derivation, e, !e->is_within, budget)
+                                           : c->test->evaluate(c->test, value, budget);
     e->is_within = evaluation == EVALUATION_MORE;
     return evaluation;
   }
@@ -623,7 +627,8 @@ static enum evaluation evaluate_any_value(struct evaluator *e, const struct cond
   if (!e->has_values) {
     e->has_met_value = false;
     if (has_entered_array(e, c))
-      json_values_begin_in_arrays(&e->values, c->field, e->document, false);
+      json_values_begin_in_arrays(&e->values, c->field,
+                                  e->origins != NULL ? e->origins[c->path].text : e->document, false);
     else if (c->test == NULL)
       json_values_begin_in_arrays(&e->values, c->rest, e->finder.found[c->path], false);
     else
@@ -804,7 +809,7 @@ void evaluator_begin_match(struct evaluator *e, struct slice document) {
 }
 
 void evaluator_begin_at(struct evaluator *e, struct slice document, const struct condition *first) {
-  uint64_t paths = 0;
+  uint64_t paths = e->query->derivation != NULL ? e->query->derivation->read_paths : 0;
   assert(first->within == e->query->filter && e->query->words_n == 0);
   for (const struct condition *c = first; c != NULL; c = c->next) {
     assert(c->op != OPERATOR_OR);
@@ -821,6 +826,12 @@ void evaluator_begin_with_fields(struct evaluator *e, struct slice document) {
   evaluator_begin(e, document);
   e->is_sifted = true;
   begin_filter(e, e->query->filter);
+}
+
+void evaluator_begin_derivation(struct evaluator *e, struct slice document) {
+  evaluator_begin_with_fields(e, document);
+  e->condition = e->query->derivation->test.condition;
+  e->word = e->query->words_n;
 }
 
 /* Begins or continues the strict evaluation of a match. */

@@ -25,6 +25,21 @@ bool query_add_id_test(struct query *q, struct slice field, struct id_test *test
   return true;
 }
 
+void id_test_insert(struct id_test *test, struct condition *c, struct query *q, size_t path) {
+  *c = (struct condition){
+      .op = OPERATOR_ID_TEST, .test = test, .within = q->filter, .next = q->filter->conditions};
+  condition_set_field(c, &q->paths, (struct query_field){.path = path});
+  condition_set_operator(c, &testing);
+  test->condition = c;
+  q->filter->conditions = c;
+  q->filter->conditions_n++;
+}
+
+void id_test_withdraw(struct id_test *test) {
+  filter_remove_condition(test->condition);
+  test->condition = NULL;
+}
+
 bool filter_move_id_tests_last(struct filter *filter) {
   struct condition *tests = NULL, **tests_end = &tests, **at = &filter->conditions;
   while (*at != NULL) {

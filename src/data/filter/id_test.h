@@ -27,6 +27,12 @@ bool query_add_json_with_has(struct query *, struct slice filter, struct has_rea
 /* Adds a test that every match must pass. It must outlive the query's evaluators. */
 bool query_add_id_test(struct query *, struct slice field, struct id_test *, struct bytes *fault);
 
+/* Puts a test before all conditions of a finished query, until id_test_withdraw(). The query must have a
+ * filter. The caller owns the memory of the condition. No plan or evaluation may continue across these calls.
+ */
+void id_test_insert(struct id_test *, struct condition *, struct query *, size_t path);
+void id_test_withdraw(struct id_test *);
+
 /* Turns the condition into `in` with these operands, so that the planner can use indexes for it. The operands
  * stay the caller's. No plan or evaluation may continue across this call or the next. */
 void id_test_list_ids(struct id_test *, struct operand *, size_t n, const uint8_t seed[JSON_SEED_BYTES]);

@@ -14,6 +14,8 @@ struct filter *query_filter(struct query *);
 /* Each of these appends an item that is otherwise all zero. */
 struct condition *filter_add_condition(struct query *, struct filter *, enum query_operator);
 struct filter *choice_add_alternative(struct query *, struct condition *choice);
+/* The caller then owns the condition. */
+void filter_remove_condition(struct condition *);
 /* Also negates the condition if the operator is a negative one. */
 void condition_set_operator(struct condition *, const struct operator_row *);
 /* The operand is a string with this meaning, until the caller changes its type. */

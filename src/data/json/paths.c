@@ -112,6 +112,23 @@ bool json_path_looks_like_expression(struct slice path) {
   return false;
 }
 
+size_t json_paths_include(struct json_paths *paths, struct json_path path) {
+  size_t number = 0, names_bytes = 0;
+  while (number < paths->n && !json_path_equal(&paths->paths[number], &path)) number++;
+  if (number < paths->n || number == JSON_PATHS_MAX) return number;
+
+  for (size_t i = 0; i < path.n; i++) names_bytes += path.steps[i].name.n;
+  struct json_step *steps = memory_alloc(path.n * sizeof *steps + names_bytes);
+  char *to = (char *)&steps[path.n];
+  for (size_t i = 0; i < path.n; i++) {
+    const struct slice name = path.steps[i].name;
+    steps[i] = (struct json_step){{memcpy(to, name.at, name.n), name.n}, path.steps[i].index};
+    to += name.n;
+  }
+  paths->paths[paths->n++] = (struct json_path){steps, path.n};
+  return number;
+}
+
 void json_paths_close(struct json_paths *paths) {
   for (size_t i = 0; i < paths->n; i++) free(paths->paths[i].steps);
   paths->n = 0;
@@ -401,8 +418,11 @@ static void walk(struct json_finder *f, const char *stop) {
 }
 
 void json_finder_begin(struct json_finder *f, const struct json_paths *paths, struct slice object) {
-  const uint64_t all = paths->n == 64 ? UINT64_MAX : (UINT64_C(1) << paths->n) - 1;
-  for (size_t i = 0; i < paths->n; i++) f->found[i] = (struct slice){0};
+  uint64_t all = 0;
+  for (size_t i = 0; i < paths->n; i++) {
+    f->found[i] = (struct slice){0};
+    all |= (uint64_t)(paths->paths[i].n > 0) << i;
+  }
   f->paths = paths;
   f->copy = NULL;
   f->has_begun_copy = false;

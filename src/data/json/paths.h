@@ -30,7 +30,12 @@ struct json_path {
   size_t n;
 };
 
-/* All zero: none. */
+/* Returns the rest of a path behind its first steps. */
+static inline struct json_path json_path_behind(struct json_path path, size_t steps_n) {
+  return (struct json_path){path.steps + steps_n, path.n - steps_n};
+}
+
+/* All zero: none. A path without steps leads nowhere. */
 struct json_paths {
   struct json_path paths[JSON_PATHS_MAX];
   size_t n;
@@ -42,6 +47,8 @@ const char *json_paths_add(struct json_paths *, struct slice path);
 /* Returns true if the path looks like the syntax of another database, such as $team, lower(email), tags[] or
  * price*count, and not like the name of a field. A JSON pointer never does. */
 bool json_path_looks_like_expression(struct slice path);
+/* Returns the number of an equal path, or else of a new copy. Returns JSON_PATHS_MAX if there is no room. */
+size_t json_paths_include(struct json_paths *, struct json_path);
 void json_paths_close(struct json_paths *);
 /* True if both lead to the same place, however they were written. */
 bool json_path_equal(const struct json_path *, const struct json_path *);

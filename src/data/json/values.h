@@ -15,6 +15,12 @@
  * path still owns them. */
 struct json_path json_path_split(struct json_path *);
 
+/* The text in which a path continues behind its first steps, for a value from another document. */
+struct json_origin {
+  struct slice text;
+  size_t steps_n;
+};
+
 /* All zero before the first use. */
 struct json_values {
   struct slice value;          /* the latest result */

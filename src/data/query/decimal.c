@@ -164,15 +164,46 @@ void decimal_add(struct decimal *d, const struct decimal *other) {
   count_numbers(d, other->count);
 }
 
+static void negate(struct decimal *d) {
+  for (size_t i = 0; i < DECIMAL_LIMBS; i++) d->limbs[i] = -d->limbs[i];
+  carry_limbs(d);
+}
+
 /* Replaces the sum by its magnitude, with all carries done. Returns true if it was negative. */
 static bool take_sign(struct decimal *d) {
   carry_limbs(d);
   const bool is_negative = d->limbs[DECIMAL_LIMBS - 1] < 0;
-  if (is_negative) {
-    for (size_t i = 0; i < DECIMAL_LIMBS; i++) d->limbs[i] = -d->limbs[i];
-    carry_limbs(d);
-  }
+  if (is_negative) negate(d);
   return is_negative;
+}
+
+bool decimal_fits(struct decimal *d) {
+  carry_limbs(d);
+  struct decimal magnitude = *d;
+  if (d->limbs[DECIMAL_LIMBS - 1] < 0) negate(&magnitude);
+  return magnitude.limbs[DECIMAL_LIMBS - 1] == 0;
+}
+
+bool decimal_multiply(struct decimal *d, struct decimal factor) {
+  enum { LIMBS = DECIMAL_LIMBS - 1 };
+  const bool is_negative = take_sign(d) != take_sign(&factor);
+  assert(d->limbs[LIMBS] == 0 && factor.limbs[LIMBS] == 0);
+
+  /* The product has twice as many limbs behind the point. Half of the last one that stays rounds it. */
+  uint64_t product[2 * LIMBS] = {[UNITS_LIMB - 1] = LIMB_BASE / 2};
+  for (size_t i = 0; i < LIMBS; i++)
+    for (size_t j = 0; j < LIMBS && d->limbs[i] != 0; j++)
+      product[i + j] += (uint64_t)d->limbs[i] * (uint64_t)factor.limbs[j]; /* ten of these fit */
+
+  uint64_t carried = 0;
+  for (size_t i = 0; i < (size_t)2 * LIMBS; i++) {
+    carried += product[i];
+    if (i >= UNITS_LIMB + LIMBS && carried != 0) return false;
+    if (i >= UNITS_LIMB && i < UNITS_LIMB + LIMBS) d->limbs[i - UNITS_LIMB] = (int64_t)(carried % LIMB_BASE);
+    carried /= LIMB_BASE;
+  }
+  if (is_negative) negate(d);
+  return true;
 }
 
 /* Writes the digits of the sum's magnitude, highest first, into zeroed `digits`. True: the sum is negative.

@@ -34,6 +34,11 @@ void decimal_add(struct decimal *, const struct decimal *other);
 /* Takes out numbers that are added before or afterwards. The count wraps around meanwhile. */
 void decimal_subtract(struct decimal *, const struct decimal *other);
 
+/* These return false if the result has too many digits before the decimal point. A product is rounded half
+ * away from zero. Neither looks at the counts. */
+bool decimal_fits(struct decimal *);
+bool decimal_multiply(struct decimal *, struct decimal factor);
+
 /* Both write a JSON number without an exponent and without zeros at the end of its fraction, and a NUL. */
 void decimal_write_sum(struct decimal, char text[DECIMAL_TEXT_BYTES]);
 /* Rounds half away from zero. There must be a number. */

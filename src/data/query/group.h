@@ -20,6 +20,12 @@ struct group {
   union group_total totals[];
 };
 
+/* The min or max of a column with temporary values has a copy in `text`. */
+static inline struct slice total_extreme(const struct group_column *column, const union group_total *total) {
+  if (!column->is_temporary) return total->extreme;
+  return total->text[0] != '\0' ? slice_of(total->text) : (struct slice){0};
+}
+
 static inline size_t grouping_totals_n(const struct grouping *grouping) {
   return grouping->columns_n - grouping->fields_n - 1;
 }
@@ -42,7 +48,8 @@ static inline struct slice group_value(const struct grouping *grouping, const st
   if (column == grouping->fields_n) return slice_of_u64(group->count, storage);
   if (column > grouping->fields_n) {
     const union group_total *total = &group->totals[column - grouping->fields_n - 1];
-    if (group_column_is_extreme(&grouping->columns[column])) return total->extreme;
+    if (group_column_is_extreme(&grouping->columns[column]))
+      return total_extreme(&grouping->columns[column], total);
     text = total->text;
   } else {
     for (size_t i = 0; i < column; i++) text += strlen(text) + 1;

@@ -40,6 +40,7 @@ struct group_column {
   struct query_field field; /* in grouping->paths; the count has none */
   struct bytes name;        /* of the field, as the client wrote it; owned */
   struct bytes json_name;   /* the same in quotes, and a colon; owned */
+  bool is_temporary;        /* its values are numbers that last only until the next document */
   size_t characters;        /* only this many characters of a string count; 0: all */
 };
 

@@ -362,9 +362,17 @@ static void end_field(struct groups *g) {
 }
 
 /* Of equal values, such as 1 and 1.0, the least text wins, so the order of the documents does not matter. */
-static void keep_extreme(const struct group_column *column, struct slice *extreme, struct slice value) {
-  const int difference = order_compare_values(value, *extreme, column_types[column->kind].descends);
-  if (difference < 0 || (difference == 0 && slice_compare(value, *extreme) < 0)) *extreme = value;
+static void keep_extreme(const struct group_column *column, union group_total *total, struct slice value) {
+  const struct slice extreme = total_extreme(column, total);
+  const int difference = order_compare_values(value, extreme, column_types[column->kind].descends);
+  if (difference > 0 || (difference == 0 && slice_compare(value, extreme) >= 0)) return;
+  if (!column->is_temporary) {
+    total->extreme = value;
+    return;
+  }
+  assert(value.n < sizeof total->text);
+  memcpy(total->text, value.at, value.n);
+  total->text[value.n] = '\0';
 }
 
 /* A string counts by its meaning, since some clients escape every character that is not ASCII. */
@@ -390,8 +398,26 @@ static void collect_total_value(struct groups *g, union group_total *totals, str
     if (is_too_long(g, value))
       reject_long_value(g);
     else
-      keep_extreme(column, &total->extreme, value);
+      keep_extreme(column, total, value);
   }
+}
+
+/* Takes a column whose path has met an array. */
+static struct json_origin origin_of(const struct groups *g, const struct group_column *column) {
+  return g->origins != NULL ? g->origins[column->field.path] : (struct json_origin){.text = g->document};
+}
+
+static void begin_values(struct groups *g, const struct group_column *column) {
+  const struct query_field field = column->field;
+  if ((g->finder.in_arrays >> field.path & 1) == 0) {
+    json_values_begin_in_arrays(&g->values, field.rest, g->finder.found[field.path], true);
+    return;
+  }
+  /* The finder has stopped at the array, so the walk starts again in the document. */
+  const struct json_origin origin = origin_of(g, column);
+  struct json_path whole = g->grouping->paths.paths[field.path];
+  whole.n += field.rest.n;
+  json_values_begin_in_arrays(&g->values, json_path_behind(whole, origin.steps_n), origin.text, true);
 }
 
 /* Returns the path to the array whose elements give a column its current value. It is empty if there is none.
@@ -399,7 +425,7 @@ static void collect_total_value(struct groups *g, union group_total *totals, str
 static struct json_path array_of_value(const struct groups *g, const struct group_column *column) {
   struct json_path path = g->grouping->paths.paths[column->field.path];
   if ((g->finder.in_arrays >> column->field.path & 1) != 0)
-    path.n = lowest_bit(json_values_used_stars(&g->values));
+    path.n = origin_of(g, column).steps_n + lowest_bit(json_values_used_stars(&g->values));
   else if (column->field.rest.n == 0)
     path.n = 0;
   return path;
@@ -427,8 +453,7 @@ static bool collect_column(struct groups *g, size_t *budget) {
   if (*budget == 0) return false;
   if (!g->has_values) {
     g->arrays[g->column].n = 0;
-    json_values_begin_found(&g->values, &g->finder, &g->grouping->paths, column->field.path,
-                            column->field.rest, g->document, true);
+    begin_values(g, column);
   }
   g->has_values = true;
   while (g->error.n == 0) {
@@ -466,6 +491,15 @@ void groups_begin_document(struct groups *g, struct slice id, struct slice docum
   g->documents++;
   g->is_collecting = false;
   json_finder_begin(&g->finder, &g->grouping->paths, document);
+}
+
+void groups_begin_values(struct groups *g, struct slice id, const struct json_origin *origins) {
+  g->id = id;
+  g->origins = origins;
+  g->documents++;
+  g->is_collecting = false;
+  g->finder.in_arrays = 0;
+  json_finder_end(&g->finder);
 }
 
 /* Returns the part of a value that decides its group. A cut string loses its closing quote. */
@@ -537,8 +571,9 @@ static void add_to_group(struct groups *g, struct group *group, size_t *budget) 
       break;
     case KEEPS_EXTREME:
       assert(!g->subtracts);
-      keep_extreme(column, &group->totals[i].extreme, g->totals[i].extreme);
-      budget_spend(budget, g->totals[i].extreme.n + group->totals[i].extreme.n);
+      keep_extreme(column, &group->totals[i], total_extreme(column, &g->totals[i]));
+      budget_spend(budget,
+                   total_extreme(column, &g->totals[i]).n + total_extreme(column, &group->totals[i]).n);
     }
   }
 }
@@ -729,7 +764,7 @@ static void add_total_of_rows(struct groups *g, size_t total, struct json_column
       struct slice *extreme = &groups[i]->totals[total].extreme;
       const struct slice value = column_value(column, columns.bases, i);
       budget_spend(budget, VALUE_UNITS + extreme->n / 4);
-      keep_extreme(of, extreme, value);
+      keep_extreme(of, &groups[i]->totals[total], value);
       if (extreme->at == value.at)
         *extreme = value_at_position(column_base(columns.bases, i),
                                      column->positions[i]); /* a copy may be evicted */

@@ -76,7 +76,8 @@ struct groups {
 
   /* The current document. Its values and totals are collected first, and then added to each of its groups. */
   struct slice id, document;
-  uint64_t documents; /* number of documents so far, including this one */
+  const struct json_origin *origins; /* see groups_begin_values(); NULL for plain documents */
+  uint64_t documents;                /* number of documents so far, including this one */
   struct json_finder finder;
   struct json_values values;
   bool is_collecting;                         /* the cache lacks its group */
@@ -103,6 +104,9 @@ void groups_close(struct groups *);
 size_t groups_memory_bytes(const struct groups *);
 
 void groups_begin_document(struct groups *, struct slice id, struct slice document);
+/* Replaces that for groups whose values come from several documents. The caller then sets them in `finder`,
+ * and an origin for each path in finder.in_arrays. */
+void groups_begin_values(struct groups *, struct slice id, const struct json_origin *origins);
 /* Both return false if the budget ran out; then call them again. */
 bool groups_add_document(struct groups *, size_t *budget);
 bool groups_sort(struct groups *, size_t *budget); /* it too may set groups->error */

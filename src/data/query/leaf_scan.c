@@ -15,6 +15,7 @@ enum {
   FIELD_UNITS = 8,
   LENGTH_UNITS = 16, /* for fetching the length of a long document before its text */
   PARSED_BYTES_PER_UNIT = 8,
+  NO_COLUMN = UINT8_MAX, /* for the path of a derived value */
   PREFETCHED_ROWS = 6,
   LINE_BYTES = 64,
 };
@@ -80,8 +81,10 @@ struct leaf_scan *leaf_scan_new(const struct store_view *view, struct slice coll
   l->are_matches_rare = sieve_pays(evaluator->rejected_n, evaluator->sifted_n);
   l->fill_budget = FILL_BUDGET_MIN + documents_n / 8;
   field_set_init(&l->fields);
-  for (size_t i = 0; i < evaluator->query->paths.n; i++)
-    l->of_query[i] = (uint8_t)field_set_add(&l->fields, &evaluator->query->paths.paths[i]);
+  for (size_t i = 0; i < evaluator->query->paths.n; i++) {
+    const struct json_path *path = &evaluator->query->paths.paths[i];
+    l->of_query[i] = path->n > 0 ? (uint8_t)field_set_add(&l->fields, path) : NO_COLUMN;
+  }
   for (size_t i = 0; groups != NULL && i < groups->grouping->paths.n; i++)
     l->of_groups[i] = (uint8_t)field_set_add(&l->fields, &groups->grouping->paths.paths[i]);
   for (size_t c = 0; c < l->fields.paths.n; c++) {
@@ -313,7 +316,9 @@ static void decide_rows(struct leaf_scan *l, struct json_column *const all[], bo
   const struct json_columns columns = {by_path, (const void *)l->records};
   const uint64_t rows = l->left & ~l->unparsed & ~l->rejected;
   size_t units = BATCH_UNITS;
-  for (size_t i = 0; i < l->evaluator->query->paths.n; i++) by_path[i] = all[l->of_query[i]];
+  const struct query *query = l->evaluator->query;
+  for (size_t i = 0; i < query->paths.n; i++)
+    by_path[i] = l->of_query[i] != NO_COLUMN ? all[l->of_query[i]] : NULL;
   /* Without a count, rows outside the page are dropped before the filters. A count must test them all. */
   l->decided = goal->counts ? 0 : rows_outside_page(l, columns, rows, goal, &units);
   struct filtered_rows filtered = {.matches = l->left};
@@ -323,7 +328,9 @@ static void decide_rows(struct leaf_scan *l, struct json_column *const all[], bo
   if (filtered.failures != 0 && !l->is_sifted)
     l->are_matches_rare = bits_count(filtered.failures) >= bits_count(rows & ~l->decided) / 4 * 3;
   l->decided |= filtered.failures | l->rejected;
-  if (goal->counts)
+  /* With a derivation, no match is sure before the evaluator has called that. */
+  assert(query->derivation == NULL || (!is_sure && l->groups == NULL));
+  if (goal->counts && query->derivation == NULL)
     l->decided |=
         goal->only_counts ? l->matches : rows_outside_page(l, columns, l->matches & rows, goal, &units);
   /* If the units ran out, the tests of rows that stay open were in vain, so the next batch is half as large.
@@ -382,7 +389,8 @@ static void give_fields(const struct leaf_scan *l, const uint8_t columns[], size
                         struct json_finder *finder) {
   finder->in_arrays = 0;
   for (size_t i = 0; i < n; i++) {
-    const struct value_position position = l->own[columns[i]]->positions[l->row];
+    const struct value_position position =
+        columns[i] != NO_COLUMN ? l->own[columns[i]]->positions[l->row] : (struct value_position){0};
     finder->found[i] = value_at_position(l->records[l->row], position);
     if (position_is_in_array(position)) finder->in_arrays |= bit_at(i);
   }
@@ -407,8 +415,12 @@ struct batch_step leaf_scan_next(struct leaf_scan *l) {
     return step;
   }
   give_fields(l, l->of_query, l->evaluator->query->paths.n, &l->evaluator->finder);
-  step.is_match = l->matches >> l->row & 1;
-  if (!step.is_match) evaluator_begin_with_fields(l->evaluator, store_record_body(step.record));
+  if ((l->matches >> l->row & 1) == 0)
+    evaluator_begin_with_fields(l->evaluator, store_record_body(step.record));
+  else if (l->evaluator->query->derivation != NULL)
+    evaluator_begin_derivation(l->evaluator, store_record_body(step.record));
+  else
+    step.is_match = true;
   return step;
 }
 

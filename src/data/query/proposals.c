@@ -215,6 +215,7 @@ static void add_letter(const struct proposals *p, struct composition *c, const s
   if (letter == SORTED) {
     for (size_t i = 0; i < query->keys_n; i++) {
       if (p->has_text_ids && query_key_is_id(query, i)) break; /* every index orders its ties by id */
+      if (query->keys[i].derived.n > 0) break;
       add_path(c, &query->paths.paths[query->keys[i].path], query->is_caseless);
     }
   } else if (letter == GROUPED) {

@@ -1,6 +1,7 @@
 #include "query/scan.h"
 
 #include "base/simulated.h"
+#include "filter/derivation.h"
 #include "query/key_filter.h"
 
 #include <assert.h>
@@ -186,7 +187,7 @@ static bool can_keep_index_order(const struct scan *scan) {
   const struct source *source = scan->report.source;
   const struct query *query = scan->plan.query;
   if (!scan->report.goal.defers_values || query->keys_n == 0 || query->has_match) return false;
-  if (scan->is_counting || source->ranges_n != 1) return false;
+  if (scan->is_counting || source->ranges_n != 1 || query_has_derived_key(query)) return false;
   const struct range *range = source->ranges;
   return range->tree != NULL && range->decides_order && range->alternative == NULL && !range->may_repeat;
 }
@@ -303,8 +304,10 @@ void scan_open_view(struct scan *scan, struct store_view *view, const struct sto
   scan->stage = selection->has_short_cursor ? SCAN_RESUMING : SCAN_PLANNING;
   if (selection->has_short_cursor)
     scan->report.record = store_view_get(view, store, collection, scan->report.place.id);
-  if (scan->report.record != NULL)
-    json_finder_begin(&scan->evaluator.finder, &query->paths, store_record_body(scan->report.record));
+  if (scan->report.record == NULL) return;
+  evaluator_begin_match(&scan->evaluator, store_record_body(scan->report.record));
+  if (query_has_derived_key(query))
+    evaluator_begin_derivation(&scan->evaluator, store_record_body(scan->report.record));
 }
 
 void scan_restart(struct scan *scan, const struct store *store) {
@@ -317,12 +320,21 @@ void scan_restart(struct scan *scan, const struct store *store) {
   scan->report.accounted.keys_examined = old.accounted.keys_examined;
 }
 
+static bool has_temporary_values(const struct query *query) {
+  return query->derivation != NULL && query->derivation->keep_values != NULL;
+}
+
+static void keep_derived_values(const struct query *query, struct place *place) {
+  if (has_temporary_values(query)) query->derivation->keep_values(query->derivation, place);
+}
+
 /* Takes the sort values from the document that a short cursor names, if they are still the same. */
 static void resume_at_short_cursor(struct scan *scan, size_t *budget) {
   struct bytes cursor = {0};
   if (scan->report.record != NULL) {
-    if (!json_finder_step(&scan->evaluator.finder, budget)) return;
+    if (evaluator_step(&scan->evaluator, budget) == EVALUATION_MORE) return;
     evaluator_place(&scan->evaluator, &scan->report.place);
+    keep_derived_values(&scan->report.selection->query, &scan->report.place);
     selection_write_short_cursor(scan->report.selection, &scan->report.place, &cursor);
   }
   if (!slice_equal(slice_of_bytes(&cursor), slice_of_bytes(&scan->report.selection->after)))
@@ -483,6 +495,10 @@ static enum scan_result handle_match(struct scan *scan, size_t *budget) {
   /* A walk that finds matches earns more time before its fallback takes over. */
   if (best->n < best->max && scan->report.choice.fallback != NULL && scan->report.abandoned == NULL)
     scan->walk_budget += scan->report.choice.budget_per_match;
+  /* Derived values take memory only for a match that is kept. */
+  if (has_temporary_values(query) &&
+      (best->n < best->max || order_compare(query, &match.place, &best_last(best)->place) < 0))
+    keep_derived_values(query, &match.place);
   best_add(best, &match, budget);
   scan->report.kept_n = best->n;
   scan->report.kept_capacity = best->capacity;

@@ -112,7 +112,8 @@ bool selection_describe(const struct selection *s, char *text, size_t size) {
   for (size_t i = 0; i < query->keys_n; i++) {
     if (i > 0) append(&d, ",");
     if (query->keys[i].descends) append(&d, "-");
-    append_path(&d, &query->paths.paths[query->keys[i].path], false);
+    const struct query_key *key = &query->keys[i];
+    append_path(&d, key->derived.n > 0 ? &key->derived : &query->paths.paths[key->path], false);
   }
   if (query->is_caseless) begin_word(&d, "collation=caseless");
   if (s->offset > 0) begin_word(&d, "offset");

@@ -146,31 +146,34 @@ bool part_can_probe(struct part *part, size_t *budget) {
   return run->children.use.index != NULL;
 }
 
-bool outer_index_serves(const struct part *part) {
-  assert(part->is_has);
-  if (condition_is_on_id(part->has.condition)) return true;
+bool part_index_serves(const struct part *part, const struct id_test *test) {
+  if (condition_is_on_id(test->condition)) return true;
   struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
-  const size_t n =
-      store_view_field_indexes(part->all->run->options.view, part_collection(part->outer), indexes);
+  const size_t n = store_view_field_indexes(part->all->run->options.view, part_collection(part), indexes);
   for (const struct field_index *index = indexes; index < indexes + n; index++) {
     for (size_t i = 0; i < index->fields_n; i++) {
-      if (index_has_field_at(index, i, part->has.condition)) return true;
-      if (use_of_field(&part->outer->selection->query, &index->fields[i]) != FIELD_FIXED) break;
+      if (index_has_field_at(index, i, test->condition)) return true;
+      if (use_of_field(&part->selection->query, &index->fields[i]) != FIELD_FIXED) break;
     }
   }
   return false;
 }
 
-bool outer_field_lacks_strings(const struct part *part) {
-  assert(part->is_has);
-  const struct condition *c = part->has.condition;
+/* Returns true if an index proves that no document has a string in the condition's field. */
+static bool field_lacks_strings(const struct part *part, const struct condition *c) {
   struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
-  const size_t n =
-      store_view_field_indexes(part->all->run->options.view, part_collection(part->outer), indexes);
+  const size_t n = store_view_field_indexes(part->all->run->options.view, part_collection(part), indexes);
   for (const struct field_index *index = indexes; index < indexes + n && c->rest.n == 0; index++)
     if (index_has_field_at(index, 0, c))
       return field_tree_unknown_key_count(index->values) == 0 && !has_keys_of_rank(index->values, KEY_STRING);
   return false;
+}
+
+void part_list_ids(const struct part *part, struct id_test *test, struct operand *ids, size_t n) {
+  /* This halves the searches for integer ids. A later write may have a string, though. */
+  if (!part->all->run->options.judges_writes && field_lacks_strings(part, test->condition))
+    for (size_t i = 0; i < n; i++) ids[i].is_text = ids[i].type == JSON_STRING;
+  id_test_list_ids(test, ids, n, part->all->seed);
 }
 
 /* ---- Searching ---- */
@@ -266,11 +269,18 @@ struct slice part_advise_index(const struct part *part, struct bytes *name) {
   struct slice collection = part_collection(part);
   struct advised_fields fields = {0};
   if (run->is_planned && (!has_collected || has_scanned)) advise_for_children(part, &fields);
-  if (fields.n == 0 && has_collected && !part->has.condition->is_negated && !outer_index_serves(part)) {
+  if (fields.n == 0 && has_collected && !part->has.condition->is_negated &&
+      !part_index_serves(part->outer, &part->has)) {
     collection = part_collection(part->outer);
     advise_field(&fields, part->has.condition->field);
   }
   if (fields.n == 0 && has_scanned) advise_equalities(&fields, &part->selection->query);
+  const struct part *indexed;
+  const struct json_path walked = parent_walk_advise(part, &indexed);
+  if (fields.n == 0 && walked.n > 0) {
+    collection = part_collection(indexed);
+    advise_field(&fields, walked);
+  }
 
   bool can_be_named = true;
   for (size_t i = 0; i < fields.n; i++) {

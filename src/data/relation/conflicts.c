@@ -3,7 +3,10 @@
  * A version *concerns* a part if it may pass the part's filter, and relates to an id that the part has looked
  * up. A $has that has collected its ids has looked up all. If no write concerns a part, all its answers stay
  * true. So the filters of outer parts may use these answers, and assume that any other $has holds.
- * For a count or a $has, a write that keeps the tested fields is harmless. */
+ * For a count, a total or a $has, a write that keeps the tested fields is harmless.
+ *
+ * Derived fields are found for documents that no part remembers, and a write's two versions do not show them.
+ * So any write to the collections of such a read may change its result. */
 #include "relation/internal.h"
 
 struct write_judge {
@@ -94,10 +97,17 @@ static enum evaluation judge_part(struct write_judge *j, struct part *part, cons
   return EVALUATION_FAILS;
 }
 
+static bool reads_collection(const struct relations *all, struct slice collection) {
+  for (size_t i = 0; i < all->n; i++)
+    if (slice_equal(part_collection(all->parts[i]), collection)) return true;
+  return false;
+}
+
 enum evaluation relations_judge_write(struct relations *all, const struct judged_write *write,
                                       size_t *budget) {
   struct write_judge *j = all->run->judge;
   assert(all->run->options.judges_writes && j != NULL);
+  if (all->derived != NULL) return evaluation_from(reads_collection(all, write->collection));
   enum evaluation conflict = EVALUATION_FAILS;
   for (; j->part < all->n && conflict == EVALUATION_FAILS; j->part++) {
     conflict = *budget > 0 ? judge_part(j, all->parts[j->part], write, budget) : EVALUATION_MORE;

@@ -1,6 +1,9 @@
 /* Finds the result of a join for one document. Without an index, the first document starts a sweep for the
  * whole page, which keeps only the children of the page's documents. A join also sweeps if its probes keep
- * rereading documents that the index cannot tell apart, such as those with over 1,024 ids in an array. */
+ * rereading documents that the index cannot tell apart, such as those with over 1,024 ids in an array.
+ *
+ * A derived field may need the results of any number of documents. Its join sweeps for all ids, as soon as
+ * its probes are expected to cost more. */
 #include "relation/internal.h"
 
 /* ---- Parents ---- */
@@ -89,6 +92,7 @@ static bool gather_rows(struct part *part, size_t *budget) {
 static bool sweep_for_page(struct part *part, size_t *budget) {
   struct part_run *run = part->run;
   const struct part_run *outer = part->outer->run;
+  if (run->sweep_stage == SWEEP_UNDER_WAY) return sweep_step(part, budget);
   if (!gather_rows(part->outer, budget)) return false;
   run->is_restricted = !outer->has_too_many_rows;
   for (; run->is_restricted && run->wanted_n < outer->rows.n; run->wanted_n++) {
@@ -102,7 +106,7 @@ static bool sweep_for_page(struct part *part, size_t *budget) {
 static bool needs_sweep(struct part *part, size_t *budget) {
   const struct part_run *run = part->run;
   if (run->sweep_stage == SWEEP_DONE || run->probe.stage != PROBE_IDLE) return false;
-  if (!part_can_probe(part, budget)) return true;
+  if (run->sweep_stage == SWEEP_UNDER_WAY || !part_can_probe(part, budget)) return true;
   /* Each probe reads the documents with vague keys again, which must not cost more than reading all once. */
   return run->children.has_vague_keys &&
          run->probing_cost > field_tree_entry_count(run->children.index.values) * COST_DOCUMENT;
@@ -115,4 +119,27 @@ bool join_fetch(struct part *part, const struct store_record *outer, struct docu
   if (part->kind == PART_ONE) return fetch_parents(part, outer, result, budget);
   if (needs_sweep(part, budget) && !sweep_for_page(part, budget)) return false;
   return probe_step(part, store_record_id(outer), result, budget);
+}
+
+/* ---- Derived fields ---- */
+
+static bool sweep_saves_time(const struct part *part) {
+  enum { PROBES_MIN = 16 }; /* fewer say little about the others */
+  const struct part_run *run = part->run;
+  const struct relation_run *all = part->all->run;
+  if (part_is_by_id(part) || run->sweep_stage != SWEEP_NOT_BEGUN || run->probe.stage != PROBE_IDLE)
+    return false;
+  if (run->is_too_large || run->lookups < PROBES_MIN || (all->options.disabled_plans & NO_ESTIMATES) != 0)
+    return false;
+  const uint64_t children = field_tree_entry_count(run->children.index.values);
+  return run->probing_cost * all->work_factor > children * (COST_SCANNED + COST_COLLECTED);
+}
+
+bool join_fetch_by_id(struct part *part, struct slice id, struct document_span *result, size_t *budget) {
+  struct part_run *run = part->run;
+  const bool is_needed = needs_sweep(part, budget);
+  if (!is_needed && sweep_saves_time(part)) run->is_optional = true;
+  if ((is_needed || (run->is_optional && run->sweep_stage != SWEEP_DONE)) && !sweep_step(part, budget))
+    return false;
+  return probe_step(part, id, result, budget);
 }

@@ -15,8 +15,6 @@
 #include "relation/internal.h"
 
 TUNABLE(COST_ESTIMATE, 4096, 1, 8192); /* planning the sweeps, which a short read is spared */
-TUNABLE(COST_COLLECTED, 48, 1, 256);   /* noting the id of a match */
-TUNABLE(COST_LISTED, 400, 1, 1024);    /* planning the outer scan for one more id */
 
 static bool is_has_of(const struct part *inner, const struct part *outer) {
   return inner->is_has && inner->outer == outer;
@@ -71,7 +69,7 @@ static bool estimate(struct part *part, size_t *budget) {
   }
   for (size_t i = 1; i < all->n; i++)
     if (is_has_of(all->parts[i], part)) estimate_from_inner(part, all->parts[i]);
-  run->can_narrow = !part->has.condition->is_negated && outer_index_serves(part);
+  run->can_narrow = !part->has.condition->is_negated && part_index_serves(part->outer, &part->has);
   run->has_estimate = true;
   return true;
 }
@@ -128,10 +126,7 @@ static void list_ids(struct part *part, size_t *budget) {
   assert(n <= FILTER_LIST_VALUES_MAX);
   run->listed = memory_alloc((n + 1) * sizeof *run->listed);
   for (size_t i = 0; i < n; i++) run->listed[i] = operand_for_id(id_map_id_at(&run->related, i));
-  /* This halves the searches for integer ids. A later write may have a string, though. */
-  if (!part->all->run->options.judges_writes && outer_field_lacks_strings(part))
-    for (size_t i = 0; i < n; i++) run->listed[i].is_text = run->listed[i].type == JSON_STRING;
-  id_test_list_ids(&part->has, run->listed, n, part->all->seed);
+  part_list_ids(part->outer, &part->has, run->listed, n);
   budget_spend(budget, (n + 1) * ID_UNITS);
 }
 

@@ -28,6 +28,10 @@ struct id_map {
 struct document_span *id_map_find(const struct id_map *, struct slice id);
 struct document_span *id_map_add(struct id_map *, struct slice id);
 struct slice id_map_id_at(const struct id_map *, size_t position);
+/* Takes a result of id_map_find() or id_map_add(). */
+static inline size_t id_map_position(const struct id_map *map, const struct document_span *value) {
+  return (size_t)((const char *)value - (const char *)map->ids.at) / sizeof *map->ids.at;
+}
 size_t id_map_bytes(const struct id_map *);
 void id_map_clear(struct id_map *);
 

@@ -4,6 +4,7 @@
 #define CORACLE_RELATION_INTERNAL_H
 
 #include "base/list.h"
+#include "relation/derived.h"
 #include "relation/id_map.h"
 #include "relation/run.h"
 
@@ -11,7 +12,19 @@ enum {
   ID_UNITS = 16,        /* for finding an id in a map */
   CANDIDATE_UNITS = 64, /* for fetching a document */
 };
-TUNABLE(COST_PROBE, 256, 16, 65536); /* looking up one id, at the prices of query/costs.h */
+/* These are at the prices of query/costs.h. */
+TUNABLE(COST_PROBE, 256, 16, 65536); /* looking up one id */
+TUNABLE(COST_COLLECTED, 48, 1, 256); /* noting the id of a match */
+TUNABLE(COST_LISTED, 400, 1, 1024);  /* planning the outer scan for one more id */
+
+/* The sum, avg, min or max of some children. All zero is that of none. */
+union total {
+  struct {
+    struct number sum; /* owned */
+    uint64_t numbers_n;
+  };
+  struct slice extreme; /* in a document */
+};
 
 /* The index in which a part finds the children of an id. */
 struct child_index {
@@ -40,6 +53,7 @@ struct probe {
   const struct store_record *candidate; /* that the evaluator is working on, or NULL */
   bool sorts;                           /* the matches come in another order, and go into `best` */
   struct best best;
+  union total total; /* it lasts until the next probe begins */
   struct document_span result;
 };
 
@@ -54,8 +68,10 @@ struct child_link {
 struct sweep {
   struct selection selection; /* the part's, without its order; it owns nothing */
   struct scan scan;
-  bool is_narrowed; /* the plan is final */
-  bool has_match;   /* the run's `values` has more ids of the latest match */
+  bool is_narrowed;  /* the plan is final */
+  bool is_totalling; /* `total` lacks values of the latest match */
+  union total total; /* of the latest match alone */
+  bool has_match;    /* the run's `values` has more ids of the latest match */
 };
 
 struct part_run {
@@ -73,6 +89,21 @@ struct part_run {
   struct id_map related; /* the ids that the sweep has found; for a join, with their chains and counts */
   ARRAY_OF(struct child_link) links;
   bool is_restricted; /* the sweep looks only for the ids that `related` has already */
+  bool is_optional;   /* a join's sweep only saves time */
+  bool is_too_large;  /* such a sweep was given up */
+
+  /* For totals. */
+  ARRAY_OF(union total) swept_totals, kept_totals; /* in the order of `related`, and of `answers` */
+  size_t long_totals_n;                            /* of them have a struct decimal, at most */
+  struct json_values of_values;                    /* walks through several values of one child */
+  bool has_of_values;
+  uint32_t written_total; /* the `first` of a result whose text is in `total_text`, or 0 */
+  struct slice total_text;
+  char total_storage[DECIMAL_TEXT_BYTES];
+
+  /* For a join with derived fields: the values of its documents, by the ids that were looked up. */
+  struct id_map documents;
+  ARRAY_OF(struct slice) cells;
 
   /* For $has. */
   bool has_estimate;
@@ -103,6 +134,13 @@ struct relation_run {
   uint64_t cost;             /* of all probes so far */
   struct row_writer *writer; /* owned, or NULL */
   struct write_judge *judge; /* owned; NULL until the run is frozen */
+  struct deriver *deriver;   /* owned; NULL without derived fields */
+  struct parent_walk *walk;  /* owned, or NULL */
+  bool has_considered_walk;
+  bool is_grouping;     /* the groups have begun with the scan's latest match */
+  uint32_t checks_in;   /* so many documents pass before relations_limit_memory() looks again */
+  uint32_t work_factor; /* the root's scan will take about so many times its work so far; at least 1 */
+  struct bytes error;
   struct part_run parts[];
 };
 
@@ -117,7 +155,7 @@ static inline bool part_has_filter(const struct part *part) {
 }
 
 static inline bool part_returns_documents(const struct part *part) {
-  return !part->is_has && part->kind != PART_COUNT;
+  return !part->is_has && part->kind < PART_COUNT;
 }
 
 static inline enum evaluation evaluation_from(bool holds) {
@@ -133,16 +171,20 @@ struct operand operand_for_id(struct slice id);
 /* Returns true if a map that only saves time may grow further. */
 bool part_may_remember(const struct part *, const struct id_map *);
 
+/* Call this between two documents of a long scan or export. If the joins remember too much, they forget all
+ * that they can find again. Their earlier results are then invalid. */
+void relations_limit_memory(struct relations *);
+
 /* ---- child_index.c ---- */
 
 /* Chooses the part's index on first use. Returns true if it can look up single ids. */
 bool part_can_probe(struct part *, size_t *budget);
 /* Fills the probe's source with the candidates for its id. */
 bool child_index_search(struct part *, size_t *budget);
-/* Returns true if the outer collection of a $has can be searched by the tested field. */
-bool outer_index_serves(const struct part *);
-/* Returns true if an index proves that no outer document has a string in that field. */
-bool outer_field_lacks_strings(const struct part *);
+/* Returns true if the part's collection can be searched by the field of a test of ids in its filter. */
+bool part_index_serves(const struct part *, const struct id_test *);
+/* Turns such a test into a list of these ids, which come from operand_for_id(). */
+void part_list_ids(const struct part *, struct id_test *, struct operand *ids, size_t n);
 
 /* ---- probe.c ---- */
 
@@ -155,7 +197,7 @@ void probe_reset(struct part *);
 
 /* Plans the sweep. Returns NULL if the budget ran out. */
 const struct plan *sweep_prepare(struct part *, size_t *budget);
-/* Fills run->related. A $has that can probe gives up if that needs too much memory. */
+/* Fills run->related. A part that can do without gives up if that needs too much memory. */
 bool sweep_step(struct part *, size_t *budget);
 void sweep_close(struct part *);
 
@@ -170,6 +212,46 @@ enum narrowing part_narrow(struct part *, struct scan *, double spent, size_t *b
 /* Finds a join's result for one document of its outer part. Call it with the same document until it is done.
  */
 bool join_fetch(struct part *, const struct store_record *outer, struct document_span *, size_t *budget);
+
+/* The same for a derived field. The id is that in `by` for a parent, and else that of the outer document. */
+bool join_fetch_by_id(struct part *, struct slice id, struct document_span *, size_t *budget);
+
+/* ---- totals.c ---- */
+
+/* Adds the values of the match that the evaluator holds. */
+bool total_add_match(struct part *, union total *, const struct evaluator *, size_t *budget);
+void total_add(struct part *, union total *, const union total *other, size_t *budget);
+void total_close(const struct part *, union total *);
+/* Returns the JSON of the total that the latest probe has found. A number lasts until the next probe. */
+struct slice part_total_text(struct part *, struct document_span result, size_t *budget);
+void part_close_totals(const struct part *, union total *, size_t n);
+
+/* ---- derive.c ---- */
+
+struct deriver *deriver_new(struct derived *);
+size_t deriver_bytes(const struct deriver *); /* accepts NULL */
+void deriver_free(struct deriver *);          /* accepts NULL */
+/* Gives the groups the scan's latest match. */
+void deriver_begin_grouping(struct deriver *, struct groups *, const struct store_record *);
+/* Finds the computed fields of a document. Call it with the same document until it is done. */
+bool deriver_compute_row(struct deriver *, const struct store_record *, size_t *budget);
+/* Returns one of them as JSON. */
+struct slice deriver_computed_value(const struct deriver *, const struct computed_field *);
+
+/* ---- parent_walk.c ---- */
+
+/* Call this before the root's scan continues. It decides on the walk, and lists the next parents. */
+enum narrowing parent_walk_step(struct relations *, struct scan *, size_t *budget);
+/* Call this at the end of the scan. Returns false if the page needs more parents, and the scan must wait for
+ * parent_walk_step(). */
+bool parent_walk_accept(struct relations *, struct scan *);
+/* Adds the walk's work to the report of its join. */
+void parent_walk_report(const struct part *, struct part_report *);
+/* Returns the field of an index that would make the join's walk possible or cheaper, and sets its part. It
+ * has no steps if there is none. */
+struct json_path parent_walk_advise(const struct part *join, const struct part **indexed);
+size_t parent_walk_bytes(const struct parent_walk *); /* accepts NULL */
+void parent_walk_free(struct relations *);
 
 /* ---- rows.c ---- */
 

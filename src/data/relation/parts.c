@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/list.h"
+#include "relation/derived.h"
 #include "relation/run.h"
 
 enum {
@@ -16,6 +17,7 @@ enum {
 /* The kinds come first. */
 enum option {
   OPTION_BY = PART_KINDS,
+  OPTION_OF,
   OPTION_FILTER,
   OPTION_FIELDS,
   OPTION_JOIN,
@@ -23,8 +25,10 @@ enum option {
   OPTION_LIMIT,
   OPTIONS
 };
-static const char *const option_names[OPTIONS] = {"one",    "many",   "first", "count", "by",
+static const char *const option_names[OPTIONS] = {"one",    "many",   "first", "count", "sum",
+                                                  "avg",    "min",    "max",   "by",    "of",
                                                   "filter", "fields", "join",  "sort",  "limit"};
+#define JOIN_KINDS "one, many, first, count, sum, avg, min or max"
 
 static bool add_filter(struct part *, struct slice filter, struct bytes *fault);
 static bool add_joins(struct part *, struct slice joins, struct bytes *fault);
@@ -34,6 +38,11 @@ const char *part_kind_name(enum part_kind kind) {
 }
 
 void part_append_label(const struct part *part, struct bytes *out) {
+  if (part->implied_by != NULL) {
+    part_append_label(part->implied_by, out);
+    bytes_append_string(out, " (filter)");
+    return;
+  }
   if (part->level > 1) {
     part_append_label(part->outer, out);
     bytes_append_string(out, ".");
@@ -119,7 +128,7 @@ static bool find_options(const struct part *part, struct slice object, struct sl
          refuse(part, fault, "has the unknown option %.*s. It takes %s.",
                 (int)smaller_of(name.n, SHOWN_BYTES_MAX), name.at,
                 part->is_has ? "one or many, by and filter"
-                             : "one, many, first or count, and by, filter, fields, sort, limit and join");
+                             : JOIN_KINDS ", and by, of, filter, fields, sort, limit and join");
 }
 
 static bool read_kind(struct part *part, const struct slice options[OPTIONS], struct bytes *fault) {
@@ -133,7 +142,7 @@ static bool read_kind(struct part *part, const struct slice options[OPTIONS], st
   return (has_kind && decode_text(part, options[part->kind], &part->collection)) ||
          refuse(part, fault,
                 "must name one collection with %s, as in {\"many\":\"cards\",\"by\":\"listId\"}.",
-                part->is_has ? "one or many" : "one, many, first or count");
+                part->is_has ? "one or many" : JOIN_KINDS);
 }
 
 static bool read_by(struct part *part, struct slice value, struct bytes *fault) {
@@ -161,8 +170,26 @@ static bool read_by(struct part *part, struct slice value, struct bytes *fault) 
          query_add_id_test(&part->selection->query, by, &part->refers, fault);
 }
 
+static bool read_of(struct part *part, struct slice value, struct bytes *fault) {
+  struct json_paths *paths = &part->selection->query.paths;
+  struct bytes text = {0};
+  const bool has_text = decode_text(part, value, &text);
+  const char *wrong = has_text ? json_paths_add(paths, slice_of_bytes(&text)) : NULL;
+  if (has_text && json_path_looks_like_expression(slice_of_bytes(&text)))
+    wrong = "looks like a formula, and not like a stored field";
+  bytes_close(&text);
+  if (!has_text) return refuse(part, fault, "needs the children's field in of, as in \"of\":\"total\".");
+  if (wrong != NULL) return refuse(part, fault, "has a path in of that %s.", wrong);
+
+  part->of_path = paths->paths[paths->n - 1];
+  part->of = (struct query_field){paths->n - 1, json_path_split(&paths->paths[paths->n - 1])};
+  *ARRAY_PUSH(part->all->uses) = (struct path_use){.kind = USE_TOTAL, .owner = part, .path = part->of_path};
+  return true;
+}
+
 static bool takes_option(const struct part *part, enum option option) {
-  if (part->is_has || part->kind == PART_COUNT) return option == OPTION_FILTER;
+  if (option == OPTION_OF) return false; /* a total has read it already */
+  if (part->is_has || part->kind >= PART_COUNT) return option == OPTION_FILTER;
   if (option == OPTION_SORT) return part->kind != PART_ONE;
   return option != OPTION_LIMIT || part_gives_array(part);
 }
@@ -210,7 +237,8 @@ static bool read_part(struct part *part, struct slice object, struct bytes *faul
   if (json_type(object) == JSON_OBJECT && !find_options(part, object, options, fault)) return false;
   if (!read_kind(part, options, fault) || !read_by(part, options[OPTION_BY], fault)) return false;
   part->limit = part->is_has || part->kind == PART_FIRST ? 1 : UINT64_MAX;
-  for (enum option option = OPTION_FILTER; option < OPTIONS; option++)
+  if (part_is_total(part) && !read_of(part, options[OPTION_OF], fault)) return false;
+  for (enum option option = part_is_total(part) ? OPTION_FILTER : OPTION_OF; option < OPTIONS; option++)
     if (options[option].at != NULL && !read_option(part, option, options[option], fault)) return false;
   query_finish(query, part->all->seed);
   part->all->bytes += query->filter_bytes;
@@ -264,24 +292,50 @@ static bool add_joins(struct part *outer, struct slice joins, struct bytes *faul
   return true;
 }
 
+struct part *relations_add_implied(struct part *outer, const struct part *join) {
+  struct query *query = &outer->selection->query;
+  if (outer->all->n > RELATION_PARTS_MAX || query->paths.n == JSON_PATHS_MAX) return NULL;
+  assert(join->kind == PART_ONE && outer->level + 1 == join->level);
+
+  /* None of these steps can fail, since the join has passed them. */
+  struct bytes no_fault = {0};
+  struct part *part = add_part(outer, &no_fault);
+  struct json_paths by = {.n = 0};
+  json_paths_include(&by, join->by_path);
+  part->by_path = by.paths[0];
+  bytes_append_slice(&part->by, slice_of_bytes(&join->by));
+  bytes_append_slice(&part->collection, part_collection(join));
+  part->is_has = true;
+  part->implied_by = join;
+  part->limit = 1;
+  query_add_id_test(query, slice_of_bytes(&part->by), &part->has, &no_fault);
+  assert(no_fault.n == 0);
+  return part;
+}
+
 /* ---- Paths that lead into a join ---- */
 
-const struct part *part_find_join(const struct part *part, const struct json_path *path) {
+struct part *part_find_join(const struct part *part, const struct json_path *path) {
   if (part == NULL || path->n == 0) return NULL;
-  const struct part *join = part->joins;
+  struct part *join = part->joins;
   while (join != NULL && !slice_equal(slice_of_bytes(&join->name), path->steps[0].name))
     join = join->next_join;
   return join;
 }
 
-static bool check_paths(const struct part *part, struct bytes *fault) {
+bool part_adds_field(const struct part *part, const struct json_path *path) {
+  return part_find_join(part, path) != NULL ||
+         (part != NULL && part->outer == NULL && derived_find_computed(part->all->derived, path) != NULL);
+}
+
+static bool check_paths(const struct part *part, bool names_columns, struct bytes *fault) {
   const struct query *query = &part->selection->query;
-  for (size_t i = 0; i < query->paths.n; i++) {
+  for (size_t i = 0; part->outer != NULL && i < query->paths.n; i++) {
     const struct part *join = part_find_join(part, &query->paths.paths[i]);
     if (join != NULL)
       return refuse(join, fault,
-                    "cannot be used to filter, search or sort the outer documents. Filter them with $has, or "
-                    "copy the value into them. If you mean a stored field, give the join another name.");
+                    "cannot be used to filter or sort within another join. Filter there with $has. If you "
+                    "mean a stored field, give the join another name.");
   }
   for (size_t i = 0; i < part->parent_paths.n; i++) {
     const struct part *join = part_find_join(part, &part->parent_paths.paths[i]);
@@ -292,7 +346,7 @@ static bool check_paths(const struct part *part, struct bytes *fault) {
   }
   for (size_t i = 0; i < query->fields.n; i++) {
     const struct part *join = part_find_join(part, &query->fields.paths[i]);
-    if (join != NULL && query->fields.paths[i].n > 1)
+    if (join != NULL && query->fields.paths[i].n > 1 && !(names_columns && part->outer == NULL))
       return refuse(join, fault,
                     "is not limited by the outer fields. Give the join its own fields, as in "
                     "{\"one\":\"users\",\"by\":\"ownerId\",\"fields\":\"name\"}.");
@@ -300,10 +354,21 @@ static bool check_paths(const struct part *part, struct bytes *fault) {
   return true;
 }
 
-bool relations_check_paths(const struct relations *all, struct bytes *fault) {
-  for (size_t i = 0; all != NULL && i < all->n; i++)
-    if (!check_paths(all->parts[i], fault)) return false;
-  return true;
+bool relations_finish(struct relations *all, struct slice compute, bool names_columns, struct bytes *fault) {
+  for (size_t i = 0; i < all->n; i++) {
+    const struct part *part = all->parts[i];
+    if (!check_paths(part, names_columns, fault)) return false;
+    if (names_columns && i > 0 && !part->is_has && part_gives_array(part))
+      return refuse(part, fault,
+                    "has many documents, but a row of CSV has one value in each column. Export the children "
+                    "with their parent, join their count or sum, or export NDJSON.");
+  }
+  return derived_read(all, compute, names_columns, fault);
+}
+
+bool relations_extend_rows(const struct relations *all) {
+  return all != NULL &&
+         (all->parts[0]->joins != NULL || (all->derived != NULL && all->derived->computed_n > 0));
 }
 
 /* ---- The whole read ---- */
@@ -327,10 +392,13 @@ bool relations_add_joins(struct relations *all, struct slice joins, struct bytes
 void relations_free(struct relations *all) {
   if (all == NULL) return;
   relations_end(all);
+  derived_free(all->derived);
+  ARRAY_CLOSE(all->uses);
   for (size_t i = 0; i < all->n; i++) {
     struct part *part = all->parts[i];
     if (i > 0) selection_close(part->selection);
     free(part->by_path.steps);
+    free(part->derived_paths);
     bytes_close(&part->name);
     bytes_close(&part->quoted_name);
     bytes_close(&part->collection);

@@ -3,11 +3,14 @@
  *
  *     struct relations *all = relations_new(collection, &selection, seed);
  *     if (!relations_add_filter(all, filter, &fault) || !relations_add_joins(all, joins, &fault)) ...
+ *     if (!relations_finish(all, compute, &fault)) ...
  *
- * relation/run.h evaluates the parts, and docs/reference/queries.md has their form. */
+ * relation/derived.h lets the root's query use their results. relation/run.h evaluates the parts, and
+ * docs/reference/queries.md has their form. */
 #ifndef CORACLE_RELATION_PARTS_H
 #define CORACLE_RELATION_PARTS_H
 
+#include "base/array.h"
 #include "filter/id_test.h"
 #include "query/selection.h"
 
@@ -17,7 +20,18 @@ enum {
   RELATION_DOCUMENTS_MAX = 100000, /* that the joins of one read return */
 };
 
-enum part_kind { PART_ONE, PART_MANY, PART_FIRST, PART_COUNT, PART_KINDS };
+/* The kinds from PART_SUM on are *totals* of a field of the children. */
+enum part_kind {
+  PART_ONE,
+  PART_MANY,
+  PART_FIRST,
+  PART_COUNT,
+  PART_SUM,
+  PART_AVG,
+  PART_MIN,
+  PART_MAX,
+  PART_KINDS
+};
 const char *part_kind_name(enum part_kind);
 
 struct part {
@@ -26,6 +40,7 @@ struct part {
   size_t level;       /* 0 for the root */
   enum part_kind kind;
   bool is_has;
+  const struct part *implied_by;  /* for a $has that no client has written: the join that it narrows */
   struct bytes name, quoted_name; /* of a join, and the same as a JSON string; owned */
   struct bytes collection, by;    /* owned */
   struct json_path by_path;       /* all steps of `by`; owned */
@@ -38,6 +53,10 @@ struct part {
   struct part *joins, *next_join; /* its first join, and the next one of its outer part; or NULL */
   struct query_field parent;      /* for a join with `one`: its `by` among the outer part's parent_paths */
 
+  struct query_field of;    /* for a total: its field among the paths of its query, which owns the steps */
+  struct json_path of_path; /* all those steps */
+  struct json_paths *derived_paths; /* of its stored fields in relation/derived.h; owned without the steps */
+
   struct part_run *run; /* NULL outside a run */
 
   /* The `by` of its joins with `one`, up to the first *; those joins own the steps. It comes last, since a
@@ -45,12 +64,34 @@ struct part {
   struct json_paths parent_paths;
 };
 
+/* A path that a strict schema must check, and that is in no query of that schema's collection. */
+struct path_use {
+  enum path_use_kind {
+    USE_CONDITION,
+    USE_FIRST_SIDE, /* of a comparison of two fields; the next use is the second */
+    USE_SECOND_SIDE,
+    USE_KEY,
+    USE_COLUMN,
+    USE_OPERAND,
+    USE_SHOWN, /* a column of CSV */
+    USE_TOTAL, /* the `of` of its owner */
+  } kind;
+  const struct part *owner; /* whose documents have the path; NULL if it names a number that the read finds */
+  struct json_path path;    /* within those documents; not owned */
+  struct condition *condition; /* for USE_CONDITION and USE_FIRST_SIDE */
+  size_t column;               /* of the root's grouping */
+  struct json_path written;    /* of a side: the path from the root */
+  unsigned kinds;              /* of a side: what its owner's schema allows; 0 without one */
+};
+
 struct relations {
   struct part *parts[1 + RELATION_PARTS_MAX]; /* the root first, and each after its outer part; owned */
   size_t n;
-  const uint8_t *seed;      /* JSON_SEED_BYTES that are secret and random; not owned */
-  size_t values_n;          /* in all filters */
-  size_t bytes, units;      /* the memory of the parsed parts, and the work of parsing them */
+  const uint8_t *seed;     /* JSON_SEED_BYTES that are secret and random; not owned */
+  size_t values_n;         /* in all filters */
+  size_t bytes, units;     /* the memory of the parsed parts, and the work of parsing them */
+  struct derived *derived; /* owned, or NULL */
+  ARRAY_OF(struct path_use) uses;
   struct relation_run *run; /* owned; NULL outside a run */
 };
 
@@ -61,17 +102,20 @@ void relations_free(struct relations *); /* accepts NULL */
 /* These take JSON that json_check() has accepted. They do not validate the names of collections. */
 bool relations_add_filter(struct relations *, struct slice filter, struct bytes *fault);
 bool relations_add_joins(struct relations *, struct slice joins, struct bytes *fault);
-/* Refuses a path that leads into a join's result, since paths see only the stored document. Call it once the
- * root's query is complete. Accepts NULL. */
-bool relations_check_paths(const struct relations *, struct bytes *fault);
+/* Call this once the root's query and grouping are complete. `compute` may be missing. With
+ * `names_columns`, the root's fields may lead into joins, as the columns of CSV do. */
+bool relations_finish(struct relations *, struct slice compute, bool names_columns, struct bytes *fault);
+/* Gives the outer part a $has on the parents of a join. Returns NULL if the read has no room for it. */
+struct part *relations_add_implied(struct part *outer, const struct part *join);
 
 /* Returns the part's join whose name begins the path, or NULL. The part may be NULL. */
-const struct part *part_find_join(const struct part *, const struct json_path *);
+struct part *part_find_join(const struct part *, const struct json_path *);
 
-/* Accepts NULL. */
-static inline bool relations_have_joins(const struct relations *all) {
-  return all != NULL && all->parts[0]->joins != NULL;
-}
+/* Returns true if the path begins with a join of the part, or with one of its computed fields. Accepts NULL.
+ */
+bool part_adds_field(const struct part *, const struct json_path *);
+/* Returns true if the root's documents get joins or computed fields. Accepts NULL. */
+bool relations_extend_rows(const struct relations *);
 
 static inline struct slice part_collection(const struct part *part) {
   return slice_of_bytes(&part->collection);
@@ -79,6 +123,18 @@ static inline struct slice part_collection(const struct part *part) {
 
 static inline bool part_gives_array(const struct part *part) {
   return part->kind == PART_MANY || part->parent.rest.n > 0;
+}
+
+static inline bool part_gives_one_document(const struct part *part) {
+  return part->kind < PART_COUNT && !part_gives_array(part);
+}
+
+static inline bool part_is_total(const struct part *part) {
+  return part->kind >= PART_SUM;
+}
+
+static inline bool part_gives_number(const struct part *part) {
+  return part->kind == PART_COUNT || part->kind == PART_SUM || part->kind == PART_AVG;
 }
 
 /* Appends the names from the root down to the part, such as lists.cards.$has. */

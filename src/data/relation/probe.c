@@ -14,6 +14,14 @@ static void add_match(struct part *part, const struct store_record *record) {
   if (part_returns_documents(part)) *ARRAY_PUSH(part->run->found) = record;
 }
 
+/* Takes the match that the evaluator holds. */
+static bool add_evaluated_match(struct part *part, size_t *budget) {
+  struct part_run *run = part->run;
+  if (part_is_total(part) && !total_add_match(part, &run->probe.total, &run->evaluator, budget)) return false;
+  add_match(part, run->probe.candidate);
+  return true;
+}
+
 /* ---- By id ---- */
 
 static bool find_by_id(struct part *part, size_t *budget) {
@@ -28,10 +36,10 @@ static bool find_by_id(struct part *part, size_t *budget) {
     charge_document(part, p->candidate);
     evaluator_begin(&run->evaluator, store_record_body(p->candidate));
   }
-  const enum evaluation evaluation =
-      part_has_filter(part) ? evaluator_step(&run->evaluator, budget) : EVALUATION_HOLDS;
-  if (evaluation == EVALUATION_HOLDS) add_match(part, p->candidate);
-  return evaluation != EVALUATION_MORE;
+  const enum evaluation evaluation = part_has_filter(part) || part_is_total(part)
+                                         ? evaluator_step(&run->evaluator, budget)
+                                         : EVALUATION_HOLDS;
+  return evaluation == EVALUATION_HOLDS ? add_evaluated_match(part, budget) : evaluation == EVALUATION_FAILS;
 }
 
 /* ---- Children ---- */
@@ -43,6 +51,8 @@ static bool find_candidates(struct part *part, size_t *budget) {
     const struct document_span *chain = id_map_find(&run->related, slice_of_bytes(&p->id));
     if (chain != NULL && part_returns_documents(part)) p->next_link = chain->first;
     if (chain != NULL && !part_returns_documents(part)) p->result.n = chain->n;
+    if (p->result.n > 0 && part_is_total(part))
+      total_add(part, &p->total, &run->swept_totals.at[id_map_position(&run->related, chain)], budget);
   } else if (!child_index_search(part, budget)) {
     return false;
   }
@@ -55,7 +65,7 @@ static void open_range(struct part *part, size_t *budget) {
   struct probe *p = &part->run->probe;
   const struct range *range = &p->source.ranges[p->next_range++];
   budget_spend(budget, ID_UNITS);
-  if (!part_returns_documents(part) && range->is_sure && !range->may_repeat) {
+  if (!part_returns_documents(part) && !part_is_total(part) && range->is_sure && !range->may_repeat) {
     p->result.n += (uint32_t)(range->end - range->at);
     return;
   }
@@ -77,7 +87,7 @@ static void start_again_with_sorting(struct part_run *run) {
 
 static void begin_candidate(struct part *part, const struct store_record *record, bool is_sure) {
   struct part_run *run = part->run;
-  if (is_sure && !run->probe.sorts) {
+  if (is_sure && !run->probe.sorts && !part_is_total(part)) {
     add_match(part, record);
     return;
   }
@@ -129,7 +139,7 @@ static bool read_candidates(struct part *part, size_t *budget) {
       const enum evaluation evaluation = evaluator_step(&run->evaluator, budget);
       if (evaluation == EVALUATION_MORE) return false;
       if (evaluation == EVALUATION_HOLDS && p->sorts) keep_for_sorting(run, budget);
-      if (evaluation == EVALUATION_HOLDS && !p->sorts) add_match(part, p->candidate);
+      if (evaluation == EVALUATION_HOLDS && !p->sorts && !add_evaluated_match(part, budget)) return false;
       p->candidate = NULL;
     } else if (p->is_reading) {
       read_from_range(part, budget);
@@ -182,6 +192,7 @@ void probe_reset(struct part *part) {
   p->is_reading = false;
   p->candidate = NULL;
   p->best.n = 0;
+  part->run->has_of_values = false;
 }
 
 /* An answer is kept if its id may come again, and finding it again would cost more than keeping it. */
@@ -193,6 +204,18 @@ static bool keeps_answer(const struct part *part) {
     if (part_is_by_id(outer) || outer->refers.condition->rest.n > 0)
       return !part->is_has || part_may_remember(part, &part->run->answers);
   return false;
+}
+
+/* The result of a total has its position in `kept_totals` plus 1, or else 0. */
+static void keep_answer(struct part *part) {
+  struct part_run *run = part->run;
+  struct probe *p = &run->probe;
+  if (part_is_total(part)) {
+    *ARRAY_PUSH(run->kept_totals) = p->total;
+    p->total = (union total){0};
+    p->result.first = run->kept_totals.n;
+  }
+  *id_map_add(&run->answers, slice_of_bytes(&p->id)) = p->result;
 }
 
 bool probe_step(struct part *part, struct slice id, struct document_span *result, size_t *budget) {
@@ -211,14 +234,15 @@ bool probe_step(struct part *part, struct slice id, struct document_span *result
     p->id.n = 0;
     bytes_append_slice(&p->id, id);
     p->result = (struct document_span){.first = run->found.n};
+    total_close(part, &p->total);
     run->lookups++;
     part->all->run->cost += COST_PROBE;
   }
   const bool is_done = part_is_by_id(part) ? find_by_id(part, budget) : find_children(part, budget);
   run->probing_cost += part->all->run->cost - cost_before;
   if (!is_done) return false;
+  if (keeps_answer(part)) keep_answer(part);
   *result = p->result;
-  if (keeps_answer(part)) *id_map_add(&run->answers, id) = p->result;
   probe_reset(part);
   return true;
 }

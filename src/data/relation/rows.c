@@ -1,4 +1,5 @@
-/* Writes a document with its joins, depth first. So a page fetches little more than it has space for. */
+/* Writes a document with its joins, depth first, and then its computed fields. So a page fetches little more
+ * than it has space for. */
 #include "relation/internal.h"
 
 /* One document that is being written. */
@@ -8,9 +9,10 @@ struct frame {
   size_t text_from; /* where it begins in the output */
   enum {
     FRAME_COPIES,  /* its own fields */
-    FRAME_STRIPS,  /* copying them again, without those that a join replaces */
+    FRAME_STRIPS,  /* copying them again, without those that a join or a computed field replaces */
     FRAME_FETCHES, /* the result of `join` */
     FRAME_LISTS,   /* writing the documents of that result */
+    FRAME_ENDS,    /* its computed fields */
   } stage;
   struct part *join;
   struct document_span result;
@@ -73,6 +75,18 @@ static void begin_field(struct slice quoted_name, struct bytes *out) {
   bytes_append_string(out, ":");
 }
 
+/* Only the root has computed fields. */
+static size_t count_computed(const struct part *part) {
+  return part->outer == NULL && part->all->derived != NULL ? part->all->derived->computed_n : 0;
+}
+
+static void write_value(struct slice value, struct bytes *versions, struct bytes *out, size_t *budget) {
+  bytes_append_slice(out, value);
+  note_number(versions, value.n);
+  if (versions != NULL) bytes_append_slice(versions, value);
+  budget_spend(budget, value.n);
+}
+
 /* ---- The document's own fields ---- */
 
 /* A search of the bytes is much faster than a walk, but cannot pause, and knows no escapes. */
@@ -83,7 +97,16 @@ static bool may_have_joined_name(const struct part *part, struct slice object, s
     budget_spend(budget, object.n / SEARCHED_PER_UNIT);
     if (memmem(object.at, object.n, join->quoted_name.data, join->quoted_name.n) != NULL) return true;
   }
+  for (size_t i = 0; i < count_computed(part); i++) {
+    const struct bytes *name = &part->all->derived->computed[i].quoted_name;
+    budget_spend(budget, object.n / SEARCHED_PER_UNIT);
+    if (memmem(object.at, object.n, name->data, name->n) != NULL) return true;
+  }
   return false;
+}
+
+static void begin_next_join(struct frame *f) {
+  f->stage = f->join != NULL ? FRAME_FETCHES : FRAME_ENDS;
 }
 
 /* Reopens the object that the output ends with, so that the joins can follow. */
@@ -95,7 +118,7 @@ static void reopen_document(struct row_writer *w, struct frame *f, struct bytes 
   }
   const struct slice object = json_trim((struct slice){begin, (size_t)(end - begin)});
   size_t kept_bytes = json_trim((struct slice){object.at, object.n - 1}).n;
-  f->stage = FRAME_FETCHES;
+  begin_next_join(f);
   if (may_have_joined_name(f->part, object, budget)) {
     w->copy.n = 0;
     bytes_append_slice(&w->copy, object);
@@ -110,7 +133,7 @@ static void strip_next_field(struct row_writer *w, struct frame *f, struct bytes
   enum { NAME_UNITS = 8, BYTES_PER_UNIT = 8 };
   struct slice name, value;
   if (!json_next_member(&w->fields, &name, &value)) {
-    f->stage = FRAME_FETCHES;
+    begin_next_join(f);
     return;
   }
   budget_spend(budget, (name.n + value.n) / BYTES_PER_UNIT);
@@ -118,16 +141,24 @@ static void strip_next_field(struct row_writer *w, struct frame *f, struct bytes
     budget_spend(budget, NAME_UNITS);
     if (json_strings_equal(name, slice_of_bytes(&join->quoted_name))) return;
   }
+  for (size_t i = 0; i < count_computed(f->part); i++) {
+    budget_spend(budget, NAME_UNITS);
+    if (json_strings_equal(name, slice_of_bytes(&f->part->all->derived->computed[i].quoted_name))) return;
+  }
   begin_field(name, out);
   bytes_append_slice(out, value);
 }
 
 /* ---- The joins ---- */
 
-static void begin_result(struct row_writer *w, struct frame *f, struct bytes *versions, struct bytes *out) {
+static void begin_result(struct row_writer *w, struct frame *f, struct bytes *versions, struct bytes *out,
+                         size_t *budget) {
   begin_field(slice_of_bytes(&f->join->quoted_name), out);
-  note_number(versions, f->result.n);
-  if (f->join->kind == PART_COUNT) {
+  if (!part_is_total(f->join)) note_number(versions, f->result.n);
+  if (part_is_total(f->join)) {
+    write_value(part_total_text(f->join, f->result, budget), versions, out, budget);
+    f->result.n = 0;
+  } else if (f->join->kind == PART_COUNT) {
     bytes_append_u64(out, f->result.n);
     f->result.n = 0;
   } else if (part_gives_array(f->join)) {
@@ -152,8 +183,19 @@ static void continue_result(struct row_writer *w, struct frame *f, struct bytes 
   }
   if (part_gives_array(f->join)) bytes_append_string(out, "]");
   f->join = f->join->next_join;
-  f->stage = FRAME_FETCHES;
-  if (f->join != NULL) return;
+  begin_next_join(f);
+}
+
+static void end_document(struct row_writer *w, const struct frame *f, struct bytes *versions,
+                         struct bytes *out, size_t *budget) {
+  const struct relations *all = f->part->all;
+  const size_t computed_n = count_computed(f->part);
+  if (computed_n > 0 && !deriver_compute_row(all->run->deriver, f->record, budget)) return;
+  for (size_t i = 0; i < computed_n; i++) {
+    const struct computed_field *computed = &all->derived->computed[i];
+    begin_field(slice_of_bytes(&computed->quoted_name), out);
+    write_value(deriver_computed_value(all->run->deriver, computed), versions, out, budget);
+  }
   bytes_append_string(out, selection_wraps_documents(f->part->selection) ? "}}" : "}");
   w->depth--;
 }
@@ -163,6 +205,10 @@ enum row_result relations_write_row(struct relations *all, const struct joined_r
   if (all->run->writer == NULL) all->run->writer = row_writer_new();
   struct row_writer *w = all->run->writer;
   w->row.score = row->score;
+  if (w->depth == 0 && all->run->options.streams) { /* each row of an export has its own limit */
+    relations_limit_memory(all);
+    w->documents_n = 0;
+  }
   if (w->depth == 0) push_frame(w, all->parts[0], row->record, row->versions, out);
   while (w->depth > 0) {
     struct frame *f = &w->frames[w->depth - 1];
@@ -175,7 +221,7 @@ enum row_result relations_write_row(struct relations *all, const struct joined_r
       if (!selected_row_write(&w->row, f->part->selection, f->record, row->expires_in_s, out, budget)) break;
       if (row->versions != NULL)
         budget_spend(budget, ID_UNITS + 2 * (size_t)f->record->id_bytes); /* for the digest */
-      if (f->join != NULL)
+      if (f->join != NULL || count_computed(f->part) > 0)
         reopen_document(w, f, out, budget);
       else
         w->depth--;
@@ -185,11 +231,14 @@ enum row_result relations_write_row(struct relations *all, const struct joined_r
       break;
     case FRAME_FETCHES:
       if (!join_fetch(f->join, f->record, &f->result, budget)) break;
-      begin_result(w, f, row->versions, out);
+      begin_result(w, f, row->versions, out, budget);
       budget_spend(budget, ID_UNITS + f->join->quoted_name.n);
       break;
     case FRAME_LISTS:
       continue_result(w, f, row->versions, out);
+      break;
+    case FRAME_ENDS:
+      end_document(w, f, row->versions, out, budget);
       break;
     }
   }

@@ -24,6 +24,42 @@ bool part_may_remember(const struct part *part, const struct id_map *map) {
   return id_map_bytes(map) * (part->all->n - 1) < part->all->run->options.spare_bytes;
 }
 
+static size_t remembered_bytes(const struct part_run *run) {
+  return id_map_bytes(&run->answers) + id_map_bytes(&run->arrays) + id_map_bytes(&run->documents) +
+         ARRAY_BYTES(run->found) + ARRAY_BYTES(run->cells) + ARRAY_BYTES(run->kept_totals);
+}
+
+static void forget_results(struct part *part) {
+  struct part_run *run = part->run;
+  probe_reset(part);
+  id_map_clear(&run->answers);
+  id_map_clear(&run->arrays);
+  id_map_clear(&run->documents);
+  ARRAY_CLOSE(run->found);
+  ARRAY_CLOSE(run->cells);
+  part_close_totals(part, run->kept_totals.at, run->kept_totals.n);
+  ARRAY_CLOSE(run->kept_totals);
+  run->written_total = 0;
+}
+
+void relations_limit_memory(struct relations *all) {
+  enum { INTERVAL = 256 };
+  struct relation_run *run = all->run;
+  /* An export's row may have any number of documents, so each is followed by a check. */
+  if (!run->options.streams && run->checks_in-- > 0) return;
+  run->checks_in = INTERVAL;
+  size_t bytes = 0;
+  for (size_t i = 1; i < all->n; i++)
+    bytes += all->parts[i]->is_has ? 0 : remembered_bytes(all->parts[i]->run);
+  if (bytes <= run->options.spare_bytes) return;
+
+  /* A document that a restart has cut short may have left a sweep in the middle of a child. */
+  RARE("the joins of a long read forget their results");
+  for (size_t i = 1; i < all->n; i++)
+    if (!all->parts[i]->is_has && all->parts[i]->run->sweep_stage != SWEEP_UNDER_WAY)
+      forget_results(all->parts[i]);
+}
+
 /* Tests whether a child refers to an id that its part is looking for. */
 static enum evaluation refers_evaluate(struct id_test *test, struct slice value, size_t *budget) {
   struct part_run *run = CONTAINER_OF(test, struct part, refers)->run;
@@ -42,7 +78,7 @@ void relations_begin(struct relations *all, const struct run_options *options) {
   if (all == NULL) return;
   relations_end(all);
   all->run = memory_alloc(sizeof *all->run + all->n * sizeof *all->run->parts);
-  *all->run = (struct relation_run){.options = *options};
+  *all->run = (struct relation_run){.options = *options, .work_factor = 1};
   for (size_t i = 0; i < all->n; i++) {
     struct part *part = all->parts[i];
     struct part_run *run = &all->run->parts[i];
@@ -58,7 +94,10 @@ void relations_begin(struct relations *all, const struct run_options *options) {
     run->answers.seed = all->seed;
     run->related.seed = all->seed;
     run->arrays.seed = all->seed;
+    run->documents.seed = all->seed;
   }
+  all->run->parts[0].has_too_many_rows = options->streams;
+  if (all->derived != NULL) all->run->deriver = deriver_new(all->derived);
 }
 
 void relations_use_store(struct relations *all, const struct store *store) {
@@ -67,20 +106,21 @@ void relations_use_store(struct relations *all, const struct store *store) {
 
 static void end_part(struct part *part) {
   struct part_run *run = part->run;
-  probe_reset(part);
+  forget_results(part);
   sweep_close(part);
   if (run->listed != NULL) id_test_forget_ids(&part->has);
   bytes_close(&run->probe.id);
   source_close(&run->probe.source);
   best_close(&run->probe.best);
   evaluator_close(&run->evaluator);
-  id_map_clear(&run->answers);
   id_map_clear(&run->related);
-  id_map_clear(&run->arrays);
+  total_close(part, &run->probe.total);
+  part_close_totals(part, run->swept_totals.at, run->swept_totals.n);
+  ARRAY_CLOSE(run->swept_totals);
+  json_values_close(&run->of_values);
   bytes_close(&run->asked_id);
   bytes_close(&run->referred_id);
   json_values_close(&run->values);
-  ARRAY_CLOSE(run->found);
   ARRAY_CLOSE(run->links);
   ARRAY_CLOSE(run->rows);
   free(run->listed);
@@ -90,6 +130,9 @@ static void end_part(struct part *part) {
 
 void relations_end(struct relations *all) {
   if (all == NULL || all->run == NULL) return;
+  parent_walk_free(all);
+  deriver_free(all->run->deriver);
+  bytes_close(&all->run->error);
   for (size_t i = 0; i < all->n; i++) end_part(all->parts[i]);
   row_writer_free(all->run->writer);
   free(all->run->judge);
@@ -99,18 +142,25 @@ void relations_end(struct relations *all) {
 
 size_t relations_run_bytes(const struct relations *all) {
   if (all == NULL || all->run == NULL) return 0;
-  size_t bytes = sizeof *all->run + row_writer_bytes(all->run->writer);
+  size_t bytes = sizeof *all->run + row_writer_bytes(all->run->writer) + deriver_bytes(all->run->deriver) +
+                 parent_walk_bytes(all->run->walk);
   for (const struct part_run *run = all->run->parts; run < all->run->parts + all->n; run++) {
-    bytes += sizeof *run + id_map_bytes(&run->answers) + id_map_bytes(&run->related) +
-             id_map_bytes(&run->arrays) + ARRAY_BYTES(run->found) + ARRAY_BYTES(run->links) +
-             ARRAY_BYTES(run->rows) + source_memory_bytes(&run->probe.source) +
-             record_map_bytes(&run->probe.seen) + run->probe.best.capacity * sizeof(struct ranked);
+    bytes += sizeof *run + remembered_bytes(run) + id_map_bytes(&run->related) +
+             ARRAY_BYTES(run->swept_totals) + ARRAY_BYTES(run->links) + ARRAY_BYTES(run->rows) +
+             source_memory_bytes(&run->probe.source) + record_map_bytes(&run->probe.seen) +
+             run->probe.best.capacity * sizeof(struct ranked);
+    bytes +=
+        smaller_of(run->long_totals_n, run->swept_totals.n + run->kept_totals.n) * sizeof(struct decimal);
     if (run->finder != NULL) bytes += sizeof *run->finder;
     if (run->sweep != NULL) bytes += sizeof *run->sweep + scan_memory_bytes(&run->sweep->scan);
     if (run->listed != NULL)
       bytes += 2 * sizeof *run->listed * run->related.ids.n; /* with their hash table */
   }
   return bytes;
+}
+
+const char *relations_error(const struct relations *all) {
+  return all != NULL && all->run != NULL && all->run->error.n > 0 ? bytes_text(&all->run->error) : NULL;
 }
 
 /* ---- Reports ---- */
@@ -128,6 +178,7 @@ struct part_report part_report(const struct part *part) {
     report.method = run->scan_method;
   else if (run->lookups > 0)
     report.method = part_is_by_id(part) ? "ids" : "index";
+  parent_walk_report(part, &report);
   return report;
 }
 

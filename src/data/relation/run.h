@@ -15,6 +15,7 @@
 #ifndef CORACLE_RELATION_RUN_H
 #define CORACLE_RELATION_RUN_H
 
+#include "query/groups.h"
 #include "query/scan.h"
 #include "relation/parts.h"
 
@@ -22,6 +23,7 @@ struct run_options {
   struct store_view *view; /* not owned */
   unsigned disabled_plans; /* see scan_goal.disabled */
   uint64_t spare_bytes;    /* for ids that only save time */
+  bool streams;            /* rows are written without relations_add_row(), and may be any number */
   bool judges_writes;      /* relations_judge_write() will follow, so the run remembers all its lookups */
 };
 
@@ -32,6 +34,8 @@ void relations_end(struct relations *);
 void relations_use_store(struct relations *, const struct store *);
 uint64_t relations_examined(const struct relations *); /* documents of all parts but the root */
 size_t relations_run_bytes(const struct relations *);
+/* Returns why the results of the run are void, or NULL. Ask after each step, before any of them leaves. */
+const char *relations_error(const struct relations *);
 
 /* ---- The root's scan: has.c ---- */
 
@@ -44,6 +48,14 @@ enum narrowing {
  * few, the scan gets a new plan that starts from them. */
 enum narrowing relations_narrow(struct relations *, struct scan *, size_t *budget);
 
+/* ---- The root's scan, with all its restarts: root_scan.c ---- */
+
+/* Replaces scan_next() for a page. If it sets *has_restarted, the caller drops its earlier matches. */
+enum scan_result relations_scan_page(struct relations *, struct scan *, bool *has_restarted, size_t *budget);
+/* Adds all matches of a narrowed scan with a derivation to the groups. Returns true when that is done, or the
+ * groups have an error. */
+bool relations_scan_groups(struct relations *, struct scan *, struct groups *, size_t *budget);
+
 /* ---- Documents with their joins: rows.c ---- */
 
 void relations_add_row(struct relations *, const struct store_record *);
@@ -53,7 +65,8 @@ struct joined_row {
   float score;           /* for with_score */
   uint64_t expires_in_s; /* for with_expiry */
   size_t out_bytes_max;
-  /* Unless it is NULL, this gets the id and revision of each document, and each count, for an etag. */
+  /* Unless it is NULL, this gets the id and revision of each document, and each derived value, for an
+   * etag. */
   struct bytes *versions;
 };
 enum row_result {
@@ -69,7 +82,7 @@ enum row_result relations_write_row(struct relations *, const struct joined_row 
 /* ---- Afterwards ---- */
 
 struct part_report {
-  const char *method;         /* "ids", "index" or "scan"; "none" if nothing has needed the part */
+  const char *method;         /* "ids", "index", "scan" or "walk"; "none" if nothing has needed the part */
   struct slice index;         /* of its lookups, or empty; the view owns it */
   struct slice scanned_index; /* of its scan, likewise */
   uint64_t lookups, examined; /* numbers of ids and of documents */

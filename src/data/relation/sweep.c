@@ -14,6 +14,8 @@ const struct plan *sweep_prepare(struct part *part, size_t *budget) {
     s->selection.query.keys_n = 0;
     s->is_narrowed = false;
     s->has_match = false;
+    s->is_totalling = false;
+    s->total = (union total){0};
     scan_open_view(&s->scan, all->options.view, all->store, part_collection(part), &s->selection, &goal);
     budget_spend(budget, OPENING_UNITS + scan_take_opening_units(&s->scan));
   }
@@ -26,8 +28,16 @@ void sweep_close(struct part *part) {
   run->examined += scan_work_in_documents(&run->sweep->scan.report);
   const struct store_view *borrowed = scan_close(&run->sweep->scan);
   (void)borrowed;
+  total_close(part, &run->sweep->total);
+  run->has_of_values = false;
   free(run->sweep);
   run->sweep = NULL;
+}
+
+static union total *swept_total_of(struct part_run *run, const struct document_span *chain) {
+  const size_t position = id_map_position(&run->related, chain);
+  while (run->swept_totals.n <= position) *ARRAY_PUSH(run->swept_totals) = (union total){0};
+  return &run->swept_totals.at[position];
 }
 
 static void add_related_id(struct part *part, struct slice id, size_t *budget) {
@@ -38,10 +48,12 @@ static void add_related_id(struct part *part, struct slice id, size_t *budget) {
   struct document_span *chain =
       run->is_restricted ? id_map_find(&run->related, id) : id_map_add(&run->related, id);
   if (chain == NULL || part->is_has) return;
-  /* An array may have an id twice. A count needs no chain, and so notes the number of its latest match. */
-  if (part->kind == PART_COUNT) {
+  /* An array may have an id twice. A count or a total needs no chain, and so notes the number of its latest
+   * match. */
+  if (!part_returns_documents(part)) {
     if (chain->first == (uint32_t)scan->given) return;
     chain->first = (uint32_t)scan->given;
+    if (part_is_total(part)) total_add(part, swept_total_of(run, chain), &run->sweep->total, budget);
   } else {
     if (chain->n > 0 && run->links.at[chain->first - 1].record == scan->record) return;
     *ARRAY_PUSH(run->links) = (struct child_link){scan->record, chain->first};
@@ -50,10 +62,16 @@ static void add_related_id(struct part *part, struct slice id, size_t *budget) {
   chain->n++;
 }
 
+/* A total first collects the match's values, which may take several calls. */
 static void begin_match(struct part *part, size_t *budget) {
   struct part_run *run = part->run;
   const struct scan *scan = &run->sweep->scan;
   const struct condition *by = part->refers.condition;
+  if (part_is_total(part)) {
+    if (!run->sweep->is_totalling) total_close(part, &run->sweep->total);
+    run->sweep->is_totalling = !total_add_match(part, &run->sweep->total, &scan->evaluator, budget);
+    if (run->sweep->is_totalling) return;
+  }
   if (by == NULL) {
     add_related_id(part, store_record_id(scan->report.record), budget);
   } else if (by->rest.n == 0) {
@@ -75,6 +93,19 @@ static void finish(struct part *part) {
   sweep_close(part);
 }
 
+/* A join may yet need a sweep, if its probes turn out to be slow. */
+static void give_up(struct part *part) {
+  struct part_run *run = part->run;
+  run->sweep_stage = part->is_has ? SWEEP_GIVEN_UP : SWEEP_NOT_BEGUN;
+  run->is_too_large = true;
+  run->is_optional = false;
+  sweep_close(part);
+  id_map_clear(&run->related);
+  ARRAY_CLOSE(run->links);
+  part_close_totals(part, run->swept_totals.at, run->swept_totals.n);
+  ARRAY_CLOSE(run->swept_totals);
+}
+
 bool sweep_step(struct part *part, size_t *budget) {
   struct part_run *run = part->run;
   if (run->sweep_stage == SWEEP_NOT_BEGUN) {
@@ -87,11 +118,9 @@ bool sweep_step(struct part *part, size_t *budget) {
     assert(run->sweep != NULL);
     run->sweep->is_narrowed = part_narrow(part, &run->sweep->scan, 0, budget) == NARROWING_NONE;
   }
-  const bool is_optional = part->is_has && part_can_probe(part, budget);
+  const bool is_optional = part->is_has ? part_can_probe(part, budget) : run->is_optional;
   if (is_optional && !part_may_remember(part, &run->related)) {
-    run->sweep_stage = SWEEP_GIVEN_UP;
-    id_map_clear(&run->related);
-    sweep_close(part);
+    give_up(part);
     return true;
   }
   for (struct sweep *s = run->sweep; *budget > 0;) {
@@ -102,7 +131,7 @@ bool sweep_step(struct part *part, size_t *budget) {
       s->has_match = next != JSON_VALUES_END;
       continue;
     }
-    const enum scan_result result = scan_next(&s->scan, budget);
+    const enum scan_result result = s->is_totalling ? SCAN_MATCH : scan_next(&s->scan, budget);
     if (result == SCAN_MATCH) begin_match(part, budget);
     if (result != SCAN_END) continue;
     finish(part);

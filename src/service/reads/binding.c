@@ -5,12 +5,13 @@
 #include "api/reads.h"
 #include "base/array.h"
 #include "filter/ambiguity.h"
+#include "reads/derived_paths.h"
 #include "reads/expansion.h"
 #include "reads/index_advice.h"
 #include "reads/mismatches.h"
 #include "reads/related_parts.h"
 #include "reads/unfinished.h"
-#include "relation/parts.h"
+#include "relation/derived.h"
 #include "schema/completion.h"
 #include "tables/conditions.h"
 #include "tables/id_bounds.h"
@@ -158,31 +159,66 @@ void binding_free(struct binding *b) {
 
 /* ---- The parts ---- */
 
+static void add_leaves(struct binding *, const struct filter *, const struct field_type *scope,
+                       size_t *budget);
+
+static void add_leaves_of(struct binding *b, struct condition *c, const struct field_type *scope,
+                          size_t *budget) {
+  const struct path_check silent = {.schema = schema_for_filters(b->strict.held.schema)};
+  const struct field_type *values = path_follow(&silent, scope, c->field, condition_path_way(c));
+  const struct field_type *other_values =
+      c->op == OPERATOR_FIELDS ? path_follow(&silent, scope, c->other.field, condition_path_way(c)) : NULL;
+  budget_spend(budget, (c->field.n + c->other.field.n) * STEP_UNITS);
+  if (c->op != OPERATOR_OR) *ARRAY_PUSH(b->leaves) = (struct leaf){c, scope, values, other_values};
+  if (c->op == OPERATOR_ANY) values = field_type_of_element(silent.schema, values, FIELD_TYPE_ANY_ELEMENT);
+  add_leaves(b, c->filters, values, budget);
+}
+
 static void add_leaves(struct binding *b, const struct filter *filter, const struct field_type *scope,
                        size_t *budget) {
-  const struct path_check silent = {.schema = schema_for_filters(b->strict.held.schema)};
-  for (; filter != NULL; filter = filter->next) {
-    for (struct condition *c = filter->conditions; c != NULL; c = c->next) {
-      const struct field_type *values = path_follow(&silent, scope, c->field, condition_path_way(c));
-      const struct field_type *other_values =
-          c->op == OPERATOR_FIELDS ? path_follow(&silent, scope, c->other.field, condition_path_way(c))
-                                   : NULL;
-      budget_spend(budget, (c->field.n + c->other.field.n) * STEP_UNITS);
-      if (c->op != OPERATOR_OR) *ARRAY_PUSH(b->leaves) = (struct leaf){c, scope, values, other_values};
-      if (c->op == OPERATOR_ANY)
-        values = field_type_of_element(silent.schema, values, FIELD_TYPE_ANY_ELEMENT);
-      add_leaves(b, c->filters, values, budget);
-    }
+  for (; filter != NULL; filter = filter->next)
+    for (struct condition *c = filter->conditions; c != NULL; c = c->next) add_leaves_of(b, c, scope, budget);
+}
+
+/* Adds the conditions of the root that lead into the part's documents. */
+static void add_leaves_of_uses(struct binding *b, const struct part *part, size_t *budget) {
+  const struct schema *schema = schema_for_filters(b->strict.held.schema);
+  FOR_EACH_USE (use, part) {
+    if (use->kind != USE_CONDITION) continue;
+    const size_t at = b->leaves.n;
+    add_leaves_of(b, use->condition, schema_document_type(schema), budget);
+    b->leaves.at[at].values = path_use_values(schema, use, b->leaves.at[at].values);
   }
 }
 
+/* Returns the grouping of the whole read, or NULL. */
+static const struct grouping *grouping_of(const struct list_parameters *listing) {
+  return listing->part != NULL ? listing->part->all->parts[0]->selection->grouping
+                               : listing->selection.grouping;
+}
+
+/* Returns a column's path within the list's own documents. It has no steps if the values are not there. */
+static struct json_path path_of_column(const struct list_parameters *listing, size_t number) {
+  const struct grouping *g = grouping_of(listing);
+  const struct group_column *column = &g->columns[number];
+  if (listing->part != NULL && relations_derive_in_scan(listing->part->all)) {
+    FOR_EACH_USE (use, listing->part)
+      if (use->kind == USE_COLUMN && use->column == number) return use->path;
+  } else if (listing->selection.grouping != NULL && column->kind != COLUMN_COUNT) {
+    return path_joined(&g->paths.paths[column->field.path], column->field.rest);
+  }
+  return (struct json_path){0};
+}
+
 /* Returns the type of a column that has whole values of the documents. Otherwise it returns NULL. */
-static const struct field_type *type_of_column(const struct schema *schema, const struct grouping *g,
-                                               size_t number) {
+static const struct field_type *type_of_column(const struct schema *schema,
+                                               const struct list_parameters *listing, size_t number) {
+  const struct grouping *g = grouping_of(listing);
   const struct group_column *column = &g->columns[number];
   if (group_column_is_number(column) || column->characters > 0 || (number == 0 && g->edges_n > 0))
     return NULL;
-  const struct json_path path = path_joined(&g->paths.paths[column->field.path], column->field.rest);
+  const struct json_path path = path_of_column(listing, number);
+  if (path.n == 0) return NULL;
   const struct field_type *values =
       path_follow(&(struct path_check){.schema = schema}, schema_document_type(schema), path, PATH_BY_NAME);
   if ((values->kinds & ~(unsigned)KIND_NULL) == KIND_ARRAY)
@@ -191,18 +227,18 @@ static const struct field_type *type_of_column(const struct schema *schema, cons
 }
 
 /* The conditions of `having` on such columns are checked and converted like those on the documents. */
-static void add_leaves_of_having(struct binding *b, const struct grouping *g, const struct filter *filter,
-                                 size_t *budget) {
+static void add_leaves_of_having(struct binding *b, const struct list_parameters *listing,
+                                 const struct filter *filter, size_t *budget) {
   const struct schema *schema = schema_for_filters(b->strict.held.schema);
   for (; filter != NULL; filter = filter->next) {
     for (struct condition *c = filter->conditions; c != NULL; c = c->next) {
       if (c->op == OPERATOR_OR) {
-        add_leaves_of_having(b, g, c->filters, budget);
+        add_leaves_of_having(b, listing, c->filters, budget);
         continue;
       }
       const bool compares = c->op == OPERATOR_FIELDS;
-      const struct leaf leaf = {c, schema_document_type(schema), type_of_column(schema, g, c->path),
-                                compares ? type_of_column(schema, g, c->other.path) : NULL};
+      const struct leaf leaf = {c, schema_document_type(schema), type_of_column(schema, listing, c->path),
+                                compares ? type_of_column(schema, listing, c->other.path) : NULL};
       budget_spend(budget, PART_UNITS);
       if (leaf.values != NULL && (!compares || leaf.other_values != NULL)) *ARRAY_PUSH(b->leaves) = leaf;
     }
@@ -230,10 +266,12 @@ static bool edge_fits(const struct path_check *p, struct json_path path, unsigne
 }
 
 /* Groups and totals take the elements of an array. */
-static bool column_fits(const struct path_check *p, const struct grouping *g, size_t number, size_t *budget) {
+static bool column_fits(const struct path_check *p, const struct list_parameters *listing, size_t number,
+                        size_t *budget) {
+  const struct grouping *g = grouping_of(listing);
   const struct group_column *column = &g->columns[number];
-  if (column->kind == COLUMN_COUNT) return true;
-  const struct json_path path = path_joined(&g->paths.paths[column->field.path], column->field.rest);
+  const struct json_path path = path_of_column(listing, number);
+  if (path.n == 0) return true;
   const struct field_type *values = path_follow(p, schema_document_type(p->schema), path, PATH_BY_NAME);
   const struct field_type *elements = field_type_of_element(p->schema, values, FIELD_TYPE_ANY_ELEMENT);
   const unsigned kinds = values->kinds | elements->kinds;
@@ -274,23 +312,24 @@ static bool check_part(const struct list_parameters *listing, const struct path_
                        size_t *budget, bool *fits) {
   const struct binding *b = listing->binding;
   const struct query *q = &listing->selection.query;
-  const struct grouping *grouping = listing->selection.grouping;
+  const struct grouping *grouping = grouping_of(listing);
   const struct field_type *document = schema_document_type(p->schema);
   size_t i = b->at;
   if (is_among(&i, b->leaves.n))
     *fits = related_condition_fits(p, b->leaves.at[i].condition) &&
             leaf_fits(p, b->leaves.at, b->leaves.n, i, seed, budget);
   else if (is_among(&i, q->keys_n))
-    *fits = path_follow(p, document, q->paths.paths[q->keys[i].path], PATH_BY_POSITION)->kinds != 0;
+    *fits = q->keys[i].derived.n > 0 ||
+            path_follow(p, document, q->paths.paths[q->keys[i].path], PATH_BY_POSITION)->kinds != 0;
   else if (is_among(&i, q->fields.n))
-    *fits = part_find_join(listing->part, &q->fields.paths[i]) != NULL ||
+    *fits = part_adds_field(listing->part, &q->fields.paths[i]) ||
             path_follow(p, document, q->fields.paths[i], PATH_BY_NAME)->kinds != 0;
   else if (is_among(&i, q->searched_n))
     *fits = path_follow(p, document, path_joined(&q->paths.paths[q->searched[i].path], q->searched[i].rest),
                         PATH_BY_NAME)
                 ->kinds != 0;
   else if (grouping != NULL && is_among(&i, grouping->columns_n))
-    *fits = column_fits(p, grouping, i, budget);
+    *fits = column_fits(p, listing, i, budget);
   else if (listing->expansions != NULL && is_among(&i, listing->expansions->n))
     *fits = expansion_fits(p, listing->expansions, i);
   else if (listing->part != NULL && is_among(&i, 1))
@@ -309,11 +348,13 @@ static enum schema_result check_parts(struct list_parameters *listing, const str
                                       size_t *budget, struct error *error) {
   struct binding *b = listing->binding;
   const struct schema *schema = schema_for_filters(b->strict.held.schema);
-  const struct grouping *grouping = listing->selection.grouping;
-  if (b->stage == BINDING_NEW)
+  const struct grouping *grouping = grouping_of(listing);
+  if (b->stage == BINDING_NEW) {
     add_leaves(b, listing->selection.query.filter, schema_document_type(schema), budget);
-  if (b->stage == BINDING_NEW && grouping != NULL && grouping->having != NULL)
-    add_leaves_of_having(b, grouping, grouping->having->filter, budget);
+    add_leaves_of_uses(b, listing->part, budget);
+    if (grouping != NULL && grouping->having != NULL)
+      add_leaves_of_having(b, listing, grouping->having->filter, budget);
+  }
   b->stage = BINDING_CHECKS;
   for (; *budget > 0; b->at++) {
     const bool may_refuse = refusable == NULL || (refusable->bits[b->at / 64] >> b->at % 64 & 1) != 0;
@@ -360,7 +401,10 @@ enum schema_result list_bind_parts(struct list_parameters *listing, const struct
   if (listing->binding == NULL) listing->binding = memory_zalloc(sizeof *listing->binding);
   struct binding *b = listing->binding;
   enum schema_result result = strict_schema_load(&b->strict, x, collection, budget, error);
-  if (b->revision != b->strict.revision || b->stage == BINDING_DONE) unbind(b, x->api->secret, budget);
+  if (b->revision != b->strict.revision || b->stage == BINDING_DONE) {
+    unbind(b, x->api->secret, budget);
+    FOR_EACH_USE (use, listing->part) use->kinds = 0;
+  }
   b->revision = b->strict.revision;
   if (result == SCHEMA_VALID && b->revision != 0)
     result = check_parts(listing, x, collection, refusable, budget, error);
@@ -378,6 +422,7 @@ enum schema_result list_bind(struct list_parameters *listing, const struct excha
       listing->relations != NULL ? related_parts_bind(listing, x, budget, error) : SCHEMA_VALID;
   if (result == SCHEMA_VALID) result = list_bind_parts(listing, x, collection, NULL, budget, error);
   if (result != SCHEMA_VALID) return result;
+  if (listing->relations != NULL && !derived_sides_fit(listing->relations, error)) return SCHEMA_INVALID;
   mismatches_warn(listing, x, collection, budget);
   /* A write, or a page that continues a list, would go wrong unnoticed. Other reads stand alone. */
   const bool stands_alone = x->route->need == NEED_READ && listing->selection.after.n == 0;

@@ -89,7 +89,8 @@ static void check_list(const struct list_parameters *listing, const struct excha
   const struct expansions *expansions = listing->expansions;
   if (related == NULL && expansions == NULL) return;
   const struct comparison c = {x, replica_newest_references(x->replica), text, budget};
-  for (size_t i = 1; related != NULL && i < related->n; i++) check_part(&c, related->parts[i]);
+  for (size_t i = 1; related != NULL && i < related->n; i++)
+    if (related->parts[i]->implied_by == NULL) check_part(&c, related->parts[i]);
   for (size_t i = 0; expansions != NULL && i < expansions->n; i++) {
     const struct expansion *e = &expansions->all[i];
     if (e->field.rest.n > 0) continue; /* no reference has a * */

@@ -9,6 +9,7 @@
 #include "reads/overlay.h"
 #include "reads/ranked_cursor.h"
 #include "reads/search_wait.h"
+#include "relation/derived.h"
 
 /* Ends a scan of the reading's view, which the reading frees. */
 static void close_scan(struct scan *scan) {
@@ -136,25 +137,18 @@ static bool require_reachable_offset(const struct scan *scan, struct reading *r)
       SELECTION_SORTED_MAX, end);
 }
 
-/* Scans in short stretches, since a $has may find a better plan after each. */
+/* A $has or a derived sort key may start the scan again with a better plan. */
 static enum scan_result next_related_match(struct page *p, size_t *budget) {
-  enum { STRETCH_UNITS = 8192 };
-  enum scan_result result = SCAN_MORE;
-  while (result == SCAN_MORE && *budget > 0) {
-    const enum narrowing narrowing = relations_narrow(p->listing->relations, &p->scan, budget);
-    if (narrowing == NARROWING_RESTARTED) p->rows_n = 0;
-    if (narrowing != NARROWING_NONE) continue;
-    size_t stretch = (size_t)smaller_of(*budget, STRETCH_UNITS);
-    *budget -= stretch;
-    result = scan_next(&p->scan, &stretch);
-    *budget += stretch;
-  }
+  bool has_restarted = false;
+  const enum scan_result result =
+      relations_scan_page(p->listing->relations, &p->scan, &has_restarted, budget);
+  if (has_restarted) p->rows_n = 0;
   return result;
 }
 
 /* A plan shows what the joins do, so it writes the page and drops it. */
 static bool try_joins(struct page *p, struct reading *r, const struct exchange *x, size_t *budget) {
-  if (!p->has_tried_joins && p->rows_n > 0 && relations_have_joins(p->listing->relations)) {
+  if (!p->has_tried_joins && p->rows_n > 0 && relations_extend_rows(p->listing->relations)) {
     if (!page_write(p, r, x, budget)) return false;
     x->call->usage.returned -= p->written_n;
     r->text.n = p->text_from;
@@ -186,12 +180,13 @@ bool page_find(struct page *p, struct reading *r, const struct exchange *x, size
   while (!p->has_rows) {
     const enum scan_result matching =
         p->listing->selection.query.has_id_test ? next_related_match(p, budget) : scan_next(&p->scan, budget);
+    if (matching != SCAN_MATCH && !related_require_values(p->listing, r)) return false;
     if (matching == SCAN_MORE) return false;
     p->has_rows = matching == SCAN_END;
     bool has_match = matching != SCAN_END;
     if (p->overlay != NULL) has_match = merge_own_rows(p, budget);
     if (has_match) add_row(p, matches_so_far(p), p->scan.report.record, &p->scan.report.place);
-    if (!p->has_rows || !relations_have_joins(p->listing->relations)) continue;
+    if (!p->has_rows || !relations_extend_rows(p->listing->relations)) continue;
     for (size_t i = 0; i < p->rows_n; i++) relations_add_row(p->listing->relations, p->rows[i].document);
   }
   if (p->scan.report.ambiguity.condition != NULL) return fail_for_ambiguous_order(&p->scan.report, r);
@@ -253,7 +248,7 @@ bool page_write(struct page *p, struct reading *r, const struct exchange *x, siz
     if (!has_begun_row) bytes_append_string(&r->text, p->written_n == 0 ? "[" : ",");
     if (p->written_n + ROWS_AHEAD < p->rows_n) reader_prefetch(p->rows[p->written_n + ROWS_AHEAD].document);
     p->row.score = p->rows[p->written_n].score;
-    if (relations_have_joins(p->listing->relations)) {
+    if (relations_extend_rows(p->listing->relations)) {
       const enum row_result result = write_joined_row(p, r, x, budget);
       if (result == ROW_MORE || r->has_failed) return false;
       if (result != ROW_WRITTEN) break;
@@ -328,7 +323,7 @@ void group_page_open(struct group_page *p, struct reading *r, const struct excha
   const struct measures *measures = x->view->measures;
   groups_limit(&p->groups, s->offset, s->limit,
                measures != NULL ? measures->memory_max_bytes / API_CLIENTS_MEMORY_PART : 0);
-  p->walk = group_walk_new(&p->scan, &p->groups);
+  if (!relations_derive_in_scan(listing->relations)) p->walk = group_walk_new(&p->scan, &p->groups);
 }
 
 /* Adds the own matches, and subtracts the hidden ones. This comes before the walk, which may complete each
@@ -363,7 +358,11 @@ bool group_page_find(struct group_page *p, struct reading *r, const struct excha
   if (p->is_computed) return true;
   if (r->overlay != NULL && !group_overlay(p, r->overlay, budget)) return false;
   if (!search_check_scan(&p->scan, &r->error)) r->has_failed = true;
-  if (r->has_failed || !narrow_groups(p, budget) || !group_walk_step(p->walk, budget)) return false;
+  if (r->has_failed || !narrow_groups(p, budget)) return false;
+  const bool has_all = p->walk != NULL
+                           ? group_walk_step(p->walk, budget)
+                           : relations_scan_groups(p->listing->relations, &p->scan, &p->groups, budget);
+  if (!related_require_values(p->listing, r) || !has_all) return false;
   if (p->groups.error.n == 0 && !groups_sort(&p->groups, budget)) return false;
   if (p->groups.error.n > 0) return reading_fail(r, "%s", bytes_text(&p->groups.error));
   p->first = smaller_of(s->offset, p->groups.order.n);
@@ -406,12 +405,12 @@ void group_append_json(const struct groups *groups, const struct group *group, s
 }
 
 size_t group_page_memory_bytes(const struct group_page *p) {
-  return scan_memory_bytes(&p->scan) + group_walk_memory_bytes(p->walk) + groups_memory_bytes(&p->groups) +
-         relations_run_bytes(p->listing->relations);
+  return scan_memory_bytes(&p->scan) + (p->walk != NULL ? group_walk_memory_bytes(p->walk) : 0) +
+         groups_memory_bytes(&p->groups) + relations_run_bytes(p->listing->relations);
 }
 
 void group_page_close(struct group_page *p) {
-  group_walk_free(p->walk);
+  if (p->walk != NULL) group_walk_free(p->walk);
   groups_close(&p->groups);
   close_scan(&p->scan);
 }

@@ -73,7 +73,7 @@ void page_close(struct page *);
 struct group_page {
   const struct list_parameters *listing; /* not owned */
   bool is_narrowed;                      /* no $has changes the plan any more */
-  struct group_walk *walk;               /* owned */
+  struct group_walk *walk;               /* owned; NULL if the groups have derived fields */
   bool is_computed;                      /* the groups are complete and sorted */
   uint64_t first, end;                   /* the page has the groups from number `first` until before `end` */
   uint64_t taken;                        /* number of groups that were skipped or returned */

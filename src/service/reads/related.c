@@ -25,11 +25,17 @@ void related_begin(const struct list_parameters *listing, const struct exchange 
                   &(struct run_options){.view = view,
                                         .disabled_plans = r != NULL ? r->disabled_plans : 0,
                                         .spare_bytes = job_bytes_max(x) / SPARE_PART,
+                                        .streams = r == NULL,
                                         .judges_writes = r != NULL && r->is_for_checks});
 }
 
 void related_resume(const struct list_parameters *listing, const struct exchange *x) {
   if (related_parts(listing) != NULL) relations_use_store(listing->relations, replica_store(x->replica));
+}
+
+bool related_require_values(const struct list_parameters *listing, struct reading *r) {
+  const char *error = relations_error(related_parts(listing));
+  return error == NULL || reading_fail(r, "%s", error);
 }
 
 void related_count_work(const struct list_parameters *listing, const struct exchange *x) {
@@ -54,6 +60,7 @@ enum row_result related_write_row(struct related_row *state, const struct list_p
   if (r->versions.n > 0) crypto_hash_sha256_update(&r->digest, r->versions.data, r->versions.n);
   r->versions.n = 0;
   state->has_begun = result == ROW_MORE;
+  if (!related_require_values(listing, r)) return ROW_MORE;
   if (r->text.n > READING_BYTES_MAX) {
     reading_fail(r,
                  "With its joins, the response would be larger than %d MiB. Give the joins a limit or "

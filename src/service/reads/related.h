@@ -19,6 +19,8 @@ void related_begin(const struct list_parameters *, const struct exchange *, stru
                    const struct reading *);
 /* Call this in each step, before the list's scan or its joins continue. */
 void related_resume(const struct list_parameters *, const struct exchange *);
+/* Fails the reading, and returns false, if a derived value could not be found. */
+bool related_require_values(const struct list_parameters *, struct reading *);
 /* Adds the work of a finished run to the node's statistics. */
 void related_count_work(const struct list_parameters *, const struct exchange *);
 

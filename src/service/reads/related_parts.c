@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "reads/binding.h"
+#include "reads/derived_paths.h"
 #include "reads/related.h"
 #include "reads/serial_order.h"
 #include "reads/unfinished.h"
@@ -46,7 +47,9 @@ bool related_condition_fits(const struct path_check *p, const struct condition *
 bool related_part_fits(const struct path_check *p, const struct part *part) {
   for (const struct part *join = part->joins; join != NULL; join = join->next_join)
     if (!join_fits(p, join)) return false;
-  return true;
+  FOR_EACH_USE (use, part)
+    if (use->kind != USE_CONDITION && use->kind != USE_COLUMN && !path_use_fits(p, use)) return false;
+  return part->outer != NULL || computed_names_fit(p, part);
 }
 
 static bool is_table(const struct store *store, const struct part *part) {
@@ -83,7 +86,12 @@ static enum schema_result bind_part(struct part *part, struct binding **binding,
     return SCHEMA_INVALID;
   /* Binding changes only the conditions, which this copy shares. */
   struct list_parameters as_list = {.selection = *part->selection, .binding = *binding, .part = part};
-  const enum schema_result result = list_bind(&as_list, x, collection, budget, error);
+  /* An implied $has only needs its times converted. The binding of its join checks the same conditions. */
+  enum schema_result result;
+  if (part->implied_by == NULL)
+    result = list_bind(&as_list, x, collection, budget, error);
+  else
+    result = list_bind_leniently(&as_list, x, collection, budget) ? SCHEMA_VALID : SCHEMA_MORE;
   *binding = as_list.binding;
   return result;
 }

@@ -65,13 +65,7 @@ bool search_check_scan(const struct scan *scan, struct error *error) {
 bool search_require_scan(struct exchange *x, const struct scan *scan) {
   struct error error;
   if (search_check_scan(scan, &error)) return true;
-  if (x->call->streams) {
-    /* The response has begun, so only closing the connection shows that it is cut off. */
-    x->call->keep_alive = false;
-    x->response.keep_alive = false;
-  } else {
-    respond_error(&x->response, &error);
-  }
+  job_fail_response(x, &error);
   return false;
 }
 

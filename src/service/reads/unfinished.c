@@ -1,6 +1,7 @@
 #include "reads/unfinished.h"
 
 #include "base/array.h"
+#include "reads/derived_paths.h"
 #include "reads/expansion.h"
 #include "schema/changed_paths.h"
 #include "search/declaration.h"
@@ -76,7 +77,7 @@ static bool check_match(const struct filling_check *f) {
 static bool check_query(struct filling_check *f, const struct query *q) {
   if (!check_filter(f, q->filter)) return false;
   for (size_t i = 0; i < q->keys_n; i++)
-    if (!check_path(f, q->paths.paths[q->keys[i].path])) return false;
+    if (q->keys[i].derived.n == 0 && !check_path(f, q->paths.paths[q->keys[i].path])) return false;
   for (size_t i = 0; i < q->searched_n; i++)
     if (!check_field(f, &q->paths, q->searched[i])) return false;
   if (q->words_n > 0 && q->searched_n == 0 && !check_path(f, (struct json_path){0})) return false;
@@ -101,6 +102,7 @@ bool list_check_filling(const struct list_parameters *listing, const struct exch
       passes = check_field(&f, &grouping->paths, grouping->columns[i].field);
   for (size_t i = 0; passes && expansions != NULL && i < expansions->n; i++)
     passes = check_field(&f, &expansions->paths, expansions->all[i].field);
+  FOR_EACH_USE (use, listing->part) passes = passes && check_path(&f, use->path);
   free(f.steps.at);
   return passes;
 }

@@ -13,6 +13,8 @@ enum api_action serial_table_export(struct exchange *);
 /* Exports the selected documents as NDJSON or as CSV. The selection must outlive the request. */
 enum api_action export_selection_as_ndjson(struct exchange *, const struct selection *);
 enum api_action csv_export(struct exchange *, const struct selection *);
+/* Ends such an export, whose parameters do not fit its documents. */
+enum api_action export_fail(struct exchange *, const char *message);
 /* Appends a short JSON value as a cell of such a CSV file. A missing value (.at is NULL) is an empty cell. */
 void csv_append_cell(struct slice value, struct bytes *out);
 #define CSV_BYTE_ORDER_MARK "\xEF\xBB\xBF" /* without it, Excel does not read UTF-8 */

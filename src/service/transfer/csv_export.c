@@ -2,7 +2,8 @@
  * revision, in slices.
  *
  * The columns are those of ?fields=. Without it, a first pass over the documents collects the names of their
- * fields. The response begins after that pass, so too many columns are still an error with a status.
+ * fields. The response begins after that pass, so too many columns are still an error with a status. The
+ * fields of a joined document are columns such as product.name.
  *
  * Strings, arrays and objects are in quotes; numbers and booleans are not. An apostrophe goes before a value
  * that a spreadsheet would run as a formula or take digits from. `coracle import --exported` reverses this.
@@ -18,6 +19,7 @@
 #include "reads/serial_order.h"
 #include "reads/shapes.h"
 #include "transfer/bulk.h"
+#include "transfer/joined_row.h"
 
 enum {
   CODE_DIGITS_MIN = 12,   /* spreadsheets show and save so many digits with an exponent */
@@ -38,7 +40,7 @@ struct csv_export {
   const struct selection *selection; /* the call's */
   struct bytes head;                 /* of the response, as of the view; owned */
   enum { CSV_SORTS, CSV_COLLECTS, CSV_WRITES, CSV_IS_OVER } stage;
-  const char *error; /* why there is no export; static */
+  const char *error; /* why there is no export; not owned */
 
   /* The documents. Both scans begin at the same moment, so they find the same ones. */
   struct scan scans[2];               /* for the first pass, and for the rows */
@@ -46,6 +48,12 @@ struct csv_export {
   size_t sorted_n;
   uint64_t passed;                   /* documents in this pass, with those before the offset */
   const struct store_record *record; /* the current one; the view's; NULL: the next one is due */
+  struct slice document;             /* its text; .at NULL: its joins are still being written */
+
+  /* A document with joins or computed fields. */
+  struct relations *relations; /* the call's, or NULL */
+  struct bytes joined, flat;   /* owned; the second is empty until the first is complete */
+  struct flattener flattener;
 
   struct column columns[CSV_COLUMNS_MAX];
   size_t columns_n, names_bytes;
@@ -198,8 +206,7 @@ static void add_field(struct csv_export *e, const struct json_path *path) {
 static bool gather_values(struct csv_export *e, struct column *column, size_t *budget) {
   const struct slice from = e->finder.found[e->found_n];
   if (!e->has_values) {
-    json_values_begin_found(&e->values, &e->finder, &e->paths, e->found_n, column->rest,
-                            store_record_body(e->record), false);
+    json_values_begin_found(&e->values, &e->finder, &e->paths, e->found_n, column->rest, e->document, false);
     column->array.n = 0;
     e->values_n = 0;
     bytes_append_string(&column->array, "[");
@@ -241,8 +248,7 @@ static bool find_selected_values(struct csv_export *e, size_t *budget) {
 static bool find_values(struct csv_export *e, size_t *budget) {
   if (e->selection->query.fields.n > 0) return find_selected_values(e, budget);
   /* The body is a valid object, so names and values alternate. Each is skipped in pieces, as one token. */
-  const struct slice body = store_record_body(e->record);
-  const char *end = body.at + body.n;
+  const char *end = e->document.at + e->document.n;
   while (*budget > 0) {
     const char *from = e->at;
     if (e->token == NULL && *from == '}') return true;
@@ -289,6 +295,12 @@ static void sort_step(struct csv_export *e, size_t *budget) {
     e->stage = s->query.fields.n > 0 ? CSV_WRITES : CSV_COLLECTS;
 }
 
+static void begin_values(struct csv_export *e, struct slice document) {
+  e->document = document;
+  e->at = document.at + 1;
+  if (e->selection->query.fields.n > 0) json_finder_begin(&e->finder, &e->paths, document);
+}
+
 /* Looks for the next document of this pass, or ends the pass. */
 static void next_document(struct csv_export *e, size_t *budget) {
   const struct selection *s = e->selection;
@@ -309,8 +321,25 @@ static void next_document(struct csv_export *e, size_t *budget) {
   e->passed++;
   if (e->passed <= s->offset) return;
   e->record = e->sorted == NULL ? scan->report.record : e->sorted[e->passed - 1];
-  e->at = store_record_body(e->record).at + 1;
-  if (s->query.fields.n > 0) json_finder_begin(&e->finder, &e->paths, store_record_body(e->record));
+  e->document = (struct slice){0};
+  e->joined.n = 0;
+  e->flat.n = 0;
+  if (!relations_extend_rows(e->relations)) begin_values(e, store_record_body(e->record));
+}
+
+/* Writes the document with its joins. The paths of ?fields= lead into that; without them it is flattened. */
+static void join_document(struct csv_export *e, size_t *budget) {
+  if (e->flat.n == 0) {
+    if (!joined_row_write(e->relations, (struct joined_row){.record = e->record}, &e->joined, &e->error,
+                          budget))
+      return;
+    if (e->selection->query.fields.n > 0) {
+      begin_values(e, slice_of_bytes(&e->joined));
+      return;
+    }
+    flattener_begin(&e->flattener, e->relations, slice_of_bytes(&e->joined), &e->flat);
+  }
+  if (flattener_step(&e->flattener, &e->flat, budget)) begin_values(e, slice_of_bytes(&e->flat));
 }
 
 /* ---- The response ---- */
@@ -350,26 +379,24 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
       budget_spend(budget, STEP_UNITS + text.n - before);
     } else if (e->record == NULL) {
       next_document(e, budget);
+    } else if (e->document.at == NULL) {
+      join_document(e, budget);
     } else if (find_values(e, budget)) {
       /* The first pass writes no row. It needs only the columns that find_values() has added. */
       e->has_row = e->stage == CSV_WRITES;
       e->record = NULL;
       if (e->has_row) x->call->usage.returned++;
     }
+    if (e->error == NULL) e->error = relations_error(e->relations);
   }
   for (size_t i = 0; i < 2; i++) shape_count_scan(x, &e->scans[i]);
   response_write_chunk(&x->response, &text);
   job->bytes = sizeof *e + e->names_bytes + scan_memory_bytes(&e->scans[0]) +
                scan_memory_bytes(&e->scans[1]) + e->sorted_n * sizeof(struct store_record *);
-  job->bytes += relations_run_bytes(related_parts(list_parameters_of(x)));
+  job->bytes += relations_run_bytes(e->relations) + e->joined.capacity + e->flat.capacity;
   for (size_t i = 0; i < e->paths.n; i++) job->bytes += e->columns[i].array.capacity;
-  if (e->error != NULL)
-    respond_problem(&x->response, PROBLEM_INVALID_PARAMETER, "%s", e->error);
-  else if (e->stage == CSV_IS_OVER)
-    response_end_stream(&x->response);
-  else
-    return API_WORKING;
-  return API_RESPONDED;
+  if (e->error != NULL) return export_fail(x, e->error);
+  return e->stage == CSV_IS_OVER ? response_end_stream(&x->response) : API_WORKING;
 }
 
 static void release(struct job *job) {
@@ -382,6 +409,9 @@ static void release(struct job *job) {
     bytes_close(&e->columns[i].array);
   }
   json_values_close(&e->values);
+  flattener_close(&e->flattener);
+  bytes_close(&e->joined);
+  bytes_close(&e->flat);
   bytes_close(&e->head);
   free(e);
 }
@@ -407,6 +437,7 @@ enum api_action csv_export(struct exchange *x, const struct selection *s) {
   struct csv_export *e = memory_zalloc(sizeof *e);
   write_head(x, s, &e->head);
   e->selection = s;
+  e->relations = related_parts(list_parameters_of(x));
   if (is_sorted)
     e->stage = CSV_SORTS;
   else if (s->query.fields.n > 0)

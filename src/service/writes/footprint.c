@@ -219,7 +219,7 @@ static bool stays_in_place(const struct footprint *f, const struct footprint_lis
 static const struct json_paths *grouped_or_expanded_fields(const struct footprint_list *list) {
   const struct list_parameters *listing = list->read->listing;
   if (listing->selection.grouping != NULL) return &listing->selection.grouping->paths;
-  if (relations_have_joins(listing->relations)) return &listing->part->parent_paths;
+  if (relations_extend_rows(listing->relations)) return &listing->part->parent_paths;
   return listing->expansions != NULL ? &listing->expansions->paths : NULL;
 }
 

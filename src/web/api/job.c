@@ -152,6 +152,15 @@ bool api_job_has_no_effect(const struct api_call *call) {
   return call->job != NULL && !call->job->has_proposed && call->route->responder != BY_LEADER;
 }
 
+void job_fail_response(struct exchange *x, const struct error *error) {
+  if (!x->call->streams) {
+    respond_error(&x->response, error);
+    return;
+  }
+  x->call->keep_alive = false;
+  x->response.keep_alive = false;
+}
+
 uint64_t job_bytes_max(const struct exchange *x) {
   const struct measures *measures = x->view->measures;
   if (measures == NULL || measures->memory_max_bytes == 0) return UINT64_MAX;

@@ -91,6 +91,9 @@ struct reservation {
  * its next step comes when it is. A job must not wait for anything else while it has a reservation. */
 bool job_reserve(const struct exchange *, struct reservation *, size_t bytes, size_t *budget);
 void job_unreserve(struct reservation *);
+/* Responds with the error. If the response has begun, only closing the connection shows that it is cut off.
+ */
+void job_fail_response(struct exchange *, const struct error *);
 /* Returns the most memory that one request may have. */
 uint64_t job_bytes_max(const struct exchange *);
 

@@ -1,0 +1,294 @@
+/* Finds the values of the derived fields (relation/derived.h) for one document of the root after the other.
+ * It finds those of the filter first, so that a document which fails costs no further lookups.
+ *
+ * A join remembers the *cells* of each document that it has looked up: its text, and then its values. */
+#include "relation/internal.h"
+
+enum { FIELD_UNITS = 4, KEPT_BLOCK_BYTES = 4096 };
+
+/* Memory for the numbers that a sorted list keeps. */
+struct kept_block {
+  struct kept_block *older;
+  size_t used_bytes;
+  char bytes[KEPT_BLOCK_BYTES];
+};
+
+struct deriver {
+  const struct derived *derived;
+  struct kept_block *kept; /* owned, with all older ones */
+  size_t kept_bytes;
+
+  /* The current document. */
+  const struct store_record *row; /* for deriver_compute_row(); NULL between two rows */
+  struct slice id;                /* as JSON */
+  uint64_t found, in_arrays;      /* sets of fields */
+  bool is_finding;                /* `finder` is under way, and `finding` has its document */
+  struct slice finding;
+  bool is_testing, has_passed; /* the state of `evaluator` */
+  struct bytes id_storage;
+
+  /* A new deriver clears only the fields above. */
+  struct slice values[DERIVED_FIELDS_MAX];
+  struct slice documents[DERIVED_FIELDS_MAX]; /* of the fields in `in_arrays` */
+  uint32_t cells_at[DERIVED_FIELDS_MAX];      /* of each join that has a document */
+  char texts[DERIVED_FIELDS_MAX][DECIMAL_TEXT_BYTES];
+  struct operand_values operands;
+  struct json_origin origins[JSON_PATHS_MAX]; /* for the evaluator or the groups */
+  struct json_finder finder;
+  struct evaluator evaluator; /* of derived->rest */
+};
+
+/* The cell of a path that has met an array. */
+static const struct slice in_array = {NULL, 1};
+/* A join's value is only tested for null, so this stands for any document. */
+static const char any_document[] = "{}";
+
+/* ---- Single fields. Each returns false if the budget ran out. ---- */
+
+static void set_stored(struct deriver *v, size_t field, struct slice cell, struct slice document) {
+  v->values[field] = cell;
+  if (cell.at != NULL || cell.n == 0) return;
+  v->values[field] = (struct slice){0};
+  v->in_arrays |= bit_at(field);
+  v->documents[field] = document;
+}
+
+static struct slice cell_of(const struct json_finder *finder, size_t path) {
+  return (finder->in_arrays & bit_at(path)) != 0 ? in_array : finder->found[path];
+}
+
+/* Looks up a document, and appends its cells. The result is empty if there is none. */
+static bool add_cells(struct deriver *v, struct part *join, struct slice id, struct document_span *cells,
+                      size_t *budget) {
+  struct part_run *run = join->run;
+  const struct json_paths *paths = join->derived_paths;
+  *cells = (struct document_span){.first = run->cells.n};
+  if (!v->is_finding) {
+    struct document_span found;
+    if (!join_fetch_by_id(join, id, &found, budget)) return false;
+    if (found.n == 0) return true;
+    v->finding = store_record_body(run->found.at[found.first]);
+    if (paths != NULL) json_finder_begin(&v->finder, paths, v->finding);
+  }
+  v->is_finding = paths != NULL && !json_finder_step(&v->finder, budget);
+  if (v->is_finding) return false;
+
+  *ARRAY_PUSH(run->cells) = v->finding;
+  for (size_t i = 0; paths != NULL && i < paths->n; i++) *ARRAY_PUSH(run->cells) = cell_of(&v->finder, i);
+  cells->n = 1;
+  return true;
+}
+
+static bool find_document(struct deriver *v, size_t field, struct slice id, size_t *budget) {
+  struct part *join = v->derived->fields[field].part;
+  const struct document_span *known = id_map_find(&join->run->documents, id);
+  struct document_span cells;
+  budget_spend(budget, ID_UNITS + id.n);
+  if (known != NULL) {
+    cells = *known;
+  } else {
+    if (!add_cells(v, join, id, &cells, budget)) return false;
+    *id_map_add(&join->run->documents, id) = cells;
+  }
+  v->cells_at[field] = cells.first;
+  v->values[field] = cells.n > 0 ? (struct slice){any_document, 2} : slice_of("null");
+  return true;
+}
+
+static bool find_joined(struct deriver *v, size_t field, size_t *budget) {
+  const struct derived_field *f = &v->derived->fields[field];
+  const struct slice id = id_named_by(v->values[f->number], &v->id_storage);
+  if (id.n == 0) { /* only a parent's id can be missing or invalid */
+    v->values[field] = slice_of("null");
+    return true;
+  }
+  if (part_gives_one_document(f->part)) return find_document(v, field, id, budget);
+
+  struct document_span result;
+  if (!join_fetch_by_id(f->part, id, &result, budget)) return false;
+  v->values[field] = part_is_total(f->part) ? part_total_text(f->part, result, budget)
+                                            : slice_of_u64(result.n, v->texts[field]);
+  return true;
+}
+
+static void compute(struct deriver *v, size_t field, size_t *budget) {
+  const struct computed_field *c = &v->derived->computed[v->derived->fields[field].number];
+  struct number *result = &v->operands.numbers[field];
+  const enum expression_result outcome = expression_evaluate(c->expression, &v->operands, result, budget);
+  v->values[field] = outcome == RESULT_IS_NUMBER ? number_write(result, v->texts[field]) : slice_of("null");
+  if (outcome == RESULT_IS_NUMBER) v->operands.parsed |= bit_at(field);
+
+  struct bytes *error = &v->derived->all->run->error;
+  if (outcome != RESULT_IS_TOO_LARGE || error->n > 0) return;
+  const struct slice id = v->row != NULL ? store_record_id(v->row) : id_named_by(v->id, &v->id_storage);
+  bytes_printf(
+      error,
+      "In the document \"%.*s\", the computed field %.*s has a number with more than %d digits before "
+      "the decimal point. Leave the document out with a filter.",
+      (int)id.n, id.at, (int)c->quoted_name.n, c->quoted_name.data, DECIMAL_DIGITS_MAX);
+}
+
+/* Finds a set of fields that has all which they need. Those of the root are found already. */
+static bool find_fields(struct deriver *v, uint64_t fields, size_t *budget) {
+  FOR_EACH_BIT (field, fields & ~v->found) {
+    const struct derived_field *f = &v->derived->fields[field];
+    if (f->owner != NO_FIELD && v->values[f->owner].at != any_document) {
+      v->values[field] = (struct slice){0}; /* under a null parent, everything is missing */
+    } else if (f->kind == DERIVED_STORED) {
+      const struct slice *cells = f->part->run->cells.at + v->cells_at[f->owner];
+      set_stored(v, field, cells[1 + f->number], cells[0]);
+    } else if (f->kind == DERIVED_COMPUTED) {
+      compute(v, field, budget);
+    } else if (*budget == 0 || !find_joined(v, field, budget)) {
+      return false;
+    }
+    v->found |= bit_at(field);
+    budget_spend(budget, FIELD_UNITS);
+  }
+  return true;
+}
+
+static void begin_document(struct deriver *v) {
+  v->found = 0;
+  v->in_arrays = 0;
+  v->is_finding = false;
+  v->is_testing = false;
+  v->has_passed = v->derived->rest.filter == NULL;
+  operand_values_clear(&v->operands);
+}
+
+/* ---- The documents of the scan ---- */
+
+/* Gives a field's value to a finder, as that of one of its paths. */
+static void give_value(struct deriver *v, size_t field, struct json_finder *finder, size_t path) {
+  finder->found[path] = v->values[field];
+  if ((v->in_arrays & bit_at(field)) == 0) return;
+  finder->in_arrays |= bit_at(path);
+  v->origins[path] = (struct json_origin){v->documents[field], v->derived->fields[field].part->level};
+}
+
+static enum evaluation test_rest(struct deriver *v, struct slice document, size_t *budget) {
+  const struct derived *d = v->derived;
+  if (!v->is_testing) {
+    if (!find_fields(v, d->for_filter, budget)) return EVALUATION_MORE;
+    v->evaluator.finder.in_arrays = 0;
+    FOR_EACH_BIT (path, d->rest_paths) give_value(v, d->field_of_path[path], &v->evaluator.finder, path);
+    json_finder_end(&v->evaluator.finder);
+    evaluator_begin_with_fields(&v->evaluator, document);
+    v->is_testing = true;
+  }
+  return evaluator_step(&v->evaluator, budget);
+}
+
+static enum evaluation evaluate(struct derivation *derivation, struct evaluator *e, bool is_new,
+                                size_t *budget) {
+  const struct derived *d = CONTAINER_OF(derivation, struct derived, derivation);
+  struct deriver *v = d->all->run->deriver;
+  if (d->all->run->judge != NULL) return EVALUATION_HOLDS; /* a frozen run reads no documents */
+  if (is_new) {
+    relations_limit_memory(d->all);
+    begin_document(v);
+    v->row = NULL;
+    v->id = e->finder.found[derivation->test.condition->path];
+    v->found = d->of_root & (d->for_filter | d->for_result);
+    FOR_EACH_BIT (i, v->found) set_stored(v, i, cell_of(&e->finder, d->fields[i].scan_path), e->document);
+  }
+
+  const enum evaluation evaluation = v->has_passed ? EVALUATION_HOLDS : test_rest(v, e->document, budget);
+  if (evaluation != EVALUATION_HOLDS) return evaluation;
+  v->has_passed = true;
+  if (!find_fields(v, d->for_result, budget)) return EVALUATION_MORE;
+  for (const struct query_key *key = e->query->keys; key < e->query->keys + e->query->keys_n; key++)
+    if (key->derived.n > 0) e->finder.found[key->path] = v->values[d->field_of_path[key->path]];
+  return EVALUATION_HOLDS;
+}
+
+static bool is_temporary_key(const struct derived *d, const struct query_key *key) {
+  return key->derived.n > 0 && derived_field_is_number(&d->fields[d->field_of_path[key->path]]);
+}
+
+static void keep_values(struct derivation *derivation, struct place *place) {
+  const struct derived *d = CONTAINER_OF(derivation, struct derived, derivation);
+  const struct query *query = &d->all->parts[0]->selection->query;
+  struct deriver *v = d->all->run->deriver;
+  for (size_t i = 0; i < query->keys_n; i++) {
+    struct slice *value = &place->values[i];
+    if (value->at == NULL || !is_temporary_key(d, &query->keys[i])) continue;
+    if (v->kept == NULL || v->kept->used_bytes + value->n > KEPT_BLOCK_BYTES) {
+      struct kept_block *block = memory_alloc(sizeof *block);
+      block->older = v->kept;
+      block->used_bytes = 0;
+      v->kept = block;
+      v->kept_bytes += sizeof *block;
+    }
+    value->at = memcpy(v->kept->bytes + v->kept->used_bytes, value->at, value->n);
+    v->kept->used_bytes += value->n;
+  }
+}
+
+void deriver_begin_grouping(struct deriver *v, struct groups *groups, const struct store_record *record) {
+  groups_begin_values(groups, store_record_id(record), v->origins);
+  for (size_t path = 0; path < groups->grouping->paths.n; path++)
+    give_value(v, v->derived->field_of_grouped[path], &groups->finder, path);
+}
+
+/* ---- The computed fields of a row ---- */
+
+bool deriver_compute_row(struct deriver *v, const struct store_record *record, size_t *budget) {
+  const struct derived *d = v->derived;
+  const uint64_t stored = d->of_root & d->for_rows;
+  if (v->row == NULL) {
+    begin_document(v);
+    v->row = record;
+    if (stored != 0)
+      json_finder_begin(&v->finder, d->all->parts[0]->derived_paths, store_record_body(record));
+  }
+  assert(v->row == record);
+  if ((stored & ~v->found) != 0) {
+    if (!json_finder_step(&v->finder, budget)) return false;
+    FOR_EACH_BIT (i, stored) v->values[i] = v->finder.found[d->fields[i].number];
+    v->found = stored;
+  }
+  if (!find_fields(v, d->for_rows, budget)) return false;
+  v->row = NULL;
+  return true;
+}
+
+struct slice deriver_computed_value(const struct deriver *v, const struct computed_field *computed) {
+  return v->values[computed->field];
+}
+
+/* ---- The deriver ---- */
+
+struct deriver *deriver_new(struct derived *d) {
+  struct deriver *v = memory_alloc(sizeof *v);
+  memset(v, 0, offsetof(struct deriver, values));
+  v->derived = d;
+  v->operands.texts = v->values;
+  v->operands.parsed = 0;
+  evaluator_open(&v->evaluator, &d->rest);
+  v->evaluator.origins = v->origins;
+
+  const struct query *query = &d->all->parts[0]->selection->query;
+  d->derivation.evaluate = evaluate;
+  for (size_t i = 0; i < query->keys_n; i++)
+    if (is_temporary_key(d, &query->keys[i])) d->derivation.keep_values = keep_values;
+  return v;
+}
+
+size_t deriver_bytes(const struct deriver *v) {
+  return v != NULL ? sizeof *v + v->kept_bytes : 0;
+}
+
+void deriver_free(struct deriver *v) {
+  if (v == NULL) return;
+  while (v->kept != NULL) {
+    struct kept_block *older = v->kept->older;
+    free(v->kept);
+    v->kept = older;
+  }
+  operand_values_clear(&v->operands);
+  evaluator_close(&v->evaluator);
+  bytes_close(&v->id_storage);
+  free(v);
+}

@@ -1,0 +1,188 @@
+#include "relation/expression.h"
+
+#include <assert.h>
+
+#include "base/bits.h"
+#include "base/memory.h"
+#include "filter/query.h"
+#include "json/values.h"
+
+enum {
+  OPERATORS = EXPRESSION_NUMBER,
+  EXPRESSIONS_MAX = 2 * EXPRESSION_OPERANDS_MAX, /* the operands, and more than the outermost ones */
+  SHOWN_BYTES_MAX = 64,
+};
+
+static const char *const operator_names[OPERATORS] = {"\"plus\"", "\"minus\"", "\"times\"", "\"ifNull\""};
+
+struct expressions {
+  struct expression all[EXPRESSIONS_MAX];
+  size_t n, operands_n;
+  struct json_paths paths;
+};
+
+struct expressions *expressions_new(void) {
+  return memory_zalloc(sizeof(struct expressions));
+}
+
+size_t expressions_bytes(void) {
+  return sizeof(struct expressions);
+}
+
+void expressions_free(struct expressions *e) {
+  if (e == NULL) return;
+  for (size_t i = 0; i < e->n; i++) number_close(&e->all[i].number);
+  json_paths_close(&e->paths);
+  free(e);
+}
+
+/* ---- Reading ---- */
+
+static int shown_bytes(struct slice json) {
+  size_t n = (size_t)smaller_of(json.n, SHOWN_BYTES_MAX);
+  while (n < json.n && (json.at[n] & 0xc0) == 0x80) n--; /* it would cut a character */
+  return (int)n;
+}
+
+static bool refuse_operand(struct slice json, struct bytes *fault) {
+  bytes_printf(fault,
+               "%.*s is no expression. Write a path, a number, or an object with one of plus, minus, times "
+               "and ifNull, as in {\"times\":[\"quantity\",\"price\"]}.",
+               shown_bytes(json), json.at);
+  return false;
+}
+
+static bool parse_path(struct json_paths *paths, struct slice json, struct bytes *fault) {
+  struct bytes text = {0};
+  bytes_reserve(&text, 1);
+  if (json.n <= FILTER_NAME_BYTES_MAX) json_decode(json, &text);
+  const struct slice name = slice_of_bytes(&text);
+  const char *wrong = json.n > FILTER_NAME_BYTES_MAX ? "is too long" : json_paths_add(paths, name);
+  /* The path would name a field that no document has, and every result would be null. */
+  if (wrong == NULL && json_path_looks_like_expression(name))
+    wrong =
+        "looks like a formula. Write that as JSON, as in {\"times\":[\"quantity\",\"price\"]}. For a field "
+        "of that name, write a JSON pointer";
+  if (wrong == NULL && json_path_split(&paths->paths[paths->n - 1]).n > 0)
+    wrong = "has a *, but an operand is one value. To add up the elements of an array, give that path to sum";
+  if (wrong != NULL) bytes_printf(fault, "The path %.*s %s.", shown_bytes(json), json.at, wrong);
+  bytes_close(&text);
+  return wrong == NULL;
+}
+
+static struct expression *read_expression(struct expressions *, struct slice json, struct path_reader *,
+                                          struct bytes *fault);
+
+static bool read_operator(struct expressions *all, struct expression *e, struct slice object,
+                          struct path_reader *reader, struct bytes *fault) {
+  struct json_cursor cursor = json_open(object);
+  struct slice name, list, other;
+  if (!json_next_member(&cursor, &name, &list) || json_next_member(&cursor, &other, &other))
+    return refuse_operand(object, fault);
+  size_t kind = 0;
+  while (kind < OPERATORS && !json_strings_equal(name, slice_of(operator_names[kind]))) kind++;
+  if (kind == OPERATORS) return refuse_operand(object, fault);
+  e->kind = kind;
+
+  size_t n = 0;
+  const struct expression **end = &e->operands;
+  if (json_type(list) == JSON_ARRAY) cursor = json_open(list);
+  for (struct slice json; json_type(list) == JSON_ARRAY && json_next_element(&cursor, &json); n++) {
+    if (++all->operands_n > EXPRESSION_OPERANDS_MAX) {
+      bytes_printf(fault, "The expressions of a read can have %d operands together. Compute fewer fields.",
+                   EXPRESSION_OPERANDS_MAX);
+      return false;
+    }
+    struct expression *operand = read_expression(all, json, reader, fault);
+    if (operand == NULL) return false;
+    *end = operand;
+    end = &operand->next;
+  }
+  if (n == 2 || (n > 2 && e->kind != EXPRESSION_MINUS)) return true;
+  bytes_printf(fault, "%s takes an array of %s operands, as in {%s:[\"total\",1]}.", operator_names[kind],
+               e->kind == EXPRESSION_MINUS ? "two" : "two or more", operator_names[kind]);
+  return false;
+}
+
+static struct expression *read_expression(struct expressions *all, struct slice json,
+                                          struct path_reader *reader, struct bytes *fault) {
+  assert(all->n < EXPRESSIONS_MAX);
+  struct expression *e = &all->all[all->n++];
+  bool is_valid;
+  if (json_type(json) == JSON_NUMBER) {
+    e->kind = EXPRESSION_NUMBER;
+    is_valid =
+        json.n <= FILTER_NUMBER_BYTES_MAX && decimal_holds_exactly(json) && number_read(&e->number, json);
+    if (!is_valid)
+      bytes_printf(fault, "The number %.*s has more than %d digits before or after the decimal point.",
+                   shown_bytes(json), json.at, DECIMAL_DIGITS_MAX);
+  } else if (json_type(json) == JSON_STRING) {
+    e->kind = EXPRESSION_FIELD;
+    is_valid = parse_path(&all->paths, json, fault) &&
+               reader->read(reader, all->paths.paths[all->paths.n - 1], &e->field, fault);
+  } else if (json_type(json) == JSON_OBJECT) {
+    is_valid = read_operator(all, e, json, reader, fault);
+  } else {
+    is_valid = refuse_operand(json, fault);
+  }
+  return is_valid ? e : NULL;
+}
+
+const struct expression *expression_read(struct expressions *all, struct slice json,
+                                         struct path_reader *reader, struct bytes *fault) {
+  return read_expression(all, json, reader, fault);
+}
+
+/* ---- Evaluating ---- */
+
+enum { SHORT_UNITS = 4, LONG_UNITS = 128 };
+
+void operand_values_clear(struct operand_values *v) {
+  FOR_EACH_BIT (i, v->parsed) number_close(&v->numbers[i]);
+  v->parsed = 0;
+}
+
+static enum expression_result read_field(struct operand_values *v, size_t field, struct number *result,
+                                         size_t *budget) {
+  if ((v->parsed & bit_at(field)) == 0) {
+    const struct slice text = v->texts[field];
+    if (text.at == NULL || json_type(text) != JSON_NUMBER) return RESULT_IS_NULL;
+    budget_spend(budget, text.n);
+    if (!number_read(&v->numbers[field], text)) return RESULT_IS_TOO_LARGE;
+    v->parsed |= bit_at(field);
+  }
+  number_copy(result, &v->numbers[field]);
+  return RESULT_IS_NUMBER;
+}
+
+static bool apply(const struct expression *e, struct number *result, const struct number *operand) {
+  if (e->kind == EXPRESSION_PLUS) return number_add(result, operand);
+  return e->kind == EXPRESSION_MINUS ? number_subtract(result, operand) : number_multiply(result, operand);
+}
+
+enum expression_result expression_evaluate(const struct expression *e, struct operand_values *values,
+                                           struct number *result, size_t *budget) {
+  if (e->kind == EXPRESSION_FIELD) return read_field(values, e->field, result, budget);
+  if (e->kind == EXPRESSION_NUMBER) {
+    number_copy(result, &e->number);
+    return RESULT_IS_NUMBER;
+  }
+
+  const struct expression *next = e->operands->next;
+  enum expression_result outcome = expression_evaluate(e->operands, values, result, budget);
+  if (e->kind == EXPRESSION_IF_NULL) {
+    for (; outcome == RESULT_IS_NULL && next != NULL; next = next->next)
+      outcome = expression_evaluate(next, values, result, budget);
+    return outcome;
+  }
+
+  for (; outcome == RESULT_IS_NUMBER && next != NULL; next = next->next) {
+    struct number operand = {0};
+    outcome = expression_evaluate(next, values, &operand, budget);
+    if (outcome == RESULT_IS_NUMBER && !apply(e, result, &operand)) outcome = RESULT_IS_TOO_LARGE;
+    budget_spend(budget, result->decimal != NULL ? LONG_UNITS : SHORT_UNITS);
+    number_close(&operand);
+    if (outcome != RESULT_IS_NUMBER) number_close(result);
+  }
+  return outcome;
+}

@@ -1,0 +1,101 @@
+/* The sum, avg, min and max of a join's children. They take the same values as the totals of groups do: a
+ * sum takes numbers, min and max take strings too, and an array gives its elements. */
+#include "relation/internal.h"
+
+enum { VALUE_UNITS = 8, DECIMAL_UNITS = 256 };
+
+void total_close(const struct part *part, union total *total) {
+  if (part->kind == PART_SUM || part->kind == PART_AVG) number_close(&total->sum);
+  *total = (union total){0};
+}
+
+void part_close_totals(const struct part *part, union total *totals, size_t n) {
+  for (size_t i = 0; part->run->long_totals_n > 0 && i < n; i++) total_close(part, &totals[i]);
+}
+
+static void fail_for_digits(const struct part *part) {
+  struct bytes *error = &part->all->run->error;
+  if (error->n > 0) return;
+  bytes_append_string(error, "The join \"");
+  part_append_label(part, error);
+  bytes_printf(error,
+               "\" has a number or a sum with more than %d digits before the decimal point. Leave such "
+               "documents out with a filter.",
+               DECIMAL_DIGITS_MAX);
+}
+
+static void add_to_sum(struct part *part, union total *total, const struct number *number, size_t *budget) {
+  const bool was_long = total->sum.decimal != NULL;
+  if (!number_add(&total->sum, number)) fail_for_digits(part);
+  if (total->sum.decimal == NULL) return;
+  if (!was_long) part->run->long_totals_n++;
+  budget_spend(budget, DECIMAL_UNITS);
+}
+
+/* Of equal values, such as 1 and 1.0, the least text wins, so the order of the children does not matter. */
+static void keep_extreme(const struct part *part, union total *total, struct slice value, size_t *budget) {
+  const int difference = order_compare_values(value, total->extreme, part->kind == PART_MAX);
+  budget_spend(budget, VALUE_UNITS + (value.n + total->extreme.n) / 4);
+  if (difference < 0 || (difference == 0 && slice_compare(value, total->extreme) < 0)) total->extreme = value;
+}
+
+static void add_value(struct part *part, union total *total, struct slice value, size_t *budget) {
+  const enum json_type type = json_type(value);
+  if (!part_gives_number(part)) {
+    if (type == JSON_NUMBER || type == JSON_STRING) keep_extreme(part, total, value, budget);
+    return;
+  }
+  if (type != JSON_NUMBER) return;
+  struct number number;
+  if (!number_read(&number, value)) fail_for_digits(part);
+  add_to_sum(part, total, &number, budget);
+  number_close(&number);
+  total->numbers_n++;
+  budget_spend(budget, VALUE_UNITS + value.n);
+}
+
+bool total_add_match(struct part *part, union total *total, const struct evaluator *e, size_t *budget) {
+  struct part_run *run = part->run;
+  if (!run->has_of_values) {
+    const struct slice value = e->finder.found[part->of.path];
+    const bool is_in_array = (e->finder.in_arrays & bit_at(part->of.path)) != 0;
+    if (value.at == NULL && !is_in_array) return true;
+    if (!is_in_array && part->of.rest.n == 0 && value.at[0] != '[') {
+      add_value(part, total, value, budget);
+      return true;
+    }
+    json_values_begin_found(&run->of_values, &e->finder, &part->selection->query.paths, part->of.path,
+                            part->of.rest, e->document, true);
+  }
+
+  enum json_values_result next;
+  while ((next = json_values_next(&run->of_values, budget)) == JSON_VALUES_NEXT)
+    add_value(part, total, run->of_values.value, budget);
+  run->has_of_values = next == JSON_VALUES_MORE;
+  return !run->has_of_values;
+}
+
+void total_add(struct part *part, union total *total, const union total *other, size_t *budget) {
+  if (part_gives_number(part)) {
+    add_to_sum(part, total, &other->sum, budget);
+    total->numbers_n += other->numbers_n;
+  } else if (other->extreme.at != NULL) {
+    keep_extreme(part, total, other->extreme, budget);
+  }
+}
+
+struct slice part_total_text(struct part *part, struct document_span result, size_t *budget) {
+  struct part_run *run = part->run;
+  const union total *total = result.first > 0 ? &run->kept_totals.at[result.first - 1] : &run->probe.total;
+  if (!part_gives_number(part)) return total->extreme.at != NULL ? total->extreme : slice_of("null");
+  if (part->kind == PART_AVG && total->numbers_n == 0) return slice_of("null");
+  /* The children of one parent often follow each other, and a division is slow. */
+  if (result.first > 0 && result.first == run->written_total) return run->total_text;
+
+  run->written_total = result.first;
+  run->total_text = part->kind == PART_AVG
+                        ? number_write_average(&total->sum, total->numbers_n, run->total_storage)
+                        : number_write(&total->sum, run->total_storage);
+  budget_spend(budget, part->kind == PART_AVG || total->sum.decimal != NULL ? DECIMAL_UNITS : VALUE_UNITS);
+  return run->total_text;
+}
