@@ -396,12 +396,18 @@ static bool side_fits(const struct path_check *p, const struct leaf *leaf, struc
                      PATH_TEXT(path), name, name);
 }
 
+/* A field that may hold anything may hold times and dates too. */
+static unsigned comparable_kinds(const struct field_type *values) {
+  return (values->kinds | KIND_TIME | KIND_DATE) == KIND_ANY ? KIND_ANY : values->kinds;
+}
+
 /* Two fields must share a kind that the operator can compare. Text, times and dates are three kinds. */
 static bool two_fields_fit(const struct path_check *p, const struct leaf *leaf) {
   const struct condition *c = leaf->condition;
   if (!side_fits(p, leaf, c->field, leaf->values) || !side_fits(p, leaf, c->other.field, leaf->other_values))
     return false;
-  const unsigned shared = leaf->values->kinds & leaf->other_values->kinds & ~(unsigned)KIND_NULL;
+  const unsigned shared =
+      comparable_kinds(leaf->values) & comparable_kinds(leaf->other_values) & ~(unsigned)KIND_NULL;
   if (condition_orders_fields(c) ? (shared & (KIND_NUMBER | KIND_STRING)) != 0 : shared != 0) return true;
 
   if (shared != 0)

@@ -304,7 +304,8 @@ static void compare_read(struct world *w, size_t kind, bool has_limit) {
   if (has_filter) bytes_printf(&fields, ",'where':[%s]", PICK(w, filters));
   if (below(w, 4) > 0) bytes_printf(&fields, ",'sort':'%s'", PICK(w, orders));
   if (below(w, 5) == 0) bytes_append_string(&fields, ",'collation':'caseless'");
-  if (below(w, 3) == 0) append_having(w, kind, &fields);
+  const bool has_having = below(w, 3) == 0;
+  if (has_having) append_having(w, kind, &fields);
   if (has_limit) bytes_printf(&fields, ",'limit':%zu", 1 + below(w, below(w, 2) ? 5 : 60));
   if (below(w, 5) == 0) bytes_printf(&fields, ",'offset':%zu", below(w, 9));
 
@@ -331,7 +332,7 @@ static void compare_read(struct world *w, size_t kind, bool has_limit) {
     const unsigned long examined = number_after(plan, "\"examined\":");
     const bool is_intersected = strstr(plan, "\"intersected\"") != NULL && has_filter;
     unsigned *seen = &w->seen_ways[kind];
-    *seen |= has_limit ? WITH_LIMIT : WITHOUT_LIMIT;
+    *seen |= has_limit || has_having ? WITH_LIMIT : WITHOUT_LIMIT; /* both keep only some groups */
     if (has_filter) *seen |= FILTERED;
     if (examined == 0) *seen |= UNREAD;
     if (examined > 0 && examined < number_after(plan, "\"candidates\":")) *seen |= PARTLY_READ;
