@@ -3,69 +3,16 @@
 
 import { setTimeout } from 'node:timers/promises';
 import { DATABASES } from './joins_rows.mjs';
-import { Statement, quoted } from './joins_sql.mjs';
+import { Statement } from './joins_sql.mjs';
 import { backend, geometricMean, processorMs, sql, waitUntilIdle } from './postgres_calls.mjs';
 import { db, exitIfNone, isChosen, printRow, printTitles, settings } from './postgres_servers.mjs';
+import { isTime, loadCoracle, loadPostgres } from './typed_tables.mjs';
 
-/** @import { Database, Read, Size } from './joins_rows.mjs' */
+/** @import { Database, Read } from './joins_rows.mjs' */
+/** @import { Size } from './random_rows.mjs' */
 
 const CELL_WIDTH = 10;
 const COPIES = 10;
-/** @type {Record<string, string[]>} */
-const SCALAR_TYPES = { number: ['int', 'integer'], boolean: ['boolean', 'boolean'], string: ['text', 'string'] };
-
-/** @param {unknown} value */
-const isTime = (value) => typeof value === 'string' && /^\d{4}-\d\d-\d\dT/.test(value);
-
-// ---- Loading
-
-/** Returns the SQL type and the JSON Schema of a field with these values.
- *  @param {unknown[]} values @returns {{column: string, schema: object}} */
-function typeOf(values) {
-  const value = values.find((each) => each !== null);
-  if (Array.isArray(value)) {
-    const element = typeOf(values.flat());
-    return { column: `${element.column}[]`, schema: { type: 'array', items: element.schema } };
-  }
-  if (isTime(value)) return { column: 'timestamptz', schema: { type: 'string', format: 'date-time' } };
-  const [column, type] = SCALAR_TYPES[typeof value];
-  return { column, schema: { type: values.includes(null) ? [type, 'null'] : type } };
-}
-
-/** @param {any[]} documents */
-const fieldsOf = (documents) =>
-  Object.keys(documents[0]).map((name) => ({ name, ...typeOf(documents.map((document) => document[name])) }));
-
-/** @param {Database} database */
-async function loadCoracle({ tables, indexes }) {
-  for (const [table, documents] of Object.entries(tables)) {
-    const collection = db.collection(table);
-    const properties = Object.fromEntries(fieldsOf(documents).map(({ name, schema }) => [name, schema]));
-    const body = { properties, required: Object.keys(properties) };
-    await collection.drop();
-    // schema() would print a warning for integer ids that are not serial.
-    await db.request('PUT', `/v1/collections/${table}/schema/current?table=true`, { body, retry: 'plain' });
-    await collection.addAll(documents);
-    for (const index of indexes[table] ?? []) await collection.index(index);
-  }
-  await waitUntilIdle();
-}
-
-/** @param {Database} database */
-async function loadPostgres({ tables, indexes }) {
-  await sql`SET default_statistics_target = 1000`; // It then reads every row, so that each run gets the same plans.
-  for (const [table, documents] of Object.entries(tables)) {
-    const columns = fieldsOf(documents).map(({ name, column }) => `"${name}" ${column}`);
-    await sql.unsafe(`CREATE UNLOGGED TABLE "${table}" (${columns}, PRIMARY KEY (id)) WITH (autovacuum_enabled = off)`);
-    const source = `json_populate_recordset(NULL::"${table}", $1::text::json)`;
-    await sql.unsafe(`INSERT INTO "${table}" SELECT * FROM ${source}`, [JSON.stringify(documents)]);
-    for (const index of indexes[table] ?? []) {
-      const method = Array.isArray(documents[0][index]) ? 'gin' : 'btree';
-      await sql.unsafe(`CREATE INDEX ON "${table}" USING ${method} (${quoted(index)})`);
-    }
-    await sql.unsafe(`VACUUM ANALYZE "${table}"`);
-  }
-}
 
 // ---- Asking
 

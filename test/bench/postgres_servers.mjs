@@ -42,8 +42,8 @@ export function printRow(name, cells, width) {
   console.log(`| ${[name.padEnd(31), ...cells.map((cell) => cell.padEnd(width))].join(' | ')} |`);
 }
 
-/** @param {string[]} titles @param {number} width */
-export function printTitles(titles, width) {
-  printRow('query', titles, width);
+/** @param {string[]} titles @param {number} width @param {number} [nameWidth] */
+export function printTitles(titles, width, nameWidth = 0) {
+  printRow('query'.padEnd(nameWidth), titles, width);
   console.log(`|${'---|'.repeat(titles.length + 1)}`);
 }

@@ -42,6 +42,7 @@ def settings_of(build: Path) -> dict[str, list[str]]:
         "previous": [f"ARGS=--beside {build}/release/coracle --documents 1000 --rounds 1 --work 0.02 --tolerance inf"],
         "reads": ["ARGS=--documents 2000 --rounds 1 --requests 5"],
         "references": ["ARGS=--rounds 1 --seconds 1 --cards 2000"],
+        "reports": ["ARGS=--rounds 1 --scale 0.02"],
         "restart": ["ARGS=--documents 2000 --restarts 1"],
         "rolling": ["ARGS=--megabytes 4 --clients 2"],
         "schemas": [f"ARGS={BRIEFLY} --documents 2000"],
