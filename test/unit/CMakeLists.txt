@@ -25,6 +25,7 @@ set(medium_groups base_slab connections_accounts disk_disk disk_frame disk_log_c
   node_key_limit
   node_reads node_ready node_silence node_size node_standby node_work query_advice query_columns query_groups
   query_planner query_random_advice query_random_filters raft_random reads_overlay replica_defragment schema_field_types
+  relation_random_reports relation_report_growth
   search_giving_way store_drop store_field_index store_index_build store_index_sweep store_keys store_partial
   store_record_tree tls_connection writes_checks writes_model)
 
@@ -148,7 +149,9 @@ coracle_unit(MODULE index USES store LIBRARIES PkgConfig::libxxhash)
 coracle_unit(MODULE search USES store search LIBRARIES m)
 coracle_unit(MODULE store USES store LIBRARIES PkgConfig::libxxhash)
 coracle_unit(MODULE query SUPPORT churn.c USES query LIBRARIES api_client fake_replica m)
-coracle_unit(MODULE relation USES relation LIBRARIES api_client fake_replica)
+coracle_unit(MODULE relation PROGRAM relation_random GROUPS random_reports SUPPORT relation_case.c spare_memory.c
+  USES relation LIBRARIES api_client fake_replica WRAPPED relations_begin)
+coracle_unit(MODULE relation SUPPORT relation_case.c USES relation LIBRARIES api_client fake_replica)
 coracle_unit(MODULE auth USES auth LIBRARIES api_client fake_replica)
 
 # cluster/

@@ -218,8 +218,9 @@ bool join_fetch_by_id(struct part *, struct slice id, struct document_span *, si
 
 /* ---- totals.c ---- */
 
-/* Adds the values of the match that the evaluator holds. */
-bool total_add_match(struct part *, union total *, const struct evaluator *, size_t *budget);
+/* Adds the values of a match. The evaluator has its fields, but lacks its text if columns have decided it. */
+bool total_add_match(struct part *, union total *, const struct evaluator *, const struct store_record *match,
+                     size_t *budget);
 void total_add(struct part *, union total *, const union total *other, size_t *budget);
 void total_close(const struct part *, union total *);
 /* Returns the JSON of the total that the latest probe has found. A number lasts until the next probe. */

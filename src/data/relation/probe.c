@@ -17,7 +17,9 @@ static void add_match(struct part *part, const struct store_record *record) {
 /* Takes the match that the evaluator holds. */
 static bool add_evaluated_match(struct part *part, size_t *budget) {
   struct part_run *run = part->run;
-  if (part_is_total(part) && !total_add_match(part, &run->probe.total, &run->evaluator, budget)) return false;
+  if (part_is_total(part) &&
+      !total_add_match(part, &run->probe.total, &run->evaluator, run->probe.candidate, budget))
+    return false;
   add_match(part, run->probe.candidate);
   return true;
 }

@@ -69,7 +69,8 @@ static void begin_match(struct part *part, size_t *budget) {
   const struct condition *by = part->refers.condition;
   if (part_is_total(part)) {
     if (!run->sweep->is_totalling) total_close(part, &run->sweep->total);
-    run->sweep->is_totalling = !total_add_match(part, &run->sweep->total, &scan->evaluator, budget);
+    run->sweep->is_totalling =
+        !total_add_match(part, &run->sweep->total, &scan->evaluator, scan->report.record, budget);
     if (run->sweep->is_totalling) return;
   }
   if (by == NULL) {

@@ -54,7 +54,8 @@ static void add_value(struct part *part, union total *total, struct slice value,
   budget_spend(budget, VALUE_UNITS + value.n);
 }
 
-bool total_add_match(struct part *part, union total *total, const struct evaluator *e, size_t *budget) {
+bool total_add_match(struct part *part, union total *total, const struct evaluator *e,
+                     const struct store_record *match, size_t *budget) {
   struct part_run *run = part->run;
   if (!run->has_of_values) {
     const struct slice value = e->finder.found[part->of.path];
@@ -65,7 +66,7 @@ bool total_add_match(struct part *part, union total *total, const struct evaluat
       return true;
     }
     json_values_begin_found(&run->of_values, &e->finder, &part->selection->query.paths, part->of.path,
-                            part->of.rest, e->document, true);
+                            part->of.rest, store_record_body(match), true);
   }
 
   enum json_values_result next;

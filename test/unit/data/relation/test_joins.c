@@ -5,56 +5,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "api_client.h"
-#include "store/stored_schema.h"
+#include "relation_case.h"
 
-#define COLLECTIONS "/v1/collections/"
 #define CARDS "'many':'cards','by':'list'"
 #define LIST "'one':'lists','by':'list'"
 #define HAS(part) "'filter':{'$has':{" part "}}"
 #define JOIN(part) "'join':{'j':{" part "}}"
-#define COUNT(array) (sizeof(array) / sizeof *(array))
-
-enum { TEXT_BYTES = 16000 };
-
-/* The JSON in this file has ' for ". The result lives until the second next call. */
-__attribute__((format(printf, 1, 2))) static const char *quoted(const char *format, ...) {
-  static char texts[2][TEXT_BYTES];
-  static size_t calls;
-  char *out = texts[calls++ % 2];
-  va_list arguments;
-  va_start(arguments, format);
-  assert_true(vsnprintf(out, TEXT_BYTES, format, arguments) < TEXT_BYTES);
-  va_end(arguments);
-  for (char *at = out; (at = strchr(at, '\'')) != NULL;) *at = '"';
-  return out;
-}
-
-/* The id is the first of several fields, or the only one. */
-static void store(struct client *c, const char *collection, const char *document) {
-  const struct slice body = slice_of(quoted("%s", document));
-  struct slice id = {strchr(body.at, ':') + 1, 0};
-  if (id.at[0] == '"') id.at++;
-  id.n = strcspn(id.at, "\",}");
-  fake_replica_write(
-      c->replica,
-      &(struct command){.type = COMMAND_PUT, .collection = slice_of(collection), .id = id, .body = body});
-}
-
-static void declare_index(struct client *c, const char *collection, const char *name) {
-  fake_replica_write(c->replica, &(struct command){.type = COMMAND_DECLARE_INDEX,
-                                                   .collection = slice_of(collection),
-                                                   .id = slice_of(name)});
-}
-
-static void send_read(struct client *c, const char *read) {
-  ask(c, "POST", "/v1/reads", JSON, quoted("{'reads':[{%s}]}", read));
-}
-
-static void assert_answer(struct client *c, int status, const char *text) {
-  if (c->status != status || strstr(c->body, quoted("%s", text)) == NULL)
-    fail_msg("wanted %d with %s, got %.900s", status, text, c->body);
-}
 
 /* ---- Results ---- */
 
@@ -151,14 +107,11 @@ TEST(mistakes_are_explained) {
       {JOIN(CARDS ",'limit':-1"), "whole number"},
       {JOIN(CARDS ",'fields':[1]"), "array of strings"},
       {JOIN(CARDS ",'filter':null"), "JSON object"},
-      {JOIN(LIST) ",'sort':'-j.name'", "sort the outer"},
-      {JOIN(LIST) ",'filter':{'$or':[{'n':1},{'j.name':{'ne':'done'}}]}", "with $has"},
       {JOIN(CARDS) ",'where':'j.*.n:eq=1'", "with $has"},
-      {JOIN(LIST) ",'q':'todo','search':'j'", "with $has"},
-      {JOIN(CARDS ",'sort':'j'," JOIN("'count':'cards','by':'list'")), "sort the outer"},
+      {JOIN(LIST) ",'q':'todo','search':'j'", "only stored fields"},
+      {JOIN(CARDS ",'sort':'j'," JOIN("'count':'cards','by':'list'")), "within another join"},
       {JOIN(LIST) ",'fields':'n,j.name'", "its own fields"},
       {"'join':{'j':{" LIST "},'k':{'one':'boards','by':'j.board'}}", "inside it"},
-      {JOIN(LIST) ",'group':'n'", "not for groups"},
       {JOIN(LIST) ",'expand':'list:lists'", "cannot be combined"},
       {JOIN(LIST) ",'overlay':[{'path':'lists/7','document':null}]", "Read before you write"},
       {HAS(LIST) ",'guard':'delete'", "bulk write"},
@@ -188,7 +141,6 @@ TEST(each_route_takes_or_refuses_them) {
        "'id'\r\n'e'\r\n'x'"},
       {"GET", COLLECTIONS "cards?fields=n&filter=" ORPHANS, "Accept: application/x-ndjson\r\n", "", 200,
        "{'n':2}\n{}\n"},
-      {"GET", COLLECTIONS "cards?join={}", "Accept: text/csv\r\n", "", 400, "exports"},
       {"GET", COLLECTIONS "cards?join=lists", NULL, "", 400, "must be JSON"},
       {"GET", COLLECTIONS "cards/a?join={}", NULL, "", 400, "POST /v1/reads"},
       {"GET", "/v1/changes?collection=cards&filter=" ORPHANS, NULL, "", 400, "only in queries"},
@@ -206,20 +158,6 @@ TEST(each_route_takes_or_refuses_them) {
 }
 
 #define CHECK(read) "{'operations':[{'method':'check','path':'cards','if_match':'*'," read "}]}"
-
-static void declare_table(struct client *c, const char *name, const char *properties) {
-  const bool is_serial = strstr(properties, "x-serial") != NULL;
-  const struct stored_schema table = {.kind = SCHEMA_TABLE,
-                                      .is_extended = is_serial,
-                                      .is_serial = is_serial,
-                                      .json = slice_of(quoted("{'properties':{%s}}", properties))};
-  struct bytes text = {0};
-  stored_schema_append(&table, &text);
-  fake_replica_write(c->replica, &(struct command){.type = COMMAND_DECLARE_SCHEMA,
-                                                   .collection = slice_of(name),
-                                                   .body = slice_of_bytes(&text)});
-  bytes_close(&text);
-}
 
 TEST(each_strict_schema_checks_its_part) {
   static const char *const refused[][2] = {
