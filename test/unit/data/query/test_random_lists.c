@@ -305,11 +305,18 @@ static void add_filter_with(struct world *w, struct bytes *target, const char *f
       "lt",     "lte",        "gt",       "gte",    "contains",   "containsAny", "notContains",
       "prefix", "startsWith", "endsWith", "exists", "eqCaseless", "inCaseless"};
   static const char *const for_arrays[] = {"contains", "containsAny"};
+  static const char *const comparisons[] = {"eqField", "neField", "ltField", "gteField"};
+  static const char *const others[] = {"a", "b", "id", "tags"};
   const char *op = strcmp(field, "tags") == 0 && !one_in(w, 4) ? PICK(w, for_arrays) : PICK(w, operators);
   const bool takes_list =
       strncmp(op, "in", 2) == 0 || strcmp(op, "notIn") == 0 || strcmp(op, "containsAny") == 0;
   struct bytes value = {0};
   if (target->n > 4000) return; /* the URL would get too long */
+  if (strchr(field, '*') == NULL && strchr(field, '%') == NULL && one_in(w, 20)) {
+    bytes_printf(target, "&%s:%s%s=", field, PICK(w, comparisons), suffix);
+    bytes_append_string(target, PICK(w, others));
+    return;
+  }
   bytes_printf(target, "&%s:%s%s=", field, op, suffix);
   if (strcmp(op, "exists") == 0)
     bytes_append_string(&value, one_in(w, 2) ? "true" : "false");

@@ -101,6 +101,8 @@ static const struct slice_request lists[] = {
     GET(200, ITEMS "?state:eq=open&sort=-n&limit=2&explain=true"),
     GET(200, ITEMS "?group=state,address.city&sum=n&avg=n&min=title&max=n"),
     GET(200, ITEMS "?group=tags&sort=-count&limit=2"),
+    GET(200, ITEMS "?group=state&sum=n&having={%22sum.n%22:{%22gtField%22:%22count%22}}"),
+    GET(200, ITEMS "?title:ltField=body&lines:eqField=lines&address:neField=notes&fields=n"),
     GET(200, ITEMS "?group=body:20&sum=lines.*.price&q=oar"),
     GET(200, ITEMS "?group=n,state&buckets=0,2,5"),
     GET(400, ITEMS "?group=body"),
