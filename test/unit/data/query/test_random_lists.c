@@ -563,10 +563,25 @@ static void compare_changes(struct world *w, struct bytes *target) {
   compare_answers(w, text_of(target), NULL, 0);
 }
 
+/* Only for "id" does 17 equal "17". A filter may show that if it is an equality with quotes, or with a field.
+ */
+static bool may_equate_two_spellings(const char *filter) {
+  static const char *const equalities[] = {":eq=", ":ne=", ":in=", ":notIn="};
+  for (size_t i = 0; i < sizeof equalities / sizeof *equalities; i++)
+    if (strstr(filter, equalities[i]) != NULL) return strstr(filter, "%22") != NULL;
+  return strstr(filter, ":eqField=") != NULL || strstr(filter, ":neField=") != NULL;
+}
+
 /* The field "ID" has the same value as "id", but the tree of documents cannot answer its filters. */
 static void compare_id_with_twin(struct world *w, struct bytes *target) {
   bytes_append_string(target, ITEMS "?limit=1000&fields=id");
-  for (size_t n = 1 + below(w, 2); n > 0; n--) add_filter(w, target, "id");
+  for (size_t n = 1 + below(w, 2); n > 0; n--) {
+    const size_t from = target->n;
+    do {
+      target->n = from;
+      add_filter(w, target, "id");
+    } while (may_equate_two_spellings(text_of(target) + from));
+  }
   ask(&w->readers[INDEXED], "GET", text_of(target), NULL, NULL);
   for (char *at = strstr((char *)target->data, "&id:"); at != NULL; at = strstr(at, "&id:")) {
     at[1] = 'I';
