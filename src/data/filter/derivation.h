@@ -10,6 +10,7 @@
 
 #include "filter/id_test.h"
 #include "filter/order.h"
+#include "json/column.h"
 
 struct derivation {
   struct id_test test; /* only its condition is set */
@@ -17,6 +18,8 @@ struct derivation {
   /* The evaluator's finder has those values, and gets the derived sort values. After EVALUATION_MORE, the
    * next call has the same document unless it `is_new`. */
   enum evaluation (*evaluate)(struct derivation *, struct evaluator *, bool is_new, size_t *budget);
+  /* Announces documents that will come soon, so that their lookups can overlap. It does not pause. */
+  void (*prepare)(struct derivation *, struct json_columns, uint64_t rows, size_t *budget);
   /* Makes the latest sort values outlive the next document. NULL if they do anyway. */
   void (*keep_values)(struct derivation *, struct place *);
 };

@@ -222,7 +222,8 @@ struct compared_rows column_compare_two_numbers(const struct json_column *c, con
     long_rows |= (uint64_t)(a.n > KEY_CHARACTERS || b.n > KEY_CHARACTERS) << i;
   }
   FOR_EACH_BIT (i, long_rows & ~(result.less | result.greater)) {
-    const int difference = json_numbers_compare(column_value(c, bases, i), column_value(other, bases, i));
+    const struct slice a = column_value(c, bases, i), b = column_value(other, bases, i);
+    const int difference = slice_equal(a, b) ? 0 : json_numbers_compare(a, b);
     result.less |= (uint64_t)(difference < 0) << i;
     result.greater |= (uint64_t)(difference > 0) << i;
   }

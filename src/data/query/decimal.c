@@ -91,6 +91,19 @@ bool decimal_add_number(struct decimal *d, struct slice text) {
   return true;
 }
 
+void decimal_add_scaled(struct decimal *d, int64_t units, uint32_t scale) {
+  /* The units begin so many digits above the lowest of their limb. Their parts all have their sign. */
+  const size_t place = DECIMAL_DIGITS_MAX - scale;
+  const int64_t shift = powers[place % LIMB_DIGITS];
+  int64_t carried = 0;
+  for (size_t limb = place / LIMB_DIGITS; units != 0 || carried != 0; limb++, units /= LIMB_BASE) {
+    carried += units % LIMB_BASE * shift;
+    d->limbs[limb] += carried % LIMB_BASE;
+    carried /= LIMB_BASE;
+  }
+  count_numbers(d, 1);
+}
+
 /* Returns the value of eight digits, of which the first is the lowest byte. Each step joins neighbours. */
 static inline int64_t join_digits(uint64_t word) {
   word &= SCAN_ONES * 0xf;

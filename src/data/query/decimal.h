@@ -25,6 +25,8 @@ bool decimal_holds_exactly(struct slice number);
 bool decimal_add_number(struct decimal *, struct slice number);
 /* The same for a short number of a column (json/column.h), which always fits. */
 void decimal_add_from_column(struct decimal *, struct slice number);
+/* The same for units / 10^scale, with a scale of up to 18. */
+void decimal_add_scaled(struct decimal *, int64_t units, uint32_t scale);
 /* The same for a number's key from json_number_key(), which must be exact. The key must be one that a sum
  * takes. */
 void decimal_add_key(struct decimal *, struct slice key, uint32_t times);

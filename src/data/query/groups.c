@@ -391,7 +391,10 @@ static void collect_total_value(struct groups *g, union group_total *totals, str
   const enum json_type type = json_type(value);
   switch (column_types[column->kind].accumulator) {
   case KEEPS_SUM:
-    if (type == JSON_NUMBER && !g->has_counted) add_number(g, &total->sum, value);
+    if (g->numbers != NULL && g->numbers[column->field.path] != NULL)
+      number_add_to_sum(g->numbers[column->field.path], &total->sum);
+    else if (type == JSON_NUMBER && !g->has_counted)
+      add_number(g, &total->sum, value);
     break;
   case KEEPS_EXTREME:
     if (type != JSON_NUMBER && type != JSON_STRING) break;
@@ -493,8 +496,10 @@ void groups_begin_document(struct groups *g, struct slice id, struct slice docum
   json_finder_begin(&g->finder, &g->grouping->paths, document);
 }
 
-void groups_begin_values(struct groups *g, struct slice id, const struct json_origin *origins) {
+void groups_begin_values(struct groups *g, struct slice id, const struct json_origin *origins,
+                         const struct number *const *numbers) {
   g->id = id;
+  g->numbers = numbers;
   g->origins = origins;
   g->documents++;
   g->is_collecting = false;

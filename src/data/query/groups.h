@@ -26,6 +26,7 @@
 #define CORACLE_QUERY_GROUPS_H
 
 #include "query/group_order.h"
+#include "query/number.h"
 
 enum {
   GROUPS_MAX = 100000,                           /* in a result without a limit */
@@ -76,8 +77,9 @@ struct groups {
 
   /* The current document. Its values and totals are collected first, and then added to each of its groups. */
   struct slice id, document;
-  const struct json_origin *origins; /* see groups_begin_values(); NULL for plain documents */
-  uint64_t documents;                /* number of documents so far, including this one */
+  const struct json_origin *origins;   /* see groups_begin_values(); NULL for plain documents */
+  const struct number *const *numbers; /* likewise */
+  uint64_t documents;                  /* number of documents so far, including this one */
   struct json_finder finder;
   struct json_values values;
   bool is_collecting;                         /* the cache lacks its group */
@@ -105,8 +107,10 @@ size_t groups_memory_bytes(const struct groups *);
 
 void groups_begin_document(struct groups *, struct slice id, struct slice document);
 /* Replaces that for groups whose values come from several documents. The caller then sets them in `finder`,
- * and an origin for each path in finder.in_arrays. */
-void groups_begin_values(struct groups *, struct slice id, const struct json_origin *origins);
+ * and an origin for each path in finder.in_arrays. A sum takes a path's number in place of its text, unless
+ * that is NULL. */
+void groups_begin_values(struct groups *, struct slice id, const struct json_origin *origins,
+                         const struct number *const *numbers);
 /* Both return false if the budget ran out; then call them again. */
 bool groups_add_document(struct groups *, size_t *budget);
 bool groups_sort(struct groups *, size_t *budget); /* it too may set groups->error */

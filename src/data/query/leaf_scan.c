@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/simulated.h"
 #include "filter/columns.h"
+#include "filter/derivation.h"
 #include "store/column_cache.h"
 #include "json/field_set.h"
 
@@ -50,7 +51,8 @@ struct leaf_scan {
   bool is_costly;  /* even one row took too long, so the filter is left to the evaluator */
 
   /* The batch. */
-  struct store_record *const *records;
+  const struct store_record *const *records;
+  const struct store_record *listed[COLUMN_ROWS_MAX];
   bool is_backwards, is_sifted;
   uint64_t left, decided, matches, unparsed; /* sets of rows */
   uint64_t rejected;                         /* the rows that the sieve has decided; no column knows them */
@@ -69,17 +71,14 @@ static bool sieve_pays(uint64_t rejected_n, uint64_t sifted_n) {
   return rejected_n > sifted_n / 3 * 2;
 }
 
-struct leaf_scan *leaf_scan_new(const struct store_view *view, struct slice collection, uint64_t documents_n,
-                                struct evaluator *evaluator, struct groups *groups) {
+struct leaf_scan *leaf_scan_new(struct evaluator *evaluator, struct groups *groups) {
   assert(leaf_scan_suits(evaluator->query, groups));
   struct leaf_scan *l = memory_zalloc(sizeof *l);
-  l->cache = store_view_column_cache(view);
   l->evaluator = evaluator;
   l->groups = groups;
   l->rows_max = COLUMN_ROWS_MAX;
   l->prefetching.head_bytes = (size_t)2 * LINE_BYTES;
   l->are_matches_rare = sieve_pays(evaluator->rejected_n, evaluator->sifted_n);
-  l->fill_budget = FILL_BUDGET_MIN + documents_n / 8;
   field_set_init(&l->fields);
   for (size_t i = 0; i < evaluator->query->paths.n; i++) {
     const struct json_path *path = &evaluator->query->paths.paths[i];
@@ -87,14 +86,21 @@ struct leaf_scan *leaf_scan_new(const struct store_view *view, struct slice coll
   }
   for (size_t i = 0; groups != NULL && i < groups->grouping->paths.n; i++)
     l->of_groups[i] = (uint8_t)field_set_add(&l->fields, &groups->grouping->paths.paths[i]);
+  for (size_t c = 0; c < l->fields.paths.n; c++) l->own[c] = memory_alloc(column_bytes(COLUMN_ROWS_MAX, 0));
+  return l;
+}
+
+void leaf_scan_use_cache(struct leaf_scan *l, const struct store_view *view, struct slice collection,
+                         uint64_t documents_n) {
+  if (l->cache != NULL) return;
+  l->cache = store_view_column_cache(view);
+  l->fill_budget = FILL_BUDGET_MIN + documents_n / 8;
   for (size_t c = 0; c < l->fields.paths.n; c++) {
     l->keys[c] = column_cache_key(l->cache, &l->fields.paths.paths[c]);
     if (!column_cache_note_use(l->cache, collection, l->keys[c])) l->has_new_path = true;
-    l->own[c] = memory_alloc(column_bytes(COLUMN_ROWS_MAX, 0));
   }
   l->may_use_reserve =
       !l->has_new_path && column_cache_fits_reserve(l->cache, documents_n * l->fields.paths.n);
-  return l;
 }
 
 void leaf_scan_free(struct leaf_scan *l) {
@@ -259,6 +265,18 @@ static bool load_columns(struct leaf_scan *l, const struct record_leaf *leaf, st
   return true;
 }
 
+/* Sets columns for the rows that are not rejected, apart from the cache. */
+static void fill_own_columns(struct leaf_scan *l, struct json_column *columns[], size_t *budget) {
+  l->unparsed = 0;
+  field_set_select(&l->fields, UINT64_MAX);
+  parse_rows(l, l->left & ~l->rejected, budget);
+  for (size_t c = 0; c < l->fields.paths.n; c++) {
+    columns[c] = empty_own_column(l, c);
+    column_fill(columns[c], (const void *)l->records, l->own[c]->positions,
+                l->left & ~l->rejected & ~l->unparsed);
+  }
+}
+
 /* Sets columns that know only the rows which the sieve cannot reject. The cache gets none of them. */
 static void sift_rows(struct leaf_scan *l, struct json_column *columns[], size_t *budget) {
   uint64_t rows = l->left, unfetched = rows, begun = rows;
@@ -277,14 +295,7 @@ static void sift_rows(struct leaf_scan *l, struct json_column *columns[], size_t
   budget_spend(budget, BATCH_UNITS - units);
   l->left = rows_before(l, rows);
   l->are_matches_rare = sieve_pays(bits_count(l->rejected), bits_count(l->left));
-  l->unparsed = 0;
-  field_set_select(&l->fields, UINT64_MAX);
-  parse_rows(l, l->left & ~l->rejected, budget);
-  for (size_t c = 0; c < l->fields.paths.n; c++) {
-    columns[c] = empty_own_column(l, c);
-    column_fill(columns[c], (const void *)l->records, l->own[c]->positions,
-                l->left & ~l->rejected & ~l->unparsed);
-  }
+  fill_own_columns(l, columns, budget);
 }
 
 /* ---- Deciding a batch ---- */
@@ -340,6 +351,8 @@ static void decide_rows(struct leaf_scan *l, struct json_column *const all[], bo
   if (units == 0) l->rows_max = (l->rows_max + 1) / 2;
   if (units > BATCH_UNITS / 4 * 3) l->rows_max = (size_t)smaller_of(2 * l->rows_max, COLUMN_ROWS_MAX);
   budget_spend(budget, BATCH_UNITS - units);
+  if (query->derivation != NULL)
+    query->derivation->prepare(query->derivation, columns, l->matches & ~l->decided, budget);
   if (l->groups == NULL) return;
   for (size_t i = 0; i < l->groups->grouping->paths.n; i++) by_path[i] = all[l->of_groups[i]];
   l->decided |= groups_add_rows(l->groups, columns, l->matches & rows, budget);
@@ -365,7 +378,7 @@ void leaf_scan_take_batch(struct leaf_scan *l, struct range_reader *r, const str
   const struct record_leaf leaf = record_tree_leaf_at(r->documents, next);
   const size_t row = (size_t)(next - leaf.first), rest_of_leaf = l->is_backwards ? row + 1 : leaf.n - row;
   const size_t n = (size_t)smaller_of(smaller_of(rest_of_leaf, r->end - r->at), l->rows_max);
-  l->records = leaf.records;
+  l->records = (const struct store_record *const *)leaf.records;
   l->left = bits_below(n) << (l->is_backwards ? row + 1 - n : row);
   if (r->range->is_sure) l->are_matches_rare = false;
   l->is_sifted = !load_columns(l, &leaf, columns, budget);
@@ -381,6 +394,27 @@ void leaf_scan_take_batch(struct leaf_scan *l, struct range_reader *r, const str
       __builtin_prefetch((const char *)l->records[i] + columns[c]->positions[i].offset);
     }
   }
+}
+
+const struct store_record **leaf_scan_list(struct leaf_scan *l, size_t *n_max) {
+  *n_max = l->rows_max;
+  return l->listed;
+}
+
+void leaf_scan_take_listed(struct leaf_scan *l, size_t n, bool is_sure, const struct batch_goal *goal,
+                           size_t *budget) {
+  struct json_column *columns[COLUMNS_MAX];
+  assert(n <= l->rows_max && goal->after == NULL && goal->last == NULL);
+  l->records = l->listed;
+  l->is_backwards = false;
+  l->is_sifted = false;
+  l->rejected = 0;
+  l->left = bits_below(n);
+  fill_own_columns(l, columns, budget);
+  /* The reader cannot take back the rows for which parsing had no time, so they are left to the evaluator. */
+  l->unparsed |= bits_below(n) & ~l->left;
+  l->left = bits_below(n);
+  decide_rows(l, columns, is_sure, goal, budget);
 }
 
 /* ---- Single documents ---- */

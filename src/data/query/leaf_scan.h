@@ -8,8 +8,11 @@
  *
  * Searching a document's bytes can be faster than parsing it, above all if it is short or the fields are
  * nested. A filter with rare matches then fills the cache only when its fields are scanned a second time, and
- * in a large collection only a part with each scan. The cache does not serve `q`, `match`, reads through an
- * index, queries with over 32 fields, or documents over 60,000 bytes. */
+ * in a large collection only a part with each scan. The cache does not serve `q`, `match`, queries with over
+ * 32 fields, or documents over 60,000 bytes.
+ *
+ * A batch may also be documents that an index has found. The cache has no columns for those, but fetching and
+ * parsing them together is still faster than one by one. */
 #ifndef CORACLE_QUERY_LEAF_SCAN_H
 #define CORACLE_QUERY_LEAF_SCAN_H
 
@@ -27,9 +30,11 @@ struct batch_goal {
 
 /* Returns true if columns can serve the query. `groups` is NULL, or takes all its matches. */
 bool leaf_scan_suits(const struct query *, const struct groups *);
-/* The view, the evaluator and the groups must outlive the result. */
-struct leaf_scan *leaf_scan_new(const struct store_view *, struct slice collection, uint64_t documents_n,
-                                struct evaluator *, struct groups *);
+/* The evaluator and the groups must outlive the result. */
+struct leaf_scan *leaf_scan_new(struct evaluator *, struct groups *);
+/* Call this before the first leaf_scan_take_batch(); further calls do nothing. The view must outlive it. */
+void leaf_scan_use_cache(struct leaf_scan *, const struct store_view *, struct slice collection,
+                         uint64_t documents_n);
 /* These two accept NULL. */
 void leaf_scan_free(struct leaf_scan *);
 size_t leaf_scan_memory_bytes(const struct leaf_scan *);
@@ -38,6 +43,12 @@ size_t leaf_scan_memory_bytes(const struct leaf_scan *);
  * If whole columns are not worth their time, the evaluator's sieve first rejects the rows that it can. */
 void leaf_scan_take_batch(struct leaf_scan *, struct range_reader *, const struct batch_goal *,
                           size_t *budget);
+
+/* Returns where the caller puts up to *n_max documents from anywhere, for leaf_scan_take_listed(). */
+const struct store_record **leaf_scan_list(struct leaf_scan *, size_t *n_max);
+/* Makes the next batch of them. The goal has no places, since these documents are in no order. */
+void leaf_scan_take_listed(struct leaf_scan *, size_t n, bool is_sure, const struct batch_goal *,
+                           size_t *budget);
 
 struct batch_step {
   size_t skipped, skipped_matches;   /* numbers of documents that the columns have decided */

@@ -74,10 +74,19 @@ static struct slice write_short(const struct number *n, char text[DECIMAL_TEXT_B
 
 static struct decimal decimal_of(const struct number *n) {
   if (n->decimal != NULL) return *n->decimal;
-  char text[DECIMAL_TEXT_BYTES];
   struct decimal d = {0};
-  decimal_add_number(&d, write_short(n, text));
+  decimal_add_scaled(&d, n->units, n->scale);
   return d;
+}
+
+void number_add_to_sum(const struct number *n, struct decimal *sum) {
+  if (n->decimal == NULL) {
+    decimal_add_scaled(sum, n->units, n->scale);
+    return;
+  }
+  struct decimal one = *n->decimal;
+  one.count = 1;
+  decimal_add(sum, &one);
 }
 
 struct slice number_write(const struct number *n, char text[DECIMAL_TEXT_BYTES]) {
@@ -95,12 +104,6 @@ struct slice number_write_average(const struct number *sum, uint64_t count, char
 }
 
 /* ---- Arithmetic ---- */
-
-void number_copy(struct number *n, const struct number *from) {
-  *n = *from;
-  if (from->decimal != NULL)
-    n->decimal = memcpy(memory_alloc(sizeof *n->decimal), from->decimal, sizeof *n->decimal);
-}
 
 static struct decimal *make_long(struct number *n) {
   if (n->decimal != NULL) return n->decimal;

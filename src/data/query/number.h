@@ -10,6 +10,7 @@
 
 #include <stdlib.h>
 
+#include "base/memory.h"
 #include "query/decimal.h"
 
 /* All zero is the number 0. */
@@ -26,11 +27,19 @@ static inline void number_close(struct number *n) {
 
 /* These two overwrite a number without closing it. */
 bool number_read(struct number *, struct slice json_number);
-void number_copy(struct number *, const struct number *from);
+static inline void number_copy(struct number *n, const struct number *from) {
+  n->units = from->units;
+  n->scale = from->scale;
+  n->decimal = NULL;
+  if (from->decimal != NULL)
+    n->decimal = memcpy(memory_alloc(sizeof *n->decimal), from->decimal, sizeof *n->decimal);
+}
 
 bool number_add(struct number *, const struct number *other);
 bool number_subtract(struct number *, const struct number *other);
 bool number_multiply(struct number *, const struct number *other);
+/* Adds it as decimal_add_number() would add its text. */
+void number_add_to_sum(const struct number *, struct decimal *sum);
 
 /* Both return a JSON number within `text`, without an exponent and without zeros at the end of its fraction.
  */

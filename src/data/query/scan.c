@@ -237,6 +237,28 @@ static void leave_index_order(struct scan *scan, size_t *budget) {
 
 /* ---- Passes ---- */
 
+/* Documents from an index come in batches if the scan wants all of them, in any order, for groups, a sweep or
+ * a derivation. An ordinary list stops early, or sifts its candidates by their bytes. */
+static bool can_list_batches(const struct scan *scan) {
+  enum { CANDIDATES_MIN = 32 };
+  const struct scan_report *report = &scan->report;
+  const struct source *source = report->source;
+  const struct query *query = scan->plan.query;
+  const bool wants_all =
+      report->goal.is_unordered || (query->derivation != NULL && (scan->is_counting || source->ordered == 0));
+  if (!wants_all || scan->stage != SCAN_SEARCHING || scan->method != &by_ranges) return false;
+  if (source->candidates < CANDIDATES_MIN || source->repeatable > 0 || source->type == SOURCE_COLLECTION ||
+      source->type == SOURCE_ID_RANGES)
+    return false;
+
+  /* A batch has documents of several ranges, so no decision may depend on the current one. */
+  const struct plan_choice *choice = &report->choice;
+  if (choice->intersection != scan->among || choice->fallback != NULL || choice->is_for_groups) return false;
+  if (source->ranges_n == 0 || source->ranges[0].alternative != NULL) return false;
+  const bool needs_fields = source->sure < source->candidates || scan->groups != NULL;
+  return needs_fields && (report->goal.disabled & NO_COLUMNS) == 0 && leaf_scan_suits(query, scan->groups);
+}
+
 static void begin_pass(struct scan *scan, enum scan_stage stage, const struct source *source, bool counts) {
   const struct query *query = &scan->report.selection->query;
   assert(source != NULL && !scan->is_evaluating && scan->report.given <= scan->report.goal.first);
@@ -262,6 +284,7 @@ static void begin_pass(struct scan *scan, enum scan_stage stage, const struct so
   scan->best.n = 0;
   scan->report.kept_n = 0;
   scan->best.max = count_kept_max(scan);
+  scan->lists_batches = can_list_batches(scan);
 }
 
 void scan_open(struct scan *scan, const struct store *store, struct slice collection,
@@ -532,19 +555,33 @@ static bool can_use_columns(const struct scan *scan) {
          range->alternative == NULL && !range->may_repeat && leaf_scan_suits(query, scan->groups);
 }
 
+static void list_batch(struct scan *scan, const struct batch_goal *goal, size_t *budget) {
+  enum { LISTING_UNITS = 8192 }; /* a batch may take more than the budget has, but only so much */
+  size_t n = 0, n_max, units = LISTING_UNITS;
+  const struct store_record **records = leaf_scan_list(scan->leaves, &n_max);
+  while (n < n_max && (records[n] = next_in_ranges(scan, &units)) != NULL) n++;
+  budget_spend(budget, LISTING_UNITS - units);
+  const struct source *source = scan->report.source;
+  leaf_scan_take_listed(scan->leaves, n, source->sure == source->candidates, goal, budget);
+}
+
 static void take_batch(struct scan *scan, size_t *budget) {
   const struct scan_report *report = &scan->report;
   struct batch_goal goal = {.counts = scan->is_counting,
                             .only_counts =
                                 scan->stage == SCAN_COUNTING || report->given == report->goal.first};
+  if (scan->leaves == NULL) scan->leaves = leaf_scan_new(&scan->evaluator, scan->groups);
+  if (scan->lists_batches) {
+    list_batch(scan, &goal, budget);
+    return;
+  }
+
   /* In an ordered range, the first match after the page ends the reading, so it must not be skipped. */
   if (scan->is_counting || !range_is_ordered(scan->reader.range)) {
     if (scan->has_place) goal.after = &report->place;
     if (scan->best.n > 0 && scan->best.n == scan->best.max) goal.last = &best_last(&scan->best)->place;
   }
-  if (scan->leaves == NULL)
-    scan->leaves = leaf_scan_new(report->view, report->collection, scan->reader.end - scan->reader.at,
-                                 &scan->evaluator, scan->groups);
+  leaf_scan_use_cache(scan->leaves, report->view, report->collection, scan->reader.end - scan->reader.at);
   leaf_scan_take_batch(scan->leaves, &scan->reader, &goal, budget);
 }
 
@@ -622,7 +659,11 @@ static inline enum candidate_state take_candidate(struct scan *scan, size_t *bud
  * batch, and only then a new batch or candidate. */
 static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget) {
   if (!scan->is_evaluating) {
-    if (scan->has_batch || can_use_columns(scan)) return examine_batch(scan, budget);
+    if (scan->lists_batches && !scan->has_batch && are_ranges_at_end(scan)) {
+      end_pass(scan);
+      return SCAN_MORE;
+    }
+    if (scan->has_batch || scan->lists_batches || can_use_columns(scan)) return examine_batch(scan, budget);
     const enum candidate_state state = take_candidate(scan, budget);
     if (state == CANDIDATE_NONE) return SCAN_MORE;
     if (state == CANDIDATE_MATCHES) return handle_match(scan, budget);
@@ -697,7 +738,10 @@ bool scan_has_taken_all(const struct scan *scan) {
 enum scan_result scan_next_for_groups(struct scan *scan, struct groups *groups, size_t *budget) {
   assert(scan->report.goal.is_unordered && scan->report.goal.first == UINT64_MAX &&
          !scan->report.goal.counts);
-  scan->groups = groups;
+  if (scan->groups == NULL) {
+    scan->groups = groups;
+    scan->lists_batches = scan->report.source != NULL && can_list_batches(scan);
+  }
   const enum scan_result result = scan_next(scan, budget);
   if (result != SCAN_MATCH) return result;
   groups_begin_document(groups, store_record_id(scan->report.record), store_record_body(scan->report.record));

@@ -85,6 +85,7 @@ struct scan {
   size_t units;                        /* work of scan_open() that is not yet charged to the budget */
   struct range_reader reader;
   struct leaf_scan *leaves; /* owned, or NULL */
+  bool lists_batches;       /* this pass gives `leaves` the documents that an index finds */
   bool has_batch;           /* its documents come before those of `reader` */
   struct groups *groups;    /* see scan_next_for_groups(); NULL for a list */
   struct word_reader words;

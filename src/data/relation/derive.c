@@ -1,7 +1,5 @@
 /* Finds the values of the derived fields (relation/derived.h) for one document of the root after the other.
- * It finds those of the filter first, so that a document which fails costs no further lookups.
- *
- * A join remembers the *cells* of each document that it has looked up: its text, and then its values. */
+ * It finds those of the filter first, so that a document which fails costs no further lookups. */
 #include "relation/internal.h"
 
 enum { FIELD_UNITS = 4, KEPT_BLOCK_BYTES = 4096 };
@@ -17,14 +15,13 @@ struct deriver {
   const struct derived *derived;
   struct kept_block *kept; /* owned, with all older ones */
   size_t kept_bytes;
+  uint64_t tested_n, passed_n; /* documents, by the conditions on derived fields */
 
   /* The current document. */
   const struct store_record *row; /* for deriver_compute_row(); NULL between two rows */
   struct slice id;                /* as JSON */
   uint64_t found, in_arrays;      /* sets of fields */
-  bool is_finding;                /* `finder` is under way, and `finding` has its document */
-  struct slice finding;
-  bool is_testing, has_passed; /* the state of `evaluator` */
+  bool is_testing, has_passed;    /* the state of `evaluator` */
   struct bytes id_storage;
 
   /* A new deriver clears only the fields above. */
@@ -33,13 +30,12 @@ struct deriver {
   uint32_t cells_at[DERIVED_FIELDS_MAX];      /* of each join that has a document */
   char texts[DERIVED_FIELDS_MAX][DECIMAL_TEXT_BYTES];
   struct operand_values operands;
-  struct json_origin origins[JSON_PATHS_MAX]; /* for the evaluator or the groups */
-  struct json_finder finder;
-  struct evaluator evaluator; /* of derived->rest */
+  struct json_origin origins[JSON_PATHS_MAX];   /* for the evaluator or the groups */
+  const struct number *numbers[JSON_PATHS_MAX]; /* for the groups */
+  struct cell_search search;                    /* its finder also serves the root's own fields of a row */
+  struct evaluator evaluator;                   /* of derived->rest */
 };
 
-/* The cell of a path that has met an array. */
-static const struct slice in_array = {NULL, 1};
 /* A join's value is only tested for null, so this stands for any document. */
 static const char any_document[] = "{}";
 
@@ -53,43 +49,9 @@ static void set_stored(struct deriver *v, size_t field, struct slice cell, struc
   v->documents[field] = document;
 }
 
-static struct slice cell_of(const struct json_finder *finder, size_t path) {
-  return (finder->in_arrays & bit_at(path)) != 0 ? in_array : finder->found[path];
-}
-
-/* Looks up a document, and appends its cells. The result is empty if there is none. */
-static bool add_cells(struct deriver *v, struct part *join, struct slice id, struct document_span *cells,
-                      size_t *budget) {
-  struct part_run *run = join->run;
-  const struct json_paths *paths = join->derived_paths;
-  *cells = (struct document_span){.first = run->cells.n};
-  if (!v->is_finding) {
-    struct document_span found;
-    if (!join_fetch_by_id(join, id, &found, budget)) return false;
-    if (found.n == 0) return true;
-    v->finding = store_record_body(run->found.at[found.first]);
-    if (paths != NULL) json_finder_begin(&v->finder, paths, v->finding);
-  }
-  v->is_finding = paths != NULL && !json_finder_step(&v->finder, budget);
-  if (v->is_finding) return false;
-
-  *ARRAY_PUSH(run->cells) = v->finding;
-  for (size_t i = 0; paths != NULL && i < paths->n; i++) *ARRAY_PUSH(run->cells) = cell_of(&v->finder, i);
-  cells->n = 1;
-  return true;
-}
-
 static bool find_document(struct deriver *v, size_t field, struct slice id, size_t *budget) {
-  struct part *join = v->derived->fields[field].part;
-  const struct document_span *known = id_map_find(&join->run->documents, id);
   struct document_span cells;
-  budget_spend(budget, ID_UNITS + id.n);
-  if (known != NULL) {
-    cells = *known;
-  } else {
-    if (!add_cells(v, join, id, &cells, budget)) return false;
-    *id_map_add(&join->run->documents, id) = cells;
-  }
+  if (!cells_find(v->derived->fields[field].part, id, &v->search, &cells, budget)) return false;
   v->cells_at[field] = cells.first;
   v->values[field] = cells.n > 0 ? (struct slice){any_document, 2} : slice_of("null");
   return true;
@@ -115,8 +77,14 @@ static void compute(struct deriver *v, size_t field, size_t *budget) {
   const struct computed_field *c = &v->derived->computed[v->derived->fields[field].number];
   struct number *result = &v->operands.numbers[field];
   const enum expression_result outcome = expression_evaluate(c->expression, &v->operands, result, budget);
-  v->values[field] = outcome == RESULT_IS_NUMBER ? number_write(result, v->texts[field]) : slice_of("null");
-  if (outcome == RESULT_IS_NUMBER) v->operands.parsed |= bit_at(field);
+  if (outcome == RESULT_IS_NUMBER) {
+    /* Operands and sums take the number itself, so most computed fields of groups need no text. */
+    const bool needs_text = v->row != NULL || (v->derived->as_text & bit_at(field)) != 0;
+    v->values[field] = needs_text ? number_write(result, v->texts[field]) : slice_of("0");
+    v->operands.parsed |= bit_at(field);
+    return;
+  }
+  v->values[field] = slice_of("null");
 
   struct bytes *error = &v->derived->all->run->error;
   if (outcome != RESULT_IS_TOO_LARGE || error->n > 0) return;
@@ -151,7 +119,7 @@ static bool find_fields(struct deriver *v, uint64_t fields, size_t *budget) {
 static void begin_document(struct deriver *v) {
   v->found = 0;
   v->in_arrays = 0;
-  v->is_finding = false;
+  v->search.document = (struct slice){0};
   v->is_testing = false;
   v->has_passed = v->derived->rest.filter == NULL;
   operand_values_clear(&v->operands);
@@ -176,6 +144,7 @@ static enum evaluation test_rest(struct deriver *v, struct slice document, size_
     json_finder_end(&v->evaluator.finder);
     evaluator_begin_with_fields(&v->evaluator, document);
     v->is_testing = true;
+    v->tested_n++;
   }
   return evaluator_step(&v->evaluator, budget);
 }
@@ -191,16 +160,56 @@ static enum evaluation evaluate(struct derivation *derivation, struct evaluator 
     v->row = NULL;
     v->id = e->finder.found[derivation->test.condition->path];
     v->found = d->of_root & (d->for_filter | d->for_result);
-    FOR_EACH_BIT (i, v->found) set_stored(v, i, cell_of(&e->finder, d->fields[i].scan_path), e->document);
+    FOR_EACH_BIT (i, v->found)
+      set_stored(v, i, cell_of_path(&e->finder, d->fields[i].scan_path), e->document);
   }
 
   const enum evaluation evaluation = v->has_passed ? EVALUATION_HOLDS : test_rest(v, e->document, budget);
   if (evaluation != EVALUATION_HOLDS) return evaluation;
+  if (!v->has_passed) v->passed_n++;
   v->has_passed = true;
   if (!find_fields(v, d->for_result, budget)) return EVALUATION_MORE;
   for (const struct query_key *key = e->query->keys; key < e->query->keys + e->query->keys_n; key++)
     if (key->derived.n > 0) e->finder.found[key->path] = v->values[d->field_of_path[key->path]];
   return EVALUATION_HOLDS;
+}
+
+/* Fetches the parents of one join, and then theirs. */
+static void fetch_ahead(struct deriver *v, uint64_t fields, size_t join, const struct slice values[],
+                        size_t n, size_t *budget) {
+  const struct derived *d = v->derived;
+  struct part *part = d->fields[join].part;
+  uint32_t added[COLUMN_ROWS_MAX];
+  n = cells_fetch_ahead(part, values, n, &v->search.finder, added, budget);
+  FOR_EACH_BIT (inner, n > 0 ? fields : 0) {
+    const struct derived_field *f = &d->fields[inner];
+    if (f->kind != DERIVED_JOINED || f->owner != join) continue;
+    struct slice ids[COLUMN_ROWS_MAX];
+    for (size_t i = 0; i < n; i++) ids[i] = part->run->cells.at[added[i] + 1 + d->fields[f->number].number];
+    fetch_ahead(v, fields, inner, ids, n, budget);
+  }
+}
+
+static void prepare(struct derivation *derivation, struct json_columns columns, uint64_t rows,
+                    size_t *budget) {
+  enum { AHEAD_UNITS = 32 * 1024 };
+  const struct derived *d = CONTAINER_OF(derivation, struct derived, derivation);
+  struct deriver *v = d->all->run->deriver;
+  if (d->all->run->judge != NULL || rows == 0) return;
+  /* Only a match needs the fields of the result. */
+  const uint64_t fields = d->for_filter | (2 * v->passed_n >= v->tested_n ? d->for_result : 0);
+  size_t units = AHEAD_UNITS;
+  FOR_EACH_BIT (join, fields) {
+    const struct derived_field *f = &d->fields[join];
+    if (f->kind != DERIVED_JOINED || f->owner != NO_FIELD || f->part->kind != PART_ONE || units == 0)
+      continue;
+    const struct json_column *by = columns.by_path[d->fields[f->number].scan_path];
+    struct slice ids[COLUMN_ROWS_MAX];
+    size_t n = 0;
+    FOR_EACH_BIT (row, rows & by->rows[ROWS_PRESENT]) ids[n++] = column_value(by, columns.bases, row);
+    fetch_ahead(v, fields, join, ids, n, &units);
+  }
+  budget_spend(budget, AHEAD_UNITS - units);
 }
 
 static bool is_temporary_key(const struct derived *d, const struct query_key *key) {
@@ -227,9 +236,12 @@ static void keep_values(struct derivation *derivation, struct place *place) {
 }
 
 void deriver_begin_grouping(struct deriver *v, struct groups *groups, const struct store_record *record) {
-  groups_begin_values(groups, store_record_id(record), v->origins);
-  for (size_t path = 0; path < groups->grouping->paths.n; path++)
-    give_value(v, v->derived->field_of_grouped[path], &groups->finder, path);
+  groups_begin_values(groups, store_record_id(record), v->origins, v->numbers);
+  for (size_t path = 0; path < groups->grouping->paths.n; path++) {
+    const size_t field = v->derived->field_of_grouped[path];
+    give_value(v, field, &groups->finder, path);
+    v->numbers[path] = (v->operands.parsed & bit_at(field)) != 0 ? &v->operands.numbers[field] : NULL;
+  }
 }
 
 /* ---- The computed fields of a row ---- */
@@ -241,12 +253,12 @@ bool deriver_compute_row(struct deriver *v, const struct store_record *record, s
     begin_document(v);
     v->row = record;
     if (stored != 0)
-      json_finder_begin(&v->finder, d->all->parts[0]->derived_paths, store_record_body(record));
+      json_finder_begin(&v->search.finder, d->all->parts[0]->derived_paths, store_record_body(record));
   }
   assert(v->row == record);
   if ((stored & ~v->found) != 0) {
-    if (!json_finder_step(&v->finder, budget)) return false;
-    FOR_EACH_BIT (i, stored) v->values[i] = v->finder.found[d->fields[i].number];
+    if (!json_finder_step(&v->search.finder, budget)) return false;
+    FOR_EACH_BIT (i, stored) v->values[i] = v->search.finder.found[d->fields[i].number];
     v->found = stored;
   }
   if (!find_fields(v, d->for_rows, budget)) return false;
@@ -271,6 +283,7 @@ struct deriver *deriver_new(struct derived *d) {
 
   const struct query *query = &d->all->parts[0]->selection->query;
   d->derivation.evaluate = evaluate;
+  d->derivation.prepare = prepare;
   for (size_t i = 0; i < query->keys_n; i++)
     if (is_temporary_key(d, &query->keys[i])) d->derivation.keep_values = keep_values;
   return v;

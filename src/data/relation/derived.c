@@ -278,6 +278,7 @@ static bool tests_for_null(const struct condition *c) {
 static void note_rest_path(struct derived *d, size_t path, size_t field) {
   d->rest_paths |= bit_at(path);
   d->field_of_path[path] = (uint8_t)field;
+  d->as_text |= bit_at(field);
   d->for_filter |= d->fields[field].needs;
 }
 
@@ -338,6 +339,7 @@ static bool read_keys(struct derived *d, struct query *query, uint64_t derived_p
     if (!follow_to_value(d, key->derived, 0, &t, fault)) return false;
     add_use(d, USE_KEY, &t);
     d->field_of_path[key->path] = (uint8_t)t.field;
+    d->as_text |= bit_at(t.field);
     d->for_result |= d->fields[t.field].needs;
   }
   return true;
@@ -366,6 +368,7 @@ static bool read_columns(struct derived *d, struct grouping *grouping, struct by
                     column_types[column->kind].name, column_types[column->kind].name);
     add_use(d, USE_COLUMN, &t)->column = i;
     column->is_temporary = derived_field_is_number(&d->fields[t.field]);
+    if (!group_column_is_number(column)) d->as_text |= bit_at(t.field);
     d->field_of_grouped[column->field.path] = (uint8_t)t.field;
     d->for_result |= d->fields[t.field].needs;
   }

@@ -49,6 +49,7 @@ struct derived {
   struct expressions *expressions; /* owned; NULL without computed fields */
 
   /* Sets of fields. The last three have all that their fields need. */
+  uint64_t as_text;    /* compared, sorted or grouped, and not only summed */
   uint64_t of_root;    /* stored in the root's documents */
   uint64_t for_filter; /* those of `rest` */
   uint64_t for_result; /* those of the sort keys or the groups */

@@ -40,29 +40,84 @@ static struct document_span *find(const struct id_map *map, struct slice id, uin
   return NULL;
 }
 
-struct document_span *id_map_find(const struct id_map *map, struct slice id) {
-  return map->ids.n > 0 ? find(map, id, hash_of(map, id)) : NULL;
+/* Returns the value of an id that is the one spelling of a small integer, or else UINT32_MAX. */
+static inline uint32_t integer_of(struct slice id) {
+  enum { DIGITS_MAX = 9 };
+  uint32_t integer = 0;
+  if (id.n > DIGITS_MAX || (id.n != 1 && (id.n == 0 || id.at[0] == '0'))) return UINT32_MAX;
+  for (size_t i = 0; i < id.n; i++) {
+    const uint32_t digit = (uint32_t)(uint8_t)id.at[i] - '0';
+    if (digit > 9) return UINT32_MAX;
+    integer = 10 * integer + digit;
+  }
+  return integer;
 }
 
-struct document_span *id_map_add(struct id_map *map, struct slice id) {
-  const uint64_t hash = hash_of(map, id);
-  struct document_span *found = find(map, id, hash);
-  if (found != NULL) return found;
-  struct id_slot *slot = hash_table_add(&map->table, hash, HASH_LAYOUT(struct id_slot));
-  slot->position = map->ids.n;
-  slot->id_bytes = (uint32_t)id.n;
+struct document_span *id_map_find(const struct id_map *map, struct slice id) {
+  const uint32_t integer = map->by_integer.n > 0 ? integer_of(id) : UINT32_MAX;
+  if (integer < map->by_integer.n)
+    return map->by_integer.at[integer] > 0 ? &map->ids.at[map->by_integer.at[integer] - 1].value : NULL;
+  return map->table.n > 0 ? find(map, id, hash_of(map, id)) : NULL;
+}
+
+void id_map_prefetch(const struct id_map *map, struct slice id) {
+  /* Hashing a long id twice would take longer than waiting for its slot. */
+  if (is_short(id) && map->table.n > 0)
+    hash_table_prefetch(&map->table, hash_of_short(map, id), HASH_LAYOUT(struct id_slot));
+}
+
+/* Moves all ids into the array if that is not much larger than their table would be. */
+static void try_array(struct id_map *map) {
+  enum { IDS_MIN = 96, SLOTS_PER_ID = 16 };
+  const uint32_t integer_max = map->integer_max;
+  if (map->ids.n < IDS_MIN || integer_max == UINT32_MAX || integer_max / SLOTS_PER_ID > map->ids.n) return;
+  const size_t old_n = map->by_integer.n, n = (size_t)integer_max + integer_max / 2 + 1;
+  ARRAY_RESERVE(map->by_integer, n);
+  memset(map->by_integer.at + old_n, 0, (n - old_n) * sizeof *map->by_integer.at);
+  map->by_integer.n = (uint32_t)n;
+  for (size_t i = 0; i < map->table.capacity; i++) {
+    const struct id_slot *slot = hash_table_at(&map->table, i, HASH_LAYOUT(struct id_slot));
+    if (slot != NULL) map->by_integer.at[integer_of(id_map_id_at(map, slot->position))] = slot->position + 1;
+  }
+  hash_table_close(&map->table);
+}
+
+static struct document_span *append(struct id_map *map, struct slice id) {
   bytes_append_slice(&map->texts, id);
   struct mapped_id *added = ARRAY_PUSH(map->ids);
   *added = (struct mapped_id){.text_end = map->texts.n};
   return &added->value;
 }
 
+struct document_span *id_map_add(struct id_map *map, struct slice id) {
+  const uint32_t integer = integer_of(id);
+  if (integer > map->integer_max) map->integer_max = integer;
+  if (integer >= map->by_integer.n && hash_table_is_full(&map->table)) try_array(map);
+  if (integer < map->by_integer.n) {
+    uint32_t *position = &map->by_integer.at[integer];
+    if (*position > 0) return &map->ids.at[*position - 1].value;
+    *position = map->ids.n + 1;
+    return append(map, id);
+  }
+
+  const uint64_t hash = hash_of(map, id);
+  struct document_span *found = find(map, id, hash);
+  if (found != NULL) return found;
+  struct id_slot *slot = hash_table_add(&map->table, hash, HASH_LAYOUT(struct id_slot));
+  slot->position = map->ids.n;
+  slot->id_bytes = (uint32_t)id.n;
+  return append(map, id);
+}
+
 size_t id_map_bytes(const struct id_map *map) {
-  return map->table.capacity * sizeof(struct id_slot) + ARRAY_BYTES(map->ids) + map->texts.capacity;
+  return map->table.capacity * sizeof(struct id_slot) + ARRAY_BYTES(map->ids) + map->texts.capacity +
+         ARRAY_BYTES(map->by_integer);
 }
 
 void id_map_clear(struct id_map *map) {
   hash_table_close(&map->table);
   ARRAY_CLOSE(map->ids);
+  ARRAY_CLOSE(map->by_integer);
   bytes_close(&map->texts);
+  map->integer_max = 0;
 }

@@ -1,4 +1,7 @@
-/* A hash table from ids to two numbers. It copies the ids, and keeps them in the order of their arrival. */
+/* A hash table from ids to two numbers. It copies the ids, and keeps them in the order of their arrival.
+ *
+ * Serial ids lie close together. Once a map has enough of them, it finds them in an array, which is much
+ * smaller than the table, and keeps neighbours in one line of the cache. */
 #ifndef CORACLE_RELATION_ID_MAP_H
 #define CORACLE_RELATION_ID_MAP_H
 
@@ -22,11 +25,14 @@ struct id_map {
   struct hash_table table;
   ARRAY_OF(struct mapped_id) ids;
   struct bytes texts;
+  ARRAY_OF(uint32_t) by_integer; /* the position of each such id plus 1, or 0; `table` has none below its n */
+  uint32_t integer_max;          /* of all ids, or UINT32_MAX if one is no such integer */
 };
 
 /* These results are valid until the next id is added. A missing id gives NULL, or is added with zeros. */
 struct document_span *id_map_find(const struct id_map *, struct slice id);
 struct document_span *id_map_add(struct id_map *, struct slice id);
+void id_map_prefetch(const struct id_map *, struct slice id);
 struct slice id_map_id_at(const struct id_map *, size_t position);
 /* Takes a result of id_map_find() or id_map_add(). */
 static inline size_t id_map_position(const struct id_map *map, const struct document_span *value) {

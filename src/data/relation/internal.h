@@ -164,7 +164,15 @@ static inline enum evaluation evaluation_from(bool holds) {
 
 /* ---- run.c ---- */
 
-/* Returns the id that a JSON value names, or an empty text. It may be in `scratch`. */
+/* Returns the id of a JSON value that has the id's own text, as most do, or else an empty text. An invalid id
+ * does no harm, since no document has it. */
+static inline struct slice id_spelled_by(struct slice value) {
+  if (value.at == NULL || value.n > DOCUMENT_ID_BYTES_MAX) return (struct slice){0};
+  if (document_id_spells_integer(value)) return value;
+  const bool is_plain = value.at[0] == '"' && memchr(value.at, '\\', value.n) == NULL;
+  return is_plain ? (struct slice){value.at + 1, value.n - 2} : (struct slice){0};
+}
+/* Returns the id that any JSON value names, or an empty text. It may be in `scratch`. */
 struct slice id_named_by(struct slice value, struct bytes *scratch);
 /* Returns an operand that equals all values which name the id. It points to the id. */
 struct operand operand_for_id(struct slice id);
@@ -225,6 +233,25 @@ void total_close(const struct part *, union total *);
 /* Returns the JSON of the total that the latest probe has found. A number lasts until the next probe. */
 struct slice part_total_text(struct part *, struct document_span result, size_t *budget);
 void part_close_totals(const struct part *, union total *, size_t n);
+
+/* ---- cells.c ---- */
+
+/* A cell is a value. It has no text but a length if its path has met an array; see struct json_finder. */
+static inline struct slice cell_of_path(const struct json_finder *finder, size_t path) {
+  return (finder->in_arrays & bit_at(path)) != 0 ? (struct slice){NULL, 1} : finder->found[path];
+}
+
+struct cell_search {
+  struct slice document; /* that the finder is working on; the caller clears it before a new search */
+  struct json_finder finder;
+};
+/* Finds the cells of a join's document for an id. The result has their position in run->cells, and n is 0 if
+ * there is no document. */
+bool cells_find(struct part *, struct slice id, struct cell_search *, struct document_span *, size_t *budget);
+/* Fetches those parents that the values of `by` name, and that are easy to get. Returns the number of new
+ * ones, and puts the positions of their cells into `added`. */
+size_t cells_fetch_ahead(struct part *, const struct slice values[], size_t n, struct json_finder *,
+                         uint32_t added[], size_t *budget);
 
 /* ---- derive.c ---- */
 

@@ -4,12 +4,8 @@
 /* ---- Ids ---- */
 
 struct slice id_named_by(struct slice value, struct bytes *scratch) {
-  /* Most values have the id's own text. An invalid id does no harm, since no document has it. */
-  if (value.at != NULL && value.n <= DOCUMENT_ID_BYTES_MAX) {
-    if (document_id_spells_integer(value)) return value;
-    if (value.at[0] == '"' && memchr(value.at, '\\', value.n) == NULL)
-      return (struct slice){value.at + 1, value.n - 2};
-  }
+  const struct slice id = id_spelled_by(value);
+  if (id.at != NULL) return id;
   return reference_id_of_value(value, scratch) == REFERENCE_ID ? slice_of_bytes(scratch) : (struct slice){0};
 }
 
