@@ -183,6 +183,17 @@ static uint64_t sift_copies(const struct json_column *column, uint64_t rows, str
   return rows;
 }
 
+static struct filtered_rows test_ids(struct id_test *test, const struct json_column *column,
+                                     const void *bases, uint64_t rows, size_t *budget) {
+  struct filtered_rows result = {0};
+  FOR_EACH_BIT (i, rows) {
+    const enum evaluation evaluation = test->evaluate(test, column_value(column, bases, i), budget);
+    result.matches |= (uint64_t)(evaluation == EVALUATION_HOLDS) << i;
+    result.failures |= (uint64_t)(evaluation == EVALUATION_FAILS) << i;
+  }
+  return result;
+}
+
 /* Tests the positive form of a condition on one field. */
 static struct filtered_rows test_field(struct evaluator *e, const struct condition *c,
                                        struct json_columns columns, uint64_t rows, size_t *budget) {
@@ -195,7 +206,10 @@ static struct filtered_rows test_field(struct evaluator *e, const struct conditi
   if (c->op == OPERATOR_ID_TEST && !c->test->is_quick) return result;
   budget_spend(budget, ROW_UNITS);
   if (c->op != OPERATOR_EXISTS) column_prefetch(column, columns.bases, present, budget);
-  if (c->rest.n == 0) result = test_whole_column(c, column, columns.bases, present, budget);
+  if (c->rest.n == 0 && c->op == OPERATOR_ID_TEST)
+    result = test_ids(c->test, column, columns.bases, present & column->rows[ROWS_COPIED], budget);
+  else if (c->rest.n == 0)
+    result = test_whole_column(c, column, columns.bases, present, budget);
   result.failures |= rows & ~present;
   if (needs_text(c))
     result.failures |= sift_copies(column, rows & ~(result.matches | result.failures),

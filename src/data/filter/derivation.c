@@ -17,7 +17,7 @@ static void append_condition(struct filter *filter, struct condition *c) {
 void query_set_derivation(struct query *q, struct derivation *derivation, size_t id_path) {
   /* No client can name this operator. */
   static const struct operator_row row = {.name = "derived", .op = OPERATOR_ID_TEST, .flags = OP_PAUSES};
-  filter_add_id_test(q, query_filter(q), (struct query_field){.path = id_path}, &derivation->test);
+  query_add_id_test_at(q, (struct query_field){.path = id_path}, &derivation->test);
   condition_set_operator(derivation->test.condition, &row);
   q->derivation = derivation;
 }

@@ -20,9 +20,12 @@ void filter_add_id_test(struct query *q, struct filter *into, struct query_field
 bool query_add_id_test(struct query *q, struct slice field, struct id_test *test, struct bytes *fault) {
   if (!query_add_path(&q->paths, "by", field, fault)) return false;
   const size_t path = q->paths.n - 1;
-  filter_add_id_test(q, query_filter(q), (struct query_field){path, json_path_split(&q->paths.paths[path])},
-                     test);
+  query_add_id_test_at(q, (struct query_field){path, json_path_split(&q->paths.paths[path])}, test);
   return true;
+}
+
+void query_add_id_test_at(struct query *q, struct query_field field, struct id_test *test) {
+  filter_add_id_test(q, query_filter(q), field, test);
 }
 
 void id_test_insert(struct id_test *test, struct condition *c, struct query *q, size_t path) {

@@ -26,6 +26,8 @@ struct has_reader {
 bool query_add_json_with_has(struct query *, struct slice filter, struct has_reader *, struct bytes *fault);
 /* Adds a test that every match must pass. It must outlive the query's evaluators. */
 bool query_add_id_test(struct query *, struct slice field, struct id_test *, struct bytes *fault);
+/* Likewise for a field among the query's paths. */
+void query_add_id_test_at(struct query *, struct query_field, struct id_test *);
 
 /* Puts a test before all conditions of a finished query, until id_test_withdraw(). The query must have a
  * filter. The caller owns the memory of the condition. No plan or evaluation may continue across these calls.

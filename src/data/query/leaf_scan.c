@@ -353,6 +353,7 @@ static void decide_rows(struct leaf_scan *l, struct json_column *const all[], bo
   budget_spend(budget, BATCH_UNITS - units);
   if (query->derivation != NULL)
     query->derivation->prepare(query->derivation, columns, l->matches & ~l->decided, budget);
+  if (goal->taker != NULL) l->decided |= goal->taker->take(goal->taker, columns, l->matches & rows, budget);
   if (l->groups == NULL) return;
   for (size_t i = 0; i < l->groups->grouping->paths.n; i++) by_path[i] = all[l->of_groups[i]];
   l->decided |= groups_add_rows(l->groups, columns, l->matches & rows, budget);

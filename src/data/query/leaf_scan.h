@@ -21,11 +21,20 @@
 
 struct leaf_scan;
 
+struct row_taker;
+
 /* Says what the scan does with the matches of a batch. */
 struct batch_goal {
   bool counts, only_counts;
+  struct row_taker *taker; /* usually NULL */
   const struct place *after,
       *last; /* it ignores matches up to the first, and after the second; may be NULL */
+};
+
+/* Takes matches straight from the columns of the query's paths, so that their documents are not touched. */
+struct row_taker {
+  /* Returns the rows that it has taken. It does not pause. */
+  uint64_t (*take)(struct row_taker *, struct json_columns, uint64_t rows, size_t *budget);
 };
 
 /* Returns true if columns can serve the query. `groups` is NULL, or takes all its matches. */

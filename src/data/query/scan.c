@@ -568,6 +568,7 @@ static void list_batch(struct scan *scan, const struct batch_goal *goal, size_t 
 static void take_batch(struct scan *scan, size_t *budget) {
   const struct scan_report *report = &scan->report;
   struct batch_goal goal = {.counts = scan->is_counting,
+                            .taker = scan->taker,
                             .only_counts =
                                 scan->stage == SCAN_COUNTING || report->given == report->goal.first};
   if (scan->leaves == NULL) scan->leaves = leaf_scan_new(&scan->evaluator, scan->groups);
@@ -592,7 +593,7 @@ static enum scan_result examine_batch(struct scan *scan, size_t *budget) {
   scan->report.examined += step.skipped;
   if (scan->has_batch) scan->report.examined++;
   if (scan->is_counting) scan->report.total += step.skipped_matches;
-  if (scan->groups != NULL) scan->report.given += step.skipped_matches;
+  if (scan->groups != NULL || scan->taker != NULL) scan->report.given += step.skipped_matches;
   if (step.record == NULL) return SCAN_MORE;
   budget_spend(budget, WALK_UNITS);
   scan->report.record = step.record;
@@ -747,6 +748,13 @@ enum scan_result scan_next_for_groups(struct scan *scan, struct groups *groups, 
   groups_begin_document(groups, store_record_id(scan->report.record), store_record_body(scan->report.record));
   if (scan->has_batch) leaf_scan_give_fields(scan->leaves);
   return result;
+}
+
+enum scan_result scan_next_untaken(struct scan *scan, struct row_taker *taker, size_t *budget) {
+  assert(scan->report.goal.is_unordered && scan->report.goal.first == UINT64_MAX &&
+         !scan->report.goal.counts);
+  scan->taker = taker;
+  return scan_next(scan, budget);
 }
 
 void scan_want_more(struct scan *scan, uint64_t n) {

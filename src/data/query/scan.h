@@ -88,6 +88,7 @@ struct scan {
   bool lists_batches;       /* this pass gives `leaves` the documents that an index finds */
   bool has_batch;           /* its documents come before those of `reader` */
   struct groups *groups;    /* see scan_next_for_groups(); NULL for a list */
+  struct row_taker *taker;  /* see scan_next_untaken(), or NULL */
   struct word_reader words;
   /* The next candidates of `words`, whose documents are being prefetched. */
   const struct store_record *ahead[SCAN_AHEAD_MAX];
@@ -149,6 +150,8 @@ static inline struct slice scan_match_value(const struct scan *scan, size_t path
 /* Replaces scan_next() for a scan whose matches all go into these groups. It adds many matches itself. For
  * each of the others, it calls groups_begin_document() and returns SCAN_MATCH. */
 enum scan_result scan_next_for_groups(struct scan *, struct groups *, size_t *budget);
+/* Replaces scan_next() for an unordered scan of all matches. It returns only those that the taker leaves. */
+enum scan_result scan_next_untaken(struct scan *, struct row_taker *, size_t *budget);
 /* Continues a scan that has ended after goal->first matches, with up to `n` more from the same view. */
 void scan_want_more(struct scan *, uint64_t n);
 /* Returns about how many documents could have been read with the scan's work on documents and keys. */

@@ -50,9 +50,10 @@ static size_t keep_unknown_ids(const struct part *join, struct slice ids[], size
   const struct part_run *run = join->run;
   const struct slice *known[COLUMN_ROWS_MAX];
   size_t unknown_n = 0, known_n = 0;
-  for (size_t i = 0; i < n; i++) id_map_prefetch(&run->documents, ids[i]);
+  const struct document_span *found[COLUMN_ROWS_MAX];
+  id_map_find_several(&run->documents, ids, n, found);
   for (size_t i = 0; i < n; i++) {
-    const struct document_span *cells = id_map_find(&run->documents, ids[i]);
+    const struct document_span *cells = found[i];
     if (cells == NULL) ids[unknown_n++] = ids[i];
     if (cells != NULL && cells->n > 0)
       __builtin_prefetch(known[known_n++] = run->cells.at + cells->first + 1);
@@ -90,6 +91,7 @@ size_t cells_fetch_ahead(struct part *join, const struct slice values[], size_t 
     if (ids[ids_n].n > 0 && (ids_n == 0 || !slice_equal(ids[ids_n], ids[ids_n - 1]))) ids_n++;
   }
   budget_spend(budget, n * ID_UNITS);
+  if (ids_n == 0) return 0;
   ids_n = keep_unknown_ids(join, ids, ids_n);
 
   const struct store_record *found[COLUMN_ROWS_MAX];

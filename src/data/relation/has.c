@@ -87,10 +87,15 @@ static bool collect_if_due(struct part *part, size_t *budget) {
   return sweep_step(part, budget);
 }
 
+static bool is_spared(const struct part *part, struct slice id) {
+  return part->spares_times && id.n > 0 && iso_time_read(id, false).kind == ISO_ZONED;
+}
+
 enum evaluation has_evaluate(struct id_test *test, struct slice value, size_t *budget) {
   enum { STRETCH_UNITS = 4096 }; /* one probe among thousands of children may cost more than collecting */
   struct part *part = CONTAINER_OF(test, struct part, has);
   const struct slice id = id_named_by(value, &part->run->asked_id);
+  if (is_spared(part, id)) return EVALUATION_HOLDS;
   if (id.n == 0) return EVALUATION_FAILS;
   while (collect_if_due(part, budget)) {
     if (part->run->sweep_stage == SWEEP_DONE) {
@@ -117,6 +122,16 @@ static double cost_of_next_phase(const struct part *part) {
   const bool can_list = run->sweep_stage == SWEEP_DONE && run->can_narrow && run->listed == NULL &&
                         run->related.ids.n <= FILTER_LIST_VALUES_MAX;
   return can_list ? (double)run->related.ids.n * COST_LISTED : (double)INFINITY;
+}
+
+/* A list would lose the other spellings of a time. */
+static bool has_spared_id(const struct part *part, size_t *budget) {
+  const struct id_map *related = &part->run->related;
+  for (size_t i = 0; part->spares_times && i < related->ids.n; i++) {
+    budget_spend(budget, ID_UNITS);
+    if (is_spared(part, id_map_id_at(related, i))) return true;
+  }
+  return false;
 }
 
 static void list_ids(struct part *part, size_t *budget) {
@@ -152,6 +167,10 @@ enum narrowing part_narrow(struct part *outer, struct scan *scan, double spent, 
     }
     if (cheapest == NULL || cost_of_next_phase(cheapest) >= cost) return NARROWING_NONE;
     if (*budget == 0) return NARROWING_MORE;
+    if (cheapest->run->sweep_stage == SWEEP_DONE && has_spared_id(cheapest, budget)) {
+      cheapest->run->can_narrow = false;
+      continue;
+    }
     if (cheapest->run->sweep_stage == SWEEP_DONE) {
       list_ids(cheapest, budget);
       scan_restart(scan, all->run->store);

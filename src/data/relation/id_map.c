@@ -60,10 +60,29 @@ struct document_span *id_map_find(const struct id_map *map, struct slice id) {
   return map->table.n > 0 ? find(map, id, hash_of(map, id)) : NULL;
 }
 
-void id_map_prefetch(const struct id_map *map, struct slice id) {
-  /* Hashing a long id twice would take longer than waiting for its slot. */
-  if (is_short(id) && map->table.n > 0)
-    hash_table_prefetch(&map->table, hash_of_short(map, id), HASH_LAYOUT(struct id_slot));
+void id_map_find_several(const struct id_map *map, const struct slice ids[], size_t n,
+                         const struct document_span *found[]) {
+  enum { IDS_MAX = 64, CACHED_IDS_MAX = 1024 }; /* a small table is in the cache anyway */
+  assert(n <= IDS_MAX);
+  if (map->by_integer.n > 0 || map->table.n <= CACHED_IDS_MAX) {
+    for (size_t i = 0; i < n; i++) found[i] = id_map_find(map, ids[i]);
+    return;
+  }
+
+  /* A search reads a slot, then its entry, and then that entry's text. */
+  uint64_t hashes[IDS_MAX];
+  const struct id_slot *slots[IDS_MAX];
+  for (size_t i = 0; i < n; i++) {
+    hashes[i] = hash_of(map, ids[i]);
+    hash_table_prefetch(&map->table, hashes[i], HASH_LAYOUT(struct id_slot));
+  }
+  for (size_t i = 0; i < n; i++) {
+    slots[i] = hash_table_find(&map->table, hashes[i], HASH_LAYOUT(struct id_slot));
+    if (slots[i] != NULL) __builtin_prefetch(&map->ids.at[slots[i]->position]);
+  }
+  for (size_t i = 0; i < n; i++)
+    if (slots[i] != NULL && !is_short(ids[i])) __builtin_prefetch(id_map_id_at(map, slots[i]->position).at);
+  for (size_t i = 0; i < n; i++) found[i] = slots[i] != NULL ? find(map, ids[i], hashes[i]) : NULL;
 }
 
 /* Moves all ids into the array if that is not much larger than their table would be. */

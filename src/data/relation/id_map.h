@@ -32,7 +32,9 @@ struct id_map {
 /* These results are valid until the next id is added. A missing id gives NULL, or is added with zeros. */
 struct document_span *id_map_find(const struct id_map *, struct slice id);
 struct document_span *id_map_add(struct id_map *, struct slice id);
-void id_map_prefetch(const struct id_map *, struct slice id);
+/* Finds up to 64 ids, whose waits for memory then overlap. */
+void id_map_find_several(const struct id_map *, const struct slice ids[], size_t n,
+                         const struct document_span *found[]);
 struct slice id_map_id_at(const struct id_map *, size_t position);
 /* Takes a result of id_map_find() or id_map_add(). */
 static inline size_t id_map_position(const struct id_map *map, const struct document_span *value) {

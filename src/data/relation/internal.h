@@ -68,6 +68,8 @@ struct child_link {
 struct sweep {
   struct selection selection; /* the part's, without its order; it owns nothing */
   struct scan scan;
+  struct row_taker taker;
+  struct part *part;
   bool is_narrowed;  /* the plan is final */
   bool is_totalling; /* `total` lacks values of the latest match */
   union total total; /* of the latest match alone */
@@ -228,6 +230,8 @@ bool join_fetch_by_id(struct part *, struct slice id, struct document_span *, si
 
 /* Adds the values of the match that the evaluator holds. */
 bool total_add_match(struct part *, union total *, const struct evaluator *, size_t *budget);
+/* Adds one value that is no array. A min or max keeps pointing to it. */
+void total_add_value(struct part *, union total *, struct slice value, size_t *budget);
 void total_add(struct part *, union total *, const union total *other, size_t *budget);
 void total_close(const struct part *, union total *);
 /* Returns the JSON of the total that the latest probe has found. A number lasts until the next probe. */

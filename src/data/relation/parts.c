@@ -292,24 +292,22 @@ static bool add_joins(struct part *outer, struct slice joins, struct bytes *faul
   return true;
 }
 
-struct part *relations_add_implied(struct part *outer, const struct part *join) {
+struct part *relations_add_implied(struct part *outer, const struct part *join, struct json_path by) {
   struct query *query = &outer->selection->query;
-  if (outer->all->n > RELATION_PARTS_MAX || query->paths.n == JSON_PATHS_MAX) return NULL;
-  assert(join->kind == PART_ONE && outer->level + 1 == join->level);
+  const bool has_room = outer->level < RELATION_LEVELS_MAX && outer->all->n <= RELATION_PARTS_MAX;
+  const size_t path = has_room ? json_paths_include(&query->paths, by) : JSON_PATHS_MAX;
+  if (path == JSON_PATHS_MAX) return NULL;
 
-  /* None of these steps can fail, since the join has passed them. */
-  struct bytes no_fault = {0};
-  struct part *part = add_part(outer, &no_fault);
-  struct json_paths by = {.n = 0};
-  json_paths_include(&by, join->by_path);
-  part->by_path = by.paths[0];
-  bytes_append_slice(&part->by, slice_of_bytes(&join->by));
+  struct part *part = add_part(outer, NULL);
+  struct json_paths copy = {.n = 0};
+  json_paths_include(&copy, by);
+  part->by_path = copy.paths[0];
+  json_path_append(&by, 0, &part->by);
   bytes_append_slice(&part->collection, part_collection(join));
   part->is_has = true;
   part->implied_by = join;
   part->limit = 1;
-  query_add_id_test(query, slice_of_bytes(&part->by), &part->has, &no_fault);
-  assert(no_fault.n == 0);
+  query_add_id_test_at(query, (struct query_field){.path = path}, &part->has);
   return part;
 }
 

@@ -40,7 +40,8 @@ struct part {
   size_t level;       /* 0 for the root */
   enum part_kind kind;
   bool is_has;
-  const struct part *implied_by;  /* for a $has that no client has written: the join that it narrows */
+  const struct part *implied_by; /* for a $has that no client has written: the join that it narrows */
+  bool spares_times; /* such a $has holds for any time with a zone, which eqField equates with other ids */
   struct bytes name, quoted_name; /* of a join, and the same as a JSON string; owned */
   struct bytes collection, by;    /* owned */
   struct json_path by_path;       /* all steps of `by`; owned */
@@ -105,8 +106,9 @@ bool relations_add_joins(struct relations *, struct slice joins, struct bytes *f
 /* Call this once the root's query and grouping are complete. `compute` may be missing. With
  * `names_columns`, the root's fields may lead into joins, as the columns of CSV do. */
 bool relations_finish(struct relations *, struct slice compute, bool names_columns, struct bytes *fault);
-/* Gives the outer part a $has on the parents of a join. Returns NULL if the read has no room for it. */
-struct part *relations_add_implied(struct part *outer, const struct part *join);
+/* Gives the outer part a $has on the collection of a join, by a path without *. Returns NULL if the read has
+ * no room for it. */
+struct part *relations_add_implied(struct part *outer, const struct part *join, struct json_path by);
 
 /* Returns the part's join whose name begins the path, or NULL. The part may be NULL. */
 struct part *part_find_join(const struct part *, const struct json_path *);

@@ -2,6 +2,8 @@
  * to. */
 #include "relation/internal.h"
 
+static uint64_t take_rows(struct row_taker *, struct json_columns, uint64_t rows, size_t *budget);
+
 const struct plan *sweep_prepare(struct part *part, size_t *budget) {
   enum { OPENING_UNITS = 1024 };
   const struct relation_run *all = part->all->run;
@@ -12,6 +14,8 @@ const struct plan *sweep_prepare(struct part *part, size_t *budget) {
     s = part->run->sweep = memory_alloc(sizeof *s);
     s->selection = *part->selection;
     s->selection.query.keys_n = 0;
+    s->taker.take = take_rows;
+    s->part = part;
     s->is_narrowed = false;
     s->has_match = false;
     s->is_totalling = false;
@@ -40,13 +44,42 @@ static union total *swept_total_of(struct part_run *run, const struct document_s
   return &run->swept_totals.at[position];
 }
 
+static struct document_span *find_chain(struct part_run *run, struct slice id) {
+  return run->is_restricted ? id_map_find(&run->related, id) : id_map_add(&run->related, id);
+}
+
+/* A $has, a count or a sum needs no document of a child with one plain id, and at most one plain number. */
+static uint64_t take_rows(struct row_taker *taker, struct json_columns columns, uint64_t rows,
+                          size_t *budget) {
+  struct part *part = CONTAINER_OF(taker, struct sweep, taker)->part;
+  const struct condition *c = part->refers.condition;
+  if (c == NULL || c->rest.n > 0 || !(part->is_has || part_gives_number(part))) return 0;
+  const struct json_column *by = columns.by_path[c->path];
+  const struct json_column *of = part_is_total(part) ? columns.by_path[part->of.path] : NULL;
+  if (of != NULL && part->of.rest.n > 0) return 0;
+  if (of != NULL) rows &= column_numbers(of) | of->rows[ROWS_WORDS];
+
+  uint64_t taken = 0;
+  FOR_EACH_BIT (i, rows & by->rows[ROWS_COPIED]) {
+    const struct slice id = id_spelled_by(column_value(by, columns.bases, i));
+    if (id.n == 0) continue;
+    taken |= bit_at(i);
+    budget_spend(budget, ID_UNITS + id.n);
+    struct document_span *chain = find_chain(part->run, id);
+    if (chain == NULL || part->is_has) continue;
+    chain->n++;
+    if (of != NULL)
+      total_add_value(part, swept_total_of(part->run, chain), column_value(of, columns.bases, i), budget);
+  }
+  return taken;
+}
+
 static void add_related_id(struct part *part, struct slice id, size_t *budget) {
   struct part_run *run = part->run;
   const struct scan_report *scan = &run->sweep->scan.report;
   budget_spend(budget, ID_UNITS + id.n);
   if (id.n == 0) return;
-  struct document_span *chain =
-      run->is_restricted ? id_map_find(&run->related, id) : id_map_add(&run->related, id);
+  struct document_span *chain = find_chain(run, id);
   if (chain == NULL || part->is_has) return;
   /* An array may have an id twice. A count or a total needs no chain, and so notes the number of its latest
    * match. */
@@ -131,7 +164,8 @@ bool sweep_step(struct part *part, size_t *budget) {
       s->has_match = next != JSON_VALUES_END;
       continue;
     }
-    const enum scan_result result = s->is_totalling ? SCAN_MATCH : scan_next(&s->scan, budget);
+    const enum scan_result result =
+        s->is_totalling ? SCAN_MATCH : scan_next_untaken(&s->scan, &s->taker, budget);
     if (result == SCAN_MATCH) begin_match(part, budget);
     if (result != SCAN_END) continue;
     finish(part);

@@ -39,7 +39,7 @@ static void keep_extreme(const struct part *part, union total *total, struct sli
   if (difference < 0 || (difference == 0 && slice_compare(value, total->extreme) < 0)) total->extreme = value;
 }
 
-static void add_value(struct part *part, union total *total, struct slice value, size_t *budget) {
+void total_add_value(struct part *part, union total *total, struct slice value, size_t *budget) {
   const enum json_type type = json_type(value);
   if (!part_gives_number(part)) {
     if (type == JSON_NUMBER || type == JSON_STRING) keep_extreme(part, total, value, budget);
@@ -61,7 +61,7 @@ bool total_add_match(struct part *part, union total *total, const struct evaluat
     const bool is_in_array = (e->finder.in_arrays & bit_at(part->of.path)) != 0;
     if (value.at == NULL && !is_in_array) return true;
     if (!is_in_array && part->of.rest.n == 0 && value.at[0] != '[') {
-      add_value(part, total, value, budget);
+      total_add_value(part, total, value, budget);
       return true;
     }
     json_values_begin_found(&run->of_values, &e->finder, &part->selection->query.paths, part->of.path,
@@ -70,7 +70,7 @@ bool total_add_match(struct part *part, union total *total, const struct evaluat
 
   enum json_values_result next;
   while ((next = json_values_next(&run->of_values, budget)) == JSON_VALUES_NEXT)
-    add_value(part, total, run->of_values.value, budget);
+    total_add_value(part, total, run->of_values.value, budget);
   run->has_of_values = next == JSON_VALUES_MORE;
   return !run->has_of_values;
 }
