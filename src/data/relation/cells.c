@@ -19,12 +19,13 @@ static struct document_span remember(struct part *join, struct slice id, struct 
 
 bool cells_find(struct part *join, struct slice id, struct cell_search *search, struct document_span *cells,
                 size_t *budget) {
-  budget_spend(budget, ID_UNITS + id.n);
+  /* The map is charged at the end. Otherwise a small budget would never reach an unfinished step. */
   if (search->document.at == NULL) {
     const struct document_span *known = id_map_find(&join->run->documents, id);
     struct document_span found;
     if (known != NULL) {
       *cells = *known;
+      budget_spend(budget, ID_UNITS + id.n);
       return true;
     }
     if (!join_fetch_by_id(join, id, &found, budget)) return false;
@@ -37,6 +38,7 @@ bool cells_find(struct part *join, struct slice id, struct cell_search *search, 
     return false;
   *cells = remember(join, id, search->document, &search->finder);
   search->document = (struct slice){0};
+  budget_spend(budget, ID_UNITS + id.n);
   return true;
 }
 
