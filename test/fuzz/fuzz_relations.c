@@ -1,5 +1,5 @@
-/* Reads with joins and $has, made of the input and sometimes damaged. Each gets 200 or 400, and has the same
- * result in slices of any size, and after indexes are declared. */
+/* Reads with joins, $has and computed fields, made of the input and sometimes damaged. Each gets 200 or 400,
+ * and has the same result in slices of any size, and after indexes are declared. */
 #include "fuzz_request.h"
 
 enum { DOCUMENTS = 90, DEPTH_MAX = 3 }; /* so many documents make a $has collect and list its ids */
@@ -15,8 +15,9 @@ static void write_link(struct fuzz_input *in, const char *kind, unsigned depth, 
 }
 
 static void write_filter(struct fuzz_input *in, unsigned depth, struct bytes *out) {
-  static const char *const plain[] = {"{'n':1}",        "{'n':{'lt':3}}", "{'id':{'in':[1,5]}}",
-                                      "{'r':{'ne':2}}", "{'$has':1}",     "{'l.*':3}"};
+  static const char *const plain[] = {
+      "{'n':1}",   "{'n':{'lt':3}}", "{'id':{'in':[1,5]}}", "{'r':{'ne':2}}",       "{'$has':1}",
+      "{'l.*':3}", "{'j':null}",     "{'j.n':2}",           "{'j.j.l.r':{'lt':9}}", "{'k':{'gtField':'x'}}"};
   const unsigned choice = depth < DEPTH_MAX ? fuzz_byte(in) % 8U : 0;
   if (choice < 2) {
     append_json(out, CHOOSE(in, plain));
@@ -38,7 +39,9 @@ static void write_filter(struct fuzz_input *in, unsigned depth, struct bytes *ou
 }
 
 static void write_joins(struct fuzz_input *in, unsigned depth, struct bytes *out) {
-  static const char *const kinds[] = {"count", "one", "first", "many"};
+  static const char *const kinds[] = {"count", "one", "first", "many"}, *const totals[] = {"sum", "avg",
+                                                                                           "min", "max"};
+  static const char *const totalled[] = {",'of':'n'", ",'of':'l'", ",'of':'l.r'", ",'of':'/l/*'"};
   static const char *const options[] = {"", ",'fields':['id','j']", ",'sort':'-n'",
                                         ",'sort':'n,id','limit':2"};
   const unsigned n = depth < DEPTH_MAX ? fuzz_byte(in) % 3U : 0;
@@ -46,7 +49,9 @@ static void write_joins(struct fuzz_input *in, unsigned depth, struct bytes *out
   for (unsigned i = 0; i < n; i++) {
     const unsigned kind = fuzz_byte(in) % 4U;
     append_json(out, i == 0 ? "'j':" : ",'\\u006b':");
-    write_link(in, kinds[kind], depth, out);
+    const bool is_total = kind == 0 && fuzz_byte(in) % 4 > 0;
+    write_link(in, is_total ? CHOOSE(in, totals) : kinds[kind], depth, out);
+    if (is_total) append_json(out, CHOOSE(in, totalled));
     append_json(out, options[fuzz_byte(in) % (kind + 1)]); /* each kind takes one more of them */
     if (kind > 0) write_joins(in, depth + 1, out);
     append_json(out, "}");
@@ -54,16 +59,37 @@ static void write_joins(struct fuzz_input *in, unsigned depth, struct bytes *out
   append_json(out, "}");
 }
 
+static void write_expression(struct fuzz_input *in, unsigned depth, struct bytes *out) {
+  static const char *const operands[] = {"'n'", "'r'", "'l.0'", "'j.n'", "'k'", "2", "-0.5", "1e-30"};
+  static const char *const operators[] = {"{'plus':[", "{'minus':[", "{'times':[", "{'ifNull':["};
+  if (depth == DEPTH_MAX || fuzz_byte(in) % 2 == 0) {
+    append_json(out, CHOOSE(in, operands));
+    return;
+  }
+  append_json(out, CHOOSE(in, operators));
+  write_expression(in, depth + 1, out);
+  append_json(out, ",");
+  write_expression(in, depth + 1, out);
+  append_json(out, "]}");
+}
+
 static void write_body(struct fuzz_input *in, struct bytes *out) {
-  static const char *const pages[] = {",'limit':0", ",'limit':5", ",'limit':3,'offset':1,'count':false",
-                                      ",'limit':4,'sort':'-n','count':false"};
+  static const char *const pages[] = {",'limit':0",
+                                      ",'limit':5",
+                                      ",'limit':3,'offset':1,'count':false",
+                                      ",'limit':4,'sort':'-n','count':false",
+                                      ",'limit':2,'sort':'j.n'",
+                                      ",'limit':4,'sort':'-x,k'"};
+  static const char *const groups[] = {",'group':'n'", ",'group':'j.n','sum':'x'",
+                                       ",'max':'k','having':{'count':{'gt':1}}"};
   append_json(out, "{'reads':[{'path':'c','filter':");
   write_filter(in, 0, out);
-  if (fuzz_byte(in) % 8 == 7) {
-    append_json(out, ",'group':'n'");
-  } else {
-    append_json(out, CHOOSE(in, pages));
-    write_joins(in, 0, out);
+  append_json(out, fuzz_byte(in) % 4 == 3 ? CHOOSE(in, groups) : CHOOSE(in, pages));
+  write_joins(in, 0, out);
+  if (fuzz_byte(in) % 2 == 1) {
+    append_json(out, ",'compute':{'x':");
+    write_expression(in, 0, out);
+    append_json(out, "}");
   }
   append_json(out, "}]}");
   maybe_damage(in, out, "\"\\{}[],:/*.$r7 \xff");

@@ -1,5 +1,5 @@
-/* Goal: arithmetic is exact, whether a number is an integer with a scale or a long decimal, and too many digits
- * are reported. Method: known results, at each border between the two forms. */
+/* Goal: arithmetic is exact, whether a number is an integer with a scale or a long decimal, and too many
+ * digits are reported. Method: known results, at each border between the two forms. */
 #include <stdio.h>
 
 #include "query/number.h"
@@ -67,7 +67,9 @@ TEST(results_are_exact_in_both_forms) {
     assert_true(read_in_form(&b, cases[i / 4].b, i % 4 >= 2));
     number_copy(&result, &a);
     number_close(&a);
-    const bool fits = (sign == '+' ? number_add : sign == '-' ? number_subtract : number_multiply)(&result, &b);
+    const bool fits = (sign == '+'   ? number_add
+                       : sign == '-' ? number_subtract
+                                     : number_multiply)(&result, &b);
     assert_text(number_write(&result, text), expected != NULL ? expected : "0");
     assert_int_equal(fits, expected != NULL);
     number_close(&result);

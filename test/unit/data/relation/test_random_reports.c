@@ -49,11 +49,24 @@ static void append_reference(size_t reach, struct bytes *out) {
 }
 
 static void store_random(struct client *c, const char *collection, size_t id, size_t parents_n) {
-  static const char *const numbers[] = {"0", "1", "1.0", "2", "3", "-2.50", "1e1", "0.1", "null", "'2'", "[1,2]",
-                                        "9223372036854775807", "0.1234567890123456789012345"};
-  static const char *const words[] = {"'oar'", "'Oar'", "'\\u006far'", "'sail'", "'\xc3\x96l'", "''", "null", "2"};
+  static const char *const numbers[] = {"0",
+                                        "1",
+                                        "1.0",
+                                        "2",
+                                        "3",
+                                        "-2.50",
+                                        "1e1",
+                                        "0.1",
+                                        "null",
+                                        "'2'",
+                                        "[1,2]",
+                                        "9223372036854775807",
+                                        "0.1234567890123456789012345"};
+  static const char *const words[] = {"'oar'",       "'Oar'", "'\\u006far'", "'sail'",
+                                      "'\xc3\x96l'", "''",    "null",        "2"};
   static const char *const tags[] = {"[]", "[1]", "[1,2,2]", "['oar',3]", "2", "[null,0.5]"};
-  static const char *const lines[] = {"[]", "[{'n':1},{'n':2,'s':'oar'}]", "[{'n':[2,3]},{}]", "{'n':3}", "[{'n':0}]"};
+  static const char *const lines[] = {"[]", "[{'n':1},{'n':2,'s':'oar'}]", "[{'n':[2,3]},{}]", "{'n':3}",
+                                      "[{'n':0}]"};
   struct bytes text = {0};
   bytes_printf(&text, "{'id':%zu,'up':", id);
   append_reference(parents_n, &text);
@@ -67,7 +80,8 @@ static void store_random(struct client *c, const char *collection, size_t id, si
   if (below(20) > 0) bytes_printf(&text, ",'name':'%c%zu'", below(2) ? 'a' : 'A', below(40));
   if (below(9) > 0) bytes_printf(&text, ",'tags':%s", PICK(tags));
   if (below(9) > 0) bytes_printf(&text, ",'lines':%s", PICK(lines));
-  if (below(3) == 0) bytes_append_string(&text, ",'mum':{'n':1,'s':'oar'},'total':2"); /* hidden by the read's */
+  if (below(3) == 0)
+    bytes_append_string(&text, ",'mum':{'n':1,'s':'oar'},'total':2"); /* hidden by the read's */
   if (parents_n < MUMS && below(4) == 0) bytes_printf(&text, ",'text':'%0*zu'", LONG_BYTES, below(9));
   bytes_append_string(&text, "}");
   store(c, collection, bytes_text(&text));
@@ -90,7 +104,8 @@ static const struct model {
      {"n", "tags", "lines.n"}},
     {"join={" MUM ",'filter':{'n':{'ne':1}},'join':{" CLUB "},'kids':{'count':'kids','by':'ups.*'},"
      "'most':{'max':'kids','by':'up','of':'lines.n'}}}}",
-     {"mum.name", "mum.s", "mum.n", "mum.club.s", "mum.club.n", "mum.club.text", "mum.club.lines.n", "mum.most"},
+     {"mum.name", "mum.s", "mum.n", "mum.club.s", "mum.club.n", "mum.club.text", "mum.club.lines.n",
+      "mum.most"},
      {"mum.kids"},
      {"n"}},
     {"join={'mum':{'first':'mums','by':'ups.*','sort':'-n','join':{" CLUB "}}},"
@@ -100,7 +115,8 @@ static const struct model {
      {"mum.n", "mum.s", "mum.tags", "mum.club.name", "least"},
      {"total", "mean", "rest", "twice"},
      {"mum.n", "mum.tags", "mum.lines.n"}},
-    {"join={" MUM "},'twin':{'one':'kids','by':'up','join':{" MUM "}}},'own':{'sum':'mums','by':'id','of':'tags'}}",
+    {"join={" MUM "},'twin':{'one':'kids','by':'up','join':{" MUM
+     "}}},'own':{'sum':'mums','by':'id','of':'tags'}}",
      {"mum.name", "mum.text", "mum.n", "twin.name", "twin.s", "twin.mum.s", "twin.mum.n"},
      {"own"},
      {"n", "tags"}},
@@ -119,13 +135,34 @@ static const char *pick_path(const struct model *m) {
 }
 
 static void append_filter(const struct model *m, unsigned depth, struct bytes *out) {
-  static const char *const on_numbers[] = {"1", "0", "null", "{'gt':1}", "{'lte':2.0}", "{'ne':0}", "{'eq':null}",
-                                           "{'in':[1,2,null]}", "{'isNull':false}", "{'exists':true}",
-                                           "{'notIn':[1,null]}", "{'gtField':'n'}", "{'neField':'mum.n'}"};
-  static const char *const on_others[] = {"'oar'", "'a7'", "'2'", "{'prefix':'a1'}", "{'startsWith':'A2'}",
-                                          "{'contains':2}", "{'contains':'A'}", "{'containsAny':[1,'oar']}",
-                                          "{'eqCaseless':'OAR'}", "{'lt':'a2'}", "{'any':{'gt':1}}",
-                                          "{'any':{'n':2}}", "{'eq':[1]}", "{'in':[]}", "{'eqField':'s'}"};
+  static const char *const on_numbers[] = {"1",
+                                           "0",
+                                           "null",
+                                           "{'gt':1}",
+                                           "{'lte':2.0}",
+                                           "{'ne':0}",
+                                           "{'eq':null}",
+                                           "{'in':[1,2,null]}",
+                                           "{'isNull':false}",
+                                           "{'exists':true}",
+                                           "{'notIn':[1,null]}",
+                                           "{'gtField':'n'}",
+                                           "{'neField':'mum.n'}"};
+  static const char *const on_others[] = {"'oar'",
+                                          "'a7'",
+                                          "'2'",
+                                          "{'prefix':'a1'}",
+                                          "{'startsWith':'A2'}",
+                                          "{'contains':2}",
+                                          "{'contains':'A'}",
+                                          "{'containsAny':[1,'oar']}",
+                                          "{'eqCaseless':'OAR'}",
+                                          "{'lt':'a2'}",
+                                          "{'any':{'gt':1}}",
+                                          "{'any':{'n':2}}",
+                                          "{'eq':[1]}",
+                                          "{'in':[]}",
+                                          "{'eqField':'s'}"};
   const size_t choice = depth > 0 ? below(12) : 11;
   if (choice < 4) {
     bytes_append_string(out, choice < 2 ? "{'$or':[" : "{'$and':[");
@@ -253,7 +290,8 @@ static bool compare_request(struct client *c, const struct model *m, uint64_t se
     if (at < found.n || at < expected.n) {
       at -= smaller_of(at, 80);
       print_error("seed %" PRIu64 ", budget %zu: %s\n", seed, c->budget, bytes_text(&target));
-      fail_msg("wanted %.250s\ngot    %.250s\nlast   %.250s", bytes_text(&expected) + at, bytes_text(&found) + at, c->body);
+      fail_msg("wanted %.250s\ngot    %.250s\nlast   %.250s", bytes_text(&expected) + at,
+               bytes_text(&found) + at, c->body);
     }
     cancel_midway(c, bytes_text(&target), headers, 1 + below(c->slices + 1));
   }
@@ -273,8 +311,9 @@ static void open_family(struct client *c) {
 }
 
 static void declare_some_indexes(struct client *c) {
-  static const char *const indexes[] = {"up", "up", "up", "up", "up,n", "ups", "name", "name", "n", "s,up", "tags",
-                                        "text", "lines.*.n", "name?collation=caseless"};
+  static const char *const indexes[] = {
+      "up",   "up", "up",   "up",   "up,n", "ups",       "name",
+      "name", "n",  "s,up", "tags", "text", "lines.*.n", "name?collation=caseless"};
   static const char *const collections[] = {"kids", "mums", "clubs"};
   for (size_t i = 0; i < 9; i++)
     ask(c, "PUT", quoted(COLLECTIONS "%s/indexes/%s", collections[i % 3], PICK(indexes)), NULL, NULL);
@@ -322,13 +361,20 @@ TEST(the_total_of_a_join_is_that_of_a_group) {
     const size_t id = below(MUMS);
     if (i % 40 == 20) declare_some_indexes(&c);
     vary_plans(&c);
-    ask(&c, "GET", quoted(COLLECTIONS "mums?id:eq=%zu&fields=j&join={'j':{'%s':'kids','by':'%s','of':'%s'}}", id, kind, by, of), NULL, NULL);
+    ask(&c, "GET",
+        quoted(COLLECTIONS "mums?id:eq=%zu&fields=j&join={'j':{'%s':'kids','by':'%s','of':'%s'}}", id, kind,
+               by, of),
+        NULL, NULL);
     append_value(&c, "'j':", &joined);
-    ask(&c, "GET", quoted(COLLECTIONS "kids?%s=%s&filter={'$has':{'one':'mums','by':'%s','filter':{'id':%zu}}}", kind, of, by, id), NULL, NULL);
+    ask(&c, "GET",
+        quoted(COLLECTIONS "kids?%s=%s&filter={'$has':{'one':'mums','by':'%s','filter':{'id':%zu}}}", kind,
+               of, by, id),
+        NULL, NULL);
     snprintf(name, sizeof name, "'%s':", of);
     append_value(&c, name, &grouped);
     if (!slice_equal(slice_of_bytes(&joined), slice_of_bytes(&grouped)))
-      fail_msg("%s of %s by %s for %zu: %s, but %s", kind, of, by, id, bytes_text(&joined), bytes_text(&grouped));
+      fail_msg("%s of %s by %s for %zu: %s, but %s", kind, of, by, id, bytes_text(&joined),
+               bytes_text(&grouped));
     bytes_close(&joined);
     bytes_close(&grouped);
   }

@@ -111,6 +111,13 @@ static const struct slice_request lists[] = {
     GET(200, ITEMS "?limit=2&join={\"same\":{\"one\":\"items\",\"by\":\"n\",\"join\":{\"others\":{"
                    "\"many\":\"items\",\"by\":\"lines.*.price\",\"sort\":\"body\",\"fields\":\"title\"}}}}"),
     GET(200, ITEMS "?filter={\"$not\":{\"$has\":{\"many\":\"items\",\"by\":\"n\"}}}"),
+    GET(200, ITEMS
+        "?sort=-same.body,x&limit=3&same.lines.price:gt=2&join={\"same\":{\"one\":\"items\",\"by\":\"n\"}}"
+        "&compute={\"x\":{\"times\":[\"n\",\"same.lines.1.price\"]}}"),
+    GET(200, ITEMS
+        "?fields=n&most:contains=note&join={\"most\":{\"max\":\"items\",\"by\":\"n\",\"of\":\"notes\"}}"),
+    GET(200, ITEMS "?group=same.tags&sum=total&join={\"same\":{\"one\":\"items\",\"by\":\"n\"},"
+                   "\"total\":{\"sum\":\"items\",\"by\":\"n\",\"of\":\"lines.price\"}}"),
     GET(200, ITEMS "?expand=n:items,lines.*.price:items,notes.*:others&fields=title&with=revision&limit=2"),
     {200, "POST", "/v1/reads?" READ, JSON,
      "{$SPACE\"reads\":[{\"path\":\"items/3\",\"fields\":\"notes,n\",\"expand\":\"n:items\"},"

@@ -352,6 +352,10 @@ TEST(a_new_proposal_checks_again) {
 #define HAS(part) ",'filter':{'$has':{" part "}}"
 #define STAYS_OF_ADA "'path':'guests/ada'" JOIN("'count':'stays','by':'guest'")
 #define OF_OLDER_GUESTS "'path':'stays'" HAS(GUEST ",'filter':{'age':{'gt':38}}")
+#define BY_AGE "'path':'stays','sort':'j.age','limit':1" JOIN(GUEST) ONLY("id")
+#define OVER_38 "'path':'stays','filter':{'j.age':{'gt':38}}" JOIN(GUEST)
+#define DAYS(more) "'path':'guests'" more JOIN("'sum':'stays','by':'guest','of':'day'")
+#define TWICE "'path':'stays/a','compute':{'x':{'times':['day',2]}}" ONLY("room")
 
 static const struct race {
   const char *read, *condition; /* without a condition, the check has the read's etag */
@@ -458,6 +462,20 @@ static const struct race {
     {OF_OLDER_GUESTS, NULL, {"stays", "z", "'guest':'ada'", 0, 0}, PASSES},
     {OF_OLDER_GUESTS, NULL, {"stays", "z", "'guest':'eve'", 0, 0}, WAITS},
     {OF_OLDER_GUESTS, ANY, {"stays", "e", "'guest':'eve'", 0, 0}, FAILS},
+
+    {BY_AGE, NULL, {"guests", "bob", "'age':1", 0, 0}, FAILS},
+    {BY_AGE, NULL, {"guests", "bob", "'age':41", 0, 0}, WAITS},
+    {BY_AGE, NULL, {"others", "bob", "'age':1", 0, 0}, PASSES},
+    {OVER_38, ANY, {"guests", "bob", "'age':1", 0, 0}, FAILS},
+    {OVER_38, ANY, {"stays", "e", "'guest':'ada'", 0, 0}, FAILS},
+    {OVER_38 ",'limit':0", NULL, {"guests", "nobody", "'age':50", 0, 0}, FAILS},
+    {OVER_38 ",'group':'j.age'", NULL, {"guests", "bob", "'age':41", 0, 0}, FAILS},
+    {DAYS(""), NULL, {"stays", "a", "'guest':'ada','day':2", 0, 0}, FAILS},
+    {DAYS(""), NULL, {"stays", "a", "'guest':'ada','day':1", 0, 0}, PASSES},
+    {DAYS(ONLY("id")), NULL, {"stays", "a", "'guest':'ada','day':2", 0, 0}, FAILS},
+    {DAYS(",'filter':{'j':{'gt':1}}"), NONE, {"stays", "z", "'guest':'bob','day':1", 0, 0}, FAILS},
+    {TWICE, NULL, {"stays", "a", "'room':7,'day':2", 0, 0}, FAILS},
+    {TWICE, NULL, {"stays", "a", "'room':7,'day':1", 0, 0}, WAITS},
 };
 
 TEST(a_check_holds_for_pending_writes) {
@@ -747,7 +765,7 @@ TEST(a_committed_check_was_true_at_its_place) {
 TEST(a_committed_check_for_any_match_had_one_at_its_place) {
   static const char *const reads[] = {ROOM_8, "'path':'stays','filter':{'day':1},'sort':'-room'",
                                       "'path':'stays','filter':{'day':{'gt':1}},'sort':'day'",
-                                      "'path':'guests','filter':{'age':{'gt':0}}" ONLY("id")};
+                                      "'path':'guests','filter':{'age':{'gt':0}}" ONLY("id"), OVER_38};
   size_t passed_n = 0;
   for (unsigned round = 0; round < 2000; round++) {
     struct client c;
@@ -812,9 +830,18 @@ TEST(a_committed_check_with_relations_was_true_at_its_place) {
       "'path':'cards','sort':'n','limit':1,'count':false" HAS(PART("one", "lists", "")) ONLY("id"),
       "'path':'lists','filter':{'$not':{'$has':{" PART("many", "cards", N_IS_1) "}}}",
       "'path':'lists','limit':0,'filter':{'$or':[{'n':1},{'$has':{" PART("one", "boards", N_IS_1) "}}]}",
+      "'path':'cards','sort':'j.n','limit':1,'count':false" JOIN(PART("one", "lists", "")) ONLY("id"),
+      "'path':'cards','limit':0,'filter':{'j.j.n':1}" JOIN(
+          PART("one", "lists", JOIN(PART("one", "boards", "")))),
+      "'path':'cards','group':'j.n','sum':'n','having':{'count':1}" JOIN(PART("one", "lists", "")),
+      "'path':'boards','group':'j'" JOIN(PART("sum", "lists", ",'of':'n'")),
+      "'path':'boards/a'" JOIN(PART("avg", "lists", ",'of':'n'")) ONLY("id"),
+      "'path':'lists'" JOIN(PART("max", "cards", ",'of':'ups'")) ONLY("id"),
+      "'path':'cards/a','compute':{'x':{'plus':['n','j.n']}}" JOIN(PART("one", "lists", "")) ONLY("id"),
+      "'path':'cards','compute':{'x':{'minus':[1,'n']}}" ONLY("id"),
   };
   const char *given = getenv("CORACLE_RACES");
-  const size_t rounds = given != NULL ? strtoul(given, NULL, 10) : 1600;
+  const size_t rounds = given != NULL ? strtoul(given, NULL, 10) : 2400;
   size_t passed_n = 0;
   for (unsigned round = 0; round < rounds; round++) {
     struct client c;
