@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/memory.h"
 #include "filter/bound.h"
+#include "index/field_prefixes.h"
 #include "query/element_filter.h"
 #include "query/id_prefix.h"
 #include "query/key_filter.h"
@@ -400,14 +401,19 @@ static size_t index_field_of_path(const struct index_search *s, size_t path) {
   return i;
 }
 
+static void extend_prefix(struct field_key *key, const struct field_key *prefix,
+                          const struct value_key *value) {
+  key->n = prefix->n;
+  key->is_exact = true;
+  memcpy(key->bytes, prefix->bytes, prefix->n);
+  field_key_append(key, value);
+}
+
 /* Returns the rank at which the keys that start with `prefix` plus `value` begin, or end if `is_after`. */
 static uint64_t rank_of_value(struct index_search *s, const struct field_key *prefix,
                               const struct value_key *value, bool is_after) {
   struct field_key key;
-  key.n = prefix->n;
-  key.is_exact = true;
-  memcpy(key.bytes, prefix->bytes, prefix->n);
-  field_key_append(&key, value);
+  extend_prefix(&key, prefix, value);
   return is_after ? field_tree_prefix_end(s->cursor.tree, field_key_slice(&key))
                   : field_tree_prefix_begin(s->cursor.tree, field_key_slice(&key));
 }
@@ -419,6 +425,15 @@ static struct span span_of_key_range(struct index_search *s, const struct field_
   if (!key_bounds_of_condition(c, i, s->use->is_caseless, forms, &b)) return (struct span){0};
   if (s->use->is_caseless) budget_spend(budget, order_caseless_units(value_key_slice(&b.keys.from)));
   budget_spend(budget, 2 * (size_t)TREE_SEARCH_UNITS);
+  /* The entries of one value mostly lie in one leaf, so one search finds both their ends. */
+  if (!b.excludes_from && !b.excludes_to &&
+      slice_equal(value_key_slice(&b.keys.from), value_key_slice(&b.keys.to))) {
+    struct field_key key;
+    struct span span = {.is_sure = b.is_sure};
+    extend_prefix(&key, prefix, &b.keys.from);
+    field_tree_prefix_ranks(s->cursor.tree, field_key_slice(&key), &span.at, &span.end);
+    return span;
+  }
   return (struct span){.at = rank_of_value(s, prefix, &b.keys.from, b.excludes_from),
                        .end = rank_of_value(s, prefix, &b.keys.to, !b.excludes_to),
                        .is_sure = b.is_sure};
