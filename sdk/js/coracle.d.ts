@@ -1,20 +1,24 @@
 // The interface of Coracle's JavaScript client. docs/clients.md is its manual.
 
-import type { AnyCollection, CheckedFilter, DocumentIn, Joined, JoiningOnly, Joins, Relation } from './joins.js';
+import type {
+  AnyCollection, CheckedFilter, Compute, Computed, Deriving, DocumentIn, Joined, JoiningOnly, Joins, Queried,
+  QueriedFilter, Relation,
+} from './joins.js';
 import type {
   Checked, CheckedGrouping, CollectionFor, Expands, Found, Grouping, HasModel, HasNoModel, Listing, Model, ModelField,
   ModelFilter, ModelGroup, ModelKey, ModelTarget, OutputOf, RankedGrouping, Selected, Timestamp, Written,
 } from './models.js';
 
-export type { Join, Joins, Relation } from './joins.js';
+export type { Compute, Expression, Join, Joins, Relation } from './joins.js';
 export type { CollectionOf, DocumentOf, DraftOf, Model, ModelCollection, ModelField, ModelFilter } from './models.js';
 // tsc must name these when a program exports a model, a result or a method.
 export type {
-  AnyCollection, CheckedFilter, DocumentIn, IfJoined, Joined, Joining, JoiningOnly, JoinsIf, MayJoin, WithJoins,
+  AnyCollection, CheckedFilter, Computed, Derived, Deriving, DocumentIn, IfJoined, Joined, Joining, JoiningOnly, JoinsIf,
+  MayJoin, Queried, QueriedFilter, WithJoins,
 } from './joins.js';
 export type {
-  Checked, CheckedGrouping, CollectionFor, Expands, Found, Grouping, HasModel, HasNoModel, Listing, ModelGroup,
-  ModelKey, ModelTarget, OutputOf, RankedGrouping, Selected, Timestamp, Written,
+  Checked, CheckedGrouping, CollectionFor, Expands, Extreme, Found, Grouping, HasModel, HasNoModel, Listing, ModelGroup,
+  ModelKey, ModelTarget, NumberField, OutputOf, RankedGrouping, Selected, Timestamp, Written,
 } from './models.js';
 
 // A stub, subclass or wrapper that knows nothing of models must fit the methods that take them. Three things allow that:
@@ -221,11 +225,12 @@ export interface AddAllOptions extends Abortable {
 /** Documents are written as `T`, and read as `Read`. */
 export interface Collection<T, Read = T> {
   readonly name: string;
-  /** With `join`, the document has its related documents inside it. `first`, `list`, `page` and `paginate` take it too. */
-  get<const J>(
+  /** With `join`, the document has its related documents inside it, and with `compute` the results of arithmetic.
+   *  Lists, `count` and `groups` take both too, and their filters, sorts and totals may name the results. */
+  get<const J, const X = unknown>(
     id: Id,
-    options: JoiningOnly<Stored<Read>, J> & Where<T> & Abortable,
-  ): Promise<Joined<Stored<Read>, J> | IfAny<J> | undefined>;
+    options: JoiningOnly<Stored<Read>, J, X> & Where<T> & Abortable,
+  ): Promise<Joined<Stored<Read>, J & Computed<X>> | IfAny<J> | undefined>;
   get<E extends Expand>(id: Id, options: Expanding<T, E> & Where<T> & Abortable): Promise<Row<Read, E> | undefined>;
   get(id: Id, options?: Where<T> & Abortable): Promise<Stored<Read> | undefined>;
   /** The document of each id, or `undefined` in its place. It takes any number of ids. It reads 1,000 at a time. */
@@ -268,10 +273,10 @@ export interface Collection<T, Read = T> {
   delete(id: Id, options?: Pick<Conditions, 'ifRevision'> & Where<T> & Abortable): Promise<boolean>;
 
   /** The first match, in the order of `sort`. */
-  first<const J>(
-    filter: Filter<T>,
-    options: FirstOptions<T> & JoiningOnly<Stored<Read>, J>,
-  ): Promise<Joined<Stored<Read>, J> | IfAny<J> | undefined>;
+  first<const J, const X = unknown>(
+    filter: JoinedFilter<T, J, X>,
+    options: (FirstOptions<T> | FirstOptions<Queried<T, J, X>>) & JoiningOnly<Stored<Read>, J, X>,
+  ): Promise<Joined<Stored<Read>, J & Computed<X>> | IfAny<J> | undefined>;
   first<E extends Expand>(
     filter: Filter<T>,
     options: FirstOptions<T> & Expanding<T, E>,
@@ -279,19 +284,19 @@ export interface Collection<T, Read = T> {
   first(filter: Filter<T>, options?: FirstOptions<T>): Promise<Stored<Read> | undefined>;
   /** All matching documents, each once. Pages are fetched as they are needed. */
   list(filter: Filter<T>, options: Unchecked): List<Scored<Read, Expand>>;
-  list<const J, S extends boolean = false>(
-    filter: Filter<T>,
-    options: ListOptions<T> & JoiningOnly<Stored<Read>, J> & { withScore?: S },
-  ): List<Joined<Stored<Read>, J, never, S> | IfAny<J>>;
+  list<const J, S extends boolean = false, const X = unknown>(
+    filter: JoinedFilter<T, J, X>,
+    options: (ListOptions<T> | ListOptions<Queried<T, J, X>>) & JoiningOnly<Stored<Read>, J, X> & { withScore?: S },
+  ): List<Joined<Stored<Read>, J & Computed<X>, never, S> | IfAny<J>>;
   list<E extends Expand = never>(filter: Filter<T>, options: ListOptions<T> & Scoring<T, E>): List<Scored<Read, E>>;
   list<E extends Expand>(filter: Filter<T>, options: ListOptions<T> & Expanding<T, E>): List<Row<Read, E>>;
   list(filter?: Filter<T>, options?: ListOptions<T>): List<Stored<Read>>;
   /** One page of the matches, 100 by default, and the number of all matches. */
   page(filter: Filter<T>, options: Unchecked): Promise<Page<Scored<Read, Expand>>>;
-  page<const J, S extends boolean = false>(
-    filter: Filter<T>,
-    options: ListOptions<T> & JoiningOnly<Stored<Read>, J> & { withScore?: S },
-  ): Promise<Page<Joined<Stored<Read>, J, never, S> | IfAny<J>>>;
+  page<const J, S extends boolean = false, const X = unknown>(
+    filter: JoinedFilter<T, J, X>,
+    options: (ListOptions<T> | ListOptions<Queried<T, J, X>>) & JoiningOnly<Stored<Read>, J, X> & { withScore?: S },
+  ): Promise<Page<Joined<Stored<Read>, J & Computed<X>, never, S> | IfAny<J>>>;
   page<E extends Expand = never>(
     filter: Filter<T>,
     options: ListOptions<T> & Scoring<T, E>,
@@ -299,22 +304,29 @@ export interface Collection<T, Read = T> {
   page<E extends Expand>(filter: Filter<T>, options: ListOptions<T> & Expanding<T, E>): Promise<Page<Row<Read, E>>>;
   page(filter?: Filter<T>, options?: ListOptions<T>): Promise<Page<Stored<Read>>>;
   /** One page of the matches, 100 by default, and the cursor of the next page. */
-  paginate<const J>(
-    filter: Filter<T>,
-    options: PaginateOptions<T> & JoiningOnly<Stored<Read>, J>,
-  ): Promise<CursorPage<Joined<Stored<Read>, J> | IfAny<J>>>;
+  paginate<const J, const X = unknown>(
+    filter: JoinedFilter<T, J, X>,
+    options: (PaginateOptions<T> | PaginateOptions<Queried<T, J, X>>) & JoiningOnly<Stored<Read>, J, X>,
+  ): Promise<CursorPage<Joined<Stored<Read>, J & Computed<X>> | IfAny<J>>>;
   paginate<E extends Expand>(
     filter: Filter<T>,
     options: PaginateOptions<T> & Expanding<T, E>,
   ): Promise<CursorPage<Row<Read, E>>>;
   paginate(filter?: Filter<T>, options?: PaginateOptions<T>): Promise<CursorPage<Stored<Read>>>;
-  count(filter?: Filter<T>, options?: RankedSearch<T> & Abortable): Promise<number>;
-  groups(filter: Filter<T>, options: GroupOptions<T>): Promise<Group[]>;
+  count<const J extends Joins = Joins, const X extends Compute = Compute>(
+    filter?: JoinedFilter<T, J, X>,
+    options?: RankedSearch<T> & Deriving<Stored<Read>, J, X> & Abortable,
+  ): Promise<number>;
+  groups<const J extends Joins = Joins, const X extends Compute = Compute>(
+    filter: JoinedFilter<T, J, X>,
+    options: GroupOptions<Queried<T, J, X>> & Deriving<Stored<Read>, J, X>,
+  ): Promise<Group[]>;
   /** Runs `page` or `groups` with these arguments, and tells how the node has found the documents. With
    *  `count: false` it runs the first page of `list`, and with `limit: 0` it runs `count`. */
-  explain(
-    filter?: Filter<T>,
-    options?: (ListOptions<T> & { count?: unknown; join?: Joins }) | GroupOptions<T>,
+  explain<const J extends Joins = Joins, const X extends Compute = Compute>(
+    filter?: JoinedFilter<T, J, X>,
+    options?: Deriving<Stored<Read>, J, X> &
+      ((ListOptions<Queried<T, J, X>> & { count?: unknown }) | GroupOptions<Queried<T, J, X>>),
   ): Promise<QueryPlan>;
   /** The changes of matching documents, without end. The first batch comes at once, even if it has only a position. */
   changes(filter?: Filter<T>, options?: ChangesOptions<T>): AsyncGenerator<Changes<Stored<Read>>, void>;
@@ -620,7 +632,8 @@ type ElementFilter<V> = unknown extends V ? Record<string, unknown>
     : Conditional<NonNullable<Element>>
   : never;
 
-export interface Operators<V> {
+/** `Other` has the fields with which this one can be compared. */
+export interface Operators<V, Other = string> {
   /** Arrays and objects are compared whole. Unlike a plain `null`, `eq: null` matches no missing field. */
   eq?: Operand<V> | Whole<V>;
   /** Also matches a missing field, except for `ne: null`. A change by filter takes no array here. */
@@ -643,22 +656,32 @@ export interface Operators<V> {
   /** Equal but for case, in every alphabet. Accents count. */
   eqCaseless?: string;
   inCaseless?: Values<string>;
+  /** These compare with another field of the document. If either is missing or null, only `neField` matches. */
+  eqField?: Other;
+  neField?: Other;
+  ltField?: Other;
+  lteField?: Other;
+  gtField?: Other;
+  gteField?: Other;
   /** One element of the array meets this whole filter. Operators without a field test the element itself. */
   any?: ElementFilter<V>;
 }
 
 /** Mapped so, operators are compared by their fields and not by `V`. Those for a `Date` then fit `Date | string`. */
-type Condition<V> = Operand<V> | (undefined extends V ? null : never) | Partial<Required<Operators<V>>>;
+type Condition<V, Other> = Operand<V> | (undefined extends V ? null : never) | Partial<Required<Operators<V, Other>>>;
 /** These keys are always operators. A field of such a name needs a JSON pointer, such as `/$not`. */
 type Junction = '$and' | '$or' | '$not';
-type ByField<T> = { [K in keyof T as Exclude<K, Junction>]?: Condition<T[K]> }
-  & { [P in Path<T>]?: Condition<unknown> };
+type ByField<T> = { [K in keyof T as Exclude<K, Junction>]?: Condition<T[K], Field<T>> }
+  & { [P in Path<T>]?: Condition<unknown, Field<T>> };
 type Nested<F> = F & { $and?: readonly Nested<F>[]; $or?: readonly Nested<F>[]; $not?: Nested<F> };
 type Conditional<T> = string extends keyof T ? Record<string, unknown> : Nested<ByField<T>>;
 /** All entries must hold. A value that is `undefined` throws a TypeError. Changes by filter, `changes` and `live`
  *  take no `$has`. */
 export type Filter<T> = string extends keyof T ? Record<string, unknown>
   : Nested<ByField<Stored<T>> & { $has?: Relation }>;
+
+/** `Filter<T>` stands beside it for code in which `T` is a type parameter. */
+type JoinedFilter<T, J, X> = Filter<T> | Filter<Queried<T, J, X>>;
 
 export interface Search<T> {
   /** Words that must all occur. A blank text matches all documents, here and in `match`. */
@@ -787,6 +810,8 @@ export interface GroupOptions<T> extends RankedSearch<T>, Abortable {
   avg?: Some<Field<T>>;
   /** Columns, such as `'-count'` or `'sum.billed'`. */
   sort?: Some<string>;
+  /** A filter on the same columns, such as `{ 'sum.billed': { gt: 100 } }`. It applies before `limit` and `offset`. */
+  having?: Record<string, unknown> | undefined;
   collation?: 'caseless';
   limit?: number;
   offset?: number;
@@ -877,8 +902,8 @@ type Inner<Options> = Given<Omit<Options, 'signal'>>;
 type Unranked<Options> = Given<Omit<Options, 'signal' | 'match' | 'words'>>;
 /** `F`, if it names fields of the collection `C`. A constraint would bind the type arguments of the other overloads too. */
 type FieldIn<C, F> = F extends ModelField<DocumentIn<C>> ? F : ModelField<DocumentIn<Given<C>>>;
-type JoinedListing<Options, C, J, F> = Checked<Options, DocumentIn<Given<C>>, FieldIn<C, F>> &
-  JoiningOnly<DocumentIn<Given<C>>, J>;
+type JoinedListing<Options, C, J, F, X> = Checked<Options, Queried<DocumentIn<Given<C>>, J, X>, FieldIn<C, F>> &
+  JoiningOnly<DocumentIn<Given<C>>, J, X>;
 
 declare const result: unique symbol;
 /** A read that `db.read()` is going to make. */
@@ -890,11 +915,11 @@ type Results<P> = { -readonly [K in keyof P]: P[K] extends Planned<infer R> ? R 
 
 /** Describes reads, like the calls of a collection. A page has at most 1,000 documents and 2 MiB. */
 export interface View {
-  get<const J, C>(
+  get<const J, C, const X = unknown>(
     from: C & AnyCollection,
     id: Id,
-    options: JoiningOnly<DocumentIn<Given<C>>, J> & WhereIn<C>,
-  ): Planned<Joined<DocumentIn<C>, J> | IfAny<J> | undefined>;
+    options: JoiningOnly<DocumentIn<Given<C>>, J, X> & WhereIn<C>,
+  ): Planned<Joined<DocumentIn<C>, J & Computed<X>> | IfAny<J> | undefined>;
   get<T = Untyped, Read = T>(from: UntypedTarget, id: Id, options?: Where<Given<T>>): Planned<Stored<Read> | undefined>;
   get<D, E extends Expand = never>(
     from: ModelTarget<D>,
@@ -907,11 +932,11 @@ export interface View {
     options: Expanding<Given<T>, E> & Where<Given<T>>,
   ): Planned<Row<Read, E> | undefined>;
   get<T = Untyped, Read = T>(from: Target<T, Read>, id: Id, options?: Where<Given<T>>): Planned<Stored<Read> | undefined>;
-  page<const J, C, const F = never, const S = false, const H = Relation>(
+  page<const J, C, const F = never, const S = false, const H = Relation, const X = unknown>(
     from: C & AnyCollection,
-    filter: CheckedFilter<DocumentIn<Given<C>>, H>,
-    options: JoinedListing<Inner<ListOptions<any>>, C, J, F> & { withScore?: S & boolean },
-  ): Planned<Page<Joined<DocumentIn<C>, J, F, S> | IfAny<J>>>;
+    filter: CheckedFilter<DocumentIn<Given<C>>, H, J, X>,
+    options: JoinedListing<Inner<ListOptions<any>>, C, J, F, X> & { withScore?: S & boolean },
+  ): Planned<Page<Joined<DocumentIn<C>, J & Computed<X>, F, S> | IfAny<J>>>;
   page<T = Untyped, Read = T>(
     from: UntypedTarget,
     filter?: Given<Filter<T>>,
@@ -942,19 +967,27 @@ export interface View {
     filter?: Given<Filter<T>>,
     options?: Inner<ListOptions<T>>,
   ): Planned<Page<Stored<Read>>>;
-  count<T = Untyped>(...stub: StubArguments): any;
-  count<D = Untyped>(
+  count<T = Untyped, const J extends Joins = Joins, const X extends Compute = Compute>(...stub: StubArguments): any;
+  count<D = Untyped, const J extends Joins = Joins, const X extends Compute = Compute>(
     from: ModelTarget<D>,
-    filter?: ModelFilter<Given<D>>,
-    options?: Checked<RankedSearch<any>, D>,
+    filter?: QueriedFilter<Given<D>, J, X>,
+    options?: Checked<RankedSearch<any>, D> & Deriving<Given<D>, J, X>,
   ): Planned<number>;
-  count<T = Untyped>(from: Target<T>, filter?: Given<Filter<T>>, options?: Given<RankedSearch<T>>): Planned<number>;
-  groups<D, const G extends RankedGrouping<D>>(
+  count<T = Untyped, const J extends Joins = Joins, const X extends Compute = Compute>(
+    from: Target<T>,
+    filter?: Given<JoinedFilter<T, J, X>>,
+    options?: Given<RankedSearch<T>> & Deriving<Stored<Given<T>>, J, X>,
+  ): Planned<number>;
+  groups<D, const G extends RankedGrouping<Queried<D, J, X>>, const J extends Joins = Joins, const X extends Compute = Compute>(
     from: ModelTarget<D>,
-    filter: ModelFilter<Given<D>>,
-    options: CheckedGrouping<G>,
-  ): Planned<ModelGroup<D, G>[]>;
-  groups<T = Untyped>(from: Target<T>, filter: Given<Filter<T>>, options: Inner<GroupOptions<T>>): Planned<Group[]>;
+    filter: QueriedFilter<Given<D>, J, X>,
+    options: CheckedGrouping<G> & Deriving<Given<D>, J, X>,
+  ): Planned<ModelGroup<Queried<D, J, X>, G>[]>;
+  groups<T = Untyped, const J extends Joins = Joins, const X extends Compute = Compute>(
+    from: Target<T>,
+    filter: Given<JoinedFilter<T, J, X>>,
+    options: Inner<GroupOptions<Queried<Given<T>, J, X>>> & Deriving<Stored<Given<T>>, J, X>,
+  ): Planned<Group[]>;
 }
 
 /** The read returns only these fields and the id. A change of other fields is then no conflict. The option `fields`
@@ -989,11 +1022,11 @@ type AndId<O> = [O] extends [never] ? never : O | 'id';
  *    earlier one's writes. JavaScript keeps the order of the calls; Python orders them by when their matches arrive. */
 export interface Transaction {
   /** A read with `join` or `$has` must come before the transaction's writes to any of its collections. */
-  get<const J, C, const O = never>(
+  get<const J, C, const O = never, const X = unknown>(
     from: C & AnyCollection,
     id: Id,
-    options: JoiningOnly<DocumentIn<Given<C>>, J> & MayHaveOnly<FieldIn<C, O>> & WhereIn<C>,
-  ): Promise<Joined<DocumentIn<C>, J, AndId<O>> | IfAny<J> | undefined>;
+    options: JoiningOnly<DocumentIn<Given<C>>, J, X> & MayHaveOnly<FieldIn<C, O>> & WhereIn<C>,
+  ): Promise<Joined<DocumentIn<C>, J & Computed<X>, AndId<O>> | IfAny<J> | undefined>;
   get<T = Untyped, Read = T>(from: UntypedTarget, id: Id, options?: Where<Given<T>>): Promise<Stored<Read> | undefined>;
   get<D, O extends ModelField<D> = never>(
     from: ModelTarget<D>,
@@ -1018,11 +1051,11 @@ export interface Transaction {
     options: OnlyFields<F>,
   ): Promise<(WithFields<Read, F> | undefined)[]>;
   getMany<T = Untyped, Read = T>(from: Target<T, Read>, ids: Ids): Promise<(Stored<Read> | undefined)[]>;
-  first<const J, C, const F = never, const O = never, const H = Relation>(
+  first<const J, C, const F = never, const O = never, const H = Relation, const X = unknown>(
     from: C & AnyCollection,
-    filter: CheckedFilter<DocumentIn<Given<C>>, H>,
-    options: JoinedListing<Unranked<FirstOptions<any>>, C, J, F> & MayHaveOnly<FieldIn<C, O>>,
-  ): Promise<Joined<DocumentIn<C>, J, F | AndId<O>> | IfAny<J> | undefined>;
+    filter: CheckedFilter<DocumentIn<Given<C>>, H, J, X>,
+    options: JoinedListing<Unranked<FirstOptions<any>>, C, J, F, X> & MayHaveOnly<FieldIn<C, O>>,
+  ): Promise<Joined<DocumentIn<C>, J & Computed<X>, F | AndId<O>> | IfAny<J> | undefined>;
   first<T = Untyped, Read = T>(
     from: UntypedTarget,
     filter: Given<Filter<T>>,
@@ -1043,11 +1076,11 @@ export interface Transaction {
     filter: Given<Filter<T>>,
     options?: Unranked<FirstOptions<T>>,
   ): Promise<Stored<Read> | undefined>;
-  list<const J, C, const F = never, const O = never, const H = Relation>(
+  list<const J, C, const F = never, const O = never, const H = Relation, const X = unknown>(
     from: C & AnyCollection,
-    filter: CheckedFilter<DocumentIn<Given<C>>, H>,
-    options: JoinedListing<Unranked<ListOptions<any>>, C, J, F> & MayHaveOnly<FieldIn<C, O>>,
-  ): Promise<(Joined<DocumentIn<C>, J, F | AndId<O>> | IfAny<J>)[]>;
+    filter: CheckedFilter<DocumentIn<Given<C>>, H, J, X>,
+    options: JoinedListing<Unranked<ListOptions<any>>, C, J, F, X> & MayHaveOnly<FieldIn<C, O>>,
+  ): Promise<(Joined<DocumentIn<C>, J & Computed<X>, F | AndId<O>> | IfAny<J>)[]>;
   list<T = Untyped, Read = T, E extends Expand = never>(
     from: UntypedTarget,
     filter?: Given<Filter<T>>,
@@ -1078,19 +1111,27 @@ export interface Transaction {
     filter?: Given<Filter<T>>,
     options?: Unranked<ListOptions<T>>,
   ): Promise<Stored<Read>[]>;
-  count<T = Untyped>(...stub: StubArguments): any;
-  count<D = Untyped>(
+  count<T = Untyped, const J extends Joins = Joins, const X extends Compute = Compute>(...stub: StubArguments): any;
+  count<D = Untyped, const J extends Joins = Joins, const X extends Compute = Compute>(
     from: ModelTarget<D>,
-    filter?: ModelFilter<Given<D>>,
-    options?: Checked<Search<any>, D>,
+    filter?: QueriedFilter<Given<D>, J, X>,
+    options?: Checked<Search<any>, D> & Deriving<Given<D>, J, X>,
   ): Promise<number>;
-  count<T = Untyped>(from: Target<T>, filter?: Given<Filter<T>>, options?: Given<Search<T>>): Promise<number>;
-  groups<D, const G extends Grouping<D>>(
+  count<T = Untyped, const J extends Joins = Joins, const X extends Compute = Compute>(
+    from: Target<T>,
+    filter?: Given<JoinedFilter<T, J, X>>,
+    options?: Given<Search<T>> & Deriving<Stored<Given<T>>, J, X>,
+  ): Promise<number>;
+  groups<D, const G extends Grouping<Queried<D, J, X>>, const J extends Joins = Joins, const X extends Compute = Compute>(
     from: ModelTarget<D>,
-    filter: ModelFilter<Given<D>>,
-    options: CheckedGrouping<G>,
-  ): Promise<ModelGroup<D, G>[]>;
-  groups<T = Untyped>(from: Target<T>, filter: Given<Filter<T>>, options: Unranked<GroupOptions<T>>): Promise<Group[]>;
+    filter: QueriedFilter<Given<D>, J, X>,
+    options: CheckedGrouping<G> & Deriving<Given<D>, J, X>,
+  ): Promise<ModelGroup<Queried<D, J, X>, G>[]>;
+  groups<T = Untyped, const J extends Joins = Joins, const X extends Compute = Compute>(
+    from: Target<T>,
+    filter: Given<JoinedFilter<T, J, X>>,
+    options: Unranked<GroupOptions<Queried<Given<T>, J, X>>> & Deriving<Stored<Given<T>>, J, X>,
+  ): Promise<Group[]>;
   /** Returns the document's id. A table with serial ids needs `insert`, unless the document has its id. */
   add<T = Untyped, N = never>(
     to: WriteTarget<T, N>,

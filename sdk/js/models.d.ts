@@ -11,7 +11,7 @@ import type {
   SearchOptions, Stored, Task, Timestamps, Upsert,
 } from './coracle.js';
 import type {
-  AnyCollection, CheckedFilter, IfJoined, Joined, Joining, Joins, JoinsIf, MayJoin, Relation,
+  AnyCollection, CheckedFilter, Compute, Derived, Deriving, Joins, MayJoin, Queried, QueriedFilter, Relation,
 } from './joins.js';
 
 type Some<V> = V | readonly V[];
@@ -129,8 +129,9 @@ type Contained<V> = V extends readonly (infer Element)[] ? NonNullable<unknown e
   : V extends string | Date ? string
   : never;
 type TextOperator = 'prefix' | 'startsWith' | 'endsWith' | 'eqCaseless';
-interface ModelOperators<V>
-  extends Pick<Operators<V>, 'lt' | 'lte' | 'gt' | 'gte' | 'exists' | 'isNull' | 'inCaseless' | TextOperator> {
+type SameOperator = 'lt' | 'lte' | 'gt' | 'gte' | 'exists' | 'isNull' | 'inCaseless' | TextOperator | `${Comparison}Field`;
+type Comparison = 'eq' | 'ne' | 'lt' | 'lte' | 'gt' | 'gte';
+interface ModelOperators<V, Other = never> extends Pick<Operators<V, Other>, SameOperator> {
   eq?: Equal<V> | Readonly<Exclude<V, Leaf>>;
   ne?: Equal<V> | Readonly<Exclude<V, Leaf>> | null;
   in?: Several<Equal<V>>;
@@ -142,11 +143,12 @@ interface ModelOperators<V>
     ? [Element] extends [Leaf | readonly unknown[]] ? Junctions<ModelOperators<Element>> : ModelFilter<Element>
     : never;
 }
-type Condition<V> = unknown extends V ? unknown
-  : Equal<V> | (undefined extends V ? null : never) | ModelOperators<V>;
+type Condition<V, Other> = unknown extends V ? unknown
+  : Equal<V> | (undefined extends V ? null : never) | ModelOperators<V, Other>;
 type Junctions<F> = F & { $and?: readonly Junctions<F>[]; $or?: readonly Junctions<F>[]; $not?: Junctions<F> };
 export type ModelFilter<D> = Junctions<
-  { [P in Exclude<FilterField<D>, '$and' | '$or' | '$not'>]?: Condition<ValueAt<D, P>> } & { $has?: Relation }
+  { [P in Exclude<FilterField<D>, '$and' | '$or' | '$not'>]?: Condition<ValueAt<D, P>, ModelField<D>> } &
+  { $has?: Relation }
 >;
 export type ModelKey<D> = { [P in ModelField<D>]?: KeyValue<ValueAt<D, P>> };
 
@@ -161,7 +163,8 @@ export type Checked<Options, D, F = never> = {
     : Options[K];
 } & { fields?: F | readonly F[] | undefined };
 export type Expands<D, E> = { expand?: E & Record<Exclude<keyof E, ModelField<Fixed<D>>>, never> };
-export type Listing<Options, D, F, E, S = never> = Checked<Options, D, F> & Expands<D, E> & { withScore?: S };
+/** `Q` is the document with its joined and computed fields. */
+export type Listing<Options, D, F, E, S = never, Q = D> = Checked<Options, Q, F> & Expands<D, E> & { withScore?: S };
 
 type Expanded<E> = [E] extends [never] ? unknown : Pick<Row<unknown, E>, 'expanded'>;
 /** A result of a list with the options `fields`, `expand` and `withScore`. */
@@ -169,7 +172,7 @@ export type Found<D, F, E, S = false> = S extends true ? { document: Selected<D,
   : [E] extends [never] ? Selected<D, F>
   : { document: Selected<D, F> } & Expanded<E>;
 
-type NumberField<D, P = ModelField<D>> = P extends unknown
+export type NumberField<D, P = ModelField<D>> = P extends unknown
   ? unknown extends ValueAt<D, P> ? P : [Extract<ElementOf<ValueAt<D, P>>, Numeric>] extends [never] ? never : P
   : never;
 export interface Grouping<D> extends Pick<GroupOptions<any>, 'buckets' | 'collation' | 'limit' | 'offset' | 'q'> {
@@ -180,6 +183,7 @@ export interface Grouping<D> extends Pick<GroupOptions<any>, 'buckets' | 'collat
   max?: Some<ModelField<D>>;
   search?: Some<ModelField<D>> | undefined;
   sort?: Some<string>;
+  having?: object | undefined;
 }
 export type RankedGrouping<D> = Grouping<D> & Pick<GroupOptions<any>, 'match' | 'words'>;
 
@@ -187,9 +191,19 @@ type Total = 'sum' | 'avg' | 'min' | 'max';
 type Listed<G, Option> = ElementOf<G[Option & keyof G]> & string;
 type Uncut<P> = P extends `${infer Field}:${number}` ? Field : P;
 type Column<G> = 'count' | `${'' | 'group.'}${Uncut<Listed<G, 'by'>>}` | { [T in Total]: `${T}.${Listed<G, T>}` }[Total];
-/** `G` itself, unless it has an unknown option, or sorts by a column that the groups lack. */
-export type CheckedGrouping<G> = G &
-  Fixed<{ sort?: Order<Column<G>> } & Record<Exclude<keyof G, keyof GroupOptions<any>>, never>>;
+type ValidHavings<Name, List> = { [I in keyof List]: ValidHaving<Name, List[I]> };
+type ValidHaving<Name, W> = string extends keyof W ? W : {
+  [K in keyof W]: K extends '$not' ? ValidHaving<Name, W[K]>
+    : K extends '$and' | '$or' ? ValidHavings<Name, W[K]>
+    : K extends Name ? (K extends 'count' | `${'sum' | 'avg'}.${string}` ? Condition<number | null, Name> : unknown)
+    : never;
+};
+/** `G` itself, unless it has an unknown option, or names a column that the groups lack. */
+export type CheckedGrouping<G> = G & Fixed<
+  { sort?: Order<Column<G>>; having?: ValidHaving<Column<G>, G['having' & keyof G]> | undefined } &
+  Record<Exclude<keyof G, keyof GroupOptions<any> | 'join' | 'compute'>, never>
+>;
+export type Extreme<D, P> = Exclude<ElementOf<ValueAt<D, P>>, undefined> | null;
 type AsText<V> = V extends string | Date ? string : V;
 /** Documents with an empty array form a group without the field. */
 type IfEmpty<V, P> = V extends readonly unknown[] ? undefined
@@ -205,7 +219,7 @@ export type ModelGroup<D, G> = { count: number; group: { [P in Listed<G, 'by'> a
   [T in Total & keyof G]: {
     [P in Listed<G, T>]: T extends 'sum' ? Numeric
       : T extends 'avg' ? number | null
-      : Exclude<ElementOf<ValueAt<D, P>>, undefined> | null;
+      : Extreme<D, P>;
   };
 };
 
@@ -234,54 +248,59 @@ export type CollectionFor<M> = ModelCollection<DocumentFor<M>, WithOptionalId<Wr
 
 /** It has the calls of `Collection`, which describes them. */
 export interface ModelCollection<D, N> extends HasModel<D, N>, Pick<Collection<N, D>, SameCalls> {
-  get<E extends Expand = never, const J extends Joins = Joins, const U = unknown>(
+  get<E extends Expand = never, const J extends Joins = Joins, const U = unknown, const X extends Compute = Compute>(
     id: Id,
-    options?: Expands<D, E> & Joining<D, J> & MayJoin<U> & { where?: ModelFilter<D> | undefined } & Abortable,
-  ): Promise<IfJoined<J, Joined<D, JoinsIf<J, U>>, Found<D, never, E>> | undefined>;
+    options?: Expands<D, E> & Deriving<D, J, X> & MayJoin<U> & { where?: ModelFilter<D> | undefined } & Abortable,
+  ): Promise<Derived<D, J, U, X, never, false, Found<D, never, E>> | undefined>;
   upsert<const K extends KeyLike<K, ModelKey<D>>>(
     key: OnlyKey<K, ModelKey<D>>,
     ...options: Upsert<N, K, Abortable>
   ): Promise<D>;
   first<
     F extends ModelField<D> = never, E extends Expand = never,
-    const J extends Joins = Joins, const H = Relation, const U = unknown,
+    const J extends Joins = Joins, const H = Relation, const U = unknown, const X extends Compute = Compute,
   >(
-    filter: CheckedFilter<D, H>,
-    options?: Listing<FirstOptions<any>, D, F, E> & Joining<D, J> & MayJoin<U>,
-  ): Promise<IfJoined<J, Joined<D, JoinsIf<J, U>, F>, Found<D, F, E>> | undefined>;
+    filter: CheckedFilter<D, H, J, X>,
+    options?: Listing<FirstOptions<any>, D, F, E, never, Queried<D, J, X>> & Deriving<D, J, X> & MayJoin<U>,
+  ): Promise<Derived<D, J, U, X, F, false, Found<D, F, E>> | undefined>;
   list<
     F extends ModelField<D> = never, E extends Expand = never, S extends boolean = false,
-    const J extends Joins = Joins, const H = Relation, const U = unknown,
+    const J extends Joins = Joins, const H = Relation, const U = unknown, const X extends Compute = Compute,
   >(
-    filter?: CheckedFilter<D, H>,
-    options?: Listing<ListOptions<any>, D, F, E, S> & Joining<D, J> & MayJoin<U>,
-  ): List<IfJoined<J, Joined<D, JoinsIf<J, U>, F, S>, Found<D, F, E, S>>>;
+    filter?: CheckedFilter<D, H, J, X>,
+    options?: Listing<ListOptions<any>, D, F, E, S, Queried<D, J, X>> & Deriving<D, J, X> & MayJoin<U>,
+  ): List<Derived<D, J, U, X, F, S, Found<D, F, E, S>>>;
   page<
     F extends ModelField<D> = never, E extends Expand = never, S extends boolean = false,
-    const J extends Joins = Joins, const H = Relation, const U = unknown,
+    const J extends Joins = Joins, const H = Relation, const U = unknown, const X extends Compute = Compute,
   >(
-    filter?: CheckedFilter<D, H>,
-    options?: Listing<ListOptions<any>, D, F, E, S> & Joining<D, J> & MayJoin<U>,
-  ): Promise<Page<IfJoined<J, Joined<D, JoinsIf<J, U>, F, S>, Found<D, F, E, S>>>>;
+    filter?: CheckedFilter<D, H, J, X>,
+    options?: Listing<ListOptions<any>, D, F, E, S, Queried<D, J, X>> & Deriving<D, J, X> & MayJoin<U>,
+  ): Promise<Page<Derived<D, J, U, X, F, S, Found<D, F, E, S>>>>;
   paginate<
     F extends ModelField<D> = never, E extends Expand = never,
-    const J extends Joins = Joins, const H = Relation, const U = unknown,
+    const J extends Joins = Joins, const H = Relation, const U = unknown, const X extends Compute = Compute,
   >(
-    filter?: CheckedFilter<D, H>,
-    options?: Listing<PaginateOptions<any>, D, F, E> & Joining<D, J> & MayJoin<U>,
-  ): Promise<CursorPage<IfJoined<J, Joined<D, JoinsIf<J, U>, F>, Found<D, F, E>>>>;
-  count<const H = Relation>(
-    filter?: CheckedFilter<D, H>,
-    options?: Checked<RankedSearch<any> & Abortable, D>,
+    filter?: CheckedFilter<D, H, J, X>,
+    options?: Listing<PaginateOptions<any>, D, F, E, never, Queried<D, J, X>> & Deriving<D, J, X> & MayJoin<U>,
+  ): Promise<CursorPage<Derived<D, J, U, X, F, false, Found<D, F, E>>>>;
+  count<const H = Relation, const J extends Joins = Joins, const X extends Compute = Compute>(
+    filter?: CheckedFilter<D, H, J, X>,
+    options?: Checked<RankedSearch<any> & Abortable, D> & Deriving<D, J, X>,
   ): Promise<number>;
-  groups<const G extends RankedGrouping<D> & Abortable, const H = Relation>(
-    filter: CheckedFilter<D, H>,
-    options: CheckedGrouping<G>,
-  ): Promise<ModelGroup<D, G>[]>;
-  explain(
-    filter?: ModelFilter<D>,
-    options?: Checked<ListOptions<any> & { count?: unknown; join?: Joins }, D, ModelField<D>>
-      | (RankedGrouping<D> & Abortable),
+  groups<
+    const G extends RankedGrouping<Queried<D, J, X>> & Abortable, const H = Relation,
+    const J extends Joins = Joins, const X extends Compute = Compute,
+  >(
+    filter: CheckedFilter<D, H, J, X>,
+    options: CheckedGrouping<G> & Deriving<D, J, X>,
+  ): Promise<ModelGroup<Queried<D, J, X>, G>[]>;
+  explain<const J extends Joins = Joins, const X extends Compute = Compute>(
+    filter?: QueriedFilter<D, J, X>,
+    options?: Deriving<D, J, X> & (
+      | Checked<ListOptions<any> & { count?: unknown }, Queried<D, J, X>, ModelField<D>>
+      | (RankedGrouping<Queried<D, J, X>> & Abortable)
+    ),
   ): Promise<QueryPlan>;
   changes<F extends ModelField<D> = never>(
     filter?: ModelFilter<D>,

@@ -27,7 +27,7 @@ export function followChanges(db, collection, filter, options) {
   const { since, fields, q, search, signal } = checkOptions(CHANGES, options);
   const parameters = { fields, ...searchParameters(q, search) };
   const matches = { name: collection.name, selection: encodeFilter(filter), parameters };
-  refuseOrderOfDurations(collection, filter);
+  refuseOrderOfDurations(collection, {}, filter);
   return pollChanges(db, collection, changesOf(db, matches), since, signal);
 }
 

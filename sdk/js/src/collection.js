@@ -78,10 +78,10 @@ export class Collection {
     if (model) Object.defineProperty(this, MODEL_KEY, { value: model });
   }
 
-  /** @param {api.Id} id @param {api.Abortable & api.Where<any> & {expand?: any, join?: any}} [given] */
+  /** @param {api.Id} id @param {api.Abortable & api.Where<any> & {expand?: any, join?: any, compute?: any}} [given] */
   async get(id, given, next = undefined) {
     const options = checkOptions(READ_CALLS.get, unlessMapped(given, next));
-    if (options.expand || options.join) {
+    if (options.expand || options.join || options.compute) {
       return (await readTogether(this.#db, (view) => [view.get(this, id, options)], options.signal))[0];
     }
     try {

@@ -38,13 +38,13 @@ function decodeCursor(cursor, order) {
 }
 
 /** A cursor may go to a browser, and holds the sort values of the page's last document. It always has the id.
- *  @param {{sort?: unknown, fields?: unknown, join?: object}} parameters */
-function refuseHiddenOrder({ sort, fields, join = {} }) {
+ *  @param {{sort?: unknown, fields?: unknown, join?: object, compute?: object}} parameters */
+function refuseHiddenOrder({ sort, fields, join, compute }) {
   const returned = namesIn(fields).map(stepsOfPath);
   if (returned.length === 0) return;
   for (const name of namesIn(sort, true)) {
     const steps = stepsOfPath(name);
-    if (steps[0] === 'id' || Object.hasOwn(join, steps[0])) continue;
+    if (steps[0] === 'id' || Object.hasOwn({ ...join, ...compute }, steps[0])) continue;
     if (returned.some((field) => field.every((step, i) => step === steps[i] || step === '*'))) continue;
     throw new TypeError(
       `paginate() sorts by "${name}", which the option fields leaves out, but its cursor would show it. ` +

@@ -2,9 +2,11 @@
 
 import { namesIn, stepsOfPath } from './encode.js';
 import { COMPARES, operatorsIn } from './filter.js';
+import { locateField } from './joins.js';
 import { modelOf } from './model.js';
 import { alternativesOf, childSchema, rulesOf, searchFor } from './zod.js';
 
+/** @import { Derived } from './joins.js' */
 /** @import { Zod } from './zod.js' */
 
 const isDuration = (/** @type {Zod} */ schema) => rulesOf(schema).some(({ format }) => format === 'duration');
@@ -19,14 +21,19 @@ const hasDurationAt = (schema, steps) =>
     return steps.length === 0 ? isDuration(each) : hasDurationAt(childSchema(def, steps[0]), steps.slice(1));
   });
 
-/** @param {unknown} collection @param {unknown} filter a valid one, or none @param {unknown[]} orders such as `sort` */
-export function refuseOrderOfDurations(collection, filter, ...orders) {
-  const model = modelOf(collection);
-  if (!containsDuration(model)) return;
-  const ranges = [...operatorsIn(filter ?? {})].filter(({ operator }) => COMPARES.includes(operator));
+/** @param {unknown} collection @param {Derived} options @param {unknown} filter a valid one, or none
+ *  @param {unknown[]} orders such as `sort` */
+export function refuseOrderOfDurations(collection, options, filter, ...orders) {
+  if (!options.join && !containsDuration(modelOf(collection))) return;
+  const isRange = (/** @type {string} */ operator) => COMPARES.includes(operator.replace(/Field$/, ''));
+  const ranges = [...operatorsIn(filter ?? {})].filter(({ operator }) => isRange(operator));
+  const extremes = Object.entries(options.join || {}).filter(([, part]) => part?.min || part?.max);
   const sorted = orders.flatMap((order) => namesIn(order, true).map(stepsOfPath));
-  const paths = [...ranges.map(({ steps }) => steps), ...sorted];
-  const duration = paths.find((steps) => hasDurationAt(model, steps));
+  const paths = [...ranges.map(({ steps }) => steps), ...sorted, ...extremes.map(([name]) => [name])];
+  const duration = paths.find((path) => {
+    const { model, steps } = locateField(collection, options, path);
+    return containsDuration(model) && hasDurationAt(model, steps);
+  });
   if (!duration) return;
   throw new TypeError(
     `The field "${duration.join('.')}" is a duration that is stored as text, so a sort or a range would put P10D ` +

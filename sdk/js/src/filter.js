@@ -30,7 +30,10 @@ const TAKES_TEXT = ['prefix', 'startsWith', 'endsWith', 'eqCaseless', 'inCaseles
 export const COMPARES = ['lt', 'lte', 'gt', 'gte'];
 const SEARCHES = ['contains', 'notContains', 'containsAny'];
 const NEGATES = ['ne', 'notIn', 'notContains'];
-const OPERATORS = ['eq', 'ne', 'any', ...TAKES_LIST, ...TAKES_BOOLEAN, ...TAKES_TEXT, ...COMPARES, ...SEARCHES];
+const TAKES_FIELD = ['eqField', 'neField', 'ltField', 'lteField', 'gtField', 'gteField'];
+const OPERATORS = [
+  'eq', 'ne', 'any', ...TAKES_LIST, ...TAKES_BOOLEAN, ...TAKES_TEXT, ...TAKES_FIELD, ...COMPARES, ...SEARCHES,
+];
 
 /** The Selection of a program's filter. Most requests send only its conditions, so it makes the JSON on demand. */
 class EncodedFilter {
@@ -80,7 +83,7 @@ class UrlCondition {
 /** No mistake may drop a condition, since that would widen a delete. @param {unknown} filter @returns {Selection} */
 export const encodeFilter = (filter) => new EncodedFilter(partsOf(filter, 'top'));
 
-/** Returns the JSON of the filter of a join or a $has. @param {unknown} filter */
+/** Returns the JSON of the filter of a join or a $has, or of `having`. @param {unknown} filter */
 export const encodeInnerFilter = (filter) => joinParts(partsOf(filter, 'nested'));
 
 /** @param {Selection} a @param {Selection} b which has only `conditions` @returns {Selection} */
@@ -201,6 +204,9 @@ function conditionPart(field, operator, operand, place) {
   const name = field ?? 'any';
   if (operator.includes(':')) throw new TypeError(`The filter on "${name}" has the unknown operator "${operator}".`);
   if (operator === 'any') return { entry: entryOf(field, operator, joinParts(partsOf(operand, 'element'))) };
+  if (TAKES_FIELD.includes(operator)) {
+    return { entry: entryOf(field, operator, check(`The field for ${operator} on "${name}"`, TEXT, operand)) };
+  }
   if ((operator === 'eq' || operator === 'ne') && isContainer(operand)) {
     return { entry: entryOf(field, operator, copyAsJson(operand, name)) };
   }

@@ -1,26 +1,38 @@
-// The option `join`: its JSON form, the collections that a read follows, and the models of joined documents.
+// The options `join` and `compute`: their JSON form, the collections that a read follows, and the models of joined
+// documents.
 
-import { nameOf } from './encode.js';
+import { copyAsJson, nameOf, stepsOfPath } from './encode.js';
 import { encodeInnerFilter, isRelation } from './filter.js';
 import { modelOf, reviveDocument } from './model.js';
 import {
   ANY, COUNT, FIELDS, SORTING, TEXT, check, checkOptions, isPlainObject, localOptionsOf, orNull,
 } from './options.js';
+import { reviveAt } from './zod.js';
 
 /** @import { Kind } from './options.js' */
 
 /** The parts of a join, by the names of their results. @typedef {Record<string, Record<string, any>>} Joins */
+/** The options that add fields to documents, as the program has given them.
+ *  @typedef {{join?: any, compute?: any}} Derived */
 
-const JOIN_KINDS = ['one', 'many', 'first', 'count'];
+const DOCUMENT_KINDS = ['one', 'many', 'first'];
+const JOIN_KINDS = [...DOCUMENT_KINDS, 'count', 'sum', 'avg', 'min', 'max'];
 /** @type {Kind} */
-export const JOINS = {
+const JOINS = {
   takes: "an object with a name for each join, such as { author: { one: 'users', by: 'authorId' } }",
   test: (value) => !value || isPlainObject(value),
 };
 /** @type {Kind} */
+const COMPUTE = {
+  takes: "an object with a name for each expression, such as { owed: { minus: ['total', 'paid'] } }",
+  test: JOINS.test,
+};
+export const DERIVED = { join: JOINS, compute: COMPUTE };
+/** @type {Kind} */
 const JOIN = { takes: "an object such as { one: 'users', by: 'authorId' }", test: isPlainObject };
 const JOIN_OPTIONS = localOptionsOf('a join', {
   by: ANY,
+  of: TEXT,
   filter: ANY,
   fields: FIELDS,
   sort: SORTING.sort,
@@ -31,21 +43,26 @@ const JOIN_OPTIONS = localOptionsOf('a join', {
 /** `wantsAuthor && { one: … }` leaves a join out. @param {Joins} [joins] */
 const givenJoins = (joins) => (joins ? Object.entries(joins).filter(([, part]) => part) : []);
 
+/** `wantsOwed && { minus: … }` leaves a computed field out. @param {Derived['compute']} compute */
+const givenExpressions = (compute) =>
+  Object.entries(compute || {}).filter(([, expression]) => expression !== undefined && expression !== false);
+
 /** @param {Joins[string]} part of a join, or a $has */
-const targetOf = ({ one, many, first, count }) => one ?? many ?? first ?? count;
+const targetOf = (part) => part[JOIN_KINDS.find((kind) => kind in part) ?? ''];
 
 /** @param {string} name @param {Joins[string]} part */
 function encodeJoin(name, part) {
   check(`The join "${name}"`, JOIN, part);
   const kinds = JOIN_KINDS.filter((kind) => kind in part);
   if (kinds.length !== 1) {
-    throw new TypeError(`The join "${name}" must name its collection in exactly one of one, many, first and count.`);
+    throw new TypeError(`The join "${name}" must name its collection in exactly one of ${JOIN_KINDS.join(', ')}.`);
   }
   const { [kinds[0]]: target, ...options } = part;
-  const { by, filter, fields, sort, limit, join } = checkOptions(JOIN_OPTIONS, options);
+  const { by, of, filter, fields, sort, limit, join } = checkOptions(JOIN_OPTIONS, options);
   return {
     [kinds[0]]: nameOf(target),
     by: check(`The field by of the join "${name}"`, TEXT, by),
+    of,
     filter: filter === undefined ? undefined : encodeInnerFilter(filter),
     fields: fields?.toString(),
     sort: sort === false ? undefined : sort?.toString(),
@@ -61,6 +78,27 @@ export function encodeJoins(joins) {
   return parts.length > 0 ? Object.fromEntries(parts) : undefined;
 }
 
+/** Returns the parameters `join` and `compute`. The node checks the expressions. @param {Derived} options */
+export function encodeDerived({ join, compute }) {
+  const expressions = compute ? givenExpressions(compute) : [];
+  return {
+    join: encodeJoins(join),
+    compute: expressions.length > 0 ? copyAsJson(Object.fromEntries(expressions)) : undefined,
+  };
+}
+
+/** Follows a path through the joins. Returns the model that has its value, and the steps in that model. A number that
+ *  the node works out has no model.
+ *  @param {unknown} collection @param {Derived} options @param {string[]} steps
+ *  @returns {{model?: any, steps: string[]}} */
+export function locateField(collection, { join, compute }, steps) {
+  if (givenExpressions(compute).some(([name]) => name === steps[0])) return { steps };
+  const part = givenJoins(join).find(([name]) => name === steps[0])?.[1];
+  if (!part) return { model: modelOf(collection), steps };
+  if ('min' in part || 'max' in part) return locateField(targetOf(part), part, stepsOfPath(part.of ?? ''));
+  return DOCUMENT_KINDS.some((kind) => kind in part) ? locateField(targetOf(part), part, steps.slice(1)) : { steps };
+}
+
 /** Returns the collections of a read's joins and $has, at any depth.
  *  @param {{path?: string, filter?: any, join?: Joins}} read as it is sent @returns {string[]} */
 export function relatedCollections({ filter, join }) {
@@ -71,30 +109,61 @@ export function relatedCollections({ filter, join }) {
   return [...parts.map(targetOf), ...[...parts, ...inner].flatMap(relatedCollections)];
 }
 
-/** Returns a function that revives a document and those joined to it, unless no model takes part.
- *  @param {unknown} collection @param {Joins} [joins] as the program has given them
- *  @returns {((document: any) => void) | undefined} */
-export function documentReviver(collection, joins) {
-  const revivers = givenJoins(joins).flatMap(([name, part]) => {
-    const reviveJoined = !('count' in part) && documentReviver(targetOf(part), part.join);
-    return reviveJoined ? { name, reviveJoined } : [];
-  });
-  if (!modelOf(collection) && revivers.length === 0) return undefined;
+/** Returns a function that gives a join's result the types of its model, if it needs any.
+ *  @param {Joins[string]} part @returns {((result: any) => unknown) | undefined} */
+function resultReviver(part) {
+  // An average is rounded anyway, so it is a plain number.
+  if ('avg' in part) return (average) => average && Number(average);
+  if ('min' in part || 'max' in part) {
+    const { model, steps } = locateField(targetOf(part), part, stepsOfPath(part.of ?? ''));
+    return model && ((extreme) => reviveAt(model, steps, extreme));
+  }
+  const reviveJoined = DOCUMENT_KINDS.some((kind) => kind in part) && documentReviver(targetOf(part), part);
+  if (!reviveJoined) return undefined;
+  return (result) => {
+    for (const joined of [result ?? []].flat()) reviveJoined(joined);
+    return result;
+  };
+}
+
+/** Returns a function that revives a document and those joined to it, unless there is nothing to do.
+ *  @param {unknown} collection @param {Derived} options @returns {((document: any) => void) | undefined} */
+export function documentReviver(collection, { join, compute }) {
+  const derived = [
+    ...givenJoins(join).map(([name, part]) => ({ name, revive: resultReviver(part) })),
+    ...givenExpressions(compute).map(([name]) => ({ name, revive: undefined })),
+  ];
+  if (!modelOf(collection) && !derived.some(({ revive }) => revive)) return undefined;
+  if (derived.length === 0) return (document) => reviveDocument(collection, document);
   return (document) => {
+    // A total may hide a field of the model, whose type would round it.
+    const values = derived.map(({ name }) => document[name]);
     reviveDocument(collection, document);
-    for (const { name, reviveJoined } of revivers) {
-      for (const joined of [document[name] ?? []].flat()) reviveJoined(joined);
+    for (const [i, { name, revive }] of derived.entries()) document[name] = revive ? revive(values[i]) : values[i];
+  };
+}
+
+/** Returns a function that revives a group in place, if a model may take part.
+ *  @param {unknown} collection @param {Derived} options @returns {((row: any) => void) | undefined} */
+export function groupReviver(collection, options) {
+  if (!modelOf(collection) && !options.join) return undefined;
+  return ({ group, min = {}, max = {} }) => {
+    for (const values of [group, min, max]) {
+      for (const field of Object.keys(values)) {
+        const { model, steps } = locateField(collection, options, stepsOfPath(field));
+        values[field] = reviveAt(model, steps, values[field]);
+      }
     }
   };
 }
 
 /** Like documentReviver(), for a result of a list.
- *  @param {unknown} collection @param {{expand?: Record<string, unknown>, join?: Joins}} options
+ *  @param {unknown} collection @param {Derived & {expand?: Record<string, unknown>}} options
  *  @returns {((row: any) => void) | undefined} */
-export function rowReviver(collection, { expand, join }, hasScores = false) {
+export function rowReviver(collection, { expand, join, compute }, hasScores = false) {
   if (!expand && !join && !modelOf(collection)) return undefined;
   const targets = Object.entries(expand ?? {}).filter(([, target]) => modelOf(target));
-  const reviveOwn = documentReviver(collection, join);
+  const reviveOwn = documentReviver(collection, { join, compute });
   if (!reviveOwn && targets.length === 0) return undefined;
   return (row) => {
     reviveOwn?.(expand || hasScores ? row.document : row);

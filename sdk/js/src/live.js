@@ -38,7 +38,7 @@ const WINDOW = localOptionsOf("live()'s window", { ...SORTING, limit: POSITIVE }
 function windowQuery(source, filter, { window, fields, q, search }) {
   if (!window || Object.keys(window).length === 0) return undefined;
   const { sort, collation, limit } = checkOptions(WINDOW, window);
-  refuseOrderOfDurations(source, undefined, sort);
+  refuseOrderOfDurations(source, {}, undefined, sort);
   const wanted = listQuery('list', source.name, filter, { sort, collation, limit, q, search });
   return { ...wanted, parameters: { ...wanted.parameters, fields: fields && `${fields},id`, with: 'revision' } };
 }
@@ -53,7 +53,7 @@ export function live(db, source, filter, show, given) {
   const { fields, q, search, onError, signal: stop } = options;
   const windowed = windowQuery(source, filter, options);
   const [selection, words] = [encodeFilter(filter), searchParameters(q, search)];
-  refuseOrderOfDurations(source, filter);
+  refuseOrderOfDurations(source, {}, filter);
   const fieldsSince = new FieldsSince();
   const matches = { name: collection, selection, parameters: words, fieldsSince };
   const fetchChanges = changesOf(db, { ...matches, parameters: { ...words, fields } });

@@ -19,7 +19,7 @@ import { parse, stringify } from './json.js';
 
 export const PAGE_MAX = 1000; // of a GET
 export const LONG_PAGE_MAX = 50_000;
-const JSON_PARAMETERS = ['guard', 'join'];
+const JSON_PARAMETERS = ['guard', 'join', 'compute', 'having'];
 const URL_BYTES_MAX = 8192;
 const SHORT_URL_BYTES_MAX = 7000; // leaves room for the cursor in Link
 const WHERE_BYTES_MAX = 4096; // a read has 8 KiB for all but its `filter`
@@ -30,8 +30,10 @@ export const relatedTo = ({ selection, parameters }) =>
   relatedCollections({ filter: selection.rest, join: parameters.join });
 
 /** @param {string} path @param {Matches} matches */
-const urlOf = (path, { selection: { conditions, rest }, parameters }) =>
-  path + query({ ...parameters, filter: rest && stringify(rest) }, conditions);
+function urlOf(path, { selection: { conditions, rest }, parameters }) {
+  const [filter, compute, having] = [rest, parameters.compute, parameters.having].map((json) => json && stringify(json));
+  return path + query({ ...parameters, filter, compute, having }, conditions);
+}
 
 /** @param {string} condition */
 const unescaped = (condition) => (condition.includes('%') ? decodeURIComponent(condition) : condition);

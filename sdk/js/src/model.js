@@ -1,14 +1,13 @@
 // Collections and queues with a zod model: documents get its defaults and must fit it when they are written, and get
 // its Dates when they are read. Each function takes a collection or a name, and changes nothing if there is no model.
 
-import { copyAsJson, documentOf, newDocumentOf, stepsOfPath } from './encode.js';
+import { copyAsJson, documentOf, newDocumentOf } from './encode.js';
 import { containsRules, fitsAsItIs, inspect, violationOf, withValueAt } from './model_check.js';
 import { quickTestOf } from './model_quick.js';
 import { FIELD_NAMES, check } from './options.js';
 import { newId } from './time.js';
 import {
-  alternativesOf, containsDefaults, hasDefault, metaOf, oncePerSchema, revive, reviveAt, rulesOf, unwrapped,
-  withDefaults,
+  alternativesOf, containsDefaults, hasDefault, metaOf, oncePerSchema, revive, rulesOf, unwrapped, withDefaults,
 } from './zod.js';
 
 /** @import { Kind } from './options.js' */
@@ -212,16 +211,4 @@ export const reviveDocument = (collection, document) => revive(modelOf(collectio
 /** @param {unknown} collection @param {{document?: unknown}[]} changes */
 export function reviveChanges(collection, changes) {
   for (const { document } of changes) reviveDocument(collection, document);
-}
-
-/** Returns a function that revives a group in place, if the collection has a model.
- *  @param {unknown} collection @returns {((row: any) => void) | undefined} */
-export function groupReviver(collection) {
-  const model = modelOf(collection);
-  if (!model) return undefined;
-  return ({ group, min = {}, max = {} }) => {
-    for (const values of [group, min, max]) {
-      for (const field of Object.keys(values)) values[field] = reviveAt(model, stepsOfPath(field), values[field]);
-    }
-  };
 }

@@ -78,7 +78,9 @@ const WORDS = orNull({ takes: "'all', 'any' or 'typing'", test: (value) => ['all
 export const RANKED_SEARCH = { ...SEARCH, match: orNull(TEXT), words: WORDS };
 export const NO_JOINS = {
   expand: refused('Only documents from get(), list() and page() can be expanded'),
-  join: refused('Only get(), first(), list(), page() and paginate() take joins'),
+  join: refused('Only get(), lists, count() and groups() take joins'),
+  compute: refused('Only get(), lists, count() and groups() compute fields'),
+  having: refused('Only groups() takes having'),
 };
 
 /** @param {unknown} flag */
@@ -90,7 +92,7 @@ export const DELETING = { ifRevision: COUNT };
 export const PUTTING = { ...EXPIRY, ifRevision: COUNT, ifMissing: FLAG };
 export const PATCHING = { ...PUTTING, create: FLAG };
 /** @type {Kind} */
-const FILTER = { takes: 'a filter, such as { tenantId: 1 }', test: isPlainObject };
+export const FILTER = { takes: 'a filter, such as { tenantId: 1 }', test: isPlainObject };
 export const TIMESTAMPS = { timestamps: { takes: "'keep'", test: (/** @type {unknown} */ value) => value === 'keep' } };
 const SIGNAL = orNull({ takes: 'an AbortSignal', test: (value) => typeof value?.addEventListener === 'function' });
 

@@ -7,17 +7,17 @@ import { BUCKETS, encodeBuckets, withPeriodName } from './buckets.js';
 import { refuseOrderOfDurations } from './durations.js';
 import { isGiven, nameOf, searchParameters } from './encode.js';
 import { FieldsSince } from './fields_since.js';
-import { encodeFilter } from './filter.js';
-import { JOINS, encodeJoins, rowReviver } from './joins.js';
+import { encodeFilter, encodeInnerFilter, operatorsIn } from './filter.js';
+import { DERIVED, encodeDerived, groupReviver, rowReviver } from './joins.js';
 import { LONG_PAGE_MAX, PAGE_MAX } from './matches.js';
-import { groupReviver } from './model.js';
 import {
-  ANY, COUNT, FIELDS, FLAG, NO_JOINS, POSITIVE, RANKED_SEARCH, SORTING, checkOptions, documentOptionsOf, isOn,
+  ANY, COUNT, FIELDS, FILTER, FLAG, NO_JOINS, POSITIVE, RANKED_SEARCH, SORTING, checkOptions, documentOptionsOf, isOn,
   isPlainObject, listOptionsOf, optionsOf, orNull, refused,
 } from './options.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { PeriodNames } from './buckets.js' */
+/** @import { Derived } from './joins.js' */
 /** @import { Matches, Page } from './matches.js' */
 
 /** `limit` counts for all pages together. `expanded` has the collections of `expand`.
@@ -40,11 +40,14 @@ const EXPAND = orNull({
 });
 const TOTALS = { sum: FIELDS, min: FIELDS, max: FIELDS, avg: FIELDS };
 const NO_CURSOR = { cursor: refused('Only paginate() takes a cursor') };
-const LISTING = { ...RANGE, fields: FIELDS, expand: EXPAND, join: JOINS, withScore: FLAG, ...NO_CURSOR };
+const LISTING = {
+  ...RANGE, fields: FIELDS, expand: EXPAND, ...DERIVED, withScore: FLAG, having: NO_JOINS.having, ...NO_CURSOR,
+};
+const GROUPING = { by: FIELDS, buckets: BUCKETS, having: FILTER };
 const NO_SCORES = { withScore: refused('Only list() and page() return scores') };
 const DEFAULT_LIMITS = { list: Infinity, page: 100, paginate: 100, first: 1 };
 export const READ_CALLS = {
-  get: documentOptionsOf('get()', { expand: EXPAND, join: JOINS }),
+  get: documentOptionsOf('get()', { expand: EXPAND, ...DERIVED }),
   getMany: optionsOf('getMany()', {}, 'It returns whole documents. list({ id: { in: ids } }) takes more options.'),
   first: listOptionsOf('first()', { ...LISTING, ...NO_SCORES, limit: refused('Use list() for several documents') }),
   list: listOptionsOf('list()', LISTING),
@@ -56,8 +59,8 @@ export const READ_CALLS = {
     offset: refused('Use page() for numbered pages'),
     cursor: ANY,
   }),
-  count: listOptionsOf('count()', RANKED_SEARCH),
-  groups: listOptionsOf('groups()', { ...RANGE, ...TOTALS, ...NO_JOINS, by: FIELDS, buckets: BUCKETS }),
+  count: listOptionsOf('count()', { ...RANKED_SEARCH, ...DERIVED }),
+  groups: listOptionsOf('groups()', { ...RANGE, ...TOTALS, ...GROUPING, ...DERIVED, expand: NO_JOINS.expand }),
 };
 
 /** @param {Record<string, unknown> | undefined} expand */
@@ -78,16 +81,17 @@ function textParameters(options) {
 }
 
 /** @param {keyof typeof DEFAULT_LIMITS} call @param {unknown} collection @param {unknown} filter
- *  @param {api.ListOptions<any> & {expand?: any, join?: any, withScore?: boolean}} [given] @returns {Query} */
+ *  @param {api.ListOptions<any> & Derived & {expand?: any, withScore?: boolean}} [given] @returns {Query} */
 export function listQuery(call, collection, filter, given) {
   const options = checkOptions(READ_CALLS[call], given);
-  const { sort, collation, limit, offset, fields, expand, join, match, signal } = options;
+  const { sort, collation, limit, offset, fields, expand, match, signal } = options;
   const hasScores = isOn(options.withScore);
   const count = call === 'page' ? undefined : false;
-  const parameters = { sort, collation, offset, fields, expand: encodeExpand(expand), join: encodeJoins(join), count };
+  const { join, compute } = encodeDerived(options);
+  const parameters = { sort, collation, offset, fields, expand: encodeExpand(expand), join, compute, count };
   const scores = { with: hasScores && match?.trim() ? 'score' : undefined };
   const selection = encodeFilter(filter);
-  refuseOrderOfDurations(collection, filter, sort);
+  refuseOrderOfDurations(collection, options, filter, sort);
   return {
     name: nameOf(collection),
     selection,
@@ -100,24 +104,39 @@ export function listQuery(call, collection, filter, given) {
   };
 }
 
-/** @param {unknown} collection @param {unknown} filter @param {api.RankedSearch<any> & api.Abortable} [given] */
+/** @param {unknown} collection @param {unknown} filter
+ *  @param {api.RankedSearch<any> & api.Abortable & Derived} [given] */
 export function countQuery(collection, filter, given) {
   const options = checkOptions(READ_CALLS.count, given);
-  const wanted = listQuery('page', collection, filter, { limit: 0, fields: 'id', signal: options.signal });
+  const { join, compute, signal } = options;
+  const wanted = listQuery('page', collection, filter, { limit: 0, fields: 'id', join, compute, signal });
   return { ...wanted, parameters: { ...wanted.parameters, ...textParameters(options) } };
 }
 
-/** @param {unknown} collection @param {unknown} filter @param {api.GroupOptions<any>} given @returns {Query} */
+/** A node knows a period by its edge, and not by the name that the client gives it.
+ *  @param {unknown} given @param {PeriodNames} [periods] */
+function encodeHaving(given, periods) {
+  if (given === undefined) return undefined;
+  const having = encodeInnerFilter(given);
+  for (const { steps } of periods ? operatorsIn(having) : []) {
+    if (![periods?.field, `group.${periods?.field}`].includes(steps.join('.'))) continue;
+    throw new TypeError(`having cannot choose among the periods of "${periods?.field}". Use the filter for that.`);
+  }
+  return having;
+}
+
+/** @param {unknown} collection @param {unknown} filter @param {api.GroupOptions<any> & Derived} given
+ *  @returns {Query} */
 export function groupsQuery(collection, filter, given) {
   const options = checkOptions(READ_CALLS.groups, given);
   const { by, sum, min, max, avg, sort, collation, limit = Infinity, offset, signal } = options;
   if (!(by ?? sum ?? min ?? max ?? avg)) throw new TypeError('groups() needs by, sum, min, max or avg.');
   const { edges, periods } = encodeBuckets(options.buckets, by);
-  const grouping = { group: by, buckets: edges, sum, min, max, avg };
-  const parameters = { ...grouping, sort, collation, offset, ...textParameters(options) };
+  const grouping = { group: by, buckets: edges, sum, min, max, avg, having: encodeHaving(options.having, periods) };
+  const parameters = { ...grouping, ...encodeDerived(options), sort, collation, offset, ...textParameters(options) };
   const [name, selection] = [nameOf(collection), encodeFilter(filter)];
-  refuseOrderOfDurations(collection, filter, min, max, sort);
-  const reviveRow = groupReviver(collection);
+  refuseOrderOfDurations(collection, options, filter, min, max, sort);
+  const reviveRow = groupReviver(collection, options);
   return { name, selection, parameters, limit: Number(limit), isGrouped: true, periods, reviveRow, signal };
 }
 

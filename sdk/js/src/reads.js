@@ -10,6 +10,7 @@ import { filterOfDocument } from './where.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
+/** @import { Derived } from './joins.js' */
 /** @import { Page } from './matches.js' */
 /** @import { Query } from './queries.js' */
 
@@ -41,14 +42,14 @@ function planPage(wanted, finish) {
 }
 
 const VIEW = Object.freeze({
-  /** @param {unknown} collection @param {api.Id} id @param {{expand?: any, join?: any, where?: object}} [given] */
+  /** @param {unknown} collection @param {api.Id} id @param {Derived & {expand?: any, where?: object}} [given] */
   get(collection, id, given) {
     const options = checkOptions(VIEW_CALLS.get, given);
     const [expand, join] = [encodeExpand(options.expand), encodeJoins(options.join)];
     const reviveRow = rowReviver(collection, options);
     const path = `${segment(nameOf(collection))}/${segment(id)}`;
-    if (options.where) {
-      const related = { expand: options.expand, join: options.join };
+    if (options.where || options.compute) {
+      const related = { expand: options.expand, join: options.join, compute: options.compute };
       const wanted = listQuery('first', collection, filterOfDocument(id, options.where), related);
       return planPage(wanted, ({ documents }) => documents[0]);
     }

@@ -4,12 +4,12 @@ import { refuseOrderOfDurations } from './durations.js';
 import { nameOf } from './encode.js';
 import { encodeFilter, operatorsIn } from './filter.js';
 import { relatedCollections } from './joins.js';
-import { SEARCH, SORTING } from './options.js';
+import { NO_JOINS, SEARCH, SORTING } from './options.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Matches } from './matches.js' */
 
-export const SELECTION = { ...SEARCH, ...SORTING };
+export const SELECTION = { ...SEARCH, ...SORTING, ...NO_JOINS };
 export const IN_FILTER = 'If it is a condition, put it into the filter, before the options.';
 
 /** @param {'deleteAll' | 'patchAll' | 'claim'} call @param {unknown} collection @param {any} filter
@@ -32,6 +32,6 @@ export function matchesOf(call, collection, filter, options) {
         'To compare with the whole array, use $not with eq.',
     );
   }
-  refuseOrderOfDurations(collection, filter, sort);
+  refuseOrderOfDurations(collection, {}, filter, sort);
   return { name: nameOf(collection), selection, parameters: { ...(q && { q: q.trim(), search }), sort, collation } };
 }

@@ -34,7 +34,7 @@ import { Writes } from './writes.js';
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
 /** @import { Write, WriteStep } from './combine.js' */
-/** @import { Joins } from './joins.js' */
+/** @import { Derived, Joins } from './joins.js' */
 /** @import { Lock } from './lock.js' */
 /** @import { Kind } from './options.js' */
 /** @import { Changes } from './predictions.js' */
@@ -210,17 +210,18 @@ export class Transaction {
     this.#signal = signal;
   }
 
-  /** @param {unknown} collection @param {api.Id} id @param {{join?: any, where?: object}} [options] */
+  /** @param {unknown} collection @param {api.Id} id @param {Derived & {where?: object}} [options] */
   get(collection, id, options) {
     const part = partParameters('get', options);
     const name = nameOf(collection);
     const path = `${segment(name)}/${segment(id)}`;
-    if (options?.where) {
-      const wanted = listQuery('first', collection, filterOfDocument(id, options.where), { join: options.join });
+    if (options?.where || options?.compute) {
+      const derived = { join: options.join, compute: options.compute };
+      const wanted = listQuery('first', collection, filterOfDocument(id, options.where), derived);
       return this.#snapshot.track(this.#list(wanted, part).then((documents) => documents[0]));
     }
     const join = encodeJoins(options?.join);
-    const reviveAll = join && documentReviver(collection, options?.join);
+    const reviveAll = join && documentReviver(collection, { join: options?.join });
     const moment = this.#now();
     const read = (/** @type {string[]} */ deleted) =>
       join

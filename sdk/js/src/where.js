@@ -23,8 +23,9 @@ export function queryWithWhere(where, parameters = {}) {
 export const filterOfWrite = (where) => where && encodeWhere(where).whole;
 
 /** A read of /v1/reads takes a filter only for a list. Returns the filter of a list that has at most this document.
- *  @param {unknown} id a valid one @param {object} where */
+ *  @param {unknown} id a valid one @param {object} [where] */
 export function filterOfDocument(id, where) {
+  if (where === undefined) return { id: String(id) };
   encodeWhere(where);
   return { $and: [{ id: String(id) }, where] };
 }
