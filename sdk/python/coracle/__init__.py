@@ -15,7 +15,7 @@ from .collection import AsyncCollection, Collection
 from .errors import Conflict, CoracleError, Document as Document, Unavailable, Violation as Violation  # noqa: F401
 from .filters import Filter as Filter  # noqa: F401
 from .jobs import AsyncJob, AsyncQueue, Job, Queue
-from .joins import Join as Join  # noqa: F401
+from .joins import Compute as Compute, Join as Join  # noqa: F401
 from .keywords import Serial as Serial, removed_fields as removed_fields, renamed_from as renamed_from  # noqa: F401
 from .lists import Changes
 from .live import Window as Window  # noqa: F401

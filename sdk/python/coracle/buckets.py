@@ -13,7 +13,9 @@ from typing import Any, Literal, NamedTuple, Union
 
 from .arguments import Number, _wrong
 from .errors import Document
+from .joins import _AddedFields
 from .microseconds import _target_paths
+from .names import _Steps, _steps
 from .values import _encode_other, _kind_of, _TimeFormat, _utc_text
 
 _PERIODS_MAX = 3999
@@ -115,17 +117,18 @@ def _names_of_periods(periods: Periods) -> dict[object, str]:
     raise ValueError(f"buckets can have {_PERIODS_MAX} periods. Choose longer periods, or a shorter time.")
 
 
-def _encode_edge(edge: date, field: str, time_format: _TimeFormat) -> object:
+def _encode_edge(edge: object, steps: _Steps, time_format: _TimeFormat) -> object:
     """A node converts no edge, so a time needs exactly the digits of its field."""
+    if not isinstance(edge, date):
+        return edge
     if not (isinstance(edge, datetime) and edge.utcoffset() is not None and (paths := _target_paths())):
         return _encode_other(time_format, edge)
-    steps = field[1:].split("/") if field.startswith("/") else field.split(".")
     names = [step for step in steps if step != "*" and not step.isdigit()]
     return _utc_text(edge, is_exact=any(names == [step for step in path if step != "*"] for path in paths))
 
 
 def _encode_buckets(
-    buckets: Any, by: str | None, time_format: _TimeFormat
+    buckets: Any, by: str | None, time_format: _TimeFormat, added: _AddedFields | None
 ) -> tuple[list[object] | None, _PeriodNames | None]:
     """Returns the edges, and their names if they are those of periods."""
     if buckets is None:
@@ -140,5 +143,9 @@ def _encode_buckets(
     for edge in buckets:
         if isinstance(edge, bool) or not isinstance(edge, (int, float, Decimal, str, date)):
             raise _wrong("An edge of buckets", edge, "a number, a string or a date")
-    name = json.loads(field[1]) if field[1] else field[0]
-    return [_encode_edge(edge, name, time_format) if isinstance(edge, date) else edge for edge in buckets], None
+
+    def encode(steps: _Steps) -> list[object]:
+        return [_encode_edge(edge, steps, time_format) for edge in buckets]
+
+    path = _steps(json.loads(field[1]) if field[1] else field[0])
+    return (added.encode_for(path, encode) if added else encode(path)), None

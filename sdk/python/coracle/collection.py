@@ -26,7 +26,7 @@ from .field_rules import _FieldRules
 from .filters import Filter
 from .ids import _get_by_ids
 from .imports import _import
-from .joins import Join
+from .joins import Compute, Join
 from .lists import Changes, _DistinctPages, _find_current_node, _follow, _Pages
 from .live import Window, _live, _live_window, _window_query
 from .loading import _load_document
@@ -100,7 +100,7 @@ class _Collection(_Named[T]):
     @_exact_times
     async def get(
         self, id: Id, *, where: Filter | None = None, expand: Expand | None = None, join: Join | None = None,
-        into: type[Any] | None = None,
+        compute: Compute | None = None, into: type[Any] | None = None,
     ) -> Any:
         """Returns the document, or None. `expand` maps fields to the collections of their ids, and gives a Row.
 
@@ -109,10 +109,13 @@ class _Collection(_Named[T]):
 
         `join` adds related documents, here and in lists: {"owner": {"one": "users", "by": "owner_id"}}. In place of
         "one", a part has "many" for all children, "first" for the first, or "count". It takes "filter", "fields",
-        "sort", "limit" and "join". The results are dicts, or instances of the model `into`. A table of SQLModel also
-        takes a list of its relationships, such as ["team.heroes"], and then gives its own instances."""
-        if expand is not None or join is not None or into is not None:
-            read = View(self._db)._document(self, id, where, expand, join, into)
+        "sort", "limit" and "join". "sum", "avg", "min" and "max" give a total of the children's field "of". `compute`
+        adds the results of arithmetic: {"owed": {"minus": ["total", "paid"]}}. Filters, sorts and groups may name both.
+
+        The results are dicts, or instances of the model `into`. A table of SQLModel also takes a list of its
+        relationships as `join`, such as ["team.heroes"], and then gives its own instances."""
+        if expand is not None or join is not None or compute is not None or into is not None:
+            read = View(self._db)._document(self, id, where, expand, join, compute, into)
             return (await _read_together(self._db, lambda _: [read]))[0]
         reply = await self._get(id, where)
         return None if reply is None else self._load(reply.body)
@@ -320,12 +323,14 @@ class _Collection(_Named[T]):
         self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
         q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
-        with_score: bool = False, join: Join | None = None, into: type[Any] | None = None,
+        with_score: bool = False, join: Join | None = None, compute: Compute | None = None,
+        into: type[Any] | None = None,
     ) -> AsyncIterator[Any]:
         """Yields all matching documents, with `expand` a Row for each, and with `with_score` a Scored. Pages are
         fetched as they are needed. `match` searches the fields of declare_search(), best matches first."""
         query = _list_query(
-            self._db, self, filter, sort, collation, limit, offset, fields, expand, q, search, join, into, counts=False
+            self._db, self, filter, sort, collation, limit, offset, fields, expand, q, search, join, compute, into,
+            counts=False,
         )
         return _DistinctPages(self._db, _ranked(query, match, words, with_score)).each()
 
@@ -335,12 +340,13 @@ class _Collection(_Named[T]):
         self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
         offset: int | None = None, fields: Fields = None, expand: Expand | None = None, q: str | None = None,
         search: Fields = None, match: str | None = None, words: Words = None, with_score: bool = False,
-        join: Join | None = None, into: type[Any] | None = None,
+        join: Join | None = None, compute: Compute | None = None, into: type[Any] | None = None,
     ) -> Page[Any]:
         """Returns up to `limit` matching documents or rows, and the number of all matches."""
         limit = _count("limit", limit)
         query = _list_query(
-            self._db, self, filter, sort, collation, limit, offset, fields, expand, q, search, join, into, counts=True
+            self._db, self, filter, sort, collation, limit, offset, fields, expand, q, search, join, compute, into,
+            counts=True,
         )
         return await _DistinctPages(self._db, _ranked(query, match, words, with_score)).all()
 
@@ -350,12 +356,13 @@ class _Collection(_Named[T]):
         self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
         cursor: str | None = None, fields: Fields = None, expand: Expand | None = None, q: str | None = None,
         search: Fields = None, match: str | None = None, words: Words = None, join: Join | None = None,
-        into: type[Any] | None = None,
+        compute: Compute | None = None, into: type[Any] | None = None,
     ) -> CursorPage[Any]:
         """Returns a page, and the cursor of the next. `cursor` may come from a user: a bad one is invalid_cursor."""
         limit = _positive("limit", limit)
         query = _list_query(
-            self._db, self, filter, sort, collation, limit, None, fields, expand, q, search, join, into, counts=False
+            self._db, self, filter, sort, collation, limit, None, fields, expand, q, search, join, compute, into,
+            counts=False,
         )
         return await _paginate(self._db, _ranked(query, match, words), self._rules, cursor)
 
@@ -364,20 +371,23 @@ class _Collection(_Named[T]):
     async def first(
         self, filter: Filter, *, sort: Fields = None, collation: Collation = None, offset: int | None = None,
         fields: Fields = None, expand: Expand | None = None, q: str | None = None, search: Fields = None,
-        match: str | None = None, words: Words = None, join: Join | None = None, into: type[Any] | None = None,
+        match: str | None = None, words: Words = None, join: Join | None = None, compute: Compute | None = None,
+        into: type[Any] | None = None,
     ) -> Any:
         """Returns the first match in the order of `sort`, or None."""
-        query = _first_query(self._db, self, filter, sort, collation, offset, fields, expand, q, search, join, into)
+        query = _first_query(
+            self._db, self, filter, sort, collation, offset, fields, expand, q, search, join, compute, into
+        )
         return next(iter((await _Pages(self._db, _ranked(query, match, words)).all()).documents), None)
 
     @_call
     @_exact_times
     async def count(
         self, filter: Filter | None = None, *, q: str | None = None, search: Fields = None, match: str | None = None,
-        words: Words = None,
+        words: Words = None, join: Join | None = None, compute: Compute | None = None,
     ) -> int:
         """Returns the number of matching documents."""
-        query = _count_query(self._db, self, filter, q, search)
+        query = _count_query(self._db, self, filter, q, search, join, compute)
         return (await _Pages(self._db, _ranked(query, match, words)).all()).total
 
     @_call
@@ -386,12 +396,14 @@ class _Collection(_Named[T]):
         self, filter: Filter | None = None, *, by: Fields = None, sum: Fields = None, min: Fields = None,
         max: Fields = None, avg: Fields = None, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, q: str | None = None, search: Fields = None,
-        match: str | None = None, words: Words = None, buckets: Buckets = None,
+        match: str | None = None, words: Words = None, buckets: Buckets = None, having: Filter | None = None,
+        join: Join | None = None, compute: Compute | None = None,
     ) -> builtins.list[Document]:
-        """Returns the count, and the sums, extremes and averages of the matching documents, for each value of `by`."""
+        """Returns the count, and the sums, extremes and averages of the matching documents, for each value of `by`.
+        `having` is a filter on the groups, such as {"sum.total": {"gt": 100}}."""
         query = _groups_query(
             self._db, self, filter, sort, collation, limit, offset, q, search,
-            by=by, buckets=buckets, sum=sum, min=min, max=max, avg=avg,
+            by=by, buckets=buckets, having=having, join=join, compute=compute, sum=sum, min=min, max=max, avg=avg,
         )
         return (await _Pages(self._db, _ranked(query, match, words)).all()).documents
 

@@ -51,12 +51,13 @@ def _require_visible_sort(query: _Query, rules: _FieldRules) -> None:
     fields = [("id",), *_listed_paths(query.parameters["fields"])] if query.parameters.get("fields") else [()]
     for path in _sort_paths(query.parameters.get("sort")):
         name = ".".join(path)
-        if not any(_leads_to(field, path) for field in fields):
+        is_added = query.joining and query.joining.has(path[0])
+        if not is_added and not any(_leads_to(field, path) for field in fields):
             raise TypeError(
                 f'paginate() sorts by "{name}", which the option fields leaves out, but its cursor would show it. '
                 "Add it to fields, or sort by another field."
             )
-        if rules.is_masked(path):
+        if query.joining.shows_masked(path) if query.joining else rules.is_masked(path):
             raise TypeError(f'paginate() sorts by the masked "{name}", but its cursor would show it. Use page().')
 
 

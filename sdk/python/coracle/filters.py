@@ -33,8 +33,10 @@ _BOOLEAN_OPERATORS = ("exists", "isNull")
 _TEXT_OPERATORS = ("prefix", "startsWith", "endsWith", "eqCaseless", "inCaseless")
 _ORDER_OPERATORS = ("lt", "lte", "gt", "gte")
 _SEARCH_OPERATORS = ("contains", "notContains", "containsAny")
+_FIELD_OPERATORS = ("eqField", "neField", "ltField", "lteField", "gtField", "gteField")
 _OPERATORS = {
-    "eq", "ne", "any", *_LIST_OPERATORS, *_BOOLEAN_OPERATORS, *_TEXT_OPERATORS, *_ORDER_OPERATORS, *_SEARCH_OPERATORS
+    "eq", "ne", "any", *_LIST_OPERATORS, *_BOOLEAN_OPERATORS, *_TEXT_OPERATORS, *_ORDER_OPERATORS, *_SEARCH_OPERATORS,
+    *_FIELD_OPERATORS,
 }
 
 
@@ -186,6 +188,10 @@ def _condition(field: str | None, operator: object, operand: Any, place: _Place,
     operator = str.__str__(operator)
     if operator == "any":
         return _Part(*_entry(field, operator, _join(_parts(operand, "element", time_format))))
+    if operator in _FIELD_OPERATORS:
+        if not isinstance(operand, str):
+            raise _wrong(f'The value of {operator} in the filter on "{name}"', operand, "the name of another field")
+        return _Part(*_entry(field, operator, str.__str__(operand)))
     if operator in ("eq", "ne") and isinstance(operand, (list, tuple, Mapping)):
         # This is a copy, since the caller may change the value between two pages.
         return _Part(*_entry(field, operator, json.loads(_stringify(operand, time_format), parse_float=Decimal)))

@@ -1,45 +1,125 @@
-"""The options `join` and `into` of a read. A join is a dict of parts, or a list of a SQLModel's relationships."""
+"""The options `join`, `compute` and `into` of a read. A join is a dict of parts, or a list of a SQLModel's
+relationships."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+import json
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from datetime import datetime
+from decimal import Decimal
 from typing import Any, Union
 
 from .arguments import _collection_name, _fields, _optional_count, _wrong
+from .calls import _R
 from .errors import Document
 from .field_rules import _rules_of
-from .filters import _encode_relation, _filtered_collections
+from .filters import _JUNCTIONS, _encode_relation, _filtered_collections
 from .loading import _load_document
+from .microseconds import _for_related
 from .models import _is_model
-from .names import _listed_paths, _require_query_names, _sort_paths
+from .names import _listed_paths, _require_query_names, _sort_paths, _Steps, _steps
 from .projections import _Projection, _projection, _without_unread
 from .relationships import _load_with_relationships, _relationship_parts, _without_links
 from .sqlmodels import _is_sql_table
-from .values import _TimeFormat
+from .values import _encode_other, _stringify, _TimeFormat
 
 _Relationships = Union[list[str], tuple[str, ...]]
 Join = Union[Mapping[str, Mapping[str, Any]], _Relationships]
+Expression = Union[str, int, float, Decimal, Mapping[str, Sequence[Any]]]
+Compute = Mapping[str, Expression]
 
-_JOIN_KINDS = ("one", "many", "first", "count")
+_DOCUMENT_KINDS = ("one", "many", "first")
+_JOIN_KINDS = (*_DOCUMENT_KINDS, "count", "sum", "avg", "min", "max")
 
 
-class _Joining:
-    """`parts` is the join as a node takes it."""
+class _AddedFields:
+    """The fields that a read adds to the documents of a collection. `parts` and `expressions` are the parameters `join`
+    and `compute`, as a node takes them."""
 
-    def __init__(self, collection: object, join: object, into: object, time_format: _TimeFormat) -> None:
+    def __init__(self, collection: object, join: Any, compute: object, time_format: _TimeFormat) -> None:
+        own_model = getattr(collection, "_model", None)
+        self._has_relationships = isinstance(join, (list, tuple)) and _is_sql_table(own_model)
+        if self._has_relationships:
+            join = _relationship_parts(own_model, join, {own_model: _collection_name(collection)})
+        self._collection, self._join, self._time_format = collection, join, time_format
+        self.parts = {} if join is None else _encode_join(own_model, join, time_format)
+        self.expressions = {} if compute is None else _encode_compute(compute)
+        self.require_names(_operand_paths(list(self.expressions.values())))
+
+    def parameters(self) -> Document:
+        return {"join": self.parts or None, "compute": self.expressions or None}
+
+    def has(self, name: str) -> bool:
+        return name in self.parts or name in self.expressions
+
+    def locate(self, path: _Steps) -> tuple[object, _Steps]:
+        """Returns the collection that stores a path's value, and the path there. A number that the node works out has
+        no collection."""
+        if path and path[0] in self.expressions:
+            return None, path
+        return _locate(self._collection, self._join, path)
+
+    def require_names(self, compared: Iterable[_Steps] = (), ordered: Iterable[_Steps] = ()) -> None:
+        """Lets the model that stores a path check its name."""
+        for source, path in map(self.locate, compared):
+            _require_query_names(getattr(source, "_model", None), [path])
+        for source, path in map(self.locate, ordered):
+            _require_query_names(getattr(source, "_model", None), ordered=[path])
+
+    def shows_masked(self, path: _Steps) -> bool:
+        """Tells whether the value is masked, or is computed from a masked one."""
+        pending, seen = [path], {path}
+        while pending:
+            source, steps = self.locate(each := pending.pop())
+            if _rules_of(source).is_masked(steps):
+                return True
+            operands = set(_operand_paths(self.expressions.get(each[0]))) - seen
+            pending += operands
+            seen |= operands
+        return False
+
+    def encode_for(self, path: _Steps, encode: Callable[[_Steps], _R]) -> _R:
+        """Encodes values that are compared with the path. The table that stores it decides whether times keep their
+        microseconds. `encode` gets the path in that table."""
+        source, steps = self.locate(path)
+        return encode(steps) if source in (None, self._collection) else _for_related(source, lambda: encode(steps))
+
+    def with_times_as_text(self, filter: Any, path_of: Callable[[str], _Steps] = _steps) -> Any:
+        """Returns the filter with the times for joined fields already encoded. It leaves mistakes to the encoder."""
+        if not self.parts or not isinstance(filter, Mapping):
+            return filter
+
+        def convert(key: object, value: Any) -> object:
+            if key in _JUNCTIONS and isinstance(value, Iterable) and not isinstance(value, (str, Mapping)):
+                return [self.with_times_as_text(each, path_of) for each in value]
+            if key in _JUNCTIONS:
+                return self.with_times_as_text(value, path_of)
+            if isinstance(key, str) and path_of(key)[0] in self.parts:
+                return self.encode_for(path_of(key), lambda _: _with_texts(value, self._time_format))
+            return value
+
+        return {key: convert(key, value) for key, value in filter.items()}
+
+
+class _Joining(_AddedFields):
+    """Also loads the documents that have these fields."""
+
+    def __init__(
+        self, collection: object, join: object, compute: object, into: object, time_format: _TimeFormat
+    ) -> None:
         if into is not None and not _is_model(into):
             raise _wrong("into", into, "a dataclass or a pydantic model")
-        own_model = getattr(collection, "_model", None)
+        super().__init__(collection, join, compute, time_format)
         self.model: Any = into  # Without one, the results are dicts.
-        self._has_relationships = False
-        if isinstance(join, (list, tuple)) and _is_sql_table(own_model):
-            self.model, self._has_relationships = into or own_model, True
-            join = _relationship_parts(own_model, join, {own_model: _collection_name(collection)})
-        self.parts = {} if join is None else _encode_join(own_model, join, time_format)
+        if self._has_relationships:
+            self.model = into or getattr(collection, "_model", None)
         self._is_sql_table = _is_sql_table(self.model)
         self._projections: dict[str | None, _Projection] = {}  # by the fields of the outermost document
         if self.model is None:
-            _refuse_unmasking(collection, join)
+            _refuse_unmasking(collection, self._join)
+
+    def without_added(self, document: Document) -> Document:
+        return {name: value for name, value in document.items() if not self.has(name)}
 
     def load(self, document: Document | None, fields: str | None = None) -> Any:
         """`fields` are those of the outermost document, if the read has chosen some."""
@@ -52,7 +132,7 @@ class _Joining:
         else:
             instance = _load_document(self.model, document)
         if fields not in self._projections:
-            self._projections[fields] = _projection(fields, self.parts)
+            self._projections[fields] = _projection(fields, {**self.parts, **dict.fromkeys(self.expressions, {})})
         return _without_unread(instance, self._projections[fields], document, True)
 
 
@@ -70,22 +150,66 @@ def _encode_join(model: Any, join: object, time_format: _TimeFormat) -> Document
         if given.get("join") is not None:
             part["join"] = _encode_join(related, given["join"], time_format)
         _require_query_names(model, _listed_paths(part["by"] if kind == "one" else None))
-        _require_query_names(related, ordered=_sort_paths(part["sort"]))
+        total_of = [_steps(part["of"])] if isinstance(part.get("of"), str) else []
+        _require_query_names(related, ordered=[*_sort_paths(part["sort"]), *total_of])
         parts[name] = {option: value for option, value in part.items() if value is not None}
     return parts
 
 
+def _encode_compute(compute: object) -> Document:
+    """The node checks the expressions. This is a copy, since the caller may change them between two pages."""
+    if not isinstance(compute, Mapping):
+        raise _wrong("compute", compute, 'a dict such as {"owed": {"minus": ["total", "paid"]}}')
+    expressions: Document = json.loads(_stringify(compute), parse_float=Decimal)
+    return expressions
+
+
+def _operand_paths(expression: object) -> Iterator[_Steps]:
+    if isinstance(expression, str):
+        yield _steps(expression)
+    elif isinstance(expression, (dict, list)):
+        for operand in expression.values() if isinstance(expression, dict) else expression:
+            yield from _operand_paths(operand)
+
+
+def _locate(collection: object, join: Any, path: _Steps) -> tuple[object, _Steps]:
+    """Follows a path through a valid join."""
+    if not (join and path and path[0] in join):
+        return collection, path
+    part = join[path[0]]
+    [kind] = part.keys() & _JOIN_KINDS
+    if kind in ("min", "max"):
+        return part[kind], _steps(str(part.get("of")))
+    return _locate(part[kind], part.get("join"), path[1:]) if kind in _DOCUMENT_KINDS else (None, path)
+
+
+def _with_texts(value: object, time_format: _TimeFormat) -> object:
+    """Returns a condition with each time as text."""
+    if isinstance(value, Mapping):
+        return {key: _with_texts(inner, time_format) for key, inner in value.items()}
+    if isinstance(value, (list, tuple, set, frozenset)):
+        texts = [_with_texts(inner, time_format) for inner in value]
+        return texts if isinstance(value, (list, tuple)) else set(texts)
+    return _encode_other(time_format, value) if isinstance(value, datetime) else value
+
+
 def _refuse_unmasking(collection: object, join: Any) -> None:
     """Takes a valid join whose results are dicts. No validator runs on these, so nothing would mask their values."""
-    if _rules_of(collection).masked:
-        name = _collection_name(collection)
-        raise TypeError(
-            f'A join gives dicts, which would show the masked fields of "{name}". Pass `into` with a model that masks '
-            f'them, or use db["{name}"] to get the stored values.'
+    def refusal(masking: object) -> TypeError:
+        name = _collection_name(masking)
+        return TypeError(
+            f'join and compute give dicts, which would show the masked fields of "{name}". Pass `into` with a model '
+            f'that masks them, or use db["{name}"] to get the stored values.'
         )
+
+    if _rules_of(collection).masked:
+        raise refusal(collection)
     for part in (join or {}).values():
-        for kind in part.keys() & {"one", "many", "first"}:
+        [kind] = part.keys() & _JOIN_KINDS
+        if kind in _DOCUMENT_KINDS:
             _refuse_unmasking(part[kind], part.get("join"))
+        elif kind != "count" and _rules_of(part[kind]).is_masked(_steps(str(part.get("of")))):
+            raise refusal(part[kind])
 
 
 def _joined_collections(parts: Document) -> Iterator[str]:
@@ -93,7 +217,3 @@ def _joined_collections(parts: Document) -> Iterator[str]:
         yield from (part[kind] for kind in _JOIN_KINDS if kind in part)
         yield from _filtered_collections(part.get("filter", {}))
         yield from _joined_collections(part.get("join", {}))
-
-
-def _without_joined(document: Document, parts: Document | None) -> Document:
-    return {name: value for name, value in document.items() if name not in parts} if parts else document

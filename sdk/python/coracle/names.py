@@ -20,6 +20,7 @@ from .values import _kind_of
 _Steps = tuple[str, ...]
 
 _find_names = re.compile(r'"(?:[^"\\]|\\.)*"|[^,]+').findall
+_is_range = re.compile("[lg]te?(Field)?").fullmatch
 
 
 def _holder_of(layout: _Layout, step: str) -> _Layout:
@@ -59,6 +60,9 @@ def _conditions_in(encoded: Any, parents: _Steps = ()) -> Iterator[tuple[_Steps,
             yield from _conditions_in(value, (*parents, "*"))
         else:
             yield (*parents, *_steps(key)), value
+            for operator, other in value.items():
+                if operator.endswith("Field") and isinstance(other, str):
+                    yield (*parents, *_steps(other)), [operator]
             yield from _conditions_in(value.get("any", {}), (*parents, *_steps(key), "*"))
 
 
@@ -125,11 +129,16 @@ def _require_query_names(model: Any, compared: Iterable[_Steps] = (), ordered: I
             )
 
 
+def _filter_paths(encoded: Any) -> tuple[list[_Steps], list[_Steps]]:
+    """Returns the paths that a filter in JSON compares, and those among them that it orders."""
+    conditions = list(_conditions_in(encoded))
+    ranges = [path for path, operators in conditions if any(map(_is_range, operators))]
+    return [path for path, _ in conditions], ranges
+
+
 def _require_filter_names(model: Any, encoded: Any) -> None:
     if model is not None and (_layout_of(model).has_unstored_names or _layout_of(model).has_text_durations):
-        conditions = list(_conditions_in(encoded))
-        ranges = [path for path, operators in conditions if not {"lt", "lte", "gt", "gte"}.isdisjoint(operators)]
-        _require_query_names(model, [path for path, _ in conditions], ranges)
+        _require_query_names(model, *_filter_paths(encoded))
 
 
 def _require_known_fields(model: Any, changes: object) -> None:

@@ -13,9 +13,9 @@ from .calls import _R
 from .cluster import _Cluster
 from .errors import Document
 from .filters import _encode_filter, _filtered_collections, _refuse_has, _refuse_ne_with_list, _Selection
-from .joins import _joined_collections, _Joining
+from .joins import _AddedFields, _joined_collections, _Joining
 from .loading import _load_document
-from .names import _listed_paths, _require_query_names, _sort_paths
+from .names import _conditions_in, _filter_paths, _listed_paths, _require_query_names, _sort_paths, _Steps, _steps
 from .values import _stringify
 
 T = TypeVar("T", bound=Any)  # A dict or a model. With this bound, generic code may still read fields of a T.
@@ -85,7 +85,7 @@ class _Query(NamedTuple):
     is_grouped: bool = False
     expanded: Sequence[str] = ()  # The collections that `expand` names.
     load: Callable[[Document], Any] | None = None  # It makes a model, a Row or a Scored of each document of a page.
-    joining: _Joining | None = None  # `load` uses it, if the query has `join` or `into`.
+    joining: _Joining | None = None  # `load` uses it, if the query has `join`, `compute` or `into`.
 
     def with_parameters(self, **more: object) -> _Query:
         return self._replace(parameters={**self.parameters, **more})
@@ -151,12 +151,18 @@ def _loader(collection: object, fields: object, expand: object = None) -> Callab
     return (lambda document: _load(collection, document)) if has_model else None
 
 
-def _joining_of(db: _Cluster, collection: object, expand: object, join: object, into: object) -> _Joining | None:
-    if join is None and into is None:
+def _joining_of(
+    db: _Cluster, collection: object, expand: object, join: object, compute: object, into: object
+) -> _Joining | None:
+    if join is None and compute is None and into is None:
         return None
     if expand is not None:
-        raise TypeError('expand does not work with join or into. Write it as a join with "one".')
-    return _Joining(collection, join, into, db._time_format)
+        raise TypeError('expand does not work with join, compute or into. Write it as a join with "one".')
+    return _Joining(collection, join, compute, into, db._time_format)
+
+
+def _added_fields(db: _Cluster, collection: object, join: object, compute: object) -> _AddedFields | None:
+    return None if join is None and compute is None else _AddedFields(collection, join, compute, db._time_format)
 
 
 def _order(sort: object, collation: object) -> Document:
@@ -192,21 +198,33 @@ def _ranked(query: _Query, match: object, words: object, with_score: object = Fa
 
 
 def _matches(
-    db: _Cluster, collection: object, filter: object, q: object, search: object, **parameters: object
+    db: _Cluster, collection: object, filter: object, q: object, search: object, added: _AddedFields | None = None,
+    **parameters: object,
 ) -> _Query:
-    selection = _encode_filter({} if filter is None else filter, db._time_format, _model_of(collection))
+    filter = {} if filter is None else filter
+    if added:
+        selection = _encode_filter(added.with_times_as_text(filter), db._time_format)
+        parameters.update(added.parameters())
+        added.require_names(*_filter_paths(selection.whole))
+        added.require_names(*_parameter_paths(parameters | _words(q, search)))
+        return _Query(_collection_name(collection), selection, {**_words(q, search), **parameters})
+
+    selection = _encode_filter(filter, db._time_format, _model_of(collection))
     query = _Query(_collection_name(collection), selection, {**_words(q, search), **parameters})
     _require_parameter_names(query, collection)
     return query
 
 
 def _require_parameter_names(query: _Query, collection: object) -> None:
-    if (model := _model_of(collection)) is None:
-        return
-    given = query.parameters
+    if (model := _model_of(collection)) is not None:
+        _require_query_names(model, *_parameter_paths(query.parameters))
+
+
+def _parameter_paths(given: Document) -> tuple[list[_Steps], list[_Steps]]:
+    """Returns the paths that the parameters compare, and those that they order or add up."""
     sorted_by = [] if "group" in given else _sort_paths(given.get("sort"))  # The order of groups names their totals.
     totals = _listed_paths(*map(given.get, ("sum", "min", "max", "avg")))
-    _require_query_names(model, _listed_paths(given.get("group"), given.get("search")), [*sorted_by, *totals])
+    return list(_listed_paths(given.get("group"), given.get("search"))), [*sorted_by, *totals]
 
 
 def _matches_to_change(
@@ -229,18 +247,20 @@ def _matches_to_change(
 
 def _list_query(
     db: _Cluster, collection: object, filter: object, sort: object, collation: object, limit: object, offset: object,
-    fields: object, expand: object, q: object, search: object, join: object, into: object, *, counts: bool,
+    fields: object, expand: object, q: object, search: object, join: object, compute: object, into: object, *,
+    counts: bool,
 ) -> _Query:
     encoded, expanded = _encode_expand(expand)
+    joining = _joining_of(db, collection, expand, join, compute, into)
     query = _matches(
-        db, collection, filter, q, search, **_order(sort, collation), offset=_optional_count("offset", offset),
+        db, collection, filter, q, search, joining, **_order(sort, collation), offset=_optional_count("offset", offset),
         fields=_fields("fields", fields), expand=encoded, count=None if counts else False,
     )
     load: Callable[[Document], Any] | None
-    if joining := _joining_of(db, collection, expand, join, into):
+    if joining:
         if fields is not None and into is None and joining.model:
             raise TypeError("A model would show its defaults in place of the other fields. Use `into` with `fields`.")
-        query = query.with_parameters(join=joining.parts or None)._replace(joining=joining)
+        query = query._replace(joining=joining)
         load = functools.partial(joining.load, fields=query.parameters["fields"])
     else:
         load = _loader(collection, fields, expand)
@@ -249,33 +269,60 @@ def _list_query(
 
 def _first_query(
     db: _Cluster, collection: object, filter: object, sort: object, collation: object, offset: object, fields: object,
-    expand: object, q: object, search: object, join: object, into: object,
+    expand: object, q: object, search: object, join: object, compute: object, into: object,
 ) -> _Query:
     """An unset variable must not return an arbitrary document."""
     if filter is None:
         raise _wrong("The filter", filter, "a dict. {} matches all documents")
     return _list_query(
-        db, collection, filter, sort, collation, 1, offset, fields, expand, q, search, join, into, counts=False
+        db, collection, filter, sort, collation, 1, offset, fields, expand, q, search, join, compute, into,
+        counts=False,
     )
 
 
-def _count_query(db: _Cluster, collection: object, filter: object, q: object, search: object) -> _Query:
-    return _matches(db, collection, filter, q, search, fields="id")._replace(limit=0)
+def _count_query(
+    db: _Cluster, collection: object, filter: object, q: object, search: object, join: object, compute: object
+) -> _Query:
+    added = _added_fields(db, collection, join, compute)
+    return _matches(db, collection, filter, q, search, added, fields="id")._replace(limit=0)
+
+
+def _field_of_column(name: str) -> _Steps:
+    """Returns the field whose values a column of the groups has."""
+    path = _steps(name)
+    return path[1:] if len(path) > 1 and path[0] in ("group", "min", "max") else path
+
+
+def _encode_having(db: _Cluster, having: object, added: _AddedFields | None, period_field: str | None) -> Document:
+    if not isinstance(having, Mapping):
+        raise _wrong("having", having, 'a filter on the columns of the groups, such as {"count": {"gt": 1}}')
+    conditions = added.with_times_as_text(having, _field_of_column) if added else having
+    encoded = _encode_filter(conditions, db._time_format).whole
+
+    # A node knows a period by its edge, and not by the name that the client gives it.
+    for path, _ in _conditions_in(encoded) if period_field else ():
+        if ".".join(path) in (period_field, f"group.{period_field}"):
+            raise TypeError(f'having cannot choose among the periods of "{period_field}". Use the filter for that.')
+    return encoded
 
 
 def _groups_query(
     db: _Cluster, collection: object, filter: object, sort: object, collation: object, limit: object, offset: object,
-    q: object, search: object, *, by: object, buckets: object = None, **totals: object,
+    q: object, search: object, *, by: object, buckets: object, having: object, join: object, compute: object,
+    **totals: object,
 ) -> _Query:
     if not (by or any(totals.values())):
         raise TypeError("groups() needs by, sum, min, max or avg.")
     totals = {name: _fields(name, fields) for name, fields in totals.items()}
     group = _fields("by", by)
-    edges, periods = _encode_buckets(buckets, group, db._time_format)
+    added = _added_fields(db, collection, join, compute)
+    edges, periods = _encode_buckets(buckets, group, db._time_format, added)
     query = _matches(
-        db, collection, filter, q, search, group=group, buckets=edges, **totals, **_order(sort, collation),
+        db, collection, filter, q, search, added, group=group, buckets=edges, **totals, **_order(sort, collation),
         offset=_optional_count("offset", offset),
     )
+    if having is not None:
+        query = query.with_parameters(having=_encode_having(db, having, added, periods.field if periods else None))
     if periods:
         query = query._replace(load=periods.rename)
     return query._replace(limit=None if limit == "all" else _optional_count("limit", limit), is_grouped=True)

@@ -11,7 +11,7 @@ from .calls import _R, _check_all_options, _option_names, _unknown_option
 from .cluster import _Cluster
 from .errors import CoracleError, Document
 from .filters import Filter
-from .joins import Join, _Relationships
+from .joins import Compute, Join, _Relationships
 from .lists import _Pages
 from .matches import _PAGE_MAX, _send_reads
 from .microseconds import _exact_times, _knowing_digits
@@ -64,28 +64,39 @@ class View:
 
     @overload
     def get(
-        self, collection: _Source, id: Id, *, join: Join | None = None, into: type[_R], where: Filter | None = None
+        self, collection: _Source, id: Id, *, join: Join | None = None, compute: Compute | None = None, into: type[_R],
+        where: Filter | None = None,
     ) -> Read[_R | None]: ...
 
     @overload
-    def get(self, collection: _Source, id: Id, *, join: Join, where: Filter | None = None) -> Read[Any | None]: ...
+    def get(
+        self, collection: _Source, id: Id, *, join: Join, compute: Compute | None = None, where: Filter | None = None
+    ) -> Read[Any | None]: ...
+
+    @overload
+    def get(
+        self, collection: _Source, id: Id, *, compute: Compute, where: Filter | None = None
+    ) -> Read[Any | None]: ...
 
     def get(
         self, collection: _Source, id: Id, *, expand: Expand | None = None, join: Join | None = None,
-        into: type[Any] | None = None, where: Filter | None = None,
+        compute: Compute | None = None, into: type[Any] | None = None, where: Filter | None = None,
     ) -> Read[Any]:
-        return self._document(collection, id, where, expand, join, into)
+        return self._document(collection, id, where, expand, join, compute, into)
 
     @_exact_times
     def _document(
-        self, collection: _Source, id: Id, where: Filter | None, expand: object, join: object, into: object
+        self, collection: _Source, id: Id, where: Filter | None, expand: object, join: object, compute: object,
+        into: object,
     ) -> Read[Any]:
-        if where is not None:
+        if where is not None or compute is not None:
             filter = _filter_of_document(self._db, _model_of(collection), id, where)
-            query = _first_query(self._db, collection, filter, None, None, None, None, expand, None, None, join, into)
+            query = _first_query(
+                self._db, collection, filter, None, None, None, None, expand, None, None, join, compute, into
+            )
             return self._one_page(query, lambda page: next(iter(page.documents), None))
         request: Document = {"path": _document_path(collection, id)}
-        if joining := _joining_of(self._db, collection, expand, join, into):
+        if joining := _joining_of(self._db, collection, expand, join, compute, into):
             if joining.parts:
                 request["join"] = joining.parts
             load = joining.load
@@ -129,7 +140,8 @@ class View:
     def page(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int = 100, offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        match: str | None = None, words: Words = None, join: Join | None = None, into: type[_R],
+        match: str | None = None, words: Words = None, join: Join | None = None, compute: Compute | None = None,
+        into: type[_R],
     ) -> Read[Page[_R]]: ...
 
     @overload
@@ -137,6 +149,14 @@ class View:
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int = 100, offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
         match: str | None = None, words: Words = None, with_score: bool = False, join: Join,
+        compute: Compute | None = None, into: type[Any] | None = None,
+    ) -> Read[Page[Any]]: ...
+
+    @overload
+    def page(
+        self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int = 100, offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        match: str | None = None, words: Words = None, with_score: bool = False, compute: Compute,
         into: type[Any] | None = None,
     ) -> Read[Page[Any]]: ...
 
@@ -145,21 +165,22 @@ class View:
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int = 100, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
         q: str | None = None, search: Fields = None, match: str | None = None, words: Words = None,
-        with_score: bool = False, join: Join | None = None, into: type[Any] | None = None,
+        with_score: bool = False, join: Join | None = None, compute: Compute | None = None,
+        into: type[Any] | None = None,
     ) -> Read[Page[Any]]:
         limit = _count("limit", limit)
         query = _list_query(
-            self._db, collection, filter, sort, collation, limit, offset, fields, expand, q, search, join, into,
-            counts=True,
+            self._db, collection, filter, sort, collation, limit, offset, fields, expand, q, search, join, compute,
+            into, counts=True,
         )
         return self._one_page(_ranked(query, match, words, with_score), lambda page: page)
 
     @_exact_times
     def count(
         self, collection: _Source, filter: Filter | None = None, *, q: str | None = None, search: Fields = None,
-        match: str | None = None, words: Words = None,
+        match: str | None = None, words: Words = None, join: Join | None = None, compute: Compute | None = None,
     ) -> Read[int]:
-        query = _count_query(self._db, collection, filter, q, search)
+        query = _count_query(self._db, collection, filter, q, search, join, compute)
         return self._one_page(_ranked(query, match, words), lambda page: page.total)
 
     @_exact_times
@@ -167,11 +188,12 @@ class View:
         self, collection: _Source, filter: Filter | None = None, *, by: Fields = None, sum: Fields = None,
         min: Fields = None, max: Fields = None, avg: Fields = None, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, q: str | None = None, search: Fields = None,
-        match: str | None = None, words: Words = None, buckets: Buckets = None,
+        match: str | None = None, words: Words = None, buckets: Buckets = None, having: Filter | None = None,
+        join: Join | None = None, compute: Compute | None = None,
     ) -> Read[list[Document]]:
         query = _groups_query(
             self._db, collection, filter, sort, collation, limit, offset, q, search,
-            by=by, buckets=buckets, sum=sum, min=min, max=max, avg=avg,
+            by=by, buckets=buckets, having=having, join=join, compute=compute, sum=sum, min=min, max=max, avg=avg,
         )
         return self._one_page(_ranked(query, match, words), lambda page: page.documents)
 

@@ -10,7 +10,7 @@ from .arguments import Fields, Id
 from .calls import _R
 from .errors import Document
 from .filters import Filter
-from .joins import Join, _Relationships
+from .joins import Compute, Join, _Relationships
 from .models import _Storable
 from .patches import Patch
 from .queries import Collation, Expand, Row, T, Words, _Named, _Source
@@ -42,7 +42,13 @@ class _Get(Protocol[_Plain, _Expanded, _Joined]):
 
     @overload
     def __call__(
-        self, id: Id, *, join: Join, into: type[Any] | None = None, where: Filter | None = None
+        self, id: Id, *, join: Join, compute: Compute | None = None, into: type[Any] | None = None,
+        where: Filter | None = None,
+    ) -> _Joined: ...
+
+    @overload
+    def __call__(
+        self, id: Id, *, compute: Compute, into: type[Any] | None = None, where: Filter | None = None
     ) -> _Joined: ...
 
     @overload
@@ -78,7 +84,15 @@ class _List(Protocol[_Plain, _Expanded, _WithScore, _Joined]):
         self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = ..., offset: int | None = None, fields: Fields = None, q: str | None = None,
         search: Fields = None, match: str | None = None, words: Words = None,
-        join: Join, into: type[Any] | None = None, with_score: bool = False,
+        join: Join, compute: Compute | None = None, into: type[Any] | None = None, with_score: bool = False,
+    ) -> _Joined: ...
+
+    @overload
+    def __call__(
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int | None = ..., offset: int | None = None, fields: Fields = None, q: str | None = None,
+        search: Fields = None, match: str | None = None, words: Words = None,
+        compute: Compute, into: type[Any] | None = None, with_score: bool = False,
     ) -> _Joined: ...
 
     @overload
@@ -110,7 +124,15 @@ class _First(Protocol[_Plain, _Expanded, _Joined]):
         self, filter: Filter, *, sort: Fields = None, collation: Collation = None, offset: int | None = None,
         fields: Fields = None, q: str | None = None, search: Fields = None, match: str | None = None,
         words: Words = None,
-        join: Join, into: type[Any] | None = None,
+        join: Join, compute: Compute | None = None, into: type[Any] | None = None,
+    ) -> _Joined: ...
+
+    @overload
+    def __call__(
+        self, filter: Filter, *, sort: Fields = None, collation: Collation = None, offset: int | None = None,
+        fields: Fields = None, q: str | None = None, search: Fields = None, match: str | None = None,
+        words: Words = None,
+        compute: Compute, into: type[Any] | None = None,
     ) -> _Joined: ...
 
     @overload
@@ -142,7 +164,15 @@ class _Paginate(Protocol[_Plain, _Expanded, _Joined]):
         self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
         cursor: str | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
         match: str | None = None, words: Words = None,
-        join: Join, into: type[Any] | None = None,
+        join: Join, compute: Compute | None = None, into: type[Any] | None = None,
+    ) -> _Joined: ...
+
+    @overload
+    def __call__(
+        self, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None, limit: int = 100,
+        cursor: str | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        match: str | None = None, words: Words = None,
+        compute: Compute, into: type[Any] | None = None,
     ) -> _Joined: ...
 
     @overload
@@ -168,13 +198,19 @@ class _TransactionGet(Protocol):
 
     @overload
     def __call__(
-        self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join | None = None, into: type[_R],
-        where: Filter | None = None,
+        self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join | None = None,
+        compute: Compute | None = None, into: type[_R], where: Filter | None = None,
     ) -> _R | None: ...
 
     @overload
     def __call__(
-        self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join, where: Filter | None = None
+        self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join, compute: Compute | None = None,
+        where: Filter | None = None,
+    ) -> Document | None: ...
+
+    @overload
+    def __call__(
+        self, collection: _Source, id: Id, *, only_fields: Fields = None, compute: Compute, where: Filter | None = None
     ) -> Document | None: ...
 
 
@@ -192,13 +228,19 @@ class _AsyncTransactionGet(Protocol):
 
     @overload
     def __call__(
-        self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join | None = None, into: type[_R],
-        where: Filter | None = None,
+        self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join | None = None,
+        compute: Compute | None = None, into: type[_R], where: Filter | None = None,
     ) -> _Later[_R | None]: ...
 
     @overload
     def __call__(
-        self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join, where: Filter | None = None
+        self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join, compute: Compute | None = None,
+        where: Filter | None = None,
+    ) -> _Later[Document | None]: ...
+
+    @overload
+    def __call__(
+        self, collection: _Source, id: Id, *, only_fields: Fields = None, compute: Compute, where: Filter | None = None
     ) -> _Later[Document | None]: ...
 
 
@@ -242,14 +284,21 @@ class _TransactionFirst(Protocol):
     def __call__(
         self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
         offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        only_fields: Fields = None, join: Join | None = None, into: type[_R],
+        only_fields: Fields = None, join: Join | None = None, compute: Compute | None = None, into: type[_R],
     ) -> _R | None: ...
 
     @overload
     def __call__(
         self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
         offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        only_fields: Fields = None, join: Join,
+        only_fields: Fields = None, join: Join, compute: Compute | None = None,
+    ) -> Document | None: ...
+
+    @overload
+    def __call__(
+        self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        only_fields: Fields = None, compute: Compute,
     ) -> Document | None: ...
 
 
@@ -298,14 +347,21 @@ class _AsyncTransactionFirst(Protocol):
     def __call__(
         self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
         offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        only_fields: Fields = None, join: Join | None = None, into: type[_R],
+        only_fields: Fields = None, join: Join | None = None, compute: Compute | None = None, into: type[_R],
     ) -> _Later[_R | None]: ...
 
     @overload
     def __call__(
         self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
         offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
-        only_fields: Fields = None, join: Join,
+        only_fields: Fields = None, join: Join, compute: Compute | None = None,
+    ) -> _Later[Document | None]: ...
+
+    @overload
+    def __call__(
+        self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
+        offset: int | None = None, fields: Fields = None, q: str | None = None, search: Fields = None,
+        only_fields: Fields = None, compute: Compute,
     ) -> _Later[Document | None]: ...
 
 
@@ -335,14 +391,22 @@ class _TransactionList(Protocol):
     def __call__(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
-        search: Fields = None, only_fields: Fields = None, join: Join | None = None, into: type[_R],
+        search: Fields = None, only_fields: Fields = None, join: Join | None = None, compute: Compute | None = None,
+        into: type[_R],
     ) -> list[_R]: ...
 
     @overload
     def __call__(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
-        search: Fields = None, only_fields: Fields = None, join: Join,
+        search: Fields = None, only_fields: Fields = None, join: Join, compute: Compute | None = None,
+    ) -> list[Document]: ...
+
+    @overload
+    def __call__(
+        self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int | None = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None, compute: Compute,
     ) -> list[Document]: ...
 
 
@@ -372,14 +436,22 @@ class _AsyncTransactionList(Protocol):
     def __call__(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
-        search: Fields = None, only_fields: Fields = None, join: Join | None = None, into: type[_R],
+        search: Fields = None, only_fields: Fields = None, join: Join | None = None, compute: Compute | None = None,
+        into: type[_R],
     ) -> _Later[list[_R]]: ...
 
     @overload
     def __call__(
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
-        search: Fields = None, only_fields: Fields = None, join: Join,
+        search: Fields = None, only_fields: Fields = None, join: Join, compute: Compute | None = None,
+    ) -> _Later[list[Document]]: ...
+
+    @overload
+    def __call__(
+        self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
+        limit: int | None = None, offset: int | None = None, fields: Fields = None, q: str | None = None,
+        search: Fields = None, only_fields: Fields = None, compute: Compute,
     ) -> _Later[list[Document]]: ...
 
 

@@ -27,7 +27,7 @@ from .errors import _MISMATCH, Conflict, CoracleError, Document, _is_from_signal
 from .field_rules import _FieldRules, _rules_of
 from .filters import Filter
 from .ids import _get_by_ids
-from .joins import Join, _joined_collections, _Joining, _without_joined
+from .joins import Compute, Join, _joined_collections, _Joining
 from .lists import _Pages
 from .matches import _LONG_PAGE_MAX
 from .messages import Reply
@@ -138,19 +138,22 @@ class _Transaction:
     @_exact_times
     async def get(
         self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join | None = None,
-        into: type[Any] | None = None, where: Filter | None = None,
+        compute: Compute | None = None, into: type[Any] | None = None, where: Filter | None = None,
     ) -> Any:
         """Returns the document, or None. Like every read, it shows the transaction's earlier writes. With only_fields,
         here and in the other reads, it has only these fields and its id, and a change of the others is no conflict.
 
         A read with `join` or $has must come before the transaction's writes to any of its collections."""
         part = _part_parameters(collection, only_fields)
-        if where is not None:
+        if where is not None or compute is not None:
             filter = _filter_of_document(self._db, _model_of(collection), id, where)
-            query = _first_query(self._db, collection, filter, None, None, None, None, None, None, None, join, into)
+            query = _first_query(
+                self._db, collection, filter, None, None, None, None, None, None, None, join, compute, into
+            )
             return next(iter((await self._list(collection, query, part)).documents), None)
         if join is not None or into is not None:
-            return await self._get_joined(collection, id, part, _Joining(collection, join, into, self._db._time_format))
+            joining = _Joining(collection, join, None, into, self._db._time_format)
+            return await self._get_joined(collection, id, part, joining)
         return _load(collection, await self._get(_collection_name(collection), _name(id), part))
 
     async def _get_joined(self, collection: _Source, id: Id, part: Document, joining: _Joining) -> Any:
@@ -160,7 +163,7 @@ class _Transaction:
             read = {"path": _document_path(name, id), **part, "join": joining.parts}
             document = (await self._snapshot.read(read, deleted=self._deleted_from()))["document"]
             if document is not None:
-                self._note_read(name, _without_joined(document, joining.parts), part, {})
+                self._note_read(name, joining.without_added(document), part, {})
         else:
             document = await self._get(name, _name(id), part)
         return joining.load(document, part.get("fields"))
@@ -228,10 +231,11 @@ class _Transaction:
     async def first(
         self, collection: _Source, filter: Filter, *, sort: Fields = None, collation: Collation = None,
         offset: int | None = None, fields: Fields = None, expand: Expand | None = None, q: str | None = None,
-        search: Fields = None, only_fields: Fields = None, join: Join | None = None, into: type[Any] | None = None,
+        search: Fields = None, only_fields: Fields = None, join: Join | None = None, compute: Compute | None = None,
+        into: type[Any] | None = None,
     ) -> Any:
         query = _first_query(
-            self._db, collection, filter, sort, collation, offset, fields, expand, q, search, join, into
+            self._db, collection, filter, sort, collation, offset, fields, expand, q, search, join, compute, into
         )
         page = await self._list(collection, query, _part_parameters(collection, only_fields, fields))
         return next(iter(page.documents), None)
@@ -242,21 +246,21 @@ class _Transaction:
         self, collection: _Source, filter: Filter | None = None, *, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, fields: Fields = None, expand: Expand | None = None,
         q: str | None = None, search: Fields = None, only_fields: Fields = None, join: Join | None = None,
-        into: type[Any] | None = None,
+        compute: Compute | None = None, into: type[Any] | None = None,
     ) -> builtins.list[Any]:
         """Returns all matches at once."""
         query = _list_query(
-            self._db, collection, filter, sort, collation, limit, offset, fields, expand, q, search, join, into,
-            counts=False,
+            self._db, collection, filter, sort, collation, limit, offset, fields, expand, q, search, join, compute,
+            into, counts=False,
         )
         return (await self._list(collection, query, _part_parameters(collection, only_fields, fields))).documents
 
     async def _list(self, collection: _Source, query: _Query, part: Document, written: int | None = None) -> Page[Any]:
         def note(row: Document) -> Any:
-            document = row["document"] if query.expanded else _without_joined(row, query.parameters.get("join"))
-            self._note_read(query.collection, document, part, own)
             if query.joining:
+                self._note_read(query.collection, query.joining.without_added(row), part, own)
                 return query.joining.load(row, part.get("fields"))
+            self._note_read(query.collection, row["document"] if query.expanded else row, part, own)
             return query.load(row) if query.load else row
 
         own: dict[str, Document] = {}
@@ -275,9 +279,10 @@ class _Transaction:
     @_call
     @_exact_times
     async def count(
-        self, collection: _Source, filter: Filter | None = None, *, q: str | None = None, search: Fields = None
+        self, collection: _Source, filter: Filter | None = None, *, q: str | None = None, search: Fields = None,
+        join: Join | None = None, compute: Compute | None = None,
     ) -> int:
-        return (await self._read(_count_query(self._db, collection, filter, q, search))).total
+        return (await self._read(_count_query(self._db, collection, filter, q, search, join, compute))).total
 
     @_call
     @_exact_times
@@ -285,11 +290,11 @@ class _Transaction:
         self, collection: _Source, filter: Filter | None = None, *, by: Fields = None, sum: Fields = None,
         min: Fields = None, max: Fields = None, avg: Fields = None, sort: Fields = None, collation: Collation = None,
         limit: int | None = None, offset: int | None = None, q: str | None = None, search: Fields = None,
-        buckets: Buckets = None,
+        buckets: Buckets = None, having: Filter | None = None, join: Join | None = None, compute: Compute | None = None,
     ) -> builtins.list[Document]:
         query = _groups_query(
             self._db, collection, filter, sort, collation, limit, offset, q, search,
-            by=by, buckets=buckets, sum=sum, min=min, max=max, avg=avg,
+            by=by, buckets=buckets, having=having, join=join, compute=compute, sum=sum, min=min, max=max, avg=avg,
         )
         return (await self._read(query)).documents
 

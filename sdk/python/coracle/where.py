@@ -30,7 +30,9 @@ def _filter_of_write(db: _Cluster, model: Any, where: Filter | None) -> Document
     return {} if where is None else {"filter": _encode_where(db, model, where).whole}
 
 
-def _filter_of_document(db: _Cluster, model: Any, id: Id, where: Filter) -> Filter:
+def _filter_of_document(db: _Cluster, model: Any, id: Id, where: Filter | None) -> Filter:
     """A read of /v1/reads takes a filter only for a list. Returns the filter of a list with at most this document."""
+    if where is None:
+        return {"id": _name(id, "An id")}
     _encode_where(db, model, where)
     return {"$and": [{"id": _name(id, "An id")}, where]}
