@@ -25,8 +25,8 @@ struct document_options {
   enum export_format format;
   const char *tables, *backup; /* of an export to SQL */
   enum match_words match_words;
-  const char *sort, *collation, *fields, *expand, *join, *search, *match, *language;
-  const char *group, *buckets, *sum, *min, *max, *avg, *since, *file;
+  const char *sort, *collation, *fields, *expand, *join, *compute, *search, *match, *language;
+  const char *group, *buckets, *sum, *min, *max, *avg, *having, *since, *file;
   const char *to, *on_delete;
   const char *folding, *arrays; /* of a unique index */
   bool remove, verify, declarations;
@@ -67,6 +67,20 @@ struct document_options {
         .help = "With --match: whether a document needs all words, or any one. typing is like all, but the " \
                 "last word may be incomplete."                                                               \
   }
+#define JOIN_EXAMPLE "'{\"owner\":{\"one\":\"users\",\"by\":\"ownerId\"}}'"
+#define COMPUTE_EXAMPLE "'{\"owed\":{\"minus\":[\"total\",\"paid\"]}}'"
+#define ADDED_FIELD_OPTIONS                                                                                  \
+  PARAMETER_OPTION(                                                                                          \
+      join, "JSON",                                                                                          \
+      "Add related documents to each document, as in " JOIN_EXAMPLE                                          \
+      ". Filters and other options may then name owner.name. In place of one, write many for the "           \
+      "children, first for the first child, or count. sum, avg, min and max take the children's "            \
+      "field in of. A join also takes filter, fields, sort, limit and join."),                               \
+      PARAMETER_OPTION(                                                                                      \
+          compute, "JSON",                                                                                   \
+          "Add computed fields to each document, as in " COMPUTE_EXAMPLE                                     \
+          ". The operators are plus, minus, times and ifNull. Filters and other options may then "           \
+          "name owed.")
 #define LIMIT_OPTION(text)                                                                                   \
   {                                                                                                          \
     NUMBER_OPTION("limit", "N", FIELD(limit)), .initial_help = "all of them", .min = 1, .max = INT64_MAX,    \
@@ -95,7 +109,9 @@ bool check_collection(const char *name, struct bytes *why);
 bool check_collection_list(const char *names, struct bytes *why);
 /* Checks the filters. `values` is a struct document_options. */
 bool check_filters(const void *values, struct bytes *why);
-/* Checks the arguments COLLECTION [FILTER]... */
+/* Checks an option that takes a JSON object. `value` may be NULL. */
+bool check_json_option(const char *option, const char *value, const char *example, struct bytes *why);
+/* Checks the arguments COLLECTION [FILTER]..., --join and --compute. */
 bool check_selection(const void *values, struct bytes *why);
 
 bool is_dots(const char *segment);
@@ -110,7 +126,7 @@ const char *words_parameter(const struct document_options *);
 
 /* Adds a parameter to the path's query, unless the value is NULL. */
 void add_parameter(struct bytes *path, struct slice name, const char *value);
-/* Adds the filters, --search, --match and --fields. */
+/* Adds the filters, --search, --match, --fields, --join and --compute. */
 void add_selection(struct bytes *path, const struct document_options *);
 /* Appends the header Prefer with FIELDS_SINCE_FORMAT, unless the revision is 0. */
 void add_fields_since(struct bytes *headers, uint64_t revision);

@@ -122,14 +122,33 @@ bool hint_about_field(struct client *client, const struct document_options *opti
   return has_hint;
 }
 
+/* Tells whether the path begins with a name of --join or --compute. `added` is its valid value, or NULL. */
+static bool is_added_by(const char *added, struct slice path) {
+  if (added == NULL) return false;
+  struct json_paths paths = {0};
+  struct bytes name = {0};
+  bool is_added = false;
+  if (json_paths_add(&paths, path) == NULL && paths.paths[0].n > 0) {
+    struct json_cursor fields = json_open(json_trim(slice_of(added)));
+    for (struct slice quoted, value; !is_added && json_next_member(&fields, &quoted, &value);) {
+      name.n = 0;
+      json_decode(quoted, &name);
+      is_added = slice_equal(slice_of_bytes(&name), paths.paths[0].steps[0].name);
+    }
+  }
+  bytes_close(&name);
+  json_paths_close(&paths);
+  return is_added;
+}
+
 void hint_about_selection(struct client *client, const struct document_options *options) {
   if (!is_read_by_person(options) || hint_about_collection(client, options)) return;
   const char *filter;
   for (size_t i = 0; i < FILTERS_MAX && (filter = filter_at(options, i)) != NULL; i++) {
     const char *colon = memrchr(filter, ':', strcspn(filter, "="));
     if (colon == NULL || is_json_filter(filter)) continue;
-    if (hint_about_field(client, options, (struct slice){0},
-                         (struct slice){filter, (size_t)(colon - filter)}))
-      return;
+    const struct slice field = {filter, (size_t)(colon - filter)};
+    if (is_added_by(options->join, field) || is_added_by(options->compute, field)) continue;
+    if (hint_about_field(client, options, (struct slice){0}, field)) return;
   }
 }

@@ -76,6 +76,46 @@ def test_join(coracle):
     assert "COLLECTION" in coracle("list", "--join", "{}", status=USAGE).stderr
 
 
+BUYER = ["--join", '{"buyer": {"one": "users", "by": "user", "join": {"top": {"first": "orders", "by": "user"}}}}']
+DOUBLE = ["--compute", '{"double": {"times": ["n", 2.5]}}']
+
+
+def test_joined_and_computed_fields(coracle):
+    words = ["orders", *BUYER, *DOUBLE, "buyer.name:eq=Ada", "double:gt=1"]
+    assert rows(coracle("count", *words)) == [1]
+    names, row = cells(coracle("list", *words, "--fields", "n", "--sort", "buyer.name", "--output=text"))
+    assert {("buyer.name", "Ada"), ("buyer.top.n", "1")} <= set(zip(names, row)) and row[-1] == "2.5"
+    assert rows(coracle("list", "orders", *DOUBLE, "n:ltField=double", "--fields", "n", "--sort", "-double")) == [
+        {"n": 2, "double": 5}, {"n": 1, "double": 2.5},
+    ]  # fmt: skip
+
+    # No stored document has these fields, but they are not misspelt.
+    empty = coracle("list", *words, "double:gt=9", "usr:eq=ada", "--output=text")
+    assert empty.stderr == "hint: no document of orders has the field usr; check its spelling\n"
+    assert "JSON object" in coracle("count", "orders", "--compute", "n*2", status=USAGE).stderr
+    assert "divide" in coracle("list", "orders", "--compute", '{"x": {"divide": ["n", 2]}}', status=USAGE).stderr
+
+
+def test_having(coracle):
+    words = ["list", "orders", *BUYER, *DOUBLE, "--group", "buyer.name", "--sum", "double", "--output=text"]
+    assert cells(coracle(*words, "--having", '{"sum.double": {"lt": 3}}')) == [
+        ["buyer.name", "count", "sum.double"], ["Ada", "1", "2.5"],
+    ]  # fmt: skip
+    assert "JSON object" in coracle(*words, "--having", "count:gt=1", status=USAGE).stderr
+    assert "--group" in coracle("list", "orders", "--having", '{"count": 1}', status=USAGE).stderr
+
+
+def test_export_of_joined_and_computed_fields(coracle):
+    words = ["export", "orders", *BUYER, *DOUBLE]
+    [order] = rows(coracle(*words, "buyer.name:eq=Ada"))
+    assert (order["buyer"]["name"], order["double"]) == ("Ada", 2.5)
+    table = coracle(*words, "--format", "csv", "--fields", "n,buyer.name,double", "--sort", "-double").stdout
+    assert table.lstrip("\ufeff").splitlines() == ["n,buyer.name,double", "2,,5.0", '1,"Ada",2.5']
+    children = '{"orders": {"many": "orders", "by": "user"}}'
+    assert "many" in coracle("export", "users", "--join", children, "--format", "csv", status=USAGE).stderr
+    assert "NDJSON and CSV" in coracle(*words, "--file", "all.db", status=USAGE).stderr
+
+
 def test_has_selects_only_for_reads(coracle):
     orphans = '{"$not": {"$has": {"one": "users", "by": "user"}}}'
     for command in ("list", "export"):

@@ -253,6 +253,9 @@ static bool check_sql_export(const struct document_options *options, struct byte
   const bool selects = filter_at(options, 0) != NULL || options->search != NULL || options->match != NULL ||
                        options->match_words != WORDS_ALL || options->fields != NULL ||
                        options->sort != NULL || options->limit != 0;
+  if (options->join != NULL || options->compute != NULL)
+    return reject_argument(options->join != NULL ? "--join" : "--compute", "works only for NDJSON and CSV",
+                           why);
   if (selects) {
     bytes_append_string(why, "an export to SQL takes whole collections, without filters, --fields, --sort or "
                              "--limit. To choose several collections, write --tables orders,customers. To "
@@ -340,7 +343,10 @@ int export_command(int argc, char **argv) {
       },
       FILTER_OPTIONS,
       MATCH_OPTIONS,
-      PARAMETER_OPTION(fields, "FIELD,...", "Export only these fields of each document."),
+      PARAMETER_OPTION(fields, "FIELD,...",
+                       "Export only these fields of each document. For CSV, they may also be joined fields, "
+                       "such as owner.name."),
+      ADDED_FIELD_OPTIONS,
       PARAMETER_OPTION(
           sort, "FIELD,...",
           "Order the rows of a CSV file by these fields. A minus sign before a field reverses its order."),

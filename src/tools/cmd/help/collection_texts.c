@@ -139,6 +139,7 @@ const struct command_help EXPORT_HELP = {
             {"overwrite", "Replace the file if it exists."},
             {"format", "Default: by the file's name, or else ndjson."},
             {"fields", "Export only these fields."},
+            {"join", "Add related documents, as for 'coracle list'."},
             {"tables", "For SQLite and PostgreSQL: only these collections."},
             COMMON_NODE,
         },

@@ -115,6 +115,10 @@ const struct command_help LIST_HELP = {
              "  --join '{\"customer\": {\"one\": \"customers\", \"by\": \"customerId\"}}'"},
             {"The number of orders and of items, for each status",
              "coracle list orders --group status --sum quantity"},
+            {"The revenue of each product, with the greatest first",
+             "coracle list orders --group product.name --sum revenue --sort -sum.revenue \\\n"
+             "  --join '{\"product\": {\"one\": \"products\", \"by\": \"productId\"}}' \\\n"
+             "  --compute '{\"revenue\": {\"times\": [\"quantity\", \"product.price\"]}}'"},
         },
     .common =
         {
@@ -122,7 +126,8 @@ const struct command_help LIST_HELP = {
             {"limit", "Print at most this many."},
             {"fields", "Print only these fields."},
             COMMON_SEARCH,
-            {"join", "Add related documents: one, many, first or count."},
+            {"join", "Add related documents, or their count or total."},
+            {"compute", "Add fields that are computed from others."},
             {"group", "Count by these fields; add --sum, --min, --max, --avg."},
             {"explain", "Show the query's plan, and which index would help."},
             COMMON_JSON_AS_IN_PIPE,
