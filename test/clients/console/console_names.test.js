@@ -253,6 +253,57 @@ test('the matches in the own text do not wait for the names', OPTIONS, async (t)
   assert.ok(await row(page, '2').getByRole('checkbox').isChecked());
 });
 
+test("a reference sorts by the parents' names, and a summary groups by their fields", OPTIONS, async (t) => {
+  await fill('crew', [
+    { id: 1, first_name: 'Zoe', last_name: 'Ash', city: 'Cork', since: '2026-03-01' },
+    { id: 2, first_name: 'abe', last_name: 'Ash', city: '10', since: '2026-03-09' },
+    { id: 3, first_name: 'Zoe', last_name: 'Alm', city: 'Cork', since: '2025-01-01' },
+    { id: 4, first_name: 'Bo', city: null },
+  ]);
+  await fillWith(cluster.leader, 'shifts', 60, (id) => ({ id, who: [1, 2, 3, 4, null][id % 5], hours: 2 }));
+  await refer('shifts', 'who', 'crew');
+  const of = (...firsts) => firsts.flatMap((first) => numbers(first, first + 55, 5));
+  const [zoeAsh, abe, zoeAlm, bo, nobody] = [5, 1, 2, 3, 4];
+
+  const page = await open(t, urlOf('shifts'));
+  await page.locator('.related').first().waitFor();
+  await press(page, 'who');
+  const ascending = of(bo, zoeAlm, zoeAsh, abe, nobody);
+  await shows(page, ascending.slice(0, 50));
+  assert.deepEqual(await page.locator('thead th button[data-key^=sort]').allTextContents(), ['id', 'who', 'hours']);
+  assert.deepEqual(JSON.parse(await runLine(page)).map(({ id }) => `${id}`), ascending);
+  await link(label(page, 'Pages, above'), 'Next').click();
+  await shows(page, ascending.slice(50));
+  await press(page, 'Ignore case when sorting');
+  await shows(page, of(abe, bo, zoeAlm, zoeAsh, nobody).slice(0, 50));
+  await press(page, 'who');
+  await shows(page, of(zoeAsh, zoeAlm, bo, abe, nobody).slice(0, 50));
+  await pick(page, 'Export');
+  assert.match(await runLine(dialog(page), {}, 'The CSV export with curl').then(() => ''), /^$/);
+  await page.keyboard.press('Escape');
+
+  const group = (...cells) =>
+    label(page.locator('.charts:not([aria-busy])'), 'The groups').getByRole('row', { name: cells.join(' '), exact: true });
+  await page.goto(urlOf('shifts?group=hours&sum=hours'));
+  await label(page, 'Group by').selectOption({ label: 'who.city' });
+  await group('all', 60, 120).waitFor();
+  for (const [cells, ids, chip] of [
+    [['Cork', 24, 48], of(zoeAlm, zoeAsh), 'who.city is Cork'],
+    [['"10"', 12, 24], of(abe), 'who.city is "10"'],
+    [['null', 12, 24], of(bo), 'who.city is null'],
+    [['no value', 12, 24], of(nobody), 'who.city does not exist'],
+  ]) {
+    await group(...cells).click();
+    await shows(page, ids.sort((a, b) => a - b));
+    assert.deepEqual(await chips(page), [chip]);
+    await page.goBack();
+  }
+  await label(page, 'Group by').selectOption({ label: 'who.since, by month' });
+  await group('2026-03', 24, 48).click();
+  await shows(page, of(abe, zoeAsh).sort((a, b) => a - b));
+  await examine(page, "a summary by a parent's field");
+});
+
 test('a summary names the parents, unless the token may not read them', OPTIONS, async (t) => {
   await fill('buyers', [{ id: 1, name: 'Lund' }, { id: 2, name: 'Lund' }, { id: 3, name: HOSTILE }, { id: 4 }]);
   const buyers = [1, 2, 3, 4, 99, null];
@@ -290,6 +341,9 @@ test('a summary names the parents, unless the token may not read them', OPTIONS,
   await ask(cluster.leader, 'PUT', '/v1/tokens/anyone', { body: { may: 'watch' }, headers: bearer(boss) });
   const limited = await open(t, url, { extraHTTPHeaders: bearer(clerk) });
   assert.deepEqual(await groups(limited), ['1', '2', '3', '4', '99', 'null']);
+  await press(limited, 'buyer');
+  await press(limited, 'buyer');
+  await shows(limited, ['5', '4', '3', '2', '1', '6']);
   await type(limited, SEARCH, 'lund');
   await see(limited, 'No document matches the filters.');
   await limited.goto(urlOf('bills?buyer:named=Lund'));

@@ -3,6 +3,7 @@
 import { button, fill, make } from '../shared/dom.js';
 import { openNewIndex } from '../indexes/indexes.js';
 import { askList, ROWS } from '../shared/list.js';
+import { pathOf } from '../shared/request.js';
 import { queryText } from '../shared/route.js';
 import { written } from '../shared/written.js';
 
@@ -61,7 +62,7 @@ export class Advice {
     const how = [['limit', String(ROWS)], ['explain', 'true']];
     const request = askList(this.collection, [...query, ...how], { isQuiet: true });
     const advice = await request.then(({ text }) => JSON.parse(text).advice).catch(() => undefined);
-    if (!advice) return {};
+    if (!advice?.includes(`${pathOf(this.collection)}/`)) return {}; // it may be for the parents of a join
     const [name, parameter] = advice.split('/').pop().split('?');
     return { index: decodeURIComponent(name), isCaseless: parameter === 'collation=caseless' };
   }

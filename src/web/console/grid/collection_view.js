@@ -154,8 +154,8 @@ export class CollectionView {
     const { query } = this.route;
     // An export sorts only so many documents, so a large one is in the order of numeric ids only on request.
     const { page } = this;
-    const sort = page?.order.isSmall && this.shown === rowsKey(query) ? page.query : query;
-    const order = sorted([], valueOf(sort, 'sort'), valueOf(sort, 'collation'));
+    const isAsSent = page && this.shown === rowsKey(query) && (page.order.isSmall || valueOf(page.query, 'join'));
+    const order = (isAsSent ? page.query : query).filter(([name]) => ['sort', 'collation', 'join'].includes(name));
     return { filters: this.conditions, order, fields: this.fieldList, areChosen: Boolean(valueOf(query, 'columns')) };
   }
 
@@ -244,7 +244,7 @@ export class CollectionView {
     const { found } = this.loaded ?? {};
     const searched = found?.kind === 'union' ? found.byName.map(({ condition }) => condition) : [];
     const conditions = [...this.route.query.map(conditionOf).filter(isByName), ...searched];
-    return conditions.flatMap(({ path }) => this.fields.parentOf(path) ?? []);
+    return conditions.flatMap(({ path }) => this.fields.parentOf(path) ?? this.fields.throughReference(path)?.parent ?? []);
   }
 
   /** The list works without the declarations, so a failure returns undefined. @param {AbortSignal} signal */
@@ -359,7 +359,9 @@ export class CollectionView {
   showTools() {
     const { page, route: { query } } = this;
     const paths = itemsOf(valueOf(query, 'sort')?.replace(/(^|,)-/g, '$1') ?? '').map(unquoted);
-    const sortsText = paths.some((path) => this.fields.has(path, 'string') || !this.fields.known.get(path)?.kinds.size);
+    const isText = (/** @type {string} */ path) =>
+      this.fields.has(path, 'string') || !this.fields.known.get(path)?.kinds.size;
+    const sortsText = paths.some(isText) || valueOf(this.loaded?.query ?? [], 'join') !== undefined;
     const isCaseless = paths.length > 0 && Boolean(valueOf(query, 'collation'));
     set(this.caseless, { hidden: !sortsText && !isCaseless, 'aria-pressed': String(isCaseless) });
     const isEmpty = this.shown === rowsKey(query) && page?.rows.length === 0 && page.offset === 0;

@@ -1,6 +1,6 @@
 // Filters as the API writes them, FIELD:OPERATOR=VALUE, and as people read them.
 
-import { NAME_OPERATORS, nameFilters, withFilters } from '../relations/name_filters.js';
+import { NAME_OPERATORS, nameFilters, PARENT_OPERATORS, withFilters } from '../relations/name_filters.js';
 import { askReads, documentsIn, readPath } from '../relations/names.js';
 import { itemsOf, labelOf, looksLikeJson, pathTo, stepsOf, unquoted } from '../shared/fields.js';
 import { sample } from '../shared/list.js';
@@ -162,6 +162,7 @@ export function operandFor(operator, typed) {
 /** @param {string} operator @param {string} value @param {Field | undefined} field */
 function wordsFor(operator, value, field) {
   if (operator === 'notContains' && field?.kinds.has('date') && isPeriod(value)) return 'is not on or in';
+  if (PARENT_OPERATORS.has(operator)) return PARENT_OPERATORS.get(operator);
   return NAME_OPERATORS.get(operator) ?? operatorsFor(field).get(operator) ?? operatorsFor(undefined).get(operator);
 }
 
@@ -176,7 +177,7 @@ export function sentenceOf(pair, fields) {
   const isYesOrNo = operator === 'exists' || operator === 'isNull';
   const key = isYesOrNo ? `${operator}=${value}` : operator;
   const words = wordsFor(key, value, fields.known.get(path));
-  if (words && isYesOrNo) return `${fields.nameOf(path)} ${words}`;
+  if (words && (isYesOrNo || operator === 'parentLacks')) return `${fields.nameOf(path)} ${words}`;
   const operand = takesList(operator) ? itemsOf(value).join(', ') : value;
   return `${fields.nameOf(path)} ${words ?? (operator === 'prefix' ? 'begins with' : operator)} ${operand || '""'}`;
 }

@@ -1,6 +1,7 @@
 // Requests for the groups of a list, and the filters that select the documents of one group.
 
 import { idIn } from '../relations/names.js';
+import { joinTo } from '../relations/parent_fields.js';
 import { namesOf } from '../relations/parent_names.js';
 import { conditionOf } from './conditions.js';
 import { itemOf, itemsOf, operandOf, pathTo, stepsOf, unquoted } from '../shared/fields.js';
@@ -27,12 +28,17 @@ export const groupItem = (path, characters) => itemOf(path) + (characters ? `:${
 const ofDocuments = (filters) =>
   filters.map(([name, value]) => [/^(count:|sum\.)/.test(name) ? `/${name.replaceAll('.', '/')}` : name, value]);
 
-/** Returns the query for the groups that the console shows. @param {Pairs} filters @param {Grouping} grouping
+/** Returns the query for the groups that the console shows.
+ * @param {import('../shared/fields.js').Fields} fields @param {Pairs} filters @param {Grouping} grouping
  * @returns {Pairs} */
-export function groupsQuery(filters, { path, characters, sum }) {
+export function groupsQuery(fields, filters, grouping) {
+  const { characters, sum } = grouping;
+  const through = fields.throughReference(grouping.path);
+  const joined = through && joinTo(fields, through.reference, [through.inner]);
+  const path = joined?.paths[0] ?? grouping.path;
   const column = characters ? `group.${path}` : sum ? `sum.${sum}` : 'count';
   return [
-    ...ofDocuments(filters),
+    ...withValue(ofDocuments(filters), 'join', joined && JSON.stringify(joined.join)),
     ...withValue([['group', groupItem(path, characters)]], 'sum', sum && itemOf(sum)),
     ['sort', `-${/[,:]/.test(column) ? `"${column}"` : column}`], // the node decodes no escapes here
     ['limit', String(characters ? DAYS_MAX : VALUES_MAX)],
@@ -100,12 +106,21 @@ function candidatesFor({ path, characters }, value, groups, isArray) {
   return isArray && operator === 'eq' && !hasTwin ? [on(path, 'contains'), ...ways] : ways;
 }
 
+/** Returns the condition that selects a group by a field of the parents.
+ * @param {Grouping} grouping @param {Value | undefined} value @returns {Pair} */
+function parentCondition({ path, characters }, value) {
+  if (!value) return [`${path}:parentLacks`, 'true'];
+  const isCut = characters > 0 && [...(value.text ?? '')].length === characters;
+  return [`${path}:${isCut ? 'parentPrefix' : 'parentEq'}`, operandOf(value)];
+}
+
 /** Returns the filters to add, so that they select as many documents as the group has. If documents have
  * changed meanwhile, none may fit, and the likeliest are taken.
  * @param {import('../shared/fields.js').Fields} fields @param {Pairs} filters as they are sent
  * @param {Grouping} grouping @param {Group} group
  * @param {Group[]} groups @param {AbortSignal} signal @returns {Promise<Pairs>} */
 export async function filtersFor(fields, filters, grouping, group, groups, signal) {
+  if (fields.throughReference(grouping.path)) return [parentCondition(grouping, group.value)];
   const hasAlternatives = (/** @type {Pairs} */ pairs) => pairs.some((pair) => conditionOf(pair).isAlternative);
   const isNew = (/** @type {Pair} */ pair) => !filters.some((other) => other.join('=') === pair.join('='));
   const candidates = candidatesFor(grouping, group.value, groups, fields.hasOnly(grouping.path, 'array'))

@@ -1,8 +1,9 @@
-// Loads the page that an address names. A node takes most of the address as it is, but not the search and the
-// conditions on parents' names. This file decides what is sent for those.
+// Loads the page that an address names. A node takes most of the address as it is, but not the search, and not the
+// conditions and orders on parents' names. This file decides what is sent for those.
 
 import { isByName, joinedJson, MIXED_ALTERNATIVES } from '../relations/name_filters.js';
 import { nameFilters, nameMatches, withFilters } from '../relations/name_filters.js';
+import { orderByNames } from '../relations/parent_fields.js';
 import { read } from '../shared/json.js';
 import { askList, idOrderOf, loadInOrder, ROWS } from '../shared/list.js';
 import { pause, Problem } from '../shared/request.js';
@@ -95,11 +96,15 @@ export async function filtersOf(fields, address, signal, beforeNames) {
 export async function load(fields, address, declaring, signal, showEarly) {
   const ordering = idOrderOf(fields.collection, signal);
   const rest = address.filter((pair) => conditionsOf([pair]).length === 0);
+  const withJoins = async (/** @type {string} */ sort) => {
+    if (!/^(-?id)?$/.test(sort)) await declaring;
+    return orderByNames(fields, sort, signal);
+  };
   const pageOf = async (/** @type {Lookup} */ { filters, found }) => {
     const order = { ...(await ordering) };
     // Sorting numeric ids would replace the ranking.
     if (found?.kind === 'ranked' && !valueOf(address, 'sort')) order.kind = 'text';
-    return { ...(await loadInOrder(fields.collection, [...filters, ...rest], order, signal)), found };
+    return { ...(await loadInOrder(fields.collection, [...filters, ...rest], order, signal, withJoins)), found };
   };
 
   let awaitsNames = true;

@@ -155,3 +155,9 @@ interface Group {
   /** An exact decimal. */
   sum?: string;
 }
+
+/** The parameter `sort`, and the joins that it names. */
+interface JoinedOrder {
+  sort: string;
+  joins: Record<string, object>;
+}

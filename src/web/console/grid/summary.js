@@ -1,6 +1,7 @@
 // The summary of a list: counts and sums by a field, or by day. The address says which, as `group` and `sum`.
 
 import { mayRead } from '../relations/names.js';
+import { fieldsOfParents } from '../relations/parent_fields.js';
 import { tableOf, timelineOf } from './chart.js';
 import { curl } from '../shared/curl.js';
 import { CurlLine } from '../shared/curl_line.js';
@@ -37,6 +38,9 @@ export class Summary {
     this.asked = this.drawn = '';
     /** The schema and references for which they were requested. */
     this.declared = '';
+    /** The parents' fields, and the declarations for which they were requested.
+     * @type {{choices: {path: string, field: Field}[], declared?: string}} */
+    this.parents = { choices: [] };
     this.loading = new AbortController();
     this.refresher = new Refresher((signal) => this.load(signal));
     const choose = () => this.go(this.by.value, this.sum.value);
@@ -79,21 +83,37 @@ export class Summary {
   showChoices(grouping) {
     const groups = new Map();
     const sums = new Map([['', 'nothing']]);
-    for (const [path, { kinds }] of this.fields.known) {
+    const addGroups = (/** @type {string} */ path, /** @type {Field} */ { kinds }) => {
+      if (!kinds.has('date') || kinds.size > 1) groups.set(groupItem(path, 0), labelOf(path));
+      if (!kinds.has('date')) return;
+      for (const [n, unit] of PERIODS) groups.set(groupItem(path, n), `${labelOf(path)}, by ${unit}`);
+    };
+    for (const [path, field] of this.fields.known) {
+      const { kinds } = field;
       if (path === 'id' || this.fields.hasOnly(path, 'object')) continue;
       if (kinds.has('number') && this.fields.parentOf(path) === undefined) sums.set(itemOf(path), labelOf(path));
-      if (!this.fields.hasOnly(path, 'date')) groups.set(groupItem(path, 0), labelOf(path));
-      if (!kinds.has('date')) continue;
-      for (const [n, unit] of PERIODS) groups.set(groupItem(path, n), `${labelOf(path)}, by ${unit}`);
+      addGroups(path, field);
     }
+    for (const { path, field } of this.parents.choices) addGroups(path, field);
     offer(this.by, groups, groupItem(grouping.path, grouping.characters));
     offer(this.sum, sums, grouping.sum ? itemOf(grouping.sum) : '');
+  }
+
+  /** Adds the parents' fields to the choices, once they are known. */
+  async loadParentChoices() {
+    if (this.parents.declared === this.declared) return;
+    const parents = (this.parents = { choices: [], declared: this.declared });
+    const choices = await fieldsOfParents(this.fields);
+    if (this.parents !== parents || choices.length === 0) return;
+    this.parents.choices = choices;
+    const grouping = groupingOf(this.query);
+    if (grouping) this.showChoices(grouping);
   }
 
   /** @param {Pairs} query as in the address @param {Pairs} filters */
   show(query, filters) {
     const grouping = groupingOf(query);
-    const asked = grouping ? queryText(groupsQuery(filters, grouping)) : '';
+    const asked = grouping ? queryText(groupsQuery(this.fields, filters, grouping)) : '';
     this.filters = filters;
     this.query = query;
     this.element.hidden = !grouping;
@@ -102,6 +122,7 @@ export class Summary {
     if (asked === this.asked && declared === this.declared) return;
     this.asked = asked;
     this.declared = declared;
+    if (grouping) this.loadParentChoices();
     if (grouping) this.showChoices(grouping);
     else this.charts.hidden = true;
     say(this.state, 'Counting…');
@@ -158,7 +179,8 @@ export class Summary {
   /** @param {Grouping} grouping @param {AbortSignal} signal */
   async loadNamed(grouping, signal) {
     const { fields } = this;
-    const { groups, total } = await loadGroups(fields.collection, groupsQuery(this.filters, grouping), signal);
+    const query = groupsQuery(fields, this.filters, grouping);
+    const { groups, total } = await loadGroups(fields.collection, query, signal);
     const parent = fields.parentOf(grouping.path);
     if (parent === undefined || grouping.characters > 0) return { groups, total };
     const named = (await mayRead(parent)) ? await withNames(parent, groups) : groups;
@@ -184,7 +206,9 @@ export class Summary {
     try {
       const added = await filtersFor(this.fields, this.filters, grouping, group, groups, signal);
       const rest = this.query.filter((pair) => !conditionsOf([pair]).length && pair[0] !== 'offset');
-      this.onQuery([...conditionsOf(this.query), ...added, ...rest], false);
+      const present = conditionsOf(this.query);
+      const isNew = (/** @type {Pair} */ pair) => !present.some((other) => other.join('=') === pair.join('='));
+      this.onQuery([...present, ...added.filter(isNew), ...rest], false);
     } catch (error) {
       if (!signal.aborted) say(this.state, messageOf(error));
     }

@@ -1,11 +1,12 @@
 // Filters that select documents by their parents' names. A node knows no names, so the address has operators of its
 // own for them, as in artist:named=Abba. They are sent as one filter in JSON, with a `$has` for each.
+// A click on a summary's bar selects by another field of the parents in the same way: artist.country:parentEq=Sweden.
 
 import { declarationsOf } from '../shared/declarations.js';
-import { labelOf, pathTo } from '../shared/fields.js';
+import { labelOf, looksLikeJson, pathTo, unquoted } from '../shared/fields.js';
 import { count } from '../shared/list.js';
 import { Problem } from '../shared/request.js';
-import { askReads, mayRead, withNaming } from './names.js';
+import { currentNaming, mayRead } from './names.js';
 
 /** @typedef {import('../shared/fields.js').Fields} Fields */
 
@@ -20,10 +21,17 @@ export const NAME_OPERATORS = new Map([
   ['nameContains', 'has a name containing'],
 ]);
 
+/** With their words. Their path leads through a reference. */
+export const PARENT_OPERATORS = new Map([
+  ['parentEq', 'is'],
+  ['parentPrefix', 'is on or in'],
+  ['parentLacks', 'does not exist'],
+]);
+
 export const MIXED_ALTERNATIVES = 'A condition on a name can be an alternative only to other conditions on names.';
 
 /** @param {Condition} condition */
-export const isByName = ({ operator }) => NAME_OPERATORS.has(operator);
+export const isByName = ({ operator }) => NAME_OPERATORS.has(operator) || PARENT_OPERATORS.has(operator);
 
 /** A node would refuse the same, so asking again does not help. @param {string} message */
 const refusal = (message) => new Problem(400, message);
@@ -74,6 +82,18 @@ function equalling(names, text, columns) {
   return ways.length > 0 ? joined('$or', ways) : { id: { in: [] } };
 }
 
+/** Returns the filter for one condition on a parent's field, as JSON, in which a number keeps all its digits.
+ * @param {Condition} condition @param {Fields} fields of the children */
+function parentFilterOf({ path, operator, value }, fields) {
+  const through = fields.throughReference(path);
+  if (!through) throw refusal(`${labelOf(path)} is no field of a parent. Remove that filter.`);
+  const [parent, reference, inner] = [through.parent, through.reference, through.inner].map((x) => JSON.stringify(x));
+  const has = (/** @type {string} */ test) => `{"$has":{"one":${parent},"by":${reference},"filter":{${inner}:${test}}}}`;
+  if (operator === 'parentLacks') return `{"$not":${has('{"exists":true}')}}`;
+  const operand = looksLikeJson(value) ? value : JSON.stringify(unquoted(value));
+  return has(`{"${operator === 'parentEq' ? 'eq' : 'prefix'}":${operand}}`);
+}
+
 /** Returns the filter for one condition on a name.
  * @param {Condition} condition @param {Fields} fields of the children @param {AbortSignal} [signal]
  * @returns {Promise<object>} */
@@ -81,11 +101,7 @@ async function filterOf({ path, operator, value }, fields, signal) {
   const parent = fields.parentOf(path);
   if (parent === undefined) throw refusal(`${labelOf(path)} is no reference, so it has no name. Remove that filter.`);
   if (!(await mayRead(parent))) throw refusal(`You may not read ${parent}. Filter ${labelOf(path)} by an id.`);
-  // A table refuses a field that was renamed since the naming was learnt, so this read tries the fields out.
-  const { choices } = await withNaming(parent, async (naming) => {
-    await askReads([{ path: parent, fields: naming.fields, limit: 1, count: false }], signal);
-    return naming;
-  });
+  const { choices } = await currentNaming(parent, signal);
   if (choices.length === 0)
     throw refusal(`The documents of ${parent} have no field such as name or title. Filter ${labelOf(path)} by an id.`);
   const isWhole = operator !== 'nameContains';
@@ -102,11 +118,13 @@ async function filterOf({ path, operator, value }, fields, signal) {
 /** Returns the filters as JSON, all of which must match: one for each condition, and one for the alternatives.
  * @param {Condition[]} conditions on names @param {Fields} fields @param {AbortSignal} [signal] */
 export async function nameFilters(conditions, fields, signal) {
-  const filters = await Promise.all(conditions.map((condition) => filterOf(condition, fields, signal)));
+  const filters = await Promise.all(conditions.map(async (condition) =>
+    PARENT_OPERATORS.has(condition.operator)
+      ? parentFilterOf(condition, fields)
+      : JSON.stringify(await filterOf(condition, fields, signal))));
   const alternatives = filters.filter((_, n) => conditions[n].isAlternative);
-  const required = filters.filter((filter) => !alternatives.includes(filter));
-  if (alternatives.length > 0) required.push(joined('$or', alternatives));
-  return required.map((filter) => JSON.stringify(filter));
+  const required = filters.filter((_, n) => !conditions[n].isAlternative);
+  return alternatives.length > 0 ? [...required, joinedJson('$or', alternatives)] : required;
 }
 
 /** Joins filters that are JSON already, since an id may have more digits than a Number holds.

@@ -108,3 +108,11 @@ export async function withNaming(collection, request) {
   if (naming.paths.length > 0) namings.set(collection, { naming, until: performance.now() + KEPT_MS });
   return request(naming);
 }
+
+/** Returns a naming whose fields the collection still has. A table refuses a field that was renamed since the naming
+ * was learnt, so a read tries them out. @param {string} collection @param {AbortSignal} [signal] */
+export const currentNaming = (collection, signal) =>
+  withNaming(collection, async (naming) => {
+    await askReads([{ path: collection, fields: naming.fields, limit: 1, count: false }], signal);
+    return naming;
+  });

@@ -107,6 +107,18 @@ export class Fields {
     return this.declared?.references.find(({ field }) => pathTo(...stepsOf(field)) === path)?.to;
   }
 
+  /** Splits a path that leads through a reference to a field of the parent, such as customerId.city.
+   * @param {string} path @returns {{reference: string, parent: string, inner: string} | undefined} */
+  throughReference(path) {
+    const steps = stepsOf(path);
+    for (let n = 1; n < steps.length; n++) {
+      const reference = pathTo(...steps.slice(0, n));
+      const parent = this.parentOf(reference);
+      if (parent !== undefined) return { reference, parent, inner: pathTo(...steps.slice(n)) };
+    }
+    return undefined;
+  }
+
   /** Returns the fields that have a reference. */
   referencePaths() {
     return this.declared?.references.map(({ field }) => pathTo(...stepsOf(field))) ?? [];

@@ -3,7 +3,7 @@
 
 import { read } from './json.js';
 import { askText, nextOf, pathOf } from './request.js';
-import { conditionsOf, queryText, sorted, valueOf } from './route.js';
+import { conditionsOf, queryText, sorted, valueOf, withValue } from './route.js';
 import { SECOND } from './written.js';
 
 export const ROWS = 50;
@@ -124,11 +124,13 @@ function sortFor(sort, { kind, isSmall, index }) {
 }
 
 /** Loads a page. @param {string} collection @param {Pairs} address with the filters as they are sent
- * @param {IdOrder} order @param {AbortSignal} signal @returns {Promise<Page>} */
-export async function loadInOrder(collection, address, order, signal) {
+ * @param {IdOrder} order @param {AbortSignal} signal
+ * @param {(sort: string) => Promise<JoinedOrder>} withJoins returns the order to send @returns {Promise<Page>} */
+export async function loadInOrder(collection, address, order, signal, withJoins) {
   const filters = conditionsOf(address);
-  const sort = sortFor(valueOf(address, 'sort') ?? '', order);
-  const query = sorted(filters, sort, valueOf(address, 'sort') && valueOf(address, 'collation'));
+  const { sort, joins } = await withJoins(sortFor(valueOf(address, 'sort') ?? '', order));
+  const joined = withValue(filters, 'join', Object.keys(joins).length > 0 ? JSON.stringify(joins) : '');
+  const query = sorted(joined, sort, valueOf(address, 'sort') && valueOf(address, 'collation'));
   if (order.kind === 'digits' && order.isSmall && /^(-?id)?$/.test(sort)) {
     const page = await loadByDigits(collection, address, signal);
     if (page) return { ...page, order, query };
@@ -143,6 +145,7 @@ export async function loadInOrder(collection, address, order, signal) {
   // Counting may read every document, so the page does not wait for it. A sort without an index reads them anyway.
   if (filters.length > 0 && (!sort || order.index)) how.push(['count', 'false']);
   const { rows, next, total, revision, cost } = await askRows(collection, [...query, ...how], { signal });
+  for (const { members } of rows) for (const name of Object.keys(joins)) members.delete(name);
   const follows = new URLSearchParams(next.split('?')[1]).get('after');
   if (follows) beginnings.set(`${offset + rows.length} ${list}`, follows);
   return { rows, offset, isLast: !next, total, revision, cost, order, query };

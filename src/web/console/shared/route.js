@@ -7,6 +7,7 @@
 //     #/c/items?maker:named=Acme                by the name of a parent, which only the console knows
 //     #/c/items?columns=id,price                with these columns
 //     #/c/items?group=kind&sum=price            with a summary
+//     #/c/items?group=maker.country             by a field of the parents
 //     #/c/items?q=oar&text=all                  searched in all text, although a search is declared
 //     #/c/items/ID?…                            and one of them, open
 //     #/c/items?tab=indexes                     the collection's indexes, or its schema
