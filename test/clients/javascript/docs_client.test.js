@@ -1,9 +1,11 @@
 // The manual's examples in JavaScript and Python. The blocks of one language on a page are one program. It runs on an
-// empty cluster, and prints what its comments say.
+// empty cluster, or on the sample shop, and prints what its comments say.
 // A block marked `javascript` or `py` is a file with a test of its own.
 
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
+import { fileURLToPath } from 'node:url';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
 import { PROGRAMS, programOf } from '../lib/manual.js';
@@ -26,6 +28,12 @@ async function emptyCluster() {
   assert.deepEqual(await list('/v1/indexes'), []);
 }
 
+function loadShop() {
+  const shop = fileURLToPath(new URL('../../../docs/examples/shop.ndjson', import.meta.url));
+  const options = ['--tables', 'customers,products,orders', '--node', cluster.leader.url];
+  execFileSync(process.env.CORACLE_BIN, ['restore', shop, ...options], { stdio: 'pipe' });
+}
+
 for (const [page, language, run] of [
   ...PROGRAMS.js.map((page) => [page, 'js', runNode]),
   ...PROGRAMS.python.map((page) => [page, 'python', runPython]),
@@ -37,6 +45,7 @@ for (const [page, language, run] of [
     const expected = [...source.matchAll(PRINTS)].map(([, line]) => `${line}\n`).join('');
     assert.notEqual(expected, '');
     await emptyCluster();
+    if (page === 'docs/reports.md') loadShop();
     assert.equal(await run(t, newProject(t), source), expected);
   });
 }

@@ -111,3 +111,24 @@ test('a console that throws fails no read with a warning', async (t) => {
   assert.equal(await entries.count({ $has: { one: entries, by: 'parent' } }), 0);
   assert.equal(warn.mock.callCount(), 1);
 });
+
+test('a report takes the types of each path from the model that has it', async () => {
+  const Customer = z.object({ id: z.int(), since: z.date(), points: z.bigint(), wait: z.iso.duration() });
+  const Invoice = z.object({ id: z.int(), to: z.int(), due: z.date(), cents: z.number() });
+  const [[customers], [invoices]] = [await declare('payers', Customer), await declare('bills', Invoice)];
+  const later = new Date(AT.getTime() + 1000);
+  await customers.add({ id: 1, since: AT, points: 2n ** 60n, wait: 'P1D' });
+  await invoices.addAll([{ id: 1, to: 1, due: AT, cents: 1 }, { id: 2, to: 1, due: later, cents: 2 }]);
+
+  const join = { payer: { one: customers, by: 'to' } };
+  const compute = { more: { plus: ['payer.points', 'cents', 1n] } };
+  const found = await invoices.first({ 'payer.since': AT, due: { gtField: 'payer.since' } }, { join, compute });
+  assert.deepEqual([found.id, found.payer.since, found.more], [2, AT, 2n ** 60n + 3n]);
+  const options = { join, by: 'payer.since', max: ['payer.points', 'due'], having: { 'max.due': { gt: AT } } };
+  assert.deepEqual(await invoices.groups({}, options), [
+    { group: { 'payer.since': AT }, count: 2, max: { 'payer.points': 2n ** 60n, due: later } },
+  ]);
+  const totals = { last: { max: invoices, by: 'to', of: 'due' }, usual: { avg: invoices, by: 'to', of: 'cents' } };
+  assert.deepEqual(await customers.first({ last: later }, { join: totals, fields: 'id' }), { id: 1, last: later, usual: 1.5 });
+  await assert.rejects(invoices.page({}, { join, sort: 'payer.wait' }), /duration/);
+});

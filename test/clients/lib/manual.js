@@ -8,10 +8,10 @@ const FIRST_PROGRAMS = { js: 'docs/clients.md', python: 'docs/python.md' };
 /** The pages that have a program, by its language. */
 export const PROGRAMS = {
   js: [
-    'docs/clients.md', 'docs/relations.md', 'docs/transactions.md', 'docs/recipes.md',
+    'docs/clients.md', 'docs/relations.md', 'docs/reports.md', 'docs/transactions.md', 'docs/recipes.md',
     'docs/reference/transactions.md', 'docs/reference/frameworks.md',
   ],
-  python: ['docs/python.md', 'docs/transactions.md', 'docs/reference/python.md'],
+  python: ['docs/python.md', 'docs/reports.md', 'docs/transactions.md', 'docs/reference/python.md'],
 };
 
 function blocksOf(page, language) {

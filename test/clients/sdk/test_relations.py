@@ -254,7 +254,6 @@ def refuse_misuse(client: Any, lists: str, cards: str) -> None:
     has = {"title": "a", "$not": {"$has": link}}
     errors = [fail("delete_all", has), fail("patch_all", has, {"n": 1}), fail("claim", has, {"n": 1})]
     errors += [client.begin(command, lists, has).error() for command in ("live", "changes")]
-    errors.append(fail("groups", {}, by="title", join={"cards": link}))
     for wrong in ({"many": cards}, {**link, "one": cards}, {**link, "where": {"n": 1}}):
         errors += [fail("list", {}, join={"cards": wrong}), fail("count", {"$has": wrong})]
     assert [error for error in errors if error["error"] != "misuse" and error["code"] != "invalid_parameter"] == []

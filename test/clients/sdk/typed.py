@@ -104,6 +104,11 @@ def owners(tx: Transaction) -> list[Owned]:
 
 
 owned: list[Owned] = tickets.page(join=owner, into=Owned).documents
+owned = tickets.page(compute={"owed": {"minus": ["billed", {"ifNull": ["paid", 0]}]}}, into=Owned).documents
+print(next(tickets.list(compute={"twice": {"times": ["billed", 2]}}))["twice"], tickets.count(join=owner) + 1)
+print(tickets.groups(join=owner, by="owner.name", having={"count": {"gt": 1}})[0]["count"])
+tickets.list(compute="billed * 2")  # type: ignore
+tickets.list(having={"count": 1})  # type: ignore
 
 
 class Model:

@@ -23,6 +23,7 @@ PAGES = {
     "api.md": 23,
     "queries.md": 22,
     "relations.md": 5,
+    "reports.md": 12,
     "search.md": 8,
     "changes.md": 5,
     "tables.md": 27,
@@ -45,6 +46,7 @@ def test_page(tmp_path, page, least):
     shown = commands_of(ROOT / "docs" / page)
     assert len(shown) >= least
     with open_terminal(tmp_path / "here") as terminal:
+        (tmp_path / "here/docs").symlink_to(ROOT / "docs")  # for the sample shop
         for command in START:
             terminal.run(command)
         run_page(terminal, shown)
