@@ -279,8 +279,9 @@ test("a reference sorts by the parents' names, and a summary groups by their fie
   await press(page, 'who');
   await shows(page, of(zoeAsh, zoeAlm, bo, abe, nobody).slice(0, 50));
   await pick(page, 'Export');
-  assert.match(await runLine(dialog(page), {}, 'The CSV export with curl').then(() => ''), /^$/);
-  await page.keyboard.press('Escape');
+  const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download as CSV')]);
+  const lines = readFileSync(await download.path(), 'utf8').trim().split('\n').slice(1);
+  assert.deepEqual(lines.map((line) => line.split(',')[0]), of(zoeAsh, zoeAlm, bo, abe, nobody));
 
   const group = (...cells) =>
     label(page.locator('.charts:not([aria-busy])'), 'The groups').getByRole('row', { name: cells.join(' '), exact: true });
