@@ -202,6 +202,21 @@ test('conditions on null and case, and the caseless order', OPTIONS, async (t) =
   }
 });
 
+test('a condition compares two fields', OPTIONS, async (t) => {
+  await fillWith(cluster.leader, 'debts', 3, (id) => ({ id, paid: id, 'in all': 3 }));
+  const page = await view(t, 'debts');
+  await shows(page, range(1, 3));
+  await press(page, 'Filter');
+  await type(page, 'Field', 'paid');
+  await label(page, 'Operator').selectOption({ label: 'is less than the field' });
+  await type(page, 'Value', 'in al');
+  await press(page, 'Add');
+  await see(page, 'There is no field in al.');
+  await type(page, 'Value', 'in all');
+  await press(page, 'Add');
+  await shows(page, ['1', '2']);
+});
+
 test('a change has the filters and the count that it shows', OPTIONS, async (t) => {
   await tickets('counted', 12);
   const page = await view(t, 'counted?tags:eq=bug'); // no array equals a string

@@ -244,7 +244,8 @@ export class CollectionView {
     const { found } = this.loaded ?? {};
     const searched = found?.kind === 'union' ? found.byName.map(({ condition }) => condition) : [];
     const conditions = [...this.route.query.map(conditionOf).filter(isByName), ...searched];
-    return conditions.flatMap(({ path }) => this.fields.parentOf(path) ?? this.fields.throughReference(path)?.parent ?? []);
+    const { fields } = this;
+    return conditions.flatMap(({ path }) => fields.parentOf(path) ?? fields.throughReference(path)?.parent ?? []);
   }
 
   /** The list works without the declarations, so a failure returns undefined. @param {AbortSignal} signal */

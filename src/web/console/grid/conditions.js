@@ -35,6 +35,14 @@ const OPERATORS = [
   ['exists=false', 'does not exist', 'string number boolean date array object'],
   ['isNull=true', 'is null or missing', 'string number boolean date array object'],
   ['isNull=false', 'has a value', 'string number boolean date array object'],
+  ['eqField', 'equals the field', 'string number boolean date'],
+  ['neField', 'differs from the field', 'string number boolean date'],
+  ['ltField', 'is before the field', 'date'],
+  ['gtField', 'is after the field', 'date'],
+  ['ltField', 'is less than the field', 'number string'],
+  ['lteField', 'is at most the field', 'number string date'],
+  ['gtField', 'is more than the field', 'number string'],
+  ['gteField', 'is at least the field', 'number string date'],
 ];
 
 /** No array equals a single value, so these operators are meant for its elements. @type {Record<string, string>} */
@@ -74,6 +82,7 @@ const QUOTED = /^"([^"\\]|\\.)*"$/;
  * @param {Condition} condition @param {import('../shared/fields.js').Fields} fields */
 export function mistakeInValue(condition, fields) {
   const { path, operator, value } = condition;
+  if (takesField(operator)) return fields.known.has(fields.pathFor(value)) ? undefined : `There is no field ${value}.`;
   const hasNames = showsNames(path, fields);
   if (NAME_OPERATORS.has(operator) || (hasNames && Object.hasOwn(FOR_NAMES, operator))) return undefined;
   const inTime = mistakeInTime(condition, fields.known.get(path));
@@ -152,6 +161,9 @@ export async function fittedToNames(condition, fields) {
 
 /** @param {string} operator */
 export const takesList = (operator) => ['in', 'notIn', 'inCaseless', 'containsAny'].includes(operator);
+
+/** @param {string} operator */
+export const takesField = (operator) => operator.endsWith('Field');
 
 /** Rewrites what the user has typed as the API wants it. @param {string} operator @param {string} typed */
 export function operandFor(operator, typed) {

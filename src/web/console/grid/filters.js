@@ -5,7 +5,7 @@ import { isByName, MIXED_ALTERNATIVES, NAME_OPERATORS } from '../relations/name_
 import { askName, namesOf } from '../relations/parent_names.js';
 import { documents } from '../shared/collections.js';
 import { asAlternative, clausesOf, conditionOf, fitted, fittedToNames } from './conditions.js';
-import { pairOf, sentenceOf, showsNames } from './conditions.js';
+import { pairOf, sentenceOf, showsNames, takesField } from './conditions.js';
 import { mistakeInTyped, mistakeInValue, operandFor, operatorsFor, takesList, typedCondition } from './conditions.js';
 import { button, fill, make, renew, say, set } from '../shared/dom.js';
 import { itemsOf, unquoted } from '../shared/fields.js';
@@ -191,11 +191,12 @@ export class Filters {
 
   offerValues() {
     const operator = this.operator.value;
-    const example = operator === 'prefix' ? '2026-12-01, 2026-12' : 'value';
+    const example = operator === 'prefix' ? '2026-12-01, 2026-12' : takesField(operator) ? 'field' : 'value';
     this.value.hidden = this.value.disabled = operator.includes('=');
     set(this.value, { placeholder: takesList(operator) ? 'one, another' : example });
     const isForNames = NAME_OPERATORS.has(operator);
-    suggest(this.values, operator === 'prefix' || isForNames ? [] : (this.typedField?.values ?? []));
+    if (takesField(operator)) suggest(this.values, this.fields.plainPaths().map((path) => this.fields.nameOf(path)));
+    else suggest(this.values, operator === 'prefix' || isForNames ? [] : (this.typedField?.values ?? []));
     if (isForNames) this.offerNames();
   }
 
@@ -218,7 +219,8 @@ export class Filters {
   addFromForm() {
     const path = this.fields.pathFor(this.field.value);
     const [operator, fixed] = this.operator.value.split('=');
-    const value = fixed ?? operandFor(operator, this.value.value);
+    const typed = this.value.value;
+    const value = fixed ?? (takesField(operator) ? this.fields.pathFor(typed) : operandFor(operator, typed));
     if (!path || !value) {
       const blank = path ? this.value : this.field;
       blank.value = '';
