@@ -210,6 +210,14 @@ function conditionPart(field, operator, operand, place) {
   if ((operator === 'eq' || operator === 'ne') && isContainer(operand)) {
     return { entry: entryOf(field, operator, copyAsJson(operand, name)) };
   }
+  return scalarPart(field, operator, operand, place);
+}
+
+/** Takes a condition whose operand is a single value, or a list of these.
+ *  @param {string | undefined} field @param {string} operator @param {any} operand @param {Place} place
+ *  @returns {Part} */
+function scalarPart(field, operator, operand, place) {
+  const name = field ?? 'any';
   const isList = TAKES_LIST.includes(operator) && (Array.isArray(operand) || isSet(operand));
   const values = (isList ? [...operand] : [operand]).map((value) => checkedOperand(name, operator, value));
   // A node would see a list of one value, which excludes nothing if that is null or a text such as "ada,bob".

@@ -31,8 +31,9 @@ export const relatedTo = ({ selection, parameters }) =>
 
 /** @param {string} path @param {Matches} matches */
 function urlOf(path, { selection: { conditions, rest }, parameters }) {
-  const [filter, compute, having] = [rest, parameters.compute, parameters.having].map((json) => json && stringify(json));
-  return path + query({ ...parameters, filter, compute, having }, conditions);
+  const asText = (/** @type {unknown} */ json) => json && stringify(json);
+  const texts = { filter: asText(rest), compute: asText(parameters.compute), having: asText(parameters.having) };
+  return path + query({ ...parameters, ...texts }, conditions);
 }
 
 /** @param {string} condition */
