@@ -1021,7 +1021,7 @@ type AndId<O> = [O] extends [never] ? never : O | 'id';
  *  - If two calls match one document, they need `combineWrites`, and the later call chooses its matches again after the
  *    earlier one's writes. JavaScript keeps the order of the calls; Python orders them by when their matches arrive. */
 export interface Transaction {
-  /** A read with `join` or `$has` must come before the transaction's writes to any of its collections. */
+  /** A read with `join`, `compute` or `$has` must come before the transaction's writes to any of its collections. */
   get<const J, C, const O = never, const X = unknown>(
     from: C & AnyCollection,
     id: Id,

@@ -115,11 +115,12 @@ function changesFields({ method, body }, fields) {
   return fields.split(',').some(isChanged);
 }
 
-/** A node cannot show a transaction's writes in a join or $has. @param {WriteStep[]} steps to the read's collections */
+/** A node cannot show a transaction's writes in a join, a computed field or $has.
+ *  @param {WriteStep[]} steps to the read's collections */
 function requireNoWrites([step]) {
   if (!step) return;
   throw new TypeError(
-    `A read with join or $has would not show the transaction's write to "${step.path}". ` +
+    `A read with join, compute or $has would not show the transaction's write to "${step.path}". ` +
       'Read before that write, or read each collection by itself.',
   );
 }
@@ -382,7 +383,7 @@ export class Transaction {
    *  @param {string[]} deleted */
   async #readOverlaid(wanted, moment, names, deleted) {
     const steps = await this.#stepsBefore(moment, names);
-    if (relatedTo(wanted).length > 0) requireNoWrites(steps);
+    if (wanted.parameters.compute || relatedTo(wanted).length > 0) requireNoWrites(steps);
     return this.#writes.readOverlaid(steps, (overlay) =>
       allPages(wanted, this.#snapshot.pageReader(wanted.limit, deleted, overlay)),
     );

@@ -143,7 +143,7 @@ class _Transaction:
         """Returns the document, or None. Like every read, it shows the transaction's earlier writes. With only_fields,
         here and in the other reads, it has only these fields and its id, and a change of the others is no conflict.
 
-        A read with `join` or $has must come before the transaction's writes to any of its collections."""
+        A read with `join`, `compute` or $has must come before the transaction's writes to any of its collections."""
         part = _part_parameters(collection, only_fields)
         if where is not None or compute is not None:
             filter = _filter_of_document(self._db, _model_of(collection), id, where)
@@ -172,8 +172,8 @@ class _Transaction:
         for name in names:
             if name in self._targets:
                 raise TypeError(
-                    f'A read with join or $has would not show the transaction\'s writes to "{name}". Read before them, '
-                    "or read each collection by itself."
+                    f'A read with join, compute or $has would not show the transaction\'s writes to "{name}". Read '
+                    "before them, or read each collection by itself."
                 )
 
     def _deleted_from(self, written: int | None = None) -> builtins.list[str]:
@@ -313,7 +313,8 @@ class _Transaction:
         if _asks_for_nothing(query):  # No write can change this result.
             self._snapshot.require_open()
             return Page([], 0)
-        if related := query.related_collections():
+        related = query.related_collections()
+        if related or query.parameters.get("compute"):
             self._require_unwritten(query.collection, *related)
         names = [name for name in (query.collection, *query.expanded) if name in self._targets]
         if not names:

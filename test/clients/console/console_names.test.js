@@ -254,14 +254,14 @@ test('the matches in the own text do not wait for the names', OPTIONS, async (t)
 });
 
 test("a reference sorts by the parents' names, and a summary groups by their fields", OPTIONS, async (t) => {
-  await fill('crew', [
+  await fill('sailors', [
     { id: 1, first_name: 'Zoe', last_name: 'Ash', city: 'Cork', since: '2026-03-01' },
     { id: 2, first_name: 'abe', last_name: 'Ash', city: '10', since: '2026-03-09' },
     { id: 3, first_name: 'Zoe', last_name: 'Alm', city: 'Cork', since: '2025-01-01' },
     { id: 4, first_name: 'Bo', city: null },
   ]);
   await fillWith(cluster.leader, 'shifts', 60, (id) => ({ id, who: [1, 2, 3, 4, null][id % 5], hours: 2 }));
-  await refer('shifts', 'who', 'crew');
+  await refer('shifts', 'who', 'sailors');
   const of = (...firsts) => firsts.flatMap((first) => numbers(first, first + 55, 5));
   const [zoeAsh, abe, zoeAlm, bo, nobody] = [5, 1, 2, 3, 4];
 

@@ -113,8 +113,8 @@ test('a console that throws fails no read with a warning', async (t) => {
 });
 
 test('a report takes the types of each path from the model that has it', async () => {
-  const Customer = z.object({ id: z.int(), since: z.date(), points: z.bigint(), wait: z.iso.duration() });
-  const Invoice = z.object({ id: z.int(), to: z.int(), due: z.date(), cents: z.number() });
+  const Customer = z.object({ id: serial(z.int()), since: z.date(), points: z.bigint(), wait: z.iso.duration() });
+  const Invoice = z.object({ id: serial(z.int()), to: z.int(), due: z.date(), cents: z.number() });
   const [[customers], [invoices]] = [await declare('payers', Customer), await declare('bills', Invoice)];
   const later = new Date(AT.getTime() + 1000);
   await customers.add({ id: 1, since: AT, points: 2n ** 60n, wait: 'P1D' });

@@ -112,14 +112,13 @@ def decide_in_transactions(client: Any, cluster: Any, customers: str, invoices: 
         assert end(client) == {"result": None}
         cluster.leader.put("2", '{"name": "Ada"}', customers)
 
-    # Computed fields show the transaction's own writes, or the read is refused.
+    # `having` sees the transaction's own writes. A computed field would not, so its read is refused.
     begin(client)
     assert client.tx("get", invoices, 1, compute=OWED)["owed"] == 0.2
     client.tx("patch", invoices, 1, {"paid": 0.3})
-    assert client.tx("get", invoices, 1, compute=OWED)["owed"] == 0
-    assert client.tx("count", invoices, {"owed": 0}, compute=OWED) == 2
     assert client.tx("groups", invoices, {}, by="to", sum="paid", having={"sum.paid": 0.3})[0]["group"] == {"to": 1}
-    assert end(client) == {"result": None}
+    for method, argument in (("get", 1), ("count", {"owed": 0})):
+        assert "would not show" in client.begin("tx", method, invoices, argument, compute=OWED).error()["message"]
 
 
 # ---- Python's models

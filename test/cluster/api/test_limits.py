@@ -69,6 +69,7 @@ TRIED = {
     "Joins and `$has` of one read": lambda size: reads(
         {"path": "items", "join": {f"j{n}": {"count": "items", "by": "parent"} for n in range(size)}}
     ),
+    "Computed fields of one read": lambda size: reads({"path": "items", "compute": {f"c{n}": n for n in range(size)}}),
     "Fields of `expand`": lambda size: reads({"path": "items", "expand": [f"f{n}:items" for n in range(size)]}),
     "`*` in a field of `expand`": lambda size: reads({"path": "items", "expand": "a" + ".*" * size + ":items"}),
     "Operations of a JSON patch": patch,
@@ -112,7 +113,7 @@ CONSTANTS = {
     "Bytes of all edges": ("BUCKETS_BYTES_MAX", 1),
     "Elements, or combinations of them, by which one document is grouped": ("GROUPS_OF_DOCUMENT_MAX", 1),
     "Bytes of a value in `group`, `min` or `max`": ("GROUP_VALUE_BYTES_MAX", 1),
-    "Digits of a number in `sum` or `avg`": ("DECIMAL_DIGITS_MAX", 1),
+    "Digits of a number in `sum`, `avg` or `compute`": ("DECIMAL_DIGITS_MAX", 1),
     "Start of a document in which an index finds a field": ("WALK_STEPS_MAX", 1 / 64),  # a step is 64 bytes
     "Values of a document in a unique index": ("UNIQUE_VALUES_MAX", 1),
     "Seconds to wait until an index is unique": ("CHECK_WAIT_MS", 1000),
@@ -126,6 +127,8 @@ CONSTANTS = {
     "Indexes of a cluster": ("STORE_INDEXES_MAX", 1),
     "A delete or transaction with the actions of its references": ("COMMAND_CASCADE_MAX", 1),
     "Documents that the joins of one read return": ("RELATION_DOCUMENTS_MAX", 1),
+    "Operands of one read's computed fields": ("EXPRESSION_OPERANDS_MAX", 1),
+    "Fields that a read with joined or computed fields uses": ("DERIVED_FIELDS_MAX", 1),
     "References": ("REFERENCES_MAX", 1),
     "Collections with a search": ("SEARCHES_MAX", 1),
     "Bytes of a transaction's documents, after patches": ("CORACLE_RAFT_ENTRY_BYTES_MAX", 1),

@@ -110,7 +110,7 @@ def test_export_of_joined_and_computed_fields(coracle):
     [order] = rows(coracle(*words, "buyer.name:eq=Ada"))
     assert (order["buyer"]["name"], order["double"]) == ("Ada", 2.5)
     table = coracle(*words, "--format", "csv", "--fields", "n,buyer.name,double", "--sort", "-double").stdout
-    assert table.lstrip("\ufeff").splitlines() == ["n,buyer.name,double", "2,,5.0", '1,"Ada",2.5']
+    assert table.lstrip("\ufeff").splitlines() == ['"n","buyer.name","double"', "2,,5", '1,"Ada",2.5']
     children = '{"orders": {"many": "orders", "by": "user"}}'
     assert "many" in coracle("export", "users", "--join", children, "--format", "csv", status=USAGE).stderr
     assert "NDJSON and CSV" in coracle(*words, "--file", "all.db", status=USAGE).stderr

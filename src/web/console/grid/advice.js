@@ -3,7 +3,6 @@
 import { button, fill, make } from '../shared/dom.js';
 import { openNewIndex } from '../indexes/indexes.js';
 import { askList, ROWS } from '../shared/list.js';
-import { pathOf } from '../shared/request.js';
 import { queryText } from '../shared/route.js';
 import { written } from '../shared/written.js';
 
@@ -62,7 +61,7 @@ export class Advice {
     const how = [['limit', String(ROWS)], ['explain', 'true']];
     const request = askList(this.collection, [...query, ...how], { isQuiet: true });
     const advice = await request.then(({ text }) => JSON.parse(text).advice).catch(() => undefined);
-    if (!advice?.includes(`${pathOf(this.collection)}/`)) return {}; // it may be for the parents of a join
+    if (!advice) return {};
     const [name, parameter] = advice.split('/').pop().split('?');
     return { index: decodeURIComponent(name), isCaseless: parameter === 'collation=caseless' };
   }
