@@ -297,7 +297,9 @@ test("a reference sorts by the parents' names, and a summary groups by their fie
     await group(...cells).click();
     await shows(page, ids.sort((a, b) => a - b));
     assert.deepEqual(await chips(page), [chip]);
+    await group('all', ...cells.slice(1)).waitFor();
     await page.goBack();
+    await group('all', 60, 120).waitFor();
   }
   await label(page, 'Group by').selectOption({ label: 'who.since, by month' });
   await group('2026-03', 24, 48).click();

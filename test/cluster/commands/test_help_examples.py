@@ -148,7 +148,6 @@ STORIES: dict[str, tuple[Callable[[Session], None], list[Result]]] = {
     "list": (shop, [
         Result(r"Anchor[^\n]*\n[^\n]*Life jacket[^\n]*\n[^\n]*Compass[^\n]*\n$"),
         Result("customer.name.*Elsa"),
-        Result(r"open +\d+ +\d+.*shipped +\d+ +\d+"),
         Result(r"product.name +count +sum.revenue\s+Coracle +2 +840"),
     ]),
     "count": (shop, [Result("^24\n$"), Result("^3\n$"), Result("^4\n$")]),

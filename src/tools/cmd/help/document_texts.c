@@ -113,8 +113,6 @@ const struct command_help LIST_HELP = {
             {"The open orders, each with its customer",
              "coracle list orders status:eq=open --fields id,quantity \\\n"
              "  --join '{\"customer\": {\"one\": \"customers\", \"by\": \"customerId\"}}'"},
-            {"The number of orders and of items, for each status",
-             "coracle list orders --group status --sum quantity"},
             {"The revenue of each product, with the greatest first",
              "coracle list orders --group product.name --sum revenue --sort -sum.revenue \\\n"
              "  --join '{\"product\": {\"one\": \"products\", \"by\": \"productId\"}}' \\\n"
