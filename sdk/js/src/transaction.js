@@ -34,7 +34,7 @@ import { Writes } from './writes.js';
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
 /** @import { Write, WriteStep } from './combine.js' */
-/** @import { Joins } from './joins.js' */
+/** @import { Derived, Joins } from './joins.js' */
 /** @import { Lock } from './lock.js' */
 /** @import { Kind } from './options.js' */
 /** @import { Changes } from './predictions.js' */
@@ -115,11 +115,12 @@ function changesFields({ method, body }, fields) {
   return fields.split(',').some(isChanged);
 }
 
-/** A node cannot show a transaction's writes in a join or $has. @param {WriteStep[]} steps to the read's collections */
+/** A node cannot show a transaction's writes in a join, a computed field or $has.
+ *  @param {WriteStep[]} steps to the read's collections */
 function requireNoWrites([step]) {
   if (!step) return;
   throw new TypeError(
-    `A read with join or $has would not show the transaction's write to "${step.path}". ` +
+    `A read with join, compute or $has would not show the transaction's write to "${step.path}". ` +
       'Read before that write, or read each collection by itself.',
   );
 }
@@ -210,17 +211,18 @@ export class Transaction {
     this.#signal = signal;
   }
 
-  /** @param {unknown} collection @param {api.Id} id @param {{join?: any, where?: object}} [options] */
+  /** @param {unknown} collection @param {api.Id} id @param {Derived & {where?: object}} [options] */
   get(collection, id, options) {
     const part = partParameters('get', options);
     const name = nameOf(collection);
     const path = `${segment(name)}/${segment(id)}`;
-    if (options?.where) {
-      const wanted = listQuery('first', collection, filterOfDocument(id, options.where), { join: options.join });
+    if (options?.where || options?.compute) {
+      const derived = { join: options.join, compute: options.compute };
+      const wanted = listQuery('first', collection, filterOfDocument(id, options.where), derived);
       return this.#snapshot.track(this.#list(wanted, part).then((documents) => documents[0]));
     }
     const join = encodeJoins(options?.join);
-    const reviveAll = join && documentReviver(collection, options?.join);
+    const reviveAll = join && documentReviver(collection, { join: options?.join });
     const moment = this.#now();
     const read = (/** @type {string[]} */ deleted) =>
       join
@@ -381,7 +383,7 @@ export class Transaction {
    *  @param {string[]} deleted */
   async #readOverlaid(wanted, moment, names, deleted) {
     const steps = await this.#stepsBefore(moment, names);
-    if (relatedTo(wanted).length > 0) requireNoWrites(steps);
+    if (wanted.parameters.compute || relatedTo(wanted).length > 0) requireNoWrites(steps);
     return this.#writes.readOverlaid(steps, (overlay) =>
       allPages(wanted, this.#snapshot.pageReader(wanted.limit, deleted, overlay)),
     );
