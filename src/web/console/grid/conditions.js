@@ -1,6 +1,6 @@
 // Filters as the API writes them, FIELD:OPERATOR=VALUE, and as people read them.
 
-import { NAME_OPERATORS, nameFilters, withFilters } from '../relations/name_filters.js';
+import { NAME_OPERATORS, nameFilters, PARENT_OPERATORS, withFilters } from '../relations/name_filters.js';
 import { askReads, documentsIn, readPath } from '../relations/names.js';
 import { itemsOf, labelOf, looksLikeJson, pathTo, stepsOf, unquoted } from '../shared/fields.js';
 import { sample } from '../shared/list.js';
@@ -35,6 +35,14 @@ const OPERATORS = [
   ['exists=false', 'does not exist', 'string number boolean date array object'],
   ['isNull=true', 'is null or missing', 'string number boolean date array object'],
   ['isNull=false', 'has a value', 'string number boolean date array object'],
+  ['eqField', 'equals the field', 'string number boolean date'],
+  ['neField', 'differs from the field', 'string number boolean date'],
+  ['ltField', 'is before the field', 'date'],
+  ['gtField', 'is after the field', 'date'],
+  ['ltField', 'is less than the field', 'number string'],
+  ['lteField', 'is at most the field', 'number string date'],
+  ['gtField', 'is more than the field', 'number string'],
+  ['gteField', 'is at least the field', 'number string date'],
 ];
 
 /** No array equals a single value, so these operators are meant for its elements. @type {Record<string, string>} */
@@ -74,6 +82,7 @@ const QUOTED = /^"([^"\\]|\\.)*"$/;
  * @param {Condition} condition @param {import('../shared/fields.js').Fields} fields */
 export function mistakeInValue(condition, fields) {
   const { path, operator, value } = condition;
+  if (takesField(operator)) return fields.known.has(fields.pathFor(value)) ? undefined : `There is no field ${value}.`;
   const hasNames = showsNames(path, fields);
   if (NAME_OPERATORS.has(operator) || (hasNames && Object.hasOwn(FOR_NAMES, operator))) return undefined;
   const inTime = mistakeInTime(condition, fields.known.get(path));
@@ -153,6 +162,9 @@ export async function fittedToNames(condition, fields) {
 /** @param {string} operator */
 export const takesList = (operator) => ['in', 'notIn', 'inCaseless', 'containsAny'].includes(operator);
 
+/** @param {string} operator */
+export const takesField = (operator) => operator.endsWith('Field');
+
 /** Rewrites what the user has typed as the API wants it. @param {string} operator @param {string} typed */
 export function operandFor(operator, typed) {
   if (!takesList(operator)) return typed.trim();
@@ -162,6 +174,7 @@ export function operandFor(operator, typed) {
 /** @param {string} operator @param {string} value @param {Field | undefined} field */
 function wordsFor(operator, value, field) {
   if (operator === 'notContains' && field?.kinds.has('date') && isPeriod(value)) return 'is not on or in';
+  if (PARENT_OPERATORS.has(operator)) return PARENT_OPERATORS.get(operator);
   return NAME_OPERATORS.get(operator) ?? operatorsFor(field).get(operator) ?? operatorsFor(undefined).get(operator);
 }
 
@@ -176,7 +189,7 @@ export function sentenceOf(pair, fields) {
   const isYesOrNo = operator === 'exists' || operator === 'isNull';
   const key = isYesOrNo ? `${operator}=${value}` : operator;
   const words = wordsFor(key, value, fields.known.get(path));
-  if (words && isYesOrNo) return `${fields.nameOf(path)} ${words}`;
+  if (words && (isYesOrNo || operator === 'parentLacks')) return `${fields.nameOf(path)} ${words}`;
   const operand = takesList(operator) ? itemsOf(value).join(', ') : value;
   return `${fields.nameOf(path)} ${words ?? (operator === 'prefix' ? 'begins with' : operator)} ${operand || '""'}`;
 }
