@@ -22,6 +22,7 @@ union total {
   struct {
     struct number sum; /* owned */
     uint64_t numbers_n;
+    bool is_too_large; /* that fails the read only if it uses this total, since a sweep finds others too */
   };
   struct slice extreme; /* in a document */
 };

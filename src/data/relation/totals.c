@@ -26,7 +26,7 @@ static void fail_for_digits(const struct part *part) {
 
 static void add_to_sum(struct part *part, union total *total, const struct number *number, size_t *budget) {
   const bool was_long = total->sum.decimal != NULL;
-  if (!number_add(&total->sum, number)) fail_for_digits(part);
+  if (!number_add(&total->sum, number)) total->is_too_large = true;
   if (total->sum.decimal == NULL) return;
   if (!was_long) part->run->long_totals_n++;
   budget_spend(budget, DECIMAL_UNITS);
@@ -47,7 +47,7 @@ void total_add_value(struct part *part, union total *total, struct slice value, 
   }
   if (type != JSON_NUMBER) return;
   struct number number;
-  if (!number_read(&number, value)) fail_for_digits(part);
+  if (!number_read(&number, value)) total->is_too_large = true;
   add_to_sum(part, total, &number, budget);
   number_close(&number);
   total->numbers_n++;
@@ -80,6 +80,7 @@ void total_add(struct part *part, union total *total, const union total *other, 
   if (part_gives_number(part)) {
     add_to_sum(part, total, &other->sum, budget);
     total->numbers_n += other->numbers_n;
+    total->is_too_large |= other->is_too_large;
   } else if (other->extreme.at != NULL) {
     keep_extreme(part, total, other->extreme, budget);
   }
@@ -89,6 +90,7 @@ struct slice part_total_text(struct part *part, struct document_span result, siz
   struct part_run *run = part->run;
   const union total *total = result.first > 0 ? &run->kept_totals.at[result.first - 1] : &run->probe.total;
   if (!part_gives_number(part)) return total->extreme.at != NULL ? total->extreme : slice_of("null");
+  if (total->is_too_large) fail_for_digits(part);
   if (part->kind == PART_AVG && total->numbers_n == 0) return slice_of("null");
   /* The children of one parent often follow each other, and a division is slow. */
   if (result.first > 0 && result.first == run->written_total) return run->total_text;
