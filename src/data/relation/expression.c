@@ -52,6 +52,14 @@ static bool refuse_operand(struct slice json, struct bytes *fault) {
   return false;
 }
 
+bool path_looks_like_formula(struct slice path) {
+  /* Names often have a hyphen or a slash, but rarely between spaces. */
+  for (size_t i = 1; i + 1 < path.n && path.at[0] != '/'; i++)
+    if ((path.at[i] == '-' || path.at[i] == '/') && path.at[i - 1] == ' ' && path.at[i + 1] == ' ')
+      return true;
+  return json_path_looks_like_expression(path);
+}
+
 static bool parse_path(struct json_paths *paths, struct slice json, struct bytes *fault) {
   struct bytes text = {0};
   bytes_reserve(&text, 1);
@@ -59,7 +67,7 @@ static bool parse_path(struct json_paths *paths, struct slice json, struct bytes
   const struct slice name = slice_of_bytes(&text);
   const char *wrong = json.n > FILTER_NAME_BYTES_MAX ? "is too long" : json_paths_add(paths, name);
   /* The path would name a field that no document has, and every result would be null. */
-  if (wrong == NULL && json_path_looks_like_expression(name))
+  if (wrong == NULL && path_looks_like_formula(name))
     wrong =
         "looks like a formula. Write that as JSON, as in {\"times\":[\"quantity\",\"price\"]}. For a field "
         "of that name, write a JSON pointer";

@@ -31,6 +31,9 @@ struct expressions *expressions_new(void);
 size_t expressions_bytes(void);
 void expressions_free(struct expressions *); /* accepts NULL */
 
+/* Returns true for a path such as price*count or total - paid. A JSON pointer is never a formula. */
+bool path_looks_like_formula(struct slice path);
+
 struct path_reader {
   /* Numbers the field at a path, whose steps live as long as the expressions. Returns false after a fault. */
   bool (*read)(struct path_reader *, struct json_path, size_t *field, struct bytes *fault);

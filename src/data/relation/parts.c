@@ -175,7 +175,7 @@ static bool read_of(struct part *part, struct slice value, struct bytes *fault) 
   struct bytes text = {0};
   const bool has_text = decode_text(part, value, &text);
   const char *wrong = has_text ? json_paths_add(paths, slice_of_bytes(&text)) : NULL;
-  if (has_text && json_path_looks_like_expression(slice_of_bytes(&text)))
+  if (has_text && path_looks_like_formula(slice_of_bytes(&text)))
     wrong = "looks like a formula, and not like a stored field";
   bytes_close(&text);
   if (!has_text) return refuse(part, fault, "needs the children's field in of, as in \"of\":\"total\".");
