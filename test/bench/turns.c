@@ -350,6 +350,23 @@ static void group_all(struct bench *b) {
       (struct slice){0}, 200);
 }
 
+/* Each document is its own parent, so no lookup repeats. The totals are kept for a million other ids. */
+static void sort_by_joins(struct bench *b) {
+  ask(b,
+      "GET /v1/collections/c?sort=p.name,-total&limit=1000&join={\"p\":{\"one\":\"c\",\"by\":\"id\"},"
+      "\"total\":{\"avg\":\"c\",\"by\":\"n\",\"of\":\"price\"}}",
+      (struct slice){0}, 200);
+}
+
+static void group_by_computed(struct bench *b) {
+  ask(b,
+      "GET "
+      "/v1/collections/"
+      "c?group=p.price,p.tags&sum=x&p.n:gt=9&limit=9&join={\"p\":{\"one\":\"c\",\"by\":\"id\"}}"
+      "&compute={\"x\":{\"times\":[\"p.n\",\"price\",1e-20,0.3,\"n\"]}}",
+      (struct slice){0}, 200);
+}
+
 static void search_large(struct bench *b) {
   ask(b, "GET /v1/collections/many?id=0&a.*:notIn=x,y&sum=a", (struct slice){0}, 200);
   ask(b, "GET /v1/collections/many?q=x&a:contains=1&sort=a.499000&fields=a.499000", (struct slice){0}, 200);
@@ -629,7 +646,8 @@ static void transact_on_thousand(struct bench *b, const char *method, int fields
                  i == 0 ? "{\"operations\":[" : ",", i, version == 0 ? "if_none_match" : "if_match");
     bytes_printf(&body, "{\"method\":\"%s\",\"path\":\"wide/%d\"", method, i);
     const int value = version * 1000 + i * 7 % 1000;
-    for (int f = 0; f < fields - 1; f++) bytes_printf(&body, "%s\"f%d\":%d,", f == 0 ? ",\"body\":{" : "", f, value);
+    for (int f = 0; f < fields - 1; f++)
+      bytes_printf(&body, "%s\"f%d\":%d,", f == 0 ? ",\"body\":{" : "", f, value);
     if (fields > 0) bytes_printf(&body, "\"f%d\":[%d,%d,%d]}", fields - 1, value, value + 1, value + 2);
     bytes_append_string(&body, "}");
   }
@@ -641,7 +659,8 @@ static void transact_on_thousand(struct bench *b, const char *method, int fields
 static void transact_under_indexes(struct bench *b, int n) {
   char head[128];
   for (int f = 0; f < n; f++) {
-    snprintf(head, sizeof head, "PUT /v1/collections/wide/indexes/f%d%s", f, f % 2 == 0 ? "?unique=caseless" : "");
+    snprintf(head, sizeof head, "PUT /v1/collections/wide/indexes/f%d%s", f,
+             f % 2 == 0 ? "?unique=caseless" : "");
     ask(b, head, (struct slice){0}, 201);
   }
   transact_on_thousand(b, "put", n, 0);
@@ -863,6 +882,8 @@ static const struct kind kinds[] = {
     {"a search of all strings", NULL, search_all},
     {"a read with 10,000 ids, a megabyte", NULL, read_by_long_filter},
     {"groups with totals", NULL, group_all},
+    {"a report, sorted by joins", NULL, sort_by_joins},
+    {"a report with groups and long decimals", NULL, group_by_computed},
     {"an import of up to 200,000 lines", empty_second, import_second},
     {"a table of up to 16 MiB, imported", empty_second, import_csv},
     {"such a table with rows of a megabyte, dry run", NULL, check_wide_table},

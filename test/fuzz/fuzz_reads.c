@@ -32,6 +32,8 @@ static void write_body(struct fuzz_input *in, struct bytes *out) {
       "'where':['n:ltField=r']", "'filter':{'l':{'any':{'r':{'neField':'n'}}}}", "'having':{'count':1}",
       "'group':'r','max':'n','having':{'$or':[{'max.n':{'gtField':'count'}},{'r':{'containsAny':['a',7]}}]}",
       "'sum':'n','having':{'$not':{'sum.n':{'in':[1,'1',null]},'count':{'eq':{}}}}",
+      "'compute':{'x':{'times':['n',{'ifNull':['j',1e30]}]}}", "'sort':'-x,j'", "'compute':{'r':'l.0.r'},'group':'r'",
+      "'join':{'j':{'avg':'c','by':'r','of':'n'}}", "'join':{'l':{'one':'c','by':'r'}}",
       "'expand':'r:c'", "'expand':['l.*.r:c','l.*.*:c','/l/0:d']", "'expand':'\\'a,:\\':c,l.*.r.*:c'"};
   /* clang-format on */
   const unsigned reads_n = 1 + fuzz_byte(in) % 3u;

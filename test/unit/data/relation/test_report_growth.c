@@ -63,9 +63,9 @@ TEST(reports_grow_no_faster_than_their_documents) {
   for (int has_indexes = 0; has_indexes < 2; has_indexes++) {
     for (size_t i = 0; i < COUNT(reports); i++) {
       const struct cost a = cost_of(&small, reports[i]), b = cost_of(&large, reports[i]);
-      print_message("%zu -> %zu slices, %zu -> %zu bytes: %s\n", a.slices, b.slices, a.bytes, b.bytes,
-                    reports[i][0]);
-      assert_true(a.bytes > 0 && b.slices <= 12 * a.slices && b.bytes <= 12 * a.bytes);
+      if (a.bytes == 0 || b.slices > 12 * a.slices || b.bytes > 12 * a.bytes)
+        fail_msg("from %zu to %zu slices, and from %zu to %zu bytes: %s", a.slices, b.slices, a.bytes,
+                 b.bytes, reports[i][0]);
     }
     for (struct client *c = &small; c != NULL; c = c == &small ? &large : NULL) {
       declare_index(c, "orders", "customerId");
