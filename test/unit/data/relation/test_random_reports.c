@@ -1,5 +1,5 @@
 /* Goal: a joined or computed field acts like a stored one, whatever the indexes, plans, costs, spare memory
- * and slices. A report may be cancelled at any step.
+ * and slices, and whatever is written meanwhile. A report may be cancelled at any step.
  *
  * Method: the collection `flat` stores the documents of `kids` with their joins and computed fields. Each
  * random request goes to `flat` as it is, and to `kids` with the joins; both must give the same pages.
@@ -213,6 +213,7 @@ static const char *draw_request(const struct model *m, struct bytes *out) {
     const char *path = pick_path(m);
     bytes_printf(out, "&%s:%s", path, PICK(conditions));
   }
+  if (below(8) == 0) bytes_append_string(out, below(2) == 0 || kind == 0 ? "&q=oar&search=s" : "&match=oar");
   if (kind == 0) return NDJSON;
   if (kind < 4) {
     append_groups(m, out);
@@ -231,6 +232,23 @@ static const char *draw_request(const struct model *m, struct bytes *out) {
 
 /* ---- Comparing ---- */
 
+static struct bytes changed_mum; /* her former document, or empty */
+static size_t changes_at_slice;
+
+/* The read keeps its view, so it must not see this. */
+static void change_mum(struct client *c) {
+  if (c->slices != changes_at_slice) return;
+  const char *id = quoted("%zu", below(MUMS));
+  const struct store_record *mum = store_get(replica_store(c->replica), slice_of("mums"), slice_of(id));
+  bytes_append_slice(&changed_mum, store_record_body(mum));
+  store(c, "mums", quoted("{'id':%s,'up':1,'n':1,'name':'a0'}", id));
+}
+
+static void restore_mum(struct client *c) {
+  if (changed_mum.n > 0) store(c, "mums", bytes_text(&changed_mum));
+  bytes_close(&changed_mum);
+}
+
 /* Follows the Link header, and appends each page with its count. A refusal may name any of several documents,
  * so only its status counts. */
 static void read_pages(struct client *c, const char *first, const char *headers, struct bytes *out) {
@@ -238,6 +256,7 @@ static void read_pages(struct client *c, const char *first, const char *headers,
   bytes_append_string(&target, first);
   for (size_t page = 0; page < PAGES_MAX && target.n > 0; page++) {
     ask(c, "GET", bytes_text(&target), headers, NULL);
+    restore_mum(c);
     const char *count = headers == NULL ? header(c, "X-Total-Count") : NULL;
     bytes_printf(out, "%d, count %s: ", c->status, count != NULL ? count : "none");
     if (c->status == 200) bytes_append_string(out, c->body);
@@ -284,7 +303,10 @@ static bool compare_request(struct client *c, const struct model *m, uint64_t se
   for (int i = 0; i < 2; i++) {
     vary_plans(c);
     found.n = 0;
+    changes_at_slice = 1 + below(200);
+    c->between = change_mum;
     read_pages(c, bytes_text(&target), headers, &found);
+    c->between = NULL;
     size_t at = 0;
     while (at < found.n && at < expected.n && found.data[at] == expected.data[at]) at++;
     if (at < found.n || at < expected.n) {
@@ -331,6 +353,8 @@ TEST(derived_fields_act_like_stored_ones) {
     ask(&c, "GET", quoted(COLLECTIONS "kids?%s", m->parameters), NDJSON, NULL);
     assert_int_equal(c.status, 200);
     for (char *line = strtok(c.body, "\n"); line != NULL; line = strtok(NULL, "\n")) store(&c, "flat", line);
+    ask(&c, "PUT", COLLECTIONS "flat/search/current", JSON, quoted("{'fields':{'s':1}}"));
+    ask(&c, "PUT", COLLECTIONS "kids/search/current", JSON, quoted("{'fields':{'s':1}}"));
     for (size_t i = 0; i < SEEDS_TO_RUN(REQUESTS); i++) {
       if (i % (SEEDS_TO_RUN(REQUESTS) / 5) == 1) declare_some_indexes(&c);
       succeeded_n += compare_request(&c, m, seed);

@@ -132,6 +132,32 @@ TEST(a_table_checks_the_paths_of_a_report) {
   client_close(&c);
 }
 
+TEST(the_table_of_a_parent_converts_the_operands) {
+  static const char *const cases[][2] = {
+      {WITH_CUSTOMER ",'fields':'id','filter':{'customer.since':'2030-01-01T02:00:00+02:00'}", "[{'id':'a',"},
+      {WITH_CUSTOMER ",'fields':'id','filter':{'customer.since':{'in':['2030-01-01T00:00:00Z']}}",
+       "[{'id':'a',"},
+      {WITH_CUSTOMER ",'fields':'id','where':'customer.since:gt=2030-01-01T01:00:00+02:00'", "'count':2,"},
+      {WITH_CUSTOMER ",'fields':'id','where':'customer.code:lt=9'", "'count':1,"},
+      {"'path':'customers','where':'code:lt=9'", "'count':1,"},
+      {WITH_CUSTOMER ",'fields':'id','where':'customer.code:eq=null'", "'count':0,"},
+      {"'path':'orders','join':{'j':{'max':'customers','by':'orderId','of':'since'}},'filter':{'j':'2030-01-"
+       "01T02:00:00+02:00'}",
+       "'j':'2030-01-01T00:00:00.000Z'}],'count':1,"},
+  };
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  declare_table(
+      &c, "customers",
+      "'since':{'type':'string','format':'date-time'},'code':{'type':'string'},'orderId':{'type':'string'}");
+  store(&c, "customers", "{'id':'ada','since':'2030-01-01T00:00:00.000Z','code':'10','orderId':'a'}");
+  store(&c, "customers", "{'id':'bob','since':'2031-01-01T00:00:00.000Z','code':'8','orderId':'b'}");
+  store(&c, "orders", "{'id':'a','customerId':'ada'}");
+  store(&c, "orders", "{'id':'b','customerId':'bob'}");
+  assert_answers(&c, 200, cases, COUNT(cases));
+  client_close(&c);
+}
+
 TEST(bulk_writes_and_feeds_refuse_reports) {
   static const char *const parameters[] = {"join={" CUSTOMER "}}", "compute={'x':1}", "having={'count':1}"};
   static const char *const requests[][3] = {
