@@ -35,6 +35,7 @@ COPIES = ("bare", "indexed")
 MISSING = "(missing)"
 TOTALS = ["sum", "avg", "min", "max"]
 COMPARISONS = {"eq": "=", "lt": "<", "lte": "<=", "gt": ">", "gte": ">="}
+OPERATORS = {"plus": "({} + {})", "minus": "({} - {})", "times": "round({} * {}, 45)", "ifNull": "coalesce({}, {})"}
 STORED = {"place": "number", "n": "number", "price": "number", "s": "string", "name": "string"}
 INDEXES = ["a", "a", "b", "a,n", "a,price", "b,s", "s,a", "n", "s", "name", "price", "place", "n,price", "b,n,price"]
 WORDS = ["oar", "Oar", "sail", "Rope", "mast"]
@@ -83,20 +84,19 @@ def draw_collection(r: random.Random, size: int, has_text_ids: bool) -> Collecti
     def id_of(number: int) -> Any:
         return f"k{number}" if has_text_ids else number
 
-    def or_null(value: Any) -> Any:
-        return value if r.random() < present else None
-
     documents = []
     for place, number in enumerate(r.sample(range(1, size + size // 8 + 1), size)):
         values = {name: id_of(r.randrange(reach)) for name, reach in reaches.items()}
         values |= {"n": r.randrange(-1, 6), "price": r.choice(prices), "s": r.choice(WORDS)}
         values["name"] = f"{r.choice(WORDS)} {r.randrange(size)}"
-        documents.append({"id": id_of(number), "place": place} | some(r, present, **{k: or_null(v) for k, v in values.items()}))
+        values = {name: value if r.random() < present else None for name, value in values.items()}
+        documents.append({"id": id_of(number), "place": place} | some(r, present, **values))
     return Collection(kind, documents)
 
 
 def create_table(sql: Sql, name: str, collection: Collection) -> None:
-    columns = ", ".join(f"{each} {'numeric' if kind == 'number' else 'text'}, lacks_{each} boolean" for each, kind in STORED.items())
+    types = {"number": "numeric", "string": "text"}
+    columns = ", ".join(f"{each} {types[kind]}, lacks_{each} boolean" for each, kind in STORED.items())
     sql(f"CREATE TABLE {name} (key text PRIMARY KEY, serial int, a text, b text, {columns})")
     rows = []
     for each in collection.documents:
@@ -149,8 +149,8 @@ def stored_fields(alias: str, prefix: str = "", is_shared: bool = False) -> list
 
 
 def total_in_sql(kind: str, value: str) -> str:
-    special = {"count": "count(*)", "sum": f"coalesce(sum({value}), 0)", "avg": f"average(sum({value}), count({value}))"}
-    return special.get(kind, f"{kind}({value})")
+    special = {"count": "count(*)", "sum": "coalesce(sum({0}), 0)", "avg": "average(sum({0}), count({0}))"}
+    return special.get(kind, kind + "({0})").format(value)
 
 
 def draw_condition(r: random.Random, fields: list[Field]) -> tuple[dict, str]:
@@ -166,7 +166,8 @@ def draw_condition(r: random.Random, fields: list[Field]) -> tuple[dict, str]:
         return {f.path: {"exists": flag}}, f"({f.is_missing}) <> {flag}"
     if choice < 0.3:
         listed = r.sample(values, 3)
-        return {f.path: {"in" if flag else "notIn": listed}}, f"(({f.value} IN ({','.join(map(literal, listed))})) IS TRUE) = {flag}"
+        condition = f"(({f.value} IN ({','.join(map(literal, listed))})) IS TRUE) = {flag}"
+        return {f.path: {"in" if flag else "notIn": listed}}, condition
     if choice < 0.45:
         other = r.choice([each for each in fields if each.kind == f.kind])
         return {f.path: {f"{name}Field": other.path}}, f"({f.value} {symbol} {other.value}) {truth}"
@@ -194,7 +195,8 @@ def order_in_sql(f: Field, descends: bool, is_caseless: bool = False) -> str:
 
 def draw_sort(r: random.Random, fields: list[Field], is_caseless: bool = False) -> tuple[str, str]:
     keys = [(f, r.random() < 0.5) for f in r.sample(fields, min(len(fields), r.choice([1, 1, 2])))]
-    return ",".join("-" * descends + f.path for f, descends in keys), ", ".join(order_in_sql(*key, is_caseless) for key in keys)
+    order = ", ".join(order_in_sql(f, descends, is_caseless) for f, descends in keys)
+    return ",".join("-" * descends + f.path for f, descends in keys), order
 
 
 @dataclass
@@ -232,7 +234,8 @@ def draw_joins(r: random.Random, names: list[str], report: Report, outer: str, p
             report.source += f" ON {alias}.{by} = {outer}.key"
             value = f"coalesce({alias}.total, 0)" if kind in ("count", "sum") else f"{alias}.total"
             is_missing = f"{outer}.key IS NULL"
-            report.fields += [Field(path, STORED[of], f"CASE WHEN NOT {is_missing} THEN {value} END", is_missing, is_shared)]
+            value = f"CASE WHEN NOT {is_missing} THEN {value} END"
+            report.fields.append(Field(path, STORED[of], value, is_missing, is_shared))
             continue
 
         report.fields += stored_fields(alias, f"{path}.", is_shared or kind == "one")
@@ -247,10 +250,11 @@ def draw_expression(r: random.Random, numbers: list[Field], depth: int, may_mult
         return (f.path, f"round({f.value}, 45)") if r.random() < 0.75 else (constant, f"{literal(constant)}::numeric")
     operator = r.choice(["plus", "minus", "ifNull"] + ["times"] * 2 * may_multiply)
     n = 2 if operator == "minus" else r.choice([2, 2, 3])
-    operands, values = zip(*(draw_expression(r, numbers, depth - 1, may_multiply and operator != "times") for _ in range(n)))
+    may_multiply &= operator != "times"
+    operands, values = zip(*(draw_expression(r, numbers, depth - 1, may_multiply) for _ in range(n)))
     value = values[0]
     for other in values[1:]:
-        value = {"plus": "({} + {})", "minus": "({} - {})", "times": "round({} * {}, 45)", "ifNull": "coalesce({}, {})"}[operator].format(value, other)
+        value = OPERATORS[operator].format(value, other)
     return {operator: list(operands)}, value
 
 
@@ -312,12 +316,16 @@ def draw_report(r: random.Random, names: list[str]) -> Report:
 # ---- The answers
 
 
+def read_cell(f: Field, cell: str | None) -> Any:
+    return Decimal(cell) if f.kind == "number" and cell not in (None, "", MISSING) else cell
+
+
 def ask_sql(sql: Sql, report: Report) -> tuple[list[list], int]:
     """Returns the rows of the first pages, and the count."""
     cells = ", ".join(f"CASE WHEN {f.is_missing} THEN '{MISSING}' ELSE ({f.value})::text END" for f in report.shown)
     page = f"LIMIT {PAGES_MAX * report.read['limit']} OFFSET {report.read.get('offset', 0)}"
     rows = [
-        [Decimal(cell) if f.kind == "number" and cell not in (None, MISSING) else cell for f, cell in zip(report.shown, row["cells"])]
+        [read_cell(f, cell) for f, cell in zip(report.shown, row["cells"])]
         for row in sql(f"SELECT ARRAY[{cells}] AS cells FROM {report.source} ORDER BY {report.order} {page}")
     ]
     return rows, sql(f"SELECT count(*) AS n FROM {report.source}")[0]["n"]
@@ -374,7 +382,7 @@ def compare_exports(r: random.Random, node: Node, read: dict, shown: list[Field]
         columns = r.sample(columns, 4)
         read["fields"] = ",".join(shown[i].path for i in columns)
     found = [
-        [Decimal(cell) if cell and shown[i].kind == "number" else cell for i in columns for cell in [line.get(shown[i].path, "").lstrip("'")]]
+        [read_cell(shown[i], line.get(shown[i].path, "").lstrip("'")) for i in columns]
         for line in csv.DictReader(io.StringIO(export(node, read, "text/csv").lstrip("\ufeff")))
     ]
     assert found == [["" if row[i] in (None, MISSING) else row[i] for i in columns] for row in rows]
