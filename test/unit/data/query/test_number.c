@@ -11,7 +11,7 @@
 /* With an exponent, any number takes the long form. */
 static bool read_in_form(struct number *n, const char *text, bool is_long) {
   char spelled[128];
-  snprintf(spelled, sizeof spelled, "%s%s", text, is_long && strchr(text, 'e') == NULL ? "e0" : "");
+  snprintf(spelled, sizeof spelled, "%s%s", text, is_long && strpbrk(text, "eE") == NULL ? "e0" : "");
   return number_read(n, slice_of(spelled));
 }
 
