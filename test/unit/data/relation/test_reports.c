@@ -60,6 +60,17 @@ TEST(reports_have_the_documented_results) {
   client_close(&c);
 }
 
+/* So many children are scanned through columns. */
+TEST(a_total_takes_the_arrays_of_each_child) {
+  struct client c;
+  open_shop(&c);
+  for (int i = 1; i <= 300; i++)
+    store(&c, "orders", quoted("{'id':%d,'customerId':3,'lines':[{'n':%d},{'n':1}]}", i, i));
+  send_read(&c, WITH_ORDERS("sum", ",'of':'lines.n'") ",'fields':'j'");
+  assert_answer(&c, 200, "[{'j':4},{'j':3},{'j':45450}]");
+  client_close(&c);
+}
+
 /* ---- Refusals ---- */
 
 TEST(mistakes_in_reports_are_explained) {
