@@ -6,6 +6,7 @@
 --     -v schema=sales                  only this schema, whose name is then left out of the collections' names
 --     -v tables=orders,audit.log       only these tables
 --     -v max_document_bytes=4000000    the nodes' --max-document-bytes, if you have changed it
+--     -v allow_duplicates=users.adults the unique indexes that may be lost, as the script names them
 --
 -- Standard error lists what is converted, and what is left behind. docs/reference/postgresql.md has the rules.
 -- Steps 1 to 7 make a plan and check it, step 8 reports it, and step 9 prints the backup.
@@ -18,6 +19,7 @@
 \if :{?timezone} \else \set timezone '' \endif
 \if :{?schema} \else \set schema '' \endif
 \if :{?tables} \else \set tables '' \endif
+\if :{?allow_duplicates} \else \set allow_duplicates '' \endif
 \if :{?max_document_bytes} \else \set max_document_bytes 1048576 \endif
 
 BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY;
@@ -29,8 +31,13 @@ SET LOCAL datestyle = ISO;
 SET LOCAL intervalstyle = iso_8601;
 SET LOCAL bytea_output = hex;
 SET LOCAL extra_float_digits = 3; -- the shortest digits that read back equal
-SET LOCAL statement_timeout = 0;
 SET LOCAL jit = off;
+
+-- A role or a hosted server may limit the time of a session. Not every version has each of these settings.
+SET LOCAL statement_timeout = 0;
+SELECT count(set_config(name, '0', true)) AS lifted_timeouts
+FROM unnest(ARRAY['lock_timeout', 'idle_in_transaction_session_timeout', 'transaction_timeout']) AS name
+WHERE current_setting(name, true) IS NOT NULL \gset
 
 
 ---- Three idioms ------------------------------------------------------------------------------------------------------
@@ -57,9 +64,7 @@ WITH result AS (
     relkind IN ('r', 'p') AND NOT EXISTS ( -- not a table of an extension
       SELECT FROM pg_depend WHERE (classid, objid, deptype) = ('pg_class'::regclass, c.oid, 'e')) AS moves,
     regexp_replace(label, '[^A-Za-z0-9_.-]|^\.\.?$', '_', 'g') AS collection,
-    c.oid::regclass::text AS sql_name,
-    -- A partitioned table has the rows of its partitions. A table that others inherit from has only its own.
-    CASE relkind WHEN 'r' THEN 'ONLY ' ELSE '' END || c.oid::regclass AS source
+    c.oid::regclass::text AS sql_name
   FROM pg_class c
   JOIN pg_namespace n ON n.oid = relnamespace
   CROSS JOIN concat_ws('.', CASE WHEN nspname NOT IN ('public', :'schema') THEN nspname END, relname) AS label
@@ -68,16 +73,38 @@ WITH result AS (
 )
 SELECT
   format(:'keep', jsonb_agg(result) FILTER (WHERE moves),
-    'table_id oid, label text, collection text, sql_name text, source text') AS chosen_tables,
-  format(:'keep', jsonb_agg(result) FILTER (WHERE NOT moves), 'label text, relkind text') AS other_relations
+    'table_id oid, label text, collection text, sql_name text, relkind text') AS chosen_tables,
+  format(:'keep', jsonb_agg(result) FILTER (WHERE NOT moves), 'table_id oid, label text, relkind text')
+    AS other_relations
 FROM result \gset
 
--- The parts of a table are the table itself and its partitions.
-WITH result AS (
-  SELECT table_id, table_id AS part_id FROM :chosen_tables t
-  UNION SELECT table_id, relid FROM :chosen_tables t, pg_partition_tree(table_id)
+-- The parts of a table are the table itself, its partitions, and the tables that inherit from it but are not chosen.
+-- SELECT shows their rows as the table's, and they have no other collection to go to.
+WITH RECURSIVE inherited AS (
+  SELECT table_id, table_id AS part_id FROM :chosen_tables t WHERE relkind = 'r'
+  UNION
+  SELECT table_id, inhrelid FROM inherited JOIN pg_inherits ON inhparent = part_id JOIN pg_class c ON c.oid = inhrelid
+  WHERE relpersistence <> 't' AND inhrelid NOT IN (SELECT table_id FROM :chosen_tables t)
+), result AS (
+  SELECT *, part_id <> table_id AS is_inherited FROM inherited
+  UNION SELECT table_id, relid, false FROM :chosen_tables t, pg_partition_tree(table_id) WHERE relkind = 'p'
 )
-SELECT format(:'keep', jsonb_agg(result), 'table_id oid, part_id oid') AS parts FROM result \gset
+SELECT format(:'keep', jsonb_agg(result), 'table_id oid, part_id oid, is_inherited bool') AS parts FROM result \gset
+
+-- `source` is the SQL after FROM that gives the rows of all parts. No key or rule holds across inherited parts.
+WITH result AS (
+  SELECT table_id, label, collection, sql_name, bool_or(is_inherited) AS has_inherited_parts,
+    CASE
+      WHEN bool_or(is_inherited) THEN
+        format('(SELECT tableoid, ctid, * FROM %s WHERE tableoid = ANY (%L)) AS parts', sql_name, array_agg(part_id))
+      WHEN relkind = 'r' THEN 'ONLY ' || sql_name
+      ELSE sql_name
+    END AS source
+  FROM :chosen_tables t JOIN :parts p USING (table_id) GROUP BY table_id, label, collection, sql_name, relkind
+)
+SELECT format(:'keep', jsonb_agg(result),
+  'table_id oid, label text, collection text, sql_name text, has_inherited_parts bool, source text') AS chosen_tables
+FROM result \gset
 
 WITH problems (message) AS (
   SELECT format('No table was found in the database %s. Check its name, and -v schema.', current_database())
@@ -105,7 +132,7 @@ SELECT format('SET LOCAL timezone = %L', coalesce(nullif(:'timezone', ''), 'UTC'
 
 -- After TRUNCATE or ALTER TABLE, a table can look empty to our snapshot. The locks make those commands wait, but not
 -- ordinary writes. If such a command came just before the lock, the table has another file than our snapshot says.
-SELECT format('LOCK %s IN ACCESS SHARE MODE', source) FROM :chosen_tables t \gexec
+SELECT format('LOCK %s IN ACCESS SHARE MODE', sql_name) FROM :chosen_tables t \gexec
 
 WITH problems (message) AS (
   SELECT DISTINCT format('The table %s was truncated or altered just now. Run the script again.', label)
@@ -116,6 +143,19 @@ WITH problems (message) AS (
 
 ---- 2. Read the columns -----------------------------------------------------------------------------------------------
 
+-- 'coracle export' repeats the key `id` under its old name, in a generated column. That must not become a field.
+WITH result AS (
+  SELECT DISTINCT ON (table_id) table_id, a.attnum AS alias_attnum, a.attname AS alias
+  FROM :chosen_tables t
+  JOIN pg_attribute a ON a.attrelid = table_id AND a.attgenerated <> ''
+  JOIN pg_attrdef ON (adrelid, adnum) = (table_id, a.attnum) AND pg_get_expr(adbin, adrelid) = 'id'
+  JOIN pg_attribute id ON (id.attrelid, id.attname, id.atttypid) = (table_id, 'id', a.atttypid)
+  WHERE (table_id, 'p', ARRAY[id.attnum]) IN (SELECT conrelid, contype::text, conkey FROM pg_constraint)
+    AND (table_id, 'u', ARRAY[a.attnum]) IN (SELECT conrelid, contype::text, conkey FROM pg_constraint)
+  ORDER BY table_id, a.attnum
+)
+SELECT format(:'keep', jsonb_agg(result), 'table_id oid, alias_attnum int, alias text') AS id_aliases FROM result \gset
+
 WITH RECURSIVE layers AS (
   -- Each column's type is unwrapped, one domain or array at a time.
   SELECT table_id, attnum, atttypid AS type_id, atttypmod AS modifier, 0 AS arrays, '{}'::oid[] AS domains,
@@ -123,6 +163,7 @@ WITH RECURSIVE layers AS (
       SELECT FROM pg_constraint WHERE (conrelid, contype, conkey[1]) = (table_id, 'n', attnum) AND NOT convalidated
     ) AS not_null
   FROM :chosen_tables t JOIN pg_attribute ON attrelid = table_id AND attnum > 0 AND NOT attisdropped
+  WHERE (table_id, attnum) NOT IN (SELECT table_id, alias_attnum FROM :id_aliases a)
   UNION ALL
   SELECT table_id, attnum, CASE typtype WHEN 'd' THEN typbasetype ELSE typelem END, greatest(modifier, typtypmod),
     arrays + (typtype <> 'd')::int, domains || type_id, not_null OR (typnotnull AND arrays = 0)
@@ -285,8 +326,9 @@ WITH searches AS (
         elements || $$ WHERE value::timestamptz < '0001-01-01 00:00Z' OR value::timestamptz >= '10000-01-01 00:00Z'$$),
       ('microseconds', kind = 'time', elements || $$ WHERE value <> date_trunc('milliseconds', value)$$),
       ('no zone', kind = 'time' AND typname = 'timestamp', elements || ' WHERE isfinite(value)'),
-      -- PostgreSQL does not always enforce the NOT NULL of a domain.
-      ('null', not_null AND domains <> '{}', format('%s WHERE num_nulls(%I) > 0', source, attname)),
+      -- PostgreSQL does not always enforce the NOT NULL of a domain, and an inheriting table may drop the parent's.
+      ('null', not_null AND (domains <> '{}' OR has_inherited_parts),
+        format('%s WHERE num_nulls(%I) > 0', source, attname)),
       ('nested', is_array, "values" || ' WHERE array_ndims(value) > 1'),
       ('bad ids', is_key, ids || $$ GROUP BY id HAVING count(*) > 1 OR id IS NULL
         OR id ~ '^\.{0,2}$|[\x01-\x1f\x7f]' OR length(convert_to(id, 'UTF8')) > 512$$),
@@ -294,13 +336,23 @@ WITH searches AS (
     ) AS s (finding, applies, search)
   WHERE applies GROUP BY table_id, attnum
 )
-SELECT concat(string_agg(format('ROW(%s::oid, %s, array_remove(ARRAY[%s]::text[], NULL), to_jsonb(%s)::text)',
-  table_id, attnum, searches, CASE WHEN constant IS NULL THEN 'NULL::int' ELSE format(template, constant) END), ', '))
-  AS questions
+SELECT concat(string_agg(format('ROW(%s::oid, %s, array_remove(ARRAY[%s]::text[], NULL))', table_id, attnum, searches),
+  ', ')) AS questions
 FROM :columns c LEFT JOIN searches USING (table_id, attnum) \gset
 
+-- A column of times gets six digits if it has microseconds, and otherwise three.
 WITH result AS (
-  SELECT table_id, attnum, findings, default_json, format(template, quote_ident(attname)) AS value,
+  SELECT table_id, attnum, findings, constant,
+    CASE WHEN 'microseconds' = ANY (findings) THEN replace(template, 'SS.MS', 'SS.US') ELSE template END AS template
+  FROM :answers AS (table_id oid, attnum int, findings text[]) JOIN :columns c USING (table_id, attnum)
+)
+SELECT concat(string_agg(format('ROW(%s::oid, %s, %L::text[], %L::text, to_jsonb(%s)::text)', table_id, attnum,
+  findings, template, CASE WHEN constant IS NULL THEN 'NULL::int' ELSE format(template, constant) END), ', '))
+  AS questions
+FROM result \gset
+
+WITH result AS (
+  SELECT table_id, attnum, findings, default_json, format(conversion, quote_ident(attname)) AS value,
     wants_timestamp AND rank() OVER (PARTITION BY table_id, wants_timestamp ORDER BY attnum) <= 8 -- a table's limit
       AS is_timestamp,
     CASE
@@ -308,7 +360,7 @@ WITH result AS (
       WHEN attname = 'id' THEN 'id_'
       ELSE regexp_replace(attname, '[.,\x01-\x1f\x7f]|^/|^\*$', '_', 'g') -- no query could name such a field
     END AS field
-  FROM :answers AS (table_id oid, attnum int, findings text[], default_json text)
+  FROM :answers AS (table_id oid, attnum int, findings text[], conversion text, default_json text)
   JOIN :columns c USING (table_id, attnum)
   CROSS JOIN coalesce(kind = 'time' AND defaults_to_now AND 'special' <> ALL (findings), false) AS wants_timestamp
 )
@@ -378,7 +430,13 @@ JOIN :fields child ON (child.table_id, child.attnum) = (conrelid, conkey[1])
 JOIN :fields parent ON (parent.table_id, parent.attnum) = (confrelid, confkey[1])
 WHERE contype = 'f' AND cardinality(conkey) = 1 AND parent.field = 'id' \gset
 
-WITH result AS (
+WITH keys AS (
+  -- NOT ENFORCED came with PostgreSQL 18. Before that, a key was turned off by disabling its triggers.
+  SELECT k.*, pg_get_constraintdef(k.oid) AS definition,
+    to_jsonb(k) -> 'conenforced' IS DISTINCT FROM 'false'
+      AND k.oid NOT IN (SELECT tgconstraint FROM pg_trigger WHERE tgenabled IN ('D', 'R')) AS is_enforced
+  FROM pg_constraint k WHERE contype = 'f' AND conparentid = 0
+), result AS (
   SELECT p.table_id, conname AS name, field, parent, confdeltype IN ('n', 'd') AS sets_field,
     CASE
       WHEN confdeltype = 'c' THEN 'cascade'
@@ -386,18 +444,23 @@ WITH result AS (
       ELSE 'refuse'
     END AS on_delete,
     CASE
+      WHEN NOT is_enforced THEN 'it is not enforced'
       WHEN part_id <> p.table_id THEN 'only a partition has it'
+      WHEN EXISTS (SELECT FROM :parts other WHERE other.table_id = p.table_id AND other.is_inherited
+        AND (other.part_id, definition, true) NOT IN (SELECT conrelid, definition, is_enforced FROM keys))
+        THEN 'a table that inherits the columns lacks it'
       WHEN cardinality(conkey) > 1 THEN 'it has several columns'
       WHEN confrelid NOT IN (SELECT table_id FROM :chosen_tables t) THEN 'its parent is not among the tables'
       WHEN parent IS NULL THEN 'it names no id'
       WHEN has_orphans THEN 'it has orphans'
-      WHEN row_number() OVER (PARTITION BY part_id, conkey ORDER BY has_orphans, conname) > 1
+      WHEN row_number() OVER (PARTITION BY part_id, conkey ORDER BY NOT is_enforced, has_orphans, conname) > 1
         THEN 'its column has another one'
     END AS obstacle
   FROM :parts p
-  JOIN pg_constraint k ON (conrelid, contype, conparentid) = (part_id, 'f', 0)
+  JOIN keys k ON conrelid = part_id
   LEFT JOIN :fields f ON (f.table_id, attnum) = (conrelid, conkey[1])
   LEFT JOIN :answers AS (key_id oid, parent text, has_orphans bool) ON key_id = k.oid
+  WHERE NOT (is_inherited AND (p.table_id, definition) IN (SELECT conrelid, definition FROM keys))
 )
 SELECT format(:'keep', jsonb_agg(result),
   'table_id oid, name text, field text, parent text, sets_field bool, on_delete text, obstacle text') AS foreign_keys
@@ -413,6 +476,7 @@ WITH keys AS (
     pg_get_expr(indpred, indrelid) = format('(%s IS NOT NULL)', column_sql) AS only_skips_nulls
   FROM :parts p
   JOIN pg_index ON indrelid = part_id
+    AND (indrelid, indkey::text) NOT IN (SELECT table_id, alias_attnum::text FROM :id_aliases a)
   CROSS JOIN generate_series(1, indnkeyatts) AS position
   CROSS JOIN pg_get_indexdef(indexrelid, position, true) AS expression
   CROSS JOIN regexp_replace(expression, -- 'coracle export' writes the COLLATE
@@ -425,15 +489,16 @@ WITH keys AS (
     bool_and(is_caseless) AS is_caseless, bool_or(only_skips_nulls) AS only_skips_nulls,
     bool_or(is_array) AS has_array, bool_or(kind = 'json') AS has_json, bool_and(not_null) AS not_null,
     bool_or(has_loose_collation) OR bool_or(is_caseless) <> bool_and(is_caseless) AS compares_loosely,
-    -- Two times can become equal when they are cut, or when daylight saving skips one of them.
-    CASE WHEN bool_or(findings && '{microseconds, no zone}' OR is_caseless) THEN
+    bool_or(field = 'id' AND is_caseless IS NOT TRUE AND has_loose_collation IS NOT TRUE) AS has_id,
+    -- Two times can become equal when daylight saving skips one of them.
+    CASE WHEN bool_or('no zone' = ANY (findings) OR is_caseless OR has_inherited_parts) THEN
       format('EXISTS (SELECT FROM %1$s WHERE ROW(%2$s) IS NOT NULL GROUP BY %2$s HAVING count(*) > 1)', min(source),
         string_agg(CASE WHEN is_caseless THEN format('lower(%s::text COLLATE "C")', value) ELSE value END, ', '))
     END AS duplicates_sql
   FROM keys GROUP BY indexrelid
 ), result AS (
   SELECT table_id, indexrelid, relname AS name, fields, is_caseless, duplicates_sql,
-    indisunique OR indisexclusion AS was_unique,
+    indisunique OR indisexclusion AS was_unique, indisexclusion AS is_exclusion, has_id,
     CASE -- why there is no index
       WHEN NOT indisvalid THEN 'it is invalid'
       WHEN field_count < indnkeyatts THEN 'it has an expression'
@@ -458,7 +523,7 @@ WITH keys AS (
 )
 SELECT
   format(:'keep', jsonb_agg(result), 'table_id oid, indexrelid oid, name text, fields text, was_unique bool,
-    is_caseless bool, obstacle text, unique_obstacle text, weakness text') AS old_indexes,
+    is_exclusion bool, has_id bool, is_caseless bool, obstacle text, unique_obstacle text, weakness text') AS old_indexes,
   concat(string_agg(format('ROW(%s::oid, %s)', indexrelid, duplicates_sql), ', ')
     FILTER (WHERE was_unique AND duplicates_sql IS NOT NULL AND coalesce(obstacle, unique_obstacle) IS NULL))
     AS questions
@@ -469,27 +534,54 @@ WITH usable AS (
   SELECT *, was_unique AND unique_obstacle IS NULL AND has_duplicates IS NOT TRUE AS is_unique
   FROM :old_indexes i LEFT JOIN :answers AS (indexrelid oid, has_duplicates bool) USING (indexrelid)
   WHERE obstacle IS NULL AND (fields <> 'id' OR is_caseless)
-), wanted (table_id, fields, priority, unique_source, is_caseless) AS (
-  SELECT table_id, fields, CASE WHEN is_unique THEN 2 ELSE 4 END, CASE WHEN is_unique THEN indexrelid END, is_caseless
-  FROM usable
+), wanted (table_id, fields, priority, is_caseless) AS (
+  SELECT table_id, fields, CASE WHEN is_unique THEN 2 ELSE 4 END, is_caseless FROM usable
   UNION ALL
-  SELECT table_id, 'id', 1, NULL, false FROM :collections c WHERE is_serial
+  SELECT table_id, 'id', 1, false FROM :collections c WHERE is_serial
   UNION ALL
   -- Any index that begins with the field serves a reference.
-  SELECT k.table_id, coalesce(min(fields) FILTER (WHERE is_unique), min(fields), field), 3, NULL, false
+  SELECT k.table_id, coalesce(min(fields) FILTER (WHERE is_unique), min(fields), field), 3, false
   FROM :foreign_keys k LEFT JOIN usable u ON (u.table_id, split_part(fields, ',', 1)) = (k.table_id, field)
   WHERE k.obstacle IS NULL AND field <> 'id' GROUP BY k.table_id, field
 ), result AS (
-  SELECT table_id, fields, array_remove(array_agg(unique_source), NULL) AS unique_sources,
+  SELECT table_id, fields,
     CASE WHEN bool_or(priority = 2 AND is_caseless) THEN '"caseless"' WHEN bool_or(priority = 2) THEN 'true' END::jsonb
       AS uniqueness,
     CASE WHEN bool_or(priority = 4 AND is_caseless) THEN 'caseless' END AS ordering,
     row_number() OVER (PARTITION BY table_id ORDER BY min(priority), fields) AS place
   FROM wanted GROUP BY table_id, fields
 )
-SELECT format(:'keep', jsonb_agg(result),
-  'table_id oid, fields text, uniqueness jsonb, ordering text, unique_sources oid[]') AS indexes
+SELECT format(:'keep', jsonb_agg(result), 'table_id oid, fields text, uniqueness jsonb, ordering text') AS indexes
 FROM result WHERE place <= 16 \gset
+
+-- An index loses no uniqueness if the ids, or another unique index on its fields, refuse the same rows.
+WITH result AS (
+  SELECT label, format('the index %s: %s', name, reason) AS note,
+    was_unique AND (is_exclusion OR has_id IS NOT TRUE) AS loses_uniqueness,
+    collection || '.' || regexp_replace(name, '[^A-Za-z0-9_.-]', '_', 'g') AS choice
+  FROM :old_indexes o JOIN :collections c USING (table_id) LEFT JOIN :indexes i USING (table_id, fields),
+    coalesce(obstacle, CASE
+      WHEN fields = 'id' AND (is_caseless IS NOT TRUE OR uniqueness IS NOT NULL) THEN weakness
+      WHEN i.fields IS NULL THEN 'the collection has 16 other indexes'
+      WHEN NOT was_unique THEN NULL
+      WHEN uniqueness = '"caseless"' OR uniqueness = 'true' AND is_caseless IS NOT TRUE THEN weakness
+      WHEN unique_obstacle IS NOT NULL THEN unique_obstacle
+      ELSE 'some values are equal after their conversion, or in different parts'
+    END) AS reason
+  WHERE reason IS NOT NULL
+)
+SELECT format(:'keep', jsonb_agg(result), 'label text, note text, loses_uniqueness bool, choice text') AS lost_indexes
+FROM result \gset
+
+WITH refused AS (
+  SELECT * FROM :lost_indexes l WHERE loses_uniqueness AND choice <> ALL (string_to_array(:'allow_duplicates', ','))
+), problems (message) AS (
+  SELECT format('The table %s would lose the uniqueness of %s.', label, note) FROM refused
+  UNION ALL
+  SELECT 'To accept later writes that PostgreSQL would refuse, pass -v allow_duplicates='
+    || string_agg(DISTINCT choice, ',' ORDER BY choice)
+  FROM :lost_indexes l WHERE loses_uniqueness HAVING EXISTS (TABLE refused)
+) :stop_on_problems \gexec
 
 -- A reference needs its index.
 SELECT $$(
@@ -506,7 +598,9 @@ WITH scalars AS (
   -- The schema of a value, or of an array's element.
   SELECT f.*, allows_null, jsonb_strip_nulls(jsonb_build_object(
     'type', CASE cardinality(types) WHEN 1 THEN to_jsonb(types[1]) ELSE to_jsonb(types) END,
-    'format', CASE WHEN 'special' <> ALL (findings) THEN json_format END,
+    'format', CASE WHEN typname = 'uuid' AND kind = 'other' THEN 'uuid'
+      WHEN 'special' <> ALL (findings) THEN json_format END,
+    'x-digits', CASE WHEN 'microseconds' = ANY (findings) AND 'special' <> ALL (findings) THEN 6 END,
     'contentEncoding', CASE WHEN kind = 'bytea' THEN 'base64' END,
     'maxLength', max_length,
     'enum', CASE WHEN 'null' = ANY (types) THEN choices || 'null' ELSE choices END)) AS scalar
@@ -527,14 +621,20 @@ WITH scalars AS (
       WHEN is_timestamp THEN '{"x-timestamp": "default"}'
       WHEN default_json IS NOT NULL THEN jsonb_build_object('default', default_json::jsonb)
       ELSE '{}'
+    END || CASE -- An export brings the old name back. SQLite would take a field such as ID for the id.
+      WHEN field <> attname OR lower(attname) = 'id' THEN jsonb_build_object('x-sql-name', attname)
+      ELSE '{}'
     END
   FROM scalars WHERE field <> 'id'
   UNION ALL
   SELECT c.table_id, coalesce(attnum, 0), 'id', CASE
     WHEN is_serial THEN '{"type": "integer", "x-serial": true}'
+    WHEN typname = 'uuid' THEN '{"type": "string", "format": "uuid"}'
     WHEN json_type = 'string' THEN '{"type": "string"}'
     ELSE '{"type": "integer"}' END::jsonb
+    || jsonb_strip_nulls(jsonb_build_object('x-sql-name', coalesce(nullif(attname, 'id'), alias)))
   FROM :collections c LEFT JOIN scalars s ON (s.table_id, field) = (c.table_id, 'id')
+  LEFT JOIN :id_aliases a ON a.table_id = c.table_id
 ), result AS (
   SELECT label, collection,
     CASE WHEN is_serial THEN '"serial"' WHEN bool_or(schema ? 'x-timestamp') THEN 'true' END AS extended,
@@ -578,18 +678,8 @@ WITH problems (message) AS (
 
 ---- 8. Report ---------------------------------------------------------------------------------------------------------
 
-WITH lost_indexes AS (
-  SELECT was_unique, label, format('the index %s: %s', name, reason) AS note
-  FROM :old_indexes o JOIN :collections c USING (table_id) LEFT JOIN :indexes i USING (table_id, fields),
-    coalesce(obstacle, CASE
-      WHEN fields = 'id' THEN weakness
-      WHEN i.fields IS NULL THEN 'the collection has 16 other indexes'
-      WHEN indexrelid = ANY (unique_sources) THEN weakness
-      WHEN was_unique THEN coalesce(unique_obstacle, 'some values are equal after their conversion')
-    END) AS reason
-  WHERE reason IS NOT NULL
-), left_behind (label, note) AS (
-  SELECT label, note FROM lost_indexes WHERE NOT was_unique
+WITH left_behind (label, note) AS (
+  SELECT label, note FROM :lost_indexes l WHERE NOT loses_uniqueness
   UNION
   SELECT label, format('the foreign key %s: %s', name, obstacle)
   FROM :references r JOIN :collections c USING (table_id) WHERE obstacle IS NOT NULL
@@ -626,12 +716,12 @@ WITH lost_indexes AS (
   SELECT label, format('the check %s of the domain of %s', conname, attname)
   FROM :fields f JOIN pg_constraint ON contypid = ANY (domains) AND contype = 'c'
   UNION
-  SELECT label, format('its place in %s: each table has only its own rows', inhparent::regclass)
+  SELECT label, format('its place in %s: that table no longer shows its rows', inhparent::regclass)
   FROM :collections c JOIN pg_inherits ON inhrelid = table_id
   UNION
   SELECT label, CASE relkind WHEN 'v' THEN 'a view' WHEN 'm' THEN 'a materialized view' WHEN 'f' THEN 'a foreign table'
     ELSE 'a table of an extension' END
-  FROM :other_relations o
+  FROM :other_relations o WHERE table_id NOT IN (SELECT part_id FROM :parts p)
   UNION
   SELECT current_database(), 'the large objects' WHERE EXISTS (SELECT FROM pg_largeobject_metadata)
 ), converted (label, note) AS (
@@ -639,12 +729,17 @@ WITH lost_indexes AS (
   UNION ALL
   SELECT label, 'gets new serial ids, since it has no single key with valid ids' FROM :collections c WHERE has_new_ids
   UNION ALL
+  SELECT label, format('also gets the rows of %s, in its own columns', CASE count(*)
+    WHEN 1 THEN min(part_id::regclass::text) || ', which inherits from it'
+    ELSE count(*) || ' tables that inherit from it' END)
+  FROM :collections c JOIN :parts p USING (table_id) WHERE is_inherited GROUP BY label
+  UNION ALL
   SELECT label, attname || ' ' || string_agg(note, ', and ') FROM :fields f, LATERAL (VALUES
     (field <> attname, 'becomes ' || field),
     (kind = 'bytea', 'becomes base64'),
     (is_utc AND upper(:'timezone') NOT IN ('', 'UTC'), 'is read as UTC, like its default'),
     (kind = 'bpchar' AND max_length IS DISTINCT FROM 1, 'loses its padding'),
-    ('microseconds' = ANY (findings), 'is cut to milliseconds'),
+    ('microseconds' = ANY (findings), 'keeps its microseconds, so its times have six digits'),
     ('special' = ANY (findings) AND json_format IS NULL, 'has NaN or infinity as text'),
     ('special' = ANY (findings) AND json_format IS NOT NULL,
       'is text, since it has infinity or years outside 1 to 9999'),
@@ -652,7 +747,7 @@ WITH lost_indexes AS (
     (not_null AND 'null' = ANY (findings), 'allows null, since it has some'),
     (choices IS NOT NULL, 'is compared and sorted as text, not in the order of its enum'),
     (typname = 'interval', 'becomes text such as P1DT2H, which is not compared or sorted by its duration'),
-    (typname = 'uuid', 'becomes text, so a UUID in capitals or without hyphens is another value'),
+    (typname = 'uuid', 'refuses a UUID in capitals or without hyphens'),
     (typname = 'citext', 'is compared and sorted with case, unless you use eqCaseless and collation=caseless'),
     -- The text of these other types has the order and the equality of their values.
     (kind = 'other' AND choices IS NULL AND typname NOT IN
@@ -662,7 +757,7 @@ WITH lost_indexes AS (
 ), sections AS (
   SELECT place, heading || string_agg(E'\n  ' || line, '' ORDER BY line) AS section
   FROM (
-    SELECT 1, 'Uniqueness that is lost:', label, note FROM lost_indexes WHERE was_unique
+    SELECT 1, 'Uniqueness that is lost:', label, note FROM :lost_indexes l WHERE loses_uniqueness
     UNION ALL SELECT 2, 'Left behind:', * FROM left_behind
     UNION ALL SELECT 3, 'Converted:', * FROM converted
   ) AS notes (place, heading, label, note), regexp_replace(label || ': ' || note, '[[:cntrl:]]', '?', 'g') AS line
@@ -680,7 +775,7 @@ SELECT string_agg(section, E'\n' ORDER BY place) AS report FROM sections \gset
 -- COPY streams its rows. JSON never has this quote or delimiter, so each line is printed as it is.
 \set as_lines 'TO STDOUT (FORMAT csv, QUOTE E''\\x01'', DELIMITER E''\\x02'')'
 
-COPY (SELECT json_build_object('coracle_backup', 10, 'documents', :document_count)) :as_lines;
+COPY (SELECT json_build_object('coracle_backup', 11, 'documents', :document_count)) :as_lines;
 
 COPY (
   SELECT json_strip_nulls(
@@ -690,7 +785,7 @@ COPY (
 
 COPY (
   SELECT json_strip_nulls(json_build_object('collection', collection, 'strict', true, 'table', true,
-    'extended', extended::json, 'schema', schema))
+    'extended', extended::json, 'formats', true, 'schema', schema))
   FROM :schemas s ORDER BY collection
 ) :as_lines;
 

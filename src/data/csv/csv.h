@@ -135,6 +135,14 @@ struct csv_question {
   size_t answers_n; /* 0: the file or an option has to be corrected */
 };
 
+/* Adds an answer to the question. The format gives the start of the answer's explanation. */
+__attribute__((format(printf, 5, 6))) struct csv_answer *csv_offer(struct csv_question *, const char *option,
+                                                                   enum csv_answer_kind, struct slice value,
+                                                                   const char *format, ...);
+/* Appends the sentence, and a line for each answer: as a request's parameter, or else as an option. */
+void csv_question_append(const struct csv_question *, bool is_request, struct bytes *out);
+void csv_question_close(struct csv_question *);
+
 /* ---- Rows ---- */
 
 struct csv_cell {

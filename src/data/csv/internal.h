@@ -261,12 +261,7 @@ void csv_append_document(struct csv *, struct bytes *out);
 /* Adds a question that starts with "line N ", unless `line` is 0. The result is valid until the next call. */
 __attribute__((format(printf, 3, 4))) struct csv_question *csv_ask(struct csv *, uint64_t line,
                                                                    const char *format, ...);
-/* Adds an answer to the question. The format gives the start of the answer's explanation. */
-__attribute__((format(printf, 5, 6))) struct csv_answer *csv_offer(struct csv_question *, const char *option,
-                                                                   enum csv_answer_kind, struct slice value,
-                                                                   const char *format, ...);
 void csv_offer_escapes(struct csv_question *);
-void csv_question_close(struct csv_question *);
 /* Cuts the text to CSV_SHOWN_BYTES, at a character boundary. */
 struct slice csv_shorten(struct slice);
 

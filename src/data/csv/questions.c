@@ -213,8 +213,26 @@ void csv_question_close(struct csv_question *question) {
   question->answers_n = 0;
 }
 
-void csv_explain(const struct csv *csv, struct bytes *out) {
+void csv_question_append(const struct csv_question *question, bool is_request, struct bytes *out) {
   enum { OPTION_COLUMNS = 26 };
+  bytes_append_slice(out, slice_of_bytes(&question->sentence));
+  for (size_t i = 0; i < question->answers_n; i++) {
+    const struct csv_answer *answer = &question->answers[i];
+    const size_t begin = out->n;
+    bytes_printf(out, "\n  %s%s", is_request ? "" : "--", answer->option);
+    if (is_request) {
+      bytes_append_string(out, "=");
+      bytes_append_slice(out, slice_of_bytes(&answer->value));
+    } else if (!csv_answer_is_flag(answer)) {
+      bytes_append_string(out, "=");
+      shell_word_append(out, slice_of_bytes(&answer->value));
+    }
+    bytes_printf(out, "  %*s", (int)(OPTION_COLUMNS - smaller_of(out->n - begin, OPTION_COLUMNS)), "");
+    bytes_append_slice(out, slice_of_bytes(&answer->effect));
+  }
+}
+
+void csv_explain(const struct csv *csv, struct bytes *out) {
   const bool is_request = csv->options.is_request;
   size_t additions = 0;
   if (csv->questions_n > 1)
@@ -224,22 +242,8 @@ void csv_explain(const struct csv *csv, struct bytes *out) {
     const struct csv_question *question = &csv->questions[i];
     bool adds = false;
     if (i > 0) bytes_append_string(out, "\n");
-    bytes_append_slice(out, slice_of_bytes(&question->sentence));
-    for (size_t j = 0; j < question->answers_n; j++) {
-      const struct csv_answer *answer = &question->answers[j];
-      const size_t begin = out->n;
-      bytes_printf(out, "\n  %s%s", is_request ? "" : "--", answer->option);
-      if (is_request) {
-        bytes_append_string(out, "=");
-        bytes_append_slice(out, slice_of_bytes(&answer->value));
-      } else if (!csv_answer_is_flag(answer)) {
-        bytes_append_string(out, "=");
-        shell_word_append(out, slice_of_bytes(&answer->value));
-      }
-      bytes_printf(out, "  %*s", (int)(OPTION_COLUMNS - smaller_of(out->n - begin, OPTION_COLUMNS)), "");
-      bytes_append_slice(out, slice_of_bytes(&answer->effect));
-      adds = adds || answer->kind == CSV_ADDS;
-    }
+    csv_question_append(question, is_request, out);
+    for (size_t j = 0; j < question->answers_n; j++) adds = adds || question->answers[j].kind == CSV_ADDS;
     if (adds) additions++;
   }
   const bool has_list = csv->options.text != NULL || csv->options.numbers != NULL ||

@@ -350,6 +350,8 @@ void import_refused_close(struct import_refused *, bool keeps);
 
 /* ---- At a terminal: questions.c ---- */
 
+/* Shows a question with its numbered answers. Returns the one that the user picks, or NULL. */
+const struct csv_answer *import_choose_answer(const struct csv_question *);
 /* Shows all questions about a CSV file, and takes the answers. False: the user has given none. */
 bool import_ask_reading(const struct csv *, struct import_reading *);
 /* Appends the names of the file's fields, each as a JSON string followed by a NUL. Leaves the file rewound.

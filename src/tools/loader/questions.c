@@ -36,9 +36,7 @@ static bool apply_answer(struct import_reading *reading, const struct csv_answer
   return is_set;
 }
 
-/* Shows a question with its numbered answers, and sets the option of the one that the user picks. Returns
- * false if the user skips it, or types something invalid. */
-static bool ask_question(const struct csv_question *question, struct import_reading *reading) {
+const struct csv_answer *import_choose_answer(const struct csv_question *question) {
   struct bytes text = {0}, typed = {0};
   uint64_t chosen = 0;
   bytes_append_slice(&text, slice_of_bytes(&question->sentence));
@@ -56,11 +54,21 @@ static bool ask_question(const struct csv_question *question, struct import_read
     bytes_append_slice(&text, slice_of_bytes(&answer->effect));
   }
   bytes_append_string(&text, "\nWhich number (or Enter to skip)? ");
-  bool is_answered = question_ask(bytes_text(&text), &typed) &&
-                     slice_to_u64(slice_of_bytes(&typed), &chosen) && chosen > 0 &&
-                     chosen <= question->answers_n;
+  const bool is_chosen = question_ask(bytes_text(&text), &typed) &&
+                         slice_to_u64(slice_of_bytes(&typed), &chosen) && chosen > 0 &&
+                         chosen <= question->answers_n;
+  bytes_close(&text);
+  bytes_close(&typed);
+  return is_chosen ? &question->answers[chosen - 1] : NULL;
+}
+
+/* Sets the option of the answer that the user picks. Returns false if the user skips the question, or types
+ * something invalid. */
+static bool ask_question(const struct csv_question *question, struct import_reading *reading) {
+  const struct csv_answer *answer = import_choose_answer(question);
+  struct bytes typed = {0};
+  bool is_answered = answer != NULL;
   if (is_answered) {
-    const struct csv_answer *answer = &question->answers[chosen - 1];
     /* Such an answer has only a placeholder, like ZONE, so the user types the value. */
     if (answer->kind == CSV_ASKS)
       is_answered = question_ask("Which value should the option have? ", &typed) && typed.n > 0;
@@ -68,7 +76,6 @@ static bool ask_question(const struct csv_question *question, struct import_read
         is_answered &&
         apply_answer(reading, answer, slice_of_bytes(answer->kind == CSV_ASKS ? &typed : &answer->value));
   }
-  bytes_close(&text);
   bytes_close(&typed);
   return is_answered;
 }

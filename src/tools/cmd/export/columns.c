@@ -122,6 +122,7 @@ bool export_choose_columns(struct export_plan *plan, struct export_table *table)
   struct export_field *id = export_add_field(plan, table, slice_of("id"));
   const struct export_field widest = {.type = COLUMN_JSON};
   size_t room = room_of_row(plan) - 2 * room_of_column(plan, &widest); /* for id and other_fields */
+  if (id->old_name.n > 0) room -= room_of_column(plan, &widest);
   size_t surplus_n = 0;
   if (!id->is_listed) add_column(table, id);
   for (size_t i = 0; i < table->fields.n; i++) {

@@ -91,6 +91,7 @@ static void close_notes(struct export_notes *notes) {
 static void close_field(struct export_field *field) {
   bytes_close(&field->name);
   bytes_close(&field->sql_name);
+  bytes_close(&field->old_name);
   bytes_close(&field->default_json);
   free(field->values.id_with_nul);
 }
@@ -112,6 +113,7 @@ static void free_table(struct export_table *table) {
   schema_release(table->schema);
   bytes_close(&table->collection);
   bytes_close(&table->sql_name);
+  bytes_close(&table->id_alias);
   free(table);
 }
 

@@ -78,7 +78,8 @@ struct export_field {
   bool is_key;                  /* an index or a reference names it */
   enum column_type string_type; /* a time, a date, a blob or text */
   struct bytes default_json;    /* empty: none */
-  bool defaults_to_now;
+  bool defaults_to_now, has_microseconds;
+  struct bytes old_name; /* from before an import (cmd/sql_name.h); empty: none */
 
   /* Of its column. */
   bool is_column; /* otherwise the values are in the table's other_fields */
@@ -124,6 +125,7 @@ struct export_table {
 
   struct bytes sql_name;
   ARRAY_OF(struct export_field *) columns;
+  struct bytes id_alias;            /* the name of a generated column that repeats the id; empty: none */
   struct export_field other_fields; /* the last column, if it is one: an object with all remaining fields */
   ARRAY_OF(struct export_index) indexes;
 };
@@ -195,7 +197,7 @@ unsigned export_declared_kinds(const struct export_field *);
 bool export_choose_columns(struct export_plan *, struct export_table *);
 /* All tables have their columns. */
 void export_choose_keys(struct export_plan *);
-/* Appends the SQL that follows the parent's name in a foreign key. */
+/* Appends the SQL that follows the parent's name and key in a foreign key. */
 void export_append_reference_rules(const struct export_field *column, struct bytes *sql);
 void export_choose_names(struct export_plan *);
 

@@ -2,6 +2,7 @@
  * annotations, and the rules that no column's type expresses. A field that this walk misses, as behind an
  * $anchor, is still found in the documents. */
 #include "cmd/export/export_plan.h"
+#include "cmd/sql_name.h"
 #include "schema/completion.h"
 #include "schema/formats.h"
 
@@ -61,7 +62,12 @@ static struct slice resolve(const struct schema_walk *walk, struct slice referen
 }
 
 static void read_annotations(struct schema_walk *walk, struct export_field *field, struct slice subschema) {
-  struct slice timestamp;
+  struct slice timestamp, old_name;
+  if (field->old_name.n == 0 && json_member(subschema, SQL_NAME_KEYWORD, &old_name) &&
+      json_type(old_name) == JSON_STRING)
+    json_decode(old_name, &field->old_name);
+  if (schema_checks_formats(walk->table->schema) && has_value(subschema, DIGITS_KEYWORD, "6"))
+    field->has_microseconds = true;
   if (has_value(subschema, "contentEncoding", "\"base64\"")) field->string_type = COLUMN_BLOB;
   if (has_value(subschema, "format", "\"date-time\"")) field->string_type = COLUMN_TIME;
   if (has_value(subschema, "format", "\"date\"")) field->string_type = COLUMN_DATE;

@@ -209,7 +209,7 @@ void export_append_reference_rules(const struct export_field *column, struct byt
                                         [ON_DELETE_CASCADE] = " ON DELETE CASCADE",
                                         [ON_DELETE_NULL] = " ON DELETE SET NULL"};
   /* Coracle checks references at the commit too, which lets a transaction write a cycle. */
-  bytes_printf(sql, " (\"id\")%s DEFERRABLE INITIALLY DEFERRED", actions[column->on_delete]);
+  bytes_printf(sql, "%s DEFERRABLE INITIALLY DEFERRED", actions[column->on_delete]);
 }
 
 /* ---- Indexes ---- */

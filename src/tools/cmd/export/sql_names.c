@@ -1,5 +1,6 @@
 /* Gives tables, columns and indexes their names. The writers quote every name, so it may have any character
- * but U+0000. A name changes only if the database would refuse it, shorten it, or take it for another. */
+ * but U+0000. A name changes only if the database would refuse it, shorten it, or take it for another.
+ * The names that an import has changed come back (cmd/sql_name.h). */
 #include "cmd/export/export_plan.h"
 
 enum { POSTGRESQL_NAME_BYTES_MAX = 63 };
@@ -94,17 +95,41 @@ static void make_name(struct name_scope *scope, const struct bytes *name, struct
   take(scope, sql_name);
 }
 
+/* The id keeps its name, unless another column had that before an import. Old SQL would then silently mean
+ * the wrong one. */
+static void name_id(struct name_scope *scope, struct export_table *table) {
+  struct export_field *id = table->id;
+  keep_name(scope, &id->name, &id->sql_name);
+  if (id->old_name.n == 0) return;
+
+  const struct slice old_name = slice_of_bytes(&id->old_name);
+  const bool ignores_case = scope->plan->target == TARGET_SQLITE;
+  if (id->sql_name.n > 0 && (ignores_case ? slice_is_caseless(old_name, "id") : slice_is(old_name, "id")))
+    return;
+  keep_name(scope, &id->old_name, id->sql_name.n > 0 ? &table->id_alias : &id->sql_name);
+  if (table->id_alias.n > 0)
+    export_note(&scope->plan->converted, table, "the generated column \"%.*s\" repeats id under its old name",
+                NAME_OF(table->id_alias));
+}
+
 static void name_columns(struct export_plan *plan, struct export_table *table) {
   struct name_scope scope = {.plan = plan, .is_of_columns = true};
-  keep_name(&scope, &table->id->name, &table->id->sql_name);
-  for (size_t i = 0; i < table->columns.n; i++)
-    if (table->columns.at[i] != table->id)
-      keep_name(&scope, &table->columns.at[i]->name, &table->columns.at[i]->sql_name);
   for (size_t i = 0; i < table->columns.n; i++) {
     struct export_field *column = table->columns.at[i];
-    if (column->sql_name.n > 0) continue;
-    make_name(&scope, &column->name, &column->sql_name);
+    if (column != table->id && column->old_name.n > 0)
+      keep_name(&scope, &column->old_name, &column->sql_name);
+  }
+  name_id(&scope, table);
+  for (size_t i = 0; i < table->columns.n; i++) {
+    struct export_field *column = table->columns.at[i];
+    if (column->sql_name.n == 0) keep_name(&scope, &column->name, &column->sql_name);
+  }
+
+  for (size_t i = 0; i < table->columns.n; i++) {
+    struct export_field *column = table->columns.at[i];
+    if (column->sql_name.n == 0) make_name(&scope, &column->name, &column->sql_name);
     if (column == &table->other_fields) continue; /* it is no field, and its own note has its name */
+    if (slice_equal(slice_of_bytes(&column->sql_name), slice_of_bytes(&column->name))) continue;
 
     struct bytes shown = {0};
     printable_append_slice(&shown, slice_of_bytes(&column->name));

@@ -103,12 +103,20 @@ static bool create_table(struct sqlite_writer *writer, const struct export_table
     if (column == table->id)
       bytes_append_string(sql, table->is_serial ? " PRIMARY KEY AUTOINCREMENT" : " PRIMARY KEY");
     if (column->defaults_to_now)
-      bytes_append_string(sql, " DEFAULT (strftime('%Y-%m-%dT%H:%M:%fZ', 'now'))");
+      bytes_printf(sql, " DEFAULT (strftime('%%Y-%%m-%%dT%%H:%%M:%%f%sZ', 'now'))",
+                   column->has_microseconds ? "000" : "");
     else if (column->default_json.n > 0)
       append_default(writer, column);
     if (column->parent == NULL) continue;
     append_name(sql, " REFERENCES ", &column->parent->sql_name);
+    append_name(sql, " (", &column->parent->id->sql_name);
+    bytes_append_string(sql, ")");
     export_append_reference_rules(column, sql);
+  }
+  if (table->id_alias.n > 0) {
+    /* The import knows this very text. The index serves the old SQL's joins. */
+    append_name(sql, ",\n  ", &table->id_alias);
+    bytes_printf(sql, "%s GENERATED ALWAYS AS (\"id\") VIRTUAL UNIQUE", TYPES[table->id->type]);
   }
   bytes_append_string(sql, "\n);");
   if (table->is_serial) {

@@ -29,7 +29,7 @@ struct import_options {
   bool extended_json;
   bool new_ids;
   const char *first_id;
-  const char *tables, *booleans;
+  const char *tables, *booleans, *allow_duplicates;
   bool uuid_hyphens, dry_run;
   bool yes;
   const char *file;

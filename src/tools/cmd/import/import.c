@@ -193,9 +193,18 @@ static const struct option OPTIONS[] = {
         .help = "Further columns of a SQLite database whose 0 and 1 mean false and true.",
     },
     {
+        TEXT_OPTION("allow-duplicates", "TABLE.INDEX,...", offsetof(struct import_options, allow_duplicates)),
+        .initial_help = "a unique index that Coracle cannot enforce stops the import",
+        .max = 64 * 1024,
+        .has_no_variable = true,
+        .is_list = true,
+        .help = "The unique indexes of a SQLite database that may be lost, as the import names them.",
+    },
+    {
         FLAG_OPTION("uuid-hyphens", offsetof(struct import_options, uuid_hyphens)),
         .has_no_variable = true,
-        .help = "Add hyphens to the UUIDs of a SQLite database. Django and SQLAlchemy store them without, "
+        .help = "Give the UUIDs of a SQLite database hyphens, lower case and the format uuid. Django and "
+                "SQLAlchemy store them without hyphens, "
                 "but Python's models look for them with hyphens.",
     },
     {
@@ -220,14 +229,15 @@ const struct option_command IMPORT_COMMAND = {
                "status: 0 if all documents are stored, otherwise 1. FILE may also be a SQLite database, "
                "whose tables then move whole.",
     .notes =
-        (const char *const[]){"Each table of a SQLite database becomes a table, with its types, defaults, "
-                              "indexes and references. The command first shows its plan, with all that it "
-                              "converts or leaves behind. It never writes to the database, and stops if a "
-                              "collection holds other data. Beside the options for the connection and the "
-                              "output, only --tables, --booleans, --times, --text, --numbers, --timezone, "
-                              "--uuid-hyphens, --dry-run and --yes apply. --text=TABLE.COLUMN and "
-                              "--numbers=TABLE.COLUMN keep a column's values as they are.",
-                              NULL},
+        (const char *const[]){
+            "Each table of a SQLite database becomes a table, with its types, defaults, "
+            "indexes and references. The command first shows its plan, with all that it "
+            "converts or leaves behind. It never writes to the database, and stops if a "
+            "collection holds other data. Beside the options for the connection and the "
+            "output, only --tables, --booleans, --times, --text, --numbers, --timezone, "
+            "--allow-duplicates, --uuid-hyphens, --dry-run and --yes apply. --text=TABLE.COLUMN and "
+            "--numbers=TABLE.COLUMN keep a column's values as they are.",
+            NULL},
     OPTION_TABLE(OPTIONS),
     .argument = "FILE",
     .argument_offset = offsetof(struct import_options, file),
@@ -324,9 +334,12 @@ static bool has_csv_options(const struct csv_options *csv) {
 
 /* Refuses options for the other file format, since they would silently do nothing. */
 static bool check_options_fit_form(const struct import *import) {
-  if (import->options.tables != NULL || import->options.booleans != NULL || import->options.uuid_hyphens)
-    return refuse_file(import, "--tables, --booleans and --uuid-hyphens apply only to a SQLite database, and "
-                               "this file is none. To name the collection, use --collection");
+  if (import->options.tables != NULL || import->options.booleans != NULL ||
+      import->options.allow_duplicates != NULL || import->options.uuid_hyphens)
+    return refuse_file(
+        import,
+        "--tables, --booleans, --allow-duplicates and --uuid-hyphens apply only to a SQLite database, and "
+        "this file is none. To name the collection, use --collection");
   if (import->options.csv.timezone != NULL && strchr(import->options.csv.timezone, '=') != NULL)
     return refuse_file(import,
                        "--timezone takes TABLE.COLUMN=ZONE only for a SQLite database. Pass one zone");
@@ -805,7 +818,7 @@ static int import_database(struct import *import) {
   struct import_options others = *given;
   others.client = (struct client_options){0};
   others.tables = others.booleans = others.csv.times = others.csv.timezone = NULL;
-  others.csv.text = others.csv.numbers = NULL;
+  others.csv.text = others.csv.numbers = others.allow_duplicates = NULL;
   others.uuid_hyphens = others.dry_run = others.yes = false;
   for (size_t i = 0; i < IMPORT_COMMAND.options_n; i++) {
     struct bytes value = {0};
@@ -813,7 +826,8 @@ static int import_database(struct import *import) {
     bytes_close(&value);
     if (!is_set) continue;
     terminal_error("coracle import: %s: --%s does not apply to a SQLite database. Its options are --tables, "
-                   "--booleans, --times, --text, --numbers, --timezone, --uuid-hyphens, --dry-run and --yes",
+                   "--booleans, --times, --text, --numbers, --timezone, --allow-duplicates, --uuid-hyphens, "
+                   "--dry-run and --yes",
                    given->file, OPTIONS[i].name);
     return 1;
   }
@@ -824,6 +838,7 @@ static int import_database(struct import *import) {
                                          .text = given->csv.text,
                                          .numbers = given->csv.numbers,
                                          .timezone = given->csv.timezone,
+                                         .allow_duplicates = given->allow_duplicates,
                                          .uuid_hyphens = given->uuid_hyphens,
                                          .dry_run = given->dry_run,
                                          .is_interactive = import->is_interactive};

@@ -17,6 +17,7 @@ struct sql_table *catalog_find_table(const struct catalog *catalog, const char *
 }
 
 struct sql_column *catalog_find_column(const struct sql_table *table, const char *name) {
+  if (table->id_alias != NULL && strcasecmp(name, table->id_alias) == 0) name = "id";
   FOR_EACH_COLUMN (column, table)
     if (strcasecmp(column->name, name) == 0) return column;
   return NULL;
@@ -133,6 +134,7 @@ static struct sql_column *add_column(const struct catalog *catalog, struct sql_t
                                      const char *type, const char *default_sql) {
   struct sql_column *column = ARRAY_PUSH(table->columns);
   *column = (struct sql_column){.name = copy_of(name),
+                                .position = (int)table->columns.n - 1 + (table->id_alias != NULL),
                                 .type = copy_of(type),
                                 .default_sql = copy_of(default_sql),
                                 .zone = &catalog->zones->common,
@@ -140,20 +142,42 @@ static struct sql_column *add_column(const struct catalog *catalog, struct sql_t
   return column;
 }
 
-static void read_columns(struct catalog *catalog, struct sql_table *table) {
+/* Returns true if the column at this position of CREATE TABLE is defined as an export defines the key's old
+ * name (cmd/sql_name.h). A further import must not make a field of it. */
+static bool is_id_alias(const struct sql_table *table, const char *sql, size_t position) {
+  static const char definition[] = " GENERATED ALWAYS AS (\"id\") VIRTUAL UNIQUE";
+  const struct sql_column *id = catalog_find_column(table, "id");
+  if (id == NULL || id->key_position == 0 || table->key_columns_n > 1 || table->id_alias != NULL)
+    return false;
+
+  while (*sql != '\0' && !slice_is(sql_take_token(&sql), "(")) continue;
+  for (size_t i = 0; i < position; i++) sql_skip_item(&sql);
+  const char *begin = sql;
+  sql_skip_item(&sql);
+  return memmem(begin, (size_t)(sql - begin), definition, strlen(definition)) != NULL;
+}
+
+static void read_columns(struct catalog *catalog, struct sql_table *table, const char *create_sql) {
   enum { NAME = 1, TYPE, NOT_NULL, DEFAULT, KEY_POSITION, GENERATED };
   enum { GENERATED_VIRTUAL = 2 };
   struct database *db = catalog->db;
   for (sqlite3_stmt *row = database_query(db, "PRAGMA table_xinfo(%Q)", table->name);
        database_next(db, &row);) {
+    const bool is_virtual = sqlite.column_int64(row, GENERATED) == GENERATED_VIRTUAL;
+    if (is_virtual && is_id_alias(table, create_sql, table->columns.n)) {
+      table->id_alias = copy_of(database_text(row, NAME));
+      continue;
+    }
+
     struct sql_column *column = add_column(catalog, table, database_text(row, NAME), database_text(row, TYPE),
                                            database_text(row, DEFAULT));
     column->key_position = (int)sqlite.column_int64(row, KEY_POSITION);
     column->is_not_null = sqlite.column_int64(row, NOT_NULL) != 0;
     column->is_declared_boolean = column_type_has(column, "BOOL") || column_type_has(column, "tinyint(1)");
     column->is_declared_json = column_type_has(column, "JSON");
+    column->is_declared_time = column_type_has(column, "DATETIME") || column_type_has(column, "TIMESTAMP");
     if (column->key_position > 0) table->key_columns_n++;
-    table->has_computed_column |= sqlite.column_int64(row, GENERATED) == GENERATED_VIRTUAL;
+    table->has_computed_column |= is_virtual;
     if (sqlite.column_int64(row, GENERATED) != 0)
       notes_add(&catalog->notes, LEFT_FORMULAS, table->collection, "%s", column->name);
   }
@@ -232,7 +256,7 @@ static void read_table(struct catalog *catalog, const char *name, const char *sq
   sql_append(&source, "\"%w\"", name);
   table->source = bytes_text(&source);
   table->storage = has_rowid ? STORED_BY_ROWID : STORED_BY_KEY;
-  read_columns(catalog, table);
+  read_columns(catalog, table, sql);
   read_checks(catalog, table, sql);
   if (has_rowid) table->rowid = find_rowid(table);
   const char *triggers =
@@ -297,41 +321,63 @@ static void read_virtual_table(struct catalog *catalog, const char *name, const 
 }
 
 /* The option must name the ordinary tables too, or they would stay behind instead. */
-static void advise_full_text(struct catalog *catalog, struct bytes *full_text) {
-  struct bytes option = {0};
-  FOR_EACH_TABLE (table, catalog) append_table_choice(table->name, full_text);
-  bytes_append_string(&option, "--tables=");
-  shell_word_append(&option, slice_of_bytes(full_text));
-  doubts_add(&catalog->doubts, DOUBT_FULL_TEXT, bytes_text(&option));
-  if (catalog->tables.n == 0)
-    database_fail(catalog->db, "the database has only full-text tables. To import their text, pass %s",
-                  bytes_text(&option));
-  bytes_close(&option);
+static void doubt_full_text(struct catalog *catalog, struct bytes *full_text) {
+  if (catalog->tables.n == 0) {
+    char *word = shell_word_copy(bytes_text(full_text));
+    database_fail(catalog->db,
+                  "the database has only full-text tables. To import their text, pass --tables=%s", word);
+    free(word);
+    return;
+  }
+
+  struct csv_question *question =
+      doubts_add(&catalog->doubts, "the full-text tables (%s) may hold the only copy of their text",
+                 bytes_text(full_text));
+  struct bytes ordinary = {0};
+  FOR_EACH_TABLE (table, catalog) append_table_choice(table->name, &ordinary);
+  bytes_printf(full_text, ",%s", bytes_text(&ordinary));
+  csv_offer(question, "tables", CSV_ADDS, slice_of_bytes(full_text), "import them too, as ordinary tables");
+  csv_offer(question, "tables", CSV_ADDS, slice_of_bytes(&ordinary), "leave them behind");
+  bytes_close(&ordinary);
 }
 
 /* ---- All tables ---- */
 
+static void refuse_unparsed_table(struct catalog *catalog, const char *name) {
+  const int version = sqlite.libversion_number();
+  database_fail(
+      catalog->db,
+      "this host's SQLite %d.%d cannot read the definition of the table \"%s\". Upgrade libsqlite3, or "
+      "choose the other tables with --tables",
+      version / 1000000, version / 1000 % 1000, name);
+}
+
+/* The list lacks each table or view whose definition SQLite could not parse (database.c). */
 static void read_tables(struct catalog *catalog, struct leftovers *left) {
-  enum { NAME, TYPE, HAS_ROWID, SQL };
-  const char *sql =
-      "SELECT name, list.type, NOT wr, sql FROM pragma_table_list AS list "
-      "CROSS JOIN sqlite_schema AS stored USING (name) "
-      "WHERE stored.type <> 'trigger' AND name NOT GLOB 'sqlite_*' ORDER BY name COLLATE NOCASE";
+  enum { NAME, STORED_TYPE, PARSED_TYPE, HAS_ROWID, SQL };
+  const char *sql = "WITH list AS MATERIALIZED (SELECT name, type, wr FROM pragma_table_list) "
+                    "SELECT name, stored.type, list.type, NOT wr, sql FROM sqlite_schema AS stored "
+                    "LEFT JOIN list USING (name) WHERE stored.type IN ('table', 'view') "
+                    "AND name NOT GLOB 'sqlite_*' ORDER BY name COLLATE NOCASE";
   struct database *db = catalog->db;
   const bool takes_all = catalog->options->tables == NULL;
   for (sqlite3_stmt *row = database_query(db, sql); database_next(db, &row);) {
-    const char *name = database_text(row, NAME), *type = database_text(row, TYPE);
+    const char *name = database_text(row, NAME), *type = database_text(row, PARSED_TYPE);
     if (strcmp(name, "django_migrations") == 0) catalog->is_from_django = true;
     if (strcmp(name, "Z_PRIMARYKEY") == 0) catalog->is_from_core_data = true;
-    if (strcmp(type, "virtual") == 0)
+
+    const bool is_view = strcmp(database_text(row, STORED_TYPE), "view") == 0;
+    if (is_view || (strcmp(type, "shadow") == 0 && virtual_table_owns(db, name))) {
+      if (takes_all) notes_add(&catalog->notes, is_view ? LEFT_VIEWS : LEFT_SHADOW_TABLES, NULL, "%s", name);
+    } else if (strcmp(type, "virtual") == 0) {
       read_virtual_table(catalog, name, database_text(row, SQL), left);
-    else if (strcmp(type, "table") == 0 && (takes_all || table_is_named(catalog, name)))
-      read_table(catalog, name, database_text(row, SQL), sqlite.column_int64(row, HAS_ROWID) != 0);
-    else if (strcmp(type, "table") == 0)
+    } else if (!takes_all && !table_is_named(catalog, name)) {
       omit_table(catalog, name, name, left);
-    else if (takes_all)
-      notes_add(&catalog->notes, strcmp(type, "view") == 0 ? LEFT_VIEWS : LEFT_SHADOW_TABLES, NULL, "%s",
-                name);
+    } else if (type[0] == '\0') {
+      refuse_unparsed_table(catalog, name);
+    } else {
+      read_table(catalog, name, database_text(row, SQL), sqlite.column_int64(row, HAS_ROWID) != 0);
+    }
   }
 }
 
@@ -341,7 +387,7 @@ void catalog_read(struct catalog *catalog) {
   if (left.omitted_rows_n > 0)
     notes_add(&catalog->notes, LEFT_ROWS, NULL, "%s in %s table%s that --tables omits",
               GROUPED(left.omitted_rows_n), GROUPED(left.omitted_n), left.omitted_n == 1 ? "" : "s");
-  if (left.full_text.n > 0) advise_full_text(catalog, &left.full_text);
+  if (left.full_text.n > 0) doubt_full_text(catalog, &left.full_text);
   bytes_close(&left.full_text);
   if (catalog->is_from_django)
     notes_add(&catalog->notes, LEFT_ACTIONS, NULL,
@@ -366,12 +412,14 @@ void catalog_clear(struct catalog *catalog) {
     free(table->name);
     free(table->collection);
     free(table->source);
+    free(table->id_alias);
     ARRAY_CLOSE(table->columns);
     hash_table_close(&table->missing);
   }
   ARRAY_CLOSE(catalog->tables);
   declarations_close(&catalog->declarations);
   notes_close(&catalog->notes);
+  suggestions_close(&catalog->suggestions);
   doubts_close(&catalog->doubts);
   catalog->left_rows_n = 0;
 }

@@ -9,6 +9,7 @@
 #include "cmd/sqlite/doubts.h"
 #include "cmd/sqlite/notes.h"
 #include "cmd/sqlite/sqlite.h"
+#include "cmd/sqlite/suggestions.h"
 #include "cmd/sqlite/time_numbers.h"
 #include "cmd/sqlite/zones.h"
 #include "declare/declarations.h"
@@ -33,16 +34,17 @@ struct value_summary {
   struct number_summary numbers;
   struct time_evidence evidence; /* the default does not count */
   bool has_empty_text, has_huge_integer;
-  bool has_submillis[TIME_UNITS_N]; /* in that unit, an integer has digits beyond milliseconds */
-  bool has_invalid_id;              /* the default does not count */
+  bool has_microseconds_in[TIME_UNITS_N]; /* in that unit, a number has digits beyond milliseconds */
+  bool has_nanoseconds;                   /* as nanoseconds, an integer has digits beyond microseconds */
+  bool has_invalid_id;                    /* the default does not count */
 
   /* One value rules a reading out, so later ones need no test. */
   bool has_non_boolean, has_non_json, has_non_time, has_non_uuid;
 
-  bool has_json_null, has_unversioned_uuid;
+  bool has_json_null, has_unversioned_uuid, has_capital_uuid;
   /* Of the texts that are times. */
   bool has_full_time, has_bare_date, has_time_of_day, has_time_out_of_range, lacks_zone, has_ambiguous_time,
-      has_cut_time, has_shifted_time;
+      has_microseconds, has_cut_time, has_shifted_time;
 };
 
 /* The option that names a column. */
@@ -50,10 +52,11 @@ enum column_request { REQUEST_NONE, REQUEST_BOOLEANS, REQUEST_TIMES, REQUEST_TEX
 
 struct sql_column {
   char *name, *type, *default_sql; /* owned; as declared; may be empty */
+  int position;                    /* in the result of SELECT *, from 0 */
   int key_position;                /* in the primary key, from 1; otherwise 0 */
   bool is_not_null;
   bool is_reference; /* it is a whole foreign key */
-  bool is_declared_boolean, is_declared_json;
+  bool is_declared_boolean, is_declared_json, is_declared_time;
   enum column_request request;
   const struct zone *zone; /* of its times that have none */
 
@@ -61,8 +64,6 @@ struct sql_column {
   enum { DEFAULT_IN_NO_ZONE, DEFAULT_IN_UTC, DEFAULT_IN_LOCAL_TIME } default_zone; /* if it writes text */
   sqlite3_value *default_value;                                                    /* owned; of a constant */
   struct value_summary seen;
-  /* An earlier import's choice for numbers that can be read in two ways. */
-  enum { STORED_UNKNOWN, STORED_AS_NUMBERS, STORED_AS_TIMES } stored;
   struct conversion conversion;
   char *field;         /* owned; its name in the documents */
   struct bytes prefix; /* owned; the JSON before its value, as in ,"name": */
@@ -73,6 +74,7 @@ struct sql_table {
   char *source;            /* owned; the SQL after FROM: its quoted name, or a subquery */
   enum { STORED_BY_ROWID, STORED_BY_KEY, STORED_IN_SHADOW_TABLE } storage;
   ARRAY_OF(struct sql_column) columns;
+  char *id_alias;           /* owned; the generated column in which an export repeats the key `id`, or NULL */
   bool has_computed_column; /* SQLite computes it while reading */
   int key_columns_n;
   const char *rowid;     /* a name that selects it, or NULL */
@@ -95,6 +97,7 @@ struct catalog {
   ARRAY_OF(struct sql_table) tables; /* the chosen ones, by name */
   struct declarations declarations;
   struct notes notes;
+  struct suggestions suggestions;
   struct doubts doubts;
   uint64_t left_rows_n; /* of the tables that stay behind, where they can be counted */
   bool is_from_django, is_from_core_data;
@@ -109,13 +112,11 @@ struct catalog {
 
 /* ---- The steps ---- */
 
-void catalog_read(struct catalog *);                          /* catalog.c */
-void evaluate_defaults(struct catalog *, struct sql_table *); /* column_defaults.c */
-void summarize_values(struct catalog *, struct sql_table *);  /* column_values.c */
-void choose_row_ids(struct catalog *, struct sql_table *);    /* rows.c */
-void name_fields(struct catalog *, struct sql_table *);       /* catalog.c */
-/* This step asks the cluster, but only about columns that need it. A failed request decides nothing. */
-void find_stored_times(struct client *, struct sql_table *);   /* stored_times.c */
+void catalog_read(struct catalog *);                           /* catalog.c */
+void evaluate_defaults(struct catalog *, struct sql_table *);  /* column_defaults.c */
+void summarize_values(struct catalog *, struct sql_table *);   /* column_values.c */
+void choose_row_ids(struct catalog *, struct sql_table *);     /* rows.c */
+void name_fields(struct catalog *, struct sql_table *);        /* catalog.c */
 void choose_conversions(struct catalog *, struct sql_table *); /* column_types.c */
 void add_table_schema(struct catalog *, struct sql_table *);   /* table_schema.c */
 /* This step needs the earlier ones of all tables. */
@@ -123,7 +124,7 @@ void add_constraints(struct catalog *, struct sql_table *); /* constraints.c */
 /* This step needs the user's answer about the zone. */
 void doubt_zones(struct catalog *); /* column_types.c */
 
-/* Appends the plan, apart from its doubts. */
+/* Appends the plan, apart from its suggestions. */
 void catalog_append_plan(const struct catalog *, struct bytes *out); /* plan_text.c */
 
 /* Frees the results of the steps. They can then run again. */
@@ -139,12 +140,14 @@ void apply_choices(struct catalog *);
 const char *request_option(enum column_request);
 /* Adds a table to a list for --tables. */
 void append_table_choice(const char *name, struct bytes *list);
-/* Appends --OPTION=TABLE.COLUMN as a word for a shell, with =ZONE unless that is NULL. */
-void append_column_option(const char *option, const struct sql_table *, const struct sql_column *,
-                          const char *zone, struct bytes *out);
-/* Adds a doubt, with the option that makes this request. */
-void advise_request(struct catalog *, enum doubt_topic, const struct sql_table *, const struct sql_column *,
-                    enum column_request);
+/* Adds a column to a list for an option, as TABLE.COLUMN. */
+void append_column_choice(const struct sql_table *, const struct sql_column *, struct bytes *list);
+/* Returns true if --allow-duplicates has the index. Appends its name for that option in any case. */
+bool duplicates_are_allowed(const struct catalog *, const struct sql_table *, const char *index,
+                            struct bytes *choice);
+/* Adds a suggestion, with the option that makes this request. */
+void suggest_request(struct catalog *, enum suggestion_topic, const struct sql_table *,
+                     const struct sql_column *, enum column_request);
 
 /* ---- Names. The caller frees them. ---- */
 

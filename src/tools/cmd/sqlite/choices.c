@@ -112,6 +112,7 @@ static void request_for_columns(struct catalog *catalog, const char *list, enum 
     column->request = request;
     column->is_declared_boolean = request == REQUEST_BOOLEANS;
     column->is_declared_json = false;
+    column->is_declared_time |= request == REQUEST_TIMES;
   }
 }
 
@@ -137,22 +138,33 @@ void apply_choices(struct catalog *catalog) {
   assign_zones(catalog);
 }
 
-/* ---- Advice ---- */
+/* ---- Unique indexes ---- */
 
-void append_column_option(const char *option, const struct sql_table *table, const struct sql_column *column,
-                          const char *zone, struct bytes *out) {
-  struct bytes value = {0};
-  append_advised_name(table, column, &value);
-  if (zone != NULL) bytes_printf(&value, "=%s", zone);
-  bytes_printf(out, "--%s=", option);
-  shell_word_append(out, slice_of_bytes(&value));
-  bytes_close(&value);
+bool duplicates_are_allowed(const struct catalog *catalog, const struct sql_table *table, const char *index,
+                            struct bytes *choice) {
+  char *name = field_of_column(index); /* without commas */
+  bytes_printf(choice, "%s.%s", table->collection, name);
+  free(name);
+  for (const char *list = catalog->options->allow_duplicates; list != NULL;)
+    if (slice_equal(sqlite_take_item(&list), slice_of_bytes(choice))) return true;
+  return false;
 }
 
-void advise_request(struct catalog *catalog, enum doubt_topic topic, const struct sql_table *table,
-                    const struct sql_column *column, enum column_request request) {
-  struct bytes option = {0};
-  append_column_option(request_option(request), table, column, NULL, &option);
-  doubts_add(&catalog->doubts, topic, bytes_text(&option));
+/* ---- Advice ---- */
+
+void append_column_choice(const struct sql_table *table, const struct sql_column *column,
+                          struct bytes *list) {
+  if (list->n > 0) bytes_append_string(list, ",");
+  append_advised_name(table, column, list);
+}
+
+void suggest_request(struct catalog *catalog, enum suggestion_topic topic, const struct sql_table *table,
+                     const struct sql_column *column, enum column_request request) {
+  struct bytes name = {0}, option = {0};
+  append_advised_name(table, column, &name);
+  bytes_printf(&option, "--%s=", request_option(request));
+  shell_word_append(&option, slice_of_bytes(&name));
+  suggestions_add(&catalog->suggestions, topic, bytes_text(&option));
+  bytes_close(&name);
   bytes_close(&option);
 }

@@ -1,16 +1,12 @@
 /* Chooses each column's conversion. SQLite lets a column hold any value, so its declaration only suggests a
  * conversion, and the summary of its values shows whether all of them fit. */
-#include "cmd/sqlite/catalog.h"
+#include "base/calendar.h"
+#include "cmd/sqlite/rows.h"
 
 #include <math.h>
 #include <strings.h>
 
 /* ---- The rules ---- */
-
-static bool has_time_type(const struct sql_column *column) {
-  return column->request == REQUEST_TIMES || column_type_has(column, "DATETIME") ||
-         column_type_has(column, "TIMESTAMP");
-}
 
 static bool has_date_type(const struct sql_column *column) {
   return strcasecmp(column->type, "DATE") == 0;
@@ -31,8 +27,8 @@ static bool holds_json(const struct catalog *catalog, const struct sql_column *c
 
 static bool holds_dates(const struct sql_column *column) {
   const struct value_summary *seen = &column->seen;
-  return has_date_type(column) && !has_time_type(column) && !seen->has_non_time && !seen->has_time_of_day &&
-         !(seen->types & SQL_NUMBERS);
+  return has_date_type(column) && !column->is_declared_time && !seen->has_non_time &&
+         !seen->has_time_of_day && !(seen->types & SQL_NUMBERS);
 }
 
 static bool all_fit_times(const struct sql_column *column) {
@@ -57,7 +53,7 @@ static bool looks_like_times(const struct sql_column *column) {
   static const double plausible_min_ms = 1e11, plausible_max_ms = 1e13; /* the years 1973 and 2286 */
   const struct value_summary *seen = &column->seen;
   if (!all_fit_times(column)) return false;
-  if (has_time_type(column) || column->default_kind == DEFAULT_NOW) return true;
+  if (column->is_declared_time || column->default_kind == DEFAULT_NOW) return true;
   if (seen->types & SQL_NUMBERS)
     return (has_time_name(column) || has_date_type(column)) &&
            has_integers_within(column, plausible_min_ms, plausible_max_ms);
@@ -70,8 +66,6 @@ static bool looks_like_times(const struct sql_column *column) {
 static bool may_mix_units(const struct sql_column *column) {
   const enum second_unit second = number_summary_second_unit(&column->seen.numbers);
   if (second == SECOND_UNIT_NONE) return false;
-  /* Releases have judged such columns differently, and a repeated import must give the stored rows. */
-  if (column->stored != STORED_UNKNOWN) return column->stored == STORED_AS_NUMBERS;
   /* An open unit is no reason against a column that is declared as times. Others need --times anyway. */
   if (second == SECOND_UNIT_OPEN) return !looks_like_times(column);
   return second == SECOND_UNIT_LIKELY;
@@ -79,23 +73,23 @@ static bool may_mix_units(const struct sql_column *column) {
 
 /* Returns true, and the reason, if the column's numbers would become wrong times. */
 static bool find_objection(const struct catalog *catalog, const struct sql_column *column,
-                           enum doubt_topic *reason) {
+                           enum suggestion_topic *reason) {
   const struct number_summary *numbers = &column->seen.numbers;
   const enum time_unit unit = column->conversion.unit;
   if (!(column->seen.types & SQL_NUMBERS) || column->request == REQUEST_TIMES) return false;
   /* Core Data's own columns begin with Z. The application may have added tables with Unix times. */
   if (catalog->is_from_core_data && (column->name[0] == 'Z' || !numbers->is_recent[unit]))
-    *reason = DOUBT_CORE_DATA;
+    *reason = SUGGEST_CORE_DATA;
   else if (number_summary_has_notation(numbers, NOTATION_TICKS))
-    *reason = DOUBT_TICKS;
+    *reason = SUGGEST_TICKS;
   else if (number_summary_has_notation(numbers, NOTATION_SPREADSHEET_DAYS))
-    *reason = DOUBT_SPREADSHEET_DAYS;
+    *reason = SUGGEST_SPREADSHEET_DAYS;
   else if (number_summary_has_notation(numbers, NOTATION_DIGITS))
-    *reason = DOUBT_DIGITS;
+    *reason = SUGGEST_DIGITS;
   else if (may_mix_units(column))
-    *reason = DOUBT_MIXED_UNITS;
+    *reason = SUGGEST_MIXED_UNITS;
   else if (unit == UNIT_JULIAN_DAYS && numbers->has_zero)
-    *reason = DOUBT_JULIAN_ZERO;
+    *reason = SUGGEST_JULIAN_ZERO;
   else
     return false;
   return true;
@@ -109,7 +103,7 @@ static bool holds_bare_uuids(const struct sql_column *column) {
           column_type_has(column, "UUID"));
 }
 
-/* ---- The plan's notes and doubts ---- */
+/* ---- The plan's notes, suggestions and doubts ---- */
 
 static void note(struct catalog *catalog, const struct sql_table *table, const struct sql_column *column,
                  enum note_topic topic) {
@@ -119,38 +113,74 @@ static void note(struct catalog *catalog, const struct sql_table *table, const s
 static void note_times(struct catalog *catalog, const struct sql_table *table,
                        const struct sql_column *column) {
   const struct value_summary *seen = &column->seen;
-  if (seen->has_cut_time || seen->has_submillis[column->conversion.unit])
+  const struct conversion *conversion = &column->conversion;
+  if (conversion->has_microseconds) note(catalog, table, column, NOTE_MICROSECONDS);
+  if (seen->has_cut_time || (conversion->unit == UNIT_NANOSECONDS && seen->has_nanoseconds))
     note(catalog, table, column, NOTE_CUT_TIMES);
-  if (seen->types & SQL_REAL) note(catalog, table, column, NOTE_ROUNDED_TIMES);
+  if (seen->types & SQL_REAL)
+    note(catalog, table, column,
+         conversion->unit == UNIT_JULIAN_DAYS ? NOTE_ROUNDED_DAYS : NOTE_ROUNDED_TIMES);
   if (seen->has_ambiguous_time) note(catalog, table, column, NOTE_AMBIGUOUS_TIMES);
   if (seen->has_empty_text) note(catalog, table, column, NOTE_EMPTY_TIMES);
   if (column->conversion.unit == UNIT_JULIAN_DAYS && seen->numbers.has_zero)
     note(catalog, table, column, NOTE_ZERO_TIMES);
 }
 
+/* Returns why the numbers may not be the times that they would become, or NULL. */
+static const char *find_doubt(const struct number_summary *numbers) {
+  if (number_summary_has_two_readings(numbers))
+    return "are too few to show their unit: the greatest may mean \"never\", or all may be times around 1970";
+  if (number_summary_second_unit(numbers) >= SECOND_UNIT_OPEN)
+    return "may mix units: some would be times in January 1970, but are recent times in a coarser unit";
+  if (number_summary_is_unusual(numbers))
+    return "may count from another date than 1970, since none would be a time in 2001 to 2038";
+  if (!number_summary_has_never(numbers) && number_summary_is_mostly_distant(numbers))
+    return "may have a finer unit, since most would be times before 1886 or after 2054";
+  return NULL;
+}
+
+static void doubt_numbers(struct catalog *catalog, const struct sql_table *table,
+                          const struct sql_column *column, const char *reason) {
+  const struct sql_value *example = &column->seen.numbers.all.least;
+  const int64_t ms = calendar_divide(conversion_to_us(&column->conversion, example), 1000);
+  struct bytes name = {0}, number = {0};
+  append_column_choice(table, column, &name);
+  conversion_append(&(struct conversion){0}, example, &number);
+
+  struct csv_question *question =
+      doubts_add(&catalog->doubts, "the numbers of %s %s", bytes_text(&name), reason);
+  csv_offer(question, "times", CSV_ADDS, slice_of_bytes(&name), "%s is %s in UTC", bytes_text(&number),
+            UTC_TEXT(ms, "YYYY-MM-DD hh:mm"));
+  csv_offer(question, "numbers", CSV_ADDS, slice_of_bytes(&name), "keep the numbers");
+  bytes_close(&name);
+  bytes_close(&number);
+}
+
 /* The user has decided about a column that --times names. */
-static void doubt_times(struct catalog *catalog, const struct sql_table *table,
-                        const struct sql_column *column) {
+static void review_times(struct catalog *catalog, const struct sql_table *table,
+                         const struct sql_column *column) {
   const struct number_summary *numbers = &column->seen.numbers;
   const bool is_declared =
-      has_time_type(column) || has_date_type(column) || column->default_kind == DEFAULT_NOW;
+      column->is_declared_time || has_date_type(column) || column->default_kind == DEFAULT_NOW;
   const bool has_only_text = (column->seen.types & (SQL_TEXT | SQL_NUMBERS)) == SQL_TEXT;
-  enum time_unit finer;
   if (column->request == REQUEST_TIMES) return;
 
-  if (number_summary_has_two_readings(numbers, &finer))
-    advise_request(catalog, DOUBT_NEVER_OR_1970, table, column, REQUEST_NUMBERS);
+  const char *doubt = find_doubt(numbers);
+  if (doubt != NULL)
+    doubt_numbers(catalog, table, column, doubt);
   else if (number_summary_has_never(numbers))
-    advise_request(catalog, DOUBT_NEVER, table, column, REQUEST_NUMBERS);
-  else if (number_summary_second_unit(numbers) >= SECOND_UNIT_OPEN)
-    advise_request(catalog, DOUBT_JANUARY_1970, table, column, REQUEST_NUMBERS);
-  else if (numbers->all.least.number != 0 && !numbers->is_recent[column->conversion.unit])
-    advise_request(catalog, DOUBT_UNUSUAL_TIMES, table, column, REQUEST_NUMBERS);
-  else if (number_summary_is_mostly_distant(numbers))
-    advise_request(catalog, DOUBT_DISTANT_TIMES, table, column, REQUEST_NUMBERS);
+    suggest_request(catalog, SUGGEST_NEVER, table, column, REQUEST_NUMBERS);
   else if (!is_declared)
-    advise_request(catalog, DOUBT_GUESSED_TIMES, table, column,
-                   has_only_text ? REQUEST_TEXT : REQUEST_NUMBERS);
+    suggest_request(catalog, SUGGEST_GUESSED_TIMES, table, column,
+                    has_only_text ? REQUEST_TEXT : REQUEST_NUMBERS);
+}
+
+static void offer_zone(struct csv_question *question, const char *column, const char *zone,
+                       const char *effect) {
+  struct bytes value = {0};
+  bytes_printf(&value, "%s=%s", column, zone);
+  csv_offer(question, "timezone", CSV_ADDS, slice_of_bytes(&value), "%s", effect);
+  bytes_close(&value);
 }
 
 /* The default shows the zone of the rows that have taken it. A zone for this very column overrules that. */
@@ -159,17 +189,24 @@ static void doubt_zone(struct catalog *catalog, const struct sql_table *table,
   const struct zone *zone = column->zone;
   if (column->conversion.kind != CONVERT_TIME || !column->seen.lacks_zone) return;
   if (zone->name == NULL || zone->column != NULL) return;
-  struct bytes option = {0};
-  if (column->default_zone == DEFAULT_IN_UTC && column->seen.has_shifted_time) {
-    append_column_option("timezone", table, column, "UTC", &option);
-    doubts_add(&catalog->doubts, DOUBT_UTC_DEFAULT, bytes_text(&option));
-  } else if (column->default_zone == DEFAULT_IN_LOCAL_TIME && zone_is_utc(zone)) {
+  const bool may_be_utc = column->default_zone == DEFAULT_IN_UTC && column->seen.has_shifted_time;
+  const bool may_be_local = column->default_zone == DEFAULT_IN_LOCAL_TIME && zone_is_utc(zone);
+  if (!may_be_utc && !may_be_local) return;
+
+  struct bytes name = {0};
+  append_column_choice(table, column, &name);
+  struct csv_question *question =
+      doubts_add(&catalog->doubts, "the times of %s would be read in %s, but their default writes %s",
+                 bytes_text(&name), zone->name, may_be_utc ? "UTC" : "'localtime'");
+  if (may_be_utc) {
+    offer_zone(question, bytes_text(&name), "UTC", "the default has written them");
+  } else {
     char *local = zone_suggest_local();
-    append_column_option("timezone", table, column, local, &option);
-    doubts_add(&catalog->doubts, DOUBT_LOCAL_DEFAULT, bytes_text(&option));
+    offer_zone(question, bytes_text(&name), local, "if that is the zone of the application's host");
     free(local);
   }
-  bytes_close(&option);
+  offer_zone(question, bytes_text(&name), zone->name, "they have the zone of the other columns");
+  bytes_close(&name);
 }
 
 void doubt_zones(struct catalog *catalog) {
@@ -195,10 +232,10 @@ static void suggest_conversion(struct catalog *catalog, const struct sql_table *
   const struct value_summary *seen = &column->seen;
   if (catalog->is_from_django || (seen->types & ~(unsigned)SQL_NULL) != SQL_INTEGER) return;
   if (!seen->has_non_boolean && seen->numbers.has_zero && seen->numbers.all.greatest.number == 1)
-    advise_request(catalog, DOUBT_POSSIBLE_BOOLEANS, table, column, REQUEST_BOOLEANS);
+    suggest_request(catalog, SUGGEST_POSSIBLE_BOOLEANS, table, column, REQUEST_BOOLEANS);
   const double end_ms = number_summary_has_never(&seen->numbers) ? INFINITY : recent_max_ms;
   if (has_integers_within(column, recent_min_ms, end_ms))
-    advise_request(catalog, DOUBT_POSSIBLE_TIMES, table, column, REQUEST_TIMES);
+    suggest_request(catalog, SUGGEST_POSSIBLE_TIMES, table, column, REQUEST_TIMES);
 }
 
 /* ---- The choice ---- */
@@ -207,38 +244,40 @@ static void convert_uuids(struct catalog *catalog, const struct sql_table *table
   if (catalog->options->uuid_hyphens) {
     column->conversion.kind = CONVERT_UUID;
     note(catalog, table, column, NOTE_UUIDS);
+    /* The ids were chosen while capitals still told them apart. */
+    if (column == table->id && column->seen.has_capital_uuid &&
+        has_duplicates(catalog->db, table, &column, 1, false))
+      database_fail(catalog->db,
+                    "some UUIDs of the column \"%s\" differ only in case. Leave out --uuid-hyphens",
+                    column->name);
     return;
   }
   note(catalog, table, column, NOTE_BARE_UUIDS);
-  if (catalog->doubts.options[DOUBT_BARE_UUIDS].n == 0)
-    doubts_add(&catalog->doubts, DOUBT_BARE_UUIDS, "--uuid-hyphens");
+  if (catalog->suggestions.options[SUGGEST_BARE_UUIDS].n == 0)
+    suggestions_add(&catalog->suggestions, SUGGEST_BARE_UUIDS, "--uuid-hyphens");
 }
 
 /* Converts the column to times if it has some, and otherwise says why it stays as it is. */
 static void convert_times(struct catalog *catalog, const struct sql_table *table, struct sql_column *column) {
-  enum doubt_topic reason = DOUBT_TOPICS_N;
+  enum suggestion_topic reason = SUGGESTION_TOPICS_N;
   const bool has_objection = all_fit_times(column) && find_objection(catalog, column, &reason);
-  if (column->stored != STORED_UNKNOWN && looks_like_times(column))
-    note(catalog, table, column, NOTE_STORED_READING);
 
   if (looks_like_times(column) && !has_objection) {
     column->conversion.kind = CONVERT_TIME;
+    column->conversion.has_microseconds =
+        column->seen.has_microseconds || column->seen.has_microseconds_in[column->conversion.unit];
     note_times(catalog, table, column);
-    doubt_times(catalog, table, column);
+    review_times(catalog, table, column);
     return;
   }
 
   note_unconverted(catalog, table, column);
-  /* The stored table has decided, so --times would only be refused. */
-  if (column->stored == STORED_AS_NUMBERS && looks_like_times(column) &&
-      number_summary_second_unit(&column->seen.numbers) != SECOND_UNIT_LIKELY)
-    return;
   if (has_objection && (looks_like_times(column) || has_date_type(column) ||
-                        (has_time_name(column) && reason == DOUBT_MIXED_UNITS))) {
-    advise_request(catalog, reason, table, column, REQUEST_TIMES);
+                        (has_time_name(column) && reason == SUGGEST_MIXED_UNITS))) {
+    suggest_request(catalog, reason, table, column, REQUEST_TIMES);
     return;
   }
-  if (column->is_declared_boolean || column->is_declared_json || has_time_type(column) ||
+  if (column->is_declared_boolean || column->is_declared_json || column->is_declared_time ||
       has_date_type(column))
     note(catalog, table, column, NOTE_MISFITS);
   suggest_conversion(catalog, table, column);
@@ -262,7 +301,8 @@ static void choose_conversion(struct catalog *catalog, const struct sql_table *t
   } else if (holds_json(catalog, column)) {
     conversion->kind = CONVERT_JSON;
     note(catalog, table, column, NOTE_JSON);
-    if (!column->is_declared_json) advise_request(catalog, DOUBT_GUESSED_JSON, table, column, REQUEST_TEXT);
+    if (!column->is_declared_json)
+      suggest_request(catalog, SUGGEST_GUESSED_JSON, table, column, REQUEST_TEXT);
   } else if (holds_dates(column)) {
     conversion->kind = CONVERT_DATE;
     note(catalog, table, column, NOTE_DATES);

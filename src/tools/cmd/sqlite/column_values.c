@@ -1,4 +1,5 @@
 /* Summarizes each column's values, in one pass over its table. */
+#include "base/calendar.h"
 #include "cmd/sqlite/rows.h"
 
 #include <math.h>
@@ -12,14 +13,28 @@ void time_extremes_add(struct time_extremes *extremes, int64_t ms, struct slice 
   snprintf(extremes->latest_stored, sizeof extremes->latest_stored, "%.*s", (int)stored.n, stored.at);
 }
 
-static void see_number(struct value_summary *seen, const struct sql_value *value) {
+static void see_fraction(struct value_summary *seen, const struct sql_value *value) {
+  for (enum time_unit unit = UNIT_SECONDS; unit <= UNIT_NANOSECONDS; unit++)
+    if (!seen->has_microseconds_in[unit] && time_ms_is_in_range(time_unit_to_ms(unit, value)))
+      seen->has_microseconds_in[unit] = time_unit_to_us(unit, value) % 1000 != 0;
+}
+
+static void see_number(struct sql_column *column, const struct sql_value *value) {
+  struct value_summary *seen = &column->seen;
   number_summary_add(&seen->numbers, value);
   number_range_add(&seen->evidence.numbers, value);
   seen->evidence.has_zero |= value->number == 0;
-  if (value->type != SQL_INTEGER) return;
+
+  if (value->type == SQL_REAL) {
+    /* The reals of other columns never become times. */
+    if (column->is_declared_time || column->default_kind == DEFAULT_NOW) see_fraction(seen, value);
+    return;
+  }
+
   seen->has_huge_integer |= fabs(value->number) > (double)COUNTER_MAX;
-  seen->has_submillis[UNIT_MICROSECONDS] |= value->integer % 1000 != 0;
-  seen->has_submillis[UNIT_NANOSECONDS] |= value->integer % 1000000 != 0;
+  seen->has_nanoseconds |= value->integer % 1000 != 0;
+  seen->has_microseconds_in[UNIT_MICROSECONDS] |= value->integer % 1000 != 0;
+  seen->has_microseconds_in[UNIT_NANOSECONDS] |= calendar_divide(value->integer, 1000) % 1000 != 0;
 }
 
 /* The next three return false if the value does not fit. */
@@ -36,6 +51,7 @@ static bool see_time(struct sql_column *column, const struct sql_value *value) {
   seen->has_time_out_of_range |= !time_ms_is_in_range((double)time.ms);
   seen->lacks_zone |= time.lacks_zone;
   seen->has_ambiguous_time |= time.is_ambiguous;
+  seen->has_microseconds |= time.microseconds != 0;
   seen->has_cut_time |= time.is_cut;
   seen->has_shifted_time |= time.is_shifted;
   time_extremes_add(&seen->evidence.texts, time.ms, value->text);
@@ -62,6 +78,7 @@ static bool see_uuid(struct value_summary *seen, const struct sql_value *value) 
   if (strchr("12345678", value->text.at[VERSION_AT]) == NULL ||
       strchr("89abAB", value->text.at[VARIANT_AT]) == NULL)
     seen->has_unversioned_uuid = true;
+  seen->has_capital_uuid |= strpbrk(value->text.at, "ABCDEF") != NULL; /* SQLite's text ends with a NUL */
   return true;
 }
 
@@ -70,7 +87,7 @@ static void see_value(const struct catalog *catalog, struct sql_column *column,
   struct value_summary *seen = &column->seen;
   seen->types |= value->type;
   if (value->type == SQL_NULL) return;
-  if (value->type & SQL_NUMBERS) see_number(seen, value);
+  if (value->type & SQL_NUMBERS) see_number(column, value);
   seen->has_empty_text |= value->type == SQL_TEXT && value->text.n == 0;
   seen->has_non_boolean = seen->has_non_boolean || !sql_read_boolean(value, &(bool){false});
   seen->has_non_time = seen->has_non_time || !see_time(column, value);
@@ -86,7 +103,7 @@ static bool is_valid_id(const struct sql_value *value) {
 
 void summarize_values(struct catalog *catalog, struct sql_table *table) {
   /* A field has its name and text, perhaps all in escapes, or else a number or a time. */
-  enum { ESCAPE_BYTES = 6, FIELD_BYTES_MAX = 32 };
+  enum { ESCAPE_BYTES = 6, FIELD_BYTES_MAX = 40 };
   uint64_t fixed_bytes = FIELD_BYTES_MAX;
   FOR_EACH_COLUMN (column, table) {
     fixed_bytes += FIELD_BYTES_MAX + ESCAPE_BYTES * strlen(column->name);
@@ -101,7 +118,7 @@ void summarize_values(struct catalog *catalog, struct sql_table *table) {
        table->rows_n++) {
     uint64_t bytes = fixed_bytes;
     FOR_EACH_COLUMN (column, table) {
-      const struct sql_value value = value_in_row(row, table, column);
+      const struct sql_value value = value_in_row(row, column);
       see_value(catalog, column, &value);
       if (column == candidate && !is_valid_id(&value)) column->seen.has_invalid_id = true;
       bytes += ESCAPE_BYTES * value.text.n;

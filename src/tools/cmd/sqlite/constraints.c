@@ -11,6 +11,8 @@
 
 #define NO_ROOM "too many indexes"
 #define BAD_NAME "unusable name"
+#define HOLDS_JSON "JSON"
+#define EQUAL_VALUES "converted values are equal"
 
 struct sql_index {
   struct sql_column *columns[INDEX_FIELDS_MAX];
@@ -19,6 +21,7 @@ struct sql_index {
   struct bytes title;   /* owned; in the plan */
   const char *obstacle; /* why it is left behind, or NULL */
   bool is_unique;
+  bool has_id;      /* it compares the id exactly, so the ids alone keep it unique */
   bool needs_check; /* SQLite's index does not prove that the documents are unique */
   bool has_nocase, has_binary, has_other_collation; /* among the columns that can hold text */
 };
@@ -52,6 +55,7 @@ static bool append_path(const char *field, struct bytes *out) {
 static void add_column(struct sql_index *index, struct sql_column *column, const char *collation) {
   for (size_t i = 0; i < index->n; i++)
     if (index->columns[i] == column) return;
+  index->has_id |= strcmp(column->field, "id") == 0 && strcasecmp(collation, "BINARY") == 0;
   bytes_printf(&index->title, "%s%s", index->n > 0 ? "+" : "", column->field);
   if (index->n == INDEX_FIELDS_MAX) {
     index->obstacle = "over four columns";
@@ -60,8 +64,6 @@ static void add_column(struct sql_index *index, struct sql_column *column, const
   if (index->n > 0) bytes_append_string(&index->name, ",");
   index->columns[index->n++] = column;
   if (!append_path(column->field, &index->name)) index->obstacle = BAD_NAME;
-  /* Coracle would want each element of an array to be unique. */
-  if (index->is_unique && column->conversion.kind == CONVERT_JSON) index->obstacle = "JSON";
 
   if (column_affinity(column) == SQL_INTEGER && !(column->seen.types & SQL_STRINGS)) return;
   if (strcasecmp(collation, "NOCASE") == 0)
@@ -76,14 +78,15 @@ static void add_column(struct sql_index *index, struct sql_column *column, const
  * some with a condition or an expression. `sql` is the CREATE INDEX, or empty. */
 static void read_index(struct constraints *c, const char *name, const char *sql, bool is_unique,
                        bool is_partial) {
-  enum { POSITION, COLUMN, COLLATION };
+  enum { POSITION, COLUMN, COLLATION, IS_COLUMN };
   struct database *db = c->catalog->db;
   struct sql_index index = {.is_unique = is_unique, .needs_check = is_partial};
-  const char *keys = "SELECT seqno, cid, coll FROM pragma_index_xinfo(%Q) WHERE key ORDER BY seqno";
+  const char *keys =
+      "SELECT seqno, name, coll, cid >= 0 FROM pragma_index_xinfo(%Q) WHERE key ORDER BY seqno";
   for (sqlite3_stmt *row = database_query(db, keys, name); database_next(db, &row);) {
-    const int64_t position = sqlite.column_int64(row, COLUMN);
-    if (position >= 0 && position < c->table->columns.n) {
-      add_column(&index, &c->table->columns.at[position], database_text(row, COLLATION));
+    struct sql_column *column = catalog_find_column(c->table, database_text(row, COLUMN));
+    if (sqlite.column_int64(row, IS_COLUMN) != 0 && column != NULL) {
+      add_column(&index, column, database_text(row, COLLATION));
       continue;
     }
     struct sql_column *folded =
@@ -97,13 +100,34 @@ static void read_index(struct constraints *c, const char *name, const char *sql,
   if (is_partial && index.obstacle == NULL &&
       !(is_unique && index_sql_only_skips_nulls(c->table, sql, index.columns, index.n)))
     index.obstacle = "partial";
-  for (size_t i = 0; i < index.n; i++) index.needs_check |= conversion_may_merge_values(db, index.columns[i]);
+  for (size_t i = 0; i < index.n; i++) {
+    index.needs_check |= conversion_may_merge_values(db, index.columns[i]);
+    /* Coracle would want each element of an array to be unique. */
+    if (is_unique && index.obstacle == NULL && index.columns[i]->conversion.kind == CONVERT_JSON)
+      index.obstacle = HOLDS_JSON;
+  }
   /* The user knows an index by its name, unless SQLite has made that up. */
   if (strstr(name, "sqlite_autoindex_") != name) {
     index.title.n = 0;
     bytes_append_string(&index.title, name);
   }
   *ARRAY_PUSH(c->indexes) = index;
+}
+
+/* SQLite has skipped these (database.c). It stores the first words of each definition in capitals. */
+static void read_unparsed_indexes(struct constraints *c) {
+  enum { NAME, IS_UNIQUE };
+  const char *sql = "SELECT name, sql GLOB 'CREATE UNIQUE*' FROM sqlite_schema WHERE type = 'index' AND "
+                    "tbl_name = %Q COLLATE NOCASE AND name NOT IN (SELECT name FROM pragma_index_list(%Q))";
+  struct database *db = c->catalog->db;
+  if (!db->skips_definitions) return;
+  for (sqlite3_stmt *row = database_query(db, sql, c->table->name, c->table->name);
+       database_next(db, &row);) {
+    struct sql_index *index = ARRAY_PUSH(c->indexes);
+    *index = (struct sql_index){.obstacle = "needs a newer SQLite",
+                                .is_unique = sqlite.column_int64(row, IS_UNIQUE) != 0};
+    bytes_append_string(&index->title, database_text(row, NAME));
+  }
 }
 
 /* ---- Declaring indexes ---- */
@@ -133,19 +157,57 @@ static const char *carry_index(struct constraints *c, struct sql_index *index) {
   const bool is_caseless = index->has_nocase && !index->has_binary && !index->has_other_collation;
   if (is_caseless || !is_id) {
     if (index->needs_check && has_duplicates(c->catalog->db, c->table, index->columns, index->n, is_caseless))
-      return "converted values are equal";
+      return EQUAL_VALUES;
     if (!declare_index(c, name, is_caseless ? UNIQUE_ASCII : UNIQUE_EXACT)) return NO_ROOM;
   }
   return !is_caseless && (index->has_nocase || index->has_other_collation) ? "only its collation" : NULL;
+}
+
+/* Offers to keep the index's columns as they are, if only their conversion is in its way. */
+static void offer_to_keep_values(struct constraints *c, const struct sql_index *index, const char *loss,
+                                 struct csv_question *question) {
+  struct bytes columns = {0};
+  bool helps = strcmp(loss, EQUAL_VALUES) == 0 || strcmp(loss, HOLDS_JSON) == 0, has_text = false;
+  for (size_t i = 0; i < index->n; i++) {
+    struct sql_column kept = *index->columns[i];
+    kept.conversion.kind = CONVERT_NOTHING;
+    if (kept.seen.types & (SQL_BYTES | SQL_REAL))
+      helps &= !conversion_may_merge_values(c->catalog->db, &kept);
+    if (index->columns[i]->conversion.kind == CONVERT_NOTHING) continue;
+
+    /* Another option already names the column, or its references would no longer match. */
+    if (kept.request != REQUEST_NONE || kept.is_reference || index->columns[i] == c->table->id) helps = false;
+    has_text |= !(kept.seen.types & SQL_NUMBERS);
+    append_column_choice(c->table, &kept, &columns);
+  }
+  if (helps && columns.n > 0)
+    csv_offer(question, has_text ? "text" : "numbers", CSV_ADDS, slice_of_bytes(&columns),
+              "keep the values as they are, and unique");
+  bytes_close(&columns);
+}
+
+static void doubt_uniqueness(struct constraints *c, struct sql_index *index, const char *loss) {
+  struct bytes name = {0};
+  if (!duplicates_are_allowed(c->catalog, c->table, bytes_text(&index->title), &name)) {
+    struct csv_question *question =
+        doubts_add(&c->catalog->doubts, "the uniqueness of %s would be lost (%s)", bytes_text(&name), loss);
+    offer_to_keep_values(c, index, loss, question);
+    csv_offer(question, "allow-duplicates", CSV_ADDS, slice_of_bytes(&name),
+              "accept later writes that SQLite would refuse");
+  }
+  bytes_close(&name);
 }
 
 static void carry_indexes(struct constraints *c, bool are_unique) {
   for (size_t i = 0; i < c->indexes.n; i++) {
     struct sql_index *index = &c->indexes.at[i];
     const char *loss = index->is_unique == are_unique ? carry_index(c, index) : NULL;
-    if (loss != NULL)
-      notes_add(&c->catalog->notes, are_unique ? LEFT_UNIQUENESS : LEFT_INDEXES, c->table->collection,
-                "%s: %s", bytes_text(&index->title), loss);
+    if (loss == NULL) continue;
+
+    const bool loses_uniqueness = are_unique && !index->has_id;
+    notes_add(&c->catalog->notes, loses_uniqueness ? LEFT_UNIQUENESS : LEFT_INDEXES, c->table->collection,
+              "%s: %s", bytes_text(&index->title), loss);
+    if (loses_uniqueness) doubt_uniqueness(c, index, loss);
   }
 }
 
@@ -241,6 +303,7 @@ void add_constraints(struct catalog *catalog, struct sql_table *table) {
   for (sqlite3_stmt *row = database_query(catalog->db, sql, table->name); database_next(catalog->db, &row);)
     read_index(&c, database_text(row, NAME), database_text(row, SQL),
                sqlite.column_int64(row, IS_UNIQUE) != 0, sqlite.column_int64(row, IS_PARTIAL) != 0);
+  read_unparsed_indexes(&c);
   /* Serial ids and references would bring their indexes anyway. Here they count towards the limits. */
   if (table->is_serial) declare_index(&c, "id", UNIQUE_NONE);
   carry_indexes(&c, true);

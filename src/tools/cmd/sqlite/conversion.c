@@ -70,6 +70,16 @@ bool time_ms_is_in_range(double ms) {
          ms <= (double)calendar_days(10000, 1, 1) * day_ms - 1;
 }
 
+/* The text is a valid time, so its only point or comma behind the minutes begins the fraction. */
+static bool has_digits_beyond_microseconds(struct slice text) {
+  enum { MICROSECOND_DIGITS = 6 };
+  size_t at = strlen("2026-03-01 9:00");
+  while (at < text.n && text.at[at] != '.' && text.at[at] != ',') at++;
+  for (size_t place = 1; at + place < text.n && isdigit((uint8_t)text.at[at + place]); place++)
+    if (place > MICROSECOND_DIGITS && text.at[at + place] != '0') return true;
+  return false;
+}
+
 bool sql_read_time(struct slice text, const struct csv_timezone *zone, struct sql_time *time) {
   struct csv_date date;
   /* Like SQLite's own functions, this takes only the order of ISO 8601. */
@@ -80,7 +90,9 @@ bool sql_read_time(struct slice text, const struct csv_timezone *zone, struct sq
   *time = (struct sql_time){.is_full = text.n > DATE_BYTES,
                             .is_midnight = date.time_ms == 0 && !date.is_cut,
                             .lacks_zone = !date.has_offset,
-                            .is_cut = date.is_cut};
+                            .is_cut = date.is_cut && has_digits_beyond_microseconds(text)};
+  for (size_t i = 0; date.is_cut && i < sizeof date.microseconds; i++)
+    time->microseconds = 10 * time->microseconds + (date.microseconds[i] - '0');
   if (time->lacks_zone)
     time->is_ambiguous = !csv_timezone_find_offset(zone, day_s + date.time_ms / 1000, &date.offset_s);
   time->is_shifted = time->lacks_zone && date.offset_s != 0;
@@ -112,12 +124,33 @@ double time_unit_to_ms(enum time_unit unit, const struct sql_value *number) {
   return scale_to_ms(unit, number->number);
 }
 
-int64_t conversion_to_ms(const struct conversion *conversion, const struct sql_value *value) {
+static int64_t nearest_integer(double number) {
+  return (int64_t)(number < 0 ? number - 0.5 : number + 0.5);
+}
+
+/* A fraction is rounded, since .123 may be stored as .12299. */
+int64_t time_unit_to_us(enum time_unit unit, const struct sql_value *value) {
+  static const int64_t unit_us[] = {
+      [UNIT_SECONDS] = 1000000, [UNIT_MILLISECONDS] = 1000, [UNIT_MICROSECONDS] = 1};
+  const double number = value->number;
+  const bool is_integer = value->type == SQL_INTEGER;
+  if (unit == UNIT_JULIAN_DAYS) return nearest_integer(scale_to_ms(unit, number)) * 1000;
+  if (unit == UNIT_NANOSECONDS)
+    return is_integer ? calendar_divide(value->integer, 1000) : nearest_integer(number / 1000);
+  if (is_integer) return value->integer * unit_us[unit];
+
+  /* After the year 2242 a double's steps exceed a microsecond, and must not be taken for digits. */
+  const int64_t ms = nearest_integer(scale_to_ms(unit, number));
+  if (unit == UNIT_SECONDS && (double)ms / 1000 == number) return ms * 1000;
+
+  const int64_t whole = (int64_t)number;
+  return whole * unit_us[unit] + nearest_integer((number - (double)whole) * (double)unit_us[unit]);
+}
+
+int64_t conversion_to_us(const struct conversion *conversion, const struct sql_value *value) {
   struct sql_time time;
-  if (sql_read_time(value->text, conversion->zone, &time)) return time.ms;
-  /* A fraction is rounded, since .123 may be stored as .12299. */
-  const double ms = time_unit_to_ms(conversion->unit, value);
-  return (int64_t)(ms < 0 ? ms - 0.5 : ms + 0.5);
+  if (sql_read_time(value->text, conversion->zone, &time)) return time.ms * 1000 + time.microseconds;
+  return time_unit_to_us(conversion->unit, value);
 }
 
 /* ---- Writing ---- */
@@ -169,6 +202,24 @@ static void append_unconverted(const struct sql_value *value, struct bytes *out)
     append_base64(value->text, out);
 }
 
+static void append_time(const struct conversion *conversion, const struct sql_value *value,
+                        struct bytes *out) {
+  const int64_t us = conversion_to_us(conversion, value), ms = calendar_divide(us, 1000);
+  const int64_t rest = us - ms * 1000;
+  const char digits[] = {(char)('0' + rest / 100), (char)('0' + rest / 10 % 10), (char)('0' + rest % 10)};
+  bytes_append_string(out, UTC_TEXT(ms, "\"YYYY-MM-DDThh:mm:ss.fff"));
+  if (conversion->has_microseconds) bytes_append(out, digits, sizeof digits);
+  bytes_append_string(out, "Z\"");
+}
+
+/* A table's format uuid allows only lower case. */
+static void append_uuid(const char *digits, struct bytes *out) {
+  char text[] = "\"00000000-0000-0000-0000-000000000000\"";
+  for (char *at = text; *at != '\0'; at++)
+    if (*at == '0') *at = (char)tolower((uint8_t)*digits++);
+  bytes_append_string(out, text);
+}
+
 /* Applications write '' or 0 for a missing time. In the other units, 0 is the beginning of 1970. */
 static bool is_missing_time(const struct conversion *conversion, const struct sql_value *value) {
   if (conversion->kind != CONVERT_DATE && conversion->kind != CONVERT_TIME) return false;
@@ -191,9 +242,9 @@ void conversion_append(const struct conversion *conversion, const struct sql_val
   } else if (conversion->kind == CONVERT_DATE) {
     name_quote((struct slice){text, smaller_of(value->text.n, DATE_BYTES)}, out);
   } else if (conversion->kind == CONVERT_TIME) {
-    bytes_append_string(out, UTC_TEXT(conversion_to_ms(conversion, value), "\"YYYY-MM-DDThh:mm:ss.fffZ\""));
+    append_time(conversion, value, out);
   } else if (conversion->kind == CONVERT_UUID && sql_is_bare_uuid(value)) {
-    bytes_printf(out, "\"%.8s-%.4s-%.4s-%.4s-%.12s\"", text, text + 8, text + 12, text + 16, text + 20);
+    append_uuid(text, out);
   } else {
     append_unconverted(value, out);
   }

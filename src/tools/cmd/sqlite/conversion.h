@@ -49,16 +49,18 @@ struct conversion {
   enum conversion_kind kind;
   enum time_unit unit;             /* of times that are numbers */
   const struct csv_timezone *zone; /* of times that have none */
+  bool has_microseconds;           /* the times get six digits instead of three */
 };
 
 struct sql_time {
   int64_t ms;       /* since 1970, in UTC */
+  int microseconds; /* beyond `ms` */
   bool is_full;     /* the text has a time of day */
   bool is_midnight; /* as it is written */
   bool lacks_zone;
   bool is_shifted;   /* it lacks a zone, and was not read as UTC */
   bool is_ambiguous; /* a change of the clocks has skipped or repeated it */
-  bool is_cut;       /* it has digits beyond milliseconds */
+  bool is_cut;       /* it has digits beyond microseconds */
 };
 
 struct sql_value sql_value_of(sqlite3_value *);
@@ -70,11 +72,13 @@ bool sql_is_bare_uuid(const struct sql_value *);
 /* Returns the unit of times that lie between these numbers. */
 enum time_unit time_unit_of(double least, double greatest, bool has_reals);
 double time_unit_to_ms(enum time_unit, const struct sql_value *number);
+/* The time must be in range. Julian days give whole milliseconds, as in SQLite. */
+int64_t time_unit_to_us(enum time_unit, const struct sql_value *number);
 /* Returns true for the years 1 to 9999. */
 bool time_ms_is_in_range(double ms);
 
-/* Returns the time that a value becomes, in milliseconds since 1970. It must be in range. */
-int64_t conversion_to_ms(const struct conversion *, const struct sql_value *);
+/* Returns the time that a value becomes, in microseconds since 1970. It must be in range. */
+int64_t conversion_to_us(const struct conversion *, const struct sql_value *);
 /* Appends the value as JSON. It must fit the conversion. */
 void conversion_append(const struct conversion *, const struct sql_value *, struct bytes *out);
 

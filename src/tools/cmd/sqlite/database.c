@@ -183,6 +183,21 @@ static bool may_create_files(const struct database *db) {
   return is_writable && (geteuid() == 0 || geteuid() == db->opened.st_uid);
 }
 
+/* One definition in the syntax of a newer SQLite makes this one call the whole schema malformed. With
+ * writable_schema it skips that definition, which catalog.c and constraints.c then notice. The pragma also
+ * turns off the check for missing pages, so it is used only when the file has passed that check. */
+static void read_schema(struct database *db) {
+  const char *sql = "SELECT count(*) FROM sqlite_schema";
+  if (db->error.n > 0) return;
+  database_number(db, database_query(db, sql));
+  if (db->error.n == 0 || strstr(bytes_text(&db->error), "malformed database schema") == NULL) return;
+
+  db->error.n = 0;
+  db->skips_definitions = true;
+  database_number(db, database_query(db, "PRAGMA writable_schema = ON"));
+  database_number(db, database_query(db, sql));
+}
+
 bool database_open(struct database *db, const char *path) {
   const char *failure = sqlite_load();
   if (failure != NULL) return database_fail(db, "%s", failure);
@@ -221,7 +236,7 @@ bool database_open(struct database *db, const char *path) {
   /* The transaction's first read fixes its moment. */
   sqlite.busy_timeout(db->connection, LOCK_WAIT_MS);
   database_number(db, database_query(db, "BEGIN"));
-  database_number(db, database_query(db, "SELECT count(*) FROM sqlite_schema"));
+  read_schema(db);
   db->is_utf16 =
       database_number(db, database_query(db, "SELECT encoding <> 'UTF-8' FROM pragma_encoding")) != 0;
   /* SQLite notices missing pages, but fills an incomplete one with zeros. */

@@ -19,6 +19,7 @@ struct database {
   struct bytes wal_path, shm_path; /* owned; of the write-ahead log and its index */
   bool creates_wal, creates_shm;   /* reading makes SQLite create that file */
   bool is_unlocked;                /* no lock keeps a writer from changing the file */
+  bool skips_definitions;          /* SQLite could not parse some tables, indexes, views or triggers */
   bool is_utf16;                   /* reading converts its text to UTF-8 */
   uint64_t stand_in_comparisons_n; /* by the stand-in for the application's own collations */
   struct stat opened;              /* the file before the first query */

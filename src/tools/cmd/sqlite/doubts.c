@@ -1,63 +1,63 @@
 #include "cmd/sqlite/doubts.h"
 
+#include "loader/loader.h"
 #include "terminal/terminal.h"
 
-enum { LINE_COLUMNS = 80, SENTENCE_INDENT = 2, OPTION_INDENT = 4 };
+#include <stdio.h>
 
-static const char *const SENTENCES[] = {
-#define X(topic, text) text ":",
-    DOUBT_TOPICS(X)
-#undef X
-};
+struct csv_question *doubts_add(struct doubts *doubts, const char *format, ...) {
+  char *sentence;
+  va_list arguments;
+  va_start(arguments, format);
+  if (vasprintf(&sentence, format, arguments) < 0) memory_exhausted();
+  va_end(arguments);
 
-void doubts_add(struct doubts *doubts, enum doubt_topic topic, const char *option) {
-  *ARRAY_PUSH(doubts->options[topic]) = memory_strndup(option, strlen(option));
-}
-
-/* *column is the width of the current line. A word is never split, so an option can be pasted. */
-static void append_word(struct slice word, int indent, size_t *column, struct bytes *out) {
-  const size_t width = terminal_width(word);
-  if (*column + 1 + width <= LINE_COLUMNS) {
-    bytes_append_string(out, " ");
-    *column += 1 + width;
-  } else {
-    bytes_printf(out, "\n%*s", indent, "");
-    *column = (size_t)indent + width;
-  }
-  bytes_append_slice(out, word);
-}
-
-static void append_sentence(const char *text, struct bytes *out) {
-  size_t column = LINE_COLUMNS;
-  while (*text != '\0') {
-    const struct slice word = {text, strcspn(text, " ")};
-    append_word(word, SENTENCE_INDENT, &column, out);
-    text += word.n + strspn(text + word.n, " ");
-  }
-}
-
-static bool ends_with_empty_line(const struct bytes *text) {
-  return text->n >= 2 && memcmp(text->data + text->n - 2, "\n\n", 2) == 0;
+  struct csv_question *question = ARRAY_PUSH(doubts->questions);
+  *question = (struct csv_question){0};
+  printable_append(&question->sentence, sentence);
+  free(sentence);
+  return question;
 }
 
 void doubts_append_text(const struct doubts *doubts, struct bytes *out) {
-  bool has_heading = false;
-  for (size_t topic = 0; topic < DOUBT_TOPICS_N; topic++) {
-    if (doubts->options[topic].n == 0) continue;
-    if (!has_heading)
-      bytes_append_string(out, ends_with_empty_line(out) ? "Please check:" : "\nPlease check:");
-    has_heading = true;
-    append_sentence(SENTENCES[topic], out);
-    size_t column = LINE_COLUMNS;
-    for (size_t i = 0; i < doubts->options[topic].n; i++)
-      append_word(slice_of(doubts->options[topic].at[i]), OPTION_INDENT, &column, out);
+  for (size_t i = 0; i < doubts->questions.n; i++) {
+    csv_question_append(&doubts->questions.at[i], false, out);
+    bytes_append_string(out, "\n");
   }
-  if (has_heading) bytes_append_string(out, "\n\n");
+}
+
+static const char **find_list(struct sqlite_options *options, const char *option) {
+  if (strcmp(option, "tables") == 0) return &options->tables;
+  if (strcmp(option, "times") == 0) return &options->times;
+  if (strcmp(option, "text") == 0) return &options->text;
+  if (strcmp(option, "numbers") == 0) return &options->numbers;
+  if (strcmp(option, "timezone") == 0) return &options->timezone;
+  assert(strcmp(option, "allow-duplicates") == 0);
+  return &options->allow_duplicates;
+}
+
+bool doubts_ask(const struct doubts *doubts, struct answered_options *answered) {
+  const size_t n = doubts->questions.n;
+  for (size_t i = 0; i < n; i++) {
+    fprintf(stderr, "Question %zu of %zu: ", i + 1, n);
+    const struct csv_answer *answer = import_choose_answer(&doubts->questions.at[i]);
+    if (answer == NULL) return false;
+
+    const char **list = find_list(&answered->options, answer->option);
+    struct bytes longer = {0};
+    if (*list != NULL) bytes_printf(&longer, "%s,", *list);
+    bytes_append_slice(&longer, slice_of_bytes(&answer->value));
+    *list = *ARRAY_PUSH(answered->lists) = bytes_text(&longer);
+  }
+  return true;
 }
 
 void doubts_close(struct doubts *doubts) {
-  for (size_t topic = 0; topic < DOUBT_TOPICS_N; topic++) {
-    for (size_t i = 0; i < doubts->options[topic].n; i++) free(doubts->options[topic].at[i]);
-    ARRAY_CLOSE(doubts->options[topic]);
-  }
+  for (size_t i = 0; i < doubts->questions.n; i++) csv_question_close(&doubts->questions.at[i]);
+  ARRAY_CLOSE(doubts->questions);
+}
+
+void answered_options_close(struct answered_options *answered) {
+  for (size_t i = 0; i < answered->lists.n; i++) free(answered->lists.at[i]);
+  ARRAY_CLOSE(answered->lists);
 }

@@ -16,8 +16,10 @@
   X(NOTE_BOOLEANS, "booleans")                                                                               \
   X(NOTE_JSON, "JSON")                                                                                       \
   X(NOTE_DATES, "dates")                                                                                     \
-  X(NOTE_CUT_TIMES, "cut to milliseconds")                                                                   \
-  X(NOTE_ROUNDED_TIMES, "rounded to milliseconds")                                                           \
+  X(NOTE_MICROSECONDS, "times with microseconds")                                                            \
+  X(NOTE_CUT_TIMES, "cut to microseconds")                                                                   \
+  X(NOTE_ROUNDED_TIMES, "rounded to microseconds")                                                           \
+  X(NOTE_ROUNDED_DAYS, "rounded to milliseconds")                                                            \
   X(NOTE_AMBIGUOUS_TIMES, "times within a change of the clocks, to the earlier moment")                      \
   X(NOTE_EMPTY_TIMES, "'' to null")                                                                          \
   X(NOTE_ZERO_TIMES, "0 to null")                                                                            \
@@ -47,8 +49,7 @@
   X(LEFT_ROWS, "rows")                                                                                       \
   /* Already in the cluster */                                                                               \
   X(NOTE_COMPLETE, "all rows")                                                                               \
-  X(NOTE_INCOMPLETE, "some rows (the others are added, even if they were deleted there)")                    \
-  X(NOTE_STORED_READING, "numbers with an open unit, read as in the earlier import")
+  X(NOTE_INCOMPLETE, "some rows (the others are added, even if they were deleted there)")
 
 enum note_topic {
 #define X(topic, title) topic,

@@ -62,7 +62,8 @@ static struct time_extremes extremes_of(const struct sql_column *column) {
   for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++, stored.n = 0) {
     if (!is_present[i]) continue;
     conversion_append(&(struct conversion){0}, numbers[i], &stored);
-    time_extremes_add(&extremes, conversion_to_ms(&column->conversion, numbers[i]), slice_of_bytes(&stored));
+    const int64_t ms = calendar_divide(conversion_to_us(&column->conversion, numbers[i]), 1000);
+    time_extremes_add(&extremes, ms, slice_of_bytes(&stored));
   }
   bytes_close(&stored);
   return extremes;

@@ -28,9 +28,8 @@ sqlite3_stmt *select_rows(struct database *db, const struct sql_table *table) {
   return rows;
 }
 
-struct sql_value value_in_row(sqlite3_stmt *row, const struct sql_table *table,
-                              const struct sql_column *column) {
-  return sql_value_of(sqlite.column_value(row, (int)(column - table->columns.at)));
+struct sql_value value_in_row(sqlite3_stmt *row, const struct sql_column *column) {
+  return sql_value_of(sqlite.column_value(row, column->position));
 }
 
 /* ---- Comparisons ---- */
@@ -184,7 +183,7 @@ struct row_reader row_reader_open(struct database *db, const struct sql_table *t
 }
 
 static void append_value(struct row_reader *reader, const struct sql_column *column) {
-  const struct sql_value value = value_in_row(reader->row, reader->table, column);
+  const struct sql_value value = value_in_row(reader->row, column);
   conversion_append(&column->conversion, &value, &reader->document);
 }
 
@@ -200,7 +199,7 @@ bool row_reader_next(struct row_reader *reader) {
   if (table->id != NULL)
     append_value(reader, table->id);
   else if (table->rowid != NULL)
-    bytes_append_string(out, database_text(reader->row, (int)table->columns.n));
+    bytes_append_string(out, database_text(reader->row, (int)table->columns.n + (table->id_alias != NULL)));
   else
     bytes_append_u64(out, reader->read_n);
   reference_id_of_value((struct slice){(const char *)out->data + id_at, out->n - id_at}, &reader->id);

@@ -7,7 +7,7 @@
 /* ---- Rows ---- */
 
 sqlite3_stmt *select_rows(struct database *, const struct sql_table *);
-struct sql_value value_in_row(sqlite3_stmt *, const struct sql_table *, const struct sql_column *);
+struct sql_value value_in_row(sqlite3_stmt *, const struct sql_column *);
 /* Returns the column that becomes the id if its values allow that, or NULL. */
 struct sql_column *candidate_for_id(const struct sql_table *);
 

@@ -10,7 +10,6 @@
  *     column_defaults.c  evaluates the defaults
  *     column_values.c    looks at every value
  *     time_numbers.c     finds the unit of times that are numbers
- *     stored_times.c     finds how an earlier import has read those whose unit is open
  *     column_types.c     chooses each column's conversion
  *     conversion.c       turns a value into JSON
  *     rows.c             chooses the ids, and turns rows into documents
@@ -19,14 +18,14 @@
  *     index_sql.c        reads the expressions and conditions of indexes
  *     destination.c      checks that the cluster can take all this, and finds the rows that it has
  *     notes.c            collects and prints the plan's remarks
- *     doubts.c           does the same for the guesses that may be wrong
+ *     suggestions.c      does the same for the options that would convert a column otherwise
+ *     doubts.c           collects the questions that stop the import, and takes their answers
  *     plan_text.c        prints the plan's tables
  *     transfer.c         writes to the cluster
  *     sqlite.c           the command
  *
- * The same database and options give the same documents, and an open unit follows the stored table. So an
- * import keeps no record of its progress: a repeated one compares the cluster with the database, and adds the
- * rest. */
+ * The same database and options give the same documents. So an import keeps no record of its progress: a
+ * repeated one compares the cluster with the database, and adds the rest. */
 #ifndef CORACLE_CMD_SQLITE_SQLITE_H
 #define CORACLE_CMD_SQLITE_SQLITE_H
 
@@ -34,7 +33,7 @@
 
 struct sqlite_options {
   const char *file;
-  const char *tables, *booleans, *times, *text, *numbers, *timezone; /* lists with commas, or NULL */
+  const char *tables, *booleans, *times, *text, *numbers, *timezone, *allow_duplicates; /* lists, or NULL */
   bool uuid_hyphens, dry_run, is_interactive;
 };
 

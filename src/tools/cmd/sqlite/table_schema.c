@@ -1,7 +1,12 @@
 /* Writes a table's JSON Schema. */
+#include "base/utf8.h"
+#include "cmd/sql_name.h"
 #include "cmd/sqlite/catalog.h"
 #include "schema/completion.h"
 #include "schema/extensions.h"
+#include "schema/formats.h"
+
+#include <strings.h>
 
 /* Returns the types that were found. A column without values gets those that its declaration suggests. */
 static unsigned allowed_types(const struct sql_column *column) {
@@ -40,9 +45,22 @@ static void append_type(const struct sql_table *table, const struct sql_column *
   else
     bytes_printf(out, "\"type\":%s", names);
   if (column->conversion.kind == CONVERT_TIME) bytes_append_string(out, ",\"format\":\"date-time\"");
+  if (column->conversion.has_microseconds) bytes_append_string(out, ",\"" DIGITS_KEYWORD "\":6");
+  if (column->conversion.kind == CONVERT_UUID) bytes_append_string(out, ",\"format\":\"uuid\"");
   if (column->conversion.kind == CONVERT_DATE) bytes_append_string(out, ",\"format\":\"date\"");
   if (column->conversion.kind == CONVERT_NOTHING && allowed_types(column) == SQL_BLOB)
     bytes_append_string(out, ",\"contentEncoding\":\"base64\"");
+}
+
+/* A field such as ID has the note too, since SQLite would take that name for the id's. */
+static void append_sql_name(const struct sql_table *table, const struct sql_column *column,
+                            struct bytes *out) {
+  const bool is_id = column == table->id;
+  const char *name = table->id_alias != NULL && is_id ? table->id_alias : column->name;
+  if (strcmp(name, column->field) == 0 && (is_id || strcasecmp(name, "id") != 0)) return;
+  if (!utf8_is_valid(name, strlen(name))) return; /* JSON cannot hold it */
+  bytes_append_string(out, ",\"" SQL_NAME_KEYWORD "\":");
+  name_quote(slice_of(name), out);
 }
 
 /* A schema has tighter limits than a document: on its size, on the depth below a field, and on numbers. */
@@ -88,6 +106,7 @@ static void append_schema(struct catalog *catalog, const struct sql_table *table
     bytes_append_string(out, "\"type\":\"integer\",\"x-serial\":true");
   else
     append_type(table, table->id, out);
+  if (table->id != NULL) append_sql_name(table, table->id, out);
   bytes_append_string(out, "}");
   if (table->id != NULL && table->id->default_kind != DEFAULT_NONE)
     notes_add(&catalog->notes, LEFT_DEFAULTS, table->collection, "id");
@@ -100,6 +119,7 @@ static void append_schema(struct catalog *catalog, const struct sql_table *table
       column->default_kind = DEFAULT_FORMULA; /* it stays behind like one */
     bytes_printf(out, "%s{", bytes_text(&column->prefix));
     append_type(table, column, out);
+    append_sql_name(table, column, out);
     if (column->default_kind != DEFAULT_NONE && !append_default(column, &timestamps_n, out))
       notes_add(&catalog->notes, LEFT_DEFAULTS, table->collection, "%s", column->field);
     /* A field that allows every type counts as untyped, so it does not become null by itself. */
@@ -124,4 +144,6 @@ void add_table_schema(struct catalog *catalog, struct sql_table *table) {
   schema->is_strict = schema->is_table = true;
   schema->is_serial = table->is_serial;
   schema->is_extended = schema_text_has_extensions(slice_of_bytes(&schema->json));
+  /* During an upgrade, a cluster must refuse these keywords instead of taking them for notes. */
+  schema->names_formats = schema->has_formats = schema_text_has_formats(slice_of_bytes(&schema->json));
 }

@@ -142,9 +142,9 @@ static enum far_numbers judge_far_numbers(const struct number_summary *summary) 
   return far->least.number == far->greatest.number && are_others_recent ? FAR_LONE_NEVER : FAR_NO_NEVER;
 }
 
-bool number_summary_has_two_readings(const struct number_summary *summary, enum time_unit *finer) {
-  *finer = unit_by_magnitude(summary);
-  return judge_far_numbers(summary) == FAR_LONE_NEVER && !is_crowded(&summary->spread[*finer]);
+bool number_summary_has_two_readings(const struct number_summary *summary) {
+  const enum time_unit finer = unit_by_magnitude(summary);
+  return judge_far_numbers(summary) == FAR_LONE_NEVER && !is_crowded(&summary->spread[finer]);
 }
 
 /* Returns true for a time before 1900, unless it is at the turn of a year. Applications write such a day for
@@ -157,17 +157,22 @@ static bool is_implausibly_early(double ms) {
 }
 
 bool number_summary_has_never(const struct number_summary *summary) {
-  enum time_unit finer;
-  if (!number_summary_has_two_readings(summary, &finer)) return judge_far_numbers(summary) != FAR_NO_NEVER;
-  if (summary->stored_never != NEVER_NOT_STORED) return summary->stored_never == NEVER_STORED;
+  if (!number_summary_has_two_readings(summary)) return judge_far_numbers(summary) != FAR_NO_NEVER;
 
   /* Birthdays of 1969, January 1970 and 1975 would be centuries apart in the coarser unit. */
-  return !is_implausibly_early(time_unit_to_ms(finer - 1, &summary->all.least));
+  return !is_implausibly_early(time_unit_to_ms(unit_by_magnitude(summary) - 1, &summary->all.least));
 }
 
 enum time_unit number_summary_unit(const struct number_summary *summary) {
   const enum time_unit unit = unit_by_magnitude(summary);
   return number_summary_has_never(summary) ? unit - 1 : unit;
+}
+
+bool number_summary_is_unusual(const struct number_summary *summary) {
+  const enum time_unit unit = number_summary_unit(summary);
+  const struct number_range *times =
+      number_summary_has_never(summary) ? &summary->by_unit[unit] : &summary->all;
+  return times->least.number != 0 && !summary->is_recent[unit];
 }
 
 enum second_unit number_summary_second_unit(const struct number_summary *summary) {

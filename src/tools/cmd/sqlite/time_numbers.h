@@ -42,9 +42,6 @@ struct number_summary {
   unsigned suggested, ruled_out;                     /* sets of enum time_notation */
   struct spread_around_1970 spread[UNIT_NANOSECONDS + 1];
   bool has_zero, has_real;
-
-  /* An earlier import has settled whether the greatest number means "never". */
-  enum { NEVER_NOT_STORED, NEVER_STORED, NEVER_STORED_AS_FINER_TIME } stored_never;
 };
 
 void number_summary_add(struct number_summary *, const struct sql_value *);
@@ -53,8 +50,11 @@ enum time_unit number_summary_unit(const struct number_summary *);
 /* Returns true if the greatest number means "never", and would suggest a finer unit than the others. */
 bool number_summary_has_never(const struct number_summary *);
 /* Returns true if the greatest number may mean "never", but the others are so few that all may be times
- * around 1970 instead. *finer is then the unit of that second reading. */
-bool number_summary_has_two_readings(const struct number_summary *, enum time_unit *finer);
+ * around 1970 in a finer unit instead. */
+bool number_summary_has_two_readings(const struct number_summary *);
+/* Returns true if no number is a time in 2001 to 2038, so that they may count from another date than 1970. A
+ * column that has only 0 and "never" shows no such thing. */
+bool number_summary_is_unusual(const struct number_summary *);
 
 /* Says whether some numbers are recent times in a coarser unit than the column's. */
 enum second_unit {

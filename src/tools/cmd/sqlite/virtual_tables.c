@@ -1,8 +1,8 @@
 #include "cmd/sqlite/virtual_tables.h"
 
-#include "cmd/sqlite/database.h"
 #include "cmd/sqlite/sql_tokens.h"
 
+#include <assert.h>
 #include <strings.h>
 
 /* Reads one argument of an FTS module: a column, or an option such as content='notes'. */
@@ -67,4 +67,30 @@ void virtual_table_close(struct virtual_table *table) {
   for (size_t i = 0; i < table->columns.n; i++) free(table->columns.at[i]);
   ARRAY_CLOSE(table->columns);
   bytes_close(&table->shadow);
+}
+
+static bool has_columns(struct database *db, const char *table, const char *names) {
+  const char *sql = "SELECT group_concat(name) IN (%s) FROM pragma_table_info(%Q)";
+  return database_number(db, database_query(db, sql, names, table)) != 0;
+}
+
+/* An FTS table does without these three, depending on its options. It always has its other shadow tables. */
+bool virtual_table_owns(struct database *db, const char *shadow) {
+  const char *ending = strrchr(shadow, '_');
+  assert(ending != NULL);
+  if (strcasecmp(ending, "_docsize") == 0)
+    return has_columns(db, shadow, "'id,sz', 'id,sz,origin', 'docid,size'");
+  if (strcasecmp(ending, "_stat") == 0) return has_columns(db, shadow, "'id,value'");
+  if (strcasecmp(ending, "_content") != 0) return true;
+
+  const char *sql =
+      "SELECT name, sql FROM sqlite_schema WHERE type = 'table' AND name = '%.*q' COLLATE NOCASE";
+  bool has_own_text = false;
+  for (sqlite3_stmt *row = database_query(db, sql, (int)(ending - shadow), shadow);
+       database_next(db, &row);) {
+    struct virtual_table owner = virtual_table_read(database_text(row, 0), database_text(row, 1));
+    has_own_text = owner.kind != VIRTUAL_INDEX;
+    virtual_table_close(&owner);
+  }
+  return has_own_text;
 }

@@ -4,7 +4,7 @@
 #define CORACLE_CMD_SQLITE_VIRTUAL_TABLES_H
 
 #include "base/array.h"
-#include "base/bytes.h"
+#include "cmd/sqlite/database.h"
 
 struct virtual_table {
   enum {
@@ -23,5 +23,9 @@ struct virtual_table virtual_table_read(const char *name, const char *sql);
 /* Appends a subquery with the columns of a VIRTUAL_FULL_TEXT, and then its rowid under that name. */
 void virtual_table_append_source(struct virtual_table *, const char *rowid, struct bytes *out);
 void virtual_table_close(struct virtual_table *);
+
+/* SQLite calls a table a shadow table by its name alone. Returns true if it really is part of a virtual
+ * table, and false if the application has made it. */
+bool virtual_table_owns(struct database *, const char *shadow);
 
 #endif

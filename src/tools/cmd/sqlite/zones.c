@@ -60,6 +60,16 @@ const char *zones_open(struct zones *zones, const char *list) {
   return unknown;
 }
 
+const char *zones_open_again(struct zones *zones, const char *list) {
+  const struct zone common = zones->common;
+  zones->common = (struct zone){0};
+  zones_close(zones);
+  const char *unknown = zones_open(zones, list);
+  zone_close(&zones->common);
+  zones->common = common;
+  return unknown;
+}
+
 void zones_close(struct zones *zones) {
   zone_close(&zones->common);
   for (size_t i = 0; i < zones->of_columns.n; i++) zone_close(&zones->of_columns.at[i]);

@@ -24,6 +24,8 @@ struct zones {
 /* Reads the option's list, which may be NULL. These two return the name of an unknown zone, or NULL. */
 const char *zones_open(struct zones *, const char *list);
 const char *zone_open(struct zone *, struct slice name);
+/* Reads the list again after it has grown. The common zone stays, since the user may have typed it. */
+const char *zones_open_again(struct zones *, const char *list);
 void zones_close(struct zones *);
 
 bool zone_is_utc(const struct zone *);
