@@ -16,7 +16,15 @@ OPTION = re.compile(r"""--[a-z-]+(?:=(?:'[^']*'|"\$\(printf '[^']*'\)"|\\.|[^\s'
 
 
 def advised_options(plan: str) -> list[str]:
-    return OPTION.findall(plan.partition("Please check:")[2])
+    return OPTION.findall(plan.partition("Please check:")[2].partition("\ncoracle import: ")[0])
+
+
+def questions(output: str) -> dict[str, list[str]]:
+    """Maps each question that has stopped the import to the options that answer it."""
+    asked = re.split(r"^coracle import: \d+ questions? needs? an answer.*\n", output, flags=re.M)[1:]
+    blocks = re.findall(r"^(\S.*)\n((?:  --(?:.|\n')*\n)+)", "".join(asked), re.M)
+    return {sentence: [OPTION.findall(line)[0] for line in re.split(r"\n(?=  --)", answers)]
+            for sentence, answers in blocks}
 
 
 def evidence(plan: str) -> dict[str, list[str]]:
@@ -49,12 +57,18 @@ class Move:
         assert self.files() == before
         return " ".join((done.stderr + done.stdout).split())
 
-    def paste(self, options: str, status: int = 0, **more: Any) -> str:
+    def paste(self, options: str, status: int | None = 0, **more: Any) -> str:
         """Lets a shell read the options. Returns all output as it was printed."""
         shell = ["sh", "-c", f'exec "$@" {options}', "sh"]
         done = run(self.node.folder, "import", self.file, "--node", self.node.address, wrapper=shell, status=status,
                    **more)
         return done.stderr + done.stdout
+
+    def answer(self, options: str = "", choice: int = -1) -> str:
+        """Returns the options together with that answer to each question."""
+        while asked := questions(self.paste(f"{options} --dry-run", status=None)):
+            options = " ".join([options, *(answers[choice] for answers in asked.values())])
+        return options
 
     def run_without_change(self, *options: str, status: int = 1, **more: Any) -> str:
         paths = "/v1/schemas", "/v1/collections", "/v1/references"

@@ -293,6 +293,16 @@ def test_a_caseless_key_has_indexes_for_both_lookups(export: Export, backup: Cal
     assert db.sql("SELECT id FROM users ORDER BY id") == [(2,), (4,)]
 
 
+def test_old_names_come_back_unless_they_are_taken(export: Export, backup: Callable[..., Path]) -> None:
+    key = {"type": "integer", "x-sql-name": "nr"}
+    db = export(backup(table("free", {"id": key}), table("taken", {"id": key, "nr": {"type": "string"}}),
+                       table("swapped", {"id": key, "id_": {"type": "string", "x-sql-name": "id"}}),
+                       *rows("free", {}), *rows("taken", {"nr": "a"}), *rows("swapped", {"id_": "a"})))
+    assert [db.sql(f"SELECT id, nr FROM {name}") for name in ("free", "taken", "swapped")] == [
+        [(1, 1)], [(1, "a")], [("a", 1)]]
+    assert lost_rules(db) == ['taken: the old name "nr" of id, which is taken, reserved or too long']
+
+
 def test_a_caseless_key_returns_as_one_index(make_cluster: Maker, backup: Callable[..., Path], tmp_path: Path) -> None:
     node = make_cluster(1).start().wait_leader()
     file = backup({"collection": "users", "unique": "caseless", "index": "email"}, *rows("users", {"email": "Ada"}))

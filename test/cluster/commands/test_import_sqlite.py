@@ -57,12 +57,17 @@ VALUES = [
     ("tags text", "' [1,\n 2]'", "'{\"a\": {\"b\": 1}}'", [1, 2], {"a": {"b": 1}}),
     ("prose text", "'[1]'", "'7'", "[1]", "7"),
     ("deep JSON", f"'{'[' * 64 + ']' * 64}'", "NULL", "[" * 64 + "]" * 64, None),
-    ("local DATETIME NOT NULL", "'2026-03-01 13:00:00.000999'", "''", NOON, None),
+    ("local DATETIME NOT NULL", "'2026-03-01 13:00:00.000999'", "''", "2026-03-01T12:00:00.000999Z", None),
     ("zoned text", "'2026-03-01T12:00:00Z'", "'2026-03-01 07:00:00.000 -05:00'", NOON, NOON),
     ("twice DATETIME", "'2026-10-25 02:30'", "'2026-03-29 02:30'", "2026-10-25T00:30:00.000Z",
      "2026-03-29T00:30:00.000Z"),
     ("createdAt integer", NOON_S, "0", NOON, "1970-01-01T00:00:00.000Z"),
-    ("seen_ts integer", NOON_S * 10**9 + 999_999, "NULL", NOON, None),
+    ("seen_ts integer", NOON_S * 10**9 + 999_999, "NULL", "2026-03-01T12:00:00.000999Z", None),
+    ("dotnet DATETIME", "'2026-03-01 12:00:00.0000009Z'", "NULL", NOON, None),
+    ("python TIMESTAMP", f"{NOON_S}.123456", "-0.000001", "2026-03-01T12:00:00.123456Z", "1969-12-31T23:59:59.999999Z"),
+    ("coarse TIMESTAMP", f"{NOON_S}.123", "99999999999.999", "2026-03-01T12:00:00.123Z", "5138-11-16T09:46:39.999Z"),
+    ("script TIMESTAMP", f"{NOON_S}123.5", f"{NOON_S}000", "2026-03-01T12:00:00.123500Z",
+     "2026-03-01T12:00:00.000000Z"),
     ("prisma DATETIME", NOON_S * 1000, "'2026-03-01 13:00:00'", NOON, NOON),
     ("julian TIMESTAMP", "julianday('2026-03-01 12:00:00.123')", "2461101", NOON.replace("000", "123"), NOON),
     ("starts_at integer", "90", NOON_S, 90, NOON_S),
@@ -84,7 +89,8 @@ def test_a_column_is_converted_only_if_all_values_fit(move: Move) -> None:
     plan = move.run("--timezone=Europe/Berlin")
     wanted = [{"id": n + 1} | {case[0].split()[0]: case[3 + n] for case in VALUES} for n in range(2)]
     assert repr(move.rows("kinds")) == repr(wanted)  # 1 equals True
-    for remark in ("cut to milliseconds: kinds (local, seen_ts)", "the type: kinds (maybe, deep, never)",
+    for remark in ("with microseconds: kinds (local, seen_ts, python, script)",
+                   "cut to microseconds: kinds (seen_ts, dotnet)", "the type: kinds (maybe, deep, never)",
                    "UTF-8 to base64: kinds (latin)", "earlier moment: kinds (twice)", "round: kinds (huge)"):
         assert remark in plan
     assert "Left behind" not in plan
@@ -203,16 +209,18 @@ def test_it_lists_what_it_leaves_behind(move: Move) -> None:
     move.sql("""CREATE TABLE users (name text COLLATE NOCASE PRIMARY KEY, mail text COLLATE NOCASE UNIQUE, town text,
             seen datetime UNIQUE, tags JSON UNIQUE, age CHECK (age > 0) /* CHECK (1) */, next AS (age + 1),
             UNIQUE (town, mail));
-        INSERT INTO users VALUES ('ada', NULL, 'a', '2026-03-01 12:00:00.0001Z', '[1]', 1),
-                                 ('bob', NULL, 'a', '2026-03-01 12:00:00.0002Z', '[1,2]', 2);
+        INSERT INTO users VALUES ('ada', NULL, 'a', '2026-03-01 12:00:00.0000001Z', '[1]', 1),
+                                 ('bob', NULL, 'a', '2026-03-01 12:00:00.0000002Z', '[1,2]', 2);
         CREATE UNIQUE INDEX adults ON users (town) WHERE age > 17; CREATE INDEX lowered ON users (lower(town));
         CREATE TABLE posts (author REFERENCES users, mail REFERENCES users (mail), town,
                             FOREIGN KEY (town, mail) REFERENCES users (town, mail));
         INSERT INTO posts (author) VALUES ('ADA'), ('bob'), (NULL);
         CREATE VIEW broken AS SELECT * FROM gone; CREATE VIRTUAL TABLE places USING rtree (id, a, b);
         CREATE TRIGGER noted AFTER INSERT ON Users BEGIN SELECT 1; END""")
-    assert "5 would be created" in move.run_without_change("--dry-run", status=0)
-    assert json.loads(move.run("--output=json").partition(move.node.address)[2])["left_behind"] == [
+    assert "4 questions need an answer" in move.run_without_change("--yes")
+    allowed = "--allow-duplicates=users.seen,users.tags,users.town+mail,users.adults"
+    assert "5 would be created" in move.run_without_change(allowed, "--dry-run", status=0)
+    assert json.loads(move.run(allowed, "--output=json").partition(move.node.address)[2])["left_behind"] == [
         "uniqueness: users (seen: converted values are equal)",
         "uniqueness: users (tags: JSON)", "uniqueness: users (town+mail: only its collation)",
         "uniqueness: users (adults: partial)",
@@ -235,10 +243,13 @@ def test_plain_indexes_give_way_to_constraints(move: Move) -> None:
 def test_uuids_get_hyphens_on_request(move: Move) -> None:
     bare, md5 = UUID.replace("-", ""), "d41d8cd98f00b204e9800998ecf8427e"
     move.sql(f"""CREATE TABLE things (id char(32) PRIMARY KEY, up char(32) REFERENCES things, hash varchar(32));
-        INSERT INTO things VALUES ('{bare}', '{bare}', '{md5}')""")
+        INSERT INTO things VALUES ('{bare}', '{bare.upper()}', '{md5}')""")
     assert "without hyphens: things (id, up)" in move.run("--dry-run")
     assert "Left behind" not in move.run("--uuid-hyphens")
     assert move.rows("things") == [{"id": UUID, "up": UUID, "hash": md5}]
+    assert move.send("GET", f"things?up:eq={bare}").code == "invalid_field"
+    move.sql(f"INSERT INTO things (id) VALUES ('{bare.upper()}')")
+    assert "differ only in case" in move.run_without_change("--uuid-hyphens")
 
 
 def test_names_stay_text(move: Move) -> None:
@@ -247,7 +258,7 @@ def test_names_stay_text(move: Move) -> None:
     move.sql(f"""CREATE TABLE {table} ("\x1b" integer PRIMARY KEY,
             {", ".join(f"{column} UNIQUE REFERENCES {table}" for column in columns)});
         INSERT INTO {table} VALUES (1{", '1'" * len(names)})""")
-    plan = move.run()
+    plan = " ".join(move.paste(move.answer()).split())
     assert plan.isprintable() and plan.count("(*: unusable name, ?[2J: unusable name)") == 2
     fields = [name.replace("a.b,c", "a_b_c") for name in names]
     assert move.rows("o_d_d__n_") == [{"id": 1} | dict.fromkeys(fields, "1")]

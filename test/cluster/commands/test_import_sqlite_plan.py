@@ -13,7 +13,7 @@ import pytest
 from cluster import Maker
 from node import Node
 from process import run
-from sqlite_move import OPTION, Move, advised_options, evidence
+from sqlite_move import OPTION, Move, advised_options, evidence, questions
 from terminal import Terminal
 
 NOON, NOON_S = "2026-03-01T12:00:00.000Z", 1772366400
@@ -35,22 +35,19 @@ def move(node: Node, tmp_path: Path) -> Move:
     return Move(node, tmp_path)
 
 
-def doubt_about(plan: str, column: str) -> str:
+def suggestion_for(plan: str, column: str) -> str:
     """Returns the sentence above the option that names the column, or an empty text."""
     before, found, _ = " ".join(plan.partition("Please check:")[2].split()).partition(f".{column} ")
     return [part for part in OPTION.split(before) if part.strip()][-1] if found else ""
 
 
-# A column's declaration, its two values, their times unless they stay numbers, and words of the plan's doubt.
+# A column's declaration, its two values, their times unless they stay numbers, and words of the plan's suggestion.
 NUMBERS = [
     ("plain TIMESTAMP", [NOON_S, 0], [NOON, EPOCH], ""),
     ("never TIMESTAMP", [NOON_S, NEVER_S], [NOON, NEVER], '"never"'),
     ("never_ms TIMESTAMP", [NOON_S * 1000, NEVER_S * 1000], [NOON, NEVER], '"never"'),
-    ("never_us TIMESTAMP", [NOON_S * 10**6, NEVER_S * 10**6 + 999999], [NOON, NEVER.replace("000", "999")], '"never"'),
+    ("never_us TIMESTAMP", [NOON_S * 10**6, NEVER_S * 10**6 + 999000], [NOON, NEVER.replace("000", "999")], '"never"'),
     ("only_never TIMESTAMP", [0, NEVER_S], [EPOCH, NEVER], '"never"'),
-    ("year_8000 TIMESTAMP", [NOON_S, 190288396800], [NOON, "8000-01-01T00:00:00.000Z"], '"never"'),
-    ("born DATETIME", [31536000000, 252460800000], ["1971-01-01T00:00:00.000Z", "1978-01-01T00:00:00.000Z"],
-     "another date"),
     ("noons DATETIME", [2461101, 2461101], [NOON, NOON], ""),
     ("named_at integer", [NOON_S, NOON_S], [NOON, NOON], "not declared as times"),
     ("expires_at integer", [NOON_S, NEVER_S], None, "look like recent times"),
@@ -77,7 +74,7 @@ def test_numbers_become_times_unless_those_would_be_wrong(move: Move) -> None:
     for declaration, values, times, words in NUMBERS:
         name = declaration.split()[0]
         assert [row[name] for row in stored] == (times or values), name
-        assert words in doubt_about(plan, name) and bool(words) == bool(doubt_about(plan, name)), name
+        assert words in suggestion_for(plan, name) and bool(words) == bool(suggestion_for(plan, name)), name
     assert evidence(plan)["clocks.never"] == ["seconds", "2026-03-01 12:00", "9999-12-31 23:59", str(NEVER_S)]
 
 
@@ -96,7 +93,7 @@ def fill(move: Move, table: str, values: list[int]) -> None:
         INSERT INTO {table} (born) VALUES {", ".join(f"({value})" for value in values)}""")
 
 
-# A table's values, the milliseconds of their unit unless they stay numbers, and words of the plan's doubt.
+# A table's values, the milliseconds of their unit unless they stay numbers, and words of the question or the suggestion.
 AROUND_1970 = {
     "among": (BIRTHDAYS + [JANUARY_20], 1, ""),
     "same_day": (BIRTHDAYS + [JANUARY_20] * 2 + [-1] * 50, 1, ""),
@@ -105,10 +102,14 @@ AROUND_1970 = {
     "only_around_1970": ([DAY_MS * n for n in range(-300, 900, 7)], 1000, "after 2054"),
     "in_microseconds": ([1000 * ms for ms in BIRTHDAYS + [JANUARY_20]], 0.001, ""),
     "like_a_julian_day": ([ms // 1000 for ms in BIRTHDAYS] + [2461101], 1000, ""),
-    "few": ([BIRTHDAYS[60], JANUARY_20, BIRTHDAYS[150]], 1, "is open"),
-    "two": ([JANUARY_20, BIRTHDAYS[130]], 1, "is open"),
-    "one_after_1973": ([BIRTHDAYS[70], JANUARY_20, BIRTHDAYS[90]], 1, "columns open"),
-    "or_never": ([JANUARY_20, BIRTHDAYS[90]], 1000, "columns open"),
+    "few": ([BIRTHDAYS[60], JANUARY_20, BIRTHDAYS[150]], 1, "may mix units"),
+    "two": ([JANUARY_20, BIRTHDAYS[130]], 1, "may mix units"),
+    "one_after_1973": ([BIRTHDAYS[70], JANUARY_20, BIRTHDAYS[90]], 1, "too few"),
+    "or_never": ([JANUARY_20, BIRTHDAYS[90]], 1000, "too few"),
+    "year_8000": ([NOON_S, 190288396800], 1000, "too few"),
+    "seventies": ([31536000000, 252460800000], 1, "another date"),
+    "since_2001": ([780000000, 781000000], 1000, "another date"),
+    "since_2001_or_never": ([780000000, NEVER_S], 1000, "another date"),
     "one_in_seconds": (RECENT + [NOON_S], None, "mix units"),
     "beside_year_1": (RECENT + [NOON_S, -62135596800000, -1], None, "mix units"),
     "half_in_seconds": (BIRTHDAYS[::2] + [ms // 1000 for ms in BIRTHDAYS[1::2]], None, "mix units"),
@@ -120,35 +121,33 @@ def test_a_time_in_january_1970_is_no_second_unit(move: Move) -> None:
     for table, (values, _, _) in AROUND_1970.items():
         fill(move, table, values)
     for table, (values, unit_ms, words) in AROUND_1970.items():
-        doubt = doubt_about(move.paste(f"--tables={table}"), "born")
+        plan = move.paste(f"--tables={table}", status=1 if words and unit_ms else 0)
+        if words and unit_ms:
+            (question, (times, numbers)), = questions(plan).items()
+            assert words in question and move.rows(table) == [], table
+            assert "\nTIMES " not in move.paste(f"--tables={table} {numbers} --dry-run")
+            assert "Please check" not in move.paste(f"--tables={table} {times}")
+        else:
+            assert words in suggestion_for(plan, "born") and bool(words) == bool(suggestion_for(plan, "born")), table
         expected = values if unit_ms is None else [iso(round(value * unit_ms)) for value in values]
         assert [row["born"] for row in move.rows(table)] == expected, table
-        assert words in doubt and bool(words) == bool(doubt), table
 
 
-@pytest.mark.parametrize("case, option", [("among", "--numbers"), ("few", "--numbers"), ("among", "--times"),
-                                          ("one_in_seconds", "--times"), ("or_never", "--numbers")])
-def test_a_repeated_import_follows_the_stored_table(move: Move, case: str, option: str) -> None:
-    """With --times the first import stores what 0.8.0 did, and with --numbers what 0.9.0 did."""
-    table = f"{case}_as_{option[2:]}"
-    fill(move, table, AROUND_1970[case][0])
-    move.run(f"{option}={table}.born")
-    stored = move.rows(table)
-    assert move.send("DELETE", f"{table}/{len(stored)}").status == 204
-    plan = move.run()
-    assert f"as in the earlier import: {table} (born)" in plan and "1 created" in plan and "--times" not in plan
-    assert move.rows(table) == stored
+def test_a_terminal_asks_each_question(move: Move) -> None:
+    move.sql("""CREATE TABLE walks (created_at integer, booked datetime DEFAULT CURRENT_TIMESTAMP, tags JSON UNIQUE);
+        INSERT INTO walks VALUES (780000000, '2026-03-01 12:00', '[1]');
+        CREATE VIRTUAL TABLE walk_notes USING fts5 (body); INSERT INTO walk_notes VALUES ('a')""")
+    words = move.node.folder, "import", str(move.file), "--node", move.node.address
+    terminal = Terminal(*words)
+    terminal.wait("Which zone")
+    assert terminal.end(b"Europe/Berlin\n1\n\n")[0] == 1 and move.rows("walks") == []
+    assert "4 questions need an answer" in terminal.text
 
-
-@pytest.mark.parametrize("case, unit_ms", [("or_never", 1), ("one_after_1973", 1000)])
-def test_a_repeated_import_follows_the_stored_unit(move: Move, case: str, unit_ms: int) -> None:
-    table, values = f"{case}_in_other_unit", AROUND_1970[case][0]
-    fill(move, table, values)
-    move.run()
-    for number, value in enumerate(values, 1):
-        row = json.dumps({"id": number, "born": iso(value * unit_ms)}, separators=(",", ":"))
-        assert move.node.request("PUT", f"/v1/collections/{table}/{number}", row).status == 200
-    assert f"0 created, {len(values)} unchanged" in move.run()
+    terminal = Terminal(*words)
+    terminal.wait("Which zone")
+    assert terminal.end(b"Europe/Berlin\n1\n2\n1\n1\ny\n")[0] == 0
+    assert move.rows("walks") == [{"id": 1, "created_at": 780000000, "booked": NOON, "tags": "[1]"}]
+    assert move.indexes("walks")["tags"] is True and move.rows("walk_notes") == [{"id": 1, "body": "a"}]
 
 
 def test_times_forces_a_conversion(move: Move) -> None:
@@ -156,14 +155,15 @@ def test_times_forces_a_conversion(move: Move) -> None:
         INSERT INTO forced VALUES (2461101.0, {TICKS}, {NOON_S}), (0, NULL, {NEVER_S})""")
     plan = move.run("--times=forced.julian,forced.ticks", "--times=forced.expires")
     assert "0 to null: forced (julian)" in plan and "Please check" not in plan
-    assert move.rows("forced") == [{"id": 1, "julian": NOON, "ticks": "1990-03-26T10:55:12.001Z", "expires": NOON},
-                                   {"id": 2, "julian": None, "ticks": None, "expires": NEVER}]
+    assert move.rows("forced") == [
+        {"id": 1, "julian": NOON, "ticks": "1990-03-26T10:55:12.001234Z", "expires": NOON},
+        {"id": 2, "julian": None, "ticks": None, "expires": NEVER}]
 
 
 def test_core_data_counts_from_2001(move: Move) -> None:
     move.sql(f"""CREATE TABLE Z_PRIMARYKEY (Z_ENT integer PRIMARY KEY);
         CREATE TABLE ZTRIP (ZDATE TIMESTAMP, synced TIMESTAMP); INSERT INTO ZTRIP VALUES (730987200.5, {NOON_S})""")
-    assert "Core Data" in doubt_about(move.paste("--tables=ZTRIP"), "ZDATE")
+    assert "Core Data" in suggestion_for(move.paste("--tables=ZTRIP"), "ZDATE")
     assert move.rows("ZTRIP") == [{"id": 1, "ZDATE": 730987200.5, "synced": NOON}]
 
 
@@ -190,9 +190,10 @@ VISITS = """CREATE TABLE {0} (starts datetime, booked datetime DEFAULT CURRENT_T
 
 def test_defaults_suggest_a_zone(move: Move) -> None:
     move.sql(VISITS.format("visits"))
-    assert advised_options(move.paste("--dry-run --timezone=America/New_York")) == ["--timezone=visits.booked=UTC"]
-    plan = move.paste("--dry-run --timezone=Etc/UTC", TZ="Asia/Tokyo")
-    assert advised_options(plan) == ["--timezone=visits.paid=Asia/Tokyo"]
+    assert list(questions(move.paste("--timezone=America/New_York", status=1)).values()) == [
+        ["--timezone=visits.booked=UTC", "--timezone=visits.booked=America/New_York"]]
+    assert list(questions(move.paste("--timezone=Etc/UTC", status=1, TZ="Asia/Tokyo")).values()) == [
+        ["--timezone=visits.paid=Asia/Tokyo", "--timezone=visits.paid=Etc/UTC"]]
     refusal = move.run_without_change("--timezone=visits.starts=UTC,visits.booked=UTC", TZ="Asia/Tokyo")
     assert "visits.paid have no zone" in refusal and "--timezone=Asia/Tokyo" in refusal
 
@@ -201,14 +202,6 @@ def test_defaults_suggest_a_zone(move: Move) -> None:
     assert [cells[0] for cells in evidence(plan).values()] == ["-05:00", "UTC", "Asia/Tokyo", "own offsets"]
     assert evidence(plan)["visits.paid"][1:] == ["2026-03-01 12:00", "2026-03-01 12:00", "2026-03-01 21:00:00"]
     assert "Please check" not in plan
-
-
-def test_the_warning_stands_next_to_the_question(move: Move) -> None:
-    move.sql(VISITS.format("asked"))
-    terminal = Terminal(move.node.folder, "import", str(move.file), "--node", move.node.address)
-    terminal.wait("Which zone")
-    status, _ = terminal.end(b"Europe/Berlin\nn\n")
-    assert status == 1 and "--timezone=asked.booked=UTC Import these tables?" in " ".join(terminal.text.split())
 
 
 def test_wrong_zones_are_refused(move: Move) -> None:
@@ -249,7 +242,8 @@ def test_advised_options_work_for_odd_names(move: Move) -> None:
     move.sql("""CREATE TABLE odd_uuids (u char(32)); INSERT INTO odd_uuids VALUES (printf('%032d', 0));
         CREATE VIRTUAL TABLE "odd $text, too" USING fts5 (body); INSERT INTO "odd $text, too" VALUES ('a')""")
     assert OPTION.findall(move.paste("", status=1)) == ["--timezone=UTC"]
-    options = advised_options(move.paste("--timezone=Europe/Berlin --dry-run"))
+    plan = move.paste("--timezone=Europe/Berlin --dry-run", status=1)
+    options = advised_options(plan) + [answers[0] for answers in questions(plan).values()]
     assert len(options) == len(tables) * len(ODD_NAMES) + 2
 
     assert "Please check" not in move.paste(" ".join(["--timezone=Europe/Berlin", *options]))
@@ -277,17 +271,52 @@ def test_full_text_tables_with_their_own_text(move: Move) -> None:
         PRAGMA writable_schema = ON;
         UPDATE sqlite_schema SET sql = replace(sql, 'porter', 'own');
         INSERT INTO sqlite_schema VALUES ('table', 'near', 'near', 0, 'CREATE VIRTUAL TABLE near USING own (a)')""")
-    plan = move.paste("--dry-run")
+    plan = move.paste("--dry-run", status=1)
+    (with_text, without_text), = questions(plan).values()
+    assert "1 would be created" in move.paste(f"{without_text} --dry-run")
     assert "rows: 1 in boxes, 1 in mails, an unknown number in near, 2 in pages, 1 in plain" in " ".join(plan.split())
     assert 'no ordinary table "finder"' in move.run_without_change("--tables=finder")
     assert "5 in 5 tables that --tables omits" in move.run("--tables=links", "--dry-run")
 
-    summary = json.loads(move.paste(" ".join([*advised_options(plan), "--output=json"])).splitlines()[-1])
+    summary = json.loads(move.paste(f"{with_text} --output=json").splitlines()[-1])
     assert (summary["created"], summary["rows_left_behind"]) == (5, 1)
     assert move.rows("pages") == [{"id": 5, "link": 1, "the body": "a"}, {"id": 9, "link": None, "the body": "b"}]
     assert move.rows("mails") == [{"id": 1, "subject": "a", "from": "b"}]
     assert move.rows("plain") == [{"id": 1, "content": "c"}]
     assert move.send("POST", "pages", {}).json()["id"] == 10
+
+
+@pytest.mark.parametrize("module", ["fts4", "fts5"])
+def test_a_table_that_is_named_like_a_shadow_table(move: Move, module: str) -> None:
+    name, no_sizes = f"page_{module}", "matchinfo=fts3" if module == "fts4" else "columnsize=0"
+    move.sql(f"""CREATE TABLE {name}_Content (body text); INSERT INTO {name}_content VALUES ('the only copy');
+        CREATE TABLE {name}_docsize (paper text); INSERT INTO {name}_docsize VALUES ('A4');
+        CREATE VIRTUAL TABLE {name} USING {module} (body, content='{name}_content', {no_sizes});
+        INSERT INTO {name} ({name}) VALUES ('rebuild');
+        CREATE VIRTUAL TABLE own_{name} USING {module} (body)""")
+    assert "1 would be created" in move.run(f"--tables={name}_content", "--dry-run")
+    assert "2 created, 0 unchanged, in 2 tables" in move.run()
+    assert move.rows(f"{name}_Content") == [{"id": 1, "body": "the only copy"}]
+
+
+def test_definitions_of_a_newer_sqlite(move: Move) -> None:
+    """Method: no version of SQLite can parse the words that are added here."""
+    move.sql("""CREATE TABLE older (a, b); INSERT INTO older VALUES (1, 2); CREATE TABLE newer (a UNIQUE);
+        CREATE VIEW new_view AS SELECT a FROM older; CREATE INDEX new_plain ON older (a);
+        create unique index new_unique ON older (b);
+        CREATE TRIGGER new_trigger AFTER INSERT ON older BEGIN SELECT (1); END;
+        PRAGMA writable_schema = ON;
+        UPDATE sqlite_schema SET sql = replace(replace(sql, ')', ' ~ ~)'), 'FROM', '~ FROM') WHERE name GLOB 'new*'""")
+    assert 'cannot read the definition of the table "newer"' in move.run_without_change()
+    assert "older.new_unique would be lost (needs a newer SQLite)" in move.run_without_change("--tables=older")
+    with closing(sqlite3.connect(move.file)) as db:
+        db.executescript("PRAGMA writable_schema = ON; DELETE FROM sqlite_schema WHERE tbl_name = 'newer'")
+    plan = move.run("--allow-duplicates=older.new_unique")
+    assert "triggers: 1 of older indexes: older (new_plain: needs a newer SQLite) views: new_view" in plan
+    assert move.rows("older") == [{"id": 1, "a": 1, "b": 2}]
+
+    move.file.write_bytes(move.file.read_bytes()[:-4096])
+    assert "truncated" in move.run_without_change()
 
 
 def test_a_database_with_only_a_full_text_table(move: Move) -> None:
@@ -314,7 +343,7 @@ def test_the_applications_own_collation(move: Move) -> None:
             INSERT INTO decks VALUES ('a'), ('b'), ('c'); INSERT INTO sorted VALUES ('z');
             INSERT INTO cards SELECT name, column1, name || column1 FROM decks, (VALUES (5), (6))""")
     assert "generated column needs a collation" in move.run_without_change()
-    assert "decks (id: only its collation)" in move.run("--tables=decks,cards")
+    assert "decks (id: only its collation)" in move.paste(move.answer("--tables=decks,cards"))
     assert [row["id"] for row in move.rows("decks")] == ["a", "b", "c"]
     assert sorted(row["face"] for row in move.rows("cards")) == ["a5", "a6", "b5", "b6", "c5", "c6"]
     assert move.send("POST", "cards", {"deck": "z", "n": 1}).code == "reference_missing"
@@ -340,11 +369,25 @@ UNIQUE_INDEXES = [
 def test_unique_indexes_that_skip_nulls_or_ignore_case(move: Move) -> None:
     move.sql("".join(f"CREATE TABLE u{i} (a text, b text, n integer); CREATE UNIQUE INDEX i{i} ON u{i} "
                      f"{rest.format(f'u{i}')};" for i, (rest, _) in enumerate(UNIQUE_INDEXES)))
-    plan = move.run()
+    assert len(questions(move.paste("", status=1))) == sum(isinstance(wanted, str) for _, wanted in UNIQUE_INDEXES)
+    assert move.indexes("u0") == {}
+    plan = " ".join(move.paste(move.answer()).split())
     for i, (rest, wanted) in enumerate(UNIQUE_INDEXES):
         is_left = isinstance(wanted, str)
         assert move.indexes(f"u{i}") == {"id": None} | ({} if is_left else wanted), rest
         assert f"u{i} (i{i}: {wanted})" in plan if is_left else f"i{i}:" not in plan, rest
+
+
+def test_each_answer_keeps_or_gives_up_a_unique_index(move: Move) -> None:
+    move.sql("""CREATE TABLE "fine grain" (id integer PRIMARY KEY, "a,b" datetime UNIQUE, n datetime, tags text UNIQUE,
+            UNIQUE (tags, id));
+        CREATE UNIQUE INDEX "it's, odd" ON "fine grain" (n);
+        INSERT INTO "fine grain" VALUES (1, '2026-03-01 12:00:00.0000001Z', 1772366400000000001, '[1]'),
+                                        (2, '2026-03-01 12:00:00.0000002Z', 1772366400000000002, '[1,2]')""")
+    assert [len(answers) for answers in questions(move.paste("", status=1)).values()] == [2, 2, 2]
+    assert "uniqueness: fine_grain (a_b: converted" in move.paste(move.answer() + " --dry-run")
+    assert "Left behind" not in move.paste(move.answer(choice=0))
+    assert move.indexes("fine_grain") == {"id": None, "a_b": True, "n": True, "tags": True, "tags,id": True}
 
 
 def test_values_that_only_sqlite_tells_apart(move: Move) -> None:
@@ -352,7 +395,8 @@ def test_values_that_only_sqlite_tells_apart(move: Move) -> None:
         CREATE TABLE twins (id text PRIMARY KEY, n UNIQUE, b UNIQUE COLLATE NOCASE);
         INSERT INTO twins VALUES (CAST(x'00d84100' AS text), {2**62}.0, x'00ff'),
                                  (CAST(x'00d841dc' AS text), 4611686018427388000, 'ap8=')""")
-    assert "n: converted values are equal, b: converted values are equal" in move.run()
+    plan = move.run("--allow-duplicates=twins.id_,twins.n,twins.b")
+    assert "n: converted values are equal, b: converted values are equal" in plan
     assert len(move.rows("twins")) == 2
 
 

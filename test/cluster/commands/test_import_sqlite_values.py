@@ -2,7 +2,7 @@
 database, the node accepts all of it.
 
 Method: a seed makes tables with every declared type, with keys, unique indexes and references, and fills them with
-mixed, extreme and missing values. Some of the options that a dry run advises are pasted. The test then reads the
+mixed, extreme and missing values. Each question gets an answer, and some suggestions are pasted. The test reads the
 plan, and computes each document without the program. CORACLE_SQLITE_SEEDS=1..100 chooses the seeds."""
 
 import base64
@@ -160,7 +160,7 @@ def text_or_bytes(data: bytes) -> Any:
 
 
 def time_of_text(text: str, zone: str) -> datetime:
-    time = datetime.fromisoformat(re.sub(r"\.\d+", lambda digits: (digits[0] + "000")[:4], text).replace("Z", "+00:00"))
+    time = datetime.fromisoformat(re.sub(r"\.\d+", lambda digits: (digits[0] + "000000")[:7], text).replace("Z", "+00:00"))
     if time.tzinfo is not None:
         return time.astimezone(timezone.utc)
     return min(time.replace(tzinfo=ZoneInfo(zone), fold=fold).astimezone(timezone.utc) for fold in (0, 1))
@@ -170,10 +170,10 @@ def time_of_number(value: float, unit: str) -> datetime:
     ms_in = {"seconds": 1000, "milliseconds": 1, "microseconds": Decimal("1e-3"), "nanoseconds": Decimal("1e-6")}
     if unit == "Julian days":
         return EPOCH + timedelta(milliseconds=round((Decimal(value) - Decimal("2440587.5")) * 86_400_000))
-    ms = Decimal(value) * ms_in[unit]
+    us = Decimal(repr(value)) * ms_in[unit] * 1000
     # SQLite's own strftime() rounds a half up, and Python's round() would round it to an even number.
-    whole_ms = math.floor(ms) if isinstance(value, int) else int(ms.to_integral_value(ROUND_HALF_UP))
-    return EPOCH + timedelta(milliseconds=whole_ms)
+    whole_us = math.floor(us) if isinstance(value, int) else int(us.to_integral_value(ROUND_HALF_UP))
+    return EPOCH + timedelta(microseconds=whole_us)
 
 
 class Plan:
@@ -195,7 +195,9 @@ class Plan:
     def convert_time(self, column: str, value: Any) -> str:
         readings = self.times[column][0].split(", ")
         time = time_of_text(value, readings[-1]) if isinstance(value, str) else time_of_number(value, readings[0])
-        return time.isoformat(timespec="milliseconds").replace("+00:00", "Z")
+        has_microseconds = self.says("times with microseconds", column)
+        assert has_microseconds or time.microsecond % 1000 == 0
+        return time.isoformat(timespec="microseconds" if has_microseconds else "milliseconds").replace("+00:00", "Z")
 
     def convert(self, column: str, value: Any) -> Any:
         if value is None or (value in ("", 0) and self.says("0 to null" if value == 0 else "'' to null", column)):
@@ -209,8 +211,7 @@ class Plan:
             return value[:10]
         if isinstance(value, str):
             if self.says("UUIDs, with hyphens", column):
-                hyphenated = str(uuid.UUID(value))
-                return hyphenated.upper() if value.isupper() else hyphenated
+                return str(uuid.UUID(value))
             return parse(value) if self.says("JSON", column) else value
         if isinstance(value, (bytes, bytearray)):
             what = "blobs" if isinstance(value, bytes) else "texts that are not UTF-8"
@@ -247,8 +248,10 @@ def test_values_arrive_as_the_plan_says(make_cluster: Maker, tmp_path: Path, see
     move = Move(make_cluster(1, ["--expect=1", "--storage=memory"]).start().wait_leader(), tmp_path)
     make_database(draw, move.file)
     options = f"--timezone={draw.choice(ZONES)}"
+    options = move.answer(options, choice=draw.choice([0, -1]))
     options += "".join(f" {option}" for option in advised_options(move.paste(f"{options} --dry-run"))
-                       if draw.random() < 0.5)
+                       if draw.random() < 0.5 and ("=" not in option or option.partition("=")[2] not in options))
+    options = move.answer(options)
     text = move.paste(options)
     print(options, text, sep="\n")
 

@@ -137,7 +137,7 @@ VALUES = [
     ("float4", "'-Infinity'", "-Infinity"),
     ("money", "1234.5", Decimal("1234.50")),
     ("boolean", "false", False),
-    ("timestamptz", "'2026-03-02 01:30:00.123999+02'", TIME),
+    ("timestamptz", "'2026-03-02 01:30:00.123999+02'", "2026-03-01T23:30:00.123999Z"),
     ("timestamp", "'2026-03-02 00:30:00.123'", TIME),
     ("timestamptz", "'0001-01-01 00:00Z'", "0001-01-01T00:00:00.000Z"),
     ("timestamptz", "'0044-03-15 12:00Z BC'", "0044-03-15T12:00:00.000Z BC"),
@@ -160,6 +160,8 @@ VALUES = [
     ("mood[]", "'{sad,NULL}'", ["sad", None]),
     ("moments", f"'{{{TIME},NULL}}'", [TIME, None]),
     ("moments[]", """'{"{}"}'""", [[]]),
+    ("timestamp[]", "'{2026-03-01 01:00:00.000001}'", ["2026-03-01T00:00:00.000001Z"]),
+    ("uuid[]", f"'{{{'A' * 32}}}'", ["aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa"]),
     ("varchar(3)[]", "ARRAY['a,b']", ["a,b"]),
     ("int[]", "'{{1,2},{3,4}}'", [[1, 2], [3, 4]]),
     ("float8[]", "'{1,NaN}'", [1, "NaN"]),
@@ -180,7 +182,7 @@ def test_values(database: Database, target: Target) -> None:
         INSERT INTO full_of DEFAULT VALUES; INSERT INTO nulls VALUES (1)""")
     assert "-v timezone=UTC" in database.refusal()
     report = target.move("timezone=Europe/Berlin")
-    assert "Left behind" not in report and "full_of: c10 is cut to milliseconds" in report
+    assert "Left behind" not in report and "full_of: c10 keeps its microseconds" in report
     assert "c28 is compared and sorted as text, not in the order of its enum" in report
     assert "c18 becomes text such as P1DT2H, which is not compared or sorted by its duration" in report
 
@@ -189,7 +191,8 @@ def test_values(database: Database, target: Target) -> None:
     assert list(target.get("full_of/schema/current")["properties"]) == list(row)
     assert target.get(f"empty/{target.post('empty')['id']}") == row | {"id": 2}
     assert target.get("nulls/1") | {"id": 2} == target.post("nulls") == dict.fromkeys(row) | {"id": 2}
-    assert len(target.get("full_of?c10:eq=2026-03-01T18:30:00.123-05:00&c24.a.b:isNull=true")) == 1
+    assert len(target.get("full_of?c10:eq=2026-03-01T18:30:00.123999-05:00&c24.a.b:isNull=true")) == 1
+    assert target.send("GET", f"full_of?c19:eq={'A' * 32}").code == "invalid_field"
 
 
 def test_rules(database: Database, target: Target) -> None:
@@ -221,7 +224,7 @@ def test_rules(database: Database, target: Target) -> None:
     assert target.get("profiles") == [] and target.get("users/1")["boss"] is None
     declared = target.declarations()
     assert "country,email" in declared["users"]["indexes"] and "tags" in declared["orders"]["indexes"]
-    assert declared["profiles"]["schema"]["properties"]["id"] == {"type": "integer"}
+    assert declared["profiles"]["schema"]["properties"]["id"] == {"type": "integer", "x-sql-name": "user_no"}
 
 
 def test_the_caseless_indexes_of_an_export(database: Database, target: Target) -> None:
@@ -300,6 +303,78 @@ def test_serial_ids_of_partitions(database: Database, target: Target) -> None:
     assert target.get("twice?fields=id,id_") == [{"id": 1, "id_": 7}, {"id": 2, "id_": 7}]
 
 
+def test_inherited_parts_that_are_not_chosen(database: Database, target: Target) -> None:
+    """Goal: each row that SELECT shows arrives once, and no rule of the parent refuses or deletes a part's rows."""
+    database.sql("""CREATE TABLE users (id int PRIMARY KEY); INSERT INTO users VALUES (1);
+        CREATE TABLE events (id int PRIMARY KEY, code text UNIQUE, seat int UNIQUE,
+          owner int REFERENCES users ON DELETE CASCADE, guest int REFERENCES users);
+        CREATE TABLE audit.old (extra int, PRIMARY KEY (id), UNIQUE (code), FOREIGN KEY (guest) REFERENCES users)
+          INHERITS (events);
+        CREATE TABLE fresh () INHERITS (audit.old); CREATE TABLE audit.freshest () INHERITS (fresh);
+        INSERT INTO events VALUES (1, 'a', 7); INSERT INTO audit.old VALUES (2, 'b', 7, 1, 1);
+        INSERT INTO fresh VALUES (3); INSERT INTO audit.freshest VALUES (4)""")
+    assert database.refusal("schema=public").strip().endswith("allow_duplicates=events.events_seat_key")
+    report = target.move("schema=public", "allow_duplicates=events.events_seat_key")
+    assert "events: also gets the rows of audit.old" in report and report.count("the foreign key") == 1
+    assert "events_owner_fkey: a table that inherits the columns lacks it" in report
+    assert [[row["id"] for row in target.get(name)] for name in ("events", "fresh")] == [[1, 2], [3, 4]]
+    assert target.post("events", code="b") == "not_unique" and target.post("events", guest=2) == "reference_missing"
+
+
+@pytest.mark.parametrize("change", ["ALTER TABLE users DISABLE TRIGGER ALL",
+                                    "ALTER TABLE bills ALTER CONSTRAINT payer NOT ENFORCED"])
+def test_a_key_that_is_not_enforced_deletes_nothing(database: Database, target: Target, change: str) -> None:
+    if "ENFORCED" in change and int(database.sql("SHOW server_version_num")) < 180000:
+        pytest.skip("NOT ENFORCED needs PostgreSQL 18")
+    database.sql(f"""CREATE TABLE users (id int PRIMARY KEY);
+        CREATE TABLE bills (payer int CONSTRAINT payer REFERENCES users ON DELETE CASCADE); {change};
+        INSERT INTO users VALUES (1); INSERT INTO bills VALUES (1)""")
+    assert "the foreign key payer: it is not enforced" in target.move()
+    assert target.send("DELETE", "users/1").status == 204 and target.get("bills") == [{"id": 1, "payer": 1}]
+
+
+def test_time_limits_are_lifted(database: Database) -> None:
+    """Method: psql runs the script up to its first step, and then shows the settings."""
+    database.sql("CREATE TABLE t ()")
+    limits = """pg_settings WHERE name IN
+        ('statement_timeout', 'lock_timeout', 'idle_in_transaction_session_timeout', 'transaction_timeout')"""
+    options = " ".join(f"-c {name}=1h" for name in database.sql(f"SELECT name FROM {limits}").split())
+    beginning = (ROOT / "packaging/from-postgres.sql").read_text().partition("\n---- 1. ")[0]
+    with database.start("-At", PGOPTIONS=options) as psql:
+        output, errors = psql.communicate(f"{beginning}\nSELECT DISTINCT setting FROM {limits};", timeout=DEADLINE_S)
+    assert (output, errors) == ("0\n", "")
+
+
+def test_in_and_out_with_equal_values(database: Database, target: Target) -> None:
+    """Goal: PostgreSQL itself finds the exported rows equal, and the old SQL selects the same ones. The copy can be
+    imported again."""
+    database.sql("""CREATE TABLE sensors (sensor_no serial PRIMARY KEY, name text);
+        CREATE TABLE readings (id int, at timestamptz UNIQUE, sensor_no int REFERENCES sensors, PRIMARY KEY (id, at));
+        INSERT INTO sensors (name) VALUES ('bow'), ('stern');
+        INSERT INTO readings VALUES (7, '2026-03-01 12:00:00.123900Z', 1), (7, '2026-03-01 12:00:00.123100Z', 2),
+          (8, '1969-12-31 23:59:59.999999Z', 2), (9, '9999-12-31 23:59:59.999999Z', NULL)""")
+    target.move()
+    assert [row["sensor_no"] for row in target.get("readings?sort=at")] == [2, 2, 1, None]
+    script = target.folder / "copy.sql"
+    run(target.folder, "export", "--format=postgresql", "--file", script, "--node", target.node.address, status=0)
+    with database.start("-qf", script, PGOPTIONS="-c search_path=audit") as psql:
+        assert psql.communicate(timeout=DEADLINE_S) == ("", "")
+
+    def both(query: str) -> list[str]:
+        return [database.sql(f"SET search_path = {schema}; {query}") for schema in ("public", "audit")]
+
+    assert database.sql("""SELECT count(*) FROM public.readings JOIN audit.readings USING (id, at)
+        WHERE public.readings.sensor_no IS NOT DISTINCT FROM audit.readings.sensor_no""") == "4\n"
+    assert both("""SELECT id FROM readings WHERE sensor_no IN (SELECT sensor_no FROM sensors WHERE name = 'stern')
+        ORDER BY at""") == ["8\n7\n"] * 2
+    assert both("INSERT INTO sensors (name) VALUES ('mast') RETURNING sensor_no") == ["3\n"] * 2
+
+    before = target.declarations()["sensors"]
+    run(target.folder, "drop", "sensors,readings", "--declarations", "--yes", "--node", target.node.address, status=0)
+    assert "Left behind" not in target.move("schema=audit")
+    assert target.declarations()["sensors"] == before and target.get("sensors/3") == {"id": 3, "name": "mast"}
+
+
 def test_what_is_left_behind(database: Database, target: Target) -> None:
     database.sql(f"""CREATE EXTENSION citext; CREATE DOMAIN positive AS int CONSTRAINT above CHECK (VALUE > 0);
         CREATE TABLE words (id citext PRIMARY KEY, n int UNIQUE, UNIQUE (id, n)); INSERT INTO words VALUES ('oar', 1);
@@ -307,7 +382,7 @@ def test_what_is_left_behind(database: Database, target: Target) -> None:
           n int REFERENCES words (n), up int REFERENCES t ON DELETE SET DEFAULT, size positive CHECK (size < 9),
           double int GENERATED ALWAYS AS (n * 2) STORED, day date DEFAULT CURRENT_DATE, ticket serial, note text,
           span int4range, EXCLUDE USING gist (span WITH &&), FOREIGN KEY (word, n) REFERENCES words (id, n),
-          CONSTRAINT five UNIQUE (id, n, up, size, day), CONSTRAINT mixed UNIQUE (word, note));
+          CONSTRAINT five UNIQUE (note, n, up, size, day), CONSTRAINT mixed UNIQUE (word, note));
         CREATE UNIQUE INDEX partial ON t (n) WHERE n > 1; CREATE UNIQUE INDEX bound ON t (lower(span));
         CREATE INDEX sum ON t ((n + 1)); CREATE VIEW seen AS TABLE t; REVOKE ALL ON t_id_seq FROM reader;
         CREATE TRIGGER same BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger();
@@ -317,13 +392,14 @@ def test_what_is_left_behind(database: Database, target: Target) -> None:
           {", ".join(f"r{n:02} int REFERENCES t" for n in range(15))},
           {", ".join(f"t{n} timestamptz DEFAULT now()" for n in range(9))});
         CREATE INDEX ON wide (a)""")
-    assert target.move() == """\
+    refusal = database.refusal("allow_duplicates=t.bound")
+    assert "would lose the uniqueness of the index partial" in refusal and "the index bound" not in refusal
+    assert target.move(refusal.partition("pass -v ")[2].strip()) == """\
 Uniqueness that is lost:
   t: the index bound: it has an expression
   t: the index five: it has more than four columns
   t: the index mixed: values that differ in case or accents no longer conflict
   t: the index partial: it has a condition
-  t: the index t_at_key: some values are equal after their conversion
   t: the index t_span_excl: its method is gist
   t: the index t_tags_key: Coracle would compare the elements of arrays
 Left behind:
@@ -344,7 +420,7 @@ Left behind:
   wide: the foreign key wide_r14_fkey: the collection has 16 other indexes
   wide: the index wide_a_idx: the collection has 16 other indexes
 Converted:
-  t: at is cut to milliseconds
+  t: at keeps its microseconds, so its times have six digits
   t: span is compared and sorted as text, not as int4range
   t: word is compared and sorted with case, unless you use eqCaseless and collation=caseless
   words: id is compared and sorted with case, unless you use eqCaseless and collation=caseless

@@ -208,16 +208,15 @@ def test_postgresql(user, psql):
     user.follow("Import from PostgreSQL", "/usr/share/coracle", shlex.quote(str(ROOT / "packaging")))
     assert user.get(f"orders/{LARGE}") == {
         "id": LARGE, "note": TEXT, "total": Decimal("12345678901234567890.10"), "ratio": Decimal("0.30000000000000004"),
-        "paid": True, "created": TIME, "day": "2026-03-01", "photo": "AP8=", "details": NESTED, "raw": NESTED,
-        "tags": ['a,"b', None]}
+        "paid": True, "created": "2026-03-01T23:30:00.123456Z", "day": "2026-03-01", "photo": "AP8=",
+        "details": NESTED, "raw": NESTED, "tags": ['a,"b', None]}
     assert user.get("orders/2")["total"] == "NaN"
     assert set(user.get("orders/1").values()) == {1, None}
 
     # The types that Coracle lacks come back as JSON: numeric with NaN, and arrays.
     user.follow("Export to PostgreSQL")
     same = "SELECT id, note, ratio::text::numeric, paid, day, photo, raw::jsonb, {} FROM orders ORDER BY id"
-    expected = psql(same.format("to_jsonb(total), to_jsonb(tags), date_trunc('milliseconds', created), "
-                                "nullif(details, 'null')"))
+    expected = psql(same.format("to_jsonb(total), to_jsonb(tags), created, nullif(details, 'null')"))
     user.environment["PGDATABASE"] = "copy"
     assert psql(same.format("total, tags, created, details")) == expected
 
@@ -233,7 +232,7 @@ def test_postgresql_keeps_instants_and_keys(user, psql):
                 f"{script} -v timezone=America/New_York")
     user.follow("Export to PostgreSQL")
     user.environment["PGDATABASE"] = "copy"
-    assert psql("SELECT shop, id_, due AT TIME ZONE 'America/New_York' FROM orders ORDER BY shop") == before
+    assert psql("SELECT shop, id, due AT TIME ZONE 'America/New_York' FROM orders ORDER BY shop") == before
 
 
 @pytest.mark.long

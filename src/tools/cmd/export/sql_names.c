@@ -97,19 +97,26 @@ static void make_name(struct name_scope *scope, const struct bytes *name, struct
 
 /* The id keeps its name, unless another column had that before an import. Old SQL would then silently mean
  * the wrong one. */
-static void name_id(struct name_scope *scope, struct export_table *table) {
-  struct export_field *id = table->id;
+static void name_id(struct name_scope *scope, struct export_field *id) {
   keep_name(scope, &id->name, &id->sql_name);
-  if (id->old_name.n == 0) return;
+  if (id->sql_name.n == 0 && id->old_name.n > 0) keep_name(scope, &id->old_name, &id->sql_name);
+}
 
-  const struct slice old_name = slice_of_bytes(&id->old_name);
-  const bool ignores_case = scope->plan->target == TARGET_SQLITE;
-  if (id->sql_name.n > 0 && (ignores_case ? slice_is_caseless(old_name, "id") : slice_is(old_name, "id")))
-    return;
-  keep_name(scope, &id->old_name, id->sql_name.n > 0 ? &table->id_alias : &id->sql_name);
+/* This comes last, since a field that was added after the import has the better claim to the name. */
+static void name_id_alias(struct name_scope *scope, struct export_table *table) {
+  struct export_plan *plan = scope->plan;
+  const struct export_field *id = table->id;
+  if (id->old_name.n == 0) return;
+  const struct taken_name *taken = find_taken(scope, slice_of_bytes(&id->old_name));
+  if (taken != NULL && taken->name.at == slice_of_bytes(&id->sql_name).at) return;
+
+  keep_name(scope, &id->old_name, &table->id_alias);
   if (table->id_alias.n > 0)
-    export_note(&scope->plan->converted, table, "the generated column \"%.*s\" repeats id under its old name",
+    export_note(&plan->converted, table, "the generated column \"%.*s\" repeats id under its old name",
                 NAME_OF(table->id_alias));
+  else
+    export_note(&plan->left_behind, table,
+                "the old name \"%.*s\" of id, which is taken, reserved or too long", NAME_OF(id->old_name));
 }
 
 static void name_columns(struct export_plan *plan, struct export_table *table) {
@@ -119,7 +126,7 @@ static void name_columns(struct export_plan *plan, struct export_table *table) {
     if (column != table->id && column->old_name.n > 0)
       keep_name(&scope, &column->old_name, &column->sql_name);
   }
-  name_id(&scope, table);
+  name_id(&scope, table->id);
   for (size_t i = 0; i < table->columns.n; i++) {
     struct export_field *column = table->columns.at[i];
     if (column->sql_name.n == 0) keep_name(&scope, &column->name, &column->sql_name);
@@ -137,6 +144,7 @@ static void name_columns(struct export_plan *plan, struct export_table *table) {
                 NAME_OF(column->sql_name));
     bytes_close(&shown);
   }
+  name_id_alias(&scope, table);
   hash_table_close(&scope.taken);
 }
 

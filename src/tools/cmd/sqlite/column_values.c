@@ -3,14 +3,15 @@
 #include "cmd/sqlite/rows.h"
 
 #include <math.h>
-#include <stdio.h>
 
 void time_extremes_add(struct time_extremes *extremes, int64_t ms, struct slice stored) {
   const bool is_first = extremes->latest_stored[0] == '\0';
   if (is_first || ms < extremes->earliest_ms) extremes->earliest_ms = ms;
   if (!is_first && ms <= extremes->latest_ms) return;
   extremes->latest_ms = ms;
-  snprintf(extremes->latest_stored, sizeof extremes->latest_stored, "%.*s", (int)stored.n, stored.at);
+  const size_t n = smaller_of(stored.n, sizeof extremes->latest_stored - 1);
+  memcpy(extremes->latest_stored, stored.at, n);
+  extremes->latest_stored[n] = '\0';
 }
 
 static void see_fraction(struct value_summary *seen, const struct sql_value *value) {
