@@ -523,7 +523,8 @@ WITH keys AS (
 )
 SELECT
   format(:'keep', jsonb_agg(result), 'table_id oid, indexrelid oid, name text, fields text, was_unique bool,
-    is_exclusion bool, has_id bool, is_caseless bool, obstacle text, unique_obstacle text, weakness text') AS old_indexes,
+    is_exclusion bool, has_id bool, is_caseless bool, obstacle text, unique_obstacle text, weakness text')
+    AS old_indexes,
   concat(string_agg(format('ROW(%s::oid, %s)', indexrelid, duplicates_sql), ', ')
     FILTER (WHERE was_unique AND duplicates_sql IS NOT NULL AND coalesce(obstacle, unique_obstacle) IS NULL))
     AS questions

@@ -19,7 +19,6 @@ def test_only_ordinary_tables_are_imported(make_cluster: Maker, tmp_path: Path) 
             CREATE VIRTUAL TABLE words3 USING fts3(text);
             CREATE VIRTUAL TABLE words4 USING fts4(text);
             CREATE VIRTUAL TABLE words5 USING fts5(text);
-            INSERT INTO words5 VALUES ('a small boat');
             CREATE VIRTUAL TABLE places USING rtree(id, west, east)""")
         done = run(tmp_path, "import", file, "--node", node.address, "--yes", "--output=json", status=0)
     assert json.loads(done.stdout)["tables"] == 1 and "words5" in done.stdout

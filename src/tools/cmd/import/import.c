@@ -204,8 +204,7 @@ static const struct option OPTIONS[] = {
         FLAG_OPTION("uuid-hyphens", offsetof(struct import_options, uuid_hyphens)),
         .has_no_variable = true,
         .help = "Give the UUIDs of a SQLite database hyphens, lower case and the format uuid. Django and "
-                "SQLAlchemy store them without hyphens, "
-                "but Python's models look for them with hyphens.",
+                "SQLAlchemy store them without hyphens, but Python's models look for them with.",
     },
     {
         FLAG_OPTION("dry-run", offsetof(struct import_options, dry_run)),
