@@ -305,11 +305,18 @@ static void add_filter_with(struct world *w, struct bytes *target, const char *f
       "lt",     "lte",        "gt",       "gte",    "contains",   "containsAny", "notContains",
       "prefix", "startsWith", "endsWith", "exists", "eqCaseless", "inCaseless"};
   static const char *const for_arrays[] = {"contains", "containsAny"};
+  static const char *const comparisons[] = {"eqField", "neField", "ltField", "gteField"};
+  static const char *const others[] = {"a", "b", "id", "tags"};
   const char *op = strcmp(field, "tags") == 0 && !one_in(w, 4) ? PICK(w, for_arrays) : PICK(w, operators);
   const bool takes_list =
       strncmp(op, "in", 2) == 0 || strcmp(op, "notIn") == 0 || strcmp(op, "containsAny") == 0;
   struct bytes value = {0};
   if (target->n > 4000) return; /* the URL would get too long */
+  if (strchr(field, '*') == NULL && strchr(field, '%') == NULL && one_in(w, 20)) {
+    bytes_printf(target, "&%s:%s%s=", field, PICK(w, comparisons), suffix);
+    bytes_append_string(target, PICK(w, others));
+    return;
+  }
   bytes_printf(target, "&%s:%s%s=", field, op, suffix);
   if (strcmp(op, "exists") == 0)
     bytes_append_string(&value, one_in(w, 2) ? "true" : "false");
@@ -556,10 +563,25 @@ static void compare_changes(struct world *w, struct bytes *target) {
   compare_answers(w, text_of(target), NULL, 0);
 }
 
+/* Only for "id" does 17 equal "17". A filter may show that if it is an equality with quotes, or with a field.
+ */
+static bool may_equate_two_spellings(const char *filter) {
+  static const char *const equalities[] = {":eq=", ":ne=", ":in=", ":notIn="};
+  for (size_t i = 0; i < sizeof equalities / sizeof *equalities; i++)
+    if (strstr(filter, equalities[i]) != NULL) return strstr(filter, "%22") != NULL;
+  return strstr(filter, ":eqField=") != NULL || strstr(filter, ":neField=") != NULL;
+}
+
 /* The field "ID" has the same value as "id", but the tree of documents cannot answer its filters. */
 static void compare_id_with_twin(struct world *w, struct bytes *target) {
   bytes_append_string(target, ITEMS "?limit=1000&fields=id");
-  for (size_t n = 1 + below(w, 2); n > 0; n--) add_filter(w, target, "id");
+  for (size_t n = 1 + below(w, 2); n > 0; n--) {
+    const size_t from = target->n;
+    do {
+      target->n = from;
+      add_filter(w, target, "id");
+    } while (may_equate_two_spellings(text_of(target) + from));
+  }
   ask(&w->readers[INDEXED], "GET", text_of(target), NULL, NULL);
   for (char *at = strstr((char *)target->data, "&id:"); at != NULL; at = strstr(at, "&id:")) {
     at[1] = 'I';
