@@ -3,6 +3,7 @@ foreign keys, indexes and the next ids. The comparison leaves out only the follo
 
 - The timestamps: the values and the default of created_at, and the column updated_at, which the books lack.
 - The names of keys. The import calls `sku` and the rowid of `lines` id, so the old key of `lines` is a unique index.
+  The export repeats the id of `products` as a generated column `sku`.
 - The spaces in the JSON of `details`, which the import removes.
 - The spelling of the SQL: declared types, the order of columns, the names of indexes, and when keys are checked.
 - The collation of a column, as opposed to that of its index, and the view. The import says that they stay behind.
@@ -50,7 +51,7 @@ class Database:
         """Returns the columns of each index, with their collations."""
         names = self.pragma("name", "index_list", table, f'"unique" = {is_unique} AND NOT partial')
         found = [self.pragma("name, coll", "index_xinfo", name, "key") for (name,) in names]
-        return {tuple(("id" if name == self.keys[table] else name, coll) for name, coll in each) for each in found}
+        return {tuple(("id" if name == KEYS[table] else name, coll) for name, coll in each) for each in found}
 
     def rows(self, table: str, columns: list[str]) -> str:
         """Returns a query. The types tell 1 from 1.0, and BINARY overrules a column that ignores case."""
@@ -68,6 +69,7 @@ def compare(books: Books, export: Path) -> int:
     assert sql.execute("PRAGMA export.integrity_check").fetchall() == [("ok",)]  # also tests the unique indexes
     assert sql.execute("PRAGMA export.foreign_key_check").fetchall() == []
     assert found.tables() == expected.tables()
+    assert sql.execute("SELECT id FROM export.products WHERE sku IS NOT id").fetchall() == []
     last_ids, rows_n = dict(sql.execute("SELECT name, seq FROM export.sqlite_sequence")), 0
     for table in KEYS:
         assert found.pragma("name", "table_info", table, "pk") == [("id",)], table

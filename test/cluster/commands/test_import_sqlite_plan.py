@@ -93,7 +93,7 @@ def fill(move: Move, table: str, values: list[int]) -> None:
         INSERT INTO {table} (born) VALUES {", ".join(f"({value})" for value in values)}""")
 
 
-# A table's values, the milliseconds of their unit unless they stay numbers, and words of the question or the suggestion.
+# A table's values, the milliseconds of their unit unless they stay numbers, and words of the question or suggestion.
 AROUND_1970 = {
     "among": (BIRTHDAYS + [JANUARY_20], 1, ""),
     "same_day": (BIRTHDAYS + [JANUARY_20] * 2 + [-1] * 50, 1, ""),

@@ -160,7 +160,7 @@ def text_or_bytes(data: bytes) -> Any:
 
 
 def time_of_text(text: str, zone: str) -> datetime:
-    time = datetime.fromisoformat(re.sub(r"\.\d+", lambda digits: (digits[0] + "000000")[:7], text).replace("Z", "+00:00"))
+    time = datetime.fromisoformat(re.sub(r"\.\d+", lambda digits: digits[0].ljust(7, "0"), text).replace("Z", "+00:00"))
     if time.tzinfo is not None:
         return time.astimezone(timezone.utc)
     return min(time.replace(tzinfo=ZoneInfo(zone), fold=fold).astimezone(timezone.utc) for fold in (0, 1))
