@@ -287,7 +287,7 @@ def _count_query(
     return _matches(db, collection, filter, q, search, added, fields="id")._replace(limit=0)
 
 
-def _field_of_column(name: str) -> _Steps:
+def _path_of_group_column(name: str) -> _Steps:
     """Returns the field whose values a column of the groups has."""
     path = _steps(name)
     return path[1:] if len(path) > 1 and path[0] in ("group", "min", "max") else path
@@ -296,7 +296,7 @@ def _field_of_column(name: str) -> _Steps:
 def _encode_having(db: _Cluster, having: object, added: _AddedFields | None, period_field: str | None) -> Document:
     if not isinstance(having, Mapping):
         raise _wrong("having", having, 'a filter on the columns of the groups, such as {"count": {"gt": 1}}')
-    conditions = added.with_times_as_text(having, _field_of_column) if added else having
+    conditions = added.with_times_as_text(having, _path_of_group_column) if added else having
     encoded = _encode_filter(conditions, db._time_format).whole
 
     # A node knows a period by its edge, and not by the name that the client gives it.
