@@ -42,6 +42,7 @@ static const struct probe {
     {"search", "q=a&search=nn", "\"nn\",\"q\":\"a\""},
     {"expand", "expand=nn:others", "\"nn:others\""},
     {"join", "join={\"j\":{\"one\":\"items\",\"by\":\"nn\"}}", "{\"j\":{\"many\":\"items\",\"by\":\"nn\"}}"},
+    {"compute", "compute={\"x\":\"nn\"}", "{\"x\":{\"plus\":[1,\"nn\"]}}"},
     {"group", "group=nn", "\"nn\""},
     {"sum", "sum=nn", "\"nn\""},
     {"min", "min=nn", "\"nn\""},
