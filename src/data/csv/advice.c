@@ -206,11 +206,6 @@ void csv_append_warning(const struct csv *csv, const struct csv_column *column, 
   } else if (column->has_unusual_uuids) {
     bytes_append_string(out, "UUIDs are compared as text, so programs will miss these unless you write them "
                              "as usual: in lower case, with hyphens and nothing around them");
-  } else if (column->filled > 0 && csv_has_doubtful_quotes(csv, column)) {
-    bytes_printf(
-        out,
-        "the quotes around cells are dropped; if they are text, as in PostgreSQL's COPY, use %squotes=none",
-        csv_dashes(csv));
   }
 }
 

@@ -1,5 +1,7 @@
 #include "csv/internal.h"
 
+#include <utf8proc.h>
+
 /* ---- Localised numbers: 1.234,50 equals 1,234.50, and 1.234 is ambiguous ---- */
 
 enum {
@@ -18,6 +20,13 @@ static size_t digits(struct slice text) {
 static void skip(struct slice *text, size_t n) {
   text->at += n;
   text->n -= n;
+}
+
+/* The text is not empty. An invalid character is unassigned. */
+static utf8proc_category_t category_of_first(struct slice text) {
+  utf8proc_int32_t character;
+  utf8proc_iterate((const uint8_t *)text.at, (utf8proc_ssize_t)text.n, &character);
+  return utf8proc_category(character);
 }
 
 bool csv_is_code(struct slice text) {
@@ -199,10 +208,23 @@ bool csv_number(struct slice text, enum csv_decimal decimal, bool allows_symbols
   return false;
 }
 
+bool csv_has_other_digits(struct slice text) {
+  for (size_t i = 0; i < text.n; i++) {
+    if ((uint8_t)text.at[i] < 0xC0) continue;
+    const utf8proc_category_t category = category_of_first((struct slice){text.at + i, text.n - i});
+    if (category >= UTF8PROC_CATEGORY_ND && category <= UTF8PROC_CATEGORY_NO) return true;
+  }
+  return false;
+}
+
 bool csv_is_word(struct slice text) {
   if (begins(text, "#")) return digits((struct slice){text.at + 1, text.n - 1}) == 0;
-  for (size_t i = 0; i < text.n; i++)
-    if (text.at[i] >= '0' && text.at[i] <= '9') return false;
+  bool is_ascii = true;
+  for (size_t i = 0; i < text.n; i++) {
+    if ((uint8_t)(text.at[i] - '0') <= 9) return false;
+    if ((uint8_t)text.at[i] >= 0x80) is_ascii = false;
+  }
+  if (!is_ascii && csv_has_other_digits(text)) return false;
   return !is_dash_for_zero(trim(text));
 }
 
@@ -250,9 +272,11 @@ bool csv_column_number(const struct csv_column *column, struct slice text, enum 
 bool csv_has_export_mark(struct slice text) {
   if (text.n < 2 || *text.at != '\'') return false;
   skip(&text, 1);
-  /* Unusual spaces and full-width signs get the mark too, so anything beyond ASCII counts. */
   const uint8_t first = (uint8_t)*text.at;
-  return first <= ' ' || first >= 0x80 || strchr("=+-@'[{", first) != NULL || digits(text) == text.n;
+  if (first < 0x80) return first <= ' ' || strchr("=+-@'[{", first) != NULL || digits(text) == text.n;
+  /* Unusual spaces and full-width signs get the mark too. A letter does not, as in 'École'. */
+  const utf8proc_category_t category = category_of_first(text);
+  return category < UTF8PROC_CATEGORY_LU || category > UTF8PROC_CATEGORY_LO;
 }
 
 /* ---- Times ---- */

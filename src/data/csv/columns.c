@@ -28,6 +28,7 @@ struct csv_stats {
   bool needs_groups;                /* an ambiguous cell is not a plain number with a decimal point */
   bool has_other;                   /* a cell is neither a word nor a number, even without its symbols */
   bool has_quoted_cells;            /* the option `null` would not apply to these */
+  bool has_ordinary_cell;           /* a cell is bare, or has quotes that it needs */
   bool needs_question;              /* a numeric column has other cells, and no question covers it yet */
   bool is_chosen;                   /* the current question covers the column */
 
@@ -147,16 +148,15 @@ static void count_cell(struct csv *csv, const struct csv_column *column, struct 
   }
 
   const size_t comma_n = n[CSV_DECIMAL_COMMA], point_n = n[CSV_DECIMAL_POINT];
-  if (json->n > 0 && (comma_n == 0 || point_n == 0) && memchr(json->data, '.', json->n) != NULL) {
-    /* Only one reading is a number, and it has decimals, as with 1,5. */
+  if (json->n > 0 && (comma_n == 0 || point_n == 0)) {
+    /* Only one reading is a number, as with 1,5 or 2,639,808. */
     note(&stats->proof[comma_n > 0 ? CSV_DECIMAL_COMMA : CSV_DECIMAL_POINT], line, text);
   } else if (comma_n != point_n) {
-    /* The readings differ, as with 1.234, or the only one has thousands separators, as with 1.234.567. */
+    /* The readings differ, as with 1.234. */
     note(&stats->ambiguous, line, text);
     const enum csv_decimal chosen = csv->options.decimal;
-    if (n[chosen] > 0 && comma_n > 0 && point_n > 0 && n[chosen] == smaller_of(comma_n, point_n))
-      note(&stats->thousands, line, text);
-    stats->needs_groups = stats->needs_groups || point_n == 0 || memchr(text.at, ',', text.n) != NULL;
+    if (n[chosen] == smaller_of(comma_n, point_n)) note(&stats->thousands, line, text);
+    stats->needs_groups = stats->needs_groups || memchr(text.at, ',', text.n) != NULL;
   } else if (json->n == 0 && csv_is_word(text)) {
     count_word(stats, text);
   } else if (json->n == 0 && !stats->has_other) {
@@ -224,7 +224,7 @@ static bool is_exported_code(struct slice text) {
 /* Collects what the column's type, the spelling of its numbers and the advice on it depend on. */
 static void inspect_value(struct csv *csv, struct csv_column *column, struct csv_stats *stats,
                           struct slice text) {
-  if (text.n > 1 && *text.at == '\'' && strchr("=+-@0[{", text.at[1]) != NULL) csv->has_apostrophes = true;
+  if (*text.at == '\'' && csv_has_export_mark(text)) note(&column->apostrophe, csv->row.line, text);
   if (!column->has_numbers && csv_is_shortened(text)) note(&stats->shortened, csv->row.line, text);
   if (column->is_id) {
     column->has_integers = (column->filled == 1 || column->has_integers) && csv_is_integer(text);
@@ -235,6 +235,23 @@ static void inspect_value(struct csv *csv, struct csv_column *column, struct csv
     count_cell(csv, column, stats, text);
   else if (csv_is_word(text))
     count_word(stats, text);
+}
+
+/* Notes whether the file's quotes tell text from numbers. The cell has a value. */
+static void inspect_quotes(struct csv *csv, struct csv_stats *stats, const struct csv_cell *cell) {
+  const struct slice text = cell->text;
+  if (cell->is_quoted) {
+    stats->has_quoted_cells = true;
+    for (size_t i = 0; i < text.n && !stats->has_ordinary_cell; i++)
+      stats->has_ordinary_cell = text.at[i] == csv->reader.separator || text.at[i] == '"' ||
+                                 text.at[i] == '\n' || text.at[i] == '\r';
+    return;
+  }
+  stats->has_ordinary_cell = true;
+  if (csv->check->has_bare_numbers || (*text.at > '9' && (uint8_t)*text.at < 0x80)) return;
+  csv->cell.n = 0;
+  csv->check->has_bare_numbers = csv_number(text, CSV_DECIMAL_POINT, false, &csv->cell) ||
+                                 csv_number(text, CSV_DECIMAL_COMMA, false, &csv->cell);
 }
 
 void csv_columns_add_row(struct csv *csv) {
@@ -277,7 +294,7 @@ void csv_columns_add_row(struct csv *csv) {
       if (slice_is(text, csv->null_word)) continue;
     }
     stats->is_filled_last = true;
-    if (row->cells[i].is_quoted) stats->has_quoted_cells = true;
+    inspect_quotes(csv, stats, &row->cells[i]);
     column->filled++;
     if (csv->options.schema != NULL) csv_inspect_for_advice(csv, i);
     if (csv->options.exported && is_exported_code(text)) column->has_codes = true;
@@ -302,17 +319,16 @@ void csv_columns_add_row(struct csv *csv) {
 /* ---- Questions about columns ---- */
 
 /* True if the text can safely be an item in an answer's comma-separated list. */
-static bool can_be_listed(const struct csv *csv, struct slice text) {
+static bool can_be_listed(struct slice text) {
   const struct csv_shown shown = csv_show(text);
   for (size_t i = 0; i < text.n; i++)
-    if (text.at[i] == ',' || text.at[i] == '"' || (csv->check->asks_encoding && (uint8_t)text.at[i] >= 0x80))
-      return false;
+    if (text.at[i] == ',' || text.at[i] == '"') return false;
   return text.n <= CSV_SHOWN_BYTES && memcmp(shown.text + strlen("“"), text.at, text.n) == 0;
 }
 
 void csv_append_column_name(const struct csv *csv, size_t i, struct bytes *out) {
   const struct slice name = slice_of_bytes(&csv->columns.all[i].name);
-  if (!csv->check->is_json && (name.n == 0 || !can_be_listed(csv, name)))
+  if (!csv->check->is_json && (name.n == 0 || !can_be_listed(name)))
     bytes_printf(out, "#%zu", i + 1);
   else if (name.n > 0 && name.n <= NAMED_BYTES_MAX && memchr(name.at, '\0', name.n) == NULL)
     bytes_append_slice(out, name);
@@ -373,7 +389,7 @@ static bool is_numeric(const struct csv *csv, size_t i, enum csv_decimal decimal
   const uint64_t numbers = stats->numbers[decimal];
   if (column->has_numbers) return column->filled > 0;
   if (column->is_declared) return column->kind == CSV_NUMBERS && column->filled > 0;
-  if (follows_keys(column, CSV_TEXT_KEYS)) return false;
+  if (column->is_quoted_text || follows_keys(column, CSV_TEXT_KEYS)) return false;
   /* A key such as 419B raises no question there, since each cell gets its own type. */
   if (follows_keys(column, CSV_NUMBER_KEYS)) return numbers > 0 && numbers == column->filled;
   return stats->codes == 0 && numbers > 0 &&
@@ -470,18 +486,13 @@ static bool contradicts_decimal(const struct csv *csv, size_t i) {
          csv->check->stats[i].proof[other_decimal(decimal)].line > 0;
 }
 
-/* True if a text column has a word such as NULL, which this reading drops and the fallback would store. */
-static bool fallback_keeps_null_word(const struct csv *csv) {
-  return csv->null_word != NULL && csv->check->doubts.null_word.line > 0 && !csv_is_for_table(csv);
-}
-
 /* No option converts 1,5 among numbers with a point, so the schema refuses its row, and nothing is asked. But
  * if most cells fail, or none shows the chosen separator, that is probably wrong, and 1,250 would be misread.
  */
 static bool refuses_odd_cells(const struct csv *csv, size_t i) {
   const struct csv_stats *stats = &csv->check->stats[i];
   if (stats->thousands.line > 0 && stats->proof[csv->options.decimal].line == 0) return false;
-  return contradicts_decimal(csv, i) && !fallback_keeps_null_word(csv) &&
+  return contradicts_decimal(csv, i) &&
          stats->numbers[csv->options.decimal] * 2 >= csv->columns.all[i].filled;
 }
 
@@ -520,7 +531,7 @@ static void ask_about_words(struct csv *csv, size_t first, bool is_settled) {
     for (size_t j = 0; are_words && j < stats->distinct_n; j++) {
       size_t k = 0;
       while (k < words_n && !slice_equal(words[k], stats->distinct[j])) k++;
-      are_words = k < sizeof words / sizeof *words && can_be_listed(csv, stats->distinct[j]);
+      are_words = k < sizeof words / sizeof *words && can_be_listed(stats->distinct[j]);
       if (are_words && k == words_n) words[words_n++] = stats->distinct[j];
     }
   }
@@ -530,12 +541,11 @@ static void ask_about_words(struct csv *csv, size_t first, bool is_settled) {
                                                ? ", where the schema wants a number"
                                                : ", which otherwise has numbers");
   name_others(csv, question, first);
+  if (csv_has_other_digits(example.text))
+    bytes_append_string(&question->sentence, ". Write numbers with the digits 0 to 9");
   const char *null_word = csv->columns.all[first].null_word;
   if (null_word != NULL && slice_is(example.text, null_word)) {
     csv_offer(question, "null", CSV_SETS, example.text, "treat such cells as empty, in all columns");
-  } else if (contradicts_decimal(csv, first) && fallback_keeps_null_word(csv)) {
-    csv_offer(question, "null", CSV_SETS, slice_of(csv->null_word),
-              "treat %s as empty in all columns, and refuse such rows", csv->null_word);
   } else if (contradicts_decimal(csv, first)) {
     const enum csv_decimal other = other_decimal(csv->options.decimal);
     if (all_stats[first].numbers[other] > all_stats[first].numbers[csv->options.decimal])
@@ -575,7 +585,48 @@ static void ask_about_shortened(struct csv *csv) {
   offer_columns(csv, question, "text", "import these columns as text");
 }
 
+/* One question covers all columns, since one option would remove all their apostrophes. */
+static void ask_about_apostrophes(struct csv *csv) {
+  const struct csv_columns *columns = &csv->columns;
+  struct bytes list = {0};
+  size_t first = columns->n;
+  bool may_be_text = true;
+  for (size_t i = 0; i < columns->n; i++) {
+    const struct csv_column *column = &columns->all[i];
+    csv->check->stats[i].is_chosen = column->apostrophe.line > 0;
+    if (column->apostrophe.line == 0) continue;
+    if (first < i) bytes_append(&list, ",", 1);
+    first = smaller_of(first, i);
+    csv_append_column_name(csv, i, &list);
+    if (column->is_declared && column->kind != CSV_TEXT) may_be_text = false;
+  }
+  if (first == columns->n) return;
+
+  struct csv_question *question = csv_ask_about(csv, first, columns->all[first].apostrophe);
+  bytes_append_string(&question->sentence, ", with an apostrophe as Coracle's exports add it");
+  name_others(csv, question, first);
+  csv_offer(question, "exported", CSV_SETS, slice_of("true"),
+            "Coracle exported this file; remove such apostrophes");
+  if (may_be_text)
+    csv_offer(question, "text", CSV_ADDS, slice_of_bytes(&list), "keep the apostrophes as part of the text");
+  bytes_close(&list);
+}
+
 /* ---- Types of columns ---- */
+
+/* R and Python can quote all text, and leave numbers bare. In such a file, "1.10" is text. */
+static void find_quoted_text(struct csv *csv) {
+  if (!csv->check->has_bare_numbers) return;
+  for (size_t i = 0; i < csv->columns.n; i++) {
+    struct csv_column *column = &csv->columns.all[i];
+    struct csv_stats *stats = &csv->check->stats[i];
+    const bool has_known_type = column->is_declared || column->is_id || csv_has_type_option(column) ||
+                                column->stored_keys != CSV_NO_KEYS;
+    if (has_known_type || stats->has_ordinary_cell) continue;
+    column->is_quoted_text =
+        stats->numbers[CSV_DECIMAL_COMMA] + stats->numbers[CSV_DECIMAL_POINT] > 0 || stats->booleans > 0;
+  }
+}
 
 /* True if the last row looks like a total. It must hold the sum of a column, and also follow an empty row,
  * lack a value that all other rows have, or start with a word for "total". */
@@ -603,6 +654,7 @@ void csv_columns_decide(struct csv *csv) {
   const struct csv_check *check = csv->check;
   size_t filled_n = 0;
   for (size_t i = 0; i < columns->n; i++) csv_decide_json_column(csv, &columns->all[i]);
+  find_quoted_text(csv);
   columns->decimal = csv->options.decimal;
   bool is_settled = true;
   if (columns->decimal == CSV_DECIMAL_AUTO) is_settled = find_decimal(csv);
@@ -622,7 +674,7 @@ void csv_columns_decide(struct csv *csv) {
       column->doubtful_thousands = stats->thousands.text;
     stats->needs_question =
         is_numeric(csv, i, decimal) && stats->no_number[decimal].line > 0 && !refuses_odd_cells(csv, i);
-    if (column->is_declared) continue;
+    if (column->is_declared || column->is_quoted_text) continue;
     if (follows_keys(column, CSV_TEXT_KEYS)) {
       column->has_numeric_text = stats->numbers[columns->decimal] == column->filled;
       continue;
@@ -635,6 +687,7 @@ void csv_columns_decide(struct csv *csv) {
   for (size_t i = 0; i < columns->n && csv->questions_n < CSV_QUESTIONS_MAX; i++)
     if (check->stats[i].needs_question) ask_about_words(csv, i, is_settled);
   ask_about_shortened(csv);
+  ask_about_apostrophes(csv);
   if (csv->options.schema != NULL || csv->options.times != NULL) csv_decide_declared_columns(csv);
   for (size_t i = 0; i < columns->n; i++) {
     struct csv_column *column = &columns->all[i];

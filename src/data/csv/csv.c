@@ -121,6 +121,8 @@ static enum csv_found read_row(struct csv_reader *reader, struct csv_row *row) {
   row->line = reader->line;
   if (reader->at == reader->end) return CSV_NO_ROW;
   row->number = ++reader->rows;
+  /* Files that were joined keep their byte order marks. */
+  if (reader->end - reader->at >= 3 && memcmp(reader->at, "\xEF\xBB\xBF", 3) == 0) reader->at += 3;
   /* The cells are read with a copy of the reader that ends at the limit for a row. If the copy reaches its
    * end before the end of the text, the row is too large. */
   struct csv_reader start = *reader;
@@ -214,42 +216,81 @@ static bool skip_separator_line(struct csv *csv) {
   return true;
 }
 
-/* Chooses the separator that splits the most rows, then the most cells. Returns false on a tie. */
-static bool find_separator(struct csv *csv) {
-  uint64_t best_rows = 0, best_cells = 0;
-  unsigned chosen = CSV_COMMA, rival = CSV_SEPARATOR_AUTO;
-  for (unsigned s = CSV_COMMA; s < SEPARATORS_N; s++) {
-    struct csv_reader reader = sample_of(csv->reader);
-    uint64_t rows = 0, cells = 0; /* number of rows with several cells, and of the cells in them */
-    enum csv_found found = CSV_ROW;
-    bool is_split = false;
-    reader.separator = separators[s].separator;
-    for (size_t i = 0; i < ROWS_TRIED && found < CSV_NO_ROW; i++) {
-      found = read_row(&reader, &csv->row);
-      if (csv->row.cells_n < 2) continue;
-      is_split = true;
-      /* Invalid quoting before the first good row suggests the wrong separator, as ; is for "a;b","c" */
-      if (rows == 0 && found != CSV_ROW) continue;
-      rows++;
-      cells += csv->row.cells_n;
+/* How a separator splits the sample. */
+struct split {
+  uint64_t rows, cells; /* number of rows with several cells, and of the cells in them */
+  uint64_t line;        /* of the first such row */
+  bool is_split;        /* a row has several cells, though perhaps invalid quoting */
+  bool fits;            /* from `line` on, all rows have valid quoting and equally many cells */
+};
+
+static struct split try_separator(struct csv *csv, char separator) {
+  struct csv_reader reader = sample_of(csv->reader);
+  struct split split = {0};
+  enum csv_found found = CSV_ROW;
+  size_t width = 0;
+  reader.separator = separator;
+  for (size_t i = 0; i < ROWS_TRIED && found < CSV_NO_ROW; i++) {
+    found = read_row(&reader, &csv->row);
+    const struct csv_row *row = &csv->row;
+    if (count_filled(row) > 0 && (found != CSV_ROW || row->cells_n != width)) split.fits = false;
+    if (row->cells_n < 2) continue;
+    split.is_split = true;
+    /* Invalid quoting before the first good row suggests the wrong separator, as ; is for "a;b","c" */
+    if (split.rows == 0 && found != CSV_ROW) continue;
+    if (split.rows == 0) {
+      split.line = row->line;
+      split.fits = true;
+      width = row->cells_n;
     }
-    /* A separator that splits only rows with invalid quoting is still better than none. */
-    if (is_split && best_rows == 0) chosen = s;
-    if (rows == 0 || rows < best_rows || (rows == best_rows && cells < best_cells)) continue;
-    const bool is_tie = rows == best_rows && cells == best_cells;
-    rival = is_tie ? chosen : CSV_SEPARATOR_AUTO;
-    chosen = s;
-    best_rows = rows;
-    best_cells = cells;
+    split.rows++;
+    split.cells += row->cells_n;
   }
-  csv->reader.separator = separators[chosen].separator;
-  if (rival == CSV_SEPARATOR_AUTO) return true;
-  const char *one = separators[rival].name, *other = separators[chosen].name;
+  return split;
+}
+
+static void ask_for_separator(struct csv *csv, unsigned first, unsigned second) {
+  const char *one = separators[first].name, *other = separators[second].name;
   struct csv_question *question =
       csv_ask(csv, 0, "cannot tell whether the columns are separated by %ss or by %ss", one, other);
   csv_offer(question, "separator", CSV_SETS, slice_of(one), "split at %ss", one);
   csv_offer(question, "separator", CSV_SETS, slice_of(other), "split at %ss", other);
-  return false;
+}
+
+/* Chooses the separator that splits the most rows, then the most cells. Returns false after a question if
+ * another one would do as well. */
+static bool find_separator(struct csv *csv) {
+  struct split splits[SEPARATORS_N];
+  unsigned chosen = CSV_COMMA;
+  for (unsigned s = CSV_COMMA; s < SEPARATORS_N; s++) {
+    splits[s] = try_separator(csv, separators[s].separator);
+    const struct split *split = &splits[s], *best = &splits[chosen];
+    /* A separator that splits only rows with invalid quoting is still better than none. */
+    if (split->rows > best->rows || (split->rows == best->rows && split->cells > best->cells) ||
+        (split->is_split && best->rows == 0))
+      chosen = s;
+  }
+  const struct split *best = &splits[chosen];
+
+  /* The file's name decides, unless it has no tabs, and looks like a sheet with another separator. */
+  if (csv->options.is_named_tsv) {
+    csv->reader.separator = '\t';
+    if (splits[CSV_TAB].is_split || best->rows == 0) return true;
+    if (!best->fits && best->line > csv->reader.line) return true;
+    ask_for_separator(csv, chosen, CSV_TAB);
+    return false;
+  }
+
+  /* More cells prove nothing: decimal commas and commas in the names may outnumber the semicolons. */
+  csv->reader.separator = separators[chosen].separator;
+  for (unsigned s = CSV_COMMA; s < SEPARATORS_N; s++) {
+    const struct split *rival = &splits[s];
+    if (s == chosen || rival->rows == 0 || rival->rows < best->rows) continue;
+    if (!rival->fits && rival->cells < best->cells) continue;
+    ask_for_separator(csv, s < chosen ? s : chosen, s < chosen ? chosen : s);
+    return false;
+  }
+  return true;
 }
 
 /* True if the row could be a header in which some names are missing. `widest` counts the values of the
@@ -447,6 +488,10 @@ static void check_row(struct csv *csv, size_t *budget) {
   } else if (is_blank || csv->row.line < header) {
     csv->row.is_apart = true;
     return;
+  } else if (has_names && csv_repeats_header(csv)) {
+    csv->repeated_headers_n++;
+    csv->row.is_apart = false;
+    return;
   } else {
     check_quotes(csv, found, begin);
     csv_inspect_text(csv);
@@ -454,6 +499,7 @@ static void check_row(struct csv *csv, size_t *budget) {
     if (has_names) {
       /* Even a short row updates every column. An eighth of a cell's work is a rough estimate for that. */
       budget_spend(budget, csv->columns.n * (CELL_UNITS / 8));
+      csv_compare_with_header(csv);
       csv_restore_spaces(csv);
       csv_columns_add_row(csv);
       csv->documents++;
@@ -470,12 +516,13 @@ static void check_row(struct csv *csv, size_t *budget) {
     restart_without_quotes(csv);
     return;
   }
-  if (has_names) csv_columns_decide(csv);
+  if (has_names && csv->documents == 0) csv_check_lone_header(csv);
+  if (has_names) {
+    csv_ask_about_doubtful_quotes(csv);
+    csv_columns_decide(csv);
+  }
   check->stage = CSV_DONE;
-  if (csv->questions_n == 0)
-    csv_advise(csv, budget);
-  else
-    csv_begin_fallback(csv);
+  if (csv->questions_n == 0) csv_advise(csv, budget);
 }
 
 static void match_name(struct csv *csv, size_t *budget) {
@@ -503,19 +550,20 @@ void csv_open(struct csv *csv, struct slice file, const struct csv_options *opti
   *csv = (struct csv){.options = *options, .check = memory_zalloc(sizeof *csv->check)};
   if (options->exported && options->quotes == CSV_QUOTES_AUTO) csv->options.quotes = CSV_QUOTES_DOUBLE;
   csv->check->file = file.n > 0 ? file : slice_of("");
-  csv->check->next.line = 1;
+  csv->check->decoder.encoding = options->encoding;
   csv->check->given_options = *options;
   bytes_append_slice(&csv->zone_file, options->zone_file);
   csv->options.zone_file = csv->check->given_options.zone_file = slice_of_bytes(&csv->zone_file);
+  if (options->decoded_from == NULL) return;
+  csv->text = csv->check->file;
+  bytes_append_string(&csv->encoding, options->decoded_from);
+  csv->check->stage = CSV_FINDING_SEPARATOR;
 }
 
-/* Runs the check until the budget is used up or `stage` is reached. */
-static void check_until(struct csv *csv, enum csv_stage stage, size_t *budget) {
-  while (*budget > 0 && csv->check->stage < stage) {
-    if (csv->check->stage == CSV_SCANNING)
-      csv_scan(csv, budget);
-    else if (csv->check->stage == CSV_DECODING)
-      csv_convert(csv, budget);
+enum csv_step csv_check(struct csv *csv, size_t *budget) {
+  while (*budget > 0 && csv->check->stage != CSV_DONE) {
+    if (csv->check->stage == CSV_DECODING)
+      csv_decode_piece(csv, budget);
     else if (csv->check->stage == CSV_FINDING_SEPARATOR)
       find_layout(csv, budget);
     else if (csv->check->stage == CSV_MATCHING_NAMES)
@@ -525,12 +573,7 @@ static void check_until(struct csv *csv, enum csv_stage stage, size_t *budget) {
     else
       check_row(csv, budget);
   }
-}
-
-enum csv_step csv_check(struct csv *csv, size_t *budget) {
-  check_until(csv, CSV_DONE, budget);
-  while (*budget > 0 && csv->check->fallback != NULL) csv_continue_fallback(csv, budget);
-  if (csv->check->stage != CSV_DONE || csv->check->fallback != NULL) return CSV_MORE;
+  if (csv->check->stage != CSV_DONE) return CSV_MORE;
   csv_rewind(csv);
   return CSV_END;
 }
@@ -541,12 +584,6 @@ bool csv_read(struct csv *csv, struct slice file, const struct csv_options *opti
   return csv->questions_n == 0;
 }
 
-bool csv_decode(struct csv *csv, struct slice file) {
-  csv_open(csv, file, &(struct csv_options){0});
-  check_until(csv, CSV_FINDING_SEPARATOR, &(size_t){SIZE_MAX});
-  return csv->questions_n == 0;
-}
-
 size_t csv_bytes(const struct csv *csv) {
   enum { COLUMN_BYTES = 896 }; /* estimate for one column and its statistics */
   size_t n = csv->decoded.capacity + csv->zone_file.capacity + csv->cell.capacity +
@@ -554,12 +591,11 @@ size_t csv_bytes(const struct csv *csv) {
   for (size_t i = 0; i < csv->columns.n; i++)
     n += COLUMN_BYTES + csv->columns.all[i].name.capacity + csv->columns.all[i].member.capacity +
          csv->columns.all[i].integers.capacity * sizeof(uint64_t);
-  if (csv->check != NULL && csv->check->fallback != NULL) n += csv_bytes(csv->check->fallback);
+  if (csv->check != NULL) n += csv->check->decoder.converted.capacity;
   return n;
 }
 
 void csv_close(struct csv *csv) {
-  csv_end_fallback(csv);
   for (size_t i = 0; csv->questions != NULL && i <= CSV_QUESTIONS_MAX; i++)
     csv_question_close(&csv->questions[i]);
   for (size_t i = 0; i < csv->columns.n; i++) {
@@ -567,7 +603,7 @@ void csv_close(struct csv *csv) {
     bytes_close(&csv->columns.all[i].member);
     hash_table_close(&csv->columns.all[i].integers);
   }
-  if (csv->check != NULL && csv->check->has_converter) iconv_close(csv->check->converter);
+  if (csv->check != NULL) text_decoder_close(&csv->check->decoder);
   if (csv->check != NULL) free(csv->check->stats);
   free(csv->check);
   free(csv->questions);
@@ -595,7 +631,7 @@ enum csv_step csv_next(struct csv *csv, struct bytes *out, size_t *budget) {
   do {
     if (*budget == 0) return CSV_MORE;
     if (take_row(csv, budget) >= CSV_NO_ROW) return CSV_END;
-  } while (count_filled(&csv->row) == 0);
+  } while (count_filled(&csv->row) == 0 || (csv->repeated_headers_n > 0 && csv_repeats_header(csv)));
   csv_restore_spaces(csv);
   csv_append_document(csv, out);
   if (csv->columns.kept_id.n > 0)
@@ -680,8 +716,9 @@ static void note_values(const struct csv *csv, const struct csv_column *column, 
   }
 }
 
-/* Returns a static note on how the column's checkboxes or Unix times are read, or NULL. */
+/* Returns a static note on how the column's quotes, checkboxes or Unix times are read, or NULL. */
 static const char *note_on_spelling(const struct csv *csv, const struct csv_column *column) {
+  if (column->is_quoted_text) return "the cells are quoted, unlike the file's numbers";
   if (csv_is_checkbox(csv, column)) return "an empty cell is false";
   if (column->has_checked && !column->has_false) return "an empty cell changes nothing in a merge";
   if (column->unix_time.line == 0) return NULL;
@@ -716,10 +753,10 @@ void csv_describe(const struct csv *csv, struct bytes *out) {
   if (csv->has_title)
     bytes_printf(out, "\nLine %" PRIu64 " has the column names. The text above it is skipped.",
                  csv->columns.line);
-  if (csv->has_apostrophes)
-    bytes_printf(
-        out, "\nSome cells begin with an apostrophe, which is kept. If Coracle exported this sheet, use %s.",
-        csv->options.is_request ? "exported=true" : "--exported");
+  if (csv->repeated_headers_n == 1)
+    bytes_append_string(out, "\nOne line repeats the header, and is skipped.");
+  if (csv->repeated_headers_n > 1)
+    bytes_printf(out, "\n%" PRIu64 " lines repeat the header, and are skipped.", csv->repeated_headers_n);
 
   for (size_t i = 0; i < csv->columns.n; i++) {
     const struct csv_column *column = &csv->columns.all[i];

@@ -7,7 +7,7 @@
  *     else while (csv_next(&csv, &out, &budget) != CSV_END) ...
  *     csv_close(&csv);
  *
- * A CSV file does not state its encoding, its separator, or whether 1.234 is more than a thousand. A value is
+ * A CSV file does not state its separator, its header, or whether 1.234 is more than a thousand. A value is
  * converted only if the file is unambiguous. Otherwise the value stays text, or the user gets a question,
  * which an option answers. csv_check() reads the whole file and collects all questions before the first
  * document is made. An error in the file is reported as a question too, possibly without answers.
@@ -63,7 +63,9 @@ struct csv_key_column {
 /* All zero selects the defaults. The strings are not owned, and must live until csv_close(). Lists are
  * comma-separated. In a list of columns, #3 means the third column. */
 struct csv_options {
-  const char *encoding; /* name for iconv(3); NULL: detect the encoding */
+  const char *encoding;     /* see base/text_decoder.h; may be NULL */
+  const char *decoded_from; /* the caller has turned the file from this encoding into UTF-8; or NULL */
+  bool is_named_tsv;        /* the file's name promises tabs */
   enum csv_separator separator;
   enum csv_decimal decimal;
   enum csv_quotes quotes;
@@ -183,8 +185,10 @@ struct csv_column {
   struct bytes member; /* owned; the field name as a JSON string; "id" for the id column; empty if skipped */
   uint64_t copies;     /* number of later columns with the same name */
   bool is_skipped, is_renamed, has_times; /* the option `skip`, `rename` or `times` lists the column */
-  bool is_matched; /* the schema spells the column's name differently, and `member` follows the schema */
-  struct csv_example first; /* its first cell with a value */
+  bool is_matched;      /* the schema spells the column's name differently, and `member` follows the schema */
+  struct slice heading; /* its cell in the header, as the file has it */
+  struct csv_example first;      /* its first cell with a value */
+  struct csv_example apostrophe; /* its first cell with an export's apostrophe, unless `exported` is set */
   enum csv_kind kind;
   uint64_t filled;           /* number of cells that become a field of their document */
   const char *null_word;     /* NULL or \N, if a cell has that without the option `null`; static */
@@ -196,6 +200,7 @@ struct csv_column {
   bool stays_text;           /* the option `text` lists the column */
   bool has_numbers;          /* the option `numbers` lists the column */
   bool has_codes;            /* in an exported sheet: a cell is a postcode, a phone number or the like */
+  bool is_quoted_text;       /* its cells look like numbers or booleans, but their quotes keep them text */
   bool has_signs;            /* a text column that the option `numbers` would make numeric */
   bool could_be_values;      /* a text column in which some cells look like numbers or booleans */
   bool could_be_numbers;     /* a text column in which each cell is a word, or a number with any symbols */
@@ -268,19 +273,18 @@ struct csv {
   /* If questions_n is 0, `questions` has this many that stop nothing. Until they are answered, the schema
    * refuses some rows. */
   size_t optional_questions_n;
-  bool is_fallback; /* until then, the file is also read without the schema */
 
   /* While questions are open, the fields below are only a guess, for use in a preview. */
   struct slice text;     /* UTF-8; the file itself, or `decoded` */
   struct bytes decoded;  /* owned; empty if the file is UTF-8 */
   struct bytes encoding; /* owned; name of the encoding that was used */
   struct csv_columns columns;
-  uint64_t documents;       /* number of documents in the sheet; 0 if the check ended before the rows */
-  bool has_title;           /* text above the header was skipped */
-  bool has_apostrophes;     /* a cell starts with an export's apostrophe, but `exported` is not set */
-  const char *null_word;    /* NULL or \N, if a declared column has that where no text fits; static */
-  struct csv_reader reader; /* positioned after `row` */
-  struct csv_row row;       /* the row of the most recent document */
+  uint64_t documents;          /* number of documents in the sheet; 0 if the check ended before the rows */
+  bool has_title;              /* text above the header was skipped */
+  uint64_t repeated_headers_n; /* rows that are skipped, since they repeat the header */
+  const char *null_word;       /* NULL or \N, if a declared column has that where no text fits; static */
+  struct csv_reader reader;    /* positioned after `row` */
+  struct csv_row row;          /* the row of the most recent document */
 
   struct csv_reader first; /* positioned at the first row below the header */
   struct bytes cell;       /* owned; scratch buffer for one cell */
@@ -308,8 +312,6 @@ bool csv_needs_zone_file(const struct csv_options *);
 enum csv_step csv_check(struct csv *, size_t *budget);
 /* Opens the file and runs the whole check. Returns false if there are questions. */
 bool csv_read(struct csv *, struct slice file, const struct csv_options *);
-/* Like csv_read(), for a file that is not CSV: only sets csv->text and csv->encoding. */
-bool csv_decode(struct csv *, struct slice file);
 /* Returns the approximate memory use in bytes, excluding the file. */
 size_t csv_bytes(const struct csv *);
 /* Also accepts a zeroed struct. */

@@ -172,11 +172,9 @@ void csv_check_declared_cell(struct csv *csv, size_t i) {
   if (has_escape(csv, column->kind, cell->text)) note_cell(csv, &doubts->escape, i);
   switch (column->kind) {
   case CSV_TEXT:
-    if (csv_has_export_mark(cell->text)) note_cell(csv, &doubts->apostrophe, i);
     if (!column->is_id && csv_null_word(csv, cell) != NULL) note_cell(csv, &doubts->null_word, i);
     break;
   case CSV_NUMBERS:
-    if (csv_has_export_mark(cell->text)) note_cell(csv, &doubts->apostrophe, i);
     if (column->currency == NULL) column->currency = csv_find_currency(cell->text);
     break;
   case CSV_BOOLEANS:
@@ -283,13 +281,6 @@ static void ask_about_text(struct csv *csv) {
     csv_offer(question, "null", CSV_SETS, doubts->null_word.text,
               "treat such cells as empty, in all columns");
     offer_text(csv, question, doubts->null_word);
-  }
-  if (doubts->apostrophe.line > 0) {
-    struct csv_question *question =
-        ask_because(csv, doubts->apostrophe, ", with an apostrophe as Coracle's exports add it");
-    csv_offer(question, "exported", CSV_SETS, slice_of("true"),
-              "Coracle exported this file; remove such apostrophes");
-    offer_text(csv, question, doubts->apostrophe);
   }
   if (doubts->escape.line > 0 && csv->options.escapes == CSV_ESCAPES_AUTO) {
     struct csv_question *question =

@@ -2,6 +2,7 @@
  *
  *     encoding.c          converts the file to UTF-8
  *     csv.c               splits the text into rows, and turns them into documents
+ *     header.c            doubts a header that looks like data, and finds its repetitions
  *     cells.c             parses a cell as a number or a boolean
  *     bare_keys.c         undoes what a spreadsheet may have done to a key
  *     dates.c             parses a cell as a date or a time, with timezone.c
@@ -13,19 +14,16 @@
  *     sql_dump.c          recognises a file of SQL statements
  *     json_rows.c         converts the documents of a JSON file by the same rules
  *     declared_columns.c  checks the columns whose type the schema gives
- *     fallback.c          reads the file without the schema, if only the schema raises questions
  *     table_text.c        keeps the spaces and empty strings of text for a table
  *     values.c            turns a cell into the value of its field
  *     questions.c         builds the questions, and parses the options that answer them */
 #ifndef CORACLE_CSV_INTERNAL_H
 #define CORACLE_CSV_INTERNAL_H
 
+#include "base/text_decoder.h"
 #include "csv/csv.h"
 
-#include <iconv.h>
-
 enum csv_stage {
-  CSV_SCANNING, /* looks at the bytes to detect the encoding */
   CSV_DECODING,
   CSV_FINDING_SEPARATOR,
   CSV_FINDING_NAMES,
@@ -35,30 +33,21 @@ enum csv_stage {
   CSV_DONE,
 };
 
-/* A position in the file. */
-struct csv_position {
-  uint64_t line; /* line number; 0: the position is not set */
-  size_t at;     /* byte offset */
-};
-
 /* The first cell of each sort that the declared columns have. */
 struct csv_doubts {
   struct csv_example day_first, month_first, dotted_month_first, short_year, local_time;
-  struct csv_example null_word, apostrophe, escape;
+  struct csv_example null_word, escape;
   bool relies_on_schema; /* a cell fits its field only because the schema is read */
 };
 
 struct csv_check {
   enum csv_stage stage;
   struct slice file;
+  struct csv_options given_options; /* without what the check has detected */
 
   /* encoding.c */
-  struct csv_position next;                     /* where the scan or the conversion continues */
-  size_t zeros[2];                              /* number of NUL bytes at even and at odd offsets */
-  size_t valid_n, invalid_n;                    /* number of valid and of invalid non-ASCII UTF-8 sequences */
-  struct csv_position zero, invalid, ambiguous; /* the first NUL byte, invalid UTF-8, and ambiguous byte */
-  iconv_t converter;                            /* open if has_converter */
-  bool has_converter;
+  struct text_decoder decoder;
+  size_t decoded_n; /* bytes of the file that it has taken */
 
   /* columns.c */
   struct csv_stats *stats;         /* owned; one for each column */
@@ -69,6 +58,7 @@ struct csv_check {
   struct slice last_first;         /* the first non-empty cell of the latest row */
   bool is_last_apart;              /* an empty row precedes the latest row */
   uint64_t block_line;             /* line number of the row before the latest empty row */
+  bool has_bare_numbers;           /* a column has a number without quotes */
   bool is_block_thin;              /* every row after `block_line` has just one value */
 
   /* names.c */
@@ -81,10 +71,6 @@ struct csv_check {
   size_t looked_up_n; /* columns whose fields are known */
   struct csv_doubts doubts;
 
-  /* fallback.c */
-  struct csv_options given_options; /* without what the check has detected */
-  struct csv *fallback;             /* owned; the reading without the schema while it is tried, or NULL */
-
   bool is_json;          /* the columns are fields of json_rows.c, which have no positions */
   bool has_quoted_names; /* the first column name is in quotes */
 
@@ -93,7 +79,7 @@ struct csv_check {
   bool has_unquoted_cells; /* the file's writer does not quote everything, so "" is an empty string */
 
   /* Each flag is set once its question has been asked, so that the question is not repeated. */
-  bool asks_encoding, asks_quotes, asks_header, asks_short_row, asks_long_row;
+  bool asks_quotes, asks_header, asks_short_row, asks_long_row;
 };
 
 /* Returns what stands before an option's name in a message. */
@@ -101,10 +87,10 @@ static inline const char *csv_dashes(const struct csv *csv) {
   return csv->options.is_request ? "" : "--";
 }
 
-/* ---- encoding.c: each call processes one chunk of the file, and may advance the stage ---- */
+/* ---- encoding.c ---- */
 
-void csv_scan(struct csv *, size_t *budget);
-void csv_convert(struct csv *, size_t *budget);
+/* Decodes the next piece of the file, and advances the stage after the last. */
+void csv_decode_piece(struct csv *, size_t *budget);
 
 /* ---- csv.c ---- */
 
@@ -134,6 +120,8 @@ bool csv_is_integer(struct slice);
 bool csv_is_other_time(struct slice);
 /* True for a long number that a spreadsheet has rounded, such as 4.00638E+12. */
 bool csv_is_shortened(struct slice);
+/* True if the text has digits beyond ASCII, as in １２００, or a fraction such as ½. */
+bool csv_has_other_digits(struct slice);
 /* True for a placeholder for a missing number, such as n/a or #DIV/0! */
 bool csv_is_word(struct slice);
 /* Parses a boolean. Returns false if the text is not one. */
@@ -158,12 +146,25 @@ void csv_set_field(struct csv_column *, struct slice field);
 /* Splits an item of the option `rename`. Returns false after a question if it is malformed. */
 bool csv_split_renaming(struct csv *, struct slice item, struct slice *column, struct slice *field);
 
+/* ---- header.c ---- */
+
+/* True if the user should be asked about the header: only once, and not if the option `header` is set. */
+bool csv_should_ask_header(struct csv *);
+/* Offers to take the question's line for the header, with this effect, or a later line. */
+void csv_offer_header(struct csv_question *, const char *effect);
+/* Asks if the header looks like csv->row, which has data. */
+void csv_compare_with_header(struct csv *);
+/* Asks if the header of a file without rows looks like data. */
+void csv_check_lone_header(struct csv *);
+/* True if csv->row, which is below the header, repeats it, and is to be skipped. */
+bool csv_repeats_header(const struct csv *);
+
 /* ---- tab_quotes.c ---- */
 
 /* Records how csv->row, which is the header or has data, uses quotes. */
 void csv_inspect_quotes(struct csv *);
-/* True if the column's quotes may be part of its text. */
-bool csv_has_doubtful_quotes(const struct csv *, const struct csv_column *);
+/* After the last row: asks if a column's quotes may be part of its text. */
+void csv_ask_about_doubtful_quotes(struct csv *);
 /* After the last row: true if the file must be read again, with quotes as text. */
 bool csv_quotes_are_text(const struct csv *);
 
@@ -223,14 +224,6 @@ void csv_check_json_cell(struct csv *, size_t i);
 /* Declares such a column as JSON if all its cells are, and asks if arrays or objects stand among text. */
 void csv_decide_json_column(struct csv *, struct csv_column *);
 void csv_decide_declared_columns(struct csv *);
-
-/* ---- fallback.c ---- */
-
-/* Sets check->fallback after the last row, if that reading is worth a try. */
-void csv_begin_fallback(struct csv *);
-/* Takes one step. The last one clears check->fallback, and may replace all of the struct's contents. */
-void csv_continue_fallback(struct csv *, size_t *budget);
-void csv_end_fallback(struct csv *);
 
 /* ---- table_text.c ---- */
 

@@ -40,7 +40,6 @@ struct csv_column *csv_find_column(const struct csv_columns *columns, struct sli
 
 static void refuse_name(struct csv *csv, const char *option, struct slice name) {
   const struct csv_columns *columns = &csv->columns;
-  if (csv->check->asks_encoding) return; /* the name may match once the encoding is right */
   struct bytes *sentence =
       &csv_ask(csv, 0, "%s%s names the unknown column %s; line %" PRIu64 " has these columns: ",
                csv->options.is_request ? "the parameter " : "--", option, csv_show(name).text, columns->line)
@@ -97,19 +96,6 @@ static void name_column(struct csv *csv, size_t i, struct bytes *name) {
   }
   bytes_append_slice(&columns->all[i].name, slice_of_bytes(name));
   name_quote(slice_of_bytes(name), &columns->all[i].member);
-}
-
-/* True if the user should be asked about the header: only once, and not if the option `header` is set. */
-static bool should_ask_header(struct csv *csv) {
-  const bool is_first = csv->options.header == 0 && !csv->check->asks_header;
-  csv->check->asks_header = true;
-  return is_first;
-}
-
-static void offer_header(struct csv_question *question, const char *effect) {
-  char digits[U64_DIGITS_MAX];
-  csv_offer(question, "header", CSV_SETS, slice_of_u64(question->line, digits), "%s", effect);
-  csv_offer(question, "header", CSV_ASKS, slice_of("LINE"), "the column names are in a later line");
 }
 
 /* Gives the column with the ids the field name "id". Another column named id then becomes "id 2". Returns
@@ -208,18 +194,19 @@ void csv_name_columns(struct csv *csv) {
     const struct slice text = names->cells[i].text;
     const bool is_number =
         csv_number(text, CSV_DECIMAL_COMMA, false, name) || csv_number(text, CSV_DECIMAL_POINT, false, name);
+    columns->all[i].heading = text;
     name->n = 0;
     csv_cell_append(&names->cells[i], name);
     if (csv->options.exported && name->n > 0 && name->data[0] == '\'') bytes_consume(name, 1);
-    if (is_number && should_ask_header(csv))
-      offer_header(
+    if (is_number && csv_should_ask_header(csv))
+      csv_offer_header(
           csv_ask(
               csv, names->line,
               "should have the column names, but has the number %s. If the sheet has no header line, add one",
               csv_show(text).text),
           "use this line as the header");
-    if (csv_find_name(columns, slice_of_bytes(name)) != NULL && should_ask_header(csv))
-      offer_header(
+    if (csv_find_name(columns, slice_of_bytes(name)) != NULL && csv_should_ask_header(csv))
+      csv_offer_header(
           csv_ask(csv, names->line, "should have the column names, but has %s twice", csv_show(text).text),
           "use this line as the header, and number the duplicate names");
     /* A user who sets `header` has confirmed the line, so unnamed columns get default names. */
@@ -233,11 +220,11 @@ void csv_name_columns(struct csv *csv) {
 }
 
 void csv_name_unnamed_column(struct csv *csv, size_t i) {
-  if (should_ask_header(csv)) {
+  if (csv_should_ask_header(csv)) {
     struct csv_question *question =
         csv_ask(csv, csv->columns.line, "has no name for column %zu, which has %s in line %" PRIu64, i + 1,
                 csv_show(csv->row.cells[i].text).text, csv->row.line);
-    offer_header(question, "use this line as the header, and name unnamed columns by their position");
+    csv_offer_header(question, "use this line as the header, and name unnamed columns by their position");
     /* pandas and R write their row numbers into an unnamed first column. */
     if (i == 0)
       csv_append_column_name(

@@ -39,9 +39,20 @@ void csv_inspect_quotes(struct csv *csv) {
   }
 }
 
-bool csv_has_doubtful_quotes(const struct csv *csv, const struct csv_column *column) {
-  return !csv->check->needs_quotes && column->has_needless_quotes &&
-         (column->has_bare_text || csv->reader.reads_escapes);
+void csv_ask_about_doubtful_quotes(struct csv *csv) {
+  if (csv->check->needs_quotes || csv->check->asks_quotes) return;
+  for (size_t i = 0; i < csv->columns.n; i++) {
+    const struct csv_column *column = &csv->columns.all[i];
+    if (column->filled == 0 || !column->has_needless_quotes) continue;
+    if (!column->has_bare_text && !csv->reader.reads_escapes) continue;
+    struct csv_question *question = csv_ask(
+        csv, 0, "the column %s has quotes around cells that need none, so they may be part of the text",
+        csv_show(slice_of_bytes(&column->name)).text);
+    csv_offer(question, "quotes", CSV_SETS, slice_of("none"),
+              "keep the quotes, as PostgreSQL's COPY means them");
+    csv_offer(question, "quotes", CSV_SETS, slice_of("double"), "drop the quotes around cells");
+    return;
+  }
 }
 
 bool csv_quotes_are_text(const struct csv *csv) {

@@ -7,6 +7,7 @@
 
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/text_decoder.h"
 #include "base/utf8.h"
 
 #include <assert.h>
@@ -43,11 +44,7 @@ static bool is_letter(char c) {
 static struct cause cause_of_encoding(const char *at, const char *end) {
   if (begins_with(at, end, "\xef\xbb\xbf"))
     return (struct cause){JSON_MARK, "the text starts with a byte order mark"};
-  /* Without a mark: the first two characters are ASCII, except within a string, so every other byte is NUL.
-   */
-  const bool is_wide = end - at >= 4 && (at[0] == '\0') == (at[2] == '\0') &&
-                       (at[1] == '\0') == (at[3] == '\0') && (at[0] == '\0') != (at[1] == '\0');
-  if (begins_with(at, end, "\xff\xfe") || begins_with(at, end, "\xfe\xff") || is_wide)
+  if (text_is_wide((struct slice){at, (size_t)(end - at)}))
     return (struct cause){JSON_UTF16, "the text is UTF-16, but must be UTF-8"};
   return (struct cause){JSON_FINE, ""};
 }

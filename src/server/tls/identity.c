@@ -2,6 +2,7 @@
 #include "tls/internal.h"
 
 #include "base/memory.h"
+#include "base/text_decoder.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -81,7 +82,7 @@ static const char *find_mistake(struct slice text, bool is_key) {
   };
   const char *const wanted = is_key ? "PRIVATE KEY-----" : "CERTIFICATE-----";
   if (text.n == 0) return "the file is empty";
-  if (text.n >= 2 && memcmp(text.at, "\xff\xfe", 2) == 0) return "the file is in UTF-16; save it as ASCII";
+  if (text_is_wide(text)) return "the file is in UTF-16; save it as ASCII";
   if (text.at[0] == '0' && memchr(text.at, '\x02', text.n) != NULL) /* an ASN.1 sequence with an integer */
     return "the file is binary (DER or PKCS #12); convert it to PEM with 'openssl x509', 'openssl pkey' or "
            "'openssl pkcs12'";

@@ -7,6 +7,7 @@
 #include "writes/writer.h"
 
 #define ONLY_FOR_IMPORTS "is only valid for an import (Content-Type: " API_STREAMED_TYPE ")."
+#define IMPORT_CHARSET_OPTION "charset=NAME in Content-Type"
 
 enum { IMPORT_LINE_UNITS = 512 }; /* work budget charged per line, in addition to its bytes */
 
@@ -21,6 +22,12 @@ bool import_admit_request(struct exchange *, size_t line_bytes_max);
  * with those questions and the first documents. */
 
 struct import_csv;
+
+/* Returns the encoding that the parameter `encoding` names, or else `charset` in Content-Type; or an empty
+ * text. */
+struct slice import_named_encoding(const struct exchange *);
+/* Returns false after an error response if a request may not choose that encoding. */
+bool import_check_encoding(struct exchange *);
 
 /* Creates a CSV reader from the query parameters. Returns NULL after an error response if one is invalid. */
 struct import_csv *import_csv_new(struct exchange *);

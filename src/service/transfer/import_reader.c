@@ -5,12 +5,22 @@
 #include "api/content.h"
 
 enum {
-  LINE_BYTES_PER_UNIT = 16, /* memchr() looks at them */
-  VALUE_BYTES_PER_UNIT = 4, /* ends_with() takes up to two nanoseconds for each */
+  LINE_BYTES_PER_UNIT = 16,  /* memchr() looks at them */
+  VALUE_BYTES_PER_UNIT = 4,  /* ends_with() takes up to two nanoseconds for each */
+  DECODED_BYTES = 16 * 1024, /* of the body, in one step */
+  MARK_BYTES_MAX = 4,
 };
 
+static bool is_converted(const struct import_reader *r) {
+  return r->decoding != NULL && r->decoding->decoder.is_converted;
+}
+
+static bool has_ended(const struct import_reader *r, const struct api_call *call) {
+  return is_converted(r) ? r->decoding->has_ended : call->body_ended;
+}
+
 static struct slice rest_of(const struct import_reader *r, const struct api_call *call) {
-  const struct slice body = slice_of_bytes(&call->body);
+  const struct slice body = slice_of_bytes(is_converted(r) ? &r->decoding->text : &call->body);
   return r->used < body.n ? (struct slice){body.at + r->used, body.n - r->used} : (struct slice){0};
 }
 
@@ -41,19 +51,14 @@ static size_t skip_blanks(struct slice text, size_t from) {
 }
 
 /* Decides on the form by the first line that is not blank. An array, or a brace alone, begins a value that
- * may go over several lines. Returns PART or UTF_16, or MORE to go on: a blank line may come first, which is
- * taken as a line, and the form stays open. */
+ * may go over several lines. Returns PART or NOT_TEXT, or MORE to go on: a blank line may come first, which
+ * is taken as a line, and the form stays open. */
 static enum import_found find_form(struct import_reader *r, const struct api_call *call, size_t bytes_max) {
   const struct slice rest = rest_of(r, call), text = body_without_bom(rest);
-  const bool is_all = call->body_ended || rest.n > bytes_max;
+  const bool is_all = has_ended(r, call) || rest.n > bytes_max;
   /* So little may still become a byte order mark. */
-  if (!call->body_ended && (rest.n < 2 || (rest.n == 2 && memcmp(rest.at, "\xef\xbb", 2) == 0)))
-    return IMPORT_PART;
-  /* UTF-16 has its mark, or a NUL beside the first character, which is ASCII in JSON (RFC 4627, 3). */
-  if (r->number == 0 && rest.n >= 2 &&
-      (memcmp(rest.at, "\xff\xfe", 2) == 0 || memcmp(rest.at, "\xfe\xff", 2) == 0 || rest.at[0] == '\0' ||
-       rest.at[1] == '\0'))
-    return IMPORT_UTF_16;
+  if (!is_all && (rest.n < 2 || (rest.n == 2 && memcmp(rest.at, "\xef\xbb", 2) == 0))) return IMPORT_PART;
+  if (r->number == 0 && r->decoding == NULL && text_is_wide(rest)) return IMPORT_NOT_TEXT;
   size_t i = skip_blanks(text, 0);
   if (i == text.n && !is_all) return IMPORT_PART;
   if (i < text.n && text.at[i] == '\n') return IMPORT_MORE;
@@ -82,7 +87,7 @@ static enum import_found next_line(struct import_reader *r, const struct api_cal
     const size_t unseen = rest.n - r->scanned;
     const char *end = unseen > 0 ? memchr(rest.at + r->scanned, '\n', unseen) : NULL;
     const size_t n = end != NULL ? (size_t)(end - rest.at) : rest.n, bytes = end != NULL ? n + 1 : n;
-    const bool is_whole = end != NULL || call->body_ended;
+    const bool is_whole = end != NULL || has_ended(r, call);
     budget_spend(budget, (n - r->scanned) / LINE_BYTES_PER_UNIT);
     r->scanned = n;
     if (!r->is_skipping) {
@@ -158,7 +163,7 @@ static enum import_found next_value(struct import_reader *r, const struct api_ca
     const struct slice rest = rest_of(r, call);
     if (!r->is_in_value) {
       if (rest.n > 0) continue; /* the budget is used up */
-      if (!call->body_ended) return IMPORT_PART;
+      if (!has_ended(r, call)) return IMPORT_PART;
       return find(r, r->is_in_array ? IMPORT_OPEN_END : IMPORT_END, 0, 0);
     }
     const size_t first = r->scanned, most = *budget * VALUE_BYTES_PER_UNIT;
@@ -168,7 +173,7 @@ static enum import_found next_value(struct import_reader *r, const struct api_ca
     budget_spend(budget, (i - first) / VALUE_BYTES_PER_UNIT + 1);
     const size_t n = is_before ? i - 1 : i; /* the value's bytes so far */
     r->scanned = n;
-    if (n == rest.n && call->body_ended) is_over = true;
+    if (n == rest.n && has_ended(r, call)) is_over = true;
     r->is_in_value = !is_over;
     if (r->is_skipping) {
       drop(r, n);
@@ -184,22 +189,69 @@ static enum import_found next_value(struct import_reader *r, const struct api_ca
   return IMPORT_MORE;
 }
 
-/* ---- Both ---- */
+/* ---- The encoding ---- */
+
+/* Lets the decoder choose the encoding by the body's first bytes. Returns PART, NOT_TEXT, or MORE to go on.
+ */
+static enum import_found begin_decoding(struct import_reader *r, const struct api_call *call) {
+  struct import_decoding *d = r->decoding;
+  if (call->body.n < 2 && !call->body_ended) return IMPORT_PART;
+  struct slice rest = {(const char *)call->body.data, smaller_of(call->body.n, MARK_BYTES_MAX)};
+  const size_t n = rest.n;
+  const struct slice text = text_decode(&d->decoder, &rest, call->body_ended && n == call->body.n);
+  if (!d->decoder.has_begun) return IMPORT_PART;
+  if (is_converted(r)) {
+    bytes_append_slice(&d->text, text);
+    d->taken = n - rest.n;
+    return IMPORT_MORE;
+  }
+  /* Invalid UTF-8 costs only its document. But a NUL so early shows UTF-16 without a mark. */
+  const bool is_text = d->decoder.fault == TEXT_FINE || d->decoder.fault == TEXT_INVALID;
+  return is_text ? IMPORT_MORE : find(r, IMPORT_NOT_TEXT, 0, 0);
+}
+
+/* Decodes the next piece, once the text so far has no whole document. Returns MORE if that has made progress.
+ */
+static enum import_found decode_more(struct import_reader *r, const struct api_call *call, size_t *budget) {
+  struct import_decoding *d = r->decoding;
+  if (d->decoder.fault != TEXT_FINE) return find(r, IMPORT_NOT_TEXT, 0, 0);
+  const size_t left = call->body.n - d->taken, n = smaller_of(left, DECODED_BYTES);
+  const bool is_last = call->body_ended && n == left;
+  struct slice rest = {n > 0 ? (const char *)call->body.data + d->taken : "", n};
+  bytes_append_slice(&d->text, text_decode(&d->decoder, &rest, is_last));
+  budget_spend(budget, n);
+  d->taken += n - rest.n;
+  d->has_ended = is_last && d->decoder.fault == TEXT_FINE;
+  return rest.n < n || is_last || d->decoder.fault != TEXT_FINE ? IMPORT_MORE : IMPORT_PART;
+}
+
+void import_decoding_close(struct import_decoding *d) {
+  text_decoder_close(&d->decoder);
+  bytes_close(&d->text);
+}
+
+/* ---- Both forms ---- */
 
 enum import_found import_reader_next(struct import_reader *r, const struct api_call *call, size_t bytes_max,
                                      size_t *budget, struct slice *text) {
   enum import_found found = r->found;
+  if (r->is_discarding) found = call->body_ended ? IMPORT_END : IMPORT_PART;
+  if (found == IMPORT_MORE && r->decoding != NULL && !r->decoding->decoder.has_begun)
+    found = begin_decoding(r, call);
   if (found == IMPORT_MORE && r->form == IMPORT_BEGINS) found = find_form(r, call, bytes_max);
   if (found == IMPORT_MORE)
     found = r->form == IMPORT_VALUES ? next_value(r, call, bytes_max, budget)
                                      : next_line(r, call, bytes_max, budget);
+  if (found == IMPORT_PART && is_converted(r) && !r->is_discarding) found = decode_more(r, call, budget);
   *text = (struct slice){rest_of(r, call).at, r->text_bytes};
   return found;
 }
 
 void import_reader_take(struct import_reader *r) {
-  assert(r->found == IMPORT_DOCUMENT || r->found == IMPORT_LONG || r->found == IMPORT_OPEN_END);
+  assert(r->found == IMPORT_DOCUMENT || r->found == IMPORT_LONG || r->found == IMPORT_OPEN_END ||
+         r->found == IMPORT_NOT_TEXT);
   r->number++;
+  r->is_discarding = r->found == IMPORT_NOT_TEXT;
   if (r->found == IMPORT_OPEN_END) r->is_in_array = false;
   if (r->found == IMPORT_LONG && r->bytes == 0)
     r->is_skipping = true;
@@ -209,7 +261,17 @@ void import_reader_take(struct import_reader *r) {
 }
 
 void import_reader_make_room(struct import_reader *r, struct api_call *call, bool all) {
-  if (!all && r->used <= call->body.n / 2) return;
-  bytes_consume(&call->body, r->used);
-  r->used = 0;
+  if (r->is_discarding) {
+    call->body.n = 0;
+    return;
+  }
+  struct bytes *text = is_converted(r) ? &r->decoding->text : &call->body;
+  if (all || r->used > text->n / 2) {
+    bytes_consume(text, r->used);
+    r->used = 0;
+  }
+  if (is_converted(r) && (all || r->decoding->taken > call->body.n / 2)) {
+    bytes_consume(&call->body, r->decoding->taken);
+    r->decoding->taken = 0;
+  }
 }

@@ -463,7 +463,7 @@ static enum api_action end_lines(struct exchange *x, struct restore *r, enum imp
         r->parts.reads_ahead && !r->parts.has_ended ? &r->parts.ahead : &r->reader;
     return restore_stop(x, r, finder->number + 1, &error);
   }
-  if (found == IMPORT_UTF_16)
+  if (found == IMPORT_NOT_TEXT)
     restore_reject(&error, "The backup is UTF-16; save the file as UTF-8 and restore it again.");
   else if (found == IMPORT_LONG || r->reader.form == IMPORT_VALUES)
     restore_reject(&error, "The body is JSON, but not a backup. " WHERE_TO_GET_ONE);

@@ -4,6 +4,7 @@
 #include "disk/files.h"
 #include "disk/secret.h"
 #include "terminal/options.h"
+#include "terminal/text_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -28,26 +29,29 @@ static bool copy_token(const char *text, char token[HTTP_TOKEN_BYTES_MAX + 1]) {
 
 /* False: `why` gets the end of a sentence about the file. */
 static bool read_token(const char *path, char token[HTTP_TOKEN_BYTES_MAX + 1], struct bytes *why) {
-  const bool is_input = strcmp(path, "-") == 0;
+  struct text_file file;
   struct stat about;
-  char line[2 * HTTP_TOKEN_BYTES_MAX] = "";
-  FILE *file = is_input ? stdin : fopen(path, "re");
-  if (file == NULL || fstat(fileno(file), &about) != 0) {
+  struct bytes text = {0};
+  if (!text_file_open(&file, path, NULL) || fstat(file.fd, &about) != 0) {
     bytes_printf(why, "cannot be read: %s", strerror(errno));
-    if (file != NULL && !is_input) fclose(file);
-    return false;
-  }
-  const bool is_open_to_all =
-      !is_input && (about.st_mode & S_IROTH) != 0 && !secret_is_mounted(path, fileno(file));
-  if (is_open_to_all)
+  } else if ((about.st_mode & S_IROTH) != 0 && strcmp(path, "-") != 0 && !secret_is_mounted(path, file.fd)) {
     bytes_append_string(why, "is readable by all users of this host: restrict it with 'chmod 600'");
-  else if (fgets(line, sizeof line, file) == NULL && ferror(file))
-    bytes_printf(why, "cannot be read: %s", strerror(errno));
-  else if (!copy_token(line, token))
-    bytes_append_string(why,
-                        "has no valid token in its first line: a token has only letters, digits and -._~+/=");
-  if (!is_input) fclose(file);
-  explicit_bzero(line, sizeof line);
+  } else {
+    /* Only the first line counts, so a terminal need not end its input. */
+    while (text.n <= HTTP_TOKEN_BYTES_MAX && strchr(bytes_text(&text), '\n') == NULL &&
+           text_file_read(&file, &text))
+      continue;
+    const size_t line_n = strcspn(bytes_text(&text), "\n");
+    text.data[line_n] = '\0';
+    if (file.error != 0)
+      text_file_explain(&file, NULL, why);
+    else if (!copy_token((const char *)text.data, token))
+      bytes_append_string(
+          why, "has no valid token in its first line: a token has only letters, digits and -._~+/=");
+    explicit_bzero(text.data, text.n);
+  }
+  bytes_close(&text);
+  text_file_close(&file);
   return why->n == 0;
 }
 

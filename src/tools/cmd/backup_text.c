@@ -1,6 +1,7 @@
 #include "cmd/backup_text.h"
 
 #include "api/content.h"
+#include "base/text_decoder.h"
 #include "json/text.h"
 
 #include <errno.h>
@@ -67,9 +68,9 @@ static void take_line(struct backup_text *text, struct slice line) {
     return;
   }
   if (text->verdict == BACKUP_EMPTY && parsed.kind != BACKUP_FIRST) {
-    text->verdict = begins_with(line, "\x1f\x8b")                                    ? BACKUP_COMPRESSED
-                    : begins_with(line, "\xff\xfe") || begins_with(line, "\xfe\xff") ? BACKUP_UTF_16
-                                                                                     : BACKUP_NO_HEADER;
+    text->verdict = begins_with(line, "\x1f\x8b") ? BACKUP_COMPRESSED
+                    : text_is_wide(line)          ? BACKUP_UTF_16
+                                                  : BACKUP_NO_HEADER;
     return;
   }
   if (text->verdict == BACKUP_EMPTY) read_first(text, line, &parsed);

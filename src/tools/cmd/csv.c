@@ -3,7 +3,6 @@
 #include "cmd/csv_options.h"
 #include "cmd/help/texts.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -23,16 +22,18 @@ static int print_file_error(const char *file, const char *message) {
   return 1;
 }
 
-/* Appends the whole file to `out`; "-" is standard input. Returns false and sets errno on failure. */
-static bool read_whole_file(const char *path, struct bytes *out) {
-  FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "rb");
-  size_t n;
-  if (file == NULL) return false;
-  while ((n = fread(bytes_reserve(out, BLOCK_BYTES), 1, BLOCK_BYTES, file)) > 0) out->n += n;
-  const int error = ferror(file) ? errno : 0;
-  if (file != stdin) fclose(file);
-  errno = error;
-  return error == 0;
+/* Appends the file's text, and notes its encoding in the options. Returns false after a message. */
+static bool read_whole_file(struct csv_command_options *values, struct bytes *text) {
+  struct text_file file;
+  struct bytes why = {0};
+  text_file_open(&file, values->file, values->csv.encoding);
+  const bool is_read = text_file_read_all(&file, SIZE_MAX, text);
+  values->csv.decoded_from = file.decoder.encoding;
+  text_file_explain(&file, TEXT_FILE_OPTION, &why);
+  if (!is_read) print_file_error(values->file, bytes_text(&why));
+  bytes_close(&why);
+  text_file_close(&file);
+  return is_read;
 }
 
 int csv_command(int argc, char **argv) {
@@ -65,10 +66,9 @@ int csv_command(int argc, char **argv) {
   if (strcmp(values.file, "-") == 0 && isatty(STDIN_FILENO))
     return print_file_error(values.file,
                             "a terminal is not accepted as input; give a file name, or pipe a file in");
-  if (!read_whole_file(values.file, &file)) {
-    status = print_file_error(values.file, strerror(errno));
+  if (!read_whole_file(&values, &file)) {
     bytes_close(&file);
-    return status;
+    return 1;
   }
   const bool is_parsed = csv_read(&csv, slice_of_bytes(&file), &values.csv);
   if (is_parsed)

@@ -4,6 +4,7 @@
 
 #include "csv/csv.h"
 #include "terminal/options.h"
+#include "terminal/text_file.h"
 
 #define CSV_OPTIONS(type)                                                                                    \
   {                                                                                                          \
@@ -115,9 +116,7 @@
           .help = "The number of the line with the column names. Lines above it are ignored.",               \
       },                                                                                                     \
   {                                                                                                          \
-    TEXT_OPTION("encoding", "NAME", offsetof(type, csv.encoding)),                                           \
-        .last_counts = true, .initial_help = "detected, or asked for", .max = 64,                            \
-        .help = "The file's character encoding, named as in iconv(1), such as windows-1252.",                \
+    ENCODING_OPTION(offsetof(type, csv.encoding), "The file's")                                              \
   }
 
 #endif

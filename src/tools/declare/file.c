@@ -4,6 +4,7 @@
  *
  * Values stay JSON text, so a schema's numbers keep all their digits. */
 #include "declare/declarations.h"
+#include "requests/input.h"
 #include "requests/output.h"
 #include "requests/schemas.h"
 #include "schema/completion.h"
@@ -496,9 +497,11 @@ static bool read_collection(struct declarations *file, struct slice quoted, stru
   return !json_member(object, "search", &value) || read_search(file, collection, value);
 }
 
-enum outcome declarations_read_file(struct client *client, const char *path, struct declarations *file) {
+enum outcome declarations_read_file(struct client *client, const char *path, const char *encoding,
+                                    struct declarations *file) {
   file->path = path;
-  const enum outcome outcome = read_input(client, path, "list of declarations", FILE_BYTES_MAX, &file->text);
+  const enum outcome outcome =
+      read_input(client, (struct input){path, encoding, "list of declarations", FILE_BYTES_MAX}, &file->text);
   if (outcome != OUTCOME_DONE) return outcome;
   const struct slice text = {bytes_text(&file->text), file->text.n}, root = json_trim(text);
   if (!check_syntax(file, text) || !check_object(file, root, "The file", "\"collections\""))

@@ -24,6 +24,7 @@
 #include "client/retry.h"
 #include "csv/json_rows.h"
 #include "loader/key.h"
+#include "terminal/text_file.h"
 #include "json/text.h"
 
 /* ---- The file: source.c ---- */
@@ -40,23 +41,21 @@ struct import_reading {
   const char *documents;  /* JSON: the path of the field that has them; NULL: they are at the top */
   const char *keys;       /* the field that gets each document's key, or NULL */
   bool has_collection;    /* the user has named one */
-  bool allows_empty;      /* a pipe may be empty */
+  bool allows_empty;      /* the file may be empty */
   bool is_extended_json;  /* MongoDB's wrappers become plain values */
   struct queue answers;   /* of owned char *; texts of `csv` that the user has chosen */
 };
 
 struct import_source {
   const char *name; /* "-": standard input */
-  int fd;
-  int error;       /* of the last read; 0: none */
+  struct text_file file;
   bool is_file;    /* it can be read again */
   bool is_regular; /* it is no pipe or terminal, though it may be the standard input */
-  bool is_spooled; /* `fd` is a temporary copy of a pipe */
+  bool is_spooled; /* `file` is a temporary copy of a pipe */
   enum import_form form;
   uint8_t seed[JSON_SEED_BYTES];
 
   struct csv csv;             /* CSV */
-  bool has_byte_order_mark;   /* a byte order mark */
   struct json_rows json_rows; /* JSON, if `converts_json` */
   bool converts_json;
 
@@ -89,6 +88,8 @@ void import_wait_for_input(const struct import_source *);
 /* Detects whether the open file is CSV, NDJSON or other JSON. It reads and checks the last to its end, so
  * that mistakes are found before anything is stored. False: `why` is as for import_open(). */
 bool import_detect_form(struct import_source *, struct bytes *why);
+/* True if the file, whose form is detected, has SQL statements. Its text may then be invalid UTF-8. */
+bool import_is_sql_dump(const struct import_source *);
 /* Checks an open CSV file with the options that source->reading has now. That must succeed before the first
  * document is read. False: `why` has the questions. */
 bool import_check_csv(struct import_source *, struct bytes *why);
@@ -99,7 +100,7 @@ bool import_convert_json(struct import_source *, struct bytes *why);
 bool import_spool(struct import_source *, struct bytes *why);
 void import_close(struct import_source *);
 /* Finds the next document, which lives until the next call. If it is no object, `why` gets the reason. False:
- * there is none, or the file could not be read: source->error. */
+ * there is none, or the file has failed: see source->file. */
 bool import_next(struct import_source *, struct import_document *, struct bytes *why);
 /* Appends a line for each array or object within the value that could have the documents, with the option
  * that names it. */

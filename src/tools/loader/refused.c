@@ -103,7 +103,7 @@ void import_refuse(struct import_refused *refused, const struct import_source *s
     make_files(refused, source, collection);
     /* The output is UTF-8. Spreadsheets need a byte order mark for that, so only input in plain UTF-8 gets
      * none. */
-    if (is_csv && (source->has_byte_order_mark || !slice_is(slice_of_bytes(&source->csv.encoding), "utf-8")))
+    if (is_csv && (source->file.decoder.has_mark || source->file.decoder.is_converted))
       bytes_append_string(text, "\xEF\xBB\xBF");
     if (is_csv) csv_append_names(&source->csv, text);
   }

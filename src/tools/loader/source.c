@@ -2,6 +2,7 @@
 
 #include "base/shell_word.h"
 #include "client/reply.h"
+#include "csv/sql_dump.h"
 #include "disk/files.h"
 #include "disk/zone_file.h"
 #include "store/command.h"
@@ -18,25 +19,23 @@
 #include <unistd.h>
 
 enum {
-  READ_BYTES = 256 * 1024,
   OFFERS_MAX = 12, /* of paths that could have the documents */
   OFFER_DEPTH_MAX = 3,
   JSON_BYTES_MAX = INT32_MAX, /* that json_check() takes */
 };
 
-static const char UTF_8_MARK[] = "\xEF\xBB\xBF"; /* the byte order mark */
-
 /* ---- Reading ---- */
 
-/* Appends the next bytes of the file to `text`. False: there are none, or source->error is set. */
-static bool read_more(struct import_source *source, struct bytes *text) {
-  ssize_t n;
-  do n = read(source->fd, bytes_reserve(text, READ_BYTES), READ_BYTES);
-  while (n < 0 && errno == EINTR);
-  source->error = n < 0 ? errno : 0;
-  source->has_ended = n <= 0;
-  if (n > 0) text->n += (size_t)n;
-  return n > 0;
+/* Appends the next piece of the file to source->text. Returns false if the file has ended or failed. */
+static bool read_more(struct import_source *source) {
+  if (!source->has_ended) source->has_ended = !text_file_read(&source->file, &source->text);
+  return !source->has_ended;
+}
+
+/* Returns true, or false with the reason if the file has failed. */
+static bool check_file(const struct import_source *source, struct bytes *why) {
+  text_file_explain(&source->file, TEXT_FILE_OPTION, why);
+  return !text_file_has_failed(&source->file);
 }
 
 static bool refuse(struct bytes *why, const char *reason) {
@@ -100,15 +99,9 @@ static struct slice skip_comment_lines(struct slice text) {
 static bool is_csv(const struct import_source *source) {
   static const char *const csv[] = {".csv", ".tsv", ".tab", NULL}, *const json[] = {".json", ".ndjson",
                                                                                     ".jsonl", NULL};
-  /* Without its zero bytes and its byte order mark (FE and FF), UTF-16 begins like ASCII. */
-  struct bytes head = {0};
-  for (size_t i = 0; i < source->text.n; i++)
-    if (source->text.data[i] > 0 && source->text.data[i] < 0xFE)
-      bytes_append(&head, &source->text.data[i], 1);
-  const struct slice text = skip_comment_lines(slice_of_bytes(&head));
+  const struct slice text = skip_comment_lines(slice_of_bytes(&source->text));
   const bool is_json =
       has_extension(source->name, json) || (text.n > 0 && (*text.at == '{' || *text.at == '['));
-  bytes_close(&head);
   return has_extension(source->name, csv) || !is_json;
 }
 
@@ -129,7 +122,7 @@ static bool is_ndjson(struct import_source *source) {
   size_t end = begin;
   do
     while (end < source->text.n && source->text.data[end] != '\n') end++;
-  while (end == source->text.n && read_more(source, &source->text));
+  while (end == source->text.n && read_more(source));
   const struct slice line = {(const char *)source->text.data + begin, end - begin};
   return json_check(line, source->seed, &error);
 }
@@ -383,8 +376,8 @@ bool import_check_csv(struct import_source *source, struct bytes *why) {
   static const char *const with_tabs[] = {".tsv", ".tab", NULL};
   struct csv_options chosen = source->reading->csv;
   csv_close(&source->csv);
-  if (chosen.separator == CSV_SEPARATOR_AUTO && has_extension(source->name, with_tabs))
-    chosen.separator = CSV_TAB;
+  chosen.decoded_from = source->file.decoder.encoding;
+  chosen.is_named_tsv = has_extension(source->name, with_tabs);
   struct bytes zone_file = {0};
   if (csv_needs_zone_file(&chosen)) zone_file_read(chosen.timezone, &zone_file);
   chosen.zone_file = slice_of_bytes(&zone_file);
@@ -410,33 +403,19 @@ bool import_convert_json(struct import_source *source, struct bytes *why) {
   return is_clear;
 }
 
-/* Makes UTF-8 of JSON that is UTF-16. */
-static bool decode_utf_16(struct import_source *source, struct bytes *why) {
-  struct csv csv;
-  const bool is_decoded = csv_decode(&csv, slice_of_bytes(&source->text));
-  if (!is_decoded) {
-    bytes_append_slice(why, slice_of_bytes(&csv.questions[0].sentence));
-  } else if (csv.decoded.n > 0) {
-    source->text.n = 0;
-    bytes_append_slice(&source->text, csv.text);
-  }
-  csv_close(&csv);
-  return is_decoded;
-}
-
 /* Opens source->name, or keeps standard input for "-". Returns false with the reason in `why`. */
 static bool open_input(struct import_source *source, struct stat *status, struct bytes *why) {
   const bool is_stdin = strcmp(source->name, "-") == 0;
   if (is_stdin && isatty(STDIN_FILENO))
     return refuse(why, "a terminal is not accepted as input; give a file name, or pipe a file in");
-  if (!is_stdin) source->fd = open(source->name, O_RDONLY | O_CLOEXEC);
-  if (source->fd < 0 || fstat(source->fd, status) != 0) {
+  if (!text_file_open(&source->file, source->name, source->reading->csv.encoding) ||
+      fstat(source->file.fd, status) != 0) {
     bytes_printf(why, "cannot be read: %s", strerror(errno));
     return false;
   }
   if (S_ISDIR(status->st_mode)) return refuse(why, "this is a directory; give the name of a file");
   /* Only a named, regular file is read again. Other input keeps its beginning in memory for a rewind. */
-  source->is_file = S_ISREG(status->st_mode) && source->fd != STDIN_FILENO;
+  source->is_file = S_ISREG(status->st_mode) && !is_stdin;
   source->keeps_begin = !source->is_file;
   /* The JSON checker needs a seed for its hashes. */
   if (getrandom(source->seed, sizeof source->seed, 0) != sizeof source->seed)
@@ -461,49 +440,63 @@ static bool check_whole_json(struct import_source *source, struct bytes *why) {
 bool import_open(struct import_source *source, const char *name, const struct import_reading *reading,
                  struct bytes *why) {
   struct stat status;
-  *source = (struct import_source){.name = name, .reading = reading, .fd = STDIN_FILENO, .line = 1};
+  *source = (struct import_source){.name = name, .reading = reading, .file.fd = -1, .line = 1};
   if (!open_input(source, &status, why)) return false;
   source->is_regular = S_ISREG(status.st_mode);
   return true;
 }
 
 void import_wait_for_input(const struct import_source *source) {
-  struct pollfd input = {.fd = source->fd, .events = POLLIN};
+  struct pollfd input = {.fd = source->file.fd, .events = POLLIN};
   while (poll(&input, 1, -1) < 0 && errno == EINTR) continue;
+}
+
+/* Decodes the rest of a named file of NDJSON without keeping it. So a wrong encoding stops the import before
+ * its first write, even if only the last line shows it. */
+static bool check_rest_of_file(struct import_source *source, struct bytes *why) {
+  if (!source->is_file || source->has_ended) return true;
+  do source->text.n = 0;
+  while (read_more(source));
+  if (!check_file(source, why)) return false;
+  source->has_dropped = true;
+  import_rewind(source);
+  return true;
 }
 
 bool import_detect_form(struct import_source *source, struct bytes *why) {
   const struct import_reading *reading = source->reading;
-  /* The first bytes show the format and the encoding. */
-  while (source->text.n < READ_BYTES && read_more(source, &source->text)) continue;
+  /* The first bytes show the format. */
+  while (source->text.n < TEXT_FILE_PIECE_BYTES && read_more(source)) continue;
   const char *advice = advise_on_other_format(&source->text);
   if (advice != NULL) return refuse(why, advice);
-  source->has_byte_order_mark = begins(&source->text, UTF_8_MARK, strlen(UTF_8_MARK));
-  if (source->has_byte_order_mark) bytes_consume(&source->text, strlen(UTF_8_MARK));
-  /* UTF-16 has its own byte order mark, or zero bytes in its first characters. */
-  const bool is_utf_16 = begins(&source->text, "\xFF\xFE", 2) ||
-                         memchr(source->text.data, '\0', smaller_of(source->text.n, 4)) != NULL;
   source->form = is_csv(source) ? IMPORT_CSV : IMPORT_VALUES;
-  /* NDJSON in UTF-8 is streamed later, so it may have any size. Everything else is read into memory now. */
-  const bool may_be_lines = source->form == IMPORT_VALUES && reading->documents == NULL;
-  if (may_be_lines && !is_utf_16 && is_ndjson(source)) source->form = IMPORT_LINES;
-  while (source->form != IMPORT_LINES && read_more(source, &source->text)) continue;
-  if (source->error != 0) {
-    bytes_printf(why, "cannot be read: %s", strerror(source->error));
-    return false;
-  }
-  if (json_trim(slice_of_bytes(&source->text)).n == 0 && source->has_ended) {
-    /* An export of no documents is empty, but so is a pipe from a command that has failed. */
-    source->is_empty =
-        reading->allows_empty || (source->is_regular && (source->text.n == 0 || source->has_byte_order_mark));
+
+  /* NDJSON is streamed later, so it may have any size. Everything else is read into memory now. */
+  if (source->form == IMPORT_VALUES && reading->documents == NULL && is_ndjson(source))
     source->form = IMPORT_LINES;
-    return source->is_empty || refuse(why, "the file is empty. If that is expected, pass --allow-empty");
+  while (source->form != IMPORT_LINES && read_more(source)) continue;
+
+  /* A dump of SQL may have binary data. The caller refuses it anyway, with advice that depends on its end. */
+  if (import_is_sql_dump(source)) {
+    while (!source->file.has_ended) text_file_read(&source->file, &source->text);
+    return source->file.error == 0 || check_file(source, why);
   }
-  /* The CSV reader decodes its file itself. JSON in UTF-16 must be converted before its lines can be seen. */
-  if (source->form == IMPORT_CSV) return true;
-  if (is_utf_16 && !decode_utf_16(source, why)) return false;
-  if (may_be_lines && is_utf_16 && is_ndjson(source)) source->form = IMPORT_LINES;
-  return source->form == IMPORT_LINES || check_whole_json(source, why);
+  if (!check_file(source, why)) return false;
+
+  if (json_trim(slice_of_bytes(&source->text)).n == 0 && source->has_ended) {
+    /* An export of no documents is empty, but so is the output of a command that has failed. */
+    source->is_empty = true;
+    source->form = IMPORT_LINES;
+    return reading->allows_empty || refuse(why, "the file is empty. If that is expected, pass --allow-empty");
+  }
+  if (source->form == IMPORT_LINES) return check_rest_of_file(source, why);
+  return source->form == IMPORT_CSV || check_whole_json(source, why);
+}
+
+bool import_is_sql_dump(const struct import_source *source) {
+  /* A dump passes only for CSV. A user who names the header's line knows that the file is CSV. */
+  return source->form == IMPORT_CSV && source->reading->csv.header == 0 &&
+         sql_dump_recognise(slice_of_bytes(&source->text)) != SQL_DUMP_NONE;
 }
 
 bool import_spool(struct import_source *source, struct bytes *why) {
@@ -525,33 +518,36 @@ bool import_spool(struct import_source *source, struct bytes *why) {
     return true;
   }
   int error;
+  bool has_more;
   do {
+    has_more = read_more(source);
     error = files_write_all(fd, source->text.data, source->text.n);
     source->text.n = 0;
-  } while (error == 0 && read_more(source, &source->text));
-  if (source->fd > STDIN_FILENO) close(source->fd);
-  source->fd = fd;
-  source->is_spooled = source->has_dropped = true;
-  import_rewind(source);
+  } while (error == 0 && has_more);
   if (error != 0)
     bytes_printf(why,
                  "serial ids need a temporary copy of the input in %s: %s. Set TMPDIR to another folder, or "
                  "import from a file",
                  folder, strerror(error));
-  else if (source->error != 0)
-    bytes_printf(why, "cannot be read: %s", strerror(source->error));
-  return error == 0 && source->error == 0;
+  const bool is_copied = error == 0 && check_file(source, why);
+
+  /* The copy is UTF-8, whatever the pipe's encoding was. */
+  text_file_close(&source->file);
+  source->file.fd = fd;
+  source->is_spooled = source->has_dropped = true;
+  import_rewind(source);
+  return is_copied;
 }
 
 void import_close(struct import_source *source) {
-  if (source->fd > STDIN_FILENO) close(source->fd);
+  text_file_close(&source->file);
   csv_close(&source->csv);
   bytes_close(&source->text);
   bytes_close(&source->document);
   bytes_close(&source->row);
   bytes_close(&source->unwrapped);
   json_rows_close(&source->json_rows);
-  *source = (struct import_source){.fd = -1};
+  *source = (struct import_source){.file.fd = -1};
 }
 
 /* Goes back to the first document, in any format. */
@@ -561,9 +557,8 @@ void import_rewind(struct import_source *source) {
   source->has_keys = false;
   /* Streamed NDJSON may have dropped its beginning from memory. A file is then read again, and a pipe stays
    * where it is. */
-  const off_t begin = source->is_file && source->has_byte_order_mark ? (off_t)strlen(UTF_8_MARK) : 0;
-  if (source->has_dropped && (source->is_file || source->is_spooled) &&
-      lseek(source->fd, begin, SEEK_SET) == begin) {
+  const bool can_read_again = (source->is_file || source->is_spooled) && !text_file_has_failed(&source->file);
+  if (source->has_dropped && can_read_again && text_file_rewind(&source->file)) {
     source->text.n = 0;
     source->has_dropped = source->has_ended = false;
   }
@@ -657,7 +652,7 @@ static bool next_value(struct import_source *source, struct import_document *doc
 }
 
 /* Takes the next line of NDJSON that is neither blank nor a comment, without checking it. Returns false at
- * the end of the file, or after a read error. */
+ * the end of the file, or once it has failed. */
 static bool next_line(struct import_source *source, struct import_document *document) {
   size_t seen = source->at; /* the search for a line break continues here */
   for (;;) {
@@ -672,14 +667,14 @@ static bool next_line(struct import_source *source, struct import_document *docu
         source->has_dropped = true;
       }
       seen = text->n;
-      read_more(source, text);
+      read_more(source);
       continue;
     }
     /* The file's last line may lack its line break. */
     const size_t next = end != NULL ? (size_t)(end - text->data) + 1 : text->n;
     const struct slice line = {(const char *)text->data + source->at, next - source->at};
     const struct slice json = skip_comment_lines(line);
-    if (line.n == 0 || source->error != 0) return false;
+    if (line.n == 0 || text_file_has_failed(&source->file)) return false;
     *document = (struct import_document){source->line, json, json};
     source->line += end != NULL;
     source->at = seen = next;

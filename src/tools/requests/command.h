@@ -28,6 +28,7 @@ struct document_options {
   const char *sort, *collation, *fields, *expand, *join, *search, *match, *language;
   const char *group, *buckets, *sum, *min, *max, *avg, *since, *file;
   const char *to, *on_delete;
+  const char *encoding;         /* of a file, or of standard input */
   const char *folding, *arrays; /* of a unique index */
   bool remove, verify, declarations;
   enum atomicity atomic;

@@ -4,10 +4,6 @@
 
 #include "client/retry.h"
 
-/* Reads a whole file, or standard input for "-", as UTF-8. Messages call its content `what`, such as
- * "schema". */
-enum outcome read_input(struct client *, const char *path, const char *what, size_t bytes_max,
-                        struct bytes *text);
 /* Tells whether valid JSON can be a schema: an object, true or false. */
 bool can_be_schema(struct slice value);
 /* Sends a request for the schema. `query` is empty, or begins with a question mark. The outcome is

@@ -278,25 +278,17 @@ static void advise_postgresql(const struct import *import, const char *name, boo
 
 /* ---- Any dump ---- */
 
-/* Windows PowerShell writes UTF-16, which no database loads. The signs of a dump are ASCII, so the low bytes
- * of the file's beginning show them. */
-static bool is_dump_in_utf16(struct slice text) {
-  enum { BYTES_TRIED = 64 * 1024 };
-  static const char byte_order_mark[] = "\xFF\xFE";
-  if (!begins_with(text, byte_order_mark)) return false;
-
-  const struct slice wide = behind(text, byte_order_mark);
-  struct bytes narrow = {0};
-  for (size_t i = 0; i < smaller_of(wide.n, BYTES_TRIED); i += 2) bytes_append(&narrow, wide.at + i, 1);
-  const bool is_dump = sql_dump_recognise(slice_of_bytes(&narrow)) != SQL_DUMP_NONE;
-  bytes_close(&narrow);
-  return is_dump;
-}
-
+/* Windows PowerShell writes UTF-16, which no database loads. */
 static void advise_conversion(const struct import *import, const char *dump, struct bytes *out) {
   struct bytes converted = {0};
   name_new_file(dump, ".sql", &converted);
-  bytes_append_string(out, "Convert it to UTF-8 first:\n  iconv -f UTF-16 -t UTF-8 <");
+  /* With a name that lacks the byte order, as UTF-16 does, iconv drops the mark. */
+  const struct text_decoder *decoder = &import->source.file.decoder;
+  struct slice encoding = slice_of(decoder->encoding);
+  if (decoder->has_mark) encoding.n -= strlen("le");
+  bytes_append_string(out, "Convert it to UTF-8 first:\n  iconv -f ");
+  shell_word_append(out, encoding);
+  bytes_append_string(out, " -t utf-8 <");
   append_file(slice_of(dump), out);
   bytes_printf(out, " >%s &&\n  coracle import %s", bytes_text(&converted), bytes_text(&converted));
   append_timezone(import, " --timezone=", out);
@@ -306,27 +298,23 @@ static void advise_conversion(const struct import *import, const char *dump, str
 
 bool import_advise_on_sql_dump(const struct import *import, struct bytes *out) {
   const struct import_source *source = &import->source;
-
-  /* A dump passes only for CSV. A user who names the header's line knows that the file is CSV. */
-  if (source->form != IMPORT_CSV || import->options.csv.header > 0) return false;
+  if (!import_is_sql_dump(source)) return false;
 
   const struct slice text = slice_of_bytes(&source->text);
   const enum sql_dump kind = sql_dump_recognise(text);
-  const bool is_utf16 = is_dump_in_utf16(text), is_archive = kind == SQL_DUMP_POSTGRESQL_ARCHIVE;
-  if (kind == SQL_DUMP_NONE && !is_utf16) return false;
+  const bool is_archive = kind == SQL_DUMP_POSTGRESQL_ARCHIVE;
   bytes_append_string(out, "this is a dump of SQL statements, not CSV. ");
 
-  /* Two kinds of dumps get no commands. The tests for them read statements, which they cannot find in UTF-16
-   * or in a binary archive. The first kind would load without an error, and lose rows in silence. */
-  const bool is_plain_text = !is_utf16 && !is_archive;
-  if (is_plain_text && sql_dump_is_cut_off(text)) {
+  /* Two kinds of dumps get no commands. The tests for them read statements, which they cannot find in a
+   * binary archive. The first kind would load without an error, and lose rows in silence. */
+  if (!is_archive && sql_dump_is_cut_off(text)) {
     bytes_append_string(out, "Its end is missing, so it may lack rows. Make the dump again.");
     return true;
   }
 
   /* The second kind has only rows, and the printed commands would load it into an empty database. For MySQL,
    * none are printed anyway. */
-  if (is_plain_text && kind != SQL_DUMP_MYSQL && sql_dump_lacks_tables(text)) {
+  if (!is_archive && kind != SQL_DUMP_MYSQL && sql_dump_lacks_tables(text)) {
     bytes_append_string(out, "It creates no tables, so no new database can load it. Make a dump that has the "
                              "schema too.");
     return true;
@@ -336,9 +324,9 @@ bool import_advise_on_sql_dump(const struct import *import, struct bytes *out) {
   const char *dump = source->is_file ? source->name : "dump.sql";
   if (!source->is_file) bytes_printf(out, "Save it as %s. ", dump);
 
-  /* A dump in UTF-16 gets the advice for its database when the converted file is imported. MySQL's tables
-   * are exported one by one, which the manual describes. */
-  if (is_utf16)
+  /* A dump in another encoding gets the advice for its database when the converted file is imported. MySQL's
+   * tables are exported one by one, which the manual describes. */
+  if (source->file.decoder.is_converted)
     advise_conversion(import, dump, out);
   else if (kind == SQL_DUMP_SQLITE)
     advise_sqlite(import, dump, out);

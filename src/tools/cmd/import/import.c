@@ -123,8 +123,8 @@ static const struct option OPTIONS[] = {
     },
     {
         FLAG_OPTION("allow-empty", offsetof(struct import_options, allow_empty)),
-        .help = "Accept an empty pipe, which otherwise counts as a failure of the command that writes to it. "
-                "Do not warn of an empty file.",
+        .help =
+            "Accept an empty file or pipe, which otherwise counts as a failure of the command that wrote it.",
     },
     {
         FLAG_OPTION("extended-json", offsetof(struct import_options, extended_json)),
@@ -250,6 +250,16 @@ static bool refuse_file(const struct import *import, const char *why) {
   return false;
 }
 
+/* Returns true, or prints why the file could not be read to its end. */
+static bool check_file_was_read(const struct import *import) {
+  if (!text_file_has_failed(&import->source.file)) return true;
+  struct bytes why = {0};
+  text_file_explain(&import->source.file, TEXT_FILE_OPTION, &why);
+  tell_about_file(import, bytes_text(&why));
+  bytes_close(&why);
+  return false;
+}
+
 /* True for a valid collection name. "." and ".." are none, since a URL would take them for folders. */
 static bool is_collection_name(struct slice name) {
   static const char allowed[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.";
@@ -315,9 +325,9 @@ static bool convert_json(struct import *import) {
 
 /* True if any option that applies only to CSV differs from its default. */
 static bool has_csv_options(const struct csv_options *csv) {
-  return csv->text != NULL || csv->numbers != NULL || csv->encoding != NULL || csv->header > 0 ||
-         csv->last > 0 || csv->decimal != CSV_DECIMAL_AUTO || csv->separator != CSV_SEPARATOR_AUTO ||
-         csv->missing != NULL || csv->null != NULL || csv->short_rows != CSV_SHORT_REFUSE || csv->exported ||
+  return csv->text != NULL || csv->numbers != NULL || csv->header > 0 || csv->last > 0 ||
+         csv->decimal != CSV_DECIMAL_AUTO || csv->separator != CSV_SEPARATOR_AUTO || csv->missing != NULL ||
+         csv->null != NULL || csv->short_rows != CSV_SHORT_REFUSE || csv->exported ||
          csv->quotes != CSV_QUOTES_AUTO || csv->escapes != CSV_ESCAPES_AUTO || csv->dates != CSV_DATES_AUTO ||
          csv->century > 0;
 }
@@ -339,8 +349,8 @@ static bool check_options_fit_form(const struct import *import) {
   return !has_csv_options(&import->options.csv) ||
          refuse_file(import,
                      "this file is JSON, but --text, --numbers, --missing, --null, --decimal, --separator, "
-                     "--quotes, --escapes, --dates, --century, --header, --last, --short, "
-                     "--exported and --encoding apply only to CSV");
+                     "--quotes, --escapes, --dates, --century, --header, --last, --short and "
+                     "--exported apply only to CSV");
 }
 
 static bool has_field(struct slice object, const char *name) {
@@ -474,7 +484,7 @@ static bool count_serial_ids(struct import *import) {
   if (!is_spooled) return false;
   import_count_ids(&import->ids, &import->source);
   import->ids.generates_ids = import->ids.missing_n > 0;
-  return import->source.error == 0 || refuse_file(import, strerror(import->source.error));
+  return check_file_was_read(import);
 }
 
 /* Finds the key of --by. The node makes the ids that the file lacks. */
@@ -772,9 +782,9 @@ static int store_file(struct import *import) {
     record_outcomes(import, &import->postponed.batches[i], true);
   progress_end(&import->target.progress);
   /* An empty batch means the end of the file, unless reading has failed. */
-  const bool is_whole = is_stored && import->batch.n == 0 && import->source.error == 0;
+  const bool is_whole = is_stored && import->batch.n == 0 && !text_file_has_failed(&import->source.file);
   if (!is_stored && !import_is_interrupted()) client_print_error(&import->client);
-  if (import->source.error != 0) refuse_file(import, strerror(import->source.error));
+  check_file_was_read(import);
   /* At a terminal, these warnings came before the confirmation. */
   if (!import->is_interactive) {
     import_warn_of_extended_json(import);
@@ -858,10 +868,6 @@ int import_command(int argc, char **argv) {
   }
   import.target.client = &import.client;
   if (!open_file(&import)) goto done;
-  if (import.source.is_empty && !import.options.allow_empty)
-    tell_about_file(
-        &import,
-        "warning: the file is empty, so nothing is imported. If that is expected, pass --allow-empty");
   /* The preview reads the file several times, which a named pipe does not allow. */
   import.is_interactive = import.is_interactive && import.source.is_file;
   import.target.existing = import.options.existing;

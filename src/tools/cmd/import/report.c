@@ -180,8 +180,7 @@ void import_report_refused(struct import *import) {
   if (refused->n > IMPORT_REASONS_SHOWN) bytes_append_string(&text, "  …\n");
   const struct csv *csv = import->source.converts_json ? &import->source.json_rows.csv : &import->source.csv;
   if (csv->optional_questions_n > 0) {
-    bytes_append_string(&text, csv->is_fallback ? "No cells were converted for the schema, because "
-                                                : "This may help:\n");
+    bytes_append_string(&text, "This may help:\n");
     csv_explain(csv, &text);
     bytes_append_string(&text, "\n");
     if (import->source.form == IMPORT_CSV && advises_moved_position(csv))

@@ -211,8 +211,7 @@ static void warn_of_other_spelling(const struct import *import, const struct csv
 
 void import_warn_of_changed_fields(struct import *import) {
   const struct csv *csv = &import->source.csv;
-  /* A fallback guesses columns that the schema declares, and that refuses a wrong type. */
-  if (import->target.key == NULL || csv->is_fallback) return;
+  if (import->target.key == NULL) return;
 
   struct bytes page = {0}; /* fetched for the first column that is new */
   bool takes_samples = !csv->options.exported;

@@ -4,6 +4,7 @@
  * Between its first and last line it is base64, so that it survives terminals, editors and mail. The content
  * is a checksum and one text for each of `parts`, each with a NUL. */
 #include "cmd/setup/setup.h"
+#include "terminal/text_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -70,11 +71,6 @@ bool join_file_print(struct setup *setup) {
 
 /* Returns NULL, or what is wrong with the text. */
 static const char *decode(struct bytes *text, struct bytes *content) {
-  /* PowerShell saves a command's output as UTF-16. */
-  size_t kept = 0;
-  for (size_t i = 0; i < text->n; i++)
-    if (text->data[i] != '\0') text->data[kept++] = text->data[i];
-  text->n = kept;
   if (text->n == 0) return "is empty";
 
   const char *first = strstr(bytes_text(text), FIRST_LINE);
@@ -112,9 +108,12 @@ bool join_file_read(struct setup *setup) {
   struct bytes text = {0}, content = {0};
   const bool is_input = strcmp(setup->options.join, "-") == 0;
   if (is_input && isatty(STDIN_FILENO)) fputs("Paste the join file, and then press Ctrl-D.\n", stderr);
-  const int fd = is_input ? dup(STDIN_FILENO) : open(setup->options.join, O_RDONLY | O_CLOEXEC);
-  const int error = fd < 0 ? errno : setup_read_all(fd, &text);
-  if (fd >= 0) close(fd);
+  struct text_file file;
+  text_file_open(&file, setup->options.join, NULL);
+  /* The file may be a mail in any encoding, since only its lines of ASCII count. */
+  while (!file.has_ended) text_file_read(&file, &text);
+  const int error = file.error;
+  text_file_close(&file);
   const char *fault = decode(&text, &content);
   bool is_read = false;
   if (error != 0) /* The name is not shown, since the user may have given the content in its place. */

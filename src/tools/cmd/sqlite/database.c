@@ -1,6 +1,7 @@
 /* Opens a SQLite file without changing it or its folder. The offsets are those of SQLite's file format. */
 #include "cmd/sqlite/database.h"
 
+#include "base/text_decoder.h"
 #include "cmd/sqlite/sqlite.h"
 #include "http/response.h"
 #include "loader/loader.h"
@@ -41,7 +42,7 @@ static bool read_head(const char *path, struct stat *status, uint8_t head[HEAD_B
 /* Random bytes have nearly all 32 control characters. Among texts, only UTF-16 can have many. */
 static bool looks_random(const uint8_t head[HEAD_BYTES]) {
   enum { CONTROLS_MIN = 24 };
-  if (memcmp(head, "\xFF\xFE", 2) == 0 || memcmp(head, "\xFE\xFF", 2) == 0) return false;
+  if (text_is_wide((struct slice){(const char *)head, HEAD_BYTES})) return false;
   int controls_n = 0;
   for (int c = 0; c < ' '; c++) controls_n += memchr(head, c, HEAD_BYTES) != NULL;
   return controls_n >= CONTROLS_MIN;

@@ -232,6 +232,7 @@ interface Choice {
 
 /** Why a file cannot be read yet. Without choices, the file has to be corrected. */
 interface Question {
+  line?: number;
   detail: string;
   choices: Choice[];
 }
@@ -244,7 +245,6 @@ interface CsvReport {
   escapes?: string;
   header?: number;
   rows?: number;
-  looks_exported?: boolean;
   columns?: { name: string; has_signs: boolean; note?: string }[];
   cells?: string;
 }

@@ -2,6 +2,7 @@
 // them like any others, so it can continue at another node without storing a row twice.
 
 import { ask, pathOf } from '../shared/request.js';
+import { asksForEncoding, encodingOf, encodingQuestion } from './encodings.js';
 
 const BYTES_MAX = 16 << 20; // the node's limit
 const ALL_ROWS = BYTES_MAX;
@@ -79,12 +80,13 @@ export class CsvFile {
     this.report = report;
     this.optionalQuestions = optional;
     this.items = lines.map(itemOf);
-    return questions;
+    // The node's own advice is about a header of the request.
+    return questions.map((one) => (asksForEncoding(one) ? encodingQuestion(`Line ${one.line}`, options.encoding) : one));
   }
 
   /** The lines that could have the names of the columns. @param {CsvReport} report @returns {Promise<Choice[]>} */
-  async linesBelow({ encoding = '', header = 0 }) {
-    const decoder = new TextDecoder(/^(?:utf-16|windows-125)/i.test(encoding) ? encoding : 'utf-8');
+  async linesBelow({ header = 0 }) {
+    const decoder = new TextDecoder(await encodingOf(this.file, this.options.encoding));
     const lines = decoder.decode(await this.file.slice(0, 1 << 16).arrayBuffer()).split(/\r\n?|\n/);
     return lines
       .map((text, i) => ({ text: text.slice(0, 50), value: String(i + 1) }))

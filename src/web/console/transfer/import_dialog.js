@@ -129,10 +129,12 @@ export class ImportDialog {
     const { source } = this.reading;
     const existing = this.existing.value;
     const query = withValue(this.reading.conversion(), 'existing', existing === 'fail' ? '' : existing);
+    const { encoding } = this.reading.options;
+    const jsonType = `application/x-ndjson${encoding ? `; charset=${encoding}` : ''}`;
     const [path, type, options] =
       source instanceof CsvFile
         ? [source.path(Object.fromEntries(query)), 'text/csv', ['--data-binary', quote(`@${this.name || 'sheet.csv'}`)]]
-        : [pathOf(this.collection) + queryText(query), 'application/x-ndjson', ['-T', 'documents.ndjson']];
+        : [pathOf(this.collection) + queryText(query), jsonType, ['-T', 'documents.ndjson']];
     this.line.show(curl(here().url + path, { method: 'POST', headers: { 'Content-Type': type }, options }));
   }
 

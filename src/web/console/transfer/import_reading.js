@@ -8,22 +8,20 @@ import { button, make, renew } from '../shared/dom.js';
 import { labelOf, valueAt } from '../shared/fields.js';
 import { read } from '../shared/json.js';
 import { withValue } from '../shared/route.js';
+import { asksForEncoding, encodingChoices } from './encodings.js';
 import { JsonFile } from './json_file.js';
 import { CsvFile } from './csv_file.js';
 
 const SHOWN = 10; // documents
 const LOOKED_AT = 1000; // for the id
 const SEPARATORS = ['comma', 'semicolon', 'tab', 'bar'];
-const ENCODINGS = [
-  ...['utf-8', 'utf-16le', 'utf-16be', 'windows-1252', 'windows-1250', 'windows-1251', 'windows-1254', 'cp850'],
-  ...['macintosh', 'shift_jis', 'gbk', 'big5', 'euc-kr'],
-];
 const NO_OR_YES = [['', 'no'], ['true', 'yes']]; // prettier-ignore
 const DATE_ORDERS = [['dmy', 'day/month/year'], ['mdy', 'month/day/year']]; // prettier-ignore
 const UNIX_UNITS = [['', 'detect'], ['seconds'], ['milliseconds']]; // prettier-ignore
 const ID_NAME = /^(?:_?id|key|sku|ean|gtin|isbn|code|slug|uuid|guid|nr|no|number|nummer)\.?$/i;
 const ID_ENDING = /(?:_id|Id|ID|[-_ ](?:[Nn]r|[Nn]o|[Cc]ode|[Kk]ey))\.?$/;
 const ID_VALUE = /^(?:"[^]+"|\d+|\{\s*"\$oid"[^]+)$/;
+const BEYOND_ASCII = /[\u0080-\uffff]/;
 const JSON_NAME = /\.(?:ndjson|jsonl?|geojson)$/i;
 const JSON_TEXT = /^(?:\s*\/\/.*)*\s*(?:\{|\[\s*(?:[{\]]|$))/;
 
@@ -152,7 +150,7 @@ export class Reading {
     }
     if (signal.aborted) return;
     this.options.id ??= id;
-    if (questions.length > 0) this.renew(...this.partsOf(questions), this.ways());
+    if (questions.length > 0) this.ask(questions);
     else this.show(rowsOf(source));
     this.onRead(1);
     this.onChange(questions.length === 0);
@@ -165,13 +163,33 @@ export class Reading {
     if (hadFocus && !this.element.contains(document.activeElement)) this.element.focus();
   }
 
+  /** @param {Question[]} questions */
+  ask(questions) {
+    const [first] = questions;
+    if (asksForEncoding(first)) this.renew(make('p', { role: 'alert' }, first.detail), this.encodingList());
+    else this.renew(this.options.encoding && this.encodingList(), ...this.partsOf(questions), this.ways());
+  }
+
+  encodingList() {
+    const choices = encodingChoices(this.source instanceof CsvFile);
+    return choose('Encoding', choices, this.options.encoding, (encoding) => this.look({ encoding }));
+  }
+
+  /** The rows of the preview. A wrong encoding shows only in letters beyond ASCII, so those come first.
+   * @param {Row[]} rows */
+  shownOf(rows) {
+    const items = this.source?.items ?? [];
+    if (!this.options.encoding || rows.length <= SHOWN) return rows.slice(0, SHOWN);
+    const telling = rows.filter((_, i) => BEYOND_ASCII.test(items[i].text));
+    return [...new Set([...telling, ...rows])].slice(0, SHOWN);
+  }
+
   /** @param {Choice} choice */
   offer({ label, parameter, value }) {
-    const text = parameter === 'encoding' && value ? `${label} (${value})` : label;
-    if (value !== undefined) return button(text, () => this.look({ [parameter]: value }));
+    if (value !== undefined) return button(label, () => this.look({ [parameter]: value }));
     const input = make('input', { autocomplete: 'off', spellcheck: 'false' });
     input.addEventListener('change', () => this.look({ [parameter]: input.value.trim() || undefined }));
-    return make('label', {}, parameter === 'encoding' ? label : `${label} (${parameter})`, input);
+    return make('label', {}, `${label} (${parameter})`, input);
   }
 
   /** @param {Question[]} questions */
@@ -187,7 +205,7 @@ export class Reading {
     const columns = columnsOf(rows);
     const hasRest = rows.some((row) => restOf(row, columns) > 0);
     const isNew = (/** @type {Row} */ { members }) => !members.has('id');
-    const lines = rows.slice(0, SHOWN).map((row) =>
+    const lines = this.shownOf(rows).map((row) =>
       make(
         'tr',
         {},
@@ -209,6 +227,7 @@ export class Reading {
     const noted = report.columns?.filter(({ name, note }) => note && name !== this.options.id) ?? [];
     const before = this.options.numbers ? `${this.options.numbers},` : '';
     this.renew(
+      this.options.encoding && this.encodingList(),
       choose('Field to use as id', ids, this.options.id, (id = '') => this.look({ id })),
       this.idWarning(),
       make('div', { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The first documents' }, table),
@@ -216,8 +235,6 @@ export class Reading {
       optional.length > 0 &&
         make('p', { class: 'about' }, 'Without an answer, only the rows that already fit the schema are stored.'),
       ...noted.map(({ name, note }) => make('p', { class: 'about' }, `${name}: ${note}.`)),
-      report.looks_exported &&
-        this.offer({ label: 'Read the file as a Coracle export', parameter: 'exported', value: 'true' }),
       ...signed.map(({ name }) =>
         this.offer({ label: `Store ${name} as numbers, without units or symbols`, parameter: 'numbers', value: before + name }),
       ),
@@ -266,7 +283,6 @@ export class Reading {
     const { encoding, separator, decimal, quotes, exported, escapes, dates, header } = options;
     const found = (/** @type {string | undefined} */ what) => ['', what ? `detected: ${what}` : 'detect'];
     const { report } = source;
-    const encodings = [found(report.encoding), ...ENCODINGS.map((name) => [name])];
     const separators = [found(report.separator), ...SEPARATORS.map((name) => [name])];
     const escapings = [found(report.escapes), ['backslash'], ['none']];
     const decimals = [found(report.decimal), ['comma'], ['point']];
@@ -277,7 +293,7 @@ export class Reading {
       make(
         'div',
         { class: 'ways' },
-        choose('Encoding', encodings, encoding, (value) => this.look({ encoding: value })),
+        !encoding && this.encodingList(),
         choose('Separator', separators, separator, (value) => this.look({ separator: value })),
         choose('Decimal separator', decimals, decimal, (value) => this.look({ decimal: value })),
         choose('Quotes', [found(''), ['double'], ['none']], quotes, (value) => this.look({ quotes: value })),

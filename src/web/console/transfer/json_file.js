@@ -2,13 +2,13 @@
 // an array.
 
 import { compact, readDocument } from '../shared/json.js';
+import { encodingOf, encodingQuestion } from './encodings.js';
 import { Splitter } from './splitter.js';
 
 const [QUOTE, BACKSLASH, COLON] = Array.from('"\\:', (character) => character.charCodeAt(0));
 const [OPEN, CLOSE, FIRST, LAST] = Array.from('{}[]', (character) => character.charCodeAt(0));
 const ONE_MAX = 4 << 20; // characters of a text that can be one document
 const PIECE = 1 << 18; // bytes that are read at a time, since a file may be larger than the memory of a tab
-const ENCODINGS = { 'windows-1252': 'Western', 'windows-1250': 'Central European', 'windows-1251': 'Cyrillic' };
 const BREAK = /\s/;
 const LINE_END = /[\r\n]/;
 const STRING_OR_LINE_END = /"(?:[^"\\]+|\\.)*"?|[\r\n]/gs;
@@ -17,14 +17,6 @@ const STRING_OR_LINE_END = /"(?:[^"\\]+|\\.)*"?|[\r\n]/gs;
  * @param {string} text */
 const inOneLine = (text) =>
   LINE_END.test(text) ? text.replace(STRING_OR_LINE_END, (part) => (part[0] === '"' ? part : ' ')) : text;
-
-/** JSON is UTF-8, but PowerShell saves it as UTF-16, which has a mark or a zero beside the first character.
- * @param {Blob} file */
-async function encodingOf(file) {
-  const [first, second] = new Uint8Array(await file.slice(0, 2).arrayBuffer());
-  if (first === 0xfe || first === 0) return 'utf-16be';
-  return first === 0xff || second === 0 ? 'utf-16le' : 'utf-8';
-}
 
 /** The text in pieces, without a byte order mark. @param {Blob} file @param {string} encoding
  * @param {AbortSignal} signal @param {(share: number) => void} [onProgress] @throws {TypeError} */
@@ -139,16 +131,16 @@ export class JsonFile {
     const { options } = this;
     const outline = new Outline();
     this.part = { from: 0, to: Infinity };
-    this.encoding = options.encoding ?? (await encodingOf(this.file));
+    this.encoding = await encodingOf(this.file, options.encoding);
     try {
       for await (const text of texts(this.file, this.encoding, signal, onProgress)) {
+        if (text.includes('\0')) return encodingQuestion('The file', options.encoding);
         if (outline.offset === 0 && !/^\s*\{/.test(text)) outline.hasMore = true;
         outline.push(text);
       }
     } catch (error) {
       if (!(error instanceof TypeError)) throw error;
-      const choices = Object.entries(ENCODINGS).map(([value, label]) => ({ label, parameter: 'encoding', value }));
-      return { detail: `This file is not ${this.encoding}. Save it as UTF-8, or choose its encoding.`, choices };
+      return encodingQuestion('The file', options.encoding);
     }
     if (outline.hasMore) return undefined;
     const arrays = outline.arrays.filter(({ documents }) => documents > 0);

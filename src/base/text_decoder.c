@@ -1,0 +1,217 @@
+#include "base/text_decoder.h"
+
+#include "base/shell_word.h"
+#include "base/utf8.h"
+
+#include <errno.h>
+#include <inttypes.h>
+
+static const char UTF_8[] = "utf-8";
+
+/* The first bytes that tell what a file is. The mark of UTF-32LE begins with that of UTF-16LE. */
+static const struct signature {
+  struct slice bytes;
+  const char *encoding; /* NULL: the file is no text */
+  enum text_fault fault;
+} SIGNATURES[] = {
+    {{"\xEF\xBB\xBF", 3}, UTF_8, TEXT_FINE},
+    {{"\xFF\xFE\0\0", 4}, "utf-32le", TEXT_FINE},
+    {{"\0\0\xFE\xFF", 4}, "utf-32be", TEXT_FINE},
+    {{"\xFF\xFE", 2}, "utf-16le", TEXT_FINE},
+    {{"\xFE\xFF", 2}, "utf-16be", TEXT_FINE},
+    {{"PK\x03\x04", 4}, NULL, TEXT_SPREADSHEET},       /* .xlsx and .ods */
+    {{"\xD0\xCF\x11\xE0", 4}, NULL, TEXT_SPREADSHEET}, /* .xls */
+    {{"\x1F\x8B", 2}, NULL, TEXT_COMPRESSED},
+};
+
+static const struct signature *find_signature(struct slice begin) {
+  for (size_t i = 0; i < sizeof SIGNATURES / sizeof *SIGNATURES; i++) {
+    const struct slice bytes = SIGNATURES[i].bytes;
+    if (begin.n >= bytes.n && memcmp(begin.at, bytes.at, bytes.n) == 0) return &SIGNATURES[i];
+  }
+  return NULL;
+}
+
+static bool may_become_signature(struct slice begin) {
+  for (size_t i = 0; i < sizeof SIGNATURES / sizeof *SIGNATURES; i++)
+    if (begin.n < SIGNATURES[i].bytes.n && memcmp(begin.at, SIGNATURES[i].bytes.at, begin.n) == 0)
+      return true;
+  return false;
+}
+
+bool text_is_wide(struct slice begin) {
+  const struct signature *signature = find_signature(begin);
+  if (signature != NULL) return signature->encoding != NULL && signature->encoding != UTF_8;
+  const char *at = begin.at;
+  return begin.n >= 4 && (at[0] == '\0') != (at[1] == '\0') && (at[0] == '\0') == (at[2] == '\0') &&
+         (at[1] == '\0') == (at[3] == '\0');
+}
+
+/* ---- Decoding ---- */
+
+static struct slice take(struct slice *rest, size_t n) {
+  const struct slice taken = {rest->at, n};
+  *rest = (struct slice){rest->at + n, rest->n - n};
+  return taken;
+}
+
+/* Chooses the encoding, and takes a byte order mark off the file. */
+static void begin(struct text_decoder *decoder, struct slice *rest) {
+  const struct signature *signature = find_signature(*rest);
+  decoder->has_begun = true;
+  if (signature != NULL && signature->encoding != NULL) {
+    /* The mark overrules the user, whose script may name one encoding for all its files. */
+    decoder->has_mark = true;
+    decoder->encoding = signature->encoding;
+    take(rest, signature->bytes.n);
+  } else if (signature != NULL) {
+    decoder->fault = signature->fault;
+  }
+
+  const struct slice name = slice_of(decoder->encoding != NULL ? decoder->encoding : UTF_8);
+  if (slice_is_caseless(name, UTF_8) || slice_is_caseless(name, "utf8")) {
+    decoder->encoding = UTF_8;
+    return;
+  }
+  /* An empty name would mean the locale's encoding, and a suffix such as //IGNORE would drop letters. */
+  if (name.n > 0 && memchr(name.at, '/', name.n) == NULL) {
+    decoder->converter = iconv_open("UTF-8", decoder->encoding);
+    decoder->is_converted = decoder->converter != (iconv_t)-1;
+  }
+  if (!decoder->is_converted) decoder->fault = TEXT_UNKNOWN_ENCODING;
+}
+
+static bool are_ascii(const char *at, size_t words_n) {
+  uint64_t bits = 0;
+  for (size_t i = 0; i < words_n; i++) {
+    uint64_t word;
+    memcpy(&word, at + i * sizeof word, sizeof word);
+    bits |= word;
+  }
+  return (bits & 0x8080808080808080) == 0;
+}
+
+static struct slice take_utf8(struct text_decoder *decoder, struct slice *rest, bool is_last) {
+  enum { BLOCK_WORDS = 2, BLOCK_BYTES = BLOCK_WORDS * sizeof(uint64_t) };
+  const struct slice text = *rest;
+  size_t at = 0;
+  while (at < text.n) {
+    /* Most of a file is ASCII, which is checked in blocks. */
+    while (text.n - at >= BLOCK_BYTES && are_ascii(text.at + at, BLOCK_WORDS)) at += BLOCK_BYTES;
+    for (const size_t end = smaller_of(at + BLOCK_BYTES, text.n); at < end;) {
+      bool is_valid;
+      const size_t n = utf8_take(text.at + at, text.n - at, &is_valid);
+      if (!is_valid) {
+        /* The next piece may complete a character at the end of this one. */
+        if (is_last || at + n < text.n) decoder->fault = TEXT_INVALID;
+        return take(rest, at);
+      }
+      at += n;
+    }
+  }
+  return take(rest, at);
+}
+
+static struct slice take_converted(struct text_decoder *decoder, struct slice *rest, bool is_last) {
+  enum { SPARE_BYTES = 16 };
+  struct bytes *out = &decoder->converted;
+  char *from = (char *)(uintptr_t)rest->at; /* iconv() does not write to its input */
+  int error = E2BIG;
+  for (out->n = 0; error == E2BIG;) {
+    size_t space = rest->n + SPARE_BYTES;
+    char *to = (char *)bytes_reserve(out, space + SPARE_BYTES);
+    error = iconv(decoder->converter, &from, &rest->n, &to, &space) == (size_t)-1 ? errno : 0;
+    /* Some converters hold the last letter back, in case an accent follows. */
+    if (error == 0 && is_last) iconv(decoder->converter, NULL, NULL, &to, &(size_t){SPARE_BYTES});
+    out->n = (size_t)(to - (char *)out->data);
+  }
+  rest->at = from;
+
+  if (error == EINVAL && is_last) decoder->fault = TEXT_TRUNCATED;
+  if (error != EINVAL && error != 0) decoder->fault = TEXT_INVALID;
+  return slice_of_bytes(out);
+}
+
+/* A line ends with CR, LF, or both. */
+static void count_line_ends(struct text_decoder *decoder, struct slice text) {
+  const char *const end = text.at + text.n;
+  for (const char *at = text.at; (at = memchr(at, '\r', (size_t)(end - at))) != NULL; at++)
+    decoder->line_ends_n++;
+  for (const char *at = text.at; (at = memchr(at, '\n', (size_t)(end - at))) != NULL; at++) {
+    const bool is_after_cr = at > text.at ? at[-1] == '\r' : decoder->is_after_cr;
+    if (!is_after_cr) decoder->line_ends_n++;
+  }
+  decoder->is_after_cr = end[-1] == '\r';
+}
+
+struct slice text_decode(struct text_decoder *decoder, struct slice *rest, bool is_last) {
+  if (rest->n == 0) *rest = slice_of("");
+  if (!decoder->has_begun && (is_last || !may_become_signature(*rest))) begin(decoder, rest);
+  if (!decoder->has_begun || decoder->fault != TEXT_FINE) return take(rest, 0);
+
+  struct slice text =
+      decoder->is_converted ? take_converted(decoder, rest, is_last) : take_utf8(decoder, rest, is_last);
+  const char *nul = memchr(text.at, '\0', text.n);
+  if (nul != NULL) {
+    const size_t dropped_n = text.n - (size_t)(nul - text.at);
+    decoder->fault = TEXT_NUL;
+    text.n -= dropped_n;
+    if (!decoder->is_converted) *rest = (struct slice){nul, rest->n + dropped_n};
+  }
+  if (text.n > 0) count_line_ends(decoder, text);
+  return text;
+}
+
+void text_decoder_close(struct text_decoder *decoder) {
+  if (decoder->is_converted) iconv_close(decoder->converter);
+  bytes_close(&decoder->converted);
+  *decoder = (struct text_decoder){0};
+}
+
+/* ---- Messages ---- */
+
+bool text_decoder_needs_name(const struct text_decoder *decoder) {
+  const enum text_fault fault = decoder->fault;
+  return fault != TEXT_FINE && fault != TEXT_SPREADSHEET && fault != TEXT_COMPRESSED && !decoder->has_mark;
+}
+
+void text_decoder_explain(const struct text_decoder *decoder, const char *option, struct bytes *out) {
+  const uint64_t line = decoder->line_ends_n + 1;
+  const char *encoding = decoder->encoding == UTF_8 ? "UTF-8" : decoder->encoding;
+  switch (decoder->fault) {
+  case TEXT_FINE:
+    return;
+  case TEXT_SPREADSHEET:
+    bytes_append_string(out, "the file is a spreadsheet, not CSV. Open it and save it as CSV");
+    return;
+  case TEXT_COMPRESSED:
+    bytes_append_string(out, "the file is compressed. Unpack it first, with gunzip");
+    return;
+  case TEXT_UNKNOWN_ENCODING:
+    bytes_append_string(out, "this program does not support the encoding ");
+    shell_word_append(out, slice_of(encoding));
+    bytes_append_string(out, ". Check the name, or save the file as UTF-8");
+    return;
+  case TEXT_INVALID:
+    bytes_printf(out, "line %" PRIu64 " is not valid %s, so the file is damaged", line, encoding);
+    break;
+  case TEXT_TRUNCATED:
+    bytes_printf(out, "line %" PRIu64 " ends within a character of %s, so the file is truncated", line,
+                 encoding);
+    break;
+  case TEXT_NUL:
+    bytes_printf(out, "line %" PRIu64 " has a NUL byte, so the file is not text", line);
+    break;
+  }
+
+  if (decoder->has_mark) {
+    bytes_append_string(out, ", or mixes encodings. Correct that line");
+    return;
+  }
+  bytes_append_string(out, ", or has another encoding. Save it as UTF-8");
+  if (option != NULL)
+    bytes_printf(out,
+                 ", or name its encoding with %s. The manual's page \"Import and export\" lists the usual "
+                 "encodings",
+                 option);
+}
