@@ -29,13 +29,9 @@ static void check_sentence(const struct bytes *why) {
 
 /* The C library loads an encoding's module for each converter unless one is open, and that takes most of the
  * time. */
-static void keep_encodings(void) {
-  static const char *const names[] = {"windows-1250", "windows-1251", "windows-1252", "windows-1254",
-                                      "cp850",        "macintosh",    "cp932",        "gbk",
-                                      "big5",         "cp949",        "iso-8859-1"};
-  static iconv_t converters[sizeof names / sizeof *names];
-  for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-    if (converters[i] == NULL) converters[i] = iconv_open("UTF-8", names[i]);
+static void keep_encoding(void) {
+  static iconv_t converter;
+  if (converter == NULL) converter = iconv_open("UTF-8", "windows-1252");
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
@@ -62,7 +58,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
     else
       bytes_append(&file, in.at++, 1);
   uint64_t documents = 0;
-  keep_encodings();
+  keep_encoding();
   csv_open(&csv, slice_of_bytes(&file), &options);
   while (csv_check(&csv, &(size_t){1}) == CSV_MORE) continue;
   for (enum csv_step step; (step = csv_next(&csv, &out, &(size_t){1})) != CSV_END; out.n = 0) {

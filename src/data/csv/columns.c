@@ -126,6 +126,13 @@ static void count_word(struct csv_stats *stats, struct slice text) {
   if (i == stats->distinct_n) stats->distinct_n++;
 }
 
+/* True for a number such as 101,102,103, whose groups all have three digits. It may be a list of rooms. */
+static bool may_be_list(struct slice text, struct slice json) {
+  enum { GROUP_DIGITS = 3 };
+  return memchr(json.at, '.', json.n) == NULL && json.n % GROUP_DIGITS == 0 &&
+         text.n == json.n + json.n / GROUP_DIGITS - 1 && json.n > GROUP_DIGITS && *json.at != '-';
+}
+
 static void count_cell(struct csv *csv, const struct csv_column *column, struct csv_stats *stats,
                        struct slice text) {
   const uint64_t line = csv->row.line;
@@ -148,15 +155,15 @@ static void count_cell(struct csv *csv, const struct csv_column *column, struct 
   }
 
   const size_t comma_n = n[CSV_DECIMAL_COMMA], point_n = n[CSV_DECIMAL_POINT];
-  if (json->n > 0 && (comma_n == 0 || point_n == 0)) {
+  if (json->n > 0 && (comma_n == 0 || point_n == 0) && !may_be_list(text, slice_of_bytes(json))) {
     /* Only one reading is a number, as with 1,5 or 2,639,808. */
     note(&stats->proof[comma_n > 0 ? CSV_DECIMAL_COMMA : CSV_DECIMAL_POINT], line, text);
   } else if (comma_n != point_n) {
-    /* The readings differ, as with 1.234. */
+    /* The readings differ, as with 1.234, or the cell may be a list, as 101,102,103 may. */
     note(&stats->ambiguous, line, text);
     const enum csv_decimal chosen = csv->options.decimal;
-    if (n[chosen] == smaller_of(comma_n, point_n)) note(&stats->thousands, line, text);
-    stats->needs_groups = stats->needs_groups || memchr(text.at, ',', text.n) != NULL;
+    if (n[chosen] > 0 && n[chosen] == smaller_of(comma_n, point_n)) note(&stats->thousands, line, text);
+    stats->needs_groups = stats->needs_groups || point_n == 0 || memchr(text.at, ',', text.n) != NULL;
   } else if (json->n == 0 && csv_is_word(text)) {
     count_word(stats, text);
   } else if (json->n == 0 && !stats->has_other) {
@@ -598,7 +605,8 @@ static void ask_about_apostrophes(struct csv *csv) {
     if (first < i) bytes_append(&list, ",", 1);
     first = smaller_of(first, i);
     csv_append_column_name(csv, i, &list);
-    if (column->is_declared && column->kind != CSV_TEXT) may_be_text = false;
+    if ((column->is_declared && column->kind != CSV_TEXT) || column->stored_keys != CSV_NO_KEYS)
+      may_be_text = false;
   }
   if (first == columns->n) return;
 

@@ -276,7 +276,7 @@ static bool find_separator(struct csv *csv) {
   if (csv->options.is_named_tsv) {
     csv->reader.separator = '\t';
     if (splits[CSV_TAB].is_split || best->rows == 0) return true;
-    if (!best->fits && best->line > csv->reader.line) return true;
+    if (best->line > csv->reader.line && (!best->fits || best->rows < 2)) return true;
     ask_for_separator(csv, chosen, CSV_TAB);
     return false;
   }
@@ -286,7 +286,8 @@ static bool find_separator(struct csv *csv) {
   for (unsigned s = CSV_COMMA; s < SEPARATORS_N; s++) {
     const struct split *rival = &splits[s];
     if (s == chosen || rival->rows == 0 || rival->rows < best->rows) continue;
-    if (!rival->fits && rival->cells < best->cells) continue;
+    const bool fits_with_header = rival->fits && rival->line <= best->line;
+    if (!fits_with_header && rival->cells < best->cells) continue;
     ask_for_separator(csv, s < chosen ? s : chosen, s < chosen ? chosen : s);
     return false;
   }

@@ -11,7 +11,7 @@
 
 /* The iconv converters of rare encodings have had crashes, so an HTTP request can choose only these. */
 static const char REQUEST_ENCODINGS[] =
-    "utf-8|utf8|utf-16|utf-16le|utf-16be|utf-32le|utf-32be|windows-1250|windows-1251|windows-1252|windows-"
+    "utf-8|utf8|utf-16le|utf-16be|utf-32le|utf-32be|windows-1250|windows-1251|windows-1252|windows-"
     "1253|"
     "windows-1254|windows-1255|windows-1256|windows-1257|windows-874|iso-8859-1|iso-8859-2|iso-8859-5|"
     "iso-8859-7|iso-8859-9|iso-8859-15|latin1|koi8-r|koi8-u|cp437|cp850|cp852|cp866|macintosh|cp932|"

@@ -1,6 +1,7 @@
 // The page's import: a node reads its tables, and it asks the node's questions and shows what it will store.
 
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { JsonFile } from '../../../src/web/console/transfer/json_file.js';
@@ -10,6 +11,7 @@ import { LIMIT_MS, open, pick, press, type } from './browser.js';
 
 const cluster = withCluster();
 const CASES = JSON.parse(readFileSync(new URL('../../csv/cases.json', import.meta.url), 'utf8'));
+const LISTS = JSON.parse(readFileSync(new URL('../../csv/names.json', import.meta.url), 'utf8'));
 const { signal } = new AbortController();
 
 async function documentsOf(source, options) {
@@ -51,7 +53,7 @@ test('documents as JSON, and what is around them', async () => {
   const mongo = new JsonFile(new Blob(['{"_id": {"$oid": "65a1"}}']));
   assert.deepEqual(await documentsOf(mongo, { id: '_id' }), [{ id: '65a1' }]);
   const latin = new JsonFile(new Blob([Buffer.from('[{"n": "é"}]', 'latin1')]));
-  assert.match((await latin.open({}, 1, signal))[0].detail, /not utf-8/);
+  assert.match((await latin.open({}, 1, signal))[0].detail, /not text in UTF-8/);
   assert.deepEqual(await documentsOf(latin, { encoding: 'windows-1252' }), [{ n: 'é' }]);
 });
 
@@ -80,7 +82,7 @@ test('a table, its questions, and what was refused', { timeout: LIMIT_MS }, asyn
   const rows = () => dialog.locator('tbody tr').allInnerTexts();
   await pick(page, 'Import');
   await choose(page, 'goods.csv', 'SKU;Name;Kg;Price\r\nA1;S\xe4ge;1.234;9,50 \x80\r\nA2;"Mod\xe8le";9.500;7 \x80\r\n');
-  await press(dialog, '“Modèle” (windows-1252)');
+  await dialog.getByLabel('Encoding').selectOption('windows-1252');
   await press(dialog, '“1.234” is 1234');
   await press(dialog, 'Store Price as numbers, without units or symbols');
   await dialog.getByRole('cell', { name: '9.50', exact: true }).waitFor();
@@ -107,6 +109,32 @@ test('a table, its questions, and what was refused', { timeout: LIMIT_MS }, asyn
   assert.deepEqual(await get('goods/A4'), { id: 'A4', Name: 'Saw; long', Left: 2 });
   assert.deepEqual(await get('goods/A1'), saw);
 });
+
+for (const form of ['csv', 'ndjson']) {
+  test(`names in ${form} are refused for their encoding, and shown once it is chosen`, { timeout: LIMIT_MS }, async (t) => {
+    const page = await open(t, `${cluster.followers[0].url}/#/c/names-${form}`);
+    const dialog = page.getByRole('dialog');
+    await pick(page, 'Import');
+    for (const { encoding, names, hasMark } of LISTS) {
+      // The names that tell the encoding come after more rows than the preview has.
+      const rows = [...Array(12).fill('Ada'), ...names].map((name, i) => ({ id: `${encoding}-${10 + i}`, name }));
+      const lines = form === 'csv' ? ['id,name', ...rows.map(({ id, name }) => `${id},${name}`)] : rows.map((row) => JSON.stringify(row));
+      const file = execFileSync('iconv', ['-f', 'utf-8', '-t', encoding], { input: `${lines.join('\r\n')}\r\n` });
+      await choose(page, `names.${form}`, file.toString('latin1'));
+      if (!hasMark) {
+        await dialog.getByRole('alert').filter({ hasText: 'choose its encoding' }).waitFor();
+        assert.ok(await dialog.getByRole('button', { name: 'Import', exact: true }).isDisabled());
+        await dialog.getByLabel('Encoding').selectOption(encoding);
+        for (const name of names) await dialog.getByRole('cell', { name, exact: true }).waitFor();
+      }
+      await dialog.getByRole('cell', { name: rows[0].id, exact: true }).waitFor();
+      await press(dialog, 'Import');
+      await page.getByText('Done. 15 documents read: 15 new.').waitFor();
+      const stored = await get(`names-${form}?limit=1000`);
+      assert.deepEqual(stored.filter(({ id }) => id.startsWith(`${encoding}-`)), rows);
+    }
+  });
+}
 
 test('what is pasted or dropped, and new ids', { timeout: LIMIT_MS }, async (t) => {
   const page = await open(t, `${cluster.leader.url}/#/c/pasted`);
@@ -226,17 +254,17 @@ test('a merge into a serial table warns if the rows would miss their documents',
   await dialog.getByText('The values of no are taken for serial ids').waitFor();
 });
 
-test('a mistyped date costs only its row, and its question is offered', { timeout: LIMIT_MS }, async (t) => {
+test('a doubtful date is asked about before anything is stored', { timeout: LIMIT_MS }, async (t) => {
   const body = { properties: { due: { type: 'string', format: 'date' } } };
   await ask(cluster.leader, 'PUT', '/v1/collections/dues/schema/current?strict=true', { body });
   const page = await open(t, `${cluster.leader.url}/#/c/dues`);
   const dialog = page.getByRole('dialog');
   await pick(page, 'Import');
   await choose(page, 'dues.csv', 'id,due\na,2026-03-01\nb,3/1/2026\n');
-  await dialog.getByRole('button', { name: 'all dates are month/day/year' }).waitFor();
+  await press(dialog, 'all dates are month/day/year');
   await press(dialog, 'Import');
-  await page.getByText('Done. 2 documents read: 1 new').waitFor();
-  assert.deepEqual(await get('dues'), [{ id: 'a', due: '2026-03-01' }]);
+  await page.getByText('Done. 2 documents read: 2 new').waitFor();
+  assert.deepEqual((await get('dues')).map(({ due }) => due), ['2026-03-01', '2026-03-01']);
 });
 
 test('a large import is cancelled', { timeout: LIMIT_MS }, async (t) => {

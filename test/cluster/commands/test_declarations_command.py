@@ -323,8 +323,8 @@ def test_comments_and_utf_16(site):
     note, search = {"$comment": "why"}, {"fields": {"a": 1}, "language": "none"}
     items = note | {"indexes": note | {"Größe": note}, "search": note | search}
     text = json.dumps({"$schema": "a.json", "collections": note | {"items": items}} | note, ensure_ascii=False)
-    for encoding in "utf-16", "utf-16-be":
-        (site.folder / "coracle.json").write_text(text, encoding)
+    for encoding in "utf-16-le", "utf-16-be":
+        (site.folder / "coracle.json").write_text("\ufeff" + text, encoding)
         site.run("apply", site.folder / "coracle.json")
         assert site.declared() == {"items": {"indexes": {"Größe": {}}, "search": search}}
 

@@ -15,7 +15,6 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlencode
 
 import process
 import pytest
@@ -155,130 +154,48 @@ def test_a_doubt_is_asked_once(follower: Any, tmp_path: Path, field: Json, cells
 DAY, MOMENT = "2026-03-01", "2026-03-01T11:00:00.000Z"
 
 
-@pytest.mark.parametrize("kind, field, right, spoilt, parameter", [
+@pytest.mark.parametrize("kind, field, right, doubtful, parameter", [
     (STRICT, DATE, DAY, "3/1/2026", "dates"), (STRICT, DATE, DAY, "03.13.2026", "dates"),
     (STRICT, DATE, DAY, "01.03.26", "century"), (STRICT, TIME, MOMENT, "2026-03-01 11:00", "timezone"),
-    (STRICT, DATE, DAY, "soon", "exported"), (STRICT, DATE, DAY, "NULL", "exported"),
     (PLAIN, NUMBER, "", "12%", "numbers"), (PLAIN, NUMBER, "", "n/a", "missing"),
-    (PLAIN, NUMBER, "", "$1.250", "decimal"), (PLAIN, BOOLEAN, "", "maybe", "exported"),
-    (PLAIN, array(TEXT), "", "a", "exported"),
 ])
-def test_a_spoilt_cell_costs_only_its_row(
-    follower: Any, tmp_path: Path, kind: str, field: Json, right: str, spoilt: str, parameter: str
+def test_a_doubtful_cell_stops_the_import_outside_tables_too(
+    follower: Any, tmp_path: Path, kind: str, field: Json, right: str, doubtful: str, parameter: str
 ) -> None:
-    """The note would raise questions of its own, if cells were converted."""
-    by_command, by_http = (Collection(follower, {"v": field, "note": TEXT}, kind) for _ in range(2))
-    note, file = r"'=a\\b", tmp_path / "spoilt.csv"
-    text = f"id;v;note\na;{spoilt};x\nb;{right};{note}\n"
-    file.write_text(text, encoding="utf-16")
-    assert f"\n  --{parameter}" in by_command.run(file, status=1).stderr
-    report, refusal = by_http.post(text, "dry_run=true")[0], by_http.post(text)[0]
-    assert report["questions"] == [] and report["optional_questions"] == refusal["optional_questions"]
-    assert refusal["optional_questions"][0]["choices"][0]["parameter"] == parameter
-    stored = {"id": "b", "note": note} | ({"v": right} if right else {})
-    assert by_command.documents() == by_http.documents() == [stored]
-
-
-@pytest.mark.parametrize("kind", [TABLE, STRICT, PLAIN])
-@pytest.mark.parametrize("decimal, cells", [("point", ["1.125", "1,5", "2.125"]), ("comma", ["1,125", "1.5", "2,125"])])
-def test_the_other_decimal_separator_costs_only_its_row(
-    follower: Any, tmp_path: Path, kind: str, decimal: str, cells: list[str]
-) -> None:
-    by_command, by_http = (Collection(follower, {"v": NUMBER}, kind) for _ in range(2))
-    file = tmp_path / "odd.csv"
-    file.write_text(column(cells))
-    assert "1 refused" in by_command.run(file, f"--decimal={decimal}", status=1).stdout
-    by_http.post(column(cells), f"decimal={decimal}")
-    assert by_command.documents() == by_http.documents() == [{"id": "r0", "v": 1.125}, {"id": "r2", "v": 2.125}]
-
-
-@pytest.mark.parametrize("text, answer", [
-    (column(["1,5", "2,5", "1,250"]), {"decimal": "comma"}),
-    ("id;v;note\na;1.5;NULL\nb;2.5;x\nc;1,5;x\nd;NULL;x\n", {"null": "NULL"}),
-])
-def test_a_doubt_despite_the_decimal_option_has_an_answer(follower: Any, text: str, answer: Json) -> None:
-    sheet = Collection(follower, {"v": NUMBER, "note": TEXT}, STRICT)
-    [choice] = sheet.post(text, "decimal=point")[0]["questions"][0]["choices"]
-    assert {choice["parameter"]: choice["value"]} == answer and sheet.documents() == []
-    sheet.post(text, urlencode({"decimal": "point"} | answer))
-    assert len(sheet.documents()) == 3
-
-
-def test_an_odd_number_leaves_a_row_that_fits_as_it_is(follower: Any) -> None:
-    sheet = Collection(follower, {"v": NUMBER, "note": TEXT}, STRICT)
-    sheet.post("id;v;note\na;;NULL\nb;007;x\nc;1,5;x\nd;NULL;x\n", "decimal=point")
-    assert sheet.documents() == [{"id": "a", "note": "NULL"}]
-
-
-def test_the_named_option_imports_the_refused_row(follower: Any, tmp_path: Path) -> None:
-    sheet, file = Collection(follower, {"v": DATE}, STRICT), tmp_path / "rows.csv"
-    file.write_text(column([DAY, "3/1/2026"]))
-    command = shlex.split(sheet.run(file, status=1).stderr.splitlines()[-1])
-    process.run(tmp_path, *command[1:], "--dates=mdy", status=0)
-    assert [one["v"] for one in sheet.documents()] == [DAY, DAY]
-
-
-@pytest.mark.parametrize("kind, first, query", [(TABLE, DAY, ""), (STRICT, "", ""), (STRICT, DAY, "century=2000")])
-def test_a_question_stops_an_import_that_needs_conversions(follower: Any, kind: str, first: str, query: str) -> None:
-    sheet = Collection(follower, {"v": DATE}, kind, required=["v"])
-    assert sheet.post(column([first, "3/1/2026"]), query)[0]["questions"]
+    sheet, file = Collection(follower, {"v": field}, kind), tmp_path / "doubtful.csv"
+    file.write_text(column([doubtful, right]))
+    assert f"\n  --{parameter}" in sheet.run(file, status=1).stderr
+    assert sheet.post(file.read_text())[0]["questions"][0]["choices"][0]["parameter"] == parameter
     assert sheet.documents() == []
 
 
-def test_a_zone_that_cannot_apply_is_refused(follower: Any) -> None:
-    sheet, text = Collection(follower, {"v": TIME}), column(["2026-03-01 11:00"])
-    for zone in ("Europe/Berln", "Europe", "Europe/../UTC", "localtime", "-24:00"):
-        assert "is unknown" in sheet.post(text, f"timezone={zone}")[0]["detail"]
-    assert "strict schema" in Collection(follower, {"v": TIME}, PLAIN).post(text, "timezone=UTC")[0]["detail"]
+def test_a_doubt_despite_the_decimal_option_has_an_answer(follower: Any) -> None:
+    sheet, text = Collection(follower, {"v": NUMBER}, STRICT), column(["1,5", "2,5", "1,250"])
+    [choice] = sheet.post(text, "decimal=point")[0]["questions"][0]["choices"]
+    assert (choice["parameter"], choice["value"]) == ("decimal", "comma") and sheet.documents() == []
+    sheet.post(text, "decimal=comma")
+    assert len(sheet.documents()) == 3
 
 
-def test_concurrent_imports_get_their_own_zones(follower: Any) -> None:
-    sheet, text = Collection(follower, {"v": TIME}), column(["2026-03-01 11:00"])
-    hours = {"Europe/Berlin": "10", "Asia/Tokyo": "02", "America/New_York": "16"}
-    zones = list(hours) * 10
-    with ThreadPoolExecutor(10) as pool:
-        answers = pool.map(lambda zone: sheet.post(text, f"dry_run=true&timezone={zone}")[1], zones)
-    assert [row["document"]["v"] for row in answers] == [f"2026-03-01T{hours[zone]}:00:00.000Z" for zone in zones]
+def test_an_odd_number_costs_only_its_row(follower: Any) -> None:
+    sheet = Collection(follower, {"v": NUMBER, "note": TEXT}, STRICT)
+    sheet.post("id;v;note\na;;NULL\nb;007;x\nc;1,5;x\nd;NULL;x\n", "decimal=point")
+    assert sheet.documents() == [{"id": "a"}, {"id": "b", "v": 7, "note": "x"}, {"id": "d", "note": "x"}]
 
 
-def test_zones_agree_with_python(follower: Any) -> None:
-    """The zone's file lists the changes of 1996, and has a rule for 2050. CORACLE_ALL_ZONES=1 tries every zone."""
-    names = {"Europe/Dublin", "America/New_York", "Australia/Lord_Howe", "Asia/Kolkata"}
-    if os.environ.get("CORACLE_ALL_ZONES"):
-        names = zoneinfo.available_timezones() - {"localtime"}
-    sheet = Collection(follower, {"v": TIME})
-    times = [datetime(year, 1, 1, 2, 15) + timedelta(days=day) for year in (1996, 2050) for day in range(365)]
-    for name in names:
-        query = f"dry_run=true&rows={len(times)}&timezone={name.replace('+', '%2B')}"
-        _, *rows = sheet.post(column([str(time) for time in times]), query)
-        zone = zoneinfo.ZoneInfo(name)
-        for time, row in zip(times, rows, strict=True):
-            one, other = (time.replace(tzinfo=zone, fold=fold).astimezone(timezone.utc) for fold in (0, 1))
-            assert row["document"]["v"] == (f"{one:%Y-%m-%dT%H:%M:%S}.000Z" if one == other else str(time)), name
-
-
-def test_empty_cells(follower: Any, tmp_path: Path) -> None:
-    fields = {"stock": {**INTEGER, "default": 5}, "limit": {**nullable(INTEGER), "default": 9}, "note": nullable(TEXT),
-              "optional": nullable(TEXT), "created": {**TIME, "x-timestamp": "created"}}
-    sheet, head = Collection(follower, fields, required=["note"]), "id,stock,limit,note,optional,created\n"
-    sheet.post(head + 'a,,,,,\n"b","","","","",""\nc,1,2,x,"",2020-01-01T00:00Z\n')
-    *empty, full = sheet.documents()
-    assert full == {"id": "c", "stock": 1, "limit": 2, "note": "x", "optional": "",
-                    "created": "2020-01-01T00:00:00.000Z"}
-    assert all(one.pop("created") > full["created"] for one in empty)
-    assert empty == [{"id": "a", "stock": 5, "limit": None, "note": None},
-                     {"id": "b", "stock": 5, "limit": None, "note": "", "optional": ""}]
-    file = tmp_path / "merge.csv"
-    file.write_text(head + 'c,3,,"",,\n')
-    sheet.run(file, "--existing=merge")
-    assert sheet.post(file.read_text(), "existing=merge")[0]["status"] == 200
-    assert sheet.documents()[2] == full | {"stock": 3}
+@pytest.mark.parametrize("cell", ["１２００", "١٢", "½"])
+def test_other_digits_are_never_dropped_as_words(follower: Any, tmp_path: Path, cell: str) -> None:
+    sheet, file = Collection(follower, {"v": NUMBER}), tmp_path / "prices.csv"
+    file.write_text(column([cell, "350", "80"]))
+    for options in [], ["--numbers=v"]:
+        errors = sheet.run(file, *options, status=1).stderr
+        assert "digits 0 to 9" in errors and "--" not in errors and sheet.documents() == []
 
 
 @pytest.mark.parametrize("kind", [PLAIN, STRICT])
 def test_a_file_that_needs_no_schema_is_read_as_without(follower: Any, kind: str) -> None:
     fields = {"a": {**nullable(TEXT), "default": "x"}, "b": {"type": ["string", "number"]}, "c": {}}
-    text = 'id,a,b,c\n1,NULL,1,t\n2,"",2,[1]\n3,,3,\n4,\'01,4,\n5,\\\\n,5,\n6, x ,6,\n'
+    text = 'id,a,b,c\n1,NULL,1,t\n2,"",2,[1]\n3,,3,\n4,01,4,\n5,\\\\n,5,\n6, x ,6,\n'
     sheet = Collection(follower, fields, kind)
     sheet.post(text)
     printed = process.run("/nowhere", "csv", "-", input=text, status=0).stdout

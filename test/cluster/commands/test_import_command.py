@@ -44,7 +44,7 @@ def test_a_table_and_its_correction(shared_trio, tmp_path):
     it is corrected, with their reasons, and the command that is told imports it."""
     leader, followers = shared_trio.wait_formed()
     goods = tmp_path / "goods.csv"
-    goods.write_bytes(TABLE.encode("windows-1252"))
+    goods.write_bytes(TABLE.encode("utf-8-sig"))
     refused = run(leader, goods)
     assert refused.returncode == 1 and b"--id" in refused.stderr and b"--new-ids" in refused.stderr
     for expected in (counts(created=2), counts(unchanged=2)):
@@ -52,7 +52,7 @@ def test_a_table_and_its_correction(shared_trio, tmp_path):
         assert (done.returncode, done.stdout) == (0, expected), done
     assert leader.get("/v1/collections/goods").json() == DOCUMENTS
 
-    goods.write_bytes(TABLE.replace("9,00", "1.000").encode("windows-1252") + b"A2;Zweites;1,00;01067\r\n")
+    goods.write_bytes(TABLE.replace("9,00", "1.000").encode("utf-8-sig") + b"A2;Zweites;1,00;01067\r\n")
     done = run(leader, goods, "--id", "SKU")
     assert (done.returncode, done.stdout) == (1, counts(unchanged=1, refused=2)), done
     left = tmp_path / "goods.refused.csv"
@@ -159,7 +159,8 @@ def test_an_empty_export(shared_trio, tmp_path):
                                   ("c.csv", ["--fields=id,n"], ["--exported"])]:
         process.run(tmp_path, "export", "nothing", "--file", tmp_path / name, *fields, "--node", leader.address,
                     "--allow-empty", status=0)
-        assert run(leader, tmp_path / name, *options, status=0).stdout == counts()
+        assert run(leader, tmp_path / name, *options, "--allow-empty", status=0).stdout == counts()
+    assert b"--allow-empty" in run(leader, tmp_path / "a.ndjson", status=1).stderr
     assert b"--allow-empty" in run(leader, "-", "--collection=nothing", input=b"", status=1).stderr
     assert run(leader, "-", "--collection=nothing", "--allow-empty", input=b"", status=0).stdout == counts()
 
@@ -244,7 +245,7 @@ def test_at_a_terminal(shared_trio, tmp_path):
     leader, _ = shared_trio.wait_formed()
     long = "x" * 100
     table = f"Art;Größe;SKU;Text\na;1.234;\x1b[2JA1;{long}\na;1.234;A2;\n"
-    (tmp_path / "asked.csv").write_bytes(table.encode("windows-1252"))
+    (tmp_path / "asked.csv").write_bytes(table.encode("utf-8-sig"))
     command = [BINARY, "import", "--node", leader.address, "asked.csv"]
     text, status = converse(command, ["1", "", "n"], tmp_path)
     assert status == 1 and "nothing was stored" in text and "“1.234” is 1234" in text and "[SKU]" in text

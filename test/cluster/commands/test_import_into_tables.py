@@ -283,13 +283,17 @@ def test_a_refusal_is_about_the_copy_of_the_id_if_the_row_needs_it(
     assert "at most 3" in table.load(form([{"v": "long", "n": 1}]), id="v") and table.values() == []
 
 
-@pytest.mark.parametrize("second, escapes, values, is_warned", [
+@pytest.mark.parametrize("second, escapes, values, is_asked", [
     (r"a\nb", "backslash", ['"Ahoy"', "a\nb"], False), (r'"a\"b"', "backslash", ["Ahoy", 'a"b'], False),
     ('"Tide"', "backslash", ["Ahoy", "Tide"], True), ("Tide", "auto", ["Ahoy", "Tide"], True),
 ])
-def test_quotes_among_tabs(table: Table, second: str, escapes: str, values: list[str], is_warned: bool) -> None:
-    told = table.declare(v=TEXT).load(f'id\tv\na\t"Ahoy"\nb\t{second}\n', escapes=escapes)
-    assert (table.values(), "quotes=none" in told) == (values, is_warned)
+def test_quotes_among_tabs(table: Table, second: str, escapes: str, values: list[str], is_asked: bool) -> None:
+    text = f'id\tv\na\t"Ahoy"\nb\t{second}\n'
+    told = table.declare(v=TEXT).load(text, escapes=escapes)
+    if is_asked:
+        assert "quotes=none" in told and "quotes=double" in told and table.values() == []
+        table.load(text, escapes=escapes, quotes="double")
+    assert table.values() == values
 
 
 def test_thousands_that_the_file_contradicts_are_not_silent(table: Table) -> None:

@@ -129,7 +129,7 @@ def test_different_numbers_are_not_near(table: Keyed) -> None:
     assert prices(table) == {"1.125": 0, "1125": 1}
 
 
-@pytest.mark.parametrize("is_table, variant", [(True, "0417 "), (False, "0417 "), (False, "'0417")])
+@pytest.mark.parametrize("is_table, variant", [(True, "0417 "), (False, "0417 ")])
 def test_padded_variants_of_a_key_of_the_file_get_a_warning(table: Keyed, is_table: bool, variant: str) -> None:
     text = f'sku,v\n" 0417",1\n0417,2\n"{variant}",3\n417,4\n'
     errors = stock(table, "0417", is_table=is_table).upsert(text, "sku", status=0).stderr
@@ -164,10 +164,7 @@ def test_an_edited_export(table: Keyed, is_table: bool) -> None:
     text = exported.replace(",0", ",1")
     errors = table.upsert(text, "sku", status=1).stderr
     assert "--exported" in errors and len(prices(table)) == len(keys)
-    if is_table:
-        table.upsert(text, "sku", "--exported", status=0)
-    else:
-        paste_command(table, errors, "--exported", status=0)
+    table.upsert(text, "sku", "--exported", status=0)
     assert prices(table) == {json.dumps(key): 1 for key in keys}
 
 

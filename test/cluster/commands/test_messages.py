@@ -50,10 +50,10 @@ def test_each_offered_table_has_its_own_collection(shared_trio: Cluster, tmp_pat
     assert [node.get(f"/v1/collections/{collection}/1").json()["from"] for _, collection in offers] == names
 
 
-def test_an_empty_file_gets_a_warning(shared_trio: Cluster, tmp_path: Path) -> None:
+def test_an_empty_file_is_refused(shared_trio: Cluster, tmp_path: Path) -> None:
     (tmp_path / "none.csv").touch()
     command = ["import", tmp_path / "none.csv", "--node", shared_trio.wait_leader().address]
-    assert "warning: the file is empty" in run(tmp_path, *command, status=0).stderr
+    assert "the file is empty" in run(tmp_path, *command, status=1).stderr
     assert "warning" not in run(tmp_path, *command, "--allow-empty", status=0).stderr
 
 

@@ -17,7 +17,7 @@ def test_the_refusal_names_the_way(shared_trio, tmp_path):
     """Goal: a node that is sent a table with another type answers with the command that imports it. That works at a
     follower too: a price can be compared then, and a postal code has its zero."""
     leader, followers = shared_trio.wait_formed()
-    (tmp_path / "FILE").write_bytes(TABLE.encode("windows-1252"))
+    (tmp_path / "FILE").write_bytes(TABLE.encode("utf-16"))
     reply = leader.request("POST", "/v1/collections/tables", TABLE.encode(), {"Content-Type": "application/csv"})
     assert reply.status == 415
     command = "curl " + reply.json()["detail"].partition("curl ")[2]

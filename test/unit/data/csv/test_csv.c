@@ -38,10 +38,10 @@ TEST(the_same_table_saved_in_many_ways) {
   static const char *const files[] = {
       "SKU,Name,Preis,PLZ\nA1,S\xC3\xA4ge; lang,1234.50,01067\nA2,Oar,9,80331\n",
       "\xEF\xBB\xBFSKU,Name,Preis,PLZ\r\nA1,S\xC3\xA4ge; lang,\"1,234.50\",01067\r\nA2,Oar,9,80331",
-      "SKU;Name;Preis;PLZ\r\nA1;\"S\xE4ge; lang\";1.234,50;01067\r\nA2;Oar;9;80331\r\n;;;\r\n",
-      "SKU\tName\tPreis\tPLZ\rA1\tS\xE4ge; lang\t1234,50\t01067\rA2\tOar\t9\t80331\r",
+      "SKU;Name;Preis;PLZ\r\nA1;\"S\xC3\xA4ge; lang\";1.234,50;01067\r\nA2;Oar;9;80331\r\n;;;\r\n",
+      "SKU\tName\tPreis\tPLZ\rA1\tS\xC3\xA4ge; lang\t1234,50\t01067\rA2\tOar\t9\t80331\r",
       "SKU|Name|Preis|PLZ\n\n A1 | S\xC3\xA4ge; lang | 1'234.50 | 01067 \nA2|\"Oar\" |9|80331\n",
-      "sep=;\r\nSKU;Name;Preis;PLZ\r\nA1;\"S\xE4ge; lang\";1\240234,50;01067\r\nA2;Oar;9;80331\r\n",
+      "sep=;\r\nSKU;Name;Preis;PLZ\r\nA1;\"S\xC3\xA4ge; lang\";1\302\240234,50;01067\r\nA2;Oar;9;80331\r\n",
       "Stock of today\n\nSKU,Name,Preis,PLZ\nA1,S\xC3\xA4ge; lang,1234.50,01067\nA2,Oar,9,80331\n",
       "Stock,,,\n# today\nSKU,Name,Preis,PLZ\nA1,S\xC3\xA4ge; lang,1234.50,01067\nA2,Oar,9,80331\n",
       "refused because;SKU;Name;Preis;PLZ\nno;A1;\"S\xC3\xA4ge; lang\";1234.50;01067\n;A2;Oar;9;80331\n",
@@ -60,7 +60,8 @@ TEST(files_in_utf_16) {
         const char pair[2] = {is_big ? '\0' : *at, is_big ? *at : '\0'};
         bytes_append(&file, pair, 2);
       }
-      assert_documents(slice_of_bytes(&file), &(struct csv_options){0},
+      const char *encoding = is_big ? "utf-16be" : "utf-16le";
+      assert_documents(slice_of_bytes(&file), &(struct csv_options){.encoding = has_mark ? NULL : encoding},
                        "{\"id\":\"1\",\"n\":\"\xC3\xA4\"}\n");
       bytes_close(&file);
     }
@@ -161,6 +162,38 @@ TEST(options_decide) {
                    "{\"id 2\":1,\"id\":\"2\"}\n");
 }
 
+TEST(a_repeated_header_is_skipped) {
+  static const char *const files[] = {"id,n\na,1\nid,n\nb,2\n", "id,n\na,1\n\n\"id\",\"n\"\nb,2\nid,n",
+                                      "\xEF\xBB\xBF\"id\",n\r\na,1\r\n\xEF\xBB\xBF\"id\",n\r\nb,2\r\n"};
+  for (size_t i = 0; i < sizeof files / sizeof *files; i++)
+    assert_documents(slice_of(files[i]), &(struct csv_options){0},
+                     "{\"id\":\"a\",\"n\":1}\n{\"id\":\"b\",\"n\":2}\n");
+}
+
+TEST(needless_quotes_beside_bare_numbers_mean_text) {
+  static const struct {
+    const char *file, *documents;
+    struct csv_options options;
+  } cases[] = {
+      {"a,n\n\"1.10\",3\n\"1.250\",4\n", "{\"a\":\"1.10\",\"n\":3}\n{\"a\":\"1.250\",\"n\":4}\n", {0}},
+      {"a,n\n\"TRUE\",3\n", "{\"a\":\"TRUE\",\"n\":3}\n", {0}},
+      {"a,n\n\"1.5\",3\n", "{\"a\":1.5,\"n\":3}\n", {.numbers = "a"}},
+      {"a,n\n\"1.5\",\"3\"\n", "{\"a\":1.5,\"n\":3}\n", {0}},
+      {"a,n\n\"1.5\",x\n", "{\"a\":1.5,\"n\":\"x\"}\n", {0}},
+      {"a,n\n\"1,234.5\",3\n", "{\"a\":1234.5,\"n\":3}\n", {0}},
+      {"a,n\n\"1\",3\n2,4\n", "{\"a\":1,\"n\":3}\n{\"a\":2,\"n\":4}\n", {0}},
+  };
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+    assert_documents(slice_of(cases[i].file), &cases[i].options, cases[i].documents);
+}
+
+TEST(two_thousands_separators_leave_no_doubt) {
+  static const char documents[] = "{\"a\":2639808}\n{\"a\":1250}\n{\"a\":101102103}\n";
+  assert_documents(slice_of("a\n\"2,639,808\"\n\"1,250\"\n\"101,102,103\"\n"), &(struct csv_options){0},
+                   documents);
+  assert_documents(slice_of("a;b\n2.639.808;\n1.250;\n101.102.103;\n"), &(struct csv_options){0}, documents);
+}
+
 TEST(the_copy_of_an_id_escapes_a_tab) {
   struct schema *table = schema_new_table(slice_of(
       "{\"required\":[\"no\"],\"properties\":{\"id\":{\"type\":\"integer\"},\"no\":{\"type\":\"string\"}}}"));
@@ -232,23 +265,10 @@ TEST(messages) {
       {"a;b\n\"x;2\n", "line 2 has a quote that is never closed", {.separator = CSV_SEMICOLON}},
       {"a;b\n\"x\" y;2\n", "line 2 has text after a closing quote", {.separator = CSV_SEMICOLON}},
       {"a;b,c\n1;2,3\n", "separated by commas or by semicolons", {0}},
-      {"n\nMod\xE8le\n", "--encoding=windows-1252  “Modèle”", {0}},
-      {"n\nS\x84ge\n", "--encoding=cp850         “Säge”", {0}},
-      {"n\nS\x8Age\n", "--encoding=macintosh     “Säge”", {0}},
-      {"n\n\xD6\xE5\xED\xE0\n", "--encoding=windows-1251  “Цена”", {0}},
-      {"n\n\xFF\n", "line 2 is not valid “utf-8”", {.encoding = "utf-8"}},
-      {"n\n1\n", "does not support the encoding “latin-99”", {.encoding = "latin-99"}},
-      {"n\nK\xC3\xB6ln\nOrl\xE9"
-       "ans\n",
-       "line 3 is not valid “utf-8”, unlike the rest of the file. Correct “Orl?ans”",
-       {0}},
-      {"\xEF\xBB\xBFn\r\na\r\n\xE4\xF6\r\n", "line 3 is not valid “utf-8”", {0}},
-      {"n\n\x93\xFA\x95\x74\n", "--encoding=cp932         “日付”", {0}},
-      {"n\n\xB1\xB1\xBE\xA9\n", "--encoding=gbk           “北京”", {0}},
-      {"n\nI\xFE\xFDk\n", "--encoding=windows-1254  “Işık”", {0}},
-      {"n\n\xE7\xE2\xEE\xED\n", "“звон”", {0}},
-      {"n\n\xE1\xE8\n", "or specify another", {0}},
-      {"n\r\na\r\n\x81\n", "line 3 is not valid “windows-1252”", {.encoding = "windows-1252"}},
+      {"n\nMod\xE8le\n", "line 2 is not valid UTF-8, so the file is damaged, or has another encoding", {0}},
+      {"n\n1\n", "does not support the encoding latin-99", {.encoding = "latin-99"}},
+      {"n\r\na\r\n\x81\n", "line 3 is not valid windows-1252", {.encoding = "windows-1252"}},
+      {"n\n\xE8\n", "charset=NAME in Content-Type", {.is_request = true}},
       {"day,A,B,C\nd,1.5,2.5,N/A\ne,1.6,2.6,N/A\nf,N/A,N/A,0.58\n",
        "line 4 has “N/A” in the column “A”, which otherwise has numbers. The same applies to “B”, “C”",
        {0}},
@@ -319,10 +339,26 @@ TEST(all_questions_come_together) {
        "1: header=1 header?LINE; 2: quotes=none; 2: decimal=comma decimal=point text+Kg; "
        "3: missing+? text+Left numbers+Left; 2: numbers+EAN text+EAN; 4: last=3 last=4; ",
        {0}},
-      {"n;Gr\xC3\xB6\xC3\x9F"
-       "e\n\xE8;1.234\n",
-       "2: encoding?NAME; 2: decimal=comma decimal=point text+#2; ",
-       {0}},
+      {"n\n\xE8;1.234\n", "2: encoding?NAME; ", {0}},
+      /* Two separators that both fit. */
+      {"L (cm, in);B (cm, in)\n120,5;50,3\n", "0: separator=comma separator=semicolon; ", {0}},
+      {"name;price;stock\nOar;1,5;2\n", "", {0}},
+      {"Stock, today\n\na;b;c\nx;1,5;2\n", "", {0}},
+      {"id,name\na,Oar\n", "0: separator=comma separator=tab; ", {.is_named_tsv = true}},
+      {"name\nOar, long\n", "", {.is_named_tsv = true}},
+      {"name, full\tn\nOar, long\t1\n", "", {.is_named_tsv = true}},
+      /* A first row that looks like data. */
+      {"Ada,ada@example.org\nBo,\nCy,cy@example.org\n", "1: header=1 header?LINE; ", {0}},
+      {"Ada,2026-01-02\nBo,2026-01-03\n", "1: header=1 header?LINE; ", {0}},
+      {"A1,Oar\nA20,Rope\n", "1: header=1 header?LINE; ", {0}},
+      {"Ada,01067\nBo,80331\n", "1: header=1 header?LINE; ", {0}},
+      {"Ada,TRUE\nBo,FALSE\n", "1: header=1 header?LINE; ", {0}},
+      {"Ada,ada@example.org\n", "1: header=1 header?LINE; ", {0}},
+      {"name,2026-01-02,Q1,address2\nAda,5,6,Flat 2\n", "", {0}},
+      {"word\nbird\nword\n", "3: header=1; ", {0}},
+      /* An export's apostrophes. */
+      {"tel,zip,n\n'+49 30,'01067,1\n", "2: exported=true text+tel,zip; ", {0}},
+      {"title\n'Tis so\n'École'\n", "", {0}},
   };
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     struct csv csv;
@@ -398,15 +434,15 @@ TEST(a_long_file_is_read_in_steps) {
 TEST(a_zero_in_a_text) {
   static const char file[] = "a;b\nOar\0;2\n";
   struct bytes out = convert((struct slice){file, sizeof file - 1}, &(struct csv_options){0});
-  assert_non_null(strstr((const char *)out.data, "line 2 contains a NUL byte"));
+  assert_non_null(strstr((const char *)out.data, "line 2 has a NUL byte"));
   bytes_close(&out);
 }
 
 TEST(what_is_said_of_it) {
   struct csv csv;
   struct bytes out = {0};
-  assert_true(
-      csv_read(&csv, slice_of("Stock\n\nName;Kg;Neu;Leer\nS\xE4ge;1,5;true;\n"), &(struct csv_options){0}));
+  assert_true(csv_read(&csv, slice_of("Stock\n\nName;Kg;Neu;Leer\nS\xE4ge;1,5;true;\n"),
+                       &(struct csv_options){.encoding = "windows-1252"}));
   csv_describe(&csv, &out);
   bytes_append(&out, "", 1);
   assert_string_equal((const char *)out.data,

@@ -99,17 +99,27 @@ TEST(long_elements) {
   client_close(&c);
 }
 
-TEST(utf_16_is_refused_as_a_whole) {
-  static const struct slice texts[] = {{"\xff\xfe{\0}\0\n\0{\0}\0", 12},
-                                       {"\xfe\xff\0{\0}\0\n\0{\0}", 12},
-                                       {"{\0}\0\n\0", 6},
-                                       {"\0{\0}\0\n", 6}};
+TEST(utf_16_with_a_mark_is_read_in_pieces_of_each_size) {
+  static const char text[] =
+      "\xff\xfe[\0{\0\"\0i\0d\0\"\0:\0\"\0a\0\"\0,\0\n\0\"\0n\0\"\0:\0\"\0\x3d\xd8\x00\xde\"\0}\0]\0";
+  for (size_t n = 1; n < sizeof text; n++) {
+    struct client c;
+    client_open(&c, LEADER, API_REDIRECT);
+    c.piece_bytes = n;
+    ask_bytes(&c, "POST", ITEMS, NDJSON, (struct slice){text, sizeof text - 1});
+    assert_stored(&c, "a", "{\"id\":\"a\",\n\"n\":\"😀\"}");
+    client_close(&c);
+  }
+}
+
+TEST(utf_16_without_a_mark_is_refused_as_a_whole) {
+  static const struct slice texts[] = {{"{\0}\0\n\0", 6}, {"\0{\0}\0\n", 6}};
   for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
     struct client c;
     client_open(&c, LEADER, API_REDIRECT);
     ask_bytes(&c, "POST", ITEMS, NDJSON, texts[i]);
     assert_problem(&c, 400, "invalid_json");
-    assert_non_null(strstr(c.body, "UTF-16"));
+    assert_non_null(strstr(c.body, "another encoding"));
     assert_header(&c, "Connection", "close");
     assert_false(c.was_proposed);
     client_close(&c);
