@@ -105,14 +105,15 @@ static bool take_parts(struct setup *setup, const char *part) {
 }
 
 bool join_file_read(struct setup *setup) {
+  enum { TEXT_BYTES_MAX = 1 << 20 };
   struct bytes text = {0}, content = {0};
   const bool is_input = strcmp(setup->options.join, "-") == 0;
   if (is_input && isatty(STDIN_FILENO)) fputs("Paste the join file, and then press Ctrl-D.\n", stderr);
   struct text_file file;
   text_file_open(&file, setup->options.join, NULL);
   /* The file may be a mail in any encoding, since only its lines of ASCII count. */
-  while (!file.has_ended) text_file_read(&file, &text);
-  const int error = file.error;
+  while (!file.has_ended && text.n <= TEXT_BYTES_MAX) text_file_read(&file, &text);
+  const int error = text.n > TEXT_BYTES_MAX ? EFBIG : file.error;
   text_file_close(&file);
   const char *fault = decode(&text, &content);
   bool is_read = false;
