@@ -249,9 +249,7 @@ static void inspect_quotes(struct csv *csv, struct csv_stats *stats, const struc
   const struct slice text = cell->text;
   if (cell->is_quoted) {
     stats->has_quoted_cells = true;
-    for (size_t i = 0; i < text.n && !stats->has_ordinary_cell; i++)
-      stats->has_ordinary_cell = text.at[i] == csv->reader.separator || text.at[i] == '"' ||
-                                 text.at[i] == '\n' || text.at[i] == '\r';
+    if (!stats->has_ordinary_cell) stats->has_ordinary_cell = csv_needs_quotes(csv, text);
     return;
   }
   stats->has_ordinary_cell = true;

@@ -172,6 +172,14 @@ void csv_cell_append(const struct csv_cell *cell, struct bytes *out) {
   }
 }
 
+bool csv_needs_quotes(const struct csv *csv, struct slice text) {
+  for (size_t i = 0; i < text.n; i++) {
+    const char c = text.at[i];
+    if (c == csv->reader.separator || c == '"' || c == '\n' || c == '\r') return true;
+  }
+  return false;
+}
+
 static size_t count_filled(const struct csv_row *row) {
   size_t n = 0;
   for (size_t i = 0; i < row->cells_n; i++)
@@ -385,6 +393,11 @@ static void find_layout(struct csv *csv, size_t *budget) {
   /* The user may insist on CSV, by naming its header. */
   if (options->header == 0 && sql_dump_recognise(csv->text) != SQL_DUMP_NONE) {
     csv_ask(csv, 0, "this is a dump of SQL statements, not CSV. 'coracle import FILE' says how to load it");
+    csv->check->stage = CSV_DONE;
+    return;
+  }
+  if (options->header == 0 && csv->text.n >= 3 && memcmp(csv->text.at, "```", 3) == 0) {
+    csv_ask(csv, 1, "is a Markdown fence, not CSV. Remove it, and the one at the end");
     csv->check->stage = CSV_DONE;
     return;
   }
@@ -804,13 +817,23 @@ void csv_append_names(const struct csv *csv, struct bytes *out) {
   bytes_append_string(out, "\n");
 }
 
+/* True for a number with needless quotes. The rejected rows may lack the bare cells that made its column
+ * numeric, so the quotes must go. */
+static bool would_pass_for_text(const struct csv *csv, const struct csv_column *column,
+                                const struct csv_cell *cell) {
+  const bool is_guessed = !column->is_declared && !csv->options.exported && column->kind != CSV_TEXT;
+  return is_guessed && csv->check->has_bare_numbers && !csv_needs_quotes(csv, cell->text);
+}
+
 void csv_append_row(const struct csv *csv, struct bytes *out) {
   /* A short row is padded with empty cells, and a long one keeps all of its own. */
   for (size_t i = 0; i < csv->row.cells_n || i < csv->columns.n; i++) {
     const struct csv_cell *cell = i < csv->row.cells_n ? &csv->row.cells[i] : &(struct csv_cell){0};
     if (i < csv->columns.n && csv->columns.all[i].is_left_out) continue;
     bytes_append(out, &csv->reader.separator, 1);
-    if (cell->is_quoted) bytes_append_string(out, "\"");
+    const bool is_quoted =
+        cell->is_quoted && !(i < csv->columns.n && would_pass_for_text(csv, &csv->columns.all[i], cell));
+    if (is_quoted) bytes_append_string(out, "\"");
     /* A cell begins with a quote if the input was read with quotes=none. Codes get the quotes back that a
      * spreadsheet has dropped, since the file of rejected rows is read like an untouched export. */
     const bool is_code = i < csv->columns.n && csv->columns.all[i].has_codes && !csv->check->has_quoted_names;
@@ -824,6 +847,6 @@ void csv_append_row(const struct csv *csv, struct bytes *out) {
     } else {
       bytes_append_slice(out, cell->text);
     }
-    if (cell->is_quoted) bytes_append_string(out, "\"");
+    if (is_quoted) bytes_append_string(out, "\"");
   }
 }

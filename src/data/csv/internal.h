@@ -96,6 +96,8 @@ void csv_decode_piece(struct csv *, size_t *budget);
 
 /* Appends the cell's text, with doubled quotes and escapes decoded. */
 void csv_cell_append(const struct csv_cell *, struct bytes *out);
+/* True if a cell with this text could not do without quotes. */
+bool csv_needs_quotes(const struct csv *, struct slice);
 /* Returns the length in bytes of the space or no-break space that starts the text, or 0 if none does. */
 size_t csv_space(struct slice);
 struct slice csv_without_last_spaces(struct slice);

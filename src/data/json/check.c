@@ -63,6 +63,7 @@ static const char *stray_detail(const char *at, const char *end) {
       {"\xe2\x80\x98", "JSON needs straight quotes (\"), not typographic ones"},
       {"\xe2\x80\x99", "JSON needs straight quotes (\"), not typographic ones"},
       {"\xc2\xa0", "found a no-break space instead of a normal space"},
+      {"```", "a Markdown fence is not JSON; remove its line"},
       {"\xef\xbb\xbf", "unexpected byte order mark inside the text"},
   };
   for (size_t i = 0; i < sizeof strays / sizeof strays[0]; i++)

@@ -114,6 +114,9 @@ static bool is_ndjson(struct import_source *source) {
   const struct slice within =
       text.n > 0 && *text.at == '[' ? json_trim((struct slice){text.at + 1, text.n - 1}) : (struct slice){0};
   if (within.n > 0 && *within.at == '{') return false;
+  /* Lines that end with a lone CR are read as several values in a row. */
+  if (text.n > 0 && memchr(text.at, '\n', text.n) == NULL && memchr(text.at, '\r', text.n - 1) != NULL)
+    return false;
   if (has_extension(source->name, lines)) return true;
   /* Without such an extension, the first line must be a complete object. That of indented JSON is not. */
   if (text.n == 0 || *text.at != '{') return false;
@@ -673,7 +676,9 @@ static bool next_line(struct import_source *source, struct import_document *docu
     /* The file's last line may lack its line break. */
     const size_t next = end != NULL ? (size_t)(end - text->data) + 1 : text->n;
     const struct slice line = {(const char *)text->data + source->at, next - source->at};
-    const struct slice json = skip_comment_lines(line);
+    /* Files that were joined keep their byte order marks. */
+    const size_t mark_n = line.n >= 3 && memcmp(line.at, "\xEF\xBB\xBF", 3) == 0 ? 3 : 0;
+    const struct slice json = skip_comment_lines((struct slice){line.at + mark_n, line.n - mark_n});
     if (line.n == 0 || text_file_has_failed(&source->file)) return false;
     *document = (struct import_document){source->line, json, json};
     source->line += end != NULL;
