@@ -39,14 +39,6 @@ static bool may_become_signature(struct slice begin) {
   return false;
 }
 
-bool text_is_wide(struct slice begin) {
-  const struct signature *signature = find_signature(begin);
-  if (signature != NULL) return signature->encoding != NULL && signature->encoding != UTF_8;
-  const char *at = begin.at;
-  return begin.n >= 4 && (at[0] == '\0') != (at[1] == '\0') && (at[0] == '\0') == (at[2] == '\0') &&
-         (at[1] == '\0') == (at[3] == '\0');
-}
-
 /* ---- Decoding ---- */
 
 static struct slice take(struct slice *rest, size_t n) {
@@ -98,16 +90,16 @@ static struct slice take_utf8(struct text_decoder *decoder, struct slice *rest, 
   while (at < text.n) {
     /* Most of a file is ASCII, which is checked in blocks. */
     while (text.n - at >= BLOCK_BYTES && are_ascii(text.at + at, BLOCK_WORDS)) at += BLOCK_BYTES;
-    for (const size_t end = smaller_of(at + BLOCK_BYTES, text.n); at < end;) {
-      bool is_valid;
-      const size_t n = utf8_take(text.at + at, text.n - at, &is_valid);
-      if (!is_valid) {
-        /* The next piece may complete a character at the end of this one. */
-        if (is_last || at + n < text.n) decoder->fault = TEXT_INVALID;
-        return take(rest, at);
-      }
-      at += n;
+    while (at < text.n && (uint8_t)text.at[at] < 0x80) at++;
+    if (at == text.n) break;
+    bool is_valid;
+    const size_t n = utf8_take(text.at + at, text.n - at, &is_valid);
+    if (!is_valid) {
+      /* The next piece may complete a character at the end of this one. */
+      if (is_last || at + n < text.n) decoder->fault = TEXT_INVALID;
+      break;
     }
+    at += n;
   }
   return take(rest, at);
 }

@@ -45,8 +45,14 @@ bool text_decoder_needs_name(const struct text_decoder *);
 void text_decoder_explain(const struct text_decoder *, const char *option, struct bytes *out);
 void text_decoder_close(struct text_decoder *);
 
-/* True if a file that begins like this is UTF-16 or UTF-32. It has their mark, or its first two characters
- * are ASCII with a NUL beside each. This explains the refusal of input that must be UTF-8, like a backup. */
-bool text_is_wide(struct slice begin);
+/* True if a file that begins like this is UTF-16. It has that mark, or its first two characters are ASCII
+ * with a NUL beside each. This explains the refusal of input that must be UTF-8, like a backup. It is inline,
+ * since each check of JSON begins with it. */
+static inline bool text_is_wide(struct slice begin) {
+  const char *at = begin.at;
+  if (begin.n >= 2 && (memcmp(at, "\xFF\xFE", 2) == 0 || memcmp(at, "\xFE\xFF", 2) == 0)) return true;
+  return begin.n >= 4 && (at[0] == '\0') != (at[1] == '\0') && (at[0] == '\0') == (at[2] == '\0') &&
+         (at[1] == '\0') == (at[3] == '\0');
+}
 
 #endif

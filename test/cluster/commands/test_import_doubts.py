@@ -61,13 +61,13 @@ def test_each_advised_option_works_when_pasted(run, tmp_path, ending, text, resu
 def test_joined_files_and_old_line_ends_raise_no_doubt(run, tmp_path, ending, text):
     collection = next(COLLECTIONS)
     (tmp_path / f"{collection}.{ending}").write_bytes(text.encode())
-    run("import", f"{collection}.{ending}", status=0)
+    run("import", tmp_path / f"{collection}.{ending}", status=0)
     assert rows_in(run, collection) == [{"n": 1}, {"n": 2}]
 
 
 def test_a_refused_row_keeps_the_types_of_its_file(run, tmp_path):
     run("put", "mixed", "b", "{}", status=0)
     (tmp_path / "mixed.csv").write_text('id,price,section,n\na,1,"1.1",1\nb,"2","1.10",2\n')
-    errors = run("import", "mixed.csv", status=1).stderr
+    errors = run("import", tmp_path / "mixed.csv", status=1).stderr
     process.run(tmp_path, *shlex.split(errors.splitlines()[-1])[1:], "--existing=replace", status=0)
     assert rows_in(run, "mixed") == [{"price": 1, "section": "1.1", "n": 1}, {"price": 2, "section": "1.10", "n": 2}]
