@@ -1,6 +1,7 @@
 #include "query/scan.h"
 
 #include "base/simulated.h"
+#include "filter/derivation.h"
 #include "query/key_filter.h"
 
 #include <assert.h>
@@ -186,7 +187,7 @@ static bool can_keep_index_order(const struct scan *scan) {
   const struct source *source = scan->report.source;
   const struct query *query = scan->plan.query;
   if (!scan->report.goal.defers_values || query->keys_n == 0 || query->has_match) return false;
-  if (scan->is_counting || source->ranges_n != 1) return false;
+  if (scan->is_counting || source->ranges_n != 1 || query_has_derived_key(query)) return false;
   const struct range *range = source->ranges;
   return range->tree != NULL && range->decides_order && range->alternative == NULL && !range->may_repeat;
 }
@@ -236,6 +237,28 @@ static void leave_index_order(struct scan *scan, size_t *budget) {
 
 /* ---- Passes ---- */
 
+/* Documents from an index come in batches if the scan wants all of them, in any order, for groups, a sweep or
+ * a derivation. An ordinary list stops early, or sifts its candidates by their bytes. */
+static bool can_list_batches(const struct scan *scan) {
+  enum { CANDIDATES_MIN = 32 };
+  const struct scan_report *report = &scan->report;
+  const struct source *source = report->source;
+  const struct query *query = scan->plan.query;
+  const bool wants_all =
+      report->goal.is_unordered || (query->derivation != NULL && (scan->is_counting || source->ordered == 0));
+  if (!wants_all || scan->stage != SCAN_SEARCHING || scan->method != &by_ranges) return false;
+  if (source->candidates < CANDIDATES_MIN || source->repeatable > 0 || source->type == SOURCE_COLLECTION ||
+      source->type == SOURCE_ID_RANGES)
+    return false;
+
+  /* A batch has documents of several ranges, so no decision may depend on the current one. */
+  const struct plan_choice *choice = &report->choice;
+  if (choice->intersection != scan->among || choice->fallback != NULL || choice->is_for_groups) return false;
+  if (source->ranges_n == 0 || source->ranges[0].alternative != NULL) return false;
+  const bool needs_fields = source->sure < source->candidates || scan->groups != NULL;
+  return needs_fields && (report->goal.disabled & NO_COLUMNS) == 0 && leaf_scan_suits(query, scan->groups);
+}
+
 static void begin_pass(struct scan *scan, enum scan_stage stage, const struct source *source, bool counts) {
   const struct query *query = &scan->report.selection->query;
   assert(source != NULL && !scan->is_evaluating && scan->report.given <= scan->report.goal.first);
@@ -261,6 +284,7 @@ static void begin_pass(struct scan *scan, enum scan_stage stage, const struct so
   scan->best.n = 0;
   scan->report.kept_n = 0;
   scan->best.max = count_kept_max(scan);
+  scan->lists_batches = can_list_batches(scan);
 }
 
 void scan_open(struct scan *scan, const struct store *store, struct slice collection,
@@ -303,8 +327,10 @@ void scan_open_view(struct scan *scan, struct store_view *view, const struct sto
   scan->stage = selection->has_short_cursor ? SCAN_RESUMING : SCAN_PLANNING;
   if (selection->has_short_cursor)
     scan->report.record = store_view_get(view, store, collection, scan->report.place.id);
-  if (scan->report.record != NULL)
-    json_finder_begin(&scan->evaluator.finder, &query->paths, store_record_body(scan->report.record));
+  if (scan->report.record == NULL) return;
+  evaluator_begin_match(&scan->evaluator, store_record_body(scan->report.record));
+  if (query_has_derived_key(query))
+    evaluator_begin_derivation(&scan->evaluator, store_record_body(scan->report.record));
 }
 
 void scan_restart(struct scan *scan, const struct store *store) {
@@ -317,12 +343,21 @@ void scan_restart(struct scan *scan, const struct store *store) {
   scan->report.accounted.keys_examined = old.accounted.keys_examined;
 }
 
+static bool has_temporary_values(const struct query *query) {
+  return query->derivation != NULL && query->derivation->keep_values != NULL;
+}
+
+static void keep_derived_values(const struct query *query, struct place *place) {
+  if (has_temporary_values(query)) query->derivation->keep_values(query->derivation, place);
+}
+
 /* Takes the sort values from the document that a short cursor names, if they are still the same. */
 static void resume_at_short_cursor(struct scan *scan, size_t *budget) {
   struct bytes cursor = {0};
   if (scan->report.record != NULL) {
-    if (!json_finder_step(&scan->evaluator.finder, budget)) return;
+    if (evaluator_step(&scan->evaluator, budget) == EVALUATION_MORE) return;
     evaluator_place(&scan->evaluator, &scan->report.place);
+    keep_derived_values(&scan->report.selection->query, &scan->report.place);
     selection_write_short_cursor(scan->report.selection, &scan->report.place, &cursor);
   }
   if (!slice_equal(slice_of_bytes(&cursor), slice_of_bytes(&scan->report.selection->after)))
@@ -483,6 +518,10 @@ static enum scan_result handle_match(struct scan *scan, size_t *budget) {
   /* A walk that finds matches earns more time before its fallback takes over. */
   if (best->n < best->max && scan->report.choice.fallback != NULL && scan->report.abandoned == NULL)
     scan->walk_budget += scan->report.choice.budget_per_match;
+  /* Derived values take memory only for a match that is kept. */
+  if (has_temporary_values(query) &&
+      (best->n < best->max || order_compare(query, &match.place, &best_last(best)->place) < 0))
+    keep_derived_values(query, &match.place);
   best_add(best, &match, budget);
   scan->report.kept_n = best->n;
   scan->report.kept_capacity = best->capacity;
@@ -516,19 +555,33 @@ static bool can_use_columns(const struct scan *scan) {
          range->alternative == NULL && !range->may_repeat && leaf_scan_suits(query, scan->groups);
 }
 
+static void list_batch(struct scan *scan, const struct batch_goal *goal, size_t *budget) {
+  enum { LISTING_UNITS = 8192 }; /* a batch may take more than the budget has, but only so much */
+  size_t n = 0, n_max, units = LISTING_UNITS;
+  const struct store_record **records = leaf_scan_list(scan->leaves, &n_max);
+  while (n < n_max && (records[n] = next_in_ranges(scan, &units)) != NULL) n++;
+  budget_spend(budget, LISTING_UNITS - units);
+  const struct source *source = scan->report.source;
+  leaf_scan_take_listed(scan->leaves, n, source->sure == source->candidates, goal, budget);
+}
+
 static void take_batch(struct scan *scan, size_t *budget) {
   const struct scan_report *report = &scan->report;
   struct batch_goal goal = {.counts = scan->is_counting,
                             .only_counts =
                                 scan->stage == SCAN_COUNTING || report->given == report->goal.first};
+  if (scan->leaves == NULL) scan->leaves = leaf_scan_new(&scan->evaluator, scan->groups);
+  if (scan->lists_batches) {
+    list_batch(scan, &goal, budget);
+    return;
+  }
+
   /* In an ordered range, the first match after the page ends the reading, so it must not be skipped. */
   if (scan->is_counting || !range_is_ordered(scan->reader.range)) {
     if (scan->has_place) goal.after = &report->place;
     if (scan->best.n > 0 && scan->best.n == scan->best.max) goal.last = &best_last(&scan->best)->place;
   }
-  if (scan->leaves == NULL)
-    scan->leaves = leaf_scan_new(report->view, report->collection, scan->reader.end - scan->reader.at,
-                                 &scan->evaluator, scan->groups);
+  leaf_scan_use_cache(scan->leaves, report->view, report->collection, scan->reader.end - scan->reader.at);
   leaf_scan_take_batch(scan->leaves, &scan->reader, &goal, budget);
 }
 
@@ -606,7 +659,11 @@ static inline enum candidate_state take_candidate(struct scan *scan, size_t *bud
  * batch, and only then a new batch or candidate. */
 static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget) {
   if (!scan->is_evaluating) {
-    if (scan->has_batch || can_use_columns(scan)) return examine_batch(scan, budget);
+    if (scan->lists_batches && !scan->has_batch && are_ranges_at_end(scan)) {
+      end_pass(scan);
+      return SCAN_MORE;
+    }
+    if (scan->has_batch || scan->lists_batches || can_use_columns(scan)) return examine_batch(scan, budget);
     const enum candidate_state state = take_candidate(scan, budget);
     if (state == CANDIDATE_NONE) return SCAN_MORE;
     if (state == CANDIDATE_MATCHES) return handle_match(scan, budget);
@@ -681,7 +738,10 @@ bool scan_has_taken_all(const struct scan *scan) {
 enum scan_result scan_next_for_groups(struct scan *scan, struct groups *groups, size_t *budget) {
   assert(scan->report.goal.is_unordered && scan->report.goal.first == UINT64_MAX &&
          !scan->report.goal.counts);
-  scan->groups = groups;
+  if (scan->groups == NULL) {
+    scan->groups = groups;
+    scan->lists_batches = scan->report.source != NULL && can_list_batches(scan);
+  }
   const enum scan_result result = scan_next(scan, budget);
   if (result != SCAN_MATCH) return result;
   groups_begin_document(groups, store_record_id(scan->report.record), store_record_body(scan->report.record));
