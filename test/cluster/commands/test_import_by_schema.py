@@ -192,6 +192,76 @@ def test_other_digits_are_never_dropped_as_words(follower: Any, tmp_path: Path, 
         assert "digits 0 to 9" in errors and "--" not in errors and sheet.documents() == []
 
 
+@pytest.mark.parametrize("kind", [TABLE, STRICT, PLAIN])
+@pytest.mark.parametrize("decimal, cells", [("point", ["1.125", "1,5", "2.125"]), ("comma", ["1,125", "1.5", "2,125"])])
+def test_the_other_decimal_separator_costs_only_its_row(
+    follower: Any, tmp_path: Path, kind: str, decimal: str, cells: list[str]
+) -> None:
+    by_command, by_http = (Collection(follower, {"v": NUMBER}, kind) for _ in range(2))
+    file = tmp_path / "odd.csv"
+    file.write_text(column(cells))
+    assert "1 refused" in by_command.run(file, f"--decimal={decimal}", status=1).stdout
+    by_http.post(column(cells), f"decimal={decimal}")
+    assert by_command.documents() == by_http.documents() == [{"id": "r0", "v": 1.125}, {"id": "r2", "v": 2.125}]
+
+
+@pytest.mark.parametrize("kind, first, query", [(TABLE, DAY, ""), (STRICT, "", ""), (STRICT, DAY, "century=2000")])
+def test_a_question_stops_an_import_that_needs_conversions(follower: Any, kind: str, first: str, query: str) -> None:
+    sheet = Collection(follower, {"v": DATE}, kind, required=["v"])
+    assert sheet.post(column([first, "3/1/2026"]), query)[0]["questions"]
+    assert sheet.documents() == []
+
+
+def test_a_zone_that_cannot_apply_is_refused(follower: Any) -> None:
+    sheet, text = Collection(follower, {"v": TIME}), column(["2026-03-01 11:00"])
+    for zone in ("Europe/Berln", "Europe", "Europe/../UTC", "localtime", "-24:00"):
+        assert "is unknown" in sheet.post(text, f"timezone={zone}")[0]["detail"]
+    assert "strict schema" in Collection(follower, {"v": TIME}, PLAIN).post(text, "timezone=UTC")[0]["detail"]
+
+
+def test_concurrent_imports_get_their_own_zones(follower: Any) -> None:
+    sheet, text = Collection(follower, {"v": TIME}), column(["2026-03-01 11:00"])
+    hours = {"Europe/Berlin": "10", "Asia/Tokyo": "02", "America/New_York": "16"}
+    zones = list(hours) * 10
+    with ThreadPoolExecutor(10) as pool:
+        answers = pool.map(lambda zone: sheet.post(text, f"dry_run=true&timezone={zone}")[1], zones)
+    assert [row["document"]["v"] for row in answers] == [f"2026-03-01T{hours[zone]}:00:00.000Z" for zone in zones]
+
+
+def test_zones_agree_with_python(follower: Any) -> None:
+    """The zone's file lists the changes of 1996, and has a rule for 2050. CORACLE_ALL_ZONES=1 tries every zone."""
+    names = {"Europe/Dublin", "America/New_York", "Australia/Lord_Howe", "Asia/Kolkata"}
+    if os.environ.get("CORACLE_ALL_ZONES"):
+        names = zoneinfo.available_timezones() - {"localtime"}
+    sheet = Collection(follower, {"v": TIME})
+    times = [datetime(year, 1, 1, 2, 15) + timedelta(days=day) for year in (1996, 2050) for day in range(365)]
+    for name in names:
+        query = f"dry_run=true&rows={len(times)}&timezone={name.replace('+', '%2B')}"
+        _, *rows = sheet.post(column([str(time) for time in times]), query)
+        zone = zoneinfo.ZoneInfo(name)
+        for time, row in zip(times, rows, strict=True):
+            one, other = (time.replace(tzinfo=zone, fold=fold).astimezone(timezone.utc) for fold in (0, 1))
+            assert row["document"]["v"] == (f"{one:%Y-%m-%dT%H:%M:%S}.000Z" if one == other else str(time)), name
+
+
+def test_empty_cells(follower: Any, tmp_path: Path) -> None:
+    fields = {"stock": {**INTEGER, "default": 5}, "limit": {**nullable(INTEGER), "default": 9}, "note": nullable(TEXT),
+              "optional": nullable(TEXT), "created": {**TIME, "x-timestamp": "created"}}
+    sheet, head = Collection(follower, fields, required=["note"]), "id,stock,limit,note,optional,created\n"
+    sheet.post(head + 'a,,,,,\n"b","","","","",""\nc,1,2,x,"",2020-01-01T00:00Z\n')
+    *empty, full = sheet.documents()
+    assert full == {"id": "c", "stock": 1, "limit": 2, "note": "x", "optional": "",
+                    "created": "2020-01-01T00:00:00.000Z"}
+    assert all(one.pop("created") > full["created"] for one in empty)
+    assert empty == [{"id": "a", "stock": 5, "limit": None, "note": None},
+                     {"id": "b", "stock": 5, "limit": None, "note": "", "optional": ""}]
+    file = tmp_path / "merge.csv"
+    file.write_text(head + 'c,3,,"",,\n')
+    sheet.run(file, "--existing=merge")
+    assert sheet.post(file.read_text(), "existing=merge")[0]["status"] == 200
+    assert sheet.documents()[2] == full | {"stock": 3}
+
+
 @pytest.mark.parametrize("kind", [PLAIN, STRICT])
 def test_a_file_that_needs_no_schema_is_read_as_without(follower: Any, kind: str) -> None:
     fields = {"a": {**nullable(TEXT), "default": "x"}, "b": {"type": ["string", "number"]}, "c": {}}

@@ -5,7 +5,7 @@
 #include "unit.h"
 
 #define FILE_OF(text)                                                                                        \
-  { text, sizeof text - 1 }
+  { (text), sizeof(text) - 1 }
 
 static const struct example {
   struct slice file;
