@@ -15,7 +15,6 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlencode
 
 import process
 import pytest
@@ -155,28 +154,42 @@ def test_a_doubt_is_asked_once(follower: Any, tmp_path: Path, field: Json, cells
 DAY, MOMENT = "2026-03-01", "2026-03-01T11:00:00.000Z"
 
 
-@pytest.mark.parametrize("kind, field, right, spoilt, parameter", [
+@pytest.mark.parametrize("kind, field, right, doubtful, parameter", [
     (STRICT, DATE, DAY, "3/1/2026", "dates"), (STRICT, DATE, DAY, "03.13.2026", "dates"),
     (STRICT, DATE, DAY, "01.03.26", "century"), (STRICT, TIME, MOMENT, "2026-03-01 11:00", "timezone"),
-    (STRICT, DATE, DAY, "soon", "exported"), (STRICT, DATE, DAY, "NULL", "exported"),
     (PLAIN, NUMBER, "", "12%", "numbers"), (PLAIN, NUMBER, "", "n/a", "missing"),
-    (PLAIN, NUMBER, "", "$1.250", "decimal"), (PLAIN, BOOLEAN, "", "maybe", "exported"),
-    (PLAIN, array(TEXT), "", "a", "exported"),
 ])
-def test_a_spoilt_cell_costs_only_its_row(
-    follower: Any, tmp_path: Path, kind: str, field: Json, right: str, spoilt: str, parameter: str
+def test_a_doubtful_cell_stops_the_import_outside_tables_too(
+    follower: Any, tmp_path: Path, kind: str, field: Json, right: str, doubtful: str, parameter: str
 ) -> None:
-    """The note would raise questions of its own, if cells were converted."""
-    by_command, by_http = (Collection(follower, {"v": field, "note": TEXT}, kind) for _ in range(2))
-    note, file = r"'=a\\b", tmp_path / "spoilt.csv"
-    text = f"id;v;note\na;{spoilt};x\nb;{right};{note}\n"
-    file.write_text(text, encoding="utf-16")
-    assert f"\n  --{parameter}" in by_command.run(file, status=1).stderr
-    report, refusal = by_http.post(text, "dry_run=true")[0], by_http.post(text)[0]
-    assert report["questions"] == [] and report["optional_questions"] == refusal["optional_questions"]
-    assert refusal["optional_questions"][0]["choices"][0]["parameter"] == parameter
-    stored = {"id": "b", "note": note} | ({"v": right} if right else {})
-    assert by_command.documents() == by_http.documents() == [stored]
+    sheet, file = Collection(follower, {"v": field}, kind), tmp_path / "doubtful.csv"
+    file.write_text(column([doubtful, right]))
+    assert f"\n  --{parameter}" in sheet.run(file, status=1).stderr
+    assert sheet.post(file.read_text())[0]["questions"][0]["choices"][0]["parameter"] == parameter
+    assert sheet.documents() == []
+
+
+def test_a_doubt_despite_the_decimal_option_has_an_answer(follower: Any) -> None:
+    sheet, text = Collection(follower, {"v": NUMBER}, STRICT), column(["1,5", "2,5", "1,250"])
+    [choice] = sheet.post(text, "decimal=point")[0]["questions"][0]["choices"]
+    assert (choice["parameter"], choice["value"]) == ("decimal", "comma") and sheet.documents() == []
+    sheet.post(text, "decimal=comma")
+    assert len(sheet.documents()) == 3
+
+
+def test_an_odd_number_costs_only_its_row(follower: Any) -> None:
+    sheet = Collection(follower, {"v": NUMBER, "note": TEXT}, STRICT)
+    sheet.post("id;v;note\na;;NULL\nb;007;x\nc;1,5;x\nd;NULL;x\n", "decimal=point")
+    assert sheet.documents() == [{"id": "a"}, {"id": "b", "v": 7, "note": "x"}, {"id": "d", "note": "x"}]
+
+
+@pytest.mark.parametrize("cell", ["１２００", "١٢", "½"])
+def test_other_digits_are_never_dropped_as_words(follower: Any, tmp_path: Path, cell: str) -> None:
+    sheet, file = Collection(follower, {"v": NUMBER}), tmp_path / "prices.csv"
+    file.write_text(column([cell, "350", "80"]))
+    for options in [], ["--numbers=v"]:
+        errors = sheet.run(file, *options, status=1).stderr
+        assert "digits 0 to 9" in errors and "--" not in errors and sheet.documents() == []
 
 
 @pytest.mark.parametrize("kind", [TABLE, STRICT, PLAIN])
@@ -190,32 +203,6 @@ def test_the_other_decimal_separator_costs_only_its_row(
     assert "1 refused" in by_command.run(file, f"--decimal={decimal}", status=1).stdout
     by_http.post(column(cells), f"decimal={decimal}")
     assert by_command.documents() == by_http.documents() == [{"id": "r0", "v": 1.125}, {"id": "r2", "v": 2.125}]
-
-
-@pytest.mark.parametrize("text, answer", [
-    (column(["1,5", "2,5", "1,250"]), {"decimal": "comma"}),
-    ("id;v;note\na;1.5;NULL\nb;2.5;x\nc;1,5;x\nd;NULL;x\n", {"null": "NULL"}),
-])
-def test_a_doubt_despite_the_decimal_option_has_an_answer(follower: Any, text: str, answer: Json) -> None:
-    sheet = Collection(follower, {"v": NUMBER, "note": TEXT}, STRICT)
-    [choice] = sheet.post(text, "decimal=point")[0]["questions"][0]["choices"]
-    assert {choice["parameter"]: choice["value"]} == answer and sheet.documents() == []
-    sheet.post(text, urlencode({"decimal": "point"} | answer))
-    assert len(sheet.documents()) == 3
-
-
-def test_an_odd_number_leaves_a_row_that_fits_as_it_is(follower: Any) -> None:
-    sheet = Collection(follower, {"v": NUMBER, "note": TEXT}, STRICT)
-    sheet.post("id;v;note\na;;NULL\nb;007;x\nc;1,5;x\nd;NULL;x\n", "decimal=point")
-    assert sheet.documents() == [{"id": "a", "note": "NULL"}]
-
-
-def test_the_named_option_imports_the_refused_row(follower: Any, tmp_path: Path) -> None:
-    sheet, file = Collection(follower, {"v": DATE}, STRICT), tmp_path / "rows.csv"
-    file.write_text(column([DAY, "3/1/2026"]))
-    command = shlex.split(sheet.run(file, status=1).stderr.splitlines()[-1])
-    process.run(tmp_path, *command[1:], "--dates=mdy", status=0)
-    assert [one["v"] for one in sheet.documents()] == [DAY, DAY]
 
 
 @pytest.mark.parametrize("kind, first, query", [(TABLE, DAY, ""), (STRICT, "", ""), (STRICT, DAY, "century=2000")])
@@ -278,7 +265,7 @@ def test_empty_cells(follower: Any, tmp_path: Path) -> None:
 @pytest.mark.parametrize("kind", [PLAIN, STRICT])
 def test_a_file_that_needs_no_schema_is_read_as_without(follower: Any, kind: str) -> None:
     fields = {"a": {**nullable(TEXT), "default": "x"}, "b": {"type": ["string", "number"]}, "c": {}}
-    text = 'id,a,b,c\n1,NULL,1,t\n2,"",2,[1]\n3,,3,\n4,\'01,4,\n5,\\\\n,5,\n6, x ,6,\n'
+    text = 'id,a,b,c\n1,NULL,1,t\n2,"",2,[1]\n3,,3,\n4,01,4,\n5,\\\\n,5,\n6, x ,6,\n'
     sheet = Collection(follower, fields, kind)
     sheet.post(text)
     printed = process.run("/nowhere", "csv", "-", input=text, status=0).stdout
