@@ -38,9 +38,10 @@ interface JoinOptions extends Link {
 }
 
 /** `one` gives the parent or `null`, `many` all children, `first` the first child or `null`, and `count` their number.
- *  `sum`, `avg`, `min` and `max` give a total of the children's field `of`. Without children, only a sum is not `null`.
+ *  `sum`, `avg`, `min` and `max` give a total of the children's field `of`, which for `sum` and `avg` may be an
+ *  expression. Without children, only a sum is not `null`.
  *  Write `as const` after a join that you keep in a variable, so that its fields are checked. */
-export type Join = JoinOptions & (Naming<'one' | 'many' | 'first' | 'count'> | (Naming<Total> & { of: string }));
+export type Join = JoinOptions & (Naming<'one' | 'many' | 'first' | 'count'> | (Naming<Total> & { of: Expression }));
 type Total = 'sum' | 'avg' | 'min' | 'max';
 type Naming<K extends string> = K extends unknown ? Record<K, AnyCollection> : never;
 /** The results stand in the document, under these names. */
@@ -70,7 +71,7 @@ type OptionOf<P> = 'by' | 'filter' | (
 type ValidPart<D, P, Option = OptionOf<P>> = {
   [K in keyof P]: K extends Option
     ? K extends 'by' ? Names<P[K], ModelField<P extends { one: AnyCollection } ? D : Related<P>>>
-      : K extends 'of' ? Names<P[K], P extends Naming<'sum' | 'avg'> ? NumberField<Related<P>> : ModelField<Related<P>>>
+      : K extends 'of' ? ValidTotal<P, P[K]>
       : K extends 'fields' ? Names<P[K], Some<ModelField<Related<P>>> | undefined>
       : K extends 'sort' ? Names<P[K], Some<`${'' | '-'}${ModelField<Related<P>>}`> | undefined>
       : K extends 'filter' ? ValidFilter<Related<P>, P[K]>
@@ -78,6 +79,8 @@ type ValidPart<D, P, Option = OptionOf<P>> = {
       : P[K]
     : undefined;
 };
+type ValidTotal<P, Of> = P extends Naming<'sum' | 'avg'> ? ValidExpression<NumberField<Related<P>>, Of>
+  : Names<Of, ModelField<Related<P>>>;
 type ValidRelation<D, H> = ValidPart<D, H, 'one' | 'many' | 'by' | 'filter'>;
 type ValidFilters<D, List> = { [I in keyof List]: ValidFilter<D, List[I]> };
 type ValidFilter<D, W> = string extends keyof W ? W : {

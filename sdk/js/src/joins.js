@@ -32,7 +32,7 @@ export const DERIVED = { join: JOINS, compute: COMPUTE };
 const JOIN = { takes: "an object such as { one: 'users', by: 'authorId' }", test: isPlainObject };
 const JOIN_OPTIONS = localOptionsOf('a join', {
   by: ANY,
-  of: TEXT,
+  of: { takes: 'a field or an expression', test: (value) => TEXT.test(value) || isPlainObject(value) },
   filter: ANY,
   fields: FIELDS,
   sort: SORTING.sort,
@@ -62,7 +62,7 @@ function encodeJoin(name, part) {
   return {
     [kinds[0]]: nameOf(target),
     by: check(`The field by of the join "${name}"`, TEXT, by),
-    of,
+    of: isPlainObject(of) ? copyAsJson(of) : of,
     filter: filter === undefined ? undefined : encodeInnerFilter(filter),
     fields: fields?.toString(),
     sort: sort === false ? undefined : sort?.toString(),
@@ -87,6 +87,10 @@ export function encodeDerived({ join, compute }) {
   };
 }
 
+/** A node refuses a min or max without a path. @param {Joins[string]} part */
+const locateExtreme = (part) =>
+  locateField(targetOf(part), part, stepsOfPath(typeof part.of === 'string' ? part.of : ''));
+
 /** Follows a path through the joins. Returns the model that has its value, and the steps in that model. A number that
  *  the node works out has no model.
  *  @param {unknown} collection @param {Derived} options @param {string[]} steps
@@ -95,7 +99,7 @@ export function locateField(collection, { join, compute }, steps) {
   if (givenExpressions(compute).some(([name]) => name === steps[0])) return { steps };
   const part = givenJoins(join).find(([name]) => name === steps[0])?.[1];
   if (!part) return { model: modelOf(collection), steps };
-  if ('min' in part || 'max' in part) return locateField(targetOf(part), part, stepsOfPath(part.of ?? ''));
+  if ('min' in part || 'max' in part) return locateExtreme(part);
   return DOCUMENT_KINDS.some((kind) => kind in part) ? locateField(targetOf(part), part, steps.slice(1)) : { steps };
 }
 
@@ -115,7 +119,7 @@ function resultReviver(part) {
   // An average is rounded anyway, so it is a plain number.
   if ('avg' in part) return (average) => average && Number(average);
   if ('min' in part || 'max' in part) {
-    const { model, steps } = locateField(targetOf(part), part, stepsOfPath(part.of ?? ''));
+    const { model, steps } = locateExtreme(part);
     return model && ((extreme) => reviveAt(model, steps, extreme));
   }
   const reviveJoined = DOCUMENT_KINDS.some((kind) => kind in part) && documentReviver(targetOf(part), part);

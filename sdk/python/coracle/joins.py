@@ -150,8 +150,9 @@ def _encode_join(model: Any, join: object, time_format: _TimeFormat) -> Document
         if given.get("join") is not None:
             part["join"] = _encode_join(related, given["join"], time_format)
         _require_query_names(model, _listed_paths(part["by"] if kind == "one" else None))
-        total_of = [_steps(part["of"])] if isinstance(part.get("of"), str) else []
-        _require_query_names(related, ordered=[*_sort_paths(part["sort"]), *total_of])
+        if isinstance(part.get("of"), Mapping):
+            part["of"] = _encode_compute(part["of"])
+        _require_query_names(related, ordered=[*_sort_paths(part["sort"]), *_operand_paths(part.get("of"))])
         parts[name] = {option: value for option, value in part.items() if value is not None}
     return parts
 
@@ -167,8 +168,8 @@ def _encode_compute(compute: object) -> Document:
 def _operand_paths(expression: object) -> Iterator[_Steps]:
     if isinstance(expression, str):
         yield _steps(expression)
-    elif isinstance(expression, (dict, list)):
-        for operand in expression.values() if isinstance(expression, dict) else expression:
+    elif isinstance(expression, (Mapping, list, tuple)):
+        for operand in expression.values() if isinstance(expression, Mapping) else expression:
             yield from _operand_paths(operand)
 
 
@@ -208,7 +209,7 @@ def _refuse_unmasking(collection: object, join: Any) -> None:
         [kind] = part.keys() & _JOIN_KINDS
         if kind in _DOCUMENT_KINDS:
             _refuse_unmasking(part[kind], part.get("join"))
-        elif kind != "count" and _rules_of(part[kind]).is_masked(_steps(str(part.get("of")))):
+        elif any(map(_rules_of(part[kind]).is_masked, _operand_paths(part.get("of")))):
             raise refusal(part[kind])
 
 

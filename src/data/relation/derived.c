@@ -229,15 +229,13 @@ static bool read_computed_fields(struct derived *d, struct slice object, struct 
        json_next_member(&cursor, &name, &values[d->computed_n]);)
     if (!name_computed_field(d, name, fault)) return false;
 
-  d->expressions = expressions_new();
-  d->all->bytes += expressions_bytes();
   d->all->units += object.n;
   for (size_t i = 0; i < d->computed_n; i++) {
     struct computed_field *c = &d->computed[i];
     struct operand_reader r = {{read_operand}, d, 0};
     const size_t fault_n = fault->n;
     bytes_printf(fault, "The computed field %s is refused. ", bytes_text(&c->quoted_name));
-    c->expression = expression_read(d->expressions, values[i], &r.reader, fault);
+    c->expression = expression_read(relations_expressions(d->all), values[i], &r.reader, fault);
     if (c->expression == NULL) return false;
     fault->n = fault_n;
     c->field = add_field(d, (struct derived_field){DERIVED_COMPUTED, NULL, r.needs, NO_FIELD, .number = i});
@@ -314,7 +312,9 @@ static bool read_condition(struct derived *d, struct condition *c, struct bytes 
     return tests_for_null(c) ||
            refuse(c->field, fault, "is a whole document. Test it with isNull, or name one of its fields.");
   if (derived_field_is_number(f))
-    return fit_to_number(c, d->all->seed) || refuse(c->field, fault, "is a number. Compare it with numbers.");
+    return fit_to_number(c, d->all->seed) || refuse(c->field, fault,
+                                                    "is a number. Compare it with a number, or with another "
+                                                    "field by an operator such as ltField.");
   c->field = t.path;
   add_use(d, USE_CONDITION, &t)->condition = c;
   return true;
@@ -453,7 +453,6 @@ void derived_free(struct derived *d) {
     bytes_close(&d->computed[i].name);
     bytes_close(&d->computed[i].quoted_name);
   }
-  expressions_free(d->expressions);
   query_close(&d->rest);
   free(d);
 }

@@ -14,7 +14,6 @@
 
 #include "base/bits.h"
 #include "filter/derivation.h"
-#include "relation/expression.h"
 #include "relation/parts.h"
 
 enum {
@@ -46,7 +45,6 @@ struct derived {
   size_t fields_n;
   struct computed_field computed[COMPUTED_FIELDS_MAX];
   size_t computed_n;
-  struct expressions *expressions; /* owned; NULL without computed fields */
 
   /* Sets of fields. The last three have all that their fields need. */
   uint64_t as_text;    /* compared, sorted or grouped, and not only summed */

@@ -60,6 +60,12 @@ bool path_looks_like_formula(struct slice path) {
   return json_path_looks_like_expression(path);
 }
 
+static bool spells_number(struct slice text) {
+  static const uint8_t no_seed[JSON_SEED_BYTES]; /* a number has no names */
+  struct json_error error;
+  return text.n > 0 && strchr("-0123456789", text.at[0]) != NULL && json_check(text, no_seed, &error);
+}
+
 static bool parse_path(struct json_paths *paths, struct slice json, struct bytes *fault) {
   struct bytes text = {0};
   bytes_reserve(&text, 1);
@@ -71,6 +77,8 @@ static bool parse_path(struct json_paths *paths, struct slice json, struct bytes
     wrong =
         "looks like a formula. Write that as JSON, as in {\"times\":[\"quantity\",\"price\"]}. For a field "
         "of that name, write a JSON pointer";
+  if (wrong == NULL && spells_number(name))
+    wrong = "is a number in quotes. Remove them. For a field of that name, write a JSON pointer";
   if (wrong == NULL && json_path_split(&paths->paths[paths->n - 1]).n > 0)
     wrong = "has a *, but an operand is one value. To add up the elements of an array, give that path to sum";
   if (wrong != NULL) bytes_printf(fault, "The path %.*s %s.", shown_bytes(json), json.at, wrong);

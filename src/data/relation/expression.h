@@ -1,4 +1,4 @@
-/* The expressions of computed fields, such as {"times":["quantity",{"minus":[1,"discount"]}]}.
+/* The expressions of computed fields and of sums, such as {"times":["quantity",{"minus":[1,"discount"]}]}.
  *
  * An operand is a path, a number or an expression. The arithmetic is that of query/number.h. An operand that
  * is no number makes the result null, except in ifNull, which takes its first operand that is a number. */
@@ -43,7 +43,7 @@ struct path_reader {
 const struct expression *expression_read(struct expressions *, struct slice json, struct path_reader *,
                                          struct bytes *fault);
 
-/* The values of the fields for one document. Each is parsed at most once. */
+/* The values of the fields for one document. Each is parsed at most once. Set `texts` and `parsed` first. */
 struct operand_values {
   const struct slice *texts; /* JSON, by the number of the field; .at is NULL for a missing one; not owned */
   uint64_t parsed;           /* bits: the fields that `numbers` has */

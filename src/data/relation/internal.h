@@ -234,6 +234,8 @@ bool total_add_match(struct part *, union total *, const struct evaluator *, con
                      size_t *budget);
 /* Adds one value that is no array. A min or max keeps pointing to it. */
 void total_add_value(struct part *, union total *, struct slice value, size_t *budget);
+/* Adds the result of the part's expression. `values` has those of its query's paths. */
+void total_add_expression(struct part *, union total *, const struct slice values[], size_t *budget);
 void total_add(struct part *, union total *, const union total *other, size_t *budget);
 void total_close(const struct part *, union total *);
 /* Returns the JSON of the total that the latest probe has found. A number lasts until the next probe. */

@@ -170,19 +170,56 @@ static bool read_by(struct part *part, struct slice value, struct bytes *fault) 
          query_add_id_test(&part->selection->query, by, &part->refers, fault);
 }
 
+struct expressions *relations_expressions(struct relations *all) {
+  if (all->expressions != NULL) return all->expressions;
+  all->bytes += expressions_bytes();
+  return all->expressions = expressions_new();
+}
+
+struct child_reader {
+  struct path_reader reader;
+  struct part *part;
+};
+
+static bool read_child_operand(struct path_reader *reader, struct json_path path, size_t *field,
+                               struct bytes *fault) {
+  struct part *part = CONTAINER_OF(reader, struct child_reader, reader)->part;
+  *field = json_paths_include(&part->selection->query.paths, path);
+  *ARRAY_PUSH(part->all->uses) = (struct path_use){.kind = USE_OPERAND, .owner = part, .path = path};
+  if (*field == JSON_PATHS_MAX) {
+    bytes_append_string(fault, "It names too many fields.");
+    return false;
+  }
+  part->of_paths |= bit_at(*field);
+  return true;
+}
+
+static bool read_of_expression(struct part *part, struct slice value, struct bytes *fault) {
+  if (!part_gives_number(part))
+    return refuse(part, fault, "needs a stored field in of. Only sum and avg take an expression there.");
+  struct child_reader reader = {{read_child_operand}, part};
+  const size_t fault_n = fault->n;
+  refuse(part, fault, "has a wrong expression in of. ");
+  part->of_expression = expression_read(relations_expressions(part->all), value, &reader.reader, fault);
+  if (part->of_expression != NULL) fault->n = fault_n;
+  return part->of_expression != NULL;
+}
+
 static bool read_of(struct part *part, struct slice value, struct bytes *fault) {
+  if (value.at != NULL && json_type(value) == JSON_OBJECT) return read_of_expression(part, value, fault);
   struct json_paths *paths = &part->selection->query.paths;
   struct bytes text = {0};
   const bool has_text = decode_text(part, value, &text);
   const char *wrong = has_text ? json_paths_add(paths, slice_of_bytes(&text)) : NULL;
   if (has_text && path_looks_like_formula(slice_of_bytes(&text)))
-    wrong = "looks like a formula, and not like a stored field";
+    wrong = "looks like a formula. Write that as JSON, as in \"of\":{\"times\":[\"quantity\",\"price\"]}";
   bytes_close(&text);
   if (!has_text) return refuse(part, fault, "needs the children's field in of, as in \"of\":\"total\".");
   if (wrong != NULL) return refuse(part, fault, "has a path in of that %s.", wrong);
 
   part->of_path = paths->paths[paths->n - 1];
   part->of = (struct query_field){paths->n - 1, json_path_split(&paths->paths[paths->n - 1])};
+  part->of_paths = bit_at(part->of.path);
   *ARRAY_PUSH(part->all->uses) = (struct path_use){.kind = USE_TOTAL, .owner = part, .path = part->of_path};
   return true;
 }
@@ -391,6 +428,7 @@ void relations_free(struct relations *all) {
   if (all == NULL) return;
   relations_end(all);
   derived_free(all->derived);
+  expressions_free(all->expressions);
   ARRAY_CLOSE(all->uses);
   for (size_t i = 0; i < all->n; i++) {
     struct part *part = all->parts[i];

@@ -13,6 +13,7 @@
 #include "base/array.h"
 #include "filter/id_test.h"
 #include "query/selection.h"
+#include "relation/expression.h"
 
 enum {
   RELATION_LEVELS_MAX = 8,
@@ -56,6 +57,8 @@ struct part {
 
   struct query_field of;    /* for a total: its field among the paths of its query, which owns the steps */
   struct json_path of_path; /* all those steps */
+  const struct expression *of_expression; /* a sum or avg may have this instead; its fields are such paths */
+  uint64_t of_paths;                      /* bits: the paths that either reads */
   struct json_paths *derived_paths; /* of its stored fields in relation/derived.h; owned without the steps */
 
   struct part_run *run; /* NULL outside a run */
@@ -88,10 +91,11 @@ struct path_use {
 struct relations {
   struct part *parts[1 + RELATION_PARTS_MAX]; /* the root first, and each after its outer part; owned */
   size_t n;
-  const uint8_t *seed;     /* JSON_SEED_BYTES that are secret and random; not owned */
-  size_t values_n;         /* in all filters */
-  size_t bytes, units;     /* the memory of the parsed parts, and the work of parsing them */
-  struct derived *derived; /* owned, or NULL */
+  const uint8_t *seed;             /* JSON_SEED_BYTES that are secret and random; not owned */
+  size_t values_n;                 /* in all filters */
+  size_t bytes, units;             /* the memory of the parsed parts, and the work of parsing them */
+  struct derived *derived;         /* owned, or NULL */
+  struct expressions *expressions; /* of computed fields and totals; owned, or NULL */
   ARRAY_OF(struct path_use) uses;
   struct relation_run *run; /* owned; NULL outside a run */
 };
@@ -106,6 +110,8 @@ bool relations_add_joins(struct relations *, struct slice joins, struct bytes *f
 /* Call this once the root's query and grouping are complete. `compute` may be missing. With
  * `names_columns`, the root's fields may lead into joins, as the columns of CSV do. */
 bool relations_finish(struct relations *, struct slice compute, bool names_columns, struct bytes *fault);
+/* Returns the memory for the read's expressions, and creates it on first use. */
+struct expressions *relations_expressions(struct relations *);
 /* Gives the outer part a $has on the collection of a join, by a path without *. Returns NULL if the read has
  * no room for it. */
 struct part *relations_add_implied(struct part *outer, const struct part *join, struct json_path by);

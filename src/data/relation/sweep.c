@@ -48,16 +48,38 @@ static struct document_span *find_chain(struct part_run *run, struct slice id) {
   return run->is_restricted ? id_map_find(&run->related, id) : id_map_add(&run->related, id);
 }
 
-/* A $has, a count or a sum needs no document of a child with one plain id, and at most one plain number. */
+/* Returns the rows in which each summed path has a short number, or no number at all. */
+static uint64_t keep_plain_numbers(const struct part *part, struct json_columns columns, uint64_t rows) {
+  FOR_EACH_BIT (path, part->of_paths) {
+    const struct json_column *column = columns.by_path[path];
+    rows &= column_numbers(column) | column->rows[ROWS_WORDS] |
+            ~(column->rows[ROWS_PRESENT] | column->rows[ROWS_IN_ARRAYS]);
+  }
+  return part->of.rest.n == 0 ? rows : 0;
+}
+
+static void add_row_to_total(struct part *part, union total *total, struct json_columns columns, size_t row,
+                             size_t *budget) {
+  struct slice values[JSON_PATHS_MAX];
+  FOR_EACH_BIT (path, part->of_paths) {
+    const struct json_column *column = columns.by_path[path];
+    const bool is_number = (column_numbers(column) & bit_at(row)) != 0;
+    values[path] = is_number ? column_value(column, columns.bases, row) : slice_of("null");
+  }
+  if (part->of_expression != NULL)
+    total_add_expression(part, total, values, budget);
+  else
+    total_add_value(part, total, values[part->of.path], budget);
+}
+
+/* A $has, a count or a sum needs no document of a child with one plain id, and plain numbers. */
 static uint64_t take_rows(struct row_taker *taker, struct json_columns columns, uint64_t rows,
                           size_t *budget) {
   struct part *part = CONTAINER_OF(taker, struct sweep, taker)->part;
   const struct condition *c = part->refers.condition;
   if (c == NULL || c->rest.n > 0 || !(part->is_has || part_gives_number(part))) return 0;
   const struct json_column *by = columns.by_path[c->path];
-  const struct json_column *of = part_is_total(part) ? columns.by_path[part->of.path] : NULL;
-  if (of != NULL && part->of.rest.n > 0) return 0;
-  if (of != NULL) rows &= column_numbers(of) | of->rows[ROWS_WORDS];
+  if (part_is_total(part)) rows = keep_plain_numbers(part, columns, rows);
 
   uint64_t taken = 0;
   FOR_EACH_BIT (i, rows & by->rows[ROWS_COPIED]) {
@@ -68,8 +90,7 @@ static uint64_t take_rows(struct row_taker *taker, struct json_columns columns, 
     struct document_span *chain = find_chain(part->run, id);
     if (chain == NULL || part->is_has) continue;
     chain->n++;
-    if (of != NULL)
-      total_add_value(part, swept_total_of(part->run, chain), column_value(of, columns.bases, i), budget);
+    if (part_is_total(part)) add_row_to_total(part, swept_total_of(part->run, chain), columns, i, budget);
   }
   return taken;
 }

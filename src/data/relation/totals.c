@@ -54,9 +54,28 @@ void total_add_value(struct part *part, union total *total, struct slice value, 
   budget_spend(budget, VALUE_UNITS + value.n);
 }
 
+void total_add_expression(struct part *part, union total *total, const struct slice values[],
+                          size_t *budget) {
+  struct operand_values operands;
+  struct number number;
+  operands.texts = values;
+  operands.parsed = 0;
+  const enum expression_result result = expression_evaluate(part->of_expression, &operands, &number, budget);
+  operand_values_clear(&operands);
+  total->is_too_large |= result == RESULT_IS_TOO_LARGE;
+  if (result != RESULT_IS_NUMBER) return;
+  add_to_sum(part, total, &number, budget);
+  number_close(&number);
+  total->numbers_n++;
+}
+
 bool total_add_match(struct part *part, union total *total, const struct evaluator *e,
                      const struct store_record *match, size_t *budget) {
   struct part_run *run = part->run;
+  if (part->of_expression != NULL) {
+    total_add_expression(part, total, e->finder.found, budget);
+    return true;
+  }
   if (!run->has_of_values) {
     const struct slice value = e->finder.found[part->of.path];
     const bool is_in_array = (e->finder.in_arrays & bit_at(part->of.path)) != 0;

@@ -29,17 +29,20 @@ bool path_use_fits(const struct path_check *p, struct path_use *use) {
   use->kinds = path_use_values(p->schema, use, values)->kinds;
   if (use->kinds == 0) return false;
   return use->kind != USE_OPERAND || (use->kinds & KIND_NUMBER) != 0 ||
-         path_refuse(p, use->path, use->kinds, "An expression of compute takes only numbers.");
+         path_refuse(p, use->path, use->kinds, "An expression takes only numbers.");
+}
+
+static bool is_of_extreme(const struct path_use *use) {
+  return use->owner->kind == PART_MIN || use->owner->kind == PART_MAX;
 }
 
 enum path_way path_use_way(const struct path_use *use) {
-  return part_is_total(use->owner) || use->kind == USE_SHOWN ? PATH_BY_NAME : PATH_BY_POSITION;
+  return is_of_extreme(use) || use->kind == USE_SHOWN ? PATH_BY_NAME : PATH_BY_POSITION;
 }
 
 const struct field_type *path_use_values(const struct schema *schema, const struct path_use *use,
                                          const struct field_type *at_path) {
-  const bool takes_elements =
-      part_is_total(use->owner) && (at_path->kinds & ~(unsigned)KIND_NULL) == KIND_ARRAY;
+  const bool takes_elements = is_of_extreme(use) && (at_path->kinds & ~(unsigned)KIND_NULL) == KIND_ARRAY;
   return takes_elements ? field_type_of_element(schema, at_path, FIELD_TYPE_ANY_ELEMENT) : at_path;
 }
 

@@ -51,8 +51,19 @@ static bool share_ids(const struct comparison *c, struct slice a, struct slice b
   return false;
 }
 
-/* Warns if the reference does not fit the ids of `compared`. The text does not name the join, so that clients
- * print one mistake once. The reference may be NULL. */
+/* No warning names its join, so that clients print one mistake once. */
+static void warn(const struct comparison *c, struct bytes *warning) {
+  if (c->text == NULL) {
+    response_add_warning(c->x->call, slice_of_bytes(warning));
+  } else if (c->text->n == 0 || memmem(c->text->data, c->text->n, warning->data, warning->n) == NULL) {
+    if (c->text->n > 0) bytes_append_string(c->text, " ");
+    bytes_append_slice(c->text, slice_of_bytes(warning));
+  }
+  budget_spend(c->budget, WARNING_UNITS);
+  bytes_close(warning);
+}
+
+/* Warns if the reference does not fit the ids of `compared`. The reference may be NULL. */
 static void check_reference(const struct comparison *c, const struct reference *r, struct slice compared) {
   if (r == NULL || slice_equal(r->to, compared) || share_ids(c, r->to, compared)) return;
   struct bytes warning = {0};
@@ -66,21 +77,33 @@ static void check_reference(const struct comparison *c, const struct reference *
                ". This read compares it with the ids of \"%.*s\" and may match unrelated documents. Check "
                "its field and its collection.",
                (int)compared.n, compared.at);
-  if (c->text == NULL) {
-    response_add_warning(c->x->call, slice_of_bytes(&warning));
-  } else if (c->text->n == 0 || memmem(c->text->data, c->text->n, warning.data, warning.n) == NULL) {
-    if (c->text->n > 0) bytes_append_string(c->text, " ");
-    bytes_append_slice(c->text, slice_of_bytes(&warning));
+  warn(c, &warning);
+}
+
+/* In SQL, a join names the parent's id too. Here "by":"id" compares the ids of both collections. */
+static void check_own_ids(const struct comparison *c, struct slice children, struct slice parents) {
+  const struct reference_list list = references_from(c->references, children);
+  budget_spend(c->budget, list.n * REFERENCE_UNITS);
+  for (size_t i = 0; i < list.n; i++) {
+    const struct reference *r = list.at[i];
+    if (!slice_equal(r->to, parents) || share_ids(c, children, parents)) continue;
+    struct bytes warning = {0};
+    bytes_printf(&warning,
+                 "This read compares the ids of \"%.*s\" with those of \"%.*s\" and may match unrelated "
+                 "documents. Write \"%.*s\" in by to follow their reference.",
+                 (int)children.n, children.at, (int)parents.n, parents.at, (int)r->field.n, r->field.at);
+    warn(c, &warning);
+    return;
   }
-  budget_spend(c->budget, WARNING_UNITS);
-  bytes_close(&warning);
 }
 
 static void check_part(const struct comparison *c, const struct part *part) {
   const struct slice own = part_collection(part), outer = part_collection(part->outer);
   const bool gives_parents = part->kind == PART_ONE;
-  check_reference(c, find_reference(c, gives_parents ? outer : own, &part->by_path),
-                  gives_parents ? own : outer);
+  const struct slice children = gives_parents ? outer : own, parents = gives_parents ? own : outer;
+  const struct reference *reference = find_reference(c, children, &part->by_path);
+  check_reference(c, reference, parents);
+  if (reference == NULL && path_names_id(&part->by_path)) check_own_ids(c, children, parents);
 }
 
 static void check_list(const struct list_parameters *listing, const struct exchange *x,

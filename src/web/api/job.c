@@ -189,10 +189,10 @@ static bool require_job_fits(struct exchange *x) {
     x->call->keep_alive = false;
   } else if (x->call->job->advise != NULL) {
     x->call->job->advise(x, &remedy);
-  } else {
+  }
+  if (remedy.n == 0)
     bytes_append_string(
         &remedy, "Use filters with fewer values or matches, ask for fewer groups, totals or documents");
-  }
   reject_request(x, problem,
                  "This request needs more than the %" PRIu64
                  " MiB that this node has for requests. %s, or give the node more memory.",

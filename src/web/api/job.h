@@ -43,7 +43,7 @@ struct job {
   size_t growth_bytes; /* that the next step of a read may allocate in large pieces */
   const struct job_type *type;
   void (*postpone)(struct exchange *, struct job *); /* frees a write's view before it waits; optional */
-  /* Appends advice for a job that needs too much memory, without a full stop; optional. */
+  /* Appends advice for a job that needs too much memory, without a full stop, if it has any; optional. */
   void (*advise)(const struct exchange *, struct bytes *advice);
   struct replica *replica; /* valid only in release(); NULL if the node is shutting down */
   void *waiter;            /* as in struct exchange */

@@ -25,6 +25,7 @@ const owed = { minus: ['total', 'paid'] } as const;
 const [best] = await customers.list({ billed: { gt: 100 }, last: { lt: new Date() } }, {
   join: {
     billed: { sum: invoices, by: 'customerId', of: 'total', filter: { paid: { ltField: 'total' } } },
+    open: { sum: invoices, by: 'customerId', of: { minus: ['total', 'paid'] } },
     usual: { avg: invoices, by: 'customerId', of: 'total' },
     last: { max: invoices, by: 'customerId', of: 'due' },
   },

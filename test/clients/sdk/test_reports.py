@@ -84,6 +84,8 @@ def total_children(client: Any, customers: str, invoices: str) -> None:
         {"id": 3, "sum": 0, "avg": None, "min": None, "max": None, "open": 0},
     ]
     assert call("get", 2, join=join)["max"] == 5
+    doubled = {"sum": invoices, "by": "to", "of": {"times": ["total", 2]}}
+    assert call("get", 1, join={"doubled": doubled})["doubled"] == 14.6
 
 
 def refuse_misuse(client: Any, invoices: str, added: Any) -> None:

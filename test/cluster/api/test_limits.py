@@ -127,7 +127,7 @@ CONSTANTS = {
     "Indexes of a cluster": ("STORE_INDEXES_MAX", 1),
     "A delete or transaction with the actions of its references": ("COMMAND_CASCADE_MAX", 1),
     "Documents that the joins of one read return": ("RELATION_DOCUMENTS_MAX", 1),
-    "Operands of one read's computed fields": ("EXPRESSION_OPERANDS_MAX", 1),
+    "Operands of one read's expressions": ("EXPRESSION_OPERANDS_MAX", 1),
     "Fields that a read with joined or computed fields uses": ("DERIVED_FIELDS_MAX", 1),
     "References": ("REFERENCES_MAX", 1),
     "Collections with a search": ("SEARCHES_MAX", 1),

@@ -68,6 +68,16 @@ def test_each_form_warns_in_the_header_and_in_its_plan(db, parameters, warning):
     assert [result["plan"].get("warning") for result in plans["results"]] == [warning, None]
 
 
+def test_a_join_by_id_beside_a_reference_warns(db):
+    warning = (
+        'This read compares the ids of "shelves" with those of "libraries" and may match unrelated documents. '
+        'Write "library" in by to follow their reference.'
+    )
+    for outer, join in (("shelves", {"one": "libraries"}), ("libraries", {"sum": "shelves", "of": "id"})):
+        assert query(db, outer, join={"it": join | {"by": "id"}}).header("coracle-warning") == warning
+    assert warnings_of(query(db, "shelves", join={"it": {"one": "readers", "by": "id"}})) == []
+
+
 def test_each_route_warns_once_and_keeps_its_result(db):
     has = {"$has": WRONG_CHILDREN | {"filter": {"id": 1}}}
     page = query(db, "shelves", filter=has)

@@ -230,7 +230,11 @@ def draw_joins(r: random.Random, names: list[str], report: Report, outer: str, p
         else:
             of = r.choice(["n", "price"] + ["name"] * (kind in ("min", "max")))
             join |= {"of": of} if kind != "count" else {}
-            report.source += f" LEFT JOIN (SELECT {by}, {total_in_sql(kind, of)} AS total {rows} GROUP BY {by}) {alias}"
+            totalled = of
+            if kind in ("sum", "avg") and r.random() < 0.3:
+                join["of"], totalled = {"times": ["n", {"ifNull": ["price", 1]}]}, "n * coalesce(price, 1)"
+            total = total_in_sql(kind, totalled)
+            report.source += f" LEFT JOIN (SELECT {by}, {total} AS total {rows} GROUP BY {by}) {alias}"
             report.source += f" ON {alias}.{by} = {outer}.key"
             value = f"coalesce({alias}.total, 0)" if kind in ("count", "sum") else f"{alias}.total"
             is_missing = f"{outer}.key IS NULL"

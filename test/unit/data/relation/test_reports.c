@@ -35,6 +35,10 @@ TEST(reports_have_the_documented_results) {
       {WITH_ORDERS("sum", ",'of':'total'") ",'fields':'j'", "[{'j':0.3},{'j':10.1},{'j':0}]"},
       {WITH_ORDERS("sum", ",'of':'lines.n'") ",'fields':'j'", "[{'j':4},{'j':3},{'j':0}]"},
       {WITH_ORDERS("avg", ",'of':'total'") ",'fields':'j','sort':'j'", "[{'j':null},{'j':0.15},{'j':10.1}]"},
+      {WITH_ORDERS("sum", ",'of':{'minus':['total',{'ifNull':['discount',0]}]}") ",'fields':'j'",
+       "[{'j':0.3},{'j':9.9},{'j':0}]"},
+      {WITH_ORDERS("avg", ",'of':{'times':['total','discount']}") ",'fields':'j'",
+       "[{'j':null},{'j':2.02},{'j':null}]"},
       {WITH_ORDERS("max", ",'of':'id'") ",'fields':'j'", "[{'j':'c'},{'j':'a'},{'j':null}]"},
       {WITH_ORDERS("sum", ",'of':'total'") ",'fields':'id','filter':{'j':{'gtField':'limit'}}",
        "[{'id':2,'j':10.1}]"},
@@ -68,6 +72,8 @@ TEST(a_total_takes_the_arrays_of_each_child) {
     store(&c, "orders", quoted("{'id':%d,'customerId':3,'lines':[{'n':%d},{'n':1}]}", i, i));
   send_read(&c, WITH_ORDERS("sum", ",'of':'lines.n'") ",'fields':'j'");
   assert_answer(&c, 200, "[{'j':4},{'j':3},{'j':45450}]");
+  send_read(&c, WITH_ORDERS("sum", ",'of':{'times':['id',{'ifNull':['total',2]}]}") ",'fields':'j'");
+  assert_answer(&c, 200, "[{'j':0},{'j':0},{'j':90300}]");
   client_close(&c);
 }
 
@@ -90,7 +96,7 @@ TEST(mistakes_in_reports_are_explained) {
       {WITH_ORDERS("many", "") ",'sum':'j.*.total'", "many documents"},
       {WITH_ORDERS("many", "") ",'compute':{'x':'j.0.total'}", "many documents"},
       {WITH_ORDERS("count", "") ",'sort':'j.n'", "no such field"},
-      {WITH_ORDERS("count", "") ",'filter':{'j':'many'}", "Compare it with numbers"},
+      {WITH_ORDERS("count", "") ",'filter':{'j':'many'}", "ltField"},
       {WITH_ORDERS("count", ",'of':'total'"), "takes no of"},
       {WITH_ORDERS("sum", ""), "field in of"},
       {WITH_ORDERS("sum", ",'of':'price * quantity'"), "formula"},
@@ -107,6 +113,9 @@ TEST(mistakes_in_reports_are_explained) {
       {COMPUTE("'lines.*.n'"), "has a *"},
       {COMPUTE("'total - discount'"), "formula"},
       {COMPUTE("'total / 2'"), "formula"},
+      {COMPUTE("{'times':['total','1.19']}"), "number in quotes"},
+      {WITH_ORDERS("max", ",'of':{'plus':[1,2]}"), "Only sum and avg"},
+      {WITH_ORDERS("sum", ",'of':{'plus':[1]}"), "wrong expression in of"},
       {COMPUTE("null"), "no expression"},
       {COMPUTE("{'divide':[1,2]}"), "no expression"},
       {COMPUTE("{'plus':[1,2],'times':[1,2]}"), "no expression"},
@@ -132,6 +141,7 @@ TEST(a_table_checks_the_paths_of_a_report) {
       {COMPUTE("'totla'"), "Did you mean"},
       {"'path':'orders','compute':{'total':1}", "another name"},
       {WITH_ORDERS("sum", ",'of':'note'"), "field with numbers"},
+      {WITH_ORDERS("sum", ",'of':{'times':['note',2]}"), "only numbers"},
       {WITH_ORDERS("max", ",'of':'totla'"), "schema of orders"},
   };
   struct client c;
