@@ -212,10 +212,14 @@ export interface PatchOptions extends PutOptions {
   create?: boolean;
 }
 
-export interface AddAllOptions extends Abortable {
+export interface AddAllOptions<T = any> extends Abortable {
   expiresIn?: number;
-  /** What to do with a document whose id exists. The default is to refuse it. */
+  /** What to do with a document whose id or key exists. The default is to refuse it. */
   existing?: 'replace' | 'merge';
+  /** Finds each document by these fields, which need a unique index. Equal documents are not written again. */
+  by?: Some<Field<T>>;
+  /** Stores the given `updated` timestamps also in the documents that the call changes. */
+  timestamps?: 'keep';
 }
 
 /** Documents are written as `T`, and read as `Read`. */
@@ -239,9 +243,9 @@ export interface Collection<T, Read = T> {
   /** Stores many documents, and returns their ids. This is no transaction: if some are refused, it stores the others,
    *  and throws `import_incomplete`. The error's `problem` has `failures`, and `ids` with `null` for those not stored.
    *  A failure has `index`, `id`, `code` and `detail`. `Unavailable` has both fields too, with `null` for a document
-   *  that is not known to be stored. `existing` goes by the id; to find documents by other fields, use `upsert`.
+   *  that is not known to be stored. `existing` goes by the id, or by the unique key that `by` names.
    *  If the collection's model refuses a document, none is stored. */
-  addAll(documents: Iterable<Draft<T>>, options?: AddAllOptions): Promise<Stored<Read>['id'][]>;
+  addAll(documents: Iterable<Draft<T>>, options?: AddAllOptions<T>): Promise<Stored<Read>['id'][]>;
   put(id: Id, document: Draft<T>, options?: PutOptions & Where<T> & Timestamps & Abortable): Promise<Stored<Read>>;
   /** Returns the patched document. It is `undefined` if the response was lost, and its replay has no body. */
   patch(

@@ -5,22 +5,26 @@
 //
 // A new id is a ULID, or a reserved number if the model or the node's refusal says that the ids are serial.
 //
+// With `by`, the key takes the place of the id: the node makes the ids, and leaves a repeated line's document alone. If
+// a model needs the stored documents, their ids are found first.
+//
 // An import cannot depend on the stored documents. If a model needs that, the line is a put() or patch() of its own.
 // A merge whose document is missing is first sent as a plain insert, with the model's defaults.
 
 import { newAttemptId } from './attempts.js';
-import { batchesOf } from './batches.js';
 import { checkPatchOf } from './checked.js';
 import { sendNotingDoubt, unknownOutcome } from './doubt.js';
 import { copyAsJson, newDocumentOf, query, segment } from './encode.js';
 import { Conflict, CoracleError, Unavailable, hasCode } from './errors.js';
 import { FieldsSince } from './fields_since.js';
+import { ImportKey, batchesOfGroups } from './import_key.js';
 import { parse, stringify } from './json.js';
 import {
   fillForAdd, hasModelWithRules, hasSerialModel, idForModel, missingIdViolation, modelOf, refusesUlids,
 } from './model.js';
 import { encodeChecked, encodeModelPatch, storesNull } from './model_patch.js';
-import { COUNT, ID, check, checkOptions, describeValue, optionsOf } from './options.js';
+import { COUNT, FIELD_NAMES, ID, TIMESTAMPS, check, checkOptions, describeValue, optionsOf } from './options.js';
+import { isEqual } from './patch.js';
 import { schemaKindsOf } from './schema_kinds.js';
 import { reserveIds } from './serial.js';
 import { backoffMs, newId, now, pause } from './time.js';
@@ -35,26 +39,52 @@ import { containsDefaults, containsNull } from './zod.js';
  *  `needsDocument`, the model must see the stored document first. With `lacksId`, the id is not in `text`, since a
  *  number may still replace it. A merge has `lacksDefaults` if a new document needs more than its fields, and then
  *  `insert` if the document was missing. With `storesNull`, it has a null that only a table's import would store.
- *  @typedef {{id: api.Id, text: string, lacksId: boolean, hasNewId: boolean, isInDoubt: boolean,
+ *  With `by`, a line may have no `id` until its result comes. `key` has the key's values, and `group` the lines that may
+ *  have the same key. A line with a `refusal` is not sent, nor one that `isUnchanged`.
+ *  @typedef {{index: number, id: api.Id, text: string, lacksId: boolean, hasNewId: boolean, isInDoubt: boolean,
  *             needsDocument: boolean, lacksDefaults?: boolean, storesNull?: boolean, insert?: string,
- *             result?: any}} ImportLine */
+ *             isUnchanged?: boolean,
+ *             key?: unknown[], group?: Map<string, ImportLine>, refusal?: object, result?: any}} ImportLine */
 
 /** All requests of one call have the same preferences. By their change id, one undo takes back all batches.
- *  @typedef {{path: string, prefer: string, fieldsSince: FieldsSince, options: api.AddAllOptions}} Import */
+ *  @typedef {{path: string, prefer: string, fieldsSince: FieldsSince, options: api.AddAllOptions,
+ *             key?: ImportKey}} Import */
 
 // A batch must fit into the time of one attempt.
 const BATCH = { count: 1000, characters: 512 * 1024 };
+const BATCH_BY_KEY = { count: 1000, characters: 2048 * 1024 };
+const BATCH_OF_KEYS = { count: 10_000, characters: 512 * 1024 };
+
+const LONG_ID = /"id":-?\d{16}/; // JSON.parse() may round it.
 
 const ADD_ALL = optionsOf('addAll()', {
   expiresIn: COUNT,
   existing: { takes: "'replace' or 'merge'", test: (value) => value === 'replace' || value === 'merge' },
+  by: FIELD_NAMES,
+  ...TIMESTAMPS,
 });
 
 /** Returns the document as the model lets it be stored. A merge gets no defaults, which would overwrite stored values.
- *  @param {Collection} collection @param {unknown} given @param {api.AddAllOptions['existing']} existing */
-function preparedDocument(collection, given, existing) {
+ *  @param {Collection} collection @param {unknown} given @param {api.AddAllOptions['existing']} existing
+ *  @param {any} [found] the result of looking its key up
+ *  @returns {{document: any, needsDocument: boolean, merge?: Partial<ImportLine>}} */
+function preparedDocument(collection, given, existing, found) {
   const document = newDocumentOf(given);
   if (!modelOf(collection)) return { document, needsDocument: false };
+  if (found?.status === 404) {
+    const filled = fillForAdd(collection, document);
+    if (!existing) return { document: filled, needsDocument: false };
+    // The line itself is only for a document that another client creates meanwhile.
+    const insert = stringify(filled);
+    return { document: existing === 'merge' ? document : filled, needsDocument: true, merge: { insert } };
+  }
+  if (found?.status === 200 && existing === 'merge') {
+    const changes = copyAsJson({ ...document, id: undefined });
+    const { patch, needsDocument } = encodeChecked(collection, changes);
+    const merge = { storesNull: storesNull(collection, changes) };
+    return { document: { ...patch, id: found.id }, needsDocument, merge };
+  }
+  if (found?.status === 200) return preparedDocument(collection, { ...document, id: found.id }, existing);
   if (existing !== 'merge' || document.id === undefined) {
     const filled = fillForAdd(collection, document);
     const replaces = existing === 'replace' && filled.id !== undefined;
@@ -87,26 +117,36 @@ function noteViolation(error, line, index) {
   line.result = error.problem;
 }
 
+/** @param {number} index @param {any} id @returns {ImportLine} */
+const newLine = (index, id) => ({
+  index, id, text: '', lacksId: false, hasNewId: false, isInDoubt: false, needsDocument: false, result: undefined,
+});
+
 /** @param {Collection} collection @param {any} given @param {number} index
- *  @param {api.AddAllOptions['existing']} existing */
-function lineOf(collection, given, index, existing) {
-  /** @type {ImportLine} */
-  const line = {
-    id: given?.id, text: '', lacksId: false, hasNewId: false, isInDoubt: false, needsDocument: false, result: undefined,
-  };
+ *  @param {api.AddAllOptions['existing']} existing @param {ImportKey} [key] @param {any} [found] by that key */
+function lineOf(collection, given, index, existing, key, found) {
+  const line = newLine(index, given?.id);
+  if (found && found.status !== 200 && found.status !== 404) return Object.assign(line, { refusal: found });
   try {
-    const { document, needsDocument, merge } = preparedDocument(collection, given, existing);
-    line.lacksId = line.hasNewId = document.id === undefined;
-    line.id = line.hasNewId ? newId() : check('Its id', ID, document.id);
-    const isPlain = line.lacksId && document.constructor === Object;
+    const { document, needsDocument, merge } = preparedDocument(collection, given, existing, found);
+    // With a key, the node makes the id, unless the model may not take a generated one.
+    const leavesId = key && document.id === undefined && !needsOwnNumbers(collection);
+    line.lacksId = line.hasNewId = document.id === undefined && !leavesId;
+    if (leavesId) line.id = document.id;
+    else line.id = line.hasNewId ? newId() : check('Its id', ID, document.id);
+    const isPlain = document.id === undefined && document.constructor === Object;
     line.text = stringify(isPlain ? document : { ...document, id: line.lacksId ? undefined : line.id });
     line.needsDocument = needsDocument;
     if (merge) Object.assign(line, merge);
+    if (!found) key?.note(line, document);
   } catch (error) {
     noteViolation(error, line, index);
   }
   return line;
 }
+
+const needsOwnNumbers = (/** @type {Collection} */ collection) =>
+  refusesUlids(collection) && !hasSerialModel(collection);
 
 /** @param {ImportLine} line */
 const textOfLine = ({ id, text, lacksId }) =>
@@ -124,7 +164,7 @@ function checkMerge(collection, line, stored) {
 
 /** Lets the model check each line against the document that it will meet, before anything is written.
  *  @param {Coracle} db @param {Collection} collection @param {ImportLine[]} lines @param {api.AddAllOptions} options */
-async function checkAgainstStored(db, collection, lines, { existing, signal }) {
+async function checkAgainstStored(db, collection, lines, { existing, by, expiresIn, signal }) {
   const [kinds, name] = [schemaKindsOf(db), segment(collection.name)];
   const withNull = lines.filter((line) => line.storesNull);
   if (withNull.length > 0) await kinds.load([name], signal);
@@ -132,6 +172,7 @@ async function checkAgainstStored(db, collection, lines, { existing, signal }) {
 
   const ids = lines
     .filter((line) => line.needsDocument || line.lacksDefaults || (line.storesNull && writtenSingly.size > 0))
+    .filter(({ insert }) => !insert)
     .map(({ id }) => id);
   if (ids.length === 0) return;
   const found = await db.collection(collection.name).getMany(ids, { signal });
@@ -149,6 +190,8 @@ async function checkAgainstStored(db, collection, lines, { existing, signal }) {
       const stored = documents.get(key);
       if (existing === 'merge') documents.set(key, checkMerge(collection, line, stored));
       else documents.set(key, withUnknownFields(modelOf(collection), stored, parse(line.text)));
+      // Only an import leaves an equal document alone.
+      if (by && expiresIn === undefined && isEqual(stored, documents.get(key))) line.isUnchanged = true;
     } catch (error) {
       noteViolation(error, line, index);
     }
@@ -170,9 +213,11 @@ async function sendLines(db, { path, prefer, fieldsSince }, lines, signal) {
   for (const line of lines) line.result = undefined;
   // If a proxy has cut the response, its last line is incomplete.
   for (const text of reply.body.split('\n').slice(0, -1)) {
-    const result = JSON.parse(text);
+    const result = (LONG_ID.test(text) ? parse : JSON.parse)(text);
     delete result.optional_questions; // They name parameters for files, which addAll() does not have.
-    lines[result.line - 1].result = result;
+    const line = lines[result.line - 1];
+    line.result = result;
+    if (result.status < 300) line.id ??= result.id;
   }
   for (const line of lines) line.isInDoubt ||= isRepeat || !line.result || line.result.status === 504;
 }
@@ -188,13 +233,14 @@ async function recognizeOwn(collection, line, signal) {
 
 /** Writes each line only if its document is unchanged since the model has seen it.
  *  @param {Collection} collection @param {ImportLine[]} lines @param {api.AddAllOptions} options */
-async function writeSingly(collection, lines, { existing, expiresIn, signal }) {
+async function writeSingly(collection, lines, { existing, expiresIn, timestamps, signal }) {
+  const options = { expiresIn, timestamps, signal };
   /** @param {ImportLine} line */
   async function write(line) {
     const document = parse(line.text);
     try {
-      if (existing === 'merge') await collection.patch(line.id, document, { create: true, expiresIn, signal });
-      else await collection.put(line.id, document, { expiresIn, signal });
+      if (existing === 'merge') await collection.patch(line.id, document, { create: true, ...options });
+      else await collection.put(line.id, document, options);
       line.result = { status: 200 };
     } catch (/** @type {any} */ error) {
       line.isInDoubt ||= error instanceof CoracleError && error.outcomeUnknown;
@@ -228,13 +274,14 @@ async function storeBatch(db, collection, target, batch, signal) {
 async function insertMissing(db, collection, target, batch, signal) {
   const lines = batch.filter(({ insert }) => insert);
   const inserts = lines.map((line) => ({ ...line, text: String(line.insert) }));
-  const path = collection.path + query({ expires_in: target.options.expiresIn });
+  const path = collection.path + query({ expires_in: target.options.expiresIn, by: target.key?.parameter });
   try {
     await importLines(db, collection, { ...target, path }, inserts, signal);
   } finally {
-    for (const [i, { result, isInDoubt }] of inserts.entries()) {
+    for (const [i, { id, result, isInDoubt }] of inserts.entries()) {
       // Another client may have created the document meanwhile.
-      Object.assign(lines[i], { isInDoubt, result: result?.code === 'document_exists' ? undefined : result });
+      const exists = result?.code === 'document_exists' && (!target.key || id === undefined);
+      Object.assign(lines[i], { id: exists ? id ?? result.id : id, isInDoubt, result: exists ? undefined : result });
     }
   }
   return new Set(lines.filter(({ result }) => result));
@@ -248,8 +295,10 @@ async function importLines(db, collection, target, all, signal) {
     await sendLines(db, target, lines, signal);
     const existing = lines.filter(({ isInDoubt, result }) => isInDoubt && result?.code === 'document_exists');
     const withoutModel = db.collection(collection.name);
-    await Promise.all(existing.map((line) => recognizeOwn(withoutModel, line, signal)));
-    lines = lines.filter(needsRetry);
+    if (!target.key) await Promise.all(existing.map((line) => recognizeOwn(withoutModel, line, signal)));
+    // Without the rest of its group, a line with a repeated key would be stored.
+    const groups = new Set(lines.filter((line) => line.group && needsRetry(line)).map(({ group }) => group));
+    lines = lines.filter((line) => needsRetry(line) || groups.has(line.group));
     if (lines.length === 0) return;
     deadline ??= now() + db.retrySeconds * 1000;
     if (now() >= deadline) {
@@ -288,7 +337,7 @@ function waitingChildren(lines) {
   for (const line of lines) {
     if (isStored(line)) stored.add(String(line.id));
     // A line must not overwrite a later one with its id.
-    if (!lacksParent(line) || lastOfId.get(String(line.id)) !== line) continue;
+    if (!lacksParent(line) || (line.id !== undefined && lastOfId.get(String(line.id)) !== line)) continue;
     const parent = String(line.result.other_id);
     if (!childrenOf.has(parent)) childrenOf.set(parent, []);
     childrenOf.get(parent)?.push(line);
@@ -320,7 +369,12 @@ async function storeLines(db, collection, target, lines, signal) {
   for (const line of unnumbered) line.result = missingIdViolation().problem;
   if (unnumbered.length > 0) throw refusalOf(lines);
 
-  for (const batch of batchesOf(lines, BATCH)) {
+  const most = target.key ? BATCH_BY_KEY : BATCH;
+  for (const line of lines) line.result ??= line.refusal ?? (line.isUnchanged ? { status: 200 } : undefined);
+  const open = lines.filter(({ result }) => !result);
+  // Inserts need requests of their own. With a key, no two lines have one document, so their order is free.
+  if (target.key) open.sort((a, b) => Number(!a.insert) - Number(!b.insert));
+  for (const batch of batchesOfGroups(open, most)) {
     await store(batch);
     const refused = batch.filter(lacksSerialId);
     if (refused.length === 0) continue;
@@ -331,7 +385,7 @@ async function storeLines(db, collection, target, lines, signal) {
   for (let hasProgress = true; hasProgress; ) {
     const children = waitingChildren(lines);
     const missed = children.map(({ result }) => result.other_id);
-    for (const batch of batchesOf(children, BATCH)) await store(batch);
+    for (const batch of batchesOfGroups(children, most)) await store(batch);
     hasProgress = children.some((line, i) => isStored(line) || line.result.other_id !== missed[i]);
   }
 }
@@ -349,20 +403,49 @@ function withProgress(cause, lines) {
   return error;
 }
 
+/** Returns the node's result for the key of each document: the status 200 with its id, 404, or a refusal.
+ *  @param {Coracle} db @param {Collection} collection @param {Import} target @param {ImportKey} key
+ *  @param {unknown[]} documents */
+async function findIds(db, collection, target, key, documents) {
+  const lines = documents.map((given, index) => {
+    const line = newLine(index, undefined);
+    try {
+      const part = key.partOf(collection, newDocumentOf(given));
+      line.text = stringify(part);
+      key.note(line, part);
+    } catch (error) {
+      noteViolation(error, line, index);
+    }
+    return line;
+  });
+  const path = collection.path + query({ by: key.parameter, find: 'ids' });
+  for (const batch of batchesOfGroups(lines.filter(({ refusal, result }) => !refusal && !result), BATCH_OF_KEYS)) {
+    await importLines(db, collection, { ...target, path }, batch, target.options.signal);
+  }
+  return lines.map(({ refusal, result }) => refusal ?? result);
+}
+
 /** @param {Coracle} db @param {Collection} collection @param {any} documents @param {api.AddAllOptions} [options] */
 export async function importDocuments(db, collection, documents, options) {
   const checked = checkOptions(ADD_ALL, options);
-  const { expiresIn, existing, signal } = checked;
+  const { expiresIn, existing, by, timestamps, signal } = checked;
   if (typeof documents !== 'object' || !documents?.[Symbol.iterator]) {
     throw new TypeError(`addAll() has got ${describeValue(documents)}, but takes an array of documents.`);
   }
-  const lines = Array.from(documents, (given, index) => lineOf(collection, given, index, existing));
+  const key = by === undefined ? undefined : new ImportKey(by);
+  const prefer = `change=${newId()}, ${newAttemptId()}`;
+  const path = collection.path + query({ expires_in: expiresIn, existing, by: key?.parameter, timestamps });
+  const target = { path, prefer, fieldsSince: new FieldsSince(), options: checked, key };
+
+  // A model treats a new document and a stored one differently. A generator may reuse its document, so each is copied.
+  const dependsOnStored = existing === 'merge' || (existing === 'replace' && hasModelWithRules(collection));
+  const findsFirst = key && modelOf(collection) && (dependsOnStored || needsOwnNumbers(collection));
+  const rows = findsFirst ? Array.from(documents, (given) => ({ ...newDocumentOf(given) })) : documents;
+  const found = findsFirst ? await findIds(db, collection, target, key, rows) : [];
+  const lines = Array.from(rows, (given, index) => lineOf(collection, given, index, existing, key, found[index]));
   await checkAgainstStored(db, collection, lines, checked);
   if (lines.some(({ result }) => result)) throw withProgress(refusalOf(lines), lines);
 
-  const prefer = `change=${newId()}, ${newAttemptId()}`;
-  const path = collection.path + query({ expires_in: expiresIn, existing });
-  const target = { path, prefer, fieldsSince: new FieldsSince(), options: checked };
   try {
     await storeLines(db, collection, target, lines, signal);
   } catch (error) {
@@ -370,8 +453,9 @@ export async function importDocuments(db, collection, documents, options) {
   }
   const failed = lines.filter((line) => !isStored(line));
   if (failed.length === 0) return lines.map(({ id }) => id);
-  const { id, result } = failed[0];
-  const detail = `Of ${lines.length} documents, ${failed.length} are not stored. The first is "${id}":`;
+  const { id, index, result } = failed[0];
+  const first = id === undefined ? `has the index ${index}` : `is "${id}"`;
+  const detail = `Of ${lines.length} documents, ${failed.length} are not stored. The first ${first}:`;
   const problem = { code: 'import_incomplete', detail, problem: result };
   throw withProgress(result.status === 409 ? new Conflict(problem) : new CoracleError(problem), lines);
 }

@@ -438,19 +438,22 @@ class _Collection(_Named[T]):
     @_exact_times_in_bulk
     async def add_all(
         self, documents: Iterable[T], *, expires_in: int | None = None,
-        existing: Literal["replace", "merge"] | None = None,
+        existing: Literal["replace", "merge"] | None = None, by: Fields = None, timestamps: Timestamps = None,
     ) -> builtins.list[str | int]:
         """Stores the documents, and returns their ids. This is no transaction: if some are refused, the others are
         stored, and the error import_incomplete lists both. A document may refer to a later one.
 
         The model checks all documents before the first is written.
 
+        With `by`, each document is found by these fields, which need a unique index. Equal documents are not written
+        again. With timestamps="keep", a changed document gets the given time in `updated`.
+
         With existing="merge", an instance's None is stored, but a None inside a dict removes its key. A merge writes
         all fields of a dataclass. With pydantic, a field that you have not set keeps its stored value, and gets its
         default only if the document lacks it."""
         if existing not in (None, "replace", "merge"):
             raise _wrong("existing", existing, '"replace" or "merge"')
-        options = {"existing": existing, **_write_options(expires_in)}
+        options = {"existing": existing, "by": by, **_write_options(expires_in), **_timestamps_option(timestamps)}
         return await _import(self._db, self.name, self._rules, documents, options)
 
     @_call

@@ -1,12 +1,16 @@
 """Stores many documents as imports. They have no idempotency key, so the ids make a repetition safe.
-The attempts are numbered, so that an abandoned one cannot undo later writes."""
+The attempts are numbered, so that an abandoned one cannot undo later writes.
+
+With `by`, the key takes the place of the id: the node makes the ids, and leaves a repeated line's document alone. If a
+model needs the stored documents, they are found first."""
 
 from __future__ import annotations
 
 import functools
+import itertools
 import time
 from collections.abc import Awaitable, Iterable, Iterator, Mapping
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from .arguments import _name, _query, _segment, _wrong
 from .attempts import _new_attempt_id
@@ -16,14 +20,16 @@ from .errors import Conflict, CoracleError, Document, Unavailable, _ignoring, _u
 from .field_rules import _FieldRules
 from .fields_since import _FieldsSince
 from .filters import _encode_filter
+from .import_keys import _ImportKey
 from .matches import _collection_path
 from .merges import _Merge
-from .microseconds import _knowing_digits
+from .microseconds import _knowing_digits, _UnknownDigits
 from .model_patches import _merged_dict, _patch_between
 from .model_writes import _GivenDocument
 from .models import _is_model
+from .preview import _is_equal
 from .queries import _Query
-from .rewrites import _Rewrite, _Rewriter
+from .rewrites import _BUNDLE_WRITES_MAX, _Rewrite, _Rewriter
 from .serial_ids import _provisional_id, _reserve_ids
 from .silence import _Silence
 from .sqlmodels import _give_sql_id, _is_sql_table
@@ -31,11 +37,13 @@ from .timestamps import _without_unset_timestamps
 from .values import _Encoded, _parse_exactly, _stringify
 
 _BATCH_LINES_MAX, _BATCH_CHARACTERS_MAX = 1000, 512 * 1024
+_BATCH_BY_KEY_CHARACTERS_MAX = 2048 * 1024
+_FOUND_LINES_MAX = 10_000
 
 
 class _Line(NamedTuple):
     number: int  # The position of the document among those that were given, from 0.
-    id: str | int
+    id: Any  # With a key, it is None until the node has answered.
     text: str
     has_new_id: bool  # The client has made the id, so no other document can have it.
     is_given_id: bool = True
@@ -56,6 +64,8 @@ async def _import(
         raise _wrong("The argument of add_all()", documents, "a list or another iterable of documents")
     job, of_sqlmodel = _Import(db, collection, rules, options), {}
     for number, each in enumerate(documents):  # Each is encoded at once, since a generator may reuse its document.
+        if type(each) is dict and job.add_plain(each):
+            continue
         await _knowing_digits(db, functools.partial(job.add, each))
         if _is_sql_table(type(each)):
             of_sqlmodel[number] = each
@@ -73,7 +83,9 @@ class _Import:
         self._db, self._collection, self._rules, self._existing = db, collection, rules, options["existing"]
         self._reads_first = bool(rules.model and self._existing) and (self._existing == "merge" or not rules.is_plain)
         self._path = _collection_path(collection)
-        self._url = self._path + _query(**{**options, "existing": None if self._reads_first else self._existing})
+        self._key = None if options["by"] is None else _ImportKey(db, rules.model, options["by"])
+        parameters = {"existing": None if self._reads_first else self._existing, "by": self._key and self._key.parameter}
+        self._url = self._path + _query(**{**options, **parameters})
         self._lines: list[_Line] = []
         self._ids: list[str | int | None] = []  # The ids of the documents that are stored.
         self._failures: list[Document] = []
@@ -85,8 +97,30 @@ class _Import:
         self._dependents: dict[str, list[_Dependent]] = {}  # by their ids; the last line of each is sent for all
         self._rewrites: dict[int, _Rewrite] = {}  # The documents of these lines are stored already.
         self._unnumbered: dict[int, _GivenDocument] = {}  # These lines may derive a value from a serial id.
-        expiry = {name: value for name, value in options.items() if name != "existing"}
-        self._rewriter = _Rewriter(db, _Query(collection, _encode_filter({}), {}), expiry, self._change)
+        self._unfound: dict[int, _Dependent] = {}  # Their keys have yet to find their documents, or have found none.
+        self._refused: set[int] = set()  # These lines have failed because of their keys, and are not sent.
+        self._renews = "expires_in" in options
+        of_writes = {name: value for name, value in options.items() if name not in ("existing", "by")}
+        self._rewriter = _Rewriter(db, _Query(collection, _encode_filter({}), {}), of_writes, self._change)
+
+    def add_plain(self, document: Document) -> bool:
+        """Takes a dict quickly. Returns False if that takes add()."""
+        if self._rules.model or not self._key:
+            return False
+        try:
+            self._append(_encode_line(self._db, len(self._lines), document, makes_id=False), document)
+        except _UnknownDigits:
+            return False
+        return True
+
+    def _append(self, line: _Line, row: Mapping[str, Any]) -> None:
+        earlier = self._key.note(line.number, row) if self._key else None
+        self._lines.append(line)
+        self._ids.append(None)
+        if earlier is not None:
+            detail = f"The document at index {earlier} has the same key."
+            self._note_failure(line, {"status": 422, "code": "key_repeated", "detail": detail})
+            self._refused.add(line.number)
 
     async def add(self, document: object) -> None:
         db, rules, number = self._db, self._rules, len(self._lines)
@@ -94,23 +128,77 @@ class _Import:
         has_id = given.fields.get("id") is not None
         provisional = await _provisional_id(db, self._collection, rules, given.fields) if rules.model else None
         merges_instance = self._existing == "merge" and _is_model(type(document))
-        if is_dependent := has_id and (self._reads_first or merges_instance):
+        if is_dependent := (has_id or self._key is not None) and (self._reads_first or merges_instance):
             given.fields = dict(_without_unset_timestamps(type(document), given.fields))
         if rules.model and not (is_dependent and self._existing == "merge"):
             await given.ask_table(self._collection, provisional, checks_extra=number == 0)  # It adds the same to each.
 
         body = given.fields if is_dependent else _without_unset_timestamps(type(document), given.body(provisional))
-        line = _encode_line(db, number, body)
-        self._lines.append(line if has_id else line._replace(is_given_id=False))
-        self._ids.append(None)
+        # With a key, the node makes the id, unless the model may derive a value from it.
+        line = _encode_line(db, number, body, makes_id=not self._key or bool(rules.derived and not is_dependent))
+        self._append(line if has_id or line.id is None else line._replace(is_given_id=False), body)
         if is_dependent:
-            merge = _Merge(document, given.fields) if merges_instance else None
-            self._dependents.setdefault(str(line.id), []).append(_Dependent(number, given, merge))
+            dependent = _Dependent(number, given, _Merge(document, given.fields) if merges_instance else None)
+            if not self._key:
+                self._dependents.setdefault(str(line.id), []).append(dependent)
+            elif number not in self._refused:
+                self._unfound[number] = dependent
         elif rules.derived and not has_id:
             self._unnumbered[number] = given
 
+    async def _find_by_key(self, key: _ImportKey) -> dict[str, Document]:
+        """Gives the lines whose results depend on the stored documents their ids, and returns those documents' rows.
+        A line that finds none becomes a new document."""
+        rows: dict[str, Document] = {}
+        parts = {
+            number: _Line(number, None, _stringify(key.part_of(each.given.fields)) + "\n", False)
+            for number, each in self._unfound.items()
+        }
+        url = self._path + _query(by=key.parameter, find="documents")
+        for batch in self._batches(parts, parts, _FOUND_LINES_MAX, _BATCH_CHARACTERS_MAX):
+            for line, result in zip(batch, await self._find(url, batch)):
+                if result["status"] == 200:
+                    rows[self._aim_at(line.number, result["id"])] = result
+                elif result["status"] != 404:
+                    self._note_failure(self._lines[line.number], result)
+                    self._refused.add(line.number)
+                    del self._unfound[line.number]
+
+        for number, given, _ in self._unfound.values() if self._reads_first else ():
+            own_id = given.fields.get("id")
+            provisional = await _provisional_id(self._db, self._collection, self._rules, given.fields)
+            id = provisional if own_id is None else own_id
+            await given.ask_table(self._collection, id, checks_extra=number == 0)
+            line = _encode_line(self._db, number, given.body(id), makes_id=bool(self._rules.derived))
+            self._lines[number] = line
+            if own_id is None and line.id is not None:
+                self._lines[number], self._unnumbered[number] = line._replace(is_given_id=False), given
+        return rows
+
+    async def _find(self, url: str, batch: list[_Line]) -> list[Document]:
+        """A lookup has no effect, so it is repeated until one response has all results."""
+        body = _Encoded("".join(line.text for line in batch), is_ndjson=True)
+        deadline = time.monotonic() + self._db.retry_seconds
+        for failures in itertools.count():
+            reply = await self._db._request("POST", url, body, headers=self._fields_since.headers(), retry="plain")
+            results: list[Document] = self._fields_since.note(reply).body
+            if len(results) == len(batch) and not any(map(_needs_retry, results)):
+                break
+            if time.monotonic() >= deadline:
+                raise _unavailable(f"POST {self._path}", ConnectionError("No node has found the documents."), False)
+            await self._db._runtime.sleep(_backoff_seconds(failures))
+        return results
+
+    def _aim_at(self, number: int, id: str | int) -> str:
+        """Makes a line with a key depend on the document with this id."""
+        dependent = self._unfound.pop(number)
+        dependent.given.fields["id"] = id
+        self._lines[number] = self._lines[number]._replace(id=id, is_given_id=True)
+        self._dependents[str(id)] = [dependent]
+        return str(id)
+
     async def _prepare_dependents(self) -> None:
-        rows = await self._rewriter.read(self._dependents)
+        rows = await self._find_by_key(self._key) if self._key else await self._rewriter.read(self._dependents)
         for id, dependents in self._dependents.items():
             last = dependents[-1].number
             if not self._reads_first:  # Without a model, the node merges. It must only not get the unset fields.
@@ -140,9 +228,11 @@ class _Import:
         assert stored is not None
         return stored
 
-    def _write_for(self, id: str, stored: Document | None) -> tuple[str, object]:
+    def _write_for(self, id: str, stored: Document | None) -> tuple[str, object] | None:
         """A merge is a patch, since it keeps the document's time to live."""
         result = self._result_for(id, stored)
+        if self._key and stored is not None and not self._renews and _has_values_of(self._db, stored, result):
+            return None
         if stored is not None and self._existing == "merge":
             return "patch", _patch_between(self._db, stored, result)
         return "put", result
@@ -156,7 +246,7 @@ class _Import:
 
     def _note_stored(self, line: _Line) -> None:
         self._ids[line.number] = line.id
-        for each in self._dependents.get(str(line.id), ()):
+        for each in self._dependents.get(str(line.id), ()) if self._dependents else ():
             self._ids[each.number] = self._lines[each.number].id
 
     async def run(self) -> list[str | int]:
@@ -165,7 +255,8 @@ class _Import:
             if self._collection in self._db._schema_kinds.serial:
                 await self._give_numbers()
             replaced = {each.number for dependents in self._dependents.values() for each in dependents[:-1]}
-            await self._send([number for number in range(len(self._lines)) if number not in replaced])
+            left_out = replaced | self._refused
+            await self._send([number for number in range(len(self._lines)) if number not in left_out])
             await self._repeat_orphans()
         except CoracleError as error:
             error.problem.update(ids=self._ids, failures=self._failures)
@@ -179,7 +270,7 @@ class _Import:
             )
             problem = {"code": "import_incomplete", "detail": detail, "ids": self._ids, "failures": self._failures}
             raise (Conflict if first["status"] == 409 else CoracleError)({**problem, "problem": first})
-        return [line.id for line in self._lines]
+        return cast("list[str | int]", self._ids)
 
     async def _give_numbers(self, taken: Iterable[_Line] = ()) -> bool:
         """Reserves serial ids in place of the generated strings, and of the `taken` numbers. Returns False if the
@@ -230,18 +321,26 @@ class _Import:
                 return
 
     async def _send(self, numbers: list[int]) -> None:
-        for batch in self._batches(number for number in numbers if number not in self._rewrites):
+        imported = [number for number in numbers if number not in self._rewrites]
+        characters_max = _BATCH_BY_KEY_CHARACTERS_MAX if self._key else _BATCH_CHARACTERS_MAX
+        for batch in self._batches(self._lines, imported, _BATCH_LINES_MAX, characters_max):
             await self._store(batch)
-        rewrites = [self._rewrites[number] for number in numbers if number in self._rewrites]
-        await self._rewriter.send(rewrites, self._note_rewrite)
 
-    def _batches(self, numbers: Iterable[int]) -> Iterator[list[_Line]]:
+        rewrites = [self._rewrites[number] for number in numbers if number in self._rewrites]
+        for unchanged in (each for each in rewrites if not each.operation):
+            self._note_rewrite(unchanged.id, None)
+        await self._rewriter.send(rewrites, self._note_rewrite, _BATCH_LINES_MAX if self._key else _BUNDLE_WRITES_MAX)
+
+    def _batches(
+        self, lines: Mapping[int, _Line] | list[_Line], numbers: Iterable[int], lines_max: int, characters_max: int
+    ) -> Iterator[list[_Line]]:
         batch: list[_Line] = []
         size = 0
-        for line in (self._lines[number] for number in numbers):
-            batch.append(line)
-            size += len(line.text)
-            if len(batch) == _BATCH_LINES_MAX or size >= _BATCH_CHARACTERS_MAX:
+        for group in self._key.grouped(numbers) if self._key else ([number] for number in numbers):
+            for number in group:
+                batch.append(lines[number])
+                size += len(lines[number].text)
+            if len(batch) >= lines_max or size >= characters_max:
                 yield batch
                 batch, size = [], 0
         if batch:
@@ -276,18 +375,24 @@ class _Import:
                 if isinstance(cause, _Silence):
                     deadline = extended
             again, unnumbered = [], {}
+            undecided = self._undecided_groups(batch, results)
             for number, line in enumerate(batch, 1):
                 result = results.get(number)
+                if result is not None and result["status"] < 300 and line.number not in undecided:
+                    self._note_stored(line if line.id is not None else line._replace(id=result["id"]))
+                    continue
                 if result is None or result["status"] == 504:
                     self._in_doubt.add(line.number)
                 if result is None:
                     again.append(line)
-                elif result["status"] in (503, 504) or result.get("code") in ("not_leader", "write_conflict"):
+                elif _needs_retry(result):
                     again.append(line)
                     cause = CoracleError({"detail": "A document was not stored.", **result})
-                elif result["status"] < 300 or await self._was_stored_before(line, result):
+                elif line.number in undecided:
+                    again.append(line)
+                elif not self._key and await self._was_stored_before(line, result):
                     self._note_stored(line)
-                elif result["code"] == "document_exists" and (id := str(line.id)) in self._dependents:
+                elif result["code"] == "document_exists" and (id := self._id_of_rival(line, result)):
                     # Another client has created it since the read. _send() goes on with the rewrites.
                     rewrite = await self._rewriter.prepare_again(id, functools.partial(self._write_for, id))
                     if isinstance(rewrite, CoracleError):
@@ -311,6 +416,20 @@ class _Import:
             await self._db._runtime.sleep(_backoff_seconds(failures))
             failures += 1
 
+    def _undecided_groups(self, batch: list[_Line], results: Mapping[Any, Document]) -> set[int]:
+        """Returns the lines whose group must be sent again. Alone, a line with a repeated key would be stored."""
+        if not self._key or not self._key.has_groups:
+            return set()
+        failed = (line for number, line in enumerate(batch, 1) if number not in results or _needs_retry(results[number]))
+        return {each for line in failed for each in self._key.group_of(line.number)}
+
+    def _id_of_rival(self, line: _Line, result: Document) -> str | None:
+        """Returns the id of the document that a line has met, if the line can be written over it."""
+        if not self._key:
+            return str(line.id) if str(line.id) in self._dependents else None
+        has_met_key = line.id is None and line.number in self._unfound and self._reads_first
+        return self._aim_at(line.number, result["id"]) if has_met_key else None
+
     async def _was_stored_before(self, line: _Line, result: Document) -> bool:
         if result["code"] != "document_exists":
             return False
@@ -323,10 +442,19 @@ class _Import:
         return line.has_new_id
 
 
-def _encode_line(db: _Cluster, number: int, document: Mapping[str, Any]) -> _Line:
-    if has_new_id := document.get("id") is None:
+def _needs_retry(result: Document) -> bool:
+    return result["status"] in (503, 504) or result.get("code") in ("not_leader", "write_conflict")
+
+
+def _has_values_of(db: _Cluster, stored: Document, result: Document) -> bool:
+    sent = _parse_exactly(_stringify({**result, "id": stored["id"]}, db._time_format).encode())
+    return bool(_is_equal(sent, _parse_exactly(_stringify(stored).encode())))
+
+
+def _encode_line(db: _Cluster, number: int, document: Mapping[str, Any], makes_id: bool = True) -> _Line:
+    if has_new_id := makes_id and document.get("id") is None:
         document = {**document, "id": _new_id()}
     text = _stringify(document, db._time_format) + "\n"
     text.encode()  # A lone surrogate must fail before the first batch is sent.
-    id = document["id"]
-    return _Line(number, id if type(id) is int else _name(id, "The id of a document"), text, has_new_id)
+    id = document.get("id")
+    return _Line(number, id if id is None or type(id) is int else _name(id, "The id of a document"), text, has_new_id)

@@ -76,9 +76,12 @@ class _Rewriter:
             refusal.__cause__ = error
             return refusal
 
-    async def send(self, rewrites: list[_Rewrite], on_end: Callable[[str, CoracleError | None], None]) -> None:
+    async def send(
+        self, rewrites: list[_Rewrite], on_end: Callable[[str, CoracleError | None], None],
+        writes_max: int = _BUNDLE_WRITES_MAX,
+    ) -> None:
         """`on_end` gets the id of each document that is written or refused, and the error of a single write."""
-        for bundle in _bundles(rewrites):
+        for bundle in _bundles(rewrites, writes_max):
             refusal = await self._refusal_of(bundle) if len(bundle) > 1 else None
             # Single writes would take the last room of a full node, and still leave the change incomplete.
             if len(bundle) > 1 and (not refusal or refusal.status == 507):
@@ -113,13 +116,13 @@ class _Rewriter:
         return None
 
 
-def _bundles(rewrites: list[_Rewrite]) -> Iterator[list[_Rewrite]]:
+def _bundles(rewrites: list[_Rewrite], writes_max: int) -> Iterator[list[_Rewrite]]:
     bundle: list[_Rewrite] = []
     size = 0
     for rewrite in (each for each in rewrites if each.operation):
         bundle.append(rewrite)
         size += len(rewrite.operation or "")
-        if len(bundle) == _BUNDLE_WRITES_MAX or size >= _BUNDLE_CHARACTERS_MAX:
+        if len(bundle) == writes_max or size >= _BUNDLE_CHARACTERS_MAX:
             yield bundle
             bundle, size = [], 0
     if bundle:

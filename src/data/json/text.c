@@ -361,3 +361,10 @@ uint32_t name_hash(struct slice name, const uint8_t seed[JSON_SEED_BYTES]) {
 uint32_t name_hash_decoded(struct slice name, const uint8_t seed[JSON_SEED_BYTES]) {
   return hash(name.n > 0 ? name : slice_of(""), false, seed);
 }
+
+/* A line break can stand in JSON only where white space can (RFC 8259, section 2), so a space says the same.
+ * Few texts have one, and memchr(3) finds that out faster than a loop does. */
+void json_replace_line_breaks(uint8_t *text, size_t n) {
+  for (const char *line_break = "\n\r"; *line_break != '\0'; line_break++)
+    for (uint8_t *at = text; (at = memchr(at, *line_break, n - (size_t)(at - text))) != NULL;) *at++ = ' ';
+}

@@ -127,6 +127,8 @@ void json_decode_step(struct slice *rest, size_t bytes, struct bytes *out);
 bool json_strings_equal(struct slice a, struct slice b);
 /* Appends the text as a JSON string, with quotes. */
 void name_quote(struct slice decoded, struct bytes *out);
+/* Puts valid JSON, or a part of it, on one line. */
+void json_replace_line_breaks(uint8_t *text, size_t n);
 
 /* ---- Numbers: number.c ---- */
 

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "base/calendar.h"
+#include "json/same_fields.h"
 #include "json/scan.h"
 
 enum { CHANGE_UNITS = 16, COPIED_PER_UNIT = 16 };
@@ -120,6 +121,10 @@ static enum time_source choose_timestamp(struct completer *c, const struct autom
   }
   if (rule == TIMESTAMPS_UPDATED_OF_BASE)
     rule = field->timestamp == TIMESTAMP_CREATED ? TIMESTAMPS_KEEP : TIMESTAMPS_OF_BASE;
+  if (rule == TIMESTAMPS_SET_IF_REPLACED) {
+    const bool is_update = field->timestamp == TIMESTAMP_UPDATED && c->options.base.n > 0;
+    rule = is_update ? TIMESTAMPS_SET : TIMESTAMPS_SET_MISSING;
+  }
   if (rule == TIMESTAMPS_OF_BASE && c->options.base.n == 0) rule = TIMESTAMPS_SET_MISSING;
   if (field->timestamp == TIMESTAMP_NONE || rule == TIMESTAMPS_KEEP) return FROM_DOCUMENT;
   if (rule == TIMESTAMPS_SET_MISSING && own != OWN_NOTHING) return FROM_DOCUMENT;
@@ -158,19 +163,23 @@ static bool overwrite_timestamp(struct completer *c, const struct automatic_fiel
   return true;
 }
 
+/* Returns the value of a top-level field. Its .at is NULL if the field is missing. */
+static struct slice find_value(struct slice document, struct slice quoted_name) {
+  struct slice name, value;
+  for (struct json_cursor cursor = json_open(document); json_next_member(&cursor, &name, &value);)
+    if (json_strings_equal(name, quoted_name)) return value;
+  return (struct slice){0};
+}
+
 /* Returns false if the document has no time in that top-level field. */
 static bool find_time(struct slice document, struct slice quoted_name, struct stored_time *time) {
-  struct slice name, value;
-  for (struct json_cursor cursor = json_open(document); json_next_member(&cursor, &name, &value);) {
-    if (!json_strings_equal(name, quoted_name)) continue;
-    if (json_type(value) != JSON_STRING) return false;
-    struct bytes text = {0};
-    json_decode(value, &text);
-    const bool is_time = time_convert_to(slice_of_bytes(&text), time->n, time->text) > 0;
-    bytes_close(&text);
-    return is_time;
-  }
-  return false;
+  const struct slice value = find_value(document, quoted_name);
+  if (value.at == NULL || json_type(value) != JSON_STRING) return false;
+  struct bytes text = {0};
+  json_decode(value, &text);
+  const bool is_time = time_convert_to(slice_of_bytes(&text), time->n, time->text) > 0;
+  bytes_close(&text);
+  return is_time;
 }
 
 struct slice schema_find_changed_creation(const struct schema *s, struct slice before, struct slice after) {
@@ -186,6 +195,58 @@ struct slice schema_find_changed_creation(const struct schema *s, struct slice b
       return name;
   }
   return (struct slice){0};
+}
+
+/* Gives one field of the document back the time that it had before the clock's. */
+static void take_time_back(struct bytes *document, const struct schema *s,
+                           const struct automatic_field *field, struct slice sent, struct slice base) {
+  const struct slice name = tape_source(&s->tape, field->name), text = slice_of_bytes(document);
+  const struct slice current = find_value(text, name);
+  const size_t at = (size_t)(current.at - text.at);
+
+  struct stored_time time = empty_time_of(s, field);
+  if (find_time(base, name, &time) || find_time(sent, name, &time)) {
+    assert(current.n == time.n + 2);
+    memcpy(document->data + at + 1, time.text, time.n);
+    return;
+  }
+
+  /* A document that is older than its timestamp has null there. */
+  const struct slice null = find_value(base, name);
+  if (!slice_is(null, "null")) return;
+  memcpy(document->data + at, null.at, null.n);
+  memmove(document->data + at + null.n, current.at + current.n, text.n - at - current.n);
+  document->n -= current.n - null.n;
+}
+
+void completed_document_keep_times(struct completed_document *document, const struct schema *s,
+                                   struct slice sent, struct slice base) {
+  if (document->clock_offsets_n == 0 || document->text.n == 0 || base.n == 0) return;
+  const struct field_type *type = schema_document_type(s);
+  const struct automatic_field *fields[SCHEMA_TIMESTAMPS_MAX];
+  struct slice names[SCHEMA_TIMESTAMPS_MAX];
+  size_t n = 0;
+  for (uint32_t i = 0; i < type->n_automatic; i++) {
+    const struct automatic_field *field = &s->automatic.at[type->first_automatic + i];
+    const struct slice name = tape_source(&s->tape, field->name);
+    /* A time that only defaults to the clock's is ordinary data if the document brings it. */
+    const bool is_data = field->timestamp == TIMESTAMP_NONE ||
+                         (field->timestamp == TIMESTAMP_DEFAULT && find_value(sent, name).at != NULL);
+    if (is_data) continue;
+    assert(n < SCHEMA_TIMESTAMPS_MAX);
+    fields[n] = field;
+    names[n++] = name;
+  }
+  if (!json_have_same_fields(slice_of_bytes(&document->text), base, names, n)) return;
+
+  /* Taking a time back may move the text behind it, so the last one comes first. */
+  for (uint32_t clock = document->clock_offsets_n; clock-- > 0;) {
+    const char *quote = (const char *)document->text.data + document->clock_offsets[clock] - 1;
+    size_t i = 0;
+    while (i < n && find_value(slice_of_bytes(&document->text), names[i]).at != quote) i++;
+    if (i < n) take_time_back(&document->text, s, fields[i], sent, base);
+  }
+  document->clock_offsets_n = 0;
 }
 
 /* ---- Missing fields ---- */

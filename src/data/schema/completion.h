@@ -32,9 +32,12 @@ enum timestamp_rule {
   /* `created` is the base's time, or else the document's own, or else the clock's if there is no base.
    * `updated` is the later one of the clock's and the base's. */
   TIMESTAMPS_SET,
-  /* For imports: the document keeps what it brings, also a null that is allowed. The others are as with
-   * TIMESTAMPS_SET. */
+  /* For new documents of an import, and timestamps=keep: the document keeps what it brings, also a null that
+   * is allowed. The others are as with TIMESTAMPS_SET. */
   TIMESTAMPS_SET_MISSING,
+  /* For an import that may replace a document: as TIMESTAMPS_SET_MISSING, but with a base, `updated` is as
+     with TIMESTAMPS_SET. */
+  TIMESTAMPS_SET_IF_REPLACED,
   /* For an undo: `created` is as with TIMESTAMPS_KEEP, and `updated` as with TIMESTAMPS_SET. */
   TIMESTAMPS_SET_UPDATED,
   /* For migrations: each timestamp is the base's time, or else the document's own. Without a base, this is
@@ -91,5 +94,9 @@ bool schema_validator_take_completed(struct schema_validator *, struct completed
 /* Returns true if the other document has the same bytes, apart from the times that the clock has given, and
  * from its 2.0 in place of 2. */
 bool completed_document_equals(const struct completed_document *, struct slice other);
+/* Takes the clock's times back if the completed document differs from its base only in timestamps: each gets
+ * the base's time, or else the value in `sent`, which is the text before its completion. */
+void completed_document_keep_times(struct completed_document *, const struct schema *, struct slice sent,
+                                   struct slice base);
 
 #endif

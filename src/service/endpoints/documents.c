@@ -245,7 +245,7 @@ bool document_post_validate(struct exchange *x) {
         x, PROBLEM_INVALID_PARAMETER,
         "A new document has no expiry to keep. Use expires_in=keep with PUT, or in an import "
         "with existing=replace.");
-  return !content_type_is_one_of(x->request, API_CSV_TYPE) || csv_import_validate_request(x);
+  return !content_type_is_one_of(x->request, API_STREAMED_TYPES) || import_validate_request(x);
 }
 
 enum api_action document_post(struct exchange *x) {

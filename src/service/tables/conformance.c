@@ -542,7 +542,13 @@ static enum schema_result continue_check(struct conformance *c, struct known_sch
     return continue_check(c, s, d, x, draft, budget, error);
   }
   if (result == SCHEMA_INVALID) explain_violation(c, x, error);
-  if (result == SCHEMA_VALID && !c->is_in_trial) take_document(c, draft);
+  if (result != SCHEMA_VALID || c->is_in_trial) return result;
+
+  take_document(c, draft);
+  if (draft->keeps_equal_times) {
+    completed_document_keep_times(&draft->completed, c->held.schema, draft->text, draft->base);
+    budget_spend(budget, draft->base.n);
+  }
   return result;
 }
 

@@ -32,9 +32,10 @@ struct draft {
   struct slice text;        /* as it was sent, or as its patch has left it; not owned */
   struct slice inserted_id; /* the id, if the node has put it into the text; not owned */
   enum timestamp_rule timestamps;
-  bool is_patched;   /* the text was computed from the base */
-  bool has_base;     /* the write is conditional on the version that it replaces, or on its absence */
-  struct slice base; /* that version, or empty; not owned */
+  bool keeps_equal_times; /* if only timestamps differ from the base, the clock sets none */
+  bool is_patched;        /* the text was computed from the base */
+  bool has_base;          /* the write is conditional on the version that it replaces, or on its absence */
+  struct slice base;      /* that version, or empty; not owned */
 
   bool awaits_base; /* for timestamps or frozen fields, the check continues only with a base */
   struct completed_document completed; /* empty if the text is stored as it is; owned */

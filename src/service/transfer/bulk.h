@@ -21,9 +21,8 @@ void csv_append_cell(struct slice value, struct bytes *out);
 /* Imports NDJSON or CSV into x->collection. */
 endpoint collection_import;
 extern const struct parameter import_parameters[], csv_parameters[];
-/* Validates a CSV import before its body is read or forwarded: its parameters, its size, and that the nodes
- * that will handle it are new enough to support CSV. */
-bool csv_import_validate_request(struct exchange *);
+/* Validates an import before its body is read or forwarded. */
+bool import_validate_request(struct exchange *);
 
 endpoint backup_get, backup_confirm, backup_post;
 extern const struct parameter backup_parameters[], confirm_parameters[], restore_parameters[];

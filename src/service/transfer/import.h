@@ -22,6 +22,8 @@ bool import_admit_request(struct exchange *, size_t line_bytes_max);
 
 struct import_csv;
 
+/* Validates the parameters and the size, before the body is read or forwarded. */
+bool csv_import_validate_request(struct exchange *);
 /* Creates a CSV reader from the query parameters. Returns NULL after an error response if one is invalid. */
 struct import_csv *import_csv_new(struct exchange *);
 void import_csv_free(struct import_csv *); /* accepts NULL */

@@ -29,18 +29,13 @@ static void remember(struct import_numbers *ids, uint64_t number) {
 static void write_number(struct write *write) {
   char digits[U64_DIGITS_MAX];
   const struct slice id = slice_of_u64(write->serial_id.number, digits);
-  const size_t names_bytes = write->collection.n + id.n;
   struct bytes copy = {0};
   bytes_append_slice(&copy, write->collection);
   bytes_append_slice(&copy, id);
   document_append_with_integer_id(&copy, write->text, id);
-  bytes_close(&write->copy);
-  write->copy = copy;
-  write->copied_bytes = copy.n;
-  write->collection.at = (const char *)copy.data;
-  write->id = (struct slice){write->collection.at + write->collection.n, id.n};
-  write->text = (struct slice){write->collection.at + names_bytes, copy.n - names_bytes};
-  write->kind = WRITE_CREATE;
+  write_take_copy(write, copy, id.n);
+  /* A line with a key keeps its kind, since it may yet find a document. */
+  if (!write->lacks_id) write->kind = WRITE_CREATE;
   write->stamp = 0;
 }
 
@@ -53,7 +48,11 @@ enum serial_result import_numbers_give_next(struct import_numbers *ids, struct b
   const enum serial_result result =
       serial_id_take(&write->serial_id, x, write->collection, after, budget, error);
   if (result != SERIAL_FOUND) return result;
-  conformance_close(&w->conformance); /* it may have begun with the old text */
+
+  /* The check or the patch may have begun with the old text. */
+  conformance_close(&w->conformance);
+  patcher_close(&w->patcher);
+  if (w->stage == STAGE_PATCHED) w->stage = STAGE_HAS_BASE;
   write_number(write);
   remember(ids, write->serial_id.number);
   return SERIAL_FOUND;

@@ -99,11 +99,12 @@ void import_progress_count_line(struct import_progress *p, struct slice text) {
   p->read.lines_n++;
 }
 
-static void write_summary(const struct import_progress *p, uint64_t failed_n, struct bytes *out) {
+static void write_summary(const struct import_progress *p, struct unwritten_lines counts, struct bytes *out) {
   assert(p->read.lines_n >= p->earlier.lines_n);
   put_u64(out, p->read.lines_n);
   put_u64(out, p->read.hash);
-  put_u64(out, failed_n);
+  put_u64(out, counts.failed_n);
+  put_u64(out, counts.unchanged_n);
 }
 
 /* Stops early once the place is too long to be stored. */
@@ -134,7 +135,7 @@ static void write_place(const struct import_progress *p, const struct import_ent
 void import_progress_add(struct import_progress *p, const struct exchange *x,
                          const struct import_entry *entry, struct command *command) {
   struct bytes summary = {0}, place = {0};
-  write_summary(p, entry->failed_n, &summary);
+  write_summary(p, entry->counts, &summary);
   write_place(p, entry, &place);
   x->call->units += entry->postponed->lines.n + p->kept.n + place.n;
 
@@ -152,10 +153,10 @@ void import_progress_add(struct import_progress *p, const struct exchange *x,
   bytes_close(&place);
 }
 
-enum end_status import_progress_propose_end(struct import_progress *p, struct exchange *x, uint64_t failed_n,
-                                            bool has_effect) {
+enum end_status import_progress_propose_end(struct import_progress *p, struct exchange *x,
+                                            struct unwritten_lines counts, bool has_effect) {
   struct bytes summary = {0};
-  write_summary(p, failed_n, &summary);
+  write_summary(p, counts, &summary);
   const enum end_status status =
       keyed_change_propose_end(&p->key, x, slice_of_bytes(&summary), NULL, has_effect);
   bytes_close(&summary);
@@ -188,22 +189,24 @@ static uint64_t read_batch(struct import_progress *p, struct reader *place, stru
   return failed_n;
 }
 
-uint64_t import_progress_restore(struct import_progress *p, const struct stored_progress *stored,
-                                 struct import_numbers *numbers) {
+struct unwritten_lines import_progress_restore(struct import_progress *p,
+                                               const struct stored_progress *stored,
+                                               struct import_numbers *numbers) {
   struct reader summary = reader_of(stored->summary.at, stored->summary.n);
   p->earlier.lines_n = get_u64(&summary);
   p->earlier.hash = get_u64(&summary);
-  uint64_t failed_n = get_u64(&summary);
-  if (stored->state != PROGRESS_UNFINISHED) return failed_n;
+  struct unwritten_lines counts = {.failed_n = get_u64(&summary)};
+  counts.unchanged_n = get_u64(&summary);
+  if (stored->state != PROGRESS_UNFINISHED) return counts;
 
   struct reader place = reader_of(stored->place.at, stored->place.n);
-  failed_n += read_batch(p, &place, stored->failures);
+  counts.failed_n += read_batch(p, &place, stored->failures);
   for (struct run run = {0}; read_run(&place, &run);)
     *ARRAY_PUSH(p->unfinished) = (struct id_range){run.first, run.first + run.n - 1};
   if (p->unfinished.n > 0) qsort(p->unfinished.at, p->unfinished.n, sizeof *p->unfinished.at, compare_ranges);
   for (struct run run = {0}; read_run(&place, &run);)
     *ARRAY_PUSH(numbers->given) = (struct id_range){run.first, run.first + run.n - 1};
-  return failed_n;
+  return counts;
 }
 
 void import_progress_keep_if_unfinished(struct import_progress *p, uint64_t number, struct slice text) {

@@ -11,6 +11,7 @@
  *   8   the lines that were taken, blank ones included
  *   8   their hash
  *   8   the lines that have failed, without the writes of the batch
+ *   8   the lines of an import by key that have changed nothing
  *
  * The place has three lists: the lines of the batch, in the order of its operations; the unfinished lines
  * that are not in the batch; and the serial ids that the import has given (import_numbers.h). The store adds
@@ -30,6 +31,11 @@
 /* The beginning of a body. */
 struct taken_lines {
   uint64_t lines_n, hash;
+};
+
+/* The lines that are settled, but that the store has not counted. */
+struct unwritten_lines {
+  uint64_t failed_n, unchanged_n;
 };
 
 struct kept_line {
@@ -63,21 +69,21 @@ struct import_entry {
   const struct bulk_writer *writer;
   size_t start, end; /* the entry has these writes, and earlier entries of the batch have those before */
   bool is_last;      /* the body and the writer have no line behind them */
-  uint64_t failed_n; /* the lines that have failed so far */
+  struct unwritten_lines counts;
   const struct postponed_lines *postponed;
   const struct import_numbers *numbers; /* NULL if a retry does not need them */
 };
 /* Gives the entry's command its progress. */
 void import_progress_add(struct import_progress *, const struct exchange *, const struct import_entry *,
                          struct command *);
-enum end_status import_progress_propose_end(struct import_progress *, struct exchange *, uint64_t failed_n,
-                                            bool has_effect);
+enum end_status import_progress_propose_end(struct import_progress *, struct exchange *,
+                                            struct unwritten_lines, bool has_effect);
 
 /* ---- Continuing ---- */
 
-/* Reads the progress of the earlier attempts, and their serial ids. Returns how many lines have failed. */
-uint64_t import_progress_restore(struct import_progress *, const struct stored_progress *,
-                                 struct import_numbers *);
+/* Reads the progress of the earlier attempts, and their serial ids. */
+struct unwritten_lines import_progress_restore(struct import_progress *, const struct stored_progress *,
+                                               struct import_numbers *);
 /* Takes each line that the earlier attempts have taken too, in order. */
 void import_progress_keep_if_unfinished(struct import_progress *, uint64_t number, struct slice text);
 /* Returns the first kept line, or NULL. It stays until import_progress_drop_kept(). */

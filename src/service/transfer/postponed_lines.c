@@ -5,8 +5,7 @@ enum { KEPT_LINES_BYTES_MAX = 64 * 1024 * 1024, LINE_OVERHEAD_BYTES = 96 };
 struct postponed_line {
   enum { LINE_WAITING, LINE_BEGUN, LINE_DONE } state;
   enum write_kind kind;
-  enum timestamp_rule timestamps;
-  bool has_generated_id;
+  bool has_generated_id, lacks_id;
   uint64_t number;
   struct postponed_line *next; /* with the same id */
   size_t id_bytes, text_bytes;
@@ -35,7 +34,7 @@ bool postponed_add(struct postponed_lines *p, const struct exchange *x, const st
   p->bytes += bytes + LINE_OVERHEAD_BYTES;
   struct postponed_line *line = memory_alloc(bytes);
   *line = (struct postponed_line){.kind = write->kind,
-                                  .timestamps = write->draft.timestamps,
+                                  .lacks_id = write->lacks_id,
                                   .has_generated_id = write->has_generated_id,
                                   .number = write->line,
                                   .id_bytes = write->id.n,
@@ -97,7 +96,7 @@ bool postponed_next(struct postponed_lines *p, struct write *write) {
   write->text = (struct slice){line->data + line->id_bytes, line->text_bytes};
   write->has_generated_id = line->has_generated_id;
   write->line = line->number;
-  write->draft.timestamps = line->timestamps;
+  write->lacks_id = line->lacks_id;
   return true;
 }
 

@@ -32,7 +32,8 @@ bool postponed_add(struct postponed_lines *, const struct exchange *, const stru
  * Returns false at the end. */
 bool postponed_next_kept(const struct postponed_lines *, size_t *position, uint64_t *line);
 
-/* Fills in a write that has only its collection and time to live. Returns false if no line is left. */
+/* Fills in a write that has only its collection, time to live and rules for timestamps. Returns false if no
+ * line is left. */
 bool postponed_next(struct postponed_lines *, struct write *);
 void postponed_close(struct postponed_lines *);
 

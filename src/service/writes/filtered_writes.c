@@ -270,6 +270,7 @@ static enum api_action change_documents(struct exchange *x, struct change_job *c
     return handle_violation(x, c, &error);
   case WRITER_REFUSED:
     return change_fail(x, c, NULL, &error);
+  case WRITER_UNCHANGED: /* only an import by key gets this */
   case WRITER_READY:
     break;
   }

@@ -148,7 +148,7 @@ static enum key_lookup_result look_up_pending(const struct exchange *x, const st
     const struct document_version newest = replica_newest_version(x->replica, collection, id_of(value));
     if (!has_key(x, key, newest)) continue;
     oldest = value->first;
-    *holder = (struct key_holder){id_of(value), newest.body.n};
+    *holder = (struct key_holder){id_of(value), newest.body.n, newest.is_pending};
   }
   if (oldest != UINT64_MAX) return KEY_IS_FOUND;
   return is_mentioned ? KEY_IS_UNSETTLED : KEY_IS_FREE;
@@ -159,7 +159,7 @@ enum key_lookup_result key_look_up(const struct exchange *x, struct upsert_key *
   if (upsert_key_is_id(key)) {
     const struct document_version version =
         version_of(x, collection, slice_of_bytes(&key->id), is_stored_only);
-    *holder = (struct key_holder){slice_of_bytes(&key->id), version.body.n};
+    *holder = (struct key_holder){slice_of_bytes(&key->id), version.body.n, version.is_pending};
     return version.revision != 0 ? KEY_IS_FOUND : KEY_IS_FREE;
   }
 
@@ -173,7 +173,7 @@ enum key_lookup_result key_look_up(const struct exchange *x, struct upsert_key *
   bool is_unsettled = !store_find_id_by_unique_values(store, &index, values, &id);
   if (id.n > 0) {
     const struct document_version version = version_of(x, collection, id, is_stored_only);
-    *holder = (struct key_holder){id, version.body.n};
+    *holder = (struct key_holder){id, version.body.n, version.is_pending};
     if (has_key(x, key, version)) return KEY_IS_FOUND;
     /* The write that takes the key from the stored document may still fail. */
     if (version.is_pending && has_key(x, key, version_of(x, collection, id, true))) is_unsettled = true;

@@ -21,6 +21,7 @@ enum key_lookup_result {
 struct key_holder {
   struct slice id; /* borrowed until the next lookup, or the replica's next step */
   size_t body_bytes;
+  bool is_pending; /* an unapplied write has this version */
 };
 
 /* The key is bound. With `is_stored_only`, pending writes are ignored. KEY_IS_FOUND sets *holder. */

@@ -242,6 +242,37 @@ static const struct field_type *type_of_field(const struct schema *schema, const
   return type;
 }
 
+/* Changes the value only if it is a time, and the schema declares one. */
+static void use_stored_time(struct key_field *field, const struct schema *schema) {
+  const struct field_type *type = type_of_field(schema, &field->path);
+  if ((type->kinds & KIND_TIME) == 0) return;
+  const size_t time_bytes = field_type_time_bytes(type), converted_bytes = convert_time(field, time_bytes);
+  /* Only a table cuts the digits that are not stored. Elsewhere, no document can have such a time. */
+  if (converted_bytes == 0 || (converted_bytes != time_bytes && !schema_is_table(schema))) return;
+  field->time[0] = field->time[1 + time_bytes] = '"';
+  field->value = (struct slice){field->time, time_bytes + 2};
+}
+
+const struct key_field *upsert_key_take_values(struct upsert_key *key, struct slice document,
+                                               const struct schema *schema) {
+  for (struct key_field *field = key->fields; field < key->fields + key->fields_n; field++) {
+    field->value = field->given = key_value_at(document, &field->path);
+    if (field->given.at == NULL) return field;
+    if (schema != NULL && !upsert_key_is_id(key)) use_stored_time(field, schema);
+  }
+  if (!upsert_key_is_id(key)) return NULL;
+
+  struct bytes id = {0};
+  decode_id(key->fields[0].given, &id);
+  if (id.n == 0) {
+    bytes_close(&id);
+    return key->fields;
+  }
+  bytes_close(&key->id);
+  key->id = id;
+  return NULL;
+}
+
 enum schema_result upsert_key_bind(struct upsert_key *key, const struct exchange *x, struct slice collection,
                                    size_t *budget, struct error *error) {
   const uint64_t schema_hash = newest_strict_schema_hash(x, collection);
@@ -255,14 +286,7 @@ enum schema_result upsert_key_bind(struct upsert_key *key, const struct exchange
     const enum schema_result loaded = newest_strict_schema_load(&key->held, x, collection, budget, error);
     if (loaded != SCHEMA_VALID) return loaded;
 
-    const struct field_type *type = type_of_field(key->held.schema, &field->path);
-    const size_t time_bytes = field_type_time_bytes(type);
-    /* Only a table cuts the digits that are not stored. Elsewhere, no document can have such a time. */
-    const bool is_storable =
-        convert_time(field, time_bytes) == time_bytes || schema_is_table(key->held.schema);
-    if (!is_storable || (type->kinds & KIND_TIME) == 0) continue;
-    field->time[0] = field->time[1 + time_bytes] = '"';
-    field->value = (struct slice){field->time, time_bytes + 2};
+    use_stored_time(field, key->held.schema);
   }
   held_schema_release(&key->held);
   return SCHEMA_VALID;

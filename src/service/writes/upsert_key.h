@@ -49,6 +49,12 @@ bool upsert_key_add_to(const struct upsert_key *, struct slice create, struct by
 enum schema_result upsert_key_bind(struct upsert_key *, const struct exchange *, struct slice collection,
                                    size_t *budget, struct error *);
 
+/* Gives the key other values: those of a document, as the strict schema would store them. The schema is
+ * compiled, or NULL. The key then points into the document. Returns the first field without a usable value,
+ * or NULL. */
+const struct key_field *upsert_key_take_values(struct upsert_key *, struct slice document,
+                                               const struct schema *);
+
 /* Chooses the index in which to look the key up, and puts the key's values into the order of its fields.
  * Returns false if no unique index has exactly the key's fields. */
 bool upsert_key_choose_index(struct upsert_key *, const struct store *, struct slice collection,

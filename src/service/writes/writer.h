@@ -42,13 +42,14 @@ struct write {
   uint64_t lasts_ms;                 /* the time to live that the request asks for */
   uint64_t line;                     /* the number of its line in the body, or of its candidate */
   bool has_generated_id;             /* the line of an import has no id */
-  struct serial_id serial_id;        /* its number in a serial table; the writer releases it */
-  struct store_record *base;         /* a reference to the version that is changed; NULL: none */
-  struct bytes copy, patched;        /* see writer_add_copy(); the result of the patch; both owned */
-  size_t copied_bytes;               /* in `copy`, or in the writer's `small_copies` */
-  struct draft draft;                /* the caller sets only its rule for timestamps */
-  uint64_t stamp;                    /* see conformance.h */
-  uint64_t references_stamp;         /* see references/parents.h */
+  bool lacks_id; /* likewise in an import by key, whether the write has found a document or creates one */
+  struct serial_id serial_id; /* its number in a serial table; the writer releases it */
+  struct store_record *base;  /* a reference to the version that is changed; NULL: none */
+  struct bytes copy, patched; /* see writer_add_copy(); the result of the patch; both owned */
+  size_t copied_bytes;        /* in `copy`, or in the writer's `small_copies` */
+  struct draft draft;         /* the caller sets only its rules for timestamps */
+  uint64_t stamp;             /* see conformance.h */
+  uint64_t references_stamp;  /* see references/parents.h */
 };
 
 /* How far the next write is. The caller takes a patch or deletion through the first two stages. */
@@ -66,12 +67,13 @@ struct bulk_writer {
   bool is_plain;
   bool logs_deleted_documents; /* set by the caller, if a replay of the request is to show them */
   bool spans_entries;          /* set by the caller */
+  bool is_by_key; /* set by an import by key: no two writes have one document, and see WRITER_UNCHANGED */
   /* The caller of a request with a key sets this (keyed_change.h). It gives the progress to the command of
    * each entry, which has the writes from `start` up to `end`. */
   void (*add_progress)(struct bulk_writer *, const struct exchange *, size_t start, size_t end,
                        struct command *);
-  /* A restore sets this. It is asked whenever a write's references are checked, and false makes the write a
-   * WRITER_VIOLATION. */
+  /* A restore or an import by key sets this. It is asked whenever a write's references are checked, and false
+   * makes the write a WRITER_VIOLATION. */
   bool (*admits)(const struct exchange *, const struct write *, size_t *budget, struct error *);
   uint64_t names_index;        /* if the caller sets it, writes must pass tables/stale_names.h since then */
   struct write *writes;        /* owned */
@@ -101,6 +103,7 @@ enum writer_status {
   WRITER_SLEEPS, /* the job must return API_SLEEPING */
   WRITER_WAITS,  /* the job must wait for the next log entry, as after INTEGRITY_WAITS; never in a restore */
   WRITER_NEEDS_BASE, /* call writer_load_base(), and set STAGE_HAS_BASE or drop the write */
+  WRITER_UNCHANGED,  /* with `is_by_key`: the next write would leave its base as it is, so drop it */
   WRITER_BAD_PATCH,  /* the next write's patch fails */
   WRITER_VIOLATION,  /* the next write violates its schema or a reference, or has a stale name */
   WRITER_REFUSED,    /* the leader cannot take the next write, or the batch */
@@ -111,6 +114,10 @@ bool writer_is_full(const struct bulk_writer *, size_t document_bytes);
 /* Adds a write, once all others are ready. Only the second function copies its collection, id and text. */
 void writer_add(struct bulk_writer *, const struct write *);
 void writer_add_copy(struct bulk_writer *, const struct write *);
+
+/* Gives the write another id and text. `copy` has its collection, an id of this length, and the text. The
+ * write takes it over. */
+void write_take_copy(struct write *, struct bytes copy, size_t id_bytes);
 
 /* Continues to prepare the next write. */
 enum writer_status writer_prepare(struct bulk_writer *, struct exchange *, size_t *budget, struct error *);

@@ -20,7 +20,6 @@ enum {
   BATCH_BYTES = 4 << 20,
   PATIENCE_MS = 20000, /* while no document gets on */
   PAUSE_MS = 200,
-  CONFLICTS_MAX = 3,        /* after which an item with a key is refused at its next one */
   ELECTION_MS = 1500,       /* that a leader may be missing for at the beginning */
   LOOK_UP_BYTES_MAX = 4500, /* of the ids in a request; its first line may have 8 KiB */
 };
@@ -330,18 +329,7 @@ void import_take_failure(struct import_target *target, struct import_item *item,
   struct bytes code = {0}, detail = {0};
   read_text(result, "code", &code);
   read_text(result, "detail", &detail);
-  const bool has_taken_id = slice_is(slice_of_bytes(&code), "document_exists");
-  const bool is_conflict = has_taken_id || slice_is(slice_of_bytes(&code), "not_unique");
-  if (target->key != NULL && is_conflict && item->conflicts_n < CONFLICTS_MAX) {
-    /* The other document may have the item's key too, which the next look-up shows. */
-    item->conflicts_n++;
-    target->has_lost_race = true;
-  } else if (target->key != NULL && has_taken_id) {
-    struct bytes why = {0};
-    bytes_printf(&why, "a document with another key has this id. %s", bytes_text(&target->id_advice));
-    import_refuse_item(target, item, slice_of_bytes(&why));
-    bytes_close(&why);
-  } else if (has_taken_id) {
+  if (slice_is(slice_of_bytes(&code), "document_exists")) {
     /* That is no error if both documents are equal. If the schema has completed the line, the node has
      * compared them. Otherwise the item is marked, and the stored document is fetched later. */
     if (json_member(result, "equal", &equal))
@@ -366,7 +354,22 @@ void import_take_failure(struct import_target *target, struct import_item *item,
   bytes_close(&detail);
 }
 
-/* Applies one result of the node, such as {"line":3,"status":201}, to its item. A malformed or repeated
+void import_take_success(struct import_target *target, struct import_item *item, uint64_t status,
+                         struct slice result) {
+  if (target->revision == 0) target->revision = number_of(result, "revision");
+  import_set_outcome(target, item, status == 201 ? IMPORT_CREATED : IMPORT_REPLACED);
+}
+
+static void take_outcome(struct import_target *target, struct import_item *item, uint64_t status,
+                         struct slice result) {
+  item->is_answered = status != 504; /* after a 504, the document may or may not be stored */
+  if (status < 300)
+    import_take_success(target, item, status, result);
+  else
+    import_take_failure(target, item, status, result);
+}
+
+/* Hands over one result of the node, such as {"line":3,"status":201}, with its item. A malformed or repeated
  * result is ignored. */
 static void take_result(struct import_target *target, struct slice result) {
   struct slice value;
@@ -376,13 +379,7 @@ static void take_result(struct import_target *target, struct slice result) {
   /* The node counts the lines of the request from 1, and `sent` maps them to the batch's items. */
   if (line == 0 || line > target->sent_n) return;
   struct import_item *item = &target->batch->items[target->sent[line - 1]];
-  if (item->outcome != IMPORT_WAITS) return;
-  item->is_answered = status != 504; /* after a 504, the document may or may not be stored */
-  if (status < 300 && target->revision == 0) target->revision = number_of(result, "revision");
-  if (status < 300)
-    import_set_outcome(target, item, status == 201 ? IMPORT_CREATED : IMPORT_REPLACED);
-  else
-    import_take_failure(target, item, status, result);
+  if (item->outcome == IMPORT_WAITS) target->take_result(target, item, status, result);
 }
 
 static bool take_results(void *context, struct slice piece) {
@@ -390,13 +387,14 @@ static bool take_results(void *context, struct slice piece) {
   return true;
 }
 
-void import_append_preferences(struct import_target *target, const char *others, struct bytes *out) {
-  bytes_printf(out, "Prefer: %s" FIELDS_SINCE_FORMAT "\r\n", others, target->fields_since);
-}
-
-bool import_send_documents(struct import_target *target) {
+void import_append_write_parameters(const struct import_target *target, struct bytes *query) {
   static const char *const words[] = {
       [IMPORT_FAIL] = "fail", [IMPORT_REPLACE] = "replace", [IMPORT_MERGE] = "merge"};
+  bytes_printf(query, "existing=%s%s", words[target->existing],
+               target->keeps_timestamps ? "&timestamps=keep" : "");
+}
+
+bool import_post_items(struct import_target *target, const char *query, import_result_handler *take) {
   const struct http_client_stream stream = {.context = target,
                                             .type = "application/x-ndjson",
                                             .rewind = rewind_body,
@@ -407,8 +405,7 @@ bool import_send_documents(struct import_target *target) {
   target->sent_n = target->body.n = 0;
   for (size_t i = 0; i < batch->n; i++) {
     struct import_item *item = &batch->items[i];
-    /* An item whose id is known to exist waits for a comparison instead. */
-    if (item->outcome != IMPORT_WAITS || item->exists) continue;
+    if (item->outcome != IMPORT_WAITS || item->is_held_back) continue;
     item->is_answered = false;
     *ARRAY_APPEND(target->sent, target->sent_n, target->sent_capacity) = i;
     bytes_append_slice(&target->body, import_slice(batch, item->text));
@@ -416,24 +413,40 @@ bool import_send_documents(struct import_target *target) {
   }
   /* Only a later attempt ends an abandoned one, so it is sent even if all documents were found stored. */
   if (target->sent_n == 0 && !target->has_abandoned_attempt) return true;
-  /* With a key, only new documents are sent here. */
-  bytes_printf(&path, "/v1/collections/%s?existing=%s", target->collection,
-               words[target->key != NULL ? IMPORT_FAIL : target->existing]);
-  import_append_preferences(target, "", &headers);
+
+  target->take_result = take;
+  bytes_printf(&path, "/v1/collections/%s?%s", target->collection, query);
+  bytes_printf(&headers, "Prefer: " FIELDS_SINCE_FORMAT "\r\n", target->fields_since);
   const struct http_client_call call = {.method = "POST",
                                         .url = bytes_text(&path),
                                         .headers = bytes_text(&headers),
                                         .timeout_ms = IMPORT_STEP_TIMEOUT_MS,
                                         .stream = &stream};
   const bool is_answered = client_send(target->client, call);
-  target->has_abandoned_attempt = !is_answered;
-  /* A line without a result may be stored. If it is found later, it counts as written, not as unchanged. */
-  for (size_t i = 0; i < target->sent_n; i++) {
-    struct import_item *item = &batch->items[target->sent[i]];
-    item->may_be_stored = item->may_be_stored || !item->is_answered;
-  }
   bytes_close(&path);
   bytes_close(&headers);
+  return is_answered;
+}
+
+void import_note_unanswered(struct import_target *target, bool is_request_answered) {
+  target->has_abandoned_attempt = !is_request_answered;
+  /* A line without a result may be stored. If it is found later, it counts as written, not as unchanged. */
+  for (size_t i = 0; i < target->sent_n; i++) {
+    struct import_item *item = &target->batch->items[target->sent[i]];
+    item->may_be_stored = item->may_be_stored || !item->is_answered;
+  }
+}
+
+static bool send_documents(struct import_target *target) {
+  /* An item whose id is known to exist waits for a comparison instead. */
+  struct import_item *items = target->batch->items;
+  for (size_t i = 0; i < target->batch->n; i++) items[i].is_held_back = items[i].exists;
+
+  struct bytes query = {0};
+  import_append_write_parameters(target, &query);
+  const bool is_answered = import_post_items(target, bytes_text(&query), take_outcome);
+  import_note_unanswered(target, is_answered);
+  bytes_close(&query);
   return is_answered;
 }
 
@@ -463,10 +476,10 @@ static bool try_batch(struct import_target *target) {
   if (target->key != NULL) return import_try_by_key(target);
   if (target->dry_run != NULL) return foresee_outcomes(target);
   /* A replacement compares first, so that equal documents are not written again. */
-  if (target->existing == IMPORT_REPLACE) return compare_with_stored(target) && import_send_documents(target);
+  if (target->existing == IMPORT_REPLACE) return compare_with_stored(target) && send_documents(target);
   /* A creation compares afterwards, and only where an id exists, to tell "unchanged" from "refused". */
-  if (target->existing == IMPORT_FAIL) return import_send_documents(target) && compare_with_stored(target);
-  return import_send_documents(target);
+  if (target->existing == IMPORT_FAIL) return send_documents(target) && compare_with_stored(target);
+  return send_documents(target);
 }
 
 /* Tries one node after the other, and returns true once each item is stored, unchanged or refused. */
@@ -499,7 +512,6 @@ bool import_store(struct import_target *target, struct import_batch *batch) {
 void import_target_close(struct import_target *target) {
   bytes_close(&target->body);
   bytes_close(&target->line);
-  bytes_close(&target->operations);
   bytes_close(&target->id_advice);
   free(target->sent);
 }

@@ -1,14 +1,23 @@
 #include "loader/dry_run.h"
 
+#include "client/reply.h"
 #include "schema/completion.h"
 #include "terminal/clock.h"
 #include "json/patch.h"
+#include "json/same_fields.h"
 
 #include <sodium.h>
 
 /* ---- The checks of a node ---- */
 
-/* Completes and validates a whole document. Returns false, with the reason in `why`, if it is refused. */
+static enum timestamp_rule timestamp_rule(const struct import_target *target, struct slice stored) {
+  if (target->keeps_timestamps || (target->key != NULL && stored.n == 0)) return TIMESTAMPS_SET_MISSING;
+  return target->key != NULL || target->existing == IMPORT_MERGE ? TIMESTAMPS_SET
+                                                                 : TIMESTAMPS_SET_IF_REPLACED;
+}
+
+/* Completes and validates a whole document, and sets *completed even if that needs no change. Returns false,
+ * with the reason in `why`, if it is refused. */
 static bool validate(struct dry_run *dry_run, const struct import_target *target, struct slice document,
                      struct slice stored, struct completed_document *completed, struct bytes *why) {
   if (document.n > target->document_bytes_max) {
@@ -21,23 +30,28 @@ static bool validate(struct dry_run *dry_run, const struct import_target *target
     bytes_append_string(why, error.detail);
     return false;
   }
-  if (target->schema == NULL) return true;
+  if (target->schema == NULL) {
+    bytes_append_slice(&completed->text, document);
+    return true;
+  }
 
   if (dry_run->validator == NULL) dry_run->validator = schema_validator_new(target->seed);
-  const struct completion completion = {
-      .timestamps = target->existing == IMPORT_MERGE ? TIMESTAMPS_SET : TIMESTAMPS_SET_MISSING,
-      .base = stored,
-      .wall_ms = clock_wall_ms(),
-      .bytes_max = target->document_bytes_max};
+  const struct completion completion = {.timestamps = timestamp_rule(target, stored),
+                                        .base = stored,
+                                        .wall_ms = clock_wall_ms(),
+                                        .bytes_max = target->document_bytes_max};
   schema_validator_begin_completing(dry_run->validator, target->schema, document, &completion);
   enum schema_result result = SCHEMA_MORE;
   while (result == SCHEMA_MORE) result = schema_validator_step(dry_run->validator, &(size_t){SIZE_MAX});
 
-  if (result == SCHEMA_VALID)
-    schema_validator_take_completed(dry_run->validator, completed);
-  else
+  if (result != SCHEMA_VALID) {
     bytes_append_slice(why, schema_violation(dry_run->validator).detail);
-  return result == SCHEMA_VALID;
+    return false;
+  }
+  if (!schema_validator_take_completed(dry_run->validator, completed))
+    bytes_append_slice(&completed->text, document);
+  if (target->key != NULL) completed_document_keep_times(completed, target->schema, document, stored);
+  return true;
 }
 
 /* A table stores a merge's null, where other collections remove the field. */
@@ -122,7 +136,6 @@ void dry_run_take_item(struct dry_run *dry_run, struct import_target *target, st
     if (is_merge) hash_table_add(&dry_run->created, hash_id(target, item), layout);
     import_set_outcome(target, item, IMPORT_CREATED);
   } else if (target->existing == IMPORT_FAIL) {
-    if (completed.text.n == 0) bytes_append_slice(&completed.text, written);
     import_take_comparison(target, item, completed_document_equals(&completed, stored));
   } else {
     import_set_outcome(target, item, IMPORT_REPLACED);
@@ -133,24 +146,47 @@ void dry_run_take_item(struct dry_run *dry_run, struct import_target *target, st
 
 /* ---- Rows with keys ---- */
 
-bool dry_run_check_row(struct dry_run *dry_run, struct import_target *target, struct import_item *row,
-                       struct slice written, struct slice stored) {
-  /* The schema may require the id, which the node would make. The row has a key, so a comma follows. */
-  struct bytes with_id = {0};
-  if (stored.n == 0 && row->id.n == 0) {
-    bytes_printf(&with_id, "{\"id\":%s,", target->is_serial ? "1" : "\"00000000000000000000000000\"");
-    bytes_append(&with_id, written.at + 1, written.n - 1);
-    written = slice_of_bytes(&with_id);
+/* Appends the row as the node would write it: with an id, and in a merge with the stored spelling of its key.
+ */
+static void append_written(const struct import_target *target, const struct import_item *row,
+                           struct slice stored, struct bytes *out) {
+  struct slice text = import_slice(target->batch, row->text);
+  struct bytes respelled = {0};
+  if (stored.n > 0 && target->existing == IMPORT_MERGE) {
+    struct slice stored_key[INDEX_FIELDS_MAX];
+    import_key_find_values(target->key, stored, stored_key);
+    import_key_replace_values(target->key, text, stored_key, &respelled);
+    text = slice_of_bytes(&respelled);
   }
 
+  /* The schema may require the id, which the node would make. The row has a key, so a comma follows. */
+  if (row->id.n == 0) {
+    const char *new_id = target->is_serial ? "1" : "\"00000000000000000000000000\"";
+    bytes_append_string(out, "{\"id\":");
+    bytes_append_slice(out, stored.n > 0 ? field_of(stored, "id") : slice_of(new_id));
+    bytes_append_string(out, ",");
+    text = (struct slice){text.at + 1, text.n - 1};
+  }
+  bytes_append_slice(out, text);
+  bytes_close(&respelled);
+}
+
+void dry_run_take_row(struct dry_run *dry_run, struct import_target *target, struct import_item *row,
+                      struct slice stored) {
   struct completed_document completed = {0};
-  struct bytes why = {0};
-  const bool is_valid = validate_write(dry_run, target, written, stored, &completed, &why);
-  if (!is_valid) import_refuse_item(target, row, slice_of_bytes(&why));
+  struct bytes written = {0}, why = {0};
+  append_written(target, row, stored, &written);
+  if (!validate_write(dry_run, target, slice_of_bytes(&written), stored, &completed, &why))
+    import_refuse_item(target, row, slice_of_bytes(&why));
+  else if (stored.n == 0)
+    import_set_outcome(target, row, IMPORT_CREATED);
+  else if (json_have_same_fields(slice_of_bytes(&completed.text), stored, NULL, 0))
+    import_set_outcome(target, row, IMPORT_UNCHANGED);
+  else
+    import_set_outcome(target, row, IMPORT_REPLACED);
   bytes_close(&completed.text);
+  bytes_close(&written);
   bytes_close(&why);
-  bytes_close(&with_id);
-  return is_valid;
 }
 
 void dry_run_close(struct dry_run *dry_run) {

@@ -13,10 +13,8 @@ struct dry_run {
 
 /* Gives an item with a valid id its outcome. `stored` is the document with that id, or empty. */
 void dry_run_take_item(struct dry_run *, struct import_target *, struct import_item *, struct slice stored);
-/* Checks what a row of --by would write. `stored` is the whole document with its key, or empty. Returns false
- * after refusing the row. */
-bool dry_run_check_row(struct dry_run *, struct import_target *, struct import_item *, struct slice written,
-                       struct slice stored);
+/* Likewise for a row of --by. `stored` is the document with its key, or empty. */
+void dry_run_take_row(struct dry_run *, struct import_target *, struct import_item *, struct slice stored);
 void dry_run_close(struct dry_run *);
 
 #endif

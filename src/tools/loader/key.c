@@ -14,15 +14,10 @@ enum { SHOWN_COLUMNS_MAX = 40 };
 /* Returns false for a path that leads to every element of an array. */
 static bool describe_field(struct import_key_field *field, const struct json_path *path,
                            const struct schema *schema) {
-  struct bytes pointer = {0};
   bool has_star = false;
-  for (size_t i = 0; i < path->n; i++) {
-    pointer_append_token(&pointer, path->steps[i].name);
+  for (size_t i = 0; i < path->n; i++)
     if (slice_is(path->steps[i].name, "*")) has_star = true;
-  }
-  name_quote(slice_of_bytes(&pointer), &field->pointer);
   name_quote(slice_of_bytes(&field->name), &field->quoted);
-  bytes_close(&pointer);
 
   if (schema != NULL && schema_has_field_types(schema)) {
     const struct field_type *type = schema_document_type(schema);
@@ -57,9 +52,8 @@ void import_key_close(struct import_key *key) {
   for (size_t i = 0; i < INDEX_FIELDS_MAX; i++) {
     bytes_close(&key->fields[i].name);
     bytes_close(&key->fields[i].quoted);
-    bytes_close(&key->fields[i].pointer);
   }
-  for (size_t i = 0; i < IMPORT_KEY_TABLES; i++) hash_table_close(&key->seen[i]);
+  seen_keys_close(&key->seen);
   *key = (struct import_key){0};
 }
 
@@ -122,25 +116,6 @@ void import_key_replace_values(const struct import_key *key, struct slice docume
 
 /* ---- The keys of the file ---- */
 
-struct __attribute__((packed)) seen_key {
-  uint64_t hash;
-  uint32_t line;
-};
-
-/* Returns the earlier line with this key, or 0. A table grows by half, so a key takes 16 to 24 bytes. */
-static uint64_t remember(struct import_key *key, struct digest digest, uint64_t line) {
-  enum { CAPACITY_MIN = 16 };
-  const struct hash_layout layout = HASH_LAYOUT(struct seen_key);
-  struct hash_table *table = &key->seen[digest.high % IMPORT_KEY_TABLES];
-  const struct seen_key *earlier = hash_table_find(table, digest.low, layout);
-  if (earlier != NULL) return earlier->line;
-  if (hash_table_is_full(table))
-    hash_table_resize(table, CAPACITY_MIN + table->capacity + table->capacity / 2, layout);
-  struct seen_key *added = hash_table_put(table, digest.low, layout);
-  added->line = (uint32_t)smaller_of(line, UINT32_MAX);
-  return 0;
-}
-
 bool import_key_take(struct import_key *key, struct slice document, uint64_t line, struct digest *digest,
                      struct bytes *why) {
   struct slice values[INDEX_FIELDS_MAX];
@@ -153,7 +128,7 @@ bool import_key_take(struct import_key *key, struct slice document, uint64_t lin
     return false;
   }
   *digest = import_key_digest(key, values);
-  const uint64_t earlier_line = remember(key, *digest, line);
+  const uint64_t earlier_line = seen_keys_add(&key->seen, *digest, line);
   if (earlier_line == 0) return true;
   bytes_append_string(why, "the key ");
   import_key_show(key, values, why);

@@ -7,19 +7,15 @@
 #ifndef CORACLE_LOADER_KEY_H
 #define CORACLE_LOADER_KEY_H
 
-#include "base/hash_table.h"
 #include "schema/schema.h"
 #include "store/field_index.h"
-#include "store/unique_digest.h"
+#include "store/seen_keys.h"
 #include "json/paths.h"
 
-enum { IMPORT_KEY_TABLES = 64 };
-
 struct import_key_field {
-  struct bytes name;    /* owned; as the index declares it */
-  struct bytes quoted;  /* owned; the same as a JSON string */
-  struct bytes pointer; /* owned; a JSON pointer to it, as a JSON string */
-  size_t time_bytes;    /* of a time, which the node stores in UTC however the file spells it; otherwise 0 */
+  struct bytes name;   /* owned; as the index declares it */
+  struct bytes quoted; /* owned; the same as a JSON string */
+  size_t time_bytes;   /* of a time, which the node stores in UTC however the file spells it; otherwise 0 */
 };
 
 /* All zero: the import has no key. */
@@ -29,8 +25,7 @@ struct import_key {
   struct json_paths paths;
   struct import_key_field fields[INDEX_FIELDS_MAX]; /* one for each path */
   uint8_t seed[STORE_HASH_KEY_BYTES];
-  /* The keys so far. They are spread over many tables, so that growing never needs twice their memory. */
-  struct hash_table seen[IMPORT_KEY_TABLES];
+  struct seen_keys seen;
 };
 
 /* Takes the key from an index, which is a JSON object as a node shows it. Returns false unless it is unique,

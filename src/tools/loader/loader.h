@@ -196,12 +196,12 @@ struct import_item {
   bool is_answered;         /* the last request with it has told what became of it */
   bool may_be_stored;       /* an earlier request with it has not */
   bool exists;              /* FAIL: a document with its id is there; or one with its key */
+  bool is_held_back;        /* the next request leaves it out */
   bool differs_from_stored; /* REPLACE: likewise, and it was another one */
 
   /* Only with a key. */
   struct digest key;
-  struct import_span operation; /* of target->operations, if it `exists` */
-  unsigned conflicts_n;         /* times that another document had its id, or one of its unique values */
+  bool is_looked_up; /* `exists` is known */
   bool is_checked_for_near_keys;
 };
 
@@ -222,6 +222,11 @@ struct import_item *import_batch_add(struct import_batch *);
 struct import_span import_batch_keep(struct import_batch *, struct slice text);
 void import_batch_close(struct import_batch *);
 
+struct import_target;
+/* Takes the node's result for an item that waits. */
+typedef void import_result_handler(struct import_target *, struct import_item *, uint64_t status,
+                                   struct slice result);
+
 /* The collection, and the way to it. The caller sets the first five. */
 struct import_target {
   struct client *client; /* not owned */
@@ -230,7 +235,8 @@ struct import_target {
   uint8_t seed[JSON_SEED_BYTES];
   uint64_t total; /* documents of the file; 0: unknown */
 
-  uint64_t done; /* documents that have an outcome */
+  bool keeps_timestamps; /* --keep-timestamps */
+  uint64_t done;         /* documents that have an outcome */
   struct progress progress;
   bool is_serial;              /* the collection is a table with serial ids */
   size_t document_bytes_max;   /* the nodes' limit */
@@ -247,14 +253,13 @@ struct import_target {
   size_t *sent, sent_n, sent_capacity; /* owned; the item of each line of the body */
   struct bytes body;                   /* owned */
   size_t body_at;                      /* bytes of it that have left */
+  import_result_handler *take_result;  /* of the request under way */
   struct bytes line;                   /* owned; the line of the answer that is coming */
 
   struct import_key *key;            /* not owned; NULL: documents are found by their ids */
   struct near_keys *near_keys;       /* not owned; NULL: keys are exact, as those of JSON are */
   struct type_changes *type_changes; /* not owned; NULL: no field is watched */
-  bool has_lost_race;                /* another writer has come between a row's look-up and its write */
   bool cannot_continue;              /* the last failure would come again at any node */
-  struct bytes operations;           /* owned; for the rows that have found their documents */
   struct bytes id_advice;            /* owned; for a row whose id contradicts its key */
 };
 
@@ -280,11 +285,14 @@ void import_take_comparison(struct import_target *, struct import_item *, bool i
 /* Handles the node's problem for one document. The item is refused, or keeps waiting for a comparison or a
  * retry. */
 void import_take_failure(struct import_target *, struct import_item *, uint64_t status, struct slice problem);
-/* Appends the header Prefer of a write. `others` is empty, or ends with a comma and a space. */
-void import_append_preferences(struct import_target *, const char *others, struct bytes *out);
-/* Posts the waiting items that do not exist as one NDJSON import, and applies each line's result as it
- * arrives. Returns false if the request as a whole fails. */
-bool import_send_documents(struct import_target *);
+import_result_handler import_take_success;
+/* Appends the parameters that say how documents are written. */
+void import_append_write_parameters(const struct import_target *, struct bytes *query);
+/* Posts the waiting items that are not held back as one NDJSON import, and hands over each line's result as
+ * it arrives. Returns false if the request as a whole fails. */
+bool import_post_items(struct import_target *, const char *query, import_result_handler *);
+/* Notes which items the last such request may have stored unnoticed. */
+void import_note_unanswered(struct import_target *, bool is_request_answered);
 
 /* From now on Ctrl+C ends the import behind the batch that is under way, and a second one at once. */
 void import_catch_signals(void);

@@ -1,9 +1,5 @@
 #include "loader/type_changes.h"
 
-#include "store/field_index.h"
-#include "json/paths.h"
-
-#include <ctype.h>
 #include <stdlib.h>
 
 void type_changes_watch(struct type_changes *changes, const struct csv_column *column) {
@@ -11,31 +7,6 @@ void type_changes_watch(struct type_changes *changes, const struct csv_column *c
   *field = (struct watched_field){.column = column, .stored_type = JSON_NULL};
   json_decode(slice_of_bytes(&column->member), &field->name);
   changes->is_sorted = false;
-}
-
-static bool can_be_listed(struct slice name) {
-  enum { NAME_BYTES_MAX = 100 }; /* a rough choice; a longer name only makes the read fetch more */
-  for (size_t i = 0; i < name.n; i++)
-    if (name.at[i] == '*' || name.at[i] == ',' || iscntrl((uint8_t)name.at[i])) return false;
-  return name.n > 0 && name.n <= NAME_BYTES_MAX;
-}
-
-bool type_changes_append_fields(const struct type_changes *changes, struct bytes *out) {
-  /* The list also has the id and the key. */
-  if (1 + INDEX_FIELDS_MAX + changes->fields.n > JSON_PATHS_MAX) return false;
-  for (size_t i = 0; i < changes->fields.n; i++)
-    if (!can_be_listed(slice_of_bytes(&changes->fields.at[i].name))) return false;
-
-  /* A JSON pointer keeps an odd name from being a path. */
-  struct bytes pointer = {0};
-  for (size_t i = 0; i < changes->fields.n; i++) {
-    pointer.n = 0;
-    pointer_append_token(&pointer, slice_of_bytes(&changes->fields.at[i].name));
-    bytes_append_string(out, ",");
-    name_quote(slice_of_bytes(&pointer), out);
-  }
-  bytes_close(&pointer);
-  return true;
 }
 
 static int compare_names(const void *left, const void *right) {

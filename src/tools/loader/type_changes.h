@@ -26,9 +26,6 @@ struct type_changes {
 };
 
 void type_changes_watch(struct type_changes *, const struct csv_column *);
-/* Appends the fields for the list of a read, each behind a comma. Returns false, and appends nothing, if a
- * node might not take them all. The read must then fetch whole documents. */
-bool type_changes_append_fields(const struct type_changes *, struct bytes *out);
 /* Compares a row with its stored document. Both are objects. A null has no type that could change. */
 void type_changes_check_row(struct type_changes *, uint64_t line, struct slice row, struct slice stored);
 void type_changes_close(struct type_changes *);

@@ -106,6 +106,8 @@ struct store_record;
   X(PATCH_NOT_APPLICABLE, 422, "patch_not_applicable", "The patch cannot be applied to the document")        \
   X(INCREMENT_OUT_OF_RANGE, 422, "increment_out_of_range", "The incremented number would be out of range")   \
   X(SCHEMA_VIOLATED, 422, "schema_violated", "The document violates the collection's schema")                \
+  X(KEY_MISSING, 422, "key_missing", "A line of an import has no value in a field of its key")               \
+  X(KEY_REPEATED, 422, "key_repeated", "A line of an import has the key of an earlier one")                  \
   X(UNIQUE_INDEX_NEEDED, 422, "unique_index_needed", "The key of an upsert needs a unique index")            \
   X(CHECK_TOO_COSTLY, 422, "check_too_costly", "The checks examine too many documents")                      \
   X(IDEMPOTENCY_KEY_REUSED, 422, "idempotency_key_reused", "The idempotency key was already used")           \
@@ -118,7 +120,7 @@ struct store_record;
   X(READ_TIMED_OUT, 504, "read_timed_out", "The leader did not confirm the read in time")                    \
   X(NOT_READY, 503, "not_ready", "This node is not ready")                                                   \
   X(WRITES_STOPPED, 503, "writes_stopped", "The leader currently does not accept writes")                    \
-  X(CHANGE_INTERRUPTED, 503, "change_interrupted", "The bulk change or import was interrupted") \
+  X(CHANGE_INTERRUPTED, 503, "change_interrupted", "The bulk change or import was interrupted")              \
   X(BUSY, 503, "busy", "The node is too busy")                                                               \
   X(TOO_MANY_CONNECTIONS, 503, "too_many_connections", "This node has reached its connection limit")         \
   X(OUTCOME_UNKNOWN, 504, "outcome_unknown", "The outcome of the write is not known")                        \

@@ -83,6 +83,7 @@ enum route_flag {
   ROUTE_MAY_DELETE = 1 << 9,      /* the write may be only deletes, so a full disk does not stop it unread */
   ROUTE_DECLARES = 1 << 10,       /* the write makes or removes a declaration */
   ROUTE_TAKES_KEY = 1 << 11,      /* the write may have an idempotency key (idempotency.h) */
+  ROUTE_MAY_FIND = 1 << 12,       /* with the parameter `find`, the request only reads */
 };
 
 struct route {

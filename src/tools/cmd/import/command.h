@@ -31,6 +31,7 @@ struct import_options {
   const char *first_id;
   const char *tables, *booleans;
   bool uuid_hyphens, dry_run;
+  bool keep_timestamps;
   bool yes;
   const char *file;
 };

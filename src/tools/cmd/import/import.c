@@ -93,6 +93,13 @@ static const struct option OPTIONS[] = {
             "an e-mail address. They need a unique index. Rows that find no document are added.",
     },
     {
+        FLAG_OPTION("keep-timestamps", offsetof(struct import_options, keep_timestamps)),
+        .has_no_variable = true,
+        .help =
+            "Store the file's 'updated' timestamps also in the documents that the import changes. Without "
+            "it, a table gives them the current time.",
+    },
+    {
         FLAG_OPTION("new-ids", offsetof(struct import_options, new_ids)),
         .help = "Generate ids for documents that have none. Importing the file again then stores them twice. "
                 "A table with serial ids needs no option for that.",
@@ -604,8 +611,7 @@ static bool announce_and_confirm(struct import *import) {
   bytes_printf(&text, "Importing into the collection %s at %s\n", import->target.collection,
                import->client.current);
   if (import->options.dry_run)
-    bytes_printf(&text, "This is a dry run. It does not check unique indexes and references%s\n",
-                 import->target.key != NULL ? ", or whether another document has a new row's id" : "");
+    bytes_append_string(&text, "This is a dry run. It does not check unique indexes and references\n");
   import_describe_matching(import, &text);
   if (import->options.existing == IMPORT_MERGE && id_copy_field(import).n > 0) {
     bytes_append_string(&text, "Only new documents also get their id in the field ");
@@ -865,6 +871,7 @@ int import_command(int argc, char **argv) {
   /* The preview reads the file several times, which a named pipe does not allow. */
   import.is_interactive = import.is_interactive && import.source.is_file;
   import.target.existing = import.options.existing;
+  import.target.keeps_timestamps = import.options.keep_timestamps;
   memcpy(import.target.seed, import.source.seed, sizeof import.target.seed);
   if (!check_file_and_find_target(&import, &has_id)) goto done;
   if (import.options.dry_run) import.target.dry_run = &import.dry_run;

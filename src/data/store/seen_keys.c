@@ -1,0 +1,28 @@
+#include "store/seen_keys.h"
+
+struct __attribute__((packed)) seen_key {
+  uint64_t hash;
+  uint32_t line;
+};
+
+uint64_t seen_keys_add(struct seen_keys *seen, struct digest key, uint64_t line) {
+  enum { CAPACITY_MIN = 16 };
+  const struct hash_layout layout = HASH_LAYOUT(struct seen_key);
+  struct hash_table *table = &seen->tables[key.high % SEEN_KEYS_TABLES];
+  const struct seen_key *earlier = hash_table_find(table, key.low, layout);
+  if (earlier != NULL) return earlier->line;
+
+  if (hash_table_is_full(table)) {
+    const size_t added_n = CAPACITY_MIN + table->capacity / 2;
+    hash_table_resize(table, table->capacity + added_n, layout);
+    seen->bytes += added_n * sizeof(struct seen_key);
+  }
+  struct seen_key *added = hash_table_put(table, key.low, layout);
+  added->line = (uint32_t)smaller_of(line, UINT32_MAX);
+  return 0;
+}
+
+void seen_keys_close(struct seen_keys *seen) {
+  for (size_t i = 0; i < SEEN_KEYS_TABLES; i++) hash_table_close(&seen->tables[i]);
+  seen->bytes = 0;
+}

@@ -1,0 +1,52 @@
+/* The key of an import with by=FIELD,...: each line finds its document as an upsert does
+ * (writes/key_lookup.h).
+ *
+ * 1. import_key_prepare() begins each step of the job, since schema and indexes may have changed.
+ * 2. import_key_take_line() refuses a line whose key is missing or repeated.
+ * 3. import_key_look_up() gives the write an id whenever the writer asks for its base: that of the stored
+ *    document with the key, or a new one. So a write that has lost a race looks its key up again.
+ * 4. import_key_are_still_free() comes in the step that proposes. A new document that a unique index then
+ *    rejects has not lost a race.
+ *
+ * A write that has found a document is conditional on its revision, so it never reaches one that has lost the
+ * key. A line that would change nothing is not written. Its result rests on the store alone, so the import
+ * first makes a linearizable read. */
+#ifndef CORACLE_TRANSFER_IMPORT_KEY_H
+#define CORACLE_TRANSFER_IMPORT_KEY_H
+
+#include "writes/writer.h"
+
+struct import_key;
+
+/* Parses the parameter `by`. Returns NULL after an error response. */
+struct import_key *import_key_new(struct exchange *);
+void import_key_free(struct import_key *); /* accepts NULL */
+size_t import_key_memory_bytes(const struct import_key *);
+
+/* Continues to compile the collection's strict schema. SCHEMA_INVALID sets *error. */
+enum schema_result import_key_prepare(struct import_key *, const struct exchange *, struct slice collection,
+                                      size_t *budget, struct error *);
+/* Returns false if no unique index has exactly the key's fields. */
+bool import_key_has_index(const struct import_key *, struct error *);
+
+/* Checks a line's id and key, and remembers the key. `write` has the line's number and its valid, trimmed
+ * JSON, and `raw_id` is the value of its field "id". On success, write->id is the line's own id or empty, and
+ * lives until the next call. A line may come several times. */
+bool import_key_take_line(struct import_key *, const struct exchange *, struct write *write,
+                          struct slice raw_id, struct error *);
+
+enum import_lookup {
+  LOOKUP_DONE,      /* the write has its id; a new document has no stored version */
+  LOOKUP_UNSETTLED, /* an unapplied write decides; look again after the next entry */
+  LOOKUP_FAILED,    /* sets *error */
+};
+/* Looks up the key of the writer's next write, which needs its base. */
+enum import_lookup import_key_look_up(struct import_key *, struct exchange *, struct bulk_writer *,
+                                      size_t *budget, struct error *);
+/* Returns false if the key of a new document in the batch may be taken by now. The writer must then restart.
+ */
+bool import_key_are_still_free(struct import_key *, const struct exchange *, const struct bulk_writer *);
+/* For bulk_writer.admits. Refuses a write whose timestamps would change its key. */
+bool import_key_is_kept(struct import_key *, const struct exchange *, const struct write *, struct error *);
+
+#endif
