@@ -7,7 +7,7 @@ PART =
 SINCE =
 
 TORTURES = processes once serial sale scrub bookings unique schemas strict search limits fill locks desk holders calls late replay tables references upserts filters joins filling undo mistakes year sqlite moments checks power sim
-PYTHON_BENCHES = abuse change contention groups history_cost import_by import_by_csv index_build joins lists overload postgres previous reads references restart rolling scrub sdk search serial_ids small_host sql_export sqlite standby streams tls undo year
+PYTHON_BENCHES = abuse change contention groups history_cost import_by import_by_csv index_build joins lists overload postgres previous reads references restart rolling scrub sdk search serial_ids small_host sql_export sqlite standby streams sync tls undo year
 BENCHES = $(sort backup busy checks compare distance export failover page schemas static strict tables turns unique validator $(PYTHON_BENCHES))
 
 # `-C all` adds the long tests.
@@ -311,7 +311,7 @@ bench-static:
 	@$(MAKE) --no-print-directory bench-compare CORACLE=$(STATIC)/coracle ARGS="--beside ordinary=$(CORACLE) \
 	  --without ceiling,redis,etcd --only writes,reads,lists,changes,import --connections 1,64 $(ARGS)"
 
-bench-joins bench-postgres bench-sdk: $(NODE_MODULES)
+bench-joins bench-postgres bench-sdk bench-sync: $(NODE_MODULES)
 bench-postgres: $(BENCH_DATA)
 $(PYTHON_BENCHES:%=bench-%): bench-%: build | setup-all
 	$(BENCH_PYTHON) test/bench/$*.py $(CORACLE) $(ARGS)

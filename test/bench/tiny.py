@@ -56,6 +56,7 @@ def settings_of(build: Path) -> dict[str, list[str]]:
         "static": [f"ARGS={COMPARISON}", f"STATIC={build}/release", STEADY_LEADER],
         "streams": ["ARGS=--streams 100 --writes 100 --seconds 0.5"],
         "strict": [f"ARGS={BRIEFLY} --documents 2000"],
+        "sync": ["ARGS=--rows 2000 --rounds 1"],
         "tables": [f"ARGS={BRIEFLY} --documents 2000"],
         "tls": ["ARGS=--rounds 1 --seconds 1 --connections 4 --streams 100"],
         "turns": ["ARGS=5000 1"],

@@ -55,6 +55,7 @@ coracle_fuzz(NAME fuzz_match MODULES search base LIBRARIES Stemmer::Stemmer INPU
 coracle_fuzz(NAME fuzz_csv MODULES csv json base)
 coracle_fuzz(NAME fuzz_csv_schema MODULES csv disk schema json base INPUTS 500)
 coracle_fuzz(NAME fuzz_import MODULES endpoints LIBRARIES fake_replica INPUTS 10000)
+coracle_fuzz(NAME fuzz_import_key MODULES endpoints LIBRARIES fake_replica INPUTS 2000)
 coracle_fuzz(NAME fuzz_import_csv MODULES endpoints LIBRARIES fake_replica INPUTS 1000)
 coracle_fuzz(NAME fuzz_transaction MODULES endpoints LIBRARIES fake_replica INPUTS 10000)
 coracle_fuzz(NAME fuzz_relations MODULES endpoints LIBRARIES fake_replica INPUTS 1000)

@@ -29,7 +29,7 @@ import { schemaKindsOf } from './schema_kinds.js';
 import { reserveIds } from './serial.js';
 import { backoffMs, newId, now, pause } from './time.js';
 import { withUnknownFields } from './unknown.js';
-import { containsDefaults, containsNull } from './zod.js';
+import { alternativesOf, containsDefaults, containsNull, isTimestamp, metaOf } from './zod.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -162,9 +162,18 @@ function checkMerge(collection, line, stored) {
   return parse(line.insert);
 }
 
+/** @param {Collection} collection @param {any} stored @param {any} result */
+function differsOnlyInTimestamps(collection, stored, result) {
+  const fields = alternativesOf(modelOf(collection)).flatMap((each) => Object.entries(each._zod.def.shape ?? {}));
+  const isSetByTable = (/** @type {[string, any]} */ [name, schema]) =>
+    isTimestamp(schema) && (metaOf(schema, 'x-timestamp') !== 'default' || result[name] === undefined);
+  const blanks = Object.fromEntries(fields.filter(isSetByTable).map(([name]) => [name, null]));
+  return isEqual({ ...stored, ...blanks }, { ...result, ...blanks });
+}
+
 /** Lets the model check each line against the document that it will meet, before anything is written.
  *  @param {Coracle} db @param {Collection} collection @param {ImportLine[]} lines @param {api.AddAllOptions} options */
-async function checkAgainstStored(db, collection, lines, { existing, by, expiresIn, signal }) {
+async function checkAgainstStored(db, collection, lines, { existing, by, expiresIn, timestamps, signal }) {
   const [kinds, name] = [schemaKindsOf(db), segment(collection.name)];
   const withNull = lines.filter((line) => line.storesNull);
   if (withNull.length > 0) await kinds.load([name], signal);
@@ -191,7 +200,8 @@ async function checkAgainstStored(db, collection, lines, { existing, by, expires
       if (existing === 'merge') documents.set(key, checkMerge(collection, line, stored));
       else documents.set(key, withUnknownFields(modelOf(collection), stored, parse(line.text)));
       // Only an import leaves an equal document alone.
-      if (by && expiresIn === undefined && isEqual(stored, documents.get(key))) line.isUnchanged = true;
+      const mayBeLeft = by && stored && expiresIn === undefined && !timestamps;
+      line.isUnchanged = Boolean(mayBeLeft) && differsOnlyInTimestamps(collection, stored, documents.get(key));
     } catch (error) {
       noteViolation(error, line, index);
     }

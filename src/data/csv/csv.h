@@ -83,7 +83,8 @@ struct csv_options {
   uint8_t seed[JSON_SEED_BYTES]; /* hash seed for json_check() of cells; secret in a request */
 
   const struct schema *schema; /* the collection's, compiled; lives like the strings; may be NULL */
-  bool is_merge; /* the documents are merged into stored ones, so an empty cell must change nothing */
+  bool is_merge;  /* the documents are merged into stored ones, so an empty cell must change nothing */
+  const char *by; /* list of the columns by which rows find their documents; NULL: by their ids */
   const struct csv_key_column *keys; /* lives like the strings */
   size_t keys_n;
   /* These four apply to the dates and times of a strict schema, and to the columns in `times`. */

@@ -60,14 +60,14 @@ void csv_append_serial_id_warning(const struct csv_options *options, struct byte
       out,
       "its values are taken for the table's serial ids, although the table has a field of this name, "
       "so a row may change another row's document. To find documents by that field, use %s",
-      options->is_request ? "'coracle import --by'" : "--by in place of --id");
+      options->is_request ? "by= in place of id=" : "--by in place of --id");
 }
 
 void csv_append_merge_warning(const struct csv *csv, struct bytes *out) {
   const struct csv_options *options = &csv->options;
   /* The command refuses such rows. */
   if (!options->is_request || !options->is_merge || csv->columns.n == 0 || has_ids(csv)) return;
-  if (options->schema == NULL || !schema_is_serial(options->schema)) return;
+  if (options->by != NULL || options->schema == NULL || !schema_is_serial(options->schema)) return;
   bytes_append_string(out, "the rows have no ids, so all are added, and none is merged. To find documents by "
-                           "a unique field, use 'coracle import --by'\n");
+                           "a unique field, pass by=FIELD\n");
 }

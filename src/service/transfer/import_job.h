@@ -59,18 +59,27 @@ static inline struct import_csv *import_file_reader(const struct import *i) {
 
 /* ---- Results: import_results.c ---- */
 
+/* The id in a result. An all-zero struct is none. */
+struct shown_id {
+  struct slice text;
+  bool is_number;
+};
+
 void results_init(struct import *);
 void results_close(struct import *);
-void results_append_failure(struct import *i, struct bytes *out, uint64_t number, struct slice id,
+void results_append_failure(struct import *i, struct bytes *out, uint64_t number, struct shown_id id,
                             const struct error *error);
-void results_add_final_failure(struct import *i, uint64_t line, struct slice id, const struct error *error);
+/* Fails a line that a retry of the import would not store either. */
+void results_add_final_failure(struct import *i, uint64_t line, struct shown_id id,
+                               const struct error *error);
 /* Answers a line that writes nothing: it equals its base, or only has to find it. */
 void results_add_unwritten(struct import *i, const struct write *write);
 /* The number of a failed line may go to another document, so the result does not name it. */
 void results_fail_write(struct import *i, const struct write *write, const struct error *error);
 /* The line that was just read has failed, and its id is unknown. A retry counts no line twice. */
 void results_fail_line(struct import *i, const struct error *error);
-void results_add_failure(struct import *i, uint64_t line, struct slice id, const struct error *error);
+/* With an idempotency key, a passing problem interrupts the import instead. */
+void results_add_failure(struct import *i, uint64_t line, struct shown_id id, const struct error *error);
 void results_begin_response(struct exchange *x, struct import *i);
 /* Answers the lines of the batch. `result` has the operations of its first writes, and `rest` says why the
  * others were not done. */

@@ -22,18 +22,28 @@ void results_close(struct import *i) {
   queue_close(&i->early);
 }
 
+/* With a key, the client may not know the id, so the result has it with its type. */
+static struct shown_id id_of_record(const struct import *i, const struct store_record *record) {
+  const bool is_number =
+      i->key != NULL && json_type(document_find_id(store_record_body(record))) == JSON_NUMBER;
+  return (struct shown_id){store_record_id(record), is_number};
+}
+
 /* The names are spelled out, since field_name() would escape them anew for each line. */
-static void open_result(struct bytes *out, uint64_t number, int status, struct slice id) {
+static void open_result(struct bytes *out, uint64_t number, int status, struct shown_id id) {
   bytes_append_string(out, "{\"line\":");
   bytes_append_u64(out, number);
   bytes_append_string(out, ",\"status\":");
   bytes_append_u64(out, (uint64_t)status);
-  if (id.n == 0) return;
+  if (id.text.n == 0) return;
   bytes_append_string(out, ",\"id\":");
-  json_append_string(out, id);
+  if (id.is_number)
+    bytes_append_slice(out, id.text);
+  else
+    json_append_string(out, id.text);
 }
 
-void results_append_failure(struct import *i, struct bytes *out, uint64_t number, struct slice id,
+void results_append_failure(struct import *i, struct bytes *out, uint64_t number, struct shown_id id,
                             const struct error *error) {
   open_result(out, number, problem_status(error->problem), id);
   field_text(out, "code", problem_code(error->problem));
@@ -50,14 +60,9 @@ void results_append_failure(struct import *i, struct bytes *out, uint64_t number
   bytes_append_string(out, "}\n");
 }
 
-/* With a key, the client may not know the id, so the result has it with its type. */
 static void open_result_of_record(const struct import *i, struct bytes *out, uint64_t number, int status,
                                   const struct store_record *record) {
-  open_result(out, number, status, i->key == NULL ? store_record_id(record) : (struct slice){0});
-  if (i->key != NULL) {
-    bytes_append_string(out, ",\"id\":");
-    bytes_append_slice(out, document_find_id(store_record_body(record)));
-  }
+  open_result(out, number, status, id_of_record(i, record));
   bytes_append_string(out, ",\"revision\":");
   bytes_append_u64(out, record->revision);
 }
@@ -75,7 +80,8 @@ static struct bytes *add_early_result(struct import *i, uint64_t line) {
   return &place->result;
 }
 
-void results_add_final_failure(struct import *i, uint64_t line, struct slice id, const struct error *error) {
+void results_add_final_failure(struct import *i, uint64_t line, struct shown_id id,
+                               const struct error *error) {
   struct bytes *out = add_early_result(i, line);
   results_append_failure(i, out, line, id, error);
   i->early_bytes += out->n;
@@ -85,7 +91,7 @@ void results_add_final_failure(struct import *i, uint64_t line, struct slice id,
 void results_add_unwritten(struct import *i, const struct write *write) {
   struct bytes *out = add_early_result(i, write->line);
   if (write->base == NULL)
-    open_result(out, write->line, 404, (struct slice){0});
+    open_result(out, write->line, 404, (struct shown_id){0});
   else
     open_result_of_record(i, out, write->line, 200, write->base);
   if (i->finds == FINDS_NOTHING) bytes_append_string(out, ",\"unchanged\":true");
@@ -98,7 +104,7 @@ void results_add_unwritten(struct import *i, const struct write *write) {
   i->early_bytes += out->n;
 }
 
-void results_add_failure(struct import *i, uint64_t line, struct slice id, const struct error *error) {
+void results_add_failure(struct import *i, uint64_t line, struct shown_id id, const struct error *error) {
   if (i->progress.key.has_key && problem_interrupts_change(error->problem))
     i->phase = IMPORT_INTERRUPTED;
   else
@@ -108,11 +114,13 @@ void results_add_failure(struct import *i, uint64_t line, struct slice id, const
 void results_fail_write(struct import *i, const struct write *write, const struct error *error) {
   const bool hides_id = write->serial_id.number != 0 || error->problem == PROBLEM_IDS_EXHAUSTED ||
                         (write->lacks_id && write->has_generated_id);
-  results_add_failure(i, write->line, hides_id ? (struct slice){0} : write->id, error);
+  struct shown_id id = {.text = hides_id ? (struct slice){0} : write->id};
+  if (write->base != NULL) id = id_of_record(i, write->base);
+  results_add_failure(i, write->line, id, error);
 }
 
 void results_fail_line(struct import *i, const struct error *error) {
-  if (i->phase != IMPORT_COMPARING) results_add_failure(i, i->number, (struct slice){0}, error);
+  if (i->phase != IMPORT_COMPARING) results_add_failure(i, i->number, (struct shown_id){0}, error);
 }
 
 static void take_results_before(struct import *i, uint64_t line, struct bytes *out) {

@@ -226,6 +226,31 @@ test('a merge into a serial table warns if the rows would miss their documents',
   await dialog.getByText('The values of no are taken for serial ids').waitFor();
 });
 
+for (const format of ['csv', 'ndjson']) {
+  test(`${format} finds its documents by a unique key`, { timeout: LIMIT_MS }, async (t) => {
+    const path = `/v1/collections/feed_${format}`;
+    const properties = { id: { type: 'integer', 'x-serial': true }, sku: { type: 'string' }, n: { type: 'integer' } };
+    await ask(cluster.leader, 'PUT', `${path}/schema/current?table=true`, { body: { properties } });
+    await ask(cluster.leader, 'PUT', `${path}/indexes/sku?unique=caseless`);
+    for (const n of [1, 0]) await ask(cluster.leader, 'POST', path, { body: { sku: `p${n}`, n: 0 } });
+    const page = await open(t, `${cluster.leader.url}/#/c/feed_${format}`);
+    const dialog = page.getByRole('dialog');
+    await pick(page, 'Import');
+
+    // The last two rows repeat keys of the first batch.
+    const rows = [...Array.from({ length: 2100 }, (_, n) => [`p${n}`, n]), ['P1', 7], ['p2', 7]];
+    const lineOf = ([SKU, n]) => (format === 'csv' ? `${SKU},${n}` : JSON.stringify({ SKU, n }));
+    await choose(page, `feed.${format}`, (format === 'csv' ? 'SKU,n\n' : '') + rows.map(lineOf).join('\n'));
+    await dialog.getByLabel('Find documents by').selectOption('sku');
+    await dialog.getByRole('cell', { name: 'by key' }).first().waitFor();
+    await dialog.getByLabel('If a key exists already').selectOption('merge');
+    await press(dialog, 'Import');
+    await page.getByText('Done. 2,102 documents read: 2,098 new, 1 merged, 1 unchanged, 2 rejected.').waitFor();
+    const stored = (await get(`feed_${format}?limit=3`)).map(({ id, sku, n }) => [id, sku, n]);
+    assert.deepEqual(stored, [[1, 'p1', 1], [2, 'p0', 0], [3, 'p2', 2]]); // prettier-ignore
+  });
+}
+
 test('a mistyped date costs only its row, and its question is offered', { timeout: LIMIT_MS }, async (t) => {
   const body = { properties: { due: { type: 'string', format: 'date' } } };
   await ask(cluster.leader, 'PUT', '/v1/collections/dues/schema/current?strict=true', { body });

@@ -20,7 +20,7 @@ from commands.test_bulk_commands import paste_undo
 from commands.test_import_into_tables import INTEGER, MOMENT, SERIAL, TEXT, TIME, Table, as_json, server
 
 __all__ = ["server"]
-CHANGE, ADD = b"POST /v1/transactions", b"?existing=fail"
+LOOK_UP, WRITE = b"&find=", b"&existing="
 
 
 class Keyed(Table):
@@ -134,7 +134,7 @@ def test_refused_rows(table: Keyed) -> None:
     rows = [{"no": 2, "price": 11}, {"no": 2.0}, {"no": None}, {"no": ""}, {"no": [1]}, {"no": "x"},
             {"no": 1, "price": "y"}, {"no": 5, "price": "y"}, {"no": 6, "id": 1}, {"no": 7, "price": 70}]
     done = products(table).upsert(as_json(rows), "no", status=1)
-    reasons = ["is already used in line 1", "is empty", "is empty", "an array", "is a number", "must be a number",
+    reasons = ["is already used in line 1", "is empty", "is empty", "an array", "must be a number", "must be a number",
                "must be a number", "another key has this id"]
     for line, reason in enumerate(reasons, 2):
         assert re.search(f"line {line}: .*{reason}", done.stderr), done.stderr
@@ -165,27 +165,35 @@ def test_references(table: Keyed) -> None:
 
 
 def test_large_documents_and_small_requests(make_cluster: Maker, tmp_path: Path) -> None:
-    """Goal: requests shrink to the node's limit, and a look-up follows its pages."""
+    """Goal: a batch may be far larger than the node's limit for a document."""
     table = Keyed(make_cluster(1, ["--max-document-bytes", "60000"]).start().wait_leader(), tmp_path).index("no")
     for outcome, letter in (("60 created", "a"), ("0 created, 60 replaced", "b")):
         text = as_json([{"no": number, "v": letter * 50_000} for number in range(60)])
         assert table.upsert(text, "no", existing="replace", status=0).stdout.startswith(outcome)
 
 
-def test_pages_of_a_key_of_several_fields(table: Keyed) -> None:
-    """Goal: no document is missed if the first read of a request has several pages, and others follow it."""
-    table.index("a,b")
-    for outcome, letter in (("70 created", "a"), ("0 created, 70 replaced", "b")):
-        text = as_json([{"a": n % 7, "b": n // 7, "v": letter * (100_000 if letter == "a" and n < 30 else 1)}
-                        for n in range(70)])
-        assert table.upsert(text, "a,b", existing="replace", status=0).stdout.startswith(outcome)
-    assert table.values() == ["b"] * 70
+@pytest.mark.parametrize("existing", ["merge", "replace"])
+@pytest.mark.parametrize("text", ["no,price\n2,11\n3,31\n", '{"no":2,"price":11}\n{"no":3,"price":31}\n'])
+def test_an_unchanged_file_writes_nothing(table: Keyed, existing: str, text: str) -> None:
+    table.declare(id=SERIAL, no=INTEGER, price=INTEGER, updated=TIME | {"x-timestamp": "updated"}).index("no")
+    table.upsert(text, "no", existing=existing, status=0)
+    revision = table.node.get(table.path).revision
+    for words in (["--dry-run"], []):
+        done = table.upsert(text, "no", *words, existing=existing, status=0)
+        assert ", 2 unchanged" in done.stdout and "undo" not in done.stderr
+    assert table.node.get(table.path).revision == revision
+
+    changed = as_json([{"no": 2, "price": 12, "updated": MOMENT}])
+    table.upsert(changed, "no", "--keep-timestamps", existing=existing, status=0)
+    assert table.rows("price", "updated")[0] == (12, MOMENT)
 
 
 def test_a_limited_token_and_the_undo(table: Keyed) -> None:
     before = products(table).documents()
     secret = ("--secret-file", table.node.folder.parent / "secret")
     token = table.run("token", "add", "prices", "--may=write", "--collections", table.name, *secret).stdout.strip()
+    reader = table.run("token", "add", "reader", "--may=read", "--collections", table.name, *secret).stdout.strip()
+    table.upsert("no,price\n2,11\n3,31\n", "no", "--dry-run", CORACLE_TOKEN=reader, status=0)
     table.upsert("no,price\n2,11\n3,31\n", "no", CORACLE_TOKEN=token, status=0)
     changes = process.run(table.folder, "history", table.name, "--data-dir", table.node.data_dir, "--output=text")
     paste_undo(table.node, changes.stdout + changes.stderr, CORACLE_NODE=table.node.address)
@@ -193,20 +201,20 @@ def test_a_limited_token_and_the_undo(table: Keyed) -> None:
 
 
 @pytest.mark.parametrize("existing", ["merge", "replace"])
-@pytest.mark.parametrize(("marker", "write", "wanted"), [
-    (CHANGE, lambda table: table.send("PATCH", "/1", no=9), [(1, 9, 10), (2, 1, 21), (3, 2, 11), (4, 3, 31)]),
-    (CHANGE, lambda table: table.send("DELETE", "/1"), [(2, 1, 21), (3, 2, 11), (4, 3, 31)]),
-    (ADD, lambda table: table.send("POST", no=3, price=0), [(1, 2, 11), (2, 1, 21), (3, 3, 31)]),
+@pytest.mark.parametrize(("write", "wanted"), [
+    (lambda table: table.send("PATCH", "/1", no=9), [(1, 9, 10), (2, 1, 21), (3, 2, 11), (4, 3, 31)]),
+    (lambda table: table.send("DELETE", "/1"), [(2, 1, 21), (3, 2, 11), (4, 3, 31)]),
+    (lambda table: table.send("POST", no=3, price=0), [(1, 2, 11), (2, 1, 21), (3, 3, 31)]),
 ])
-def test_another_writer(table: Keyed, existing: str, marker: bytes, write: Any, wanted: list[Any]) -> None:
+def test_another_writer(table: Keyed, existing: str, write: Any, wanted: list[Any]) -> None:
     """Goal: a row reaches the document that has its key at the moment of the write."""
-    with relay(products(table).node, marker, lambda: write(table)) as address:
+    with relay(products(table).node, WRITE, lambda: write(table)) as address:
         table.upsert("no,price\n2,11\n1,21\n3,31\n", "no", existing=existing, address=address, status=0)
     assert sorted(table.rows("no", "price")) == sorted(row[1:] for row in wanted)
     assert [row for row in table.rows("id", "no") if row[0] < 3] == [row[:2] for row in wanted if row[0] < 3]
 
 
-@pytest.mark.parametrize("marker", [CHANGE, ADD])
+@pytest.mark.parametrize("marker", [LOOK_UP, WRITE])
 def test_a_lost_response(table: Keyed, marker: bytes) -> None:
     with relay(products(table).node, marker, lambda: None, loses=True) as address:
         done = table.upsert("no,price\n2,11\n3,31\n", "no", address=address, status=0)
@@ -228,7 +236,7 @@ def test_the_node_dies_before_the_first_row(make_cluster: Maker, tmp_path: Path,
 @pytest.mark.long
 def test_the_index_is_removed_meanwhile(table: Keyed) -> None:
     text = as_json([{"no": number} for number in range(10_001)])
-    with relay(products(table).node, ADD, lambda: table.send("DELETE", "/indexes/no")) as address:
+    with relay(products(table).node, WRITE, lambda: table.send("DELETE", "/indexes/no")) as address:
         assert "was removed or changed" in table.upsert(text, "no", address=address, status=1).stderr
 
 

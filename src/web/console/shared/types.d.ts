@@ -271,6 +271,7 @@ interface Progress {
   read: number;
   created: number;
   replaced: number;
+  unchanged: number;
   failed: number;
   faults: string[];
 }

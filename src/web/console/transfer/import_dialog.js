@@ -43,6 +43,7 @@ export class ImportDialog {
     });
     const ways = Object.entries(EXISTING).map(([value, text]) => make('option', { value }, text));
     this.existing = make('select', { onchange: () => this.chooseExisting() }, ...ways);
+    this.existingLabel = make('span');
     this.state = make('p', { class: 'about', role: 'status' });
     this.bar = make('progress', { 'aria-label': 'Progress', max: 1, hidden: true });
     this.faults = make('ul', { class: 'faults', tabindex: 0, 'aria-label': 'Rejected documents', hidden: true });
@@ -82,7 +83,7 @@ export class ImportDialog {
       this.file,
       make('label', {}, 'Or paste CSV or JSON here', this.text),
       this.reading.element,
-      make('label', {}, 'If an id exists already', this.existing),
+      make('label', {}, this.existingLabel, this.existing),
     );
     this.window.open(
       source,
@@ -127,8 +128,10 @@ export class ImportDialog {
   /** The same for a terminal. */
   showLine() {
     const { source } = this.reading;
-    const existing = this.existing.value;
-    const query = withValue(this.reading.conversion(), 'existing', existing === 'fail' ? '' : existing);
+    const [existing, { by }] = [this.existing.value, this.reading.options];
+    const conversion = withValue(this.reading.conversion(), 'by', by);
+    const query = withValue(conversion, 'existing', existing === 'fail' ? '' : existing);
+    fill(this.existingLabel, `If ${by ? 'a key' : 'an id'} exists already`);
     const [path, type, options] =
       source instanceof CsvFile
         ? [source.path(Object.fromEntries(query)), 'text/csv', ['--data-binary', quote(`@${this.name || 'sheet.csv'}`)]]
@@ -141,8 +144,8 @@ export class ImportDialog {
     if (!source) return;
     const running = new AbortController();
     const existing = /** @type {Existing} */ (this.existing.value);
-    const conversion = this.reading.conversion();
-    const importer = new Importer(this.collection, existing, conversion, (progress) => this.report(progress));
+    const [conversion, { by }] = [this.reading.conversion(), this.reading.options];
+    const importer = new Importer(this.collection, existing, conversion, by, (progress) => this.report(progress));
     this.running = running;
     this.importer = importer;
     this.setRunning(true);
@@ -171,10 +174,11 @@ export class ImportDialog {
   }
 
   /** @param {Progress} progress @param {string} [before] */
-  report({ share, read: count, created, replaced, failed, faults }, before = '') {
+  report({ share, read: count, created, replaced, unchanged, failed, faults }, before = '') {
     const parts = [
       `${written(created)} new`,
       replaced > 0 && `${written(replaced)} ${this.importer?.existing === 'merge' ? 'merged' : 'replaced'}`,
+      unchanged > 0 && `${written(unchanged)} unchanged`,
       failed > 0 && `${written(failed)} rejected`,
     ];
     this.bar.value = share;

@@ -8,6 +8,7 @@ import { button, make, renew } from '../shared/dom.js';
 import { labelOf, valueAt } from '../shared/fields.js';
 import { read } from '../shared/json.js';
 import { withValue } from '../shared/route.js';
+import { keysOf, lettersOf } from './import_key.js';
 import { JsonFile } from './json_file.js';
 import { CsvFile } from './csv_file.js';
 
@@ -36,9 +37,6 @@ async function sourceOf(file, collection, { columns }) {
   const required = columns.filter(({ rules }) => rules.isRequired).map(({ name }) => name);
   return isJson ? new JsonFile(file, required) : new CsvFile(file, collection);
 }
-
-/** A node takes "Boss Id" for the declared field boss_id. @param {string} name */
-const lettersOf = (name) => name.toLowerCase().replace(/[-_ ]/g, '');
 
 /** @param {string} name @param {Declarations} declared */
 const isFieldOfSerialTable = (name, { isSerial, columns }) =>
@@ -91,6 +89,8 @@ export class Reading {
     /** Of the members. @type {string[]} */
     this.names = [];
     this.declared = NO_DECLARATIONS;
+    /** The collection's unique indexes. @type {string[]} */
+    this.keys = [];
     this.isMerging = false;
     this.isOpen = false; // the part with how the CSV file is read
     this.looking = new AbortController();
@@ -112,6 +112,7 @@ export class Reading {
     this.onRead(1);
     const signal = this.restart();
     if (file) this.declared = await declarationsOf(this.collection, { signal }).catch(() => this.declared);
+    if (file) this.keys = await keysOf(this.collection, signal).catch(() => this.keys);
     const source = file && (await sourceOf(file, this.collection, this.declared));
     if (signal.aborted) return;
     this.source = source;
@@ -191,7 +192,7 @@ export class Reading {
       make(
         'tr',
         {},
-        isNew(row) ? make('td', { class: 'word' }, 'new') : cell(row.members.get('id')),
+        isNew(row) ? make('td', { class: 'word' }, this.options.by ? 'by key' : 'new') : cell(row.members.get('id')),
         ...columns.map((path) => cell(valueAt(row, path))),
         hasRest && make('td', { class: 'word' }, `+${restOf(row, columns)}`),
       ),
@@ -209,7 +210,8 @@ export class Reading {
     const noted = report.columns?.filter(({ name, note }) => note && name !== this.options.id) ?? [];
     const before = this.options.numbers ? `${this.options.numbers},` : '';
     this.renew(
-      choose('Field to use as id', ids, this.options.id, (id = '') => this.look({ id })),
+      this.keys.length > 0 && this.keyChoice(),
+      !this.options.by && choose('Field to use as id', ids, this.options.id, (id = '') => this.look({ id })),
       this.idWarning(),
       make('div', { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The first documents' }, table),
       ...this.partsOf(optional),
@@ -225,14 +227,22 @@ export class Reading {
     );
   }
 
+  /** With a key, no other column gives the ids, since a stored document keeps its own. */
+  keyChoice() {
+    const keys = [['', 'their ids'], ...this.keys.map((name) => [name])]; // prettier-ignore
+    const id = this.names.includes('id') ? 'id' : '';
+    return choose('Find documents by', keys, this.options.by, (by) => this.look({ by, id }));
+  }
+
   /** Warns if the chosen id lets rows miss their documents in a serial table. */
   idWarning() {
-    const { id } = this.options;
-    const advice = 'To find documents by a unique field, use “coracle import --by”.';
+    const { id, by } = this.options;
+    const remedy = this.keys.length > 0 ? 'choose it above' : 'give it a unique index first';
+    const advice = `To find documents by a unique field, ${remedy}.`;
     const warn = (/** @type {string} */ text) => make('p', { role: 'alert' }, `${text} ${advice}`);
     if (id && isFieldOfSerialTable(id, this.declared))
       return warn(`The values of ${id} are taken for serial ids, so a row may change another row’s document.`);
-    const findsNothing = !id && this.isMerging && this.declared.isSerial;
+    const findsNothing = !id && !by && this.isMerging && this.declared.isSerial;
     return findsNothing && warn('The rows have no ids, so all are added, and none is merged.');
   }
 

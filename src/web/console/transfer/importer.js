@@ -1,5 +1,5 @@
 // Many documents at once, in batches. A batch that was lost with its node is sent again, so each document
-// has its id before.
+// has its id before, or a unique key by which the node finds it.
 
 import { Mistake } from '../shared/json.js';
 import { here } from '../shared/nodes.js';
@@ -7,6 +7,7 @@ import { ask, hasCode, isRefusal, newKey, pathOf, pause } from '../shared/reques
 import { queryText, withValue } from '../shared/route.js';
 import { stored } from '../shared/stored.js';
 import { IdCopies } from './id_copies.js';
+import { ImportKey } from './import_key.js';
 import { NewIds } from './new_ids.js';
 import { Orphans } from './orphans.js';
 
@@ -20,9 +21,11 @@ const OUTCOME_UNKNOWN = 504;
 
 export class Importer {
   /** @param {string} collection @param {Existing} existing @param {Pairs} conversion parameters of each request
-   * @param {(progress: Progress) => void} onProgress */
-  constructor(collection, existing, conversion, onProgress) {
+   * @param {string | undefined} by the key @param {(progress: Progress) => void} onProgress */
+  constructor(collection, existing, conversion, by, onProgress) {
     this.collection = collection;
+    this.by = by;
+    this.key = by ? new ImportKey(collection, by, conversion) : undefined;
     this.existing = existing;
     this.conversion = conversion;
     /** Of the first batch that has some. @type {string[]} */
@@ -33,7 +36,7 @@ export class Importer {
     /** The revision of the preview's schema, or else of the first response. */
     this.fieldsSince = 0;
     /** @type {Progress} */
-    this.progress = { share: 0, read: 0, created: 0, replaced: 0, failed: 0, faults: [] };
+    this.progress = { share: 0, read: 0, created: 0, replaced: 0, unchanged: 0, failed: 0, faults: [] };
     /** The refused ones, as a file that can be corrected and imported again. @type {BlobPart[]} */
     this.refused = [];
     this.ids = new NewIds();
@@ -43,7 +46,7 @@ export class Importer {
 
   get path() {
     const query = withValue([['summary', 'true']], 'existing', this.existing === 'fail' ? '' : this.existing);
-    return pathOf(this.collection) + queryText([...query, ...this.conversion]);
+    return pathOf(this.collection) + queryText([...withValue(query, 'by', this.by), ...this.conversion]);
   }
 
   /** @param {Source} source @param {import('../shared/declarations.js').Declarations} declared as in the preview
@@ -54,10 +57,10 @@ export class Importer {
     this.source = source;
     this.idCopies.field = source.idCopyField;
     this.fieldsSince = revision;
-    if (isSerial) await this.ids.reserve(this.collection, source, cancel);
+    if (isSerial && !this.key) await this.ids.reserve(this.collection, source, cancel);
     try {
       const documents = source.documents(cancel, (share) => (progress.share = share));
-      await this.sendAll(documents, (item) => this.prepare(item), cancel, closing);
+      await this.sendAll(documents, (item) => this.prepare(item, closing), cancel, closing);
       // A document with several references may need several rounds.
       for (let before = Infinity; orphans.waiting.length < before && !cancel.aborted; ) {
         before = orphans.waiting.length;
@@ -68,7 +71,8 @@ export class Importer {
     }
   }
 
-  /** @param {AsyncIterable<Item[]> | Item[][]} documents @param {(item: Item) => boolean} prepare false skips it
+  /** @param {AsyncIterable<Item[]> | Item[][]} documents
+   * @param {(item: Item) => boolean | Promise<boolean>} prepare false skips it
    * @param {AbortSignal} cancel @param {AbortSignal} closing */
   async sendAll(documents, prepare, cancel, closing) {
     /** @type {Item[]} */
@@ -86,7 +90,8 @@ export class Importer {
       for await (const items of documents) {
         for (const item of items) {
           if (cancel.aborted) return;
-          if (!prepare(item)) continue;
+          const isReady = prepare(item);
+          if (isReady !== true && !(await isReady)) continue;
           batch.push(item);
           length += item.text.length;
           if (batch.length >= BATCH || length >= BATCH_TEXT) await send();
@@ -98,12 +103,14 @@ export class Importer {
     }
   }
 
-  /** Gives it its id. False: it is no document. @param {Item} item */
-  prepare(item) {
+  /** Gives it its id, or checks its key. False: it is refused. @param {Item} item @param {AbortSignal} signal */
+  prepare(item, signal) {
     this.progress.read++;
     try {
-      item.text = this.ids.complete(this.source?.documentOf(item) ?? item.text);
-      return true;
+      const text = this.source?.documentOf(item) ?? item.text;
+      item.text = this.key ? text : this.ids.complete(text);
+      const repeated = this.key?.findRepeated(item, signal);
+      return !repeated || repeated.then((earlier) => this.refuseRepeated(item, earlier));
     } catch (error) {
       this.fail(
         item,
@@ -111,6 +118,12 @@ export class Importer {
       );
       return false;
     }
+  }
+
+  /** Returns true if the key is new after all. @param {Item} item @param {number | undefined} earlier */
+  refuseRepeated(item, earlier) {
+    if (earlier !== undefined) this.fail(item, `${this.source?.unit} ${earlier} has the same key`);
+    return earlier === undefined;
   }
 
   /** @param {Item} item @param {string} why */
@@ -166,16 +179,17 @@ export class Importer {
    * @param {boolean} wasLost they may have come in before, with a request whose answer was lost
    * @returns {Promise<Item[]>} those that the cluster could not take now */
   async note(items, answers, isEnd, wasLost) {
-    const { created, replaced, warnings = [] } = answers.pop().summary;
+    const { created, replaced, unchanged = 0, warnings = [] } = answers.pop().summary;
     if (this.warnings.length === 0) this.warnings = warnings;
     this.progress.created += created;
     this.progress.replaced += replaced;
+    this.progress.unchanged += unchanged;
     const again = [];
     for (const answer of answers) {
       const { line, status, code, id, equal } = answer;
       const item = items[line - 1];
       const detail = this.idCopies.detailOf(item, answer);
-      const exists = code === 'document_exists';
+      const exists = code === 'document_exists' && !this.key;
       if ((status === 503 || status === OUTCOME_UNKNOWN) && !isEnd) again.push(item);
       else if (!isEnd && this.idCopies.removeFromRefused(item, answer)) again.push(item);
       else if (exists && wasLost && (await this.isStored(item, id, equal))) this.progress.created++;

@@ -1,0 +1,66 @@
+// Goal: addAll() with `by` obeys a zod model. sdk/test_sync.py has the cases without models.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { z } from 'zod';
+import { Coracle, serial, updatedAt } from '../../../sdk/js/coracle.js';
+import { withCluster } from '../lib/cluster.js';
+
+const cluster = withCluster(['--nodes=1']);
+const fields = { id: serial(z.int()), unit: z.string().default('piece'), updated: updatedAt(z.date()) };
+const MODELS = {
+  plain: z.object({ ...fields, sku: z.string(), price: z.number() }),
+  checked: z.object({ ...fields, sku: z.string().trim(), price: z.number().min(0) }),
+};
+const merge = { by: 'sku', existing: 'merge' };
+const revision = async () => (await fetch(`${cluster.leader.url}/v1/collections/none`)).headers.get('Coracle-Revision');
+
+for (const [name, model] of Object.entries(MODELS)) {
+  test(`a ${name} model gives defaults only to new documents`, async () => {
+    const db = new Coracle(cluster.leader.url);
+    const products = db.collection(name, { model });
+    await products.schema(model, { table: true });
+    await products.index('sku', { unique: 'caseless' });
+    await products.add({ sku: 'p1', price: 0, unit: 'pair' });
+    const shown = async (ids) => (await products.getMany(ids)).map(({ price, unit }) => [price, unit]);
+
+    let requests = 0;
+    const request = db.request.bind(db);
+    db.request = (...given) => (requests++, request(...given));
+    const rows = Array.from({ length: 2000 }, (_, n) => ({ sku: `p${n}`, price: n }));
+    const ids = await products.addAll(rows, merge);
+    assert.ok(requests <= 6, `${requests} requests`);
+    assert.deepEqual([ids.slice(0, 3), await shown([1, 2])], [[2, 1, 3], [[1, 'pair'], [0, 'piece']]]);
+
+    let before = await revision();
+    assert.deepEqual([await products.addAll(rows, merge), await revision()], [ids, before]);
+    const key = name === 'checked' ? ' P5 ' : 'P5';
+    assert.deepEqual(await products.addAll([{ sku: key, unit: 'box' }], merge), [ids[5]]);
+    await assert.rejects(products.addAll([{ sku: 'p6', price: 60 }, { sku: 'new' }], merge), /index 1|price/);
+    assert.deepEqual((await shown([ids[5]]))[0], [5, 'box']);
+
+    const replace = { by: ['sku'], existing: 'replace' };
+    const error = await products.addAll([{ sku: 'p1', price: 7 }, { sku: 'P1', price: 8 }], replace).catch((e) => e);
+    assert.deepEqual(error.problem.failures.map(({ index, code }) => [index, code]), [[1, 'key_repeated']]);
+    assert.deepEqual(await shown([1]), [[7, 'piece']]);
+    before = await revision();
+    assert.deepEqual([await products.addAll([{ sku: 'p1', price: 7 }], replace), await revision()], [[1], before]);
+  });
+}
+
+test('a document that appears after the lookup keeps its other fields', async () => {
+  const db = new Coracle(cluster.leader.url);
+  const products = db.collection('rivals', { model: MODELS.plain });
+  await products.schema(MODELS.plain, { table: true });
+  await products.index('sku', { unique: true });
+  const request = db.request.bind(db);
+  db.request = async (method, path, options) => {
+    const reply = await request(method, path, options);
+    if (path.includes('find=')) await products.add({ sku: 'a', price: 1, unit: 'pair' });
+    return reply;
+  };
+  assert.deepEqual(await products.addAll([{ sku: 'a', price: 2 }], merge), [1]);
+  const { price, unit } = await products.get(1);
+  assert.deepEqual([price, unit], [2, 'pair']);
+  await assert.rejects(products.addAll([], { by: [] }), TypeError);
+});
