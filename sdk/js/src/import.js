@@ -55,8 +55,6 @@ const BATCH = { count: 1000, characters: 512 * 1024 };
 const BATCH_BY_KEY = { count: 1000, characters: 2048 * 1024 };
 const BATCH_OF_KEYS = { count: 10_000, characters: 512 * 1024 };
 
-const LONG_ID = /"id":-?\d{16}/; // JSON.parse() may round it.
-
 const ADD_ALL = optionsOf('addAll()', {
   expiresIn: COUNT,
   existing: { takes: "'replace' or 'merge'", test: (value) => value === 'replace' || value === 'merge' },
@@ -213,6 +211,9 @@ const isStored = (/** @type {ImportLine} */ { result }) => result?.status < 300;
 const needsRetry = (/** @type {ImportLine} */ { result }) =>
   !result || result.status === 503 || result.status === 504 || ['not_leader', 'write_conflict'].includes(result.code);
 
+/** If a proxy has cut the response, its last line is incomplete. @param {api.Reply} reply @returns {any[]} */
+const resultsOf = ({ body }) => parse(`[${body.slice(0, Math.max(body.lastIndexOf('\n'), 0)).replaceAll('\n', ',')}]`);
+
 /** Sends the lines, and gives each its result.
  *  @param {Coracle} db @param {Import} target @param {ImportLine[]} lines @param {AbortSignal} [signal] */
 async function sendLines(db, { path, prefer, fieldsSince }, lines, signal) {
@@ -221,10 +222,9 @@ async function sendLines(db, { path, prefer, fieldsSince }, lines, signal) {
   const { reply, isRepeat } = await sendNotingDoubt(db, 'POST', path, { encoded, headers, raw: true, signal });
   fieldsSince.note(reply);
   for (const line of lines) line.result = undefined;
-  // If a proxy has cut the response, its last line is incomplete.
-  for (const text of reply.body.split('\n').slice(0, -1)) {
-    const result = (LONG_ID.test(text) ? parse : JSON.parse)(text);
-    delete result.optional_questions; // They name parameters for files, which addAll() does not have.
+  for (const result of resultsOf(reply)) {
+    // They name parameters for files, which addAll() does not have.
+    if (result.optional_questions) delete result.optional_questions;
     const line = lines[result.line - 1];
     line.result = result;
     if (result.status < 300) line.id ??= result.id;
@@ -413,6 +413,40 @@ function withProgress(cause, lines) {
   return error;
 }
 
+/** Sends an array of plain objects with distinct keys, and encodes each batch in one call. It stops at the first batch
+ *  that is not stored whole, and returns the ids before it. The other rows then take the usual way.
+ *  @param {Coracle} db @param {Import} target @param {object[]} rows */
+async function sendPlainRows(db, { path, prefer, fieldsSince, options: { signal } }, rows) {
+  const { count, characters } = BATCH_BY_KEY;
+  const sent = { ids: /** @type {api.Id[]} */ ([]), isNextInDoubt: false };
+  const bodies = [];
+  try {
+    for (let start = 0; start < rows.length; start += count) bodies.push(stringify(rows.slice(start, start + count)));
+  } catch {
+    return sent; // The usual way names the document.
+  }
+  if (bodies.some(({ length }) => length > characters)) return sent;
+
+  for (const encoded of bodies) {
+    const headers = { 'Content-Type': 'application/x-ndjson', ...fieldsSince.headers(prefer) };
+    const options = { encoded, headers, raw: true, signal };
+    const { reply, isRepeat } = await sendNotingDoubt(db, 'POST', path, options).catch((error) => {
+      if (error instanceof CoracleError) {
+        Object.assign(error.problem, { ids: rows.map((_, i) => sent.ids[i] ?? null), failures: [] });
+      }
+      throw error;
+    });
+    const results = resultsOf(fieldsSince.note(reply));
+    const isWhole = results.length === Math.min(count, rows.length - sent.ids.length);
+    if (!isWhole || results.some(({ line, status }, i) => line !== i + 1 || status >= 300)) {
+      sent.isNextInDoubt = isRepeat || !isWhole || results.some(({ status }) => status === 504);
+      break;
+    }
+    for (const { id } of results) sent.ids.push(id);
+  }
+  return sent;
+}
+
 /** Returns the node's result for the key of each document: the status 200 with its id, 404, or a refusal.
  *  @param {Coracle} db @param {Collection} collection @param {Import} target @param {ImportKey} key
  *  @param {unknown[]} documents */
@@ -447,6 +481,10 @@ export async function importDocuments(db, collection, documents, options) {
   const path = collection.path + query({ expires_in: expiresIn, existing, by: key?.parameter, timestamps });
   const target = { path, prefer, fieldsSince: new FieldsSince(), options: checked, key };
 
+  const isPlain = key && !modelOf(collection) && Array.isArray(documents) && key.arePlainAndDistinct(documents);
+  const sent = isPlain ? await sendPlainRows(db, target, documents) : undefined;
+  if (sent && sent.ids.length === documents.length) return sent.ids;
+
   // A model treats a new document and a stored one differently. A generator may reuse its document, so each is copied.
   const dependsOnStored = existing === 'merge' || (existing === 'replace' && hasModelWithRules(collection));
   const findsFirst = key && modelOf(collection) && (dependsOnStored || needsOwnNumbers(collection));
@@ -455,6 +493,10 @@ export async function importDocuments(db, collection, documents, options) {
   const lines = Array.from(rows, (given, index) => lineOf(collection, given, index, existing, key, found[index]));
   await checkAgainstStored(db, collection, lines, checked);
   if (lines.some(({ result }) => result)) throw withProgress(refusalOf(lines), lines);
+  if (sent) {
+    for (const [i, id] of sent.ids.entries()) Object.assign(lines[i], { id, result: { status: 200 } });
+    for (const line of lines.slice(sent.ids.length).slice(0, BATCH_BY_KEY.count)) line.isInDoubt = sent.isNextInDoubt;
+  }
 
   try {
     await storeLines(db, collection, target, lines, signal);

@@ -6,6 +6,7 @@
 import { namesIn, stepsOfPath } from './encode.js';
 import { stringify } from './json.js';
 import { normalizedAt } from './model_patch.js';
+import { ID } from './options.js';
 import { childOf, setField } from './patch.js';
 import { isDate } from './realms.js';
 
@@ -31,6 +32,22 @@ export class ImportKey {
     if (names.length === 0) throw new TypeError('The option by of addAll() needs at least one field.');
     this.parameter = names.join(',');
     this.#paths = names.map(stepsOfPath);
+  }
+
+  /** Tells quickly that all rows are plain objects, and that no index can take two of their keys for equal. It may say
+   *  no although they are. @param {any[]} rows */
+  arePlainAndDistinct(rows) {
+    if (this.#paths.some((steps) => steps.length > 1)) return false;
+    const [first, ...others] = this.#paths.flat();
+    const keys = new Set();
+    for (const row of rows) {
+      if (row?.constructor !== Object || 'toJSON' in row) return false;
+      if (row.id !== undefined && row.id !== null && !ID.test(row.id)) return false;
+      let rough = roughFormOf(row[first]);
+      for (const name of others) rough += `\n${roughFormOf(row[name])}`;
+      keys.add(rough);
+    }
+    return keys.size === rows.length;
   }
 
   /** Returns only the id and the key of a row, as the model would store them.

@@ -236,7 +236,8 @@ class _Cluster:
             _warn_of_header(warning[1])
         if status < 300:
             if request.is_ndjson:
-                return Reply(status, _Headers(head), [self._parse(line) for line in data.split(b"\n")[:-1]])
+                whole_lines = data[:max(data.rfind(b"\n"), 0)]
+                return Reply(status, _Headers(head), self._parse(b"[%b]" % whole_lines.replace(b"\n", b",")))
             parse = _parse_exactly if request.is_exact else self._parse
             return Reply(status, _Headers(head), parse(data) if data else None)
         problem = {"code": "unexpected_response", "detail": f"The response has the status {status}."}

@@ -16,6 +16,7 @@ from .errors import Document
 from .names import _require_stored_names, _steps
 from .values import _parse_exactly, _stringify
 
+_find_key_time = re.compile(r":\d\d").search
 _match_key_time = re.compile(r"(\d{4}-\d\d-\d\d)[Tt ](\d\d:\d\d(?::\d\d)?)(?:\.(\d+))?([Zz]|[-+]\d\d:\d\d)$").match
 
 
@@ -60,6 +61,22 @@ class _ImportKey:
                 value = _parse_exactly(_stringify(value, self._db._time_format).encode())
             values.append(str(value) if steps == ("id",) and value is not None else value)
         return values
+
+    def are_plain_and_distinct(self, rows: Sequence[Any]) -> bool:
+        """Tells quickly that all rows are dicts, and that no index can take two of their keys for equal. It may say no
+        although they are."""
+        if {*map(type, rows)} != {dict} or any(len(steps) > 1 or steps == ("id",) for steps in self._paths):
+            return False
+        if not {type(row["id"]) for row in rows if "id" in row} <= {int, str, type(None)}:
+            return False
+        columns: list[Iterable[object]] = []
+        for (name,) in self._paths:
+            values = [row.get(name) for row in rows]
+            kinds = {*map(type, values)}
+            if kinds != {int} and (kinds != {str} or _find_key_time("\n".join(values))):
+                return False
+            columns.append(values if kinds == {int} else map(str.casefold, values))
+        return len({*(columns[0] if len(columns) == 1 else zip(*columns))}) == len(rows)
 
     def part_of(self, row: Mapping[str, Any]) -> Document:
         """Returns only the id and the key of a row."""

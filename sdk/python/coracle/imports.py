@@ -9,7 +9,7 @@ from __future__ import annotations
 import functools
 import itertools
 import time
-from collections.abc import Awaitable, Iterable, Iterator, Mapping
+from collections.abc import Awaitable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple, cast
 
 from .arguments import _name, _query, _segment, _wrong
@@ -63,9 +63,10 @@ async def _import(
     if not isinstance(documents, Iterable) or isinstance(documents, (str, bytes, Mapping, Awaitable)):
         raise _wrong("The argument of add_all()", documents, "a list or another iterable of documents")
     job, of_sqlmodel = _Import(db, collection, rules, options), {}
-    for number, each in enumerate(documents):  # Each is encoded at once, since a generator may reuse its document.
-        if type(each) is dict and job.add_plain(each):
-            continue
+    if isinstance(documents, (list, tuple)):
+        documents = documents[await job.send_plain_rows(documents):]
+    # Each is encoded at once, since a generator may reuse its document.
+    for number, each in enumerate(documents, job.stored_n):
         await _knowing_digits(db, functools.partial(job.add, each))
         if _is_sql_table(type(each)):
             of_sqlmodel[number] = each
@@ -99,19 +100,50 @@ class _Import:
         self._unnumbered: dict[int, _GivenDocument] = {}  # These lines may derive a value from a serial id.
         self._unfound: dict[int, _Dependent] = {}  # Their keys have yet to find their documents, or have found none.
         self._refused: set[int] = set()  # These lines have failed because of their keys, and are not sent.
+        self.stored_n = 0  # The first lines, which send_plain_rows() has stored.
         self._renews = "expires_in" in options
         of_writes = {name: value for name, value in options.items() if name not in ("existing", "by")}
         self._rewriter = _Rewriter(db, _Query(collection, _encode_filter({}), {}), of_writes, self._change)
 
-    def add_plain(self, document: Document) -> bool:
-        """Takes a dict quickly. Returns False if that takes add()."""
-        if self._rules.model or not self._key:
-            return False
+    async def send_plain_rows(self, rows: Sequence[Any]) -> int:
+        """Sends a list of dicts with distinct keys, and encodes each batch in one call. It stops at the first batch
+        that is not stored whole, and returns the number of rows before it. The others then take the usual way."""
+        if self._rules.model or not self._key or not self._key.are_plain_and_distinct(rows):
+            return 0
         try:
-            self._append(_encode_line(self._db, len(self._lines), document, makes_id=False), document)
-        except _UnknownDigits:
-            return False
-        return True
+            starts = range(0, len(rows), _BATCH_LINES_MAX)
+            bodies = [_stringify(rows[start:start + _BATCH_LINES_MAX], self._db._time_format) for start in starts]
+            if any(len(body.encode()) > _BATCH_BY_KEY_CHARACTERS_MAX for body in bodies):
+                return 0
+        except (TypeError, ValueError, _UnknownDigits):
+            return 0
+
+        for start, body in zip(starts, bodies):
+            count = min(_BATCH_LINES_MAX, len(rows) - start)
+            headers = self._fields_since.headers(self._change, self._attempt_id)
+            try:
+                reply = await self._db._request(
+                    "POST", self._url, _Encoded(body, is_ndjson=True), headers=headers, retry="never",
+                    caller_repeats=self._db.retry_seconds > 0,
+                )
+            except CoracleError as error:
+                if not (isinstance(error, Unavailable) and error.outcome_unknown):
+                    error.problem.update(ids=[*self._ids, *[None] * (len(rows) - start)], failures=[])
+                    raise
+                self._in_doubt.update(range(start, start + count))
+                break
+            results = self._fields_since.note(reply).body
+            ids = [each["id"] for line, each in enumerate(results, 1) if each["status"] < 300 and each["line"] == line]
+            if len(results) < count or (len(ids) < count and any(each["status"] == 504 for each in results)):
+                self._in_doubt.update(range(start, start + count))
+            if len(ids) < count:
+                break
+            self._ids += ids
+
+        self.stored_n = len(self._ids)
+        if self.stored_n < len(rows):
+            self._lines = [_Line(number, id, "", False) for number, id in enumerate(self._ids)]
+        return self.stored_n
 
     def _append(self, line: _Line, row: Mapping[str, Any]) -> None:
         earlier = self._key.note(line.number, row) if self._key else None
@@ -256,7 +288,8 @@ class _Import:
                 await self._give_numbers()
             replaced = {each.number for dependents in self._dependents.values() for each in dependents[:-1]}
             left_out = replaced | self._refused
-            await self._send([number for number in range(len(self._lines)) if number not in left_out])
+            numbers = range(self.stored_n, len(self._lines))
+            await self._send([number for number in numbers if number not in left_out])
             await self._repeat_orphans()
         except CoracleError as error:
             error.problem.update(ids=self._ids, failures=self._failures)

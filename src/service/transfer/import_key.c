@@ -5,8 +5,10 @@
 #include "api/parameters.h"
 #include "store/seen_keys.h"
 #include "tables/document.h"
+#include "tables/frozen_fields.h"
 #include "writes/key_lookup.h"
 
+enum { FLAT_BYTES_MAX = 16 * 1024 }; /* a larger document is merged in slices */
 enum { LOOKUP_UNITS = 256, WALKED_BYTES_PER_UNIT = 4, QUOTED_BYTES_MAX = 200 };
 
 struct import_key {
@@ -14,6 +16,7 @@ struct import_key {
   struct upsert_key key; /* has the values of one line at a time */
   struct held_schema strict;
   uint64_t schema_hash;     /* newest_strict_schema_hash() of `strict` */
+  bool has_frozen_fields;   /* the table is renaming a field, so only the patcher can judge a merge */
   bool has_index;           /* in this step */
   struct error index_error; /* why not */
   struct seen_keys seen;
@@ -77,6 +80,8 @@ enum schema_result import_key_prepare(struct import_key *k, const struct exchang
   k->schema_hash = schema_hash;
   const enum schema_result result = newest_strict_schema_load(&k->strict, x, collection, budget, error);
   if (result == SCHEMA_INVALID) held_schema_release(&k->strict);
+  k->has_frozen_fields = result == SCHEMA_VALID && k->strict.schema != NULL &&
+                         has_frozen_fields(x, collection, k->strict.schema);
   return result;
 }
 
@@ -130,6 +135,7 @@ bool import_key_take_line(struct import_key *k, const struct exchange *x, struct
   bytes_close(&k->own_id);
   k->own_id = parsed.id;
   write->lacks_id = !parsed.has_id;
+  write->is_without_id_field = raw_id.at == NULL;
   write->id = parsed.has_id ? slice_of_bytes(&k->own_id) : slice_of("");
   if (parsed.has_id && !document_id_is_valid(write->id))
     return error_set(error, PROBLEM_INVALID_ID, "%s", invalid_id_detail);
@@ -160,7 +166,7 @@ static void set_id(struct write *write, struct slice id, struct slice raw_id) {
   bytes_reserve(&copy, write->collection.n + id.n + sizeof "\"id\":," + raw_id.n + write->text.n);
   bytes_append_slice(&copy, write->collection);
   bytes_append_slice(&copy, id);
-  if (document_find_id(write->text).at != NULL) {
+  if (!write->is_without_id_field) {
     document_append_with_integer_id(&copy, write->text, raw_id);
   } else {
     bytes_append_string(&copy, "{\"id\":");
@@ -169,13 +175,20 @@ static void set_id(struct write *write, struct slice id, struct slice raw_id) {
     bytes_append(&copy, write->text.at + 1, write->text.n - 1);
   }
   write_take_copy(write, copy, id.n);
+  write->is_without_id_field = false;
+}
+
+static void set_base(struct write *write, struct store_record *record) {
+  if (record != NULL) store_record_ref(record);
+  store_record_unref(write->base);
+  write->base = record;
 }
 
 static enum import_lookup aim_at_stored(struct import_key *k, struct write *write,
-                                        const struct store_record *record, struct error *error) {
+                                        struct store_record *record, struct error *error) {
   const struct slice id = store_record_id(record), stored = store_record_body(record);
-  const struct slice raw_id = document_find_id(stored);
   if (!write->lacks_id && !slice_equal(write->id, id)) {
+    const struct slice raw_id = document_find_id(stored);
     error_set(
         error, PROBLEM_ID_MISMATCH,
         "The document with this key has the id %.*s, but the line has another. Correct the id, or leave "
@@ -196,10 +209,14 @@ static enum import_lookup aim_at_stored(struct import_key *k, struct write *writ
     has_moved = true;
   }
 
-  /* The id also keeps its type. */
+  /* The id also keeps its type. A merge without one needs no copy, since the base keeps the id alive. */
+  if (write->kind == WRITE_PATCH && write->is_without_id_field)
+    write->id = id;
+  else
+    set_id(write, id, document_find_id(stored));
   serial_id_release(&write->serial_id);
   write->has_generated_id = false;
-  set_id(write, id, raw_id);
+  set_base(write, record);
   return LOOKUP_DONE;
 }
 
@@ -239,9 +256,10 @@ enum import_lookup import_key_look_up(struct import_key *k, struct exchange *x, 
   enum import_lookup aimed = LOOKUP_UNSETTLED;
   if (result == KEY_IS_FREE) {
     aimed = aim_at_new(x, write, error);
+    if (aimed == LOOKUP_DONE) set_base(write, NULL);
   } else {
     /* The writer builds only on stored versions, but the key may come from an unapplied write. */
-    const struct store_record *record = store_get(replica_store(x->replica), write->collection, holder.id);
+    struct store_record *record = store_get(replica_store(x->replica), write->collection, holder.id);
     const bool has_key =
         record != NULL && (upsert_key_is_id(&k->key) || !holder.is_pending ||
                            !upsert_key_find_mismatch(&k->key, x->api, store_record_body(record)));
@@ -252,6 +270,31 @@ enum import_lookup import_key_look_up(struct import_key *k, struct exchange *x, 
   if (aimed != LOOKUP_DONE || write->text.n <= x->api->document_bytes_max) return aimed;
   error_set_too_large(error, x->api);
   return LOOKUP_FAILED;
+}
+
+enum json_flat_merge import_key_merge_flat(const struct import_key *k, const struct exchange *x,
+                                           struct bulk_writer *w, size_t *budget) {
+  struct write *write = writer_next(w);
+  assert(write->kind == WRITE_PATCH && w->stage == STAGE_NEW);
+  if (k->has_frozen_fields) return JSON_NOT_FLAT;
+
+  /* A new document may yet get a serial id, so the writer copies its text later. */
+  if (write->base == NULL) {
+    if (!json_merge_is_document(write->text)) return JSON_NOT_FLAT;
+    w->stage = STAGE_NEEDS_NO_PATCH;
+    return JSON_FLAT_MERGED;
+  }
+
+  const struct slice stored = store_record_body(write->base);
+  const bool is_table = k->strict.schema != NULL && schema_is_table(k->strict.schema);
+  if (stored.n > FLAT_BYTES_MAX || writer_is_full(w, stored.n)) return JSON_NOT_FLAT;
+  budget_spend(budget, stored.n + write->text.n);
+  write->patched.n = 0;
+  const enum json_flat_merge merged = json_merge_flat(stored, write->text, is_table, &write->patched);
+  if (merged == JSON_FLAT_UNCHANGED) return write_keeps_expiry(write) ? merged : JSON_NOT_FLAT;
+  if (merged == JSON_NOT_FLAT || write->patched.n > x->api->document_bytes_max) return JSON_NOT_FLAT;
+  w->stage = STAGE_PATCHED;
+  return merged;
 }
 
 bool import_key_are_still_free(struct import_key *k, const struct exchange *x, const struct bulk_writer *w) {

@@ -3,8 +3,8 @@
  *
  * 1. import_key_prepare() begins each step of the job, since schema and indexes may have changed.
  * 2. import_key_take_line() refuses a line whose key is missing or repeated.
- * 3. import_key_look_up() gives the write an id whenever the writer asks for its base: that of the stored
- *    document with the key, or a new one. So a write that has lost a race looks its key up again.
+ * 3. import_key_look_up() gives the write its id and base whenever the writer asks for one: the stored
+ *    document with the key, or a new id. So a write that has lost a race looks its key up again.
  * 4. import_key_are_still_free() comes in the step that proposes. A new document that a unique index then
  *    rejects has not lost a race.
  *
@@ -15,6 +15,7 @@
 #define CORACLE_TRANSFER_IMPORT_KEY_H
 
 #include "writes/writer.h"
+#include "json/flat_merge.h"
 
 struct import_key;
 
@@ -36,13 +37,18 @@ bool import_key_take_line(struct import_key *, const struct exchange *, struct w
                           struct slice raw_id, struct error *);
 
 enum import_lookup {
-  LOOKUP_DONE,      /* the write has its id; a new document has no stored version */
+  LOOKUP_DONE,      /* the write has its id, and its base unless the document is new */
   LOOKUP_UNSETTLED, /* an unapplied write decides; look again after the next entry */
   LOOKUP_FAILED,    /* sets *error */
 };
 /* Looks up the key of the writer's next write, which needs its base. */
 enum import_lookup import_key_look_up(struct import_key *, struct exchange *, struct bulk_writer *,
                                       size_t *budget, struct error *);
+/* Tries to do without the patcher for the writer's next write, a merge that was just looked up. Unless the
+ * result is JSON_NOT_FLAT, the write has then reached a later stage, or changes nothing and can be dropped.
+ */
+enum json_flat_merge import_key_merge_flat(const struct import_key *, const struct exchange *,
+                                           struct bulk_writer *, size_t *budget);
 /* Returns false if the key of a new document in the batch may be taken by now. The writer must then restart.
  */
 bool import_key_are_still_free(struct import_key *, const struct exchange *, const struct bulk_writer *);

@@ -41,8 +41,11 @@ static void write_number(struct write *write) {
 
 enum serial_result import_numbers_give_next(struct import_numbers *ids, struct bulk_writer *w,
                                             const struct exchange *x, size_t *budget, struct error *error) {
-  if (w->ready_n == w->n || !needs_number(writer_next(w), x)) return SERIAL_FOUND;
+  if (w->ready_n == w->n) return SERIAL_FOUND;
   struct write *write = writer_next(w);
+  /* A write that is under way keeps its number for now. import_numbers_are_usable() checks it again. */
+  if ((w->stage != STAGE_NEW && write->serial_id.number != 0) || !needs_number(write, x)) return SERIAL_FOUND;
+
   uint64_t after = greatest_id_of_batch(w);
   if (ids->greatest_postponed > after) after = ids->greatest_postponed;
   const enum serial_result result =

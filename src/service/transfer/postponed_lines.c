@@ -5,7 +5,7 @@ enum { KEPT_LINES_BYTES_MAX = 64 * 1024 * 1024, LINE_OVERHEAD_BYTES = 96 };
 struct postponed_line {
   enum { LINE_WAITING, LINE_BEGUN, LINE_DONE } state;
   enum write_kind kind;
-  bool has_generated_id, lacks_id;
+  bool has_generated_id, lacks_id, is_without_id_field;
   uint64_t number;
   struct postponed_line *next; /* with the same id */
   size_t id_bytes, text_bytes;
@@ -35,6 +35,7 @@ bool postponed_add(struct postponed_lines *p, const struct exchange *x, const st
   struct postponed_line *line = memory_alloc(bytes);
   *line = (struct postponed_line){.kind = write->kind,
                                   .lacks_id = write->lacks_id,
+                                  .is_without_id_field = write->is_without_id_field,
                                   .has_generated_id = write->has_generated_id,
                                   .number = write->line,
                                   .id_bytes = write->id.n,
@@ -97,6 +98,7 @@ bool postponed_next(struct postponed_lines *p, struct write *write) {
   write->has_generated_id = line->has_generated_id;
   write->line = line->number;
   write->lacks_id = line->lacks_id;
+  write->is_without_id_field = line->is_without_id_field;
   return true;
 }
 

@@ -43,6 +43,7 @@ struct write {
   uint64_t line;                     /* the number of its line in the body, or of its candidate */
   bool has_generated_id;             /* the line of an import has no id */
   bool lacks_id; /* likewise in an import by key, whether the write has found a document or creates one */
+  bool is_without_id_field;   /* there, `text` has no field "id" so far, not even null */
   struct serial_id serial_id; /* its number in a serial table; the writer releases it */
   struct store_record *base;  /* a reference to the version that is changed; NULL: none */
   struct bytes copy, patched; /* see writer_add_copy(); the result of the patch; both owned */
@@ -53,7 +54,13 @@ struct write {
 };
 
 /* How far the next write is. The caller takes a patch or deletion through the first two stages. */
-enum write_stage { STAGE_NEW, STAGE_MATCHING, STAGE_HAS_BASE, STAGE_PATCHED };
+enum write_stage {
+  STAGE_NEW,
+  STAGE_MATCHING,
+  STAGE_HAS_BASE,
+  STAGE_NEEDS_NO_PATCH /* the text is its own result */,
+  STAGE_PATCHED
+};
 
 /* The end of one of a batch's log entries. Both numbers count from the start of the batch. */
 struct entry_end {
@@ -137,6 +144,8 @@ enum writer_status writer_propose(struct bulk_writer *, struct exchange *, enum 
 bool writer_gather_result(struct bulk_writer *, const struct job *, struct replica_result *result);
 /* Returns true if the write depends on the stored document, so that another write can overtake it. */
 bool write_needs_base(const struct write *);
+/* Returns true if the write, which has a base, leaves its expiry as it is. */
+bool write_keeps_expiry(const struct write *);
 /* Returns true for an outcome by which such a write learns that it was overtaken. */
 bool outcome_is_overtaken(enum store_outcome);
 /* Returns true if the outcome says that the write's base has changed, and the write is to be tried again. */

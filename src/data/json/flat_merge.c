@@ -1,0 +1,63 @@
+#include "json/flat_merge.h"
+
+enum { FIELDS_MAX = 64 };
+
+struct given_field {
+  struct slice name, value;
+};
+
+/* A value of the document, and the one that takes its place. */
+struct replacement {
+  struct slice old, new;
+};
+
+static bool is_container(struct slice value) {
+  return value.at[0] == '{' || value.at[0] == '[';
+}
+
+enum json_flat_merge json_merge_flat(struct slice document, struct slice patch, bool keeps_nulls,
+                                     struct bytes *out) {
+  struct given_field given[FIELDS_MAX];
+  struct slice name, value;
+  size_t given_n = 0;
+  for (struct json_cursor cursor = json_open(patch); json_next_member(&cursor, &name, &value);) {
+    if (given_n == FIELDS_MAX || value.at[0] == '{') return JSON_NOT_FLAT;
+    given[given_n++] = (struct given_field){name, value};
+  }
+
+  /* Each search begins behind the last match, since the two mostly have their fields in the same order. */
+  struct replacement replacements[FIELDS_MAX];
+  size_t replaced_n = 0, matched_n = 0, next = 0;
+  for (struct json_cursor cursor = json_open(document);
+       matched_n < given_n && json_next_member(&cursor, &name, &value);) {
+    size_t tried_n = 0;
+    for (; tried_n < given_n && !slice_equal(given[next].name, name); tried_n++)
+      next = next + 1 < given_n ? next + 1 : 0;
+    if (tried_n == given_n) continue;
+    const struct slice new = given[next].value;
+    next = next + 1 < given_n ? next + 1 : 0;
+    matched_n++;
+
+    const bool is_null = new.at[0] == 'n';
+    if (slice_equal(value, new) && (!is_null || keeps_nulls)) continue;
+    if (is_null || is_container(new) || is_container(value)) return JSON_NOT_FLAT;
+    replacements[replaced_n++] = (struct replacement){value, new};
+  }
+  if (matched_n < given_n) return JSON_NOT_FLAT;
+  if (replaced_n == 0) return JSON_FLAT_UNCHANGED;
+
+  const char *copied = document.at;
+  bytes_reserve(out, document.n);
+  for (const struct replacement *each = replacements; each < replacements + replaced_n; each++) {
+    bytes_append(out, copied, (size_t)(each->old.at - copied));
+    bytes_append_slice(out, each->new);
+    copied = each->old.at + each->old.n;
+  }
+  bytes_append(out, copied, (size_t)(document.at + document.n - copied));
+  return JSON_FLAT_MERGED;
+}
+
+bool json_merge_is_document(struct slice patch) {
+  return memchr(patch.at + 1, '{', patch.n - 1) == NULL &&
+         memmem(patch.at, patch.n, "null", strlen("null")) == NULL;
+}

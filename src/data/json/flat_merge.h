@@ -1,0 +1,22 @@
+/* Applies the simplest kind of merge patch in one pass: it only gives some top-level fields other strings,
+ * numbers or booleans. The rows of a feed are mostly such patches, and json/patch.h would take ten times as
+ * long for them. */
+#ifndef CORACLE_JSON_FLAT_MERGE_H
+#define CORACLE_JSON_FLAT_MERGE_H
+
+#include "json/text.h"
+
+enum json_flat_merge {
+  JSON_NOT_FLAT,       /* the patch needs json/patch.h */
+  JSON_FLAT_UNCHANGED, /* the document has all its values, with the same bytes */
+  JSON_FLAT_MERGED,
+};
+
+/* Both are valid, trimmed objects. With `keeps_nulls`, the patch may also repeat a null of the document. Only
+ * JSON_FLAT_MERGED appends to `out`. */
+enum json_flat_merge json_merge_flat(struct slice document, struct slice patch, bool keeps_nulls,
+                                     struct bytes *out);
+/* Returns true if merging the patch into an empty object gives the patch itself. It may miss such a patch. */
+bool json_merge_is_document(struct slice patch);
+
+#endif
