@@ -1,2 +1,3 @@
 coracle_module(csv)
-target_link_libraries(coracle_csv PUBLIC Coracle::base Coracle::json Coracle::schema PRIVATE PkgConfig::libutf8proc)
+target_link_libraries(coracle_csv PUBLIC Coracle::base Coracle::json Coracle::schema
+  PRIVATE PkgConfig::libsodium PkgConfig::libutf8proc)

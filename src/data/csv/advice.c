@@ -187,9 +187,7 @@ void csv_advise(struct csv *csv, size_t *budget) {
 /* ---- Warnings ---- */
 
 void csv_append_warning(const struct csv *csv, const struct csv_column *column, struct bytes *out) {
-  if (column->is_serial_field) {
-    csv_append_serial_id_warning(&csv->options, out);
-  } else if (column->doubtful_thousands.n > 0) {
+  if (column->doubtful_thousands.n > 0) {
     const char *other = csv->options.decimal == CSV_DECIMAL_COMMA ? "point" : "comma";
     bytes_printf(out,
                  "%s is read as thousands, though the file's other numbers have a decimal %s; if this one "

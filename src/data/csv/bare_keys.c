@@ -1,6 +1,9 @@
 /* Reduces a key to the text that a spreadsheet or an export leaves alone, so that its spellings can be
  * compared. */
 #include "csv/internal.h"
+#include "csv/near_keys.h"
+
+#include <utf8proc.h>
 
 static struct slice behind(struct slice text, size_t n) {
   return n > 0 ? (struct slice){text.at + n, text.n - n} : text;
@@ -30,10 +33,7 @@ static void drop_needless_fraction(struct csv_bare_key *key) {
   if (count_digits(fraction) != fraction.n) return;
 
   while (text.at[text.n - 1] == '0') text.n--;
-  if (text.n == point + 1)
-    text.n = point;
-  else
-    key->last_zeros_n += key->text.n - text.n;
+  if (text.n == point + 1) text.n = point;
   key->text = text;
 }
 
@@ -49,14 +49,33 @@ static bool read_formatted_number(struct slice text, struct bytes *out) {
          csv_number(text, CSV_DECIMAL_COMMA, true, out);
 }
 
-struct csv_bare_key csv_bare_key(struct slice text, bool prefers_thousands, struct bytes *out) {
-  struct csv_bare_key key = {.text = without_white_space(text)};
+/* Returns the text in Unicode's form NFKC and without invisible characters, which the caller frees; or NULL
+ * if the text stays as it is. */
+static char *normalise(struct slice *text) {
+  enum { BYTES_MAX = 512 }; /* sorting a run of accents takes quadratic time */
+  size_t ascii_n = 0;
+  while (ascii_n < text->n && (uint8_t)text->at[ascii_n] < 0x80) ascii_n++;
+  if (ascii_n == text->n || text->n > BYTES_MAX) return NULL;
+
+  utf8proc_uint8_t *normal = NULL;
+  const utf8proc_ssize_t n =
+      utf8proc_map((const utf8proc_uint8_t *)text->at, (utf8proc_ssize_t)text->n, &normal,
+                   UTF8PROC_STABLE | UTF8PROC_COMPOSE | UTF8PROC_COMPAT | UTF8PROC_IGNORE);
+  if (n >= 0) *text = (struct slice){(const char *)normal, (size_t)n};
+  return (char *)normal;
+}
+
+struct csv_bare_key csv_bare_key(struct slice whole, bool prefers_thousands, struct bytes *out) {
+  const struct slice trimmed = without_white_space(whole);
+  struct slice text = trimmed;
+  char *normal = normalise(&text);
+  struct csv_bare_key key = {.text = without_white_space(text), .is_normalised = !slice_equal(text, trimmed)};
   /* An export of a key that has kept an earlier export's apostrophe has two. */
   while (csv_has_export_mark(key.text)) {
     key.text = without_white_space(behind(key.text, 1));
     key.apostrophes_n++;
   }
-  key.is_padded = key.text.n < text.n;
+  key.is_padded = trimmed.n < whole.n || key.apostrophes_n > 0;
 
   /* A spreadsheet keeps the minus of a number, and drops the plus, even that of a phone number. */
   const bool may_have_sign = key.text.n > 1 && count_digits(behind(key.text, 1)) > 0;
@@ -74,10 +93,11 @@ struct csv_bare_key csv_bare_key(struct slice text, bool prefers_thousands, stru
   if (read_formatted_number(key.text, &number)) key.text = slice_of_bytes(&number);
   drop_needless_fraction(&key);
 
-  out->n = 0;
+  const size_t begin = out->n;
   if (has_minus) bytes_append_string(out, "-");
   bytes_append_slice(out, key.text);
-  key.text = slice_of_bytes(out);
+  key.text = (struct slice){bytes_text(out) + begin, out->n - begin};
+  free(normal);
   bytes_close(&number);
   return key;
 }

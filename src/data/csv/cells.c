@@ -6,7 +6,6 @@
 
 enum {
   GROUP_DIGITS = 3,
-  DIGITS_MAX = 15,         /* precision of a double, which spreadsheets and JavaScript use */
   SHORTENED_EXPONENT = 11, /* spreadsheets write integers from 10^11 up with an exponent */
   SIGNS_MAX = 8,           /* symbols that are stripped from each side of a number */
 };
@@ -30,12 +29,17 @@ static utf8proc_category_t category_of_first(struct slice text) {
 }
 
 bool csv_is_code(struct slice text) {
-  return digits(text) == text.n && ((text.n > 1 && *text.at == '0') || text.n > DIGITS_MAX);
+  return digits(text) == text.n && ((text.n > 1 && *text.at == '0') || text.n > CSV_DIGITS_MAX);
 }
 
 bool csv_is_integer(struct slice text) {
   if (text.n > 1 && *text.at == '-' && text.at[1] != '0') skip(&text, 1);
   return text.n > 0 && digits(text) == text.n && !csv_is_code(text);
+}
+
+bool csv_is_long_integer(struct slice text) {
+  if (text.n > 1 && *text.at == '-' && text.at[1] != '0') skip(&text, 1);
+  return text.n > 0 && digits(text) == text.n && (text.n == 1 || *text.at != '0');
 }
 
 static bool begins(struct slice text, const char *s) {
@@ -54,6 +58,7 @@ static size_t minus(struct slice text) {
 
 /* True for an IPv4 address. 192.168.178.101 would otherwise pass for a number with thousands separators. */
 static bool is_address(struct slice text) {
+  if (text.n < strlen("0.0.0.0")) return false;
   for (size_t part = 1;; part++) {
     uint64_t value;
     const size_t n = digits(text);
@@ -192,6 +197,9 @@ static struct slice trim(struct slice text) {
 }
 
 bool csv_number(struct slice text, enum csv_decimal decimal, bool allows_symbols, struct bytes *out) {
+  /* Most cells of text begin with a letter. */
+  if (!allows_symbols && text.n > 0 && *text.at >= 'A' && *text.at <= 'z') return false;
+
   const size_t out_n = out->n;
   bool is_negative = minus(text) > 0;
   if (allows_symbols && is_dash_for_zero(trim(text))) {
@@ -264,7 +272,11 @@ bool csv_column_number(const struct csv_column *column, struct slice text, enum 
   if (csv_number(text, decimal, column->has_numbers, out)) return true;
   if (column->is_declared && read_declared_number(text, decimal, column->currency, out)) return true;
   out->n = out_n;
-  return false;
+
+  /* Beside stored numbers, length alone makes no code. A leading zero does, and would be lost. */
+  if (column->stored_kinds != KIND_NUMBER || !csv_is_long_integer(text)) return false;
+  bytes_append_slice(out, text);
+  return true;
 }
 
 /* ---- Text ---- */

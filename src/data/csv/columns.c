@@ -304,6 +304,8 @@ void csv_columns_add_row(struct csv *csv) {
     if (csv->options.schema != NULL) csv_inspect_for_advice(csv, i);
     if (csv->options.exported && is_exported_code(text)) column->has_codes = true;
     if (column->is_declared) csv_check_declared_cell(csv, i);
+    if (text.n > CSV_DIGITS_MAX) column->has_long_cell = true;
+    if (column->stored_kinds != 0) csv_check_stored_cell(csv, i);
     if (column->may_be_json) csv_check_json_cell(csv, i);
     if (!column->stays_text && !csv->options.exported) inspect_value(csv, column, stats, text);
   }
@@ -373,18 +375,12 @@ static void offer_columns(const struct csv *csv, struct csv_question *question, 
       return;
   struct bytes list = {0};
   for (size_t i = 0; i < csv->columns.n; i++) {
-    if (!csv->check->stats[i].is_chosen || csv->columns.all[i].stored_keys != CSV_NO_KEYS) continue;
+    if (!csv->check->stats[i].is_chosen || csv->columns.all[i].has_stored_keys) continue;
     if (list.n > 0) bytes_append(&list, ",", 1);
     csv_append_column_name(csv, i, &list);
   }
   if (list.n > 0) csv_offer(question, option, CSV_ADDS, slice_of_bytes(&list), "%s", effect);
   bytes_close(&list);
-}
-
-/* True if the stored keys decide the column's type, and are of this sort. */
-static bool follows_keys(const struct csv_column *column, enum csv_stored_keys keys) {
-  return column->stored_keys == keys && !column->is_declared && !column->is_id &&
-         !csv_has_type_option(column);
 }
 
 /* True if the column has numbers and no code, and most cells are numbers or all others are the same word. */
@@ -394,9 +390,12 @@ static bool is_numeric(const struct csv *csv, size_t i, enum csv_decimal decimal
   const uint64_t numbers = stats->numbers[decimal];
   if (column->has_numbers) return column->filled > 0;
   if (column->is_declared) return column->kind == CSV_NUMBERS && column->filled > 0;
-  if (column->is_quoted_text || follows_keys(column, CSV_TEXT_KEYS)) return false;
-  /* A key such as 419B raises no question there, since each cell gets its own type. */
-  if (follows_keys(column, CSV_NUMBER_KEYS)) return numbers > 0 && numbers == column->filled;
+  /* A key such as 419B raises no question, since each cell gets its own type. */
+  if (column->stored_kinds == KIND_NUMBER && column->has_stored_keys)
+    return numbers > 0 && numbers == column->filled;
+  if (column->stored_kinds == KIND_NUMBER) return column->filled > 0 && !csv->options.exported;
+  if (column->stored_kinds != 0) return (column->stored_kinds & KIND_NUMBER) != 0 && numbers > 0;
+  if (column->is_quoted_text) return false;
   return stats->codes == 0 && numbers > 0 &&
          (numbers * 2 > column->filled ||
           (stats->distinct_n == 1 && numbers + stats->words == column->filled));
@@ -542,9 +541,10 @@ static void ask_about_words(struct csv *csv, size_t first, bool is_settled) {
   }
 
   struct csv_question *question = csv_ask_about(csv, first, example);
-  bytes_append_string(&question->sentence, csv->columns.all[first].is_declared
-                                               ? ", where the schema wants a number"
-                                               : ", which otherwise has numbers");
+  const char *reason = ", which otherwise has numbers";
+  if (csv->columns.all[first].stored_kinds != 0) reason = ", where stored documents have numbers";
+  if (csv->columns.all[first].is_declared) reason = ", where the schema wants a number";
+  bytes_append_string(&question->sentence, reason);
   name_others(csv, question, first);
   if (csv_has_other_digits(example.text))
     bytes_append_string(&question->sentence, ". Write numbers with the digits 0 to 9");
@@ -603,8 +603,7 @@ static void ask_about_apostrophes(struct csv *csv) {
     if (first < i) bytes_append(&list, ",", 1);
     first = smaller_of(first, i);
     csv_append_column_name(csv, i, &list);
-    if ((column->is_declared && column->kind != CSV_TEXT) || column->stored_keys != CSV_NO_KEYS)
-      may_be_text = false;
+    if ((column->is_declared && column->kind != CSV_TEXT) || column->has_stored_keys) may_be_text = false;
   }
   if (first == columns->n) return;
 
@@ -626,8 +625,8 @@ static void find_quoted_text(struct csv *csv) {
   for (size_t i = 0; i < csv->columns.n; i++) {
     struct csv_column *column = &csv->columns.all[i];
     struct csv_stats *stats = &csv->check->stats[i];
-    const bool has_known_type = column->is_declared || column->is_id || csv_has_type_option(column) ||
-                                column->stored_keys != CSV_NO_KEYS;
+    const bool has_known_type =
+        column->is_declared || column->is_id || csv_has_type_option(column) || column->stored_kinds != 0;
     if (has_known_type || stats->has_ordinary_cell) continue;
     column->is_quoted_text =
         stats->numbers[CSV_DECIMAL_COMMA] + stats->numbers[CSV_DECIMAL_POINT] > 0 || stats->booleans > 0;
@@ -678,21 +677,19 @@ void csv_columns_decide(struct csv *csv) {
     filled_n++;
     if (is_decimal_doubtful && is_numeric(csv, i, decimal))
       column->doubtful_thousands = stats->thousands.text;
-    stats->needs_question =
-        is_numeric(csv, i, decimal) && stats->no_number[decimal].line > 0 && !refuses_odd_cells(csv, i);
+    stats->needs_question = is_numeric(csv, i, decimal) && !csv_has_cell_kinds(column) &&
+                            stats->no_number[decimal].line > 0 && !refuses_odd_cells(csv, i);
     if (column->is_declared || column->is_quoted_text) continue;
-    if (follows_keys(column, CSV_TEXT_KEYS)) {
-      column->has_numeric_text = stats->numbers[columns->decimal] == column->filled;
-      continue;
-    }
+    if (column->stored_kinds == KIND_TEXT || csv_has_cell_kinds(column)) continue;
     /* A column stays text unless all its values have another type. */
-    if (stats->booleans == column->filled) column->kind = CSV_BOOLEANS;
+    if (stats->booleans == column->filled && column->stored_kinds == 0) column->kind = CSV_BOOLEANS;
     if (stats->numbers[columns->decimal] == column->filled) column->kind = CSV_NUMBERS;
     if (column->wants_integers && column->has_integers) column->kind = CSV_NUMBERS;
   }
   for (size_t i = 0; i < columns->n && csv->questions_n < CSV_QUESTIONS_MAX; i++)
     if (check->stats[i].needs_question) ask_about_words(csv, i, is_settled);
   ask_about_shortened(csv);
+  csv_ask_about_stored(csv);
   ask_about_apostrophes(csv);
   if (csv->options.schema != NULL || csv->options.times != NULL) csv_decide_declared_columns(csv);
   for (size_t i = 0; i < columns->n; i++) {
@@ -701,11 +698,12 @@ void csv_columns_decide(struct csv *csv) {
     if (column->kind != CSV_TEXT || column->filled == 0 || column->stays_text || column->is_id) continue;
     const uint64_t numbers = stats->numbers[CSV_DECIMAL_COMMA] + stats->numbers[CSV_DECIMAL_POINT];
     column->could_be_numbers = !column->is_declared && !column->has_numbers && !stats->has_other;
-    /* The advice to read them as numbers would make keys such as +4930123 miss their documents. */
-    const bool may_be_converted = column->could_be_numbers && !follows_keys(column, CSV_TEXT_KEYS);
-    column->has_signs = may_be_converted && numbers == 0 && stats->words * 2 < column->filled;
-    column->has_integer_keys = follows_keys(column, CSV_NUMBER_KEYS);
-    column->could_be_values = numbers + stats->booleans + stats->missing > 0 || column->has_json;
+    /* An option for the column's type would go against the stored values. */
+    const bool is_guessed = column->stored_kinds == 0;
+    column->has_signs =
+        is_guessed && column->could_be_numbers && numbers == 0 && stats->words * 2 < column->filled;
+    column->could_be_values =
+        is_guessed && (numbers + stats->booleans + stats->missing > 0 || column->has_json);
     /* In a column of text, the words of the option `missing` are ordinary values. */
     column->filled += stats->missing;
   }

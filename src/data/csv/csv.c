@@ -33,7 +33,13 @@ enum csv_found {
 static const struct slice SPACES[] = {{" ", 1}, {"\xC2\xA0", 2}, {"\xE2\x80\xAF", 3}}; /* U+00A0, U+202F */
 enum { SPACES_N = sizeof SPACES / sizeof *SPACES };
 
+/* Most cells begin and end with such a byte, so they need no comparison with each kind of space. */
+static bool is_visible_ascii(char c) {
+  return (uint8_t)c > ' ' && (uint8_t)c < 0x80;
+}
+
 size_t csv_space(struct slice text) {
+  if (text.n == 0 || is_visible_ascii(*text.at)) return 0;
   for (size_t i = 0; i < SPACES_N; i++)
     if (text.n >= SPACES[i].n && memcmp(text.at, SPACES[i].at, SPACES[i].n) == 0) return SPACES[i].n;
   return 0;
@@ -42,7 +48,7 @@ size_t csv_space(struct slice text) {
 struct slice csv_without_last_spaces(struct slice text) {
   enum { SPACE_BYTES_MAX = 3 };
   size_t n = 1; /* The last n bytes are tried as one space. */
-  while (n <= SPACE_BYTES_MAX && n <= text.n) {
+  while (n <= SPACE_BYTES_MAX && n <= text.n && !is_visible_ascii(text.at[text.n - 1])) {
     if (csv_space((struct slice){text.at + text.n - n, n}) == n) {
       text.n -= n;
       n = 1;
@@ -61,6 +67,13 @@ static void skip_spaces(struct csv_reader *reader) {
 static bool is_at_cell_end(const struct csv_reader *reader) {
   return reader->at == reader->end || *reader->at == reader->separator || *reader->at == '\n' ||
          *reader->at == '\r';
+}
+
+/* Passes the bytes that neither end a cell nor may begin an escape. It is the hottest loop of an import. */
+static void skip_plain_bytes(struct csv_reader *reader) {
+  const char *at = reader->at, *const end = reader->end, separator = reader->separator;
+  while (at < end && *at != separator && (uint8_t)*at > '\r' && *at != '\\') at++;
+  reader->at = at;
 }
 
 /* At a backslash that escapes a character, moves to that character and returns true. */
@@ -106,6 +119,7 @@ static enum csv_found read_cells(struct csv_reader *reader, struct csv_row *row)
       if (found != CSV_ROW) return found;
     } else {
       const char *begin = reader->at;
+      skip_plain_bytes(reader);
       for (; !is_at_cell_end(reader); reader->at++) enter_escape(reader, cell);
       cell->padded = (struct slice){before_spaces, (size_t)(reader->at - before_spaces)};
       cell->text = csv_without_last_spaces((struct slice){begin, (size_t)(reader->at - begin)});
@@ -480,6 +494,14 @@ static void restart_without_quotes(struct csv *csv) {
   csv_close(&first);
 }
 
+void csv_restart(struct csv *csv, struct csv_comparison *comparison) {
+  struct csv first = *csv;
+  struct csv_options options = first.check->given_options;
+  options.comparison = comparison;
+  csv_open(csv, first.check->file, &options);
+  csv_close(&first);
+}
+
 /* Checks the next row, which may be a title, the header, or data. */
 static void check_row(struct csv *csv, size_t *budget) {
   struct csv_check *check = csv->check;
@@ -552,10 +574,14 @@ static void match_name(struct csv *csv, size_t *budget) {
 
 static void look_up_column(struct csv *csv, size_t *budget) {
   struct csv_check *check = csv->check;
-  if (csv->options.schema != NULL && check->looked_up_n < csv->columns.n) {
-    csv_declare_column(csv, &csv->columns.all[check->looked_up_n++], budget);
+  if (check->looked_up_n < csv->columns.n) {
+    const size_t i = check->looked_up_n++;
+    csv_decide_nesting(csv, i, budget);
+    if (csv->options.schema != NULL) csv_declare_column(csv, &csv->columns.all[i], budget);
+    csv_follow_stored(csv, i);
     return;
   }
+  csv_build_tree(csv, budget);
   csv_check_date_options(csv);
   check->stage = CSV_READING_ROWS;
 }
@@ -565,6 +591,7 @@ void csv_open(struct csv *csv, struct slice file, const struct csv_options *opti
   if (options->exported && options->quotes == CSV_QUOTES_AUTO) csv->options.quotes = CSV_QUOTES_DOUBLE;
   csv->check->file = file.n > 0 ? file : slice_of("");
   csv->check->decoder.encoding = options->encoding;
+  csv->options.id = csv_id_option(options);
   csv->check->given_options = *options;
   bytes_append_slice(&csv->zone_file, options->zone_file);
   csv->options.zone_file = csv->check->given_options.zone_file = slice_of_bytes(&csv->zone_file);
@@ -616,6 +643,7 @@ void csv_close(struct csv *csv) {
     bytes_close(&csv->columns.all[i].name);
     bytes_close(&csv->columns.all[i].member);
     hash_table_close(&csv->columns.all[i].integers);
+    free(csv->columns.all[i].path.steps);
   }
   if (csv->check != NULL) text_decoder_close(&csv->check->decoder);
   if (csv->check != NULL) free(csv->check->stats);
@@ -623,6 +651,7 @@ void csv_close(struct csv *csv) {
   free(csv->questions);
   free(csv->columns.all);
   bytes_close(&csv->columns.kept_id);
+  ARRAY_CLOSE(csv->columns.tree);
   free(csv->row.cells);
   bytes_close(&csv->decoded);
   bytes_close(&csv->encoding);
@@ -640,13 +669,19 @@ void csv_rewind(struct csv *csv) {
     csv->reader.at = csv->reader.end;
 }
 
-enum csv_step csv_next(struct csv *csv, struct bytes *out, size_t *budget) {
-  const size_t out_n = out->n;
+enum csv_step csv_next_row(struct csv *csv, size_t *budget) {
   do {
     if (*budget == 0) return CSV_MORE;
     if (take_row(csv, budget) >= CSV_NO_ROW) return CSV_END;
   } while (count_filled(&csv->row) == 0 || (csv->repeated_headers_n > 0 && csv_repeats_header(csv)));
   csv_restore_spaces(csv);
+  return CSV_DOCUMENT;
+}
+
+enum csv_step csv_next(struct csv *csv, struct bytes *out, size_t *budget) {
+  const size_t out_n = out->n;
+  const enum csv_step step = csv_next_row(csv, budget);
+  if (step != CSV_DOCUMENT) return step;
   csv_append_document(csv, out);
   if (csv->columns.kept_id.n > 0)
     out->n = out_n + id_copy_remove_if_invalid(out->data + out_n, out->n - out_n,
@@ -716,7 +751,7 @@ static void note_values(const struct csv *csv, const struct csv_column *column, 
   } else if (column->wants_integers && !column->has_integers && !csv->options.exported) {
     bytes_append_string(
         out, "the ids stay text, since not all are integers of up to 15 digits without leading zeros");
-  } else if (column->has_integers && !column->wants_integers) {
+  } else if (column->has_integers && !column->wants_integers && column->stored_kinds == 0) {
     bytes_printf(out, "if other sheets refer to these ids by number, use %s",
                  csv->options.is_request ? "numbers=" : "--numbers=");
     /* Other columns are named by position, as #3. The # is escaped for a URL, or quoted for a shell. */
@@ -777,7 +812,10 @@ void csv_describe(const struct csv *csv, struct bytes *out) {
     if (csv->options.exported && !column->is_declared) continue; /* each cell has its own type */
     if (column->filled == 0 && csv_text_note(csv, column) == NULL) continue;
     bytes_printf(out, "\n  %s %s", csv_show(slice_of_bytes(&column->name)).text, kinds[column->kind]);
-    if (column->is_matched || column->is_renamed)
+    if (column->has_integer_keys || (column->kind == CSV_TEXT && csv_has_cell_kinds(column)))
+      bytes_append_string(out, ", or each cell's type if stored documents have it");
+    if (column->is_nested) bytes_append_string(out, ", nested");
+    if (column->is_matched || column->is_renamed || column->is_guessed_id)
       bytes_printf(
           out, ", as the field %s",
           csv_show((struct slice){(const char *)column->member.data + 1, column->member.n - 2}).text);
@@ -812,7 +850,13 @@ void csv_append_names(const struct csv *csv, struct bytes *out) {
   for (size_t i = 0; i < csv->columns.n; i++) {
     if (csv->columns.all[i].is_left_out) continue;
     bytes_append(out, &csv->reader.separator, 1);
-    csv_quote(csv, slice_of_bytes(&csv->columns.all[i].name), out);
+    /* The name of an export gets back the apostrophe that keeps it from being a path. */
+    const struct csv_column *column = &csv->columns.all[i];
+    struct bytes name = {0};
+    if (column->is_one_field && !column->is_renamed) bytes_append_string(&name, "'");
+    bytes_append_slice(&name, slice_of_bytes(&column->name));
+    csv_quote(csv, slice_of_bytes(&name), out);
+    bytes_close(&name);
   }
   bytes_append_string(out, "\n");
 }

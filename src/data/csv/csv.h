@@ -13,13 +13,15 @@
  * document is made. An error in the file is reported as a question too, possibly without answers.
  *
  * With the collection's schema, a column whose field allows one type is read as that type. A cell that is
- * no such value stays text, so that the schema refuses its row.
+ * no such value stays text, so that the schema refuses its row. What the schema leaves open, the stored
+ * documents may decide (csv/comparison.h).
  *
  * The module does no I/O, apart from loading a time zone, and iconv(3) its converters. Budgets are in the
  * units of json/text.h. A step handles at least one row, so it may exceed its budget. */
 #ifndef CORACLE_CSV_CSV_H
 #define CORACLE_CSV_CSV_H
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/hash_table.h"
 #include "csv/timezone.h"
@@ -32,6 +34,7 @@ enum csv_separator { CSV_SEPARATOR_AUTO, CSV_COMMA, CSV_SEMICOLON, CSV_TAB, CSV_
 enum csv_decimal { CSV_DECIMAL_AUTO, CSV_DECIMAL_COMMA, CSV_DECIMAL_POINT };
 enum csv_quotes { CSV_QUOTES_AUTO, CSV_QUOTES_DOUBLE, CSV_QUOTES_NONE };
 enum csv_short { CSV_SHORT_REFUSE, CSV_SHORT_ALLOW };
+enum csv_near_keys { CSV_NEAR_KEYS_REFUSE, CSV_NEAR_KEYS_ALLOW };
 enum csv_escapes { CSV_ESCAPES_AUTO, CSV_ESCAPES_BACKSLASH, CSV_ESCAPES_NONE };
 enum csv_dates { CSV_DATES_AUTO, CSV_DAY_FIRST, CSV_MONTH_FIRST };
 enum csv_unix_unit { CSV_UNIX_AUTO, CSV_UNIX_SECONDS, CSV_UNIX_MILLISECONDS };
@@ -41,6 +44,7 @@ enum csv_unix_unit { CSV_UNIX_AUTO, CSV_UNIX_SECONDS, CSV_UNIX_MILLISECONDS };
 #define CSV_DECIMALS "auto|comma|point"
 #define CSV_QUOTES "auto|double|none"
 #define CSV_SHORTS "refuse|allow"
+#define CSV_NEAR_KEYS "refuse|allow"
 #define CSV_ESCAPES "auto|backslash|none"
 #define CSV_DATE_ORDERS "auto|dmy|mdy"
 #define CSV_UNIX_UNITS "auto|seconds|milliseconds"
@@ -49,16 +53,6 @@ enum { CSV_CENTURY_MIN = 1000, CSV_CENTURY_MAX = 9900, CSV_TIMEZONE_BYTES_MAX = 
 
 /* Limits for a sheet in an HTTP request. They bound the work of one step. */
 enum { CSV_COLUMNS_MAX = 1000, CSV_ROW_BYTES_MAX = 1024 * 1024, CSV_NAMES_BYTES_MAX = 64 * 1024 };
-
-enum csv_stored_keys { CSV_NO_KEYS, CSV_TEXT_KEYS, CSV_NUMBER_KEYS };
-
-/* A column by whose cells the rows find stored documents. Unless the schema or an option decides its type, it
- * follows the stored keys: beside text it is text, and beside numbers each integer is a number. No question
- * offers the option `text` or `numbers` for it, since those would make the rows miss their documents. */
-struct csv_key_column {
-  size_t column; /* its index */
-  enum csv_stored_keys stored_keys;
-};
 
 /* All zero selects the defaults. The strings are not owned, and must live until csv_close(). Lists are
  * comma-separated. In a list of columns, #3 means the third column. */
@@ -86,8 +80,11 @@ struct csv_options {
 
   const struct schema *schema; /* the collection's, compiled; lives like the strings; may be NULL */
   bool is_merge; /* the documents are merged into stored ones, so an empty cell must change nothing */
-  const struct csv_key_column *keys; /* lives like the strings */
-  size_t keys_n;
+  bool changes_documents; /* they are merged into stored ones, or replace them */
+  const char *by;         /* list of the columns by which rows find their documents; NULL: by their ids */
+  bool new_ids;           /* the option `new-ids`: rows without a column named id get generated ids */
+  enum csv_near_keys near_keys;
+  struct csv_comparison *comparison; /* not owned; csv_comparison_apply() sets it; may be NULL */
   /* These four apply to the dates and times of a strict schema, and to the columns in `times`. */
   enum csv_unix_unit unix_unit; /* the option `unix`: the unit of times that are numbers */
   const char *timezone;         /* of times without one: UTC, an offset, or a name such as Europe/Berlin */
@@ -214,9 +211,19 @@ struct csv_column {
   bool could_be_numbers;     /* a text column in which each cell is a word, or a number with any symbols */
   struct slice missing_word; /* the first unquoted cell that the option `missing` lists; may be empty */
 
-  enum csv_stored_keys stored_keys; /* see struct csv_key_column */
-  bool has_numeric_text;            /* all cells are numbers, but stay text like the stored keys */
-  bool has_integer_keys;            /* a text column whose integers become numbers, like the stored keys */
+  /* nesting.c */
+  struct json_path path; /* owned; the steps of `member`, if it can be read as a path; otherwise n is 0 */
+  bool is_nested;        /* its values go to that path */
+  bool is_one_field;     /* an export's apostrophe or the option `rename` says that its name is no path */
+
+  /* stored_types.c */
+  unsigned stored_kinds; /* the kinds that its cells must have, like the stored values; 0: it is guessed */
+  bool has_stored_keys;  /* rows find stored documents by it, so no question offers to change its type */
+  bool has_stored_dates; /* all stored values are dates or times */
+  bool has_integer_keys; /* a text column whose integers become numbers, like the stored keys */
+  bool has_long_cell;    /* a cell has more characters than a spreadsheet keeps digits */
+  struct csv_example misfit; /* its first cell that has none of `stored_kinds` */
+  unsigned key_kind;         /* near_keys.c: the kind of the current row's stored key, or 0 */
 
   struct field_summary field; /* all zero without a schema */
   bool is_declared;      /* the schema has decided `kind`; only then is it CSV_DATES, CSV_TIMES or CSV_JSON */
@@ -238,7 +245,7 @@ struct csv_column {
   /* id_advice.c */
   struct hash_table integers; /* owned; the cells so far, if the schema has no field for the column */
   bool is_no_key;             /* such a column has a cell twice, or one that is no integer */
-  bool is_serial_field;       /* it has the ids, although a serial table has a field of its name */
+  bool is_guessed_id;         /* it has the ids only because it is named ID */
 
   bool has_unusual_uuids;
   bool refuses_unusual_uuids; /* its table does, so they need no warning */
@@ -261,6 +268,13 @@ static inline bool csv_has_type_option(const struct csv_column *column) {
   return column->stays_text || column->has_numbers || column->wants_integers;
 }
 
+/* A field of the documents. Item 0 of the tree is the document itself, so 0 also stands for "none". */
+struct csv_branch {
+  struct slice name; /* points into the column's path; unused for a column that is not nested */
+  size_t column;     /* the index of the first column that fills it, or a field within it */
+  uint32_t first_child, next_sibling;
+};
+
 struct csv_columns {
   struct csv_column *all; /* owned */
   size_t n, named_n;      /* number of columns, with and without the unnamed ones on the right */
@@ -269,6 +283,7 @@ struct csv_columns {
   enum csv_dates dates; /* CSV_DATES_AUTO if no date depends on it */
   struct bytes kept_id; /* owned; the quoted field of csv/id_copy.h; may be empty */
   unsigned kept_id_kinds;
+  ARRAY_OF(struct csv_branch) tree; /* owned; the fields of a document; empty unless a column is nested */
 };
 
 /* ---- The sheet ---- */
@@ -328,6 +343,9 @@ void csv_close(struct csv *);
 /* Appends the next document and a line end, if it returns CSV_DOCUMENT. Each document repeats the names of
  * its columns, so all of them can be far larger than the file. */
 enum csv_step csv_next(struct csv *, struct bytes *out, size_t *budget);
+/* Returns why the row of the last document must not be stored, as a sentence in lower case; or an empty text.
+ * It lives until the next row is read. */
+struct slice csv_refusal(const struct csv *);
 /* Goes back to the first document. */
 void csv_rewind(struct csv *);
 
@@ -344,6 +362,12 @@ void csv_append_warnings(const struct csv *, struct bytes *out);
 struct csv_column *csv_find_column(const struct csv_columns *, struct slice name);
 /* Returns the column that becomes this field, or NULL. */
 struct csv_column *csv_find_field(const struct csv_columns *, struct slice field);
+/* Returns the column that has the values of this path, whether it is nested so far or not; or NULL. */
+struct csv_column *csv_find_path(const struct csv_columns *, const struct json_path *);
+/* True if an import would take a column of this name for a path, or ask about it. */
+bool csv_name_looks_like_path(struct slice name);
+/* Returns the option `id`, or NULL if the answer to a question has overruled it. */
+const char *csv_id_option(const struct csv_options *);
 /* Appends the column's name for an option, or its number, as in #3, if the name is hard to type. */
 void csv_append_column_name(const struct csv *, size_t column, struct bytes *out);
 /* True if the table has serial ids, and a column of this name would fill another field than the id. Its
@@ -356,18 +380,6 @@ const char *csv_separator_name(const struct csv *);
 
 /* ---- Texts of cells ---- */
 
-/* A key without the characters that a spreadsheet or an export may add or drop. */
-struct csv_bare_key {
-  struct slice text;             /* a number is spelled as in JSON */
-  bool is_padded;                /* the key has spaces around it, or an apostrophe */
-  bool has_plus;                 /* in front of a digit */
-  size_t apostrophes_n, zeros_n; /* in front of it */
-  size_t last_zeros_n;           /* behind the other digits of a fraction, as in 1.10 */
-};
-
-/* The key 1.500 becomes 1500 with `prefers_thousands`, and otherwise 1.5. The result lives in `out`, whose
- * contents it replaces. */
-struct csv_bare_key csv_bare_key(struct slice key, bool prefers_thousands, struct bytes *out);
 /* Returns 2 for the JSON number 2.0, and any number with another fraction or an exponent as it is. */
 struct slice csv_without_zero_fraction(struct slice number);
 

@@ -71,13 +71,14 @@ void csv_declare_column(struct csv *csv, struct csv_column *column, size_t *budg
   if (column->member.n == 0 || column->is_left_out) return;
   csv->cell.n = 0;
   json_decode(slice_of_bytes(&column->member), &csv->cell);
-  column->field = schema_summarize_field(csv->options.schema, slice_of_bytes(&csv->cell), budget);
-  const unsigned kinds = column->field.kinds & ~(unsigned)KIND_NULL;
+  struct json_step name = {slice_of_bytes(&csv->cell), SIZE_MAX};
+  const struct json_path path = column->is_nested ? column->path : (struct json_path){&name, 1};
   const struct schema *schema = csv->options.schema;
-  const struct field_type *type =
-      csv_is_for_table(csv)
-          ? field_type_of_field(schema, schema_document_type(schema), slice_of_bytes(&csv->cell))
-          : NULL;
+  column->field = schema_summarize_path(schema, &path, budget);
+  const unsigned kinds = column->field.kinds & ~(unsigned)KIND_NULL;
+  const struct field_type *type = csv_is_for_table(csv) ? schema_document_type(schema) : NULL;
+  for (size_t i = 0; type != NULL && i < path.n; i++)
+    type = field_type_of_field(schema, type, path.steps[i].name);
   column->has_microseconds = type != NULL && type->has_microseconds;
   column->refuses_unusual_uuids = type != NULL && type->is_uuid;
   /* The user's options come before the schema. */
@@ -249,7 +250,7 @@ static void decide_date_order(struct csv *csv) {
 }
 
 static void offer_text(const struct csv *csv, struct csv_question *question, struct csv_example example) {
-  if (csv->columns.all[example.column].stored_keys != CSV_NO_KEYS) return;
+  if (csv->columns.all[example.column].has_stored_keys) return;
   struct csv_answer *answer =
       csv_offer(question, "text", CSV_ADDS, (struct slice){0}, "keep this column's text as it is");
   csv_append_column_name(csv, example.column, &answer->value);

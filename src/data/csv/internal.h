@@ -5,6 +5,10 @@
  *     header.c            doubts a header that looks like data, and finds its repetitions
  *     cells.c             parses a cell as a number or a boolean
  *     bare_keys.c         undoes what a spreadsheet may have done to a key
+ *     comparison.c        collects what the stored documents have in the columns' fields
+ *     near_keys.c         compares the keys of the rows with the stored ones
+ *     stored_types.c      reads a column as the type of its stored values
+ *     nesting.c           decides which columns fill fields within objects
  *     dates.c             parses a cell as a date or a time, with timezone.c
  *     names.c             names the columns, and finds their fields
  *     columns.c           decides the types of the columns
@@ -102,7 +106,14 @@ bool csv_needs_quotes(const struct csv *, struct slice);
 size_t csv_space(struct slice);
 struct slice csv_without_last_spaces(struct slice);
 
+/* Like csv_next(), but only sets csv->row. */
+enum csv_step csv_next_row(struct csv *, size_t *budget);
+/* Begins the check anew, with the given options and what the comparison has found. */
+void csv_restart(struct csv *, struct csv_comparison *);
+
 /* ---- cells.c ---- */
+
+enum { CSV_DIGITS_MAX = 15 }; /* precision of a double, which spreadsheets and JavaScript use */
 
 /* If the text is a number with the given decimal separator, appends it in JSON syntax, with all its digits,
  * and returns true. allows_symbols: the user declared the column numeric, so symbols such as $ are dropped.
@@ -118,6 +129,8 @@ bool csv_has_export_mark(struct slice);
 bool csv_is_code(struct slice);
 /* True for an integer that names the same document as its text, and that a column of numbers would take. */
 bool csv_is_integer(struct slice);
+/* Likewise for an integer of any length. */
+bool csv_is_long_integer(struct slice);
 /* True for a date and time with a space for the T, or with an offset from UTC. */
 bool csv_is_other_time(struct slice);
 /* True for a long number that a spreadsheet has rounded, such as 4.00638E+12. */
@@ -147,6 +160,35 @@ struct csv_column *csv_find_name(const struct csv_columns *, struct slice name);
 void csv_set_field(struct csv_column *, struct slice field);
 /* Splits an item of the option `rename`. Returns false after a question if it is malformed. */
 bool csv_split_renaming(struct csv *, struct slice item, struct slice *column, struct slice *field);
+
+/* ---- nesting.c ---- */
+
+/* Sets the column's path, and decides whether it is nested, or asks. Its field has its final name. */
+void csv_decide_nesting(struct csv *, size_t i, size_t *budget);
+/* Builds the tree of fields after the last such decision, and asks about columns that are also parents. */
+void csv_build_tree(struct csv *, size_t *budget);
+/* Gives the column the field that the option `rename` names, which may be a JSON pointer. */
+void csv_set_renamed_field(struct csv_column *, struct slice field);
+
+/* ---- stored_types.c ---- */
+
+/* Sets what column i takes from the stored values. The schema has had its say. */
+void csv_follow_stored(struct csv *, size_t i);
+/* Likewise after a finished check. Returns false if the file must be read again for that. */
+bool csv_follow_stored_late(struct csv *, size_t i);
+/* True if each cell gets the first of the stored kinds that it can have. */
+static inline bool csv_has_cell_kinds(const struct csv_column *column) {
+  return column->stored_kinds != 0 && column->stored_kinds != KIND_TEXT &&
+         column->stored_kinds != KIND_NUMBER;
+}
+/* Appends the text as a value of one of these kinds. Returns false, and appends nothing, if it is only text.
+ */
+bool csv_append_as_kind(const struct csv *, const struct csv_column *, unsigned kinds, enum csv_decimal,
+                        struct slice, struct bytes *out);
+/* Checks cell i of csv->row, which has a value, against the column's `stored_kinds`. */
+void csv_check_stored_cell(struct csv *, size_t i);
+/* Asks what the stored documents leave in doubt, after the last row. */
+void csv_ask_about_stored(struct csv *);
 
 /* ---- header.c ---- */
 
@@ -189,8 +231,13 @@ void csv_append_warning(const struct csv *, const struct csv_column *, struct by
 void csv_inspect_for_key(const struct csv *, struct csv_column *, struct slice text);
 /* Offers such a column as the id, and returns true, if it may be the key of a file without ids. */
 bool csv_offer_as_id(const struct csv *, struct csv_question *, size_t i);
-/* Appends the sentence for a column with `is_serial_field`. */
-void csv_append_serial_id_warning(const struct csv_options *, struct bytes *out);
+/* Asks if the option `id` names a field of a serial table, so that rows would change other rows' documents.
+ */
+void csv_check_serial_id(struct csv *, struct slice field);
+/* Returns the column named ID, if it has the ids although no option names it; or NULL. */
+struct csv_column *csv_guess_id_column(const struct csv *);
+/* Offers to take such a column for the ids, or not to. */
+void csv_offer_id_choices(const struct csv *, struct csv_question *, size_t i);
 /* Appends a line if a merge over HTTP can find no document of a serial table. */
 void csv_append_merge_warning(const struct csv *, struct bytes *out);
 
@@ -248,6 +295,10 @@ bool csv_is_checkbox(const struct csv *, const struct csv_column *);
 /* Appends the value that the text has in that column. Returns false if the text, which is not empty, stays as
  * it is. A part may be appended then. */
 bool csv_append_converted(const struct csv *, const struct csv_column *, struct slice, struct bytes *out);
+/* Appends the text if it is JSON, in one line. */
+bool csv_append_json(const struct csv *, struct slice, struct bytes *out);
+/* Appends the value of a cell that has one. */
+void csv_append_value(struct csv *, struct csv_column *, const struct csv_cell *, struct bytes *out);
 /* Appends csv->row as a JSON object. */
 void csv_append_document(struct csv *, struct bytes *out);
 

@@ -20,6 +20,7 @@ bool json_rows_open(struct json_rows *rows, const struct csv_options *options) {
   if (options->schema != NULL && !schema_has_field_types(options->schema)) csv->options.schema = NULL;
   csv->check->is_json = true;
   csv_check_date_options(csv);
+  if (csv->options.id != NULL) csv_check_serial_id(csv, slice_of(csv->options.id));
   struct slice item, column, field;
   for (const char *list = options->rename; csv_next_item(&list, &item);) {
     const bool is_part_of_name = list != NULL && memchr(item.at, '=', item.n) == NULL;
@@ -84,8 +85,6 @@ static void describe_column(struct csv *csv, struct csv_column *column, size_t *
     column->is_matched = !slice_equal(field, name);
   }
   csv_set_field(column, field);
-  if (column->is_id || slice_is(field, "id"))
-    column->is_serial_field = csv_is_field_of_serial_table(options->schema, column->is_id ? field : name);
   if (options->schema != NULL && !column->is_id) csv_declare_column(csv, column, budget);
 }
 

@@ -105,6 +105,8 @@ static bool choose_id_column(struct csv *csv) {
   const char *option = csv->options.id;
   struct csv_column *named_id = csv_find_field(columns, slice_of("id"));
   struct csv_column *id = option == NULL ? named_id : csv_find_column(columns, slice_of(option));
+  if (id == NULL) id = csv_guess_id_column(csv);
+  if (id != NULL && id != named_id && option == NULL) id->is_guessed_id = true;
   const bool has_none = option != NULL && *option == '\0';
   if (id == NULL && option != NULL && !has_none) refuse_name(csv, "id", slice_of(option));
   if (id != NULL && id->is_skipped) {
@@ -128,8 +130,7 @@ static bool choose_id_column(struct csv *csv) {
     json_decode(slice_of_bytes(&id->member), &csv->cell);
     columns->kept_id_kinds =
         id_copy_find_field(csv->options.schema, slice_of_bytes(&csv->cell), &columns->kept_id);
-    const struct slice name = slice_of_bytes(id == named_id ? &id->name : &csv->cell);
-    id->is_serial_field = csv_is_field_of_serial_table(csv->options.schema, name);
+    if (option != NULL && id != named_id) csv_check_serial_id(csv, slice_of_bytes(&csv->cell));
   }
   id->is_id = true;
   csv_set_field(id, slice_of("id"));
@@ -168,7 +169,7 @@ static void rename_columns(struct csv *csv) {
     csv->cell.n = 0;
     if (column->name.n == 0) name_column(csv, (size_t)(column - columns->all), &csv->cell);
     column->is_renamed = true;
-    csv_set_field(column, field);
+    csv_set_renamed_field(column, field);
   }
 }
 
@@ -197,7 +198,8 @@ void csv_name_columns(struct csv *csv) {
     columns->all[i].heading = text;
     name->n = 0;
     csv_cell_append(&names->cells[i], name);
-    if (csv->options.exported && name->n > 0 && name->data[0] == '\'') bytes_consume(name, 1);
+    columns->all[i].is_one_field = csv->options.exported && name->n > 0 && name->data[0] == '\'';
+    if (columns->all[i].is_one_field) bytes_consume(name, 1);
     if (is_number && csv_should_ask_header(csv))
       csv_offer_header(
           csv_ask(
@@ -252,9 +254,5 @@ bool csv_mark_columns(struct csv *csv) {
   mark_listed(csv, "text", mark_text);
   mark_listed(csv, "numbers", mark_numbers);
   mark_listed(csv, "times", mark_times);
-  for (size_t i = 0; i < csv->options.keys_n; i++) {
-    const struct csv_key_column *key = &csv->options.keys[i];
-    if (key->column < csv->columns.n) csv->columns.all[key->column].stored_keys = key->stored_keys;
-  }
   return true;
 }

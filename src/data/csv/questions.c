@@ -80,6 +80,7 @@ bool csv_set_option(struct csv_options *options, const char *name, const char *v
     options->id = value;
     return true;
   }
+  if (strcmp(name, "by") == 0) return set_text(&options->by, value, LIST_BYTES_MAX, why);
   if (strcmp(name, "text") == 0) return set_text(&options->text, value, LIST_BYTES_MAX, why);
   if (strcmp(name, "numbers") == 0) return set_text(&options->numbers, value, LIST_BYTES_MAX, why);
   if (strcmp(name, "skip") == 0) return set_text(&options->skip, value, LIST_BYTES_MAX, why);
@@ -102,6 +103,12 @@ bool csv_set_option(struct csv_options *options, const char *name, const char *v
   } else if (strcmp(name, "exported") == 0) {
     is_right = choose("false|true", value, &chosen, why);
     options->exported = chosen;
+  } else if (strcmp(name, "new-ids") == 0) {
+    is_right = choose("false|true", value, &chosen, why);
+    options->new_ids = chosen;
+  } else if (strcmp(name, "near_keys") == 0) {
+    is_right = choose(CSV_NEAR_KEYS, value, &chosen, why);
+    options->near_keys = chosen;
   } else if (strcmp(name, "short") == 0) {
     is_right = choose(CSV_SHORTS, value, &chosen, why);
     options->short_rows = chosen;
@@ -200,7 +207,7 @@ void csv_offer_escapes(struct csv_question *question) {
 }
 
 bool csv_answer_is_flag(const struct csv_answer *answer) {
-  return strcmp(answer->option, "exported") == 0;
+  return strcmp(answer->option, "exported") == 0 || strcmp(answer->option, "new-ids") == 0;
 }
 
 void csv_question_close(struct csv_question *question) {

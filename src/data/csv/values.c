@@ -1,10 +1,11 @@
 /* Turns the cells of a row into the values of a document. */
 #include "csv/dates.h"
 #include "csv/internal.h"
+#include "csv/stored_fields.h"
 
 /* ---- Cells with a value ---- */
 
-static bool append_json(const struct csv *csv, struct slice text, struct bytes *out) {
+bool csv_append_json(const struct csv *csv, struct slice text, struct bytes *out) {
   struct json_error error;
   if (!json_check(text, csv->options.seed, &error)) return false;
   /* A document takes one line. In valid JSON, a line break can only be white space. */
@@ -44,7 +45,7 @@ static bool take_element(struct slice *rest, struct bytes *element) {
 static bool append_element(const struct csv *csv, unsigned kinds, struct slice text, struct bytes *out) {
   kinds &= ~(unsigned)KIND_NULL;
   if (kinds == KIND_BOOLEAN) return append_boolean(text, out);
-  if (kinds == KIND_NUMBER || kinds == KIND_OBJECT) return append_json(csv, text, out);
+  if (kinds == KIND_NUMBER || kinds == KIND_OBJECT) return csv_append_json(csv, text, out);
   if (kinds != KIND_TEXT && kinds != KIND_DATE && kinds != KIND_TIME) return false;
   name_quote(text, out);
   return true;
@@ -100,7 +101,7 @@ static bool append_number(const struct csv *csv, const struct csv_column *column
   if (column->is_id) {
     /* An id keeps any other spelling, or it would name another document: 1.000 may be a thousand. */
     if (csv_without_zero_fraction(text).n + strlen(".0") == text.n) text.n -= strlen(".0");
-    return text.n > 0 && strchr("-0123456789", *text.at) != NULL && append_json(csv, text, out);
+    return text.n > 0 && strchr("-0123456789", *text.at) != NULL && csv_append_json(csv, text, out);
   }
   const size_t begin = out->n;
   if (!csv_column_number(column, text, csv->columns.decimal, out)) return false;
@@ -111,9 +112,11 @@ static bool append_number(const struct csv *csv, const struct csv_column *column
 
 bool csv_append_converted(const struct csv *csv, const struct csv_column *column, struct slice text,
                           struct bytes *out) {
+  if (csv_has_cell_kinds(column))
+    return csv_append_as_kind(csv, column, column->stored_kinds, csv->columns.decimal, text, out);
   switch (column->kind) {
   case CSV_TEXT:
-    if (column->has_integer_keys) return csv_is_integer(text) && append_json(csv, text, out);
+    if (column->has_integer_keys) return csv_is_long_integer(text) && csv_append_json(csv, text, out);
     return column->enum_type != NULL &&
            append_trimmed_enum(csv->options.schema, column->enum_type, text, out);
   case CSV_NUMBERS:
@@ -128,7 +131,7 @@ bool csv_append_converted(const struct csv *csv, const struct csv_column *column
     if (*text.at == '{' && (column->field.kinds & KIND_OBJECT) == 0)
       return append_postgresql_array(csv, column->field.element_kinds, text, out);
     /* A cell with JSON's null removes the field in a merge, as it does in NDJSON. */
-    return append_json(csv, text, out);
+    return csv_append_json(csv, text, out);
   }
   return false;
 }
@@ -149,13 +152,19 @@ static void append_exported(struct csv *csv, const struct csv_column *column, co
    * column with codes, which are digits that stand for text, such as the postcode 01067. */
   const bool is_number = !cell->is_quoted && (first == '-' || (first >= '0' && first <= '9')) &&
                          (csv->check->has_quoted_names || !(has_mark || column->has_codes));
-  /* The option `text` and the schema override the export's types. */
-  if (column->stays_text || (column->is_declared && column->kind == CSV_TEXT)) {
+  /* The option `text`, the schema and the stored values override the export's types. */
+  if (column->stays_text || column->stored_kinds == KIND_TEXT ||
+      (column->is_declared && column->kind == CSV_TEXT)) {
     name_quote(text, out);
     return;
   }
+  if ((column->stored_kinds & KIND_TEXT) == 0 &&
+      csv_append_as_kind(csv, column, column->stored_kinds,
+                         csv->options.decimal == CSV_DECIMAL_COMMA ? CSV_DECIMAL_COMMA : CSV_DECIMAL_POINT,
+                         text, out))
+    return;
   const bool is_container = !has_mark && (first == '[' || first == '{');
-  if ((is_number || is_container) && append_json(csv, text, out)) return;
+  if ((is_number || is_container) && csv_append_json(csv, text, out)) return;
   if (!cell->is_quoted && !has_mark && csv_boolean(text, &is_true)) {
     bytes_append_string(out, is_true ? "true" : "false");
     return;
@@ -167,8 +176,17 @@ static void append_exported(struct csv *csv, const struct csv_column *column, co
   name_quote(text, out);
 }
 
-static void append_value(struct csv *csv, struct csv_column *column, const struct csv_cell *cell,
-                         struct bytes *out) {
+void csv_append_value(struct csv *csv, struct csv_column *column, const struct csv_cell *cell,
+                      struct bytes *out) {
+  /* A key keeps the type that it has in its document. */
+  if (column->key_kind != 0) {
+    csv->cell.n = 0;
+    csv_append_key_text(csv, column, cell, &csv->cell);
+    if (column->key_kind == KIND_TEXT || !csv_append_json(csv, slice_of_bytes(&csv->cell), out))
+      name_quote(slice_of_bytes(&csv->cell), out);
+    return;
+  }
+
   /* A spreadsheet that saves an export again may change the spelling of these kinds. */
   const bool is_converted =
       column->kind == CSV_BOOLEANS || column->kind == CSV_DATES || column->kind == CSV_TIMES;
@@ -264,31 +282,70 @@ static void append_kept_id(struct csv *csv, size_t id_begin, struct bytes *out) 
   bytes_append_slice(out, slice_of_bytes(&csv->cell));
 }
 
-void csv_append_document(struct csv *csv, struct bytes *out) {
+/* Appends the field of column i, if it gets one, behind a comma unless it is the first of its object. Returns
+ * true if its cell has a value. */
+static bool append_field(struct csv *csv, size_t i, bool is_all_quoted, struct bytes *out) {
   static const struct csv_cell missing_cell = {0};
+  struct csv_column *column = &csv->columns.all[i];
+  const struct csv_cell *cell = i < csv->row.cells_n ? &csv->row.cells[i] : &missing_cell;
+  if (column->is_left_out || column->member.n == 0) return false;
+  const char *empty_value = NULL;
+  if (!has_value(csv, column, cell)) {
+    empty_value = value_of_empty_cell(csv, column, cell, is_all_quoted);
+    if (empty_value == NULL) return false;
+  }
+
+  if (out->data[out->n - 1] != '{') bytes_append_string(out, ",");
+  if (column->is_nested)
+    name_quote(column->path.steps[column->path.n - 1].name, out);
+  else
+    bytes_append_slice(out, slice_of_bytes(&column->member));
+  bytes_append_string(out, ":");
+  const size_t value_begin = out->n;
+  if (empty_value != NULL)
+    bytes_append_string(out, empty_value);
+  else
+    csv_append_value(csv, column, cell, out);
+  if (column->is_id && csv->columns.kept_id.n > 0) append_kept_id(csv, value_begin, out);
+  return empty_value == NULL || cell->is_quoted;
+}
+
+/* Likewise for the fields within a branch of the tree. An object without any value is left out. */
+static bool append_children(struct csv *csv, const struct csv_branch *parent, bool is_all_quoted,
+                            struct bytes *out) {
+  const struct csv_branch *tree = csv->columns.tree.at;
+  bool has_any_value = false;
+  for (uint32_t child = parent->first_child; child != 0; child = tree[child].next_sibling) {
+    const struct csv_branch *branch = &tree[child];
+    if (branch->first_child == 0) {
+      if (append_field(csv, branch->column, is_all_quoted, out)) has_any_value = true;
+      continue;
+    }
+
+    const size_t begin = out->n;
+    if (out->data[out->n - 1] != '{') bytes_append_string(out, ",");
+    name_quote(branch->name, out);
+    bytes_append_string(out, ":{");
+    if (append_children(csv, branch, is_all_quoted, out)) {
+      bytes_append_string(out, "}");
+      has_any_value = true;
+    } else {
+      out->n = begin;
+    }
+  }
+  return has_any_value;
+}
+
+void csv_append_document(struct csv *csv, struct bytes *out) {
   const struct csv_row *row = &csv->row;
   bool is_all_quoted = !csv->check->has_unquoted_cells;
   for (size_t i = 0; i < row->cells_n && is_all_quoted; i++) is_all_quoted = row->cells[i].is_quoted;
+  if (csv->options.comparison != NULL) near_keys_judge_row(&csv->options.comparison->keys, csv);
+
   bytes_append_string(out, "{");
-  const size_t begin = out->n;
-  for (size_t i = 0; i < csv->columns.n; i++) {
-    struct csv_column *column = &csv->columns.all[i];
-    const struct csv_cell *cell = i < row->cells_n ? &row->cells[i] : &missing_cell;
-    if (column->is_left_out || column->member.n == 0) continue;
-    const char *empty_value = NULL;
-    if (!has_value(csv, column, cell)) {
-      empty_value = value_of_empty_cell(csv, column, cell, is_all_quoted);
-      if (empty_value == NULL) continue;
-    }
-    if (out->n > begin) bytes_append_string(out, ",");
-    bytes_append_slice(out, slice_of_bytes(&column->member));
-    bytes_append_string(out, ":");
-    const size_t value_begin = out->n;
-    if (empty_value != NULL)
-      bytes_append_string(out, empty_value);
-    else
-      append_value(csv, column, cell, out);
-    if (column->is_id && csv->columns.kept_id.n > 0) append_kept_id(csv, value_begin, out);
-  }
+  if (csv->columns.tree.n > 0)
+    append_children(csv, &csv->columns.tree.at[0], is_all_quoted, out);
+  else
+    for (size_t i = 0; i < csv->columns.n; i++) append_field(csv, i, is_all_quoted, out);
   bytes_append_string(out, "}");
 }

@@ -18,13 +18,10 @@ static const struct field_facts NO_FACTS = {.types = TYPE_ANY | TYPE_INTEGER};
 
 struct field_search {
   const struct schema *schema;
-  struct slice name;
+  const struct json_path *path;
   size_t units;
-  bool has_uuid_format;
+  bool has_uuid_format, is_listed;
 };
-
-/* The value that a subschema applies to. */
-enum subject { THE_DOCUMENT, THE_FIELD };
 
 static struct field_facts facts_of_types(unsigned types) {
   if ((types & TYPE_NUMBER) != 0) types |= TYPE_INTEGER;
@@ -42,22 +39,32 @@ static struct field_facts either(struct field_facts a, struct field_facts b) {
                               a.has_default || b.has_default};
 }
 
-static struct field_facts facts_of_subschema(struct field_search *, uint32_t subschema, enum subject);
+/* The subschema applies to the value that `depth` steps of the path lead to. */
+static struct field_facts facts_of_subschema(struct field_search *, uint32_t subschema, size_t depth);
 
-/* Reads the keywords of a subschema that applies to the document, apart from references and combinations. */
-static struct field_facts own_facts_of_document(struct field_search *search, uint32_t subschema) {
+/* Reads the keywords of a subschema that applies to the document, or to an object on the way to the field,
+ * apart from references and combinations. */
+static struct field_facts own_facts_of_parent(struct field_search *search, uint32_t subschema, size_t depth) {
   const struct schema *s = search->schema;
+  const struct slice name = search->path->steps[depth].name;
+  /* An alternative without objects, such as the null of an optional address, allows no value in the field. */
+  if (depth > 0 && (schema_node(s, subschema)->types & 1U << JSON_OBJECT) == 0)
+    return (struct field_facts){0};
+
   const uint32_t properties = schema_find(s, subschema, slice_of("properties")),
                  patterns = schema_find(s, subschema, slice_of("patternProperties")),
                  additional = schema_find(s, subschema, slice_of("additionalProperties")),
                  required = schema_find(s, subschema, slice_of("required"));
-  const uint32_t property = properties != 0 ? schema_find(s, properties + 1, search->name) : 0;
+  const uint32_t property = properties != 0 ? schema_find(s, properties + 1, name) : 0;
   struct field_facts facts = NO_FACTS;
   if (property != 0)
-    facts = facts_of_subschema(search, property + 1, THE_FIELD);
-  else if (additional != 0 && patterns == 0 && !slice_is(search->name, "id"))
-    facts.types = facts_of_subschema(search, additional + 1, THE_FIELD).types;
-  facts.is_required = required != 0 && schema_find(s, required + 1, search->name) != 0;
+    facts = facts_of_subschema(search, property + 1, depth + 1);
+  else if (additional != 0 && patterns == 0 && (depth > 0 || !slice_is(name, "id")))
+    facts.types = facts_of_subschema(search, additional + 1, depth + 1).types;
+  if (depth + 1 < search->path->n) return facts;
+
+  facts.is_required = required != 0 && schema_find(s, required + 1, name) != 0;
+  if (property != 0 || facts.is_required) search->is_listed = true;
   return facts;
 }
 
@@ -85,33 +92,32 @@ static struct field_facts own_facts_of_field(struct field_search *search, uint32
 
 /* The rule is allOf, anyOf or oneOf, whose list is never empty. */
 static struct field_facts facts_of_combination(struct field_search *search, const struct rule *rule,
-                                               enum subject subject) {
+                                               size_t depth) {
   const struct tape *tape = &search->schema->tape;
   const uint32_t first = rule->operand + 1, end = tape_next(tape, rule->operand);
   assert(first < end);
-  struct field_facts facts = facts_of_subschema(search, first, subject);
+  struct field_facts facts = facts_of_subschema(search, first, depth);
   for (uint32_t item = tape_next(tape, first); item < end; item = tape_next(tape, item)) {
-    const struct field_facts next = facts_of_subschema(search, item, subject);
+    const struct field_facts next = facts_of_subschema(search, item, depth);
     facts = rule->keyword == KEYWORD_ALL_OF ? both(facts, next) : either(facts, next);
   }
   return facts;
 }
 
 /* The recursion ends, since a valid schema has no chain of more than SCHEMA_CHAIN_MAX subschemas. */
-static struct field_facts facts_of_subschema(struct field_search *search, uint32_t subschema,
-                                             enum subject subject) {
+static struct field_facts facts_of_subschema(struct field_search *search, uint32_t subschema, size_t depth) {
   if (search->units > SUMMARY_UNITS_MAX) return NO_FACTS;
-  search->units += SUBSCHEMA_UNITS + search->name.n;
+  search->units += SUBSCHEMA_UNITS + search->path->steps[smaller_of(depth, search->path->n - 1)].name.n;
   const struct node *node = schema_node(search->schema, subschema);
-  struct field_facts facts = subject == THE_DOCUMENT ? own_facts_of_document(search, subschema)
+  struct field_facts facts = depth < search->path->n ? own_facts_of_parent(search, subschema, depth)
                                                      : own_facts_of_field(search, subschema);
   for (uint32_t i = 0; i < node->n_rules; i++) {
     const struct rule *rule = &search->schema->rules.at[node->first_rule + i];
     if (rule->keyword == KEYWORD_REF)
-      facts = both(facts, facts_of_subschema(search, rule->target, subject));
+      facts = both(facts, facts_of_subschema(search, rule->target, depth));
     else if (rule->keyword == KEYWORD_ALL_OF || rule->keyword == KEYWORD_ANY_OF ||
              rule->keyword == KEYWORD_ONE_OF)
-      facts = both(facts, facts_of_combination(search, rule, subject));
+      facts = both(facts, facts_of_combination(search, rule, depth));
   }
   return facts;
 }
@@ -120,29 +126,38 @@ bool schema_has_field_types(const struct schema *s) {
   return s->is_strict;
 }
 
-struct field_summary schema_summarize_field(const struct schema *s, struct slice name, size_t *budget) {
+struct field_summary schema_summarize_path(const struct schema *s, const struct json_path *path,
+                                           size_t *budget) {
   assert(s->result != SCHEMA_INVALID); /* a table also asks at the end of its compilation */
-  struct field_search search = {.schema = s, .name = name};
-  const bool is_ignored = slice_is(name, "id") && !s->names_id;
-  const struct field_facts facts = is_ignored ? NO_FACTS : facts_of_subschema(&search, 0, THE_DOCUMENT);
+  struct field_search search = {.schema = s, .path = path};
+  const bool is_id = path->n == 1 && slice_is(path->steps[0].name, "id");
+  const bool is_ignored = is_id && !s->names_id;
+  const struct field_facts facts = is_ignored ? NO_FACTS : facts_of_subschema(&search, 0, 0);
   budget_spend(budget, search.units);
   struct field_summary summary = {
       .kinds = facts.types & TYPE_ANY,
       .is_integer = (facts.types & (TYPE_NUMBER | TYPE_INTEGER)) == TYPE_INTEGER,
       .is_required = facts.is_required,
+      .is_listed = search.is_listed,
       .is_uuid = search.has_uuid_format,
       .has_default = facts.has_default && schema_is_table(s),
   };
   if (summary.is_integer) summary.kinds |= KIND_NUMBER;
   /* The field types know more, except about the id, which they allow as a number and as text. */
-  if (s->is_strict && !slice_is(name, "id")) {
-    const struct field_type *type = field_type_of_field(s, schema_document_type(s), name);
+  if (s->is_strict && !is_id) {
+    const struct field_type *type = schema_document_type(s);
+    for (size_t i = 0; i < path->n; i++) type = field_type_of_field(s, type, path->steps[i].name);
     summary.kinds = type->kinds;
     summary.element_kinds = field_type_of_element(s, type, FIELD_TYPE_ANY_ELEMENT)->kinds;
   }
   const bool allows_all = (summary.kinds & TYPE_ANY) == TYPE_ANY;
   summary.is_nullable = (summary.kinds & KIND_NULL) != 0 && (schema_is_table(s) || !allows_all);
   return summary;
+}
+
+struct field_summary schema_summarize_field(const struct schema *s, struct slice name, size_t *budget) {
+  struct json_step step = {name, SIZE_MAX};
+  return schema_summarize_path(s, &(struct json_path){&step, 1}, budget);
 }
 
 /* Takes the next byte that separates no words, in lower case. Returns -1 at the end. */

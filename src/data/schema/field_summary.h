@@ -1,4 +1,4 @@
-/* Summarises what a schema of any kind says about a top-level field, for readers of files without types.
+/* Summarises what a schema of any kind says about a field, for readers of files without types.
  *
  * The summary errs on one side: it may allow a kind that the schema refuses, or miss that a field is
  * required. So a document that contradicts the summary is certainly invalid. */
@@ -13,6 +13,7 @@ struct field_summary {
   bool is_integer;        /* its numbers have no fraction */
   bool is_nullable;       /* it allows null; outside tables, it must not allow every type */
   bool is_required;
+  bool is_listed;   /* a subschema names it in `properties` or `required` */
   bool is_uuid;     /* a subschema has that format */
   bool has_default; /* a table gives a missing field a default or a timestamp */
 };
@@ -21,6 +22,8 @@ struct field_summary {
 bool schema_has_field_types(const struct schema *);
 /* The schema has compiled as valid. The work is bounded, and is taken off the budget. */
 struct field_summary schema_summarize_field(const struct schema *, struct slice name, size_t *budget);
+/* Likewise for a field within objects. It counts as required if its own object requires it. */
+struct field_summary schema_summarize_path(const struct schema *, const struct json_path *, size_t *budget);
 /* Returns the name, unless a strict schema refuses it, and has exactly one field that differs only in spaces,
  * _, - and the case of ASCII letters. Then it returns that field, which lives as long as the schema. */
 struct slice schema_match_field(const struct schema *, struct slice name, size_t *budget);

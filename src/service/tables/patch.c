@@ -141,12 +141,22 @@ static void explain_fault(const struct patcher *p, enum json_patch_kind kind, st
   error->is_valid_elsewhere = found.is_valid_elsewhere;
 }
 
+/* Appends the result with the id as the stored document spells it. An import's row only names its document,
+ * and 8 names the same as "8". Appends nothing if the two agree. */
+static void restore_id(struct slice result, struct slice id, struct slice stored, struct bytes *out) {
+  const struct slice stored_id = document_find_id(stored);
+  if (stored_id.n == 0 || slice_equal(id, stored_id)) return;
+  bytes_append(out, result.at, (size_t)(id.at - result.at));
+  bytes_append_slice(out, stored_id);
+  bytes_append(out, id.at + id.n, (size_t)(result.at + result.n - (id.at + id.n)));
+}
+
 /* Fails if the result is not an object, is too large, or has a different id. */
-static bool copy_result(const struct patcher *p, const struct patch_input *input, struct bytes *document,
-                        bool *has_inserted_id, struct error *error) {
+static bool copy_result(const struct patcher *p, const struct patch_input *input, bool is_row,
+                        struct bytes *document, bool *has_inserted_id, struct error *error) {
   struct parsed_document parsed;
-  const struct slice result = json_patch_result(p->patch);
-  if (!document_parse(result, document_find_id(result), &parsed, error))
+  const struct slice result = json_patch_result(p->patch), id = document_find_id(result);
+  if (!document_parse(result, id, &parsed, error))
     return error_set(error, PROBLEM_PATCH_NOT_APPLICABLE,
                      "The result of the patch is not a JSON object, so it cannot be stored as a document.");
   const bool keeps_id = !parsed.has_id || slice_equal(slice_of_bytes(&parsed.id), input->id);
@@ -154,6 +164,7 @@ static bool copy_result(const struct patcher *p, const struct patch_input *input
   document->n = 0;
   if (keeps_id) {
     const struct slice text = document_with_id(&parsed, input->id, input->document, document);
+    if (is_row && parsed.has_id) restore_id(result, id, input->document, document);
     if (document->n == 0) bytes_append_slice(document, text); /* `text` belongs to the patch, so copy it */
   }
   bytes_close(&parsed.id);
@@ -238,7 +249,8 @@ enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *
   bool has_inserted_id = false;
   if (progress == JSON_PATCH_FAILED)
     explain_fault(p, input->kind, error);
-  else if (!copy_result(p, input, result, &has_inserted_id, error) ||
+  else if (!copy_result(p, input, x->call->is_lenient && input->kind == JSON_MERGE_PATCH, result,
+                        &has_inserted_id, error) ||
            !keeps_frozen_fields(p, x, input, slice_of_bytes(result), error) ||
            !keeps_creation_time(p, x, slice_of_bytes(result), error))
     progress = JSON_PATCH_FAILED;

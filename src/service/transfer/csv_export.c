@@ -6,7 +6,8 @@
  * fields of a joined document are columns such as product.name.
  *
  * Strings, arrays and objects are in quotes; numbers and booleans are not. An apostrophe goes before a value
- * that a spreadsheet would run as a formula or take digits from. `coracle import --exported` reverses this.
+ * that a spreadsheet would run as a formula or take digits from, and before a field's name that looks like a
+ * path. `coracle import --exported` reverses this.
  */
 #include <stdlib.h>
 
@@ -32,6 +33,8 @@ struct column {
   struct bytes name;     /* as a JSON string; owned */
   struct slice value;    /* in the current document; .at NULL: it has none */
   struct json_path rest; /* the steps of its field from the first * on; not owned */
+  bool is_path;          /* its name leads to a field within an object */
+  bool needs_mark;       /* `value` is its name, which must not be taken for a path */
   struct bytes array;    /* the values of such a field in the current document; owned */
 };
 
@@ -106,7 +109,7 @@ static bool needs_apostrophe(enum json_type type, struct slice text) {
 }
 
 /* Appends the next piece of the cell for a JSON value. True: the cell is complete. */
-static bool write_piece(struct slice value, struct slice *rest, struct bytes *out) {
+static bool write_piece(struct slice value, bool needs_mark, struct slice *rest, struct bytes *out) {
   const enum json_type type = json_type(value);
   const bool is_first = rest->at == NULL, is_string = type == JSON_STRING,
              is_quoted = is_string || type == JSON_ARRAY || type == JSON_OBJECT;
@@ -120,7 +123,7 @@ static bool write_piece(struct slice value, struct slice *rest, struct bytes *ou
     *rest = (struct slice){rest->at + piece.n, rest->n - piece.n};
   }
   if (is_first && is_quoted) bytes_append_string(out, "\"");
-  if (is_first && needs_apostrophe(type, piece)) bytes_append_string(out, "'");
+  if (is_first && (needs_mark || needs_apostrophe(type, piece))) bytes_append_string(out, "'");
   /* Each quote is doubled (RFC 4180, section 2), so the piece takes at most twice its size. */
   uint8_t *to = bytes_reserve(out, 2 * piece.n);
   for (size_t i = 0; i < piece.n; i++) {
@@ -138,7 +141,7 @@ static bool write_piece(struct slice value, struct slice *rest, struct bytes *ou
 void csv_append_cell(struct slice value, struct bytes *out) {
   struct slice rest = {0};
   if (value.at == NULL || json_type(value) == JSON_NULL) return;
-  while (!write_piece(value, &rest, out)) continue;
+  while (!write_piece(value, false, &rest, out)) continue;
 }
 
 /* Appends the next piece of the row. */
@@ -146,10 +149,11 @@ static void write_some(struct csv_export *e, struct bytes *out) {
   struct slice *value = &e->columns[e->cell].value;
   if (value->at == NULL || json_type(*value) == JSON_NULL) {
     if (e->columns_n == 1) bytes_append_string(out, "\"\""); /* readers skip an empty line */
-  } else if (!write_piece(*value, &e->rest, out)) {
+  } else if (!write_piece(*value, e->columns[e->cell].needs_mark, &e->rest, out)) {
     return;
   }
   *value = (struct slice){0};
+  e->columns[e->cell].needs_mark = false;
   e->cell = (e->cell + 1) % e->columns_n;
   e->has_row = e->cell > 0;
   bytes_append_string(out, e->has_row ? "," : "\r\n");
@@ -187,15 +191,26 @@ static struct column *column_of(struct csv_export *e, struct slice name, size_t 
   return column;
 }
 
-/* Names a column as ?fields= would: address.city. */
+/* Names a column as ?fields= would: address.city. If an import would not find the path in that, as with
+ * "address.zip code", the name is a JSON pointer. */
 static void add_field(struct csv_export *e, const struct json_path *path) {
   struct bytes name = {0};
+  bool has_elements = false, has_dot = false;
   for (size_t i = 0; i < path->n; i++) {
+    const struct slice step = path->steps[i].name;
     if (i > 0) bytes_append_string(&name, ".");
-    bytes_append_slice(&name, path->steps[i].name);
+    bytes_append_slice(&name, step);
+    if (!json_step_is_name(&path->steps[i])) has_elements = true;
+    if (step.n > 0 && memchr(step.at, '.', step.n) != NULL) has_dot = true;
   }
+  if (path->n > 1 && !has_elements && (has_dot || !csv_name_looks_like_path(slice_of_bytes(&name)))) {
+    name.n = 0;
+    for (size_t i = 0; i < path->n; i++) pointer_append_token(&name, path->steps[i].name);
+  }
+
   struct column *column = &e->columns[e->columns_n++];
   name_quote(slice_of_bytes(&name), &column->name);
+  column->is_path = path->n > 1;
   e->paths.paths[e->paths.n] = *path;
   column->rest = json_path_split(&e->paths.paths[e->paths.n++]);
   bytes_close(&name);
@@ -359,7 +374,14 @@ static void begin_response(struct exchange *x, struct csv_export *e, struct byte
   x->call->streams = true;
   bytes_append_string(text, CSV_BYTE_ORDER_MARK);
   if (e->columns_n == 0) bytes_append_string(&e->columns[e->columns_n++].name, "\"id\"");
-  for (size_t i = 0; i < e->columns_n; i++) e->columns[i].value = slice_of_bytes(&e->columns[i].name);
+  struct bytes name = {0};
+  for (size_t i = 0; i < e->columns_n; i++, name.n = 0) {
+    struct column *column = &e->columns[i];
+    column->value = slice_of_bytes(&column->name);
+    json_decode(column->value, &name);
+    column->needs_mark = !column->is_path && csv_name_looks_like_path(slice_of_bytes(&name));
+  }
+  bytes_close(&name);
   e->has_row = true;
 }
 

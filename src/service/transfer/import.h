@@ -29,6 +29,8 @@ struct slice import_named_encoding(const struct exchange *);
 /* Returns false after an error response if a request may not choose that encoding. */
 bool import_check_encoding(struct exchange *);
 
+/* Validates the parameters and the size, before the body is read or forwarded. */
+bool csv_import_validate_request(struct exchange *);
 /* Creates a CSV reader from the query parameters. Returns NULL after an error response if one is invalid. */
 struct import_csv *import_csv_new(struct exchange *);
 void import_csv_free(struct import_csv *); /* accepts NULL */
@@ -46,6 +48,8 @@ bool import_csv_check_body(struct exchange *, struct import_csv *, struct slice 
 /* Converts the next row to JSON, like import_reader_next(). *text is valid until the next row is read. */
 enum import_found import_csv_peek_row(struct import_csv *, size_t bytes_max, size_t *budget,
                                       struct slice *text);
+/* Returns true, and sets *error, if that row must not be stored. */
+bool import_csv_refuses_row(const struct import_csv *, struct error *);
 /* Returns the quoted field in which rows have a copy of their id (csv/id_copy.h), or an empty text. */
 struct slice import_csv_id_copy_field(const struct import_csv *);
 /* Consumes the row that import_csv_peek_row() returned, and returns its line number. */

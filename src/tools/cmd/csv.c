@@ -40,7 +40,7 @@ int csv_command(int argc, char **argv) {
   static const struct option table[] = {
       {
           TEXT_OPTION("id", "COLUMN", offsetof(struct csv_command_options, csv.id)),
-          .initial_help = "the column named id; if there is no such column, ids are generated",
+          .initial_help = "the column named id or ID; if there is no such column, ids are generated",
           .max = 1024,
           .help = "The column that holds the document ids, such as an article number. With stable ids, "
                   "importing the file again creates no duplicates.",

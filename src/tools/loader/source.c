@@ -2,6 +2,7 @@
 
 #include "base/shell_word.h"
 #include "client/reply.h"
+#include "csv/comparison.h"
 #include "csv/sql_dump.h"
 #include "disk/files.h"
 #include "disk/zone_file.h"
@@ -545,6 +546,7 @@ bool import_spool(struct import_source *source, struct bytes *why) {
 void import_close(struct import_source *source) {
   text_file_close(&source->file);
   csv_close(&source->csv);
+  csv_comparison_free(source->comparison);
   bytes_close(&source->text);
   bytes_close(&source->document);
   bytes_close(&source->row);
@@ -572,7 +574,7 @@ void import_rewind(struct import_source *source) {
 
 /* ---- Documents ---- */
 
-static bool next_row(struct import_source *source, struct import_document *document) {
+static bool next_row(struct import_source *source, struct import_document *document, struct bytes *why) {
   struct csv *csv = &source->csv;
   source->document.n = source->row.n = 0;
   if (csv_next(csv, &source->document, &(size_t){SIZE_MAX}) != CSV_DOCUMENT) return false;
@@ -580,6 +582,10 @@ static bool next_row(struct import_source *source, struct import_document *docum
   document->line = csv->row.line;
   document->source = slice_of_bytes(&source->row);
   document->object = (struct slice){(const char *)source->document.data, source->document.n - 1};
+  if (csv_refusal(csv).n > 0) {
+    document->object.n = 0;
+    bytes_append_slice(why, csv_refusal(csv));
+  }
   return true;
 }
 
@@ -693,7 +699,7 @@ bool import_next(struct import_source *source, struct import_document *document,
   struct json_error error;
   switch (source->form) {
   case IMPORT_CSV:
-    return next_row(source, document);
+    return next_row(source, document, why);
   case IMPORT_VALUES:
     if (!next_value(source, document)) return false;
     break;

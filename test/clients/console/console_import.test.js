@@ -251,8 +251,50 @@ test('a merge into a serial table warns if the rows would miss their documents',
   await dialog.getByLabel('If an id exists already').selectOption('merge');
   await dialog.getByText('all are added, and none is merged').waitFor();
   await dialog.getByLabel('Field to use as id').selectOption('no');
-  await dialog.getByText('The values of no are taken for serial ids').waitFor();
+  await dialog.getByText('The values of no cannot be the serial ids').waitFor();
+  assert.ok(await dialog.getByRole('button', { name: 'Import', exact: true }).isDisabled());
 });
+
+test('stored documents decide types, near ids and a column named ID', { timeout: LIMIT_MS }, async (t) => {
+  const body = { ID: 'old', address: { zip: '01067' } };
+  await ask(cluster.leader, 'PUT', '/v1/collections/shops/007', { body });
+  const page = await open(t, `${cluster.leader.url}/#/c/shops`);
+  const dialog = page.getByRole('dialog');
+  await pick(page, 'Import');
+  await choose(page, 'shops.csv', 'ID,address.zip\n7,80331\n8,80333\n');
+  await press(dialog, 'this column has the ids');
+  await dialog.getByRole('cell', { name: '80333' }).waitFor();
+  assert.equal(await dialog.getByLabel('Field to use as id').inputValue(), 'ID');
+  await press(dialog, 'Import');
+  await page.getByText('Done. 2 documents read: 1 new, 1 rejected.').waitFor();
+  await dialog.getByText('nearly matches the stored id “007”').waitFor();
+  assert.deepEqual(await get('shops'), [{ id: '007', ...body }, { id: '8', address: { zip: '80333' } }]); // prettier-ignore
+});
+
+for (const format of ['csv', 'ndjson']) {
+  test(`${format} finds its documents by a unique key`, { timeout: LIMIT_MS }, async (t) => {
+    const path = `/v1/collections/feed_${format}`;
+    const properties = { id: { type: 'integer', 'x-serial': true }, sku: { type: 'string' }, n: { type: 'integer' } };
+    await ask(cluster.leader, 'PUT', `${path}/schema/current?table=true`, { body: { properties } });
+    await ask(cluster.leader, 'PUT', `${path}/indexes/sku?unique=caseless`);
+    for (const n of [1, 0]) await ask(cluster.leader, 'POST', path, { body: { sku: `p${n}`, n: 0 } });
+    const page = await open(t, `${cluster.leader.url}/#/c/feed_${format}`);
+    const dialog = page.getByRole('dialog');
+    await pick(page, 'Import');
+
+    // The last two rows repeat keys of the first batch.
+    const rows = [...Array.from({ length: 2100 }, (_, n) => [`p${n}`, n]), ['P1', 7], ['p2', 7]];
+    const lineOf = ([SKU, n]) => (format === 'csv' ? `${SKU},${n}` : JSON.stringify({ SKU, n }));
+    await choose(page, `feed.${format}`, (format === 'csv' ? 'SKU,n\n' : '') + rows.map(lineOf).join('\n'));
+    await dialog.getByLabel('Find documents by').selectOption('sku');
+    await dialog.getByRole('cell', { name: 'by key' }).first().waitFor();
+    await dialog.getByLabel('If a key exists already').selectOption('merge');
+    await press(dialog, 'Import');
+    await page.getByText('Done. 2,102 documents read: 2,098 new, 1 merged, 1 unchanged, 2 rejected.').waitFor();
+    const stored = (await get(`feed_${format}?limit=3`)).map(({ id, sku, n }) => [id, sku, n]);
+    assert.deepEqual(stored, [[1, 'p1', 1], [2, 'p0', 0], [3, 'p2', 2]]); // prettier-ignore
+  });
+}
 
 test('a doubtful date is asked about before anything is stored', { timeout: LIMIT_MS }, async (t) => {
   const body = { properties: { due: { type: 'string', format: 'date' } } };

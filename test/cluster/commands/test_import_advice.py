@@ -174,10 +174,7 @@ def test_a_field_is_not_proposed_as_a_serial_id(table: Keyed) -> None:
 @pytest.mark.parametrize("text", ["no,price\n2,11\n", '{"no":2,"price":11}\n'])
 def test_warnings_on_serial_ids(table: Keyed, text: str) -> None:
     table.declare(id=SERIAL, no=INTEGER, price=INTEGER)
-    assert "use --by in place of --id" in table.load(text, existing="merge", id="no")
     table.way = "http"
-    as_id = {"rename": "no=id"} if text[0] == "{" else {"id": "no"}
-    assert "taken for the table's serial ids" in table.load(text, existing="merge", **as_id)
     assert "none is merged" in table.load(text, existing="merge")
     assert "warnings" not in table.load(text)
     told = table.load(text.replace("no", "old"))

@@ -73,7 +73,7 @@ def test_rejected_rows_keep_the_type_of_their_ids(tmp_path, shared_trio):
     done = run(tmp_path, *words, status=None, CORACLE_NODE=node.address)
     assert node.get("/v1/collections/customers/1").json() == {"id": 1, "name": "Ada"}
     assert "--numbers=id" in done.stderr.partition("coracle import ")[2]
-    table = node.request("POST", "/v1/collections/customers?dry_run=true", "id\n1\n", {"Content-Type": "text/csv"})
+    table = node.request("POST", "/v1/collections/new_customers?dry_run=true", "id\n1\n", {"Content-Type": "text/csv"})
     assert b"use numbers=id" in table.body
 
 

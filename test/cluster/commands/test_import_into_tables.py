@@ -249,7 +249,7 @@ def test_a_merge_looks_up_many_ids_and_keeps_the_values_of_the_file(server: Any,
 def test_a_merge_without_its_look_up_overwrites_nothing(server: Any, tmp_path: Path, fake_node: Any) -> None:
     class WithoutLookUp(Proxy):
         def get(self, request: tuple[str, str], default: Any) -> tuple[int, str, dict[str, str]]:
-            if request[0] == "POST":  # this proxy reads no chunks
+            if request[0] == "POST" and request[1] != "/v1/reads":  # this proxy reads no chunks
                 return 307, "", {"Location": f"http://{server.address}{request[1]}", "Connection": "close"}
             return (403, "", {}) if "id:in" in request[1] else super().get(request, default)
 

@@ -1,4 +1,4 @@
-"""`coracle import --by` adds no twin for a key that a spreadsheet has changed, and changes no type in silence.
+"""`coracle import --by` adds no twin for a key that a spreadsheet has changed, and changes no type.
 
 Method: a real node. Where a message advises an option or a command, the test pastes it."""
 
@@ -57,7 +57,7 @@ def test_a_near_key_is_refused(table: Keyed, is_table: bool, stored: str, cell: 
     text = f"sku,v\n5,1\n{cell},2\n6,3\n"
     assert table.upsert(text, "sku", "--dry-run", status=1).stdout.startswith("1 created, 1 merged, 0 unchanged, 1 ref")
     errors = table.upsert(text, "sku", status=1).stderr
-    assert re.search(f'line 3: the key ".*" nearly matches the stored key "{re.escape(stored)}": .*{cause}', errors)
+    assert re.search(f'line 3: the key “.*” nearly matches the stored key “{re.escape(stored)}”: .*{cause}', errors)
     wanted = {f'"{stored}"': 0, '"5"': 1, '"6"': 3}
     assert prices(table) == wanted and options_in(errors) == []
 
@@ -111,16 +111,12 @@ def test_another_spelling_of_a_number_is_refused(table: Keyed, stored: Any, cell
 @in_both_kinds
 @pytest.mark.parametrize("other", ["9", "9B"])
 @pytest.mark.parametrize("stored, cell", [("1.10", "1.1"), ("1.1", "1.10"), ("1.5", "1.500"), ("1500", "1.500")])
-def test_versions_get_a_warning(table: Keyed, is_table: bool, stored: str, cell: str, other: str) -> None:
-    """Without a schema, a column of mere numbers has more likely been reformatted, so its row is refused."""
-    is_refused = other == "9" and not is_table
-    stock(table, stored, is_table=is_table)
-    errors = table.upsert(f"sku,v\n{cell},1\n{other},1\n", "sku", status=1 if is_refused else 0).stderr
-    if is_refused:
-        assert f'the key "{cell}" nearly matches the stored key "{stored}": they spell' in errors
-        assert prices(table) == {f'"{stored}"': 0, f'"{other}"': 1}
-        return
-    assert f'warning: line 2: the key "{cell}" nearly matches the stored key "{stored}"' in errors
+def test_keys_that_may_be_versions(table: Keyed, is_table: bool, stored: str, cell: str, other: str) -> None:
+    text = f"sku,v\n{cell},1\n{other},1\n"
+    errors = stock(table, stored, is_table=is_table).upsert(text, "sku", status=1).stderr
+    assert f"the key “{cell}” nearly matches the stored key “{stored}”: they spell" in errors
+    assert prices(table) == {f'"{stored}"': 0, f'"{other}"': 1}
+    paste_command(table, errors, "--near-keys=allow", status=0)
     assert prices(table) == {f'"{stored}"': 0, f'"{cell}"': 1, f'"{other}"': 1}
 
 
@@ -129,19 +125,12 @@ def test_different_numbers_are_not_near(table: Keyed) -> None:
     assert prices(table) == {"1.125": 0, "1125": 1}
 
 
-@pytest.mark.parametrize("is_table, variant", [(True, "0417 "), (False, "0417 ")])
-def test_padded_variants_of_a_key_of_the_file_get_a_warning(table: Keyed, is_table: bool, variant: str) -> None:
+@pytest.mark.parametrize("is_table, variant", [(True, "0417 "), (False, "0417 "), (False, "04\u200b17")])
+def test_padded_variants_of_a_key_of_the_file_are_refused(table: Keyed, is_table: bool, variant: str) -> None:
     text = f'sku,v\n" 0417",1\n0417,2\n"{variant}",3\n417,4\n'
-    errors = stock(table, "0417", is_table=is_table).upsert(text, "sku", status=0).stderr
-    warned = re.findall(r'warning: line \d: the key "(.*)" nearly matches the stored key "0417"', errors)
-    assert warned == [" 0417", variant]
-    assert prices(table) == {'" 0417"': 1, '"0417"': 2, f'"{variant}"': 3, '"417"': 4}
-
-
-def test_many_warnings_are_counted(table: Keyed) -> None:
-    text = "sku,v\nA,1\n" + "".join(f'"A{" " * n}",1\n' for n in range(1, 13))
-    errors = stock(table, "A").upsert(text, "sku", status=0).stderr
-    assert errors.count("warning: line") == 10 and "in all, 12 rows count as new documents" in errors
+    errors = stock(table, "0417", is_table=is_table).upsert(text, "sku", status=1).stderr
+    assert re.findall(r"line \d: the key “(.*)” nearly matches the stored key “0417”", errors) == [" 0417", variant]
+    assert prices(table) == {'"0417"': 2, '"417"': 4}
 
 
 @pytest.mark.parametrize("is_table, stored, cell", [
@@ -183,16 +172,14 @@ def test_keys_in_later_batches_and_pages(table: Keyed) -> None:
     text = "sku,v\n01,1\n2,1\n" + "".join(f"{key},1\n" for key in many) + "1,1\n"
     done = table.run("import", "-", "--collection", table.name, "--by=sku", "--existing=merge", input=text,
                      cwd=table.folder, status=1)
-    assert done.stdout == "1 created, 10,501 merged, 0 unchanged, 1 refused\n" and 'stored key "02"' in done.stderr
+    assert done.stdout == "1 created, 10,501 merged, 0 unchanged, 1 refused\n" and "stored key “02”" in done.stderr
     assert prices(table) == {f'"{key}"': 1 for key in [*many, "1", "01"]} | {'"02"': 0}
 
 
-@pytest.mark.parametrize("stored, option, added", [
-    ("0417", "--text=sku", '"417"'), (417, "--text=sku", '"417"'), ("417", "--numbers=sku", "417")])
-def test_an_option_makes_keys_exact(table: Keyed, stored: Any, option: str, added: str) -> None:
-    errors = stock(table, stored).upsert("sku,v\n417,1\n", "sku", option, status=0).stderr
-    assert f"warning: line 2: the key {added} nearly matches the stored key {json.dumps(stored)}" in errors
-    assert prices(table) == {json.dumps(stored): 0, added: 1}
+@pytest.mark.parametrize("stored, option", [(417, "--text=sku"), ("417", "--numbers=sku")])
+def test_an_option_for_the_type_makes_no_twin(table: Keyed, stored: Any, option: str) -> None:
+    errors = stock(table, stored, "0418").upsert("sku,v\n417,1\n418,1\n", "sku", option, status=1).stderr
+    assert "line 3: the key “418” nearly matches" in errors and prices(table) == {json.dumps(stored): 1, '"0418"': 0}
 
 
 def test_json_is_exact(table: Keyed) -> None:
@@ -203,19 +190,18 @@ def test_json_is_exact(table: Keyed) -> None:
 
 def test_a_caseless_index(table: Keyed) -> None:
     done = stock(table, "Ab", "Cd", unique="caseless").upsert('sku,v\n"AB ",1\nCD,2\n"cd ",3\n', "sku", status=1)
-    assert 'line 2: the key "AB " nearly matches the stored key "Ab"' in done.stderr
-    assert prices(table) == {'"Ab"': 0, '"Cd"': 2, '"cd "': 3}
+    assert "line 2: the key “AB ” nearly matches the stored key “Ab”" in done.stderr
+    assert prices(table) == {'"Ab"': 0, '"Cd"': 2}
 
 
 def test_a_key_of_several_fields(table: Keyed) -> None:
-    """Goal: an option makes only its own column exact."""
     table.index("shop,sku")
     for shop, sku in (("01", "A"), ("02", "07"), ("03", "B"), ("04", 8)):
         table.send("POST", shop=shop, sku=sku, v=0)
-    done = table.upsert("shop,sku,v\n1,A,1\n02,7,2\n03,A,3\n04,8,4\n", "sku,shop", "--text=shop", status=1)
-    assert 'warning: line 2: the key "1", "A" nearly' in done.stderr and '  line 3: the key "02", "7"' in done.stderr
+    done = table.upsert("shop,sku,v\n1,A,1\n02,7,2\n03,A,3\n04,8,4\n", "sku,shop", status=1)
+    assert "line 2: the key “1”, “A” nearly" in done.stderr and "line 3: the key “02”, “7”" in done.stderr
     assert table.rows("shop", "sku", "v") == [
-        ("01", "A", 0), ("02", "07", 0), ("03", "B", 0), ("04", 8, 4), ("1", "A", 1), ("03", "A", 3)]
+        ("01", "A", 0), ("02", "07", 0), ("03", "B", 0), ("04", 8, 4), ("03", "A", 3)]
 
 
 def test_two_rows_cannot_take_one_stored_key(table: Keyed) -> None:
@@ -226,14 +212,14 @@ def test_two_rows_cannot_take_one_stored_key(table: Keyed) -> None:
 
 @contextmanager
 def refusing_lists(node: Any, refused: list[bytes]) -> Iterator[str]:
-    """Yields the address of a proxy that answers 403 to each read but a look-up of keys."""
+    """Yields the address of a proxy that answers 403 to each read of all keys."""
     class Handler(BaseHTTPRequestHandler):
         def pass_on(self) -> None:
             body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
             while self.headers.get("Transfer-Encoding") and (size := int(self.rfile.readline().strip() or b"-1", 16)):
                 body += self.rfile.read(max(size, 0))
             status, headers, answer = 403, [], b""
-            if self.path == "/v1/reads" and b'"in":' not in body:
+            if self.path == "/v1/reads" and b'"fields":' in body and b'"in":' not in body:
                 refused.append(body)
             else:
                 connection = HTTPConnection("127.0.0.1", node.port)
@@ -263,11 +249,14 @@ def refusing_lists(node: Any, refused: list[bytes]) -> Iterator[str]:
 
 def test_stored_keys_are_read_only_for_a_new_row_and_may_be_refused(table: Keyed) -> None:
     refused: list[bytes] = []
-    with refusing_lists(stock(table, "A", is_table=True).node, refused) as address:
-        assert "warning" not in table.upsert("sku,v\nA,1\n", "sku", address=address, status=0).stderr
+    stock(table, is_table=True).upsert(as_json([{"sku": f"k{n}", "v": 0} for n in range(200)]), "sku", status=0)
+    with refusing_lists(table.node, refused) as address:
+        table.upsert("sku,v\nk199,1\n", "sku", address=address, status=0)
         assert refused == []
-        errors = table.upsert("sku,v\nA,2\nB,3\n", "sku", address=address, status=0).stderr
-    assert "warning: the stored keys could not be read" in errors and prices(table) == {'"A"': 2, '"B"': 3}
+        errors = table.upsert("sku,v\nk199,2\nB,3\n", "sku", address=address, status=1).stderr
+        assert "cannot be compared" in errors and "--near-keys=allow" in errors and table.rows("v")[-1] == (1,)
+        table.upsert("sku,v\nk199,2\nB,3\n", "sku", "--near-keys=allow", address=address, status=0)
+    assert table.rows("v")[-2:] == [(2,), (3,)]
 
 
 def test_a_limited_token_reads_the_stored_keys(table: Keyed) -> None:
@@ -276,69 +265,25 @@ def test_a_limited_token_reads_the_stored_keys(table: Keyed) -> None:
     assert "nearly matches" in table.upsert("sku,v\n7,1\n", "sku", CORACLE_TOKEN=token, status=1).stderr
 
 
-@pytest.mark.parametrize("stored, cell, option, wanted", [
-    ("80331", "80333", "--text=new v", "80333"), ("yes", "true", "--text=new v", "true"),
-    (7, "$8", "--numbers=new v", 8), (7, "8 of 9", None, None), (True, "1", None, None),
-    ("2026-03-01", "46082", None, None),
-])
-def test_a_changed_type_gets_a_warning(table: Keyed, stored: Any, cell: str, option: str, wanted: Any) -> None:
-    """Method: only the last of many documents has the field."""
+@pytest.mark.parametrize("stored, cell, wanted", [("80331", "80333", "80333"), ("yes", "true", "true"), (True, "1", True)])
+def test_a_rare_field_keeps_its_type(table: Keyed, stored: Any, cell: str, wanted: Any) -> None:
+    """Method: only the last of many documents has the field. The file changes it, and then adds a document."""
     stock(table).upsert(as_json([{"sku": f"k{n}"} for n in range(200)] + [{"sku": "A", "new v": stored}]), "sku")
-    text = f"sku,new v\nA,{cell}\n"
-    errors = table.upsert(text, "sku", "--dry-run", status=0).stderr
-    assert re.search(f"warning: the column “new v” is read as .* such as {json.dumps(stored)}", errors)
-    assert options_in(errors) == ([option] if option else [])
-    if option:
-        assert "warning" not in table.upsert(text, "sku", option, status=0).stderr
-        assert table.rows("new v")[-1] == (wanted,)
-
-
-def test_a_type_that_an_option_changes_gets_a_warning(table: Keyed) -> None:
-    errors = stock(table, "A").upsert("sku,v\nA,n/a\n", "sku", "--text=v", status=0).stderr
-    assert "warning: the column “v” is read as text" in errors and "leave the column out of --text" in errors
-
-
-@pytest.mark.parametrize("existing", ["merge", "replace"])
-@pytest.mark.parametrize("stored, cell, given, change, advised, corrected", [
-    ("80331", "80331", ["--exported"], '"80331" becomes 80331', ["--text=new v"], "80331"),
-    (2.5, '"2.5"', ["--exported"], '2.5 becomes "2.5"', [], "2.5"),
-    (1200.5, '"1,200.50"', ["--exported", "--decimal=point"], '1200.5 becomes "1,200.50"', [], "1200.5"),
-    (["x"], '"[""x""]"', [], r'["x"] becomes "[\"x\"]"', ["--exported"], '"[""x""]"'),
-    ({}, "{}", [], '{} becomes "{}"', ["--exported"], "{}"),
-])
-def test_a_changed_value_gets_a_warning(table: Keyed, existing: str, stored: Any, cell: str, given: list[str],
-                                        change: str, advised: list[str], corrected: str) -> None:
-    stock(table).upsert(as_json([{"sku": "A", "new v": None}, {"sku": "B", "new v": stored}]), "sku", status=0)
-    for more in (["--dry-run"], []):
-        done = table.upsert(f"sku,new v\nA,{cell}\nB,{cell}\n", "sku", *given, *more, existing=existing, status=0)
-        warning, = re.findall("warning: .*", done.stderr)
-        assert f"“new v” changes the type of stored values, first in line 3: {change}. " in warning
-        assert ("undo this import first" in warning) == (more == [])
-    assert advised == (options_in(warning) or re.findall(r"with (--exported)", warning))
-
-    paste_undo(table.node, done.stdout + done.stderr, CORACLE_NODE=table.node.address)
-    done = table.upsert(f"sku,new v\nB,{corrected}\n", "sku", *given, *advised, existing=existing, status=0)
-    assert "warning" not in done.stderr and table.rows("new v") == [(None,), (stored,)]
-
-
-@pytest.mark.parametrize("stored", [[1, "2"], ["1", 2], [1, "2", "3"]])
-def test_a_field_of_several_types_gets_no_option(table: Keyed, stored: list[Any]) -> None:
-    stock(table).upsert(as_json([{"sku": f"k{value}", "v": value} for value in stored]), "sku", status=0)
-    errors = table.upsert("sku,v\n" + "".join(f"k{value},{value}\n" for value in stored), "sku", status=0).stderr
-    assert re.search(r'"(\d)" becomes \1. The field has several types', errors) and options_in(errors) == []
+    for key in "AB":
+        assert "warning" not in table.upsert(f"sku,new v\n{key},{cell}\n", "sku", status=0).stderr
+    assert json.dumps(table.rows("new v")[-2:]) == json.dumps([[wanted]] * 2)
 
 
 @pytest.mark.parametrize("names", [["a.b", "a", "a/b~", "0", "-c", "Größe", "x[0]", "/" * 100], ["*"], ["n" * 2000],
                                    *([f"c{i}" for i in range(n)] for n in (59, 60, 70))])
-def test_any_field_is_watched(table: Keyed, names: list[str]) -> None:
-    """Method: the longest key, rows for several reads, and as many columns as a read can list, or more."""
+def test_any_field_keeps_its_type(table: Keyed, names: list[str]) -> None:
+    """Method: the longest key, more documents than the sample has, and as many columns as a read can list, or more."""
     key = [f"k{i}" for i in range(4)]
-    rows = [dict.fromkeys(key, n) | dict.fromkeys(names, [1]) for n in range(70)]
+    rows = [dict.fromkeys(key, n) | dict.fromkeys(names, "1" if n >= 100 else None) for n in range(130)]
     table.index(",".join(key)).upsert(as_json(rows), ",".join(key), status=0)
-    lines = [key + names] + [[str(n)] * len(key) + ["x"] * len(names) for n in range(70)]
-    done = table.upsert("".join(",".join(line) + "\n" for line in lines), ",".join(key), "--header=1", status=0)
-    assert done.stderr.count('line 2: [1] becomes "x"') == len(names)
-    assert table.rows(*names) == [("x",) * len(names)] * 70
+    lines = [key + names] + [[str(n)] * len(key) + ["2"] * len(names) for n in range(110, 130)]
+    table.upsert("".join(",".join(line) + "\n" for line in lines), ",".join(key), "--header=1", status=0)
+    assert table.rows(*names)[110:] == [("2",) * len(names)] * 20
 
 
 def test_a_dry_run_says_that_it_does_not_check_new_ids(table: Keyed) -> None:
@@ -347,20 +292,13 @@ def test_a_dry_run_says_that_it_does_not_check_new_ids(table: Keyed) -> None:
     assert "1 refused" in table.upsert("id,sku\n5,G\n", "sku", status=1).stdout
 
 
-def test_a_column_beside_a_similar_field_gets_a_warning(table: Keyed) -> None:
-    errors = stock(table, "A").upsert("sku,V,w\nA,1,2\n", "sku", "--dry-run", status=0).stderr
-    assert errors.count("warning") == 1
-    assert "warning" not in table.upsert("sku,V,w\nA,1,2\n", "sku", *options_in(errors), status=0).stderr
-    assert table.rows("v", "V", "w") == [(1, None, 2)]
-
-
 @pytest.mark.parametrize("text, by", [
     ("SKU,v\nA,1\n", "sku"), ("SKU,v\nA,1\n", "SKU"), ("S K_U,v\nA,1\n", "sku"), ('{"SKU":"A","v":1}\n', "sku")])
 def test_another_spelling_of_the_column(table: Keyed, text: str, by: str) -> None:
     """Goal: the advice is no index on the file's spelling, by which each row would be added again."""
     errors = stock(table, "A").upsert(text, by, status=1).stderr
     assert "index add" not in errors
-    table.upsert(text, by, *options_in(errors), status=0)
+    table.upsert(text, by, *options_in(errors)[:1], status=0)
     assert prices(table) == {'"A"': 1}
 
 

@@ -6,6 +6,7 @@
 #include "cmd/help/texts.h"
 #include "cmd/sqlite/sqlite.h"
 #include "csv/id_copy.h"
+#include "loader/stored_documents.h"
 #include "requests/undo_offer.h"
 #include "store/counters.h"
 #include "terminal/clock.h"
@@ -78,7 +79,7 @@ static const struct option OPTIONS[] = {
     },
     {
         TEXT_OPTION("id", "COLUMN", offsetof(struct import_options, csv.id)),
-        .initial_help = "the column or field named id",
+        .initial_help = "the column or field named id, or else the column named ID",
         .max = 1024,
         .help = "The column or JSON field that holds the document ids. With "
                 "stable ids, importing the file again creates no duplicates.",
@@ -91,6 +92,22 @@ static const struct option OPTIONS[] = {
         .help =
             "With --existing=merge or replace: find each document by these columns or JSON fields, such as "
             "an e-mail address. They need a unique index. Rows that find no document are added.",
+    },
+    {
+        CHOICE_OPTION("near-keys", offsetof(struct import_options, csv.near_keys)),
+        .last_counts = true,
+        .choices = CSV_NEAR_KEYS,
+        .initial = "refuse",
+        .help =
+            "What to do with a row of CSV whose id or key nearly matches a stored one, as 417 matches 00417: "
+            "reject it, or allow it as a new document. With allow, an import need not read all stored keys.",
+    },
+    {
+        FLAG_OPTION("keep-timestamps", offsetof(struct import_options, keep_timestamps)),
+        .has_no_variable = true,
+        .help =
+            "Store the file's 'updated' timestamps also in the documents that the import changes. Without "
+            "it, a table gives them the current time.",
     },
     {
         FLAG_OPTION("new-ids", offsetof(struct import_options, new_ids)),
@@ -300,34 +317,56 @@ static bool open_file(struct import *import) {
   return is_open;
 }
 
-/* The columns of --by are only known after a first check, so they may need a second. */
-static bool check_csv_and_keys(struct import *import, struct bytes *why) {
-  import->reading.csv.keys_n = 0;
-  const bool is_clear = import_check_csv(&import->source, why);
-  if (import->options.by == NULL) return is_clear;
-  const bool must_read_again = import_follow_stored_keys(import);
-  if (!must_read_again) return is_clear;
-  why->n = 0;
-  return import_check_csv(&import->source, why);
+/* Takes over the answers that choose ids or keys, which concern more than the reading of the file. */
+static void adopt_answers(struct import *import) {
+  struct csv_options *reading = &import->reading.csv;
+  import->options.csv.id = reading->id = csv_id_option(reading);
+  import->options.by = reading->by;
+  if (reading->new_ids && import->options.first_id == NULL) import->options.new_ids = true;
+}
+
+/* Checks a CSV file, and compares it with the stored documents. Returns false, and prints the reason, if
+ * those cannot be read. The file may still have questions. */
+static bool check_and_compare_csv(struct import *import) {
+  struct bytes ignored = {0};
+  adopt_answers(import);
+  import_check_csv(&import->source, &ignored);
+  bytes_close(&ignored);
+
+  bool is_compared = import->options.by == NULL || import_find_key(import);
+  const struct import_key *key = import->key.paths.n > 0 ? &import->key : NULL;
+  if (is_compared) is_compared = import_compare_with_stored(&import->source, &import->target, key);
+  if (!is_compared) client_print_error(&import->client);
+  return is_compared;
 }
 
 /* Checks a CSV file. At a terminal it asks the file's questions, and checks again with the answers. Returns
  * false, and prints the questions, if any but optional ones stay open. */
 static bool check_csv(struct import *import) {
+  const struct csv *csv = &import->source.csv;
+  do
+    if (!check_and_compare_csv(import)) return false;
+  while (import->is_interactive && import_ask_reading(csv, &import->reading));
+  if (csv->questions_n == 0) return true;
+
+  struct bytes why = {0};
+  csv_explain(csv, &why);
+  refuse_file(import, bytes_text(&why));
+  bytes_close(&why);
+  return false;
+}
+
+/* Likewise for JSON, which can only have questions about the options. */
+static bool convert_json(struct import *import) {
   struct bytes why = {0};
   bool is_clear;
   do {
     why.n = 0;
-    is_clear = check_csv_and_keys(import, &why);
-  } while (import->is_interactive && import_ask_reading(&import->source.csv, &import->reading));
+    adopt_answers(import);
+    is_clear = import_convert_json(&import->source, &why);
+  } while (!is_clear && import->is_interactive &&
+           import_ask_reading(&import->source.json_rows.csv, &import->reading));
   if (!is_clear) refuse_file(import, bytes_text(&why));
-  bytes_close(&why);
-  return is_clear;
-}
-
-static bool convert_json(struct import *import) {
-  struct bytes why = {0};
-  const bool is_clear = import_convert_json(&import->source, &why) || refuse_file(import, bytes_text(&why));
   bytes_close(&why);
   return is_clear;
 }
@@ -338,7 +377,7 @@ static bool has_csv_options(const struct csv_options *csv) {
          csv->decimal != CSV_DECIMAL_AUTO || csv->separator != CSV_SEPARATOR_AUTO || csv->missing != NULL ||
          csv->null != NULL || csv->short_rows != CSV_SHORT_REFUSE || csv->exported ||
          csv->quotes != CSV_QUOTES_AUTO || csv->escapes != CSV_ESCAPES_AUTO || csv->dates != CSV_DATES_AUTO ||
-         csv->century > 0;
+         csv->century > 0 || csv->near_keys != CSV_NEAR_KEYS_REFUSE;
 }
 
 /* Refuses options for the other file format, since they would silently do nothing. */
@@ -361,7 +400,7 @@ static bool check_options_fit_form(const struct import *import) {
   return !has_csv_options(&import->options.csv) ||
          refuse_file(import,
                      "this file is JSON, but --text, --numbers, --missing, --null, --decimal, --separator, "
-                     "--quotes, --escapes, --dates, --century, --header, --last, --short and "
+                     "--quotes, --escapes, --dates, --century, --header, --last, --short, --near-keys and "
                      "--exported apply only to CSV");
 }
 
@@ -514,17 +553,6 @@ static bool choose_key(struct import *import) {
   return is_chosen;
 }
 
-/* A CSV file was checked without the key that the user has accepted since. No question is repeated. */
-static bool check_accepted_key(struct import *import) {
-  const bool must_read_again = import_follow_stored_keys(import);
-  if (!must_read_again) return true;
-  struct bytes why = {0};
-  const bool is_clear = import_check_csv(&import->source, &why);
-  if (!is_clear) refuse_file(import, bytes_text(&why));
-  bytes_close(&why);
-  return is_clear;
-}
-
 /* `id` is the column or field that has the ids, or NULL for the usual one. */
 static void open_ids(struct import *import, const char *id) {
   /* The CSV reader has already renamed the chosen column to "id". */
@@ -548,8 +576,9 @@ static bool choose_ids(struct import *import, bool has_id) {
   const bool lacks_ids = !import->source.is_empty && id == NULL && !has_id && !generates_ids;
   if (lacks_ids && options->existing != IMPORT_FAIL && options->by == NULL) {
     import_propose_key(import);
-    const bool has_key_columns = options->by != NULL && import->source.form == IMPORT_CSV;
-    if (has_key_columns && !check_accepted_key(import)) return false;
+    import->reading.csv.by = options->by;
+    /* A CSV file was compared without the key that the user has accepted since. */
+    if (options->by != NULL && import->source.form == IMPORT_CSV && !check_csv(import)) return false;
   }
   if (options->by != NULL) {
     open_ids(import, id);
@@ -626,8 +655,7 @@ static bool announce_and_confirm(struct import *import) {
   bytes_printf(&text, "Importing into the collection %s at %s\n", import->target.collection,
                import->client.current);
   if (import->options.dry_run)
-    bytes_printf(&text, "This is a dry run. It does not check unique indexes and references%s\n",
-                 import->target.key != NULL ? ", or whether another document has a new row's id" : "");
+    bytes_append_string(&text, "This is a dry run. It does not check unique indexes and references\n");
   import_describe_matching(import, &text);
   if (import->options.existing == IMPORT_MERGE && id_copy_field(import).n > 0) {
     bytes_append_string(&text, "Only new documents also get their id in the field ");
@@ -640,7 +668,6 @@ static bool announce_and_confirm(struct import *import) {
     bytes_printf(&text, "The first generated id is %s\n", import->first_id);
   fwrite(text.data, 1, text.n, stderr);
   bytes_close(&text);
-  import_warn_of_changed_fields(import);
   if (!import->is_interactive) return true;
   import_preview(source);
   import_warn_of_extended_json(import);
@@ -804,8 +831,6 @@ static int store_file(struct import *import) {
   }
   if (is_whole && (!import->is_interactive || import->source.form == IMPORT_CSV))
     import_print_warnings(import);
-  import_warn_of_rows(import);
-  import_warn_of_changed_values(import);
 
   /* The last line is the command that the user most likely needs: that for the refused documents, if any. */
   const bool offers_undo =
@@ -868,6 +893,9 @@ int import_command(int argc, char **argv) {
   /* `reading` begins as a copy of the options. The user's answers change it later. */
   import.reading.csv = import.options.csv;
   import.reading.csv.is_merge = import.options.existing == IMPORT_MERGE;
+  import.reading.csv.changes_documents = import.options.existing != IMPORT_FAIL;
+  import.reading.csv.by = import.options.by;
+  import.reading.csv.new_ids = import.options.new_ids || import.options.first_id != NULL;
   import.reading.documents = import.options.documents;
   import.reading.keys = import.options.keys;
   import.reading.has_collection = import.options.collection != NULL;
@@ -885,7 +913,9 @@ int import_command(int argc, char **argv) {
   /* The preview reads the file several times, which a named pipe does not allow. */
   import.is_interactive = import.is_interactive && import.source.is_file;
   import.target.existing = import.options.existing;
+  import.target.keeps_timestamps = import.options.keep_timestamps;
   memcpy(import.target.seed, import.source.seed, sizeof import.target.seed);
+  memcpy(import.reading.csv.seed, import.source.seed, sizeof import.reading.csv.seed);
   if (!check_file_and_find_target(&import, &has_id)) goto done;
   if (import.options.dry_run) import.target.dry_run = &import.dry_run;
   if (choose_ids(&import, has_id) && announce_and_confirm(&import) && reserve_numbers(&import))
@@ -895,8 +925,6 @@ done:
   schema_release(import.schema);
   import_ids_close(&import.ids);
   import_key_close(&import.key);
-  near_keys_close(&import.near_keys);
-  type_changes_close(&import.type_changes);
   dry_run_close(&import.dry_run);
   bytes_close(&import.field_names);
   import_batch_close(&import.batch);

@@ -64,7 +64,8 @@ static bool separates_words(char c) {
   return c == ' ' || c == '_' || c == '-';
 }
 
-bool import_names_are_similar(struct slice a, struct slice b) {
+/* True if the names differ at most in spaces, _, - and the case of ASCII letters. */
+static bool names_are_similar(struct slice a, struct slice b) {
   for (size_t i = 0, j = 0;; i++, j++) {
     while (i < a.n && separates_words(a.at[i])) i++;
     while (j < b.n && separates_words(b.at[j])) j++;
@@ -78,7 +79,7 @@ static const struct csv_column *find_similar_column(const struct import *import,
   for (size_t i = 0; i < columns->n; i++) {
     const struct csv_column *column = &columns->all[i];
     const bool is_imported = column->member.n > 0 && !column->is_left_out && !column->is_id;
-    if (is_imported && import_names_are_similar(slice_of_bytes(&column->name), name)) return column;
+    if (is_imported && names_are_similar(slice_of_bytes(&column->name), name)) return column;
   }
   return NULL;
 }
@@ -105,7 +106,7 @@ static bool find_indexed_field(const struct import *import, struct slice name, s
       if (json_type(quoted) == JSON_STRING) json_decode(quoted, &indexed);
       if (!decode_indexed_field(slice_of_bytes(&indexed), &field)) continue;
       const bool is_better = similar->n == 0 || slice_equal(slice_of_bytes(&field), name);
-      if (!is_better || !import_names_are_similar(slice_of_bytes(&field), name)) continue;
+      if (!is_better || !names_are_similar(slice_of_bytes(&field), name)) continue;
       similar->n = 0;
       bytes_append_slice(similar, slice_of_bytes(&field));
     }
@@ -125,7 +126,7 @@ static void append_rename_option(struct slice name, struct slice field, struct b
   bytes_close(&renaming);
 }
 
-void import_append_renaming(const struct import *import, const struct csv_column *column, struct slice field,
+static void append_renaming(const struct import *import, const struct csv_column *column, struct slice field,
                             struct bytes *out) {
   const struct csv *csv = &import->source.csv;
   struct bytes name = {0};
@@ -139,7 +140,7 @@ static void advise_renaming(const struct import *import, const struct csv_column
   bytes_append_string(out, "If the column “");
   terminal_show(slice_of_bytes(&column->name), SIZE_MAX, out);
   bytes_append_string(out, "” has the keys, add ");
-  import_append_renaming(import, column, field, out);
+  append_renaming(import, column, field, out);
 }
 
 /* Returns true, and appends the remedy, if a name of --by, its column and its index are not spelled alike.
@@ -206,7 +207,10 @@ static bool names_field(const struct import *import, struct slice name, size_t i
   const struct json_path *path = &import->key.paths.paths[i];
   struct bytes field = {0};
   const bool is_column = append_field_of(import, name, &field);
-  const bool is_named = is_column && path->n == 1 && slice_equal(slice_of_bytes(&field), path->steps[0].name);
+  bool is_named = is_column && path->n == 1 && slice_equal(slice_of_bytes(&field), path->steps[0].name);
+  if (is_column && import->source.form == IMPORT_CSV)
+    is_named = csv_find_column(&import->source.csv.columns, name) ==
+               csv_find_path(&import->source.csv.columns, path);
   bytes_close(&field);
   if (is_named || (is_column && import->source.form == IMPORT_CSV)) return is_named;
   return slice_equal(name, slice_of_bytes(&import->key.fields[i].name));
@@ -224,12 +228,17 @@ static bool is_named_by_option(struct import *import) {
   return true;
 }
 
+/* True if the field of a name in --by is a path already. */
+static bool is_path(const struct import *import, struct slice field) {
+  if (import->source.form != IMPORT_CSV) return *field.at == '/' || memchr(field.at, '.', field.n) != NULL;
+  const struct csv_column *column = csv_find_field(&import->source.csv.columns, field);
+  return column != NULL && column->is_nested;
+}
+
 /* A strict schema refuses an index on a field that it does not know. A name with a path is left to the node.
  */
 static bool is_unknown_to_schema(const struct import *import, struct slice field) {
-  const bool may_be_path =
-      import->source.form != IMPORT_CSV && (*field.at == '/' || memchr(field.at, '.', field.n) != NULL);
-  return import->schema != NULL && schema_has_field_types(import->schema) && !may_be_path &&
+  return import->schema != NULL && schema_has_field_types(import->schema) && !is_path(import, field) &&
          !slice_is(field, "id") &&
          schema_summarize_field(import->schema, field, &(size_t){SIZE_MAX}).kinds == 0;
 }
@@ -246,12 +255,10 @@ static void explain_missing_index(const struct import *import, struct slice othe
     if (!append_field_of(import, names[i], &field) || !can_be_indexed(slice_of_bytes(&field))) break;
     if (is_unknown_to_schema(import, (struct slice){bytes_text(&field), field.n})) break;
     if (i > 0) bytes_append_string(&index, ",");
-    /* In JSON, a name may be a path already. */
-    if (import->source.form == IMPORT_CSV ||
-        (*bytes_text(&field) != '/' && memchr(field.data, '.', field.n) == NULL))
-      append_indexed_field(slice_of_bytes(&field), &index);
-    else
+    if (is_path(import, slice_of_bytes(&field)))
       bytes_append_slice(&index, slice_of_bytes(&field));
+    else
+      append_indexed_field(slice_of_bytes(&field), &index);
   }
   if (i < n) {
     bytes_append_string(why, "--by names “");
@@ -287,9 +294,9 @@ static void explain_missing_index(const struct import *import, struct slice othe
 /* Finds the column for field i of the key. Returns false, with the reason in `why`, if there is none. */
 static bool find_key_column(struct import *import, size_t i, struct bytes *why) {
   const struct json_path *path = &import->key.paths.paths[i];
-  if (path->n == 1)
-    import->near_keys.columns[i] = csv_find_field(&import->source.csv.columns, path->steps[0].name);
-  if (import->near_keys.columns[i] != NULL) return true;
+  const struct csv_column *column = csv_find_path(&import->source.csv.columns, path);
+  import->key_columns[i] = column;
+  if (column != NULL && column->is_nested == (path->n > 1)) return true;
 
   const struct csv_column *similar = find_similar_column(import, slice_of_bytes(&import->key.fields[i].name));
   bytes_append_string(why, "no column fills the field ");
@@ -302,8 +309,17 @@ static bool find_key_column(struct import *import, size_t i, struct bytes *why) 
   return false;
 }
 
+bool import_find_key(struct import *import) {
+  if (import->key.paths.n > 0) return true;
+  if (!import_request(&import->target, LIST_INDEXES)) return false;
+  struct bytes others = {0};
+  find_index(import, is_named_by_option, &others);
+  bytes_close(&others);
+  return true;
+}
+
 bool import_choose_key(struct import *import, struct bytes *why) {
-  /* The user may have accepted a proposed key. */
+  /* The check of a CSV file may have found the key, or the user may have accepted a proposed one. */
   if (import->key.paths.n == 0) {
     struct bytes others = {0};
     if (!import_request(&import->target, LIST_INDEXES)) return false;
@@ -317,33 +333,12 @@ bool import_choose_key(struct import *import, struct bytes *why) {
   if (!is_chosen) return false;
 
   import->target.key = &import->key;
-  if (import->source.form == IMPORT_CSV) {
-    import->near_keys.csv = &import->source.csv;
-    import->target.near_keys = &import->near_keys;
-  }
   return true;
-}
-
-size_t import_find_key_columns(const struct import *import,
-                               const struct csv_column *columns[INDEX_FIELDS_MAX]) {
-  struct slice names[NAMED_MAX];
-  const size_t names_n = smaller_of(split_option(import, names), INDEX_FIELDS_MAX);
-  size_t n = 0;
-  for (size_t i = 0; i < names_n; i++) {
-    const struct csv_column *column = csv_find_column(&import->source.csv.columns, names[i]);
-    /* The name may also be as an index spells it. */
-    struct bytes field = {0};
-    if (column == NULL && decode_indexed_field(names[i], &field))
-      column = csv_find_field(&import->source.csv.columns, slice_of_bytes(&field));
-    bytes_close(&field);
-    if (column != NULL && column->member.n > 0) columns[n++] = column;
-  }
-  return n;
 }
 
 bool import_is_key_column(const struct import *import, const struct csv_column *column) {
   for (size_t i = 0; i < import->key.paths.n; i++)
-    if (import->near_keys.columns[i] == column) return true;
+    if (import->key_columns[i] == column) return true;
   return false;
 }
 
@@ -358,8 +353,8 @@ void import_advise_on_unusable_keys(const struct import *import, struct bytes *o
   for (size_t at = 0; may_be_misspelt && !is_misspelt && at < names.n; at += strlen(names.at + at) + 1) {
     field.n = 0;
     json_decode(slice_of(names.at + at), &field);
-    is_misspelt = !slice_equal(slice_of_bytes(&field), wanted) &&
-                  import_names_are_similar(slice_of_bytes(&field), wanted);
+    is_misspelt =
+        !slice_equal(slice_of_bytes(&field), wanted) && names_are_similar(slice_of_bytes(&field), wanted);
   }
 
   if (is_misspelt) {
@@ -392,6 +387,7 @@ void import_update_id_advice(struct import *import) {
 
 static bool is_in_file(struct import *import) {
   for (size_t i = 0; i < import->key.paths.n; i++) {
+    if (csv_find_path(&import->source.csv.columns, &import->key.paths.paths[i]) != NULL) continue;
     const struct slice top = import->key.paths.paths[i].steps[0].name;
     if (!import_is_listed(slice_of_bytes(&import->field_names), top)) return false;
   }

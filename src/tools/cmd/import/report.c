@@ -85,8 +85,14 @@ static void append_renaming(const struct csv_columns *columns, const struct csv_
                             struct bytes *list) {
   append_column(column, place, list);
   list->data[list->n - 1] = '=';
+  struct bytes field = {0};
   json_decode(slice_of_bytes(column->is_id && columns->kept_id.n > 0 ? &columns->kept_id : &column->member),
-              list);
+              &field);
+  if (column->is_one_field)
+    pointer_append_token(list, slice_of_bytes(&field));
+  else
+    bytes_append_slice(list, slice_of_bytes(&field));
+  bytes_close(&field);
   bytes_append(list, "", 1);
 }
 
@@ -108,6 +114,7 @@ static void append_command_for_refused(const struct import *import, struct bytes
    * complete rows, and uses ordinary quotes. */
   options.csv = (struct csv_options){.missing = reading->missing,
                                      .null = reading->null,
+                                     .near_keys = reading->near_keys,
                                      .exported = reading->exported,
                                      .escapes = import->source.csv.options.escapes,
                                      .timezone = reading->timezone,
@@ -125,11 +132,10 @@ static void append_command_for_refused(const struct import *import, struct bytes
     if (column->is_left_out) continue;
     place++; /* the reasons are the first column there */
     if (column->kind == CSV_NUMBERS) options.csv.decimal = columns->decimal;
-    if (column->is_id && reading->id != NULL) append_column(column, place, &id);
+    if (column->is_id && import->source.csv.options.id != NULL) append_column(column, place, &id);
     if (column->has_numbers || (column->is_id && column->kind == CSV_NUMBERS))
       append_column(column, place, &numbers);
-    /* A key follows the stored keys by itself. The option would make it exact, and so add the refused rows.
-     */
+    /* A key follows the stored keys by itself. */
     const bool is_key = import_is_key_column(import, column);
     if (column->stays_text || (column->could_be_values && !is_key)) append_column(column, place, &text);
     if (is_key) append_column(column, place, &by);
@@ -260,13 +266,6 @@ void import_print_warnings(const struct import *import) {
   struct bytes lines = {0};
   csv_append_warnings(&import->source.csv, &lines);
   json_rows_append_warnings(&import->source.json_rows, &lines);
-  print_warning_lines(&lines);
-  bytes_close(&lines);
-}
-
-void import_warn_of_rows(const struct import *import) {
-  struct bytes lines = {0};
-  near_keys_append_warning(&import->near_keys, &lines);
   print_warning_lines(&lines);
   bytes_close(&lines);
 }

@@ -271,6 +271,7 @@ interface Progress {
   read: number;
   created: number;
   replaced: number;
+  unchanged: number;
   failed: number;
   faults: string[];
 }
@@ -280,4 +281,6 @@ interface Item {
   text: string;
   number: number;
   source: string;
+  /** Why the node would not store this row of a CSV file. */
+  refused?: string;
 }

@@ -14,8 +14,8 @@ const DOCUMENT = ',"document":';
  * @returns {Item} */
 function itemOf(line) {
   const at = line.indexOf(DOCUMENT);
-  const { line: number, cells } = JSON.parse(`${line.slice(0, at)}}`);
-  return { text: line.slice(at + DOCUMENT.length, -1), number, source: cells };
+  const { line: number, cells, refused } = JSON.parse(`${line.slice(0, at)}}`);
+  return { text: line.slice(at + DOCUMENT.length, -1), number, source: cells, refused };
 }
 
 /** Adds the browser's time zone to the choices of a question for one. @param {Choice[]} choices */
@@ -104,6 +104,9 @@ export class CsvFile {
     for (let piece; !(piece = await reader.read()).done; ) {
       const lines = (rest + piece.value).split('\n');
       rest = lines.pop() ?? '';
+      // Another writer may have stored something since the preview that the file does not fit.
+      const [question] = lines[0]?.startsWith('{"table":') ? JSON.parse(lines[0]).questions : [];
+      if (question) throw new Error(question.detail);
       const items = lines.filter((line) => line.startsWith('{"line":')).map(itemOf);
       count += items.length;
       onProgress(count / (this.report.rows || 1));

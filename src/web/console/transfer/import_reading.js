@@ -9,6 +9,7 @@ import { labelOf, valueAt } from '../shared/fields.js';
 import { read } from '../shared/json.js';
 import { withValue } from '../shared/route.js';
 import { asksForEncoding, encodingChoices } from './encodings.js';
+import { keysOf, lettersOf } from './import_key.js';
 import { JsonFile } from './json_file.js';
 import { CsvFile } from './csv_file.js';
 
@@ -16,6 +17,7 @@ const SHOWN = 10; // documents
 const LOOKED_AT = 1000; // for the id
 const SEPARATORS = ['comma', 'semicolon', 'tab', 'bar'];
 const NO_OR_YES = [['', 'no'], ['true', 'yes']]; // prettier-ignore
+const NEAR_KEYS = [['', 'reject'], ['allow']]; // prettier-ignore
 const DATE_ORDERS = [['dmy', 'day/month/year'], ['mdy', 'month/day/year']]; // prettier-ignore
 const UNIX_UNITS = [['', 'detect'], ['seconds'], ['milliseconds']]; // prettier-ignore
 const ID_NAME = /^(?:_?id|key|sku|ean|gtin|isbn|code|slug|uuid|guid|nr|no|number|nummer)\.?$/i;
@@ -34,9 +36,6 @@ async function sourceOf(file, collection, { columns }) {
   const required = columns.filter(({ rules }) => rules.isRequired).map(({ name }) => name);
   return isJson ? new JsonFile(file, required) : new CsvFile(file, collection);
 }
-
-/** A node takes "Boss Id" for the declared field boss_id. @param {string} name */
-const lettersOf = (name) => name.toLowerCase().replace(/[-_ ]/g, '');
 
 /** @param {string} name @param {Declarations} declared */
 const isFieldOfSerialTable = (name, { isSerial, columns }) =>
@@ -89,7 +88,10 @@ export class Reading {
     /** Of the members. @type {string[]} */
     this.names = [];
     this.declared = NO_DECLARATIONS;
-    this.isMerging = false;
+    /** @type {Existing} */
+    this.existing = 'fail';
+    /** The collection's unique indexes. @type {string[]} */
+    this.keys = [];
     this.isOpen = false; // the part with how the CSV file is read
     this.looking = new AbortController();
   }
@@ -106,20 +108,23 @@ export class Reading {
   async take(file) {
     this.source = undefined;
     this.options = {};
+    this.names = [];
     this.element.replaceChildren();
     this.onRead(1);
     const signal = this.restart();
     if (file) this.declared = await declarationsOf(this.collection, { signal }).catch(() => this.declared);
+    if (file) this.keys = await keysOf(this.collection, signal).catch(() => this.keys);
     const source = file && (await sourceOf(file, this.collection, this.declared));
     if (signal.aborted) return;
     this.source = source;
     this.look({});
   }
 
-  /** A merge leaves out the empty cells that would otherwise become null. @param {boolean} isMerging */
-  setMerging(isMerging) {
-    if (isMerging === this.isMerging) return;
-    this.isMerging = isMerging;
+  /** A merge leaves out the empty cells that would otherwise become null, and an import that changes documents has
+   * more doubts. @param {Existing} existing */
+  setExisting(existing) {
+    if (existing === this.existing) return;
+    this.existing = existing;
     if (this.source instanceof CsvFile || this.declared.isSerial) this.look({});
   }
 
@@ -130,7 +135,8 @@ export class Reading {
     if (!source) return;
     const { id } = this.options;
     const open = () => source.open(this.options, LOOKED_AT, signal, this.onRead);
-    this.options = { ...this.options, id: undefined, existing: this.isMerging ? 'merge' : undefined, ...chosen };
+    const existing = this.existing === 'fail' ? undefined : this.existing;
+    this.options = { ...this.options, id: undefined, existing, ...chosen };
     this.onRead(0);
     /** @type {Question[]} */
     let questions;
@@ -144,6 +150,11 @@ export class Reading {
         this.options.id = isThere ? id : proposeId(this.names, rows, this.declared);
         if (this.options.id !== (this.names.includes('id') ? 'id' : '')) questions = await open();
       }
+      // The answer to a question may have chosen the id before the names were known.
+      if (questions.length === 0 && chosen.id !== undefined && this.names.length === 0) {
+        const others = rowsOf(source).flatMap(({ members }) => [...members.keys()].filter((name) => name !== 'id'));
+        this.names = [...new Set([chosen.id, ...others])].filter((name) => name !== '');
+      }
       if (questions.length === 0 && source.items.length === 0) throw new Error('The input contains no documents.');
     } catch (error) {
       questions = [{ detail: error instanceof Error ? error.message : String(error), choices: [] }];
@@ -153,7 +164,7 @@ export class Reading {
     if (questions.length > 0) this.ask(questions);
     else this.show(rowsOf(source));
     this.onRead(1);
-    this.onChange(questions.length === 0);
+    this.onChange(questions.length === 0 && !this.mayChangeOthers());
   }
 
   /** @param {Child[]} children */
@@ -209,7 +220,7 @@ export class Reading {
       make(
         'tr',
         {},
-        isNew(row) ? make('td', { class: 'word' }, 'new') : cell(row.members.get('id')),
+        isNew(row) ? make('td', { class: 'word' }, this.options.by ? 'by key' : 'new') : cell(row.members.get('id')),
         ...columns.map((path) => cell(valueAt(row, path))),
         hasRest && make('td', { class: 'word' }, `+${restOf(row, columns)}`),
       ),
@@ -228,7 +239,8 @@ export class Reading {
     const before = this.options.numbers ? `${this.options.numbers},` : '';
     this.renew(
       this.options.encoding && this.encodingList(),
-      choose('Field to use as id', ids, this.options.id, (id = '') => this.look({ id })),
+      this.keys.length > 0 && this.keyChoice(),
+      !this.options.by && choose('Field to use as id', ids, this.options.id, (id = '') => this.look({ id })),
       this.idWarning(),
       make('div', { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The first documents' }, table),
       ...this.partsOf(optional),
@@ -242,14 +254,29 @@ export class Reading {
     );
   }
 
+  /** True if the chosen id is another field of a serial table, so that rows would change other rows' documents. */
+  mayChangeOthers() {
+    const { id, rename = '' } = this.options;
+    const isConfirmed = rename.split(',').includes(`${id}=id`);
+    return Boolean(id && this.existing !== 'fail' && !isConfirmed && isFieldOfSerialTable(id, this.declared));
+  }
+
+  /** With a key, no other column gives the ids, since a stored document keeps its own. */
+  keyChoice() {
+    const keys = [['', 'their ids'], ...this.keys.map((name) => [name])]; // prettier-ignore
+    const id = this.names.includes('id') ? 'id' : '';
+    return choose('Find documents by', keys, this.options.by, (by) => this.look({ by, id }));
+  }
+
   /** Warns if the chosen id lets rows miss their documents in a serial table. */
   idWarning() {
-    const { id } = this.options;
-    const advice = 'To find documents by a unique field, use “coracle import --by”.';
+    const { id, by } = this.options;
+    const remedy = this.keys.length > 0 ? 'choose it above' : 'give it a unique index first';
+    const advice = `To find documents by a unique field, ${remedy}.`;
     const warn = (/** @type {string} */ text) => make('p', { role: 'alert' }, `${text} ${advice}`);
-    if (id && isFieldOfSerialTable(id, this.declared))
-      return warn(`The values of ${id} are taken for serial ids, so a row may change another row’s document.`);
-    const findsNothing = !id && this.isMerging && this.declared.isSerial;
+    if (this.mayChangeOthers())
+      return warn(`The values of ${id} cannot be the serial ids, since a row might change another row’s document.`);
+    const findsNothing = !id && !by && this.existing === 'merge' && this.declared.isSerial;
     return findsNothing && warn('The rows have no ids, so all are added, and none is merged.');
   }
 
@@ -300,6 +327,7 @@ export class Reading {
         choose('Exported by Coracle', NO_OR_YES, exported, (value) => this.look({ exported: value })),
         choose('Escapes', escapings, escapes, (value) => this.look({ escapes: value })),
         choose('Dates', [found(''), ...DATE_ORDERS], dates, (value) => this.look({ dates: value })),
+        choose('Near matches of stored ids', NEAR_KEYS, options.near_keys, (value) => this.look({ near_keys: value })),
         ...this.timeOptions(),
         this.field('Two-digit years from', 'century', 'number'),
         this.field('Word for no value', 'null', 'text'),
