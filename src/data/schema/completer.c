@@ -199,13 +199,18 @@ struct slice schema_find_changed_creation(const struct schema *s, struct slice b
 
 /* Gives one field of the document back the time that it had before the clock's. */
 static void take_time_back(struct bytes *document, const struct schema *s,
-                           const struct automatic_field *field, struct slice sent, struct slice base) {
+                           const struct automatic_field *field, enum timestamp_rule rule, struct slice sent,
+                           struct slice base) {
   const struct slice name = tape_source(&s->tape, field->name), text = slice_of_bytes(document);
   const struct slice current = find_value(text, name);
   const size_t at = (size_t)(current.at - text.at);
 
-  struct stored_time time = empty_time_of(s, field);
-  if (find_time(base, name, &time) || find_time(sent, name, &time)) {
+  struct stored_time time = empty_time_of(s, field), own = time;
+  const bool has_stored = find_time(base, name, &time);
+  const bool takes_own = (!has_stored || rule == TIMESTAMPS_SET_IF_REPLACED) && find_time(sent, name, &own) &&
+                         (!has_stored || memcmp(own.text, time.text, own.n) > 0);
+  if (takes_own) time = own;
+  if (has_stored || takes_own) {
     assert(current.n == time.n + 2);
     memcpy(document->data + at + 1, time.text, time.n);
     return;
@@ -220,7 +225,7 @@ static void take_time_back(struct bytes *document, const struct schema *s,
 }
 
 void completed_document_keep_times(struct completed_document *document, const struct schema *s,
-                                   struct slice sent, struct slice base) {
+                                   enum timestamp_rule rule, struct slice sent, struct slice base) {
   if (document->clock_offsets_n == 0 || document->text.n == 0 || base.n == 0) return;
   const struct field_type *type = schema_document_type(s);
   const struct automatic_field *fields[SCHEMA_TIMESTAMPS_MAX];
@@ -244,7 +249,7 @@ void completed_document_keep_times(struct completed_document *document, const st
     const char *quote = (const char *)document->text.data + document->clock_offsets[clock] - 1;
     size_t i = 0;
     while (i < n && find_value(slice_of_bytes(&document->text), names[i]).at != quote) i++;
-    if (i < n) take_time_back(&document->text, s, fields[i], sent, base);
+    if (i < n) take_time_back(&document->text, s, fields[i], rule, sent, base);
   }
   document->clock_offsets_n = 0;
 }

@@ -95,8 +95,9 @@ bool schema_validator_take_completed(struct schema_validator *, struct completed
  * from its 2.0 in place of 2. */
 bool completed_document_equals(const struct completed_document *, struct slice other);
 /* Takes the clock's times back if the completed document differs from its base only in timestamps: each gets
- * the base's time, or else the value in `sent`, which is the text before its completion. */
-void completed_document_keep_times(struct completed_document *, const struct schema *, struct slice sent,
-                                   struct slice base);
+ * the base's time, or else the value in `sent`, which is the text before its completion. With
+ * TIMESTAMPS_SET_IF_REPLACED, the sent time also wins if it is the later one. */
+void completed_document_keep_times(struct completed_document *, const struct schema *, enum timestamp_rule,
+                                   struct slice sent, struct slice base);
 
 #endif

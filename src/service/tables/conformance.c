@@ -546,7 +546,8 @@ static enum schema_result continue_check(struct conformance *c, struct known_sch
 
   take_document(c, draft);
   if (draft->keeps_equal_times) {
-    completed_document_keep_times(&draft->completed, c->held.schema, draft->text, draft->base);
+    completed_document_keep_times(&draft->completed, c->held.schema, draft->timestamps, draft->text,
+                                  draft->base);
     budget_spend(budget, draft->base.n);
   }
   return result;

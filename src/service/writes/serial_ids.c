@@ -107,6 +107,11 @@ static bool may_have_been_deleted(struct serial_id *id, const struct store *stor
 
 bool serial_id_is_needed(struct serial_id *id, const struct exchange *x, struct slice collection,
                          struct slice generated) {
+  /* Only a new entry can take a number that was unused. */
+  if (id->number != 0 && id->order == replica_proposal_order(x->replica) &&
+      id->last_proposal == replica_last_proposal(x->replica))
+    return false;
+
   const struct store *store = replica_store(x->replica);
   /* A document that has had a number needs an unused one, even if the schema was removed since. */
   const bool was_numbered = serial_number(generated) != 0 && store_has_counter(store, collection);

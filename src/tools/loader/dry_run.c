@@ -50,7 +50,8 @@ static bool validate(struct dry_run *dry_run, const struct import_target *target
   }
   if (!schema_validator_take_completed(dry_run->validator, completed))
     bytes_append_slice(&completed->text, document);
-  if (target->key != NULL) completed_document_keep_times(completed, target->schema, document, stored);
+  if (target->key != NULL)
+    completed_document_keep_times(completed, target->schema, completion.timestamps, document, stored);
   return true;
 }
 

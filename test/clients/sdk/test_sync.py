@@ -41,15 +41,27 @@ def feed(count, price):
     return [{"sku": f"p{n}", "price": price} for n in range(count)]
 
 
+@pytest.mark.long
 def test_a_feed_takes_few_requests(connect, cluster, name, proxy):
     declare(cluster.leader, name)
     client = connect([proxy])
-    assert client.collection(name, "add_all", [], by="sku", existing="merge") == client.collection(name, "add_all", []) == []
     for existing in ("merge", "replace"):
         before, proxy.seen = revision(cluster.leader, name), []
         ids = client.collection(name, "add_all", feed(ROWS, 1), by="sku", existing=existing)
         assert ids == list(range(1, ROWS + 1)) and len(proxy.seen) <= 60
     assert revision(cluster.leader, name) == before
+
+
+def test_a_refused_row_costs_only_itself(connect, cluster, name):
+    declare(cluster.leader, name)
+    client, rows = connect(), feed(2500, 1)
+    assert client.collection(name, "add_all", [], by="sku", existing="merge") == []
+    assert client.collection(name, "add_all", []) == []
+    rows[1500]["price"] = "free"
+    error = client.begin("collection", name, "add_all", rows, by="sku", existing="merge").error()
+    assert [(each["index"], each["code"]) for each in error["problem"]["failures"]] == [(1500, "schema_violated")]
+    ids = {each["sku"]: each["id"] for each in documents(cluster.leader, name)}
+    assert error["problem"]["ids"] == [ids.get(row["sku"]) for row in rows] and len(ids) == 2499
 
 
 def test_a_repeated_key_is_refused_in_any_batch(connect, cluster, name, proxy):
@@ -93,8 +105,9 @@ def test_once_through_a_killed_leader(connect, make_cluster, name):
     leader = cluster.wait_leader()
     place = ["--data-dir", leader.data_dir]
     history = json.loads(process.run(leader.folder, "history", name, *place, "--output=json", status=0).stdout)
+    print(since, json.dumps(history)[:2500])
     (change,) = [each for each in history["changes"] if each["revision"] > since]
-    print(change)
+    assert change["replaced"] + change["created"] == ROWS, change
     process.run(leader.folder, "undo", change["revision"], *place, "--node", leader.address, "--yes", status=0)
     assert documents(leader, name) == before
 

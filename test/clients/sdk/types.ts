@@ -91,6 +91,9 @@ await tickets.drop({ team });
 await tickets.addAll([{ subject }]);
 
 const ids: string[] = await tickets.addAll([{ subject, team }], { existing: 'merge' });
+await tickets.addAll([{ subject, team }], { by: ['team', 'subject'], existing: 'replace', timestamps: 'keep' });
+// @ts-expect-error: the key names fields of the documents
+await tickets.addAll([{ subject }], { by: 'subjct', existing: 'merge' });
 const { documents, total } = await tickets.page({ id: { in: new Set(ids) } }, { sort: '-created', limit: 20 });
 show(documents.slice(0, total));
 const claimed = await tickets.claim({ status: 'open' }, { status: 'waiting' }, { sort: 'created', expiresIn: 60 });

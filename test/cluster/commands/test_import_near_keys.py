@@ -344,9 +344,9 @@ def test_any_field_is_watched(table: Keyed, names: list[str]) -> None:
     assert table.rows(*names) == [("x",) * len(names)] * 70
 
 
-def test_a_dry_run_says_that_it_does_not_check_new_ids(table: Keyed) -> None:
+def test_a_dry_run_checks_new_ids(table: Keyed) -> None:
     stock(table).send("POST", id="5", sku="E")
-    assert "whether another document has a new row's id" in table.upsert("id,sku\n5,G\n", "sku", "--dry-run").stderr
+    assert "a document with another key has this id" in table.upsert("id,sku\n5,G\n", "sku", "--dry-run").stderr
     assert "1 refused" in table.upsert("id,sku\n5,G\n", "sku", status=1).stdout
 
 
@@ -398,7 +398,7 @@ def test_rows_near_the_limit_of_depth(table: Keyed, existing: str) -> None:
 
 def test_a_deep_row_whose_document_loses_its_key(table: Keyed) -> None:
     stock(table).send("POST", id="a", sku="A", v=0)
-    with relay(table.node, b"If-Match", lambda: table.send("PATCH", "/a", sku="B")) as address:
+    with relay(table.node, b"&existing=", lambda: table.send("PATCH", "/a", sku="B")) as address:
         table.upsert(as_json([{"sku": "A", "v": nested(63)}]), "sku", address=address, status=0)
     assert prices(table) == {'"B"': 0, '"A"': nested(63)}
 

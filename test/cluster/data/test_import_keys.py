@@ -107,6 +107,24 @@ def test_keys_match_as_in_the_index(server):
     assert ids.sync([{"id": "7"}], "replace") == ["unchanged"]
 
 
+@pytest.mark.parametrize("is_table", [False, True])
+def test_a_merge_gives_the_result_of_a_patch(server, is_table):
+    """Goal: simple rows take a shortcut past the patcher, which must change no result."""
+    anything = {"type": ["string", "integer", "array", "object", "null"]}
+    fields = {"sku": INTEGER, "a": anything, "b": TEXT | {"default": "x"}, "c": {"type": "integer"}, "at": TIME}
+    feed, twin = (Feed(server, **(fields if is_table else {})) for _ in range(2))
+    values = {"a": [None, 1, "1", [1], [2], {"x": 1}], "b": [None, "y", "null"], "c": [None, 1, 2, "x"],
+              "at": [MOMENT, "2026-03-01T12:00:00+01:00", EARLIER]}
+    dice = random.Random(1)
+    for _ in range(8):
+        rows = [{"sku": sku} | {name: dice.choice(values[name]) for name in dice.sample([*values], dice.randrange(5))}
+                for sku in range(50)]
+        feed.sync(rows)
+        twin.post([row | {"id": row["sku"]} for row in rows], "existing=merge")
+        ours, theirs = ({row["sku"]: row | {"id": 0} for row in stored(server, each.name)} for each in (feed, twin))
+        assert ours == theirs
+
+
 def test_without_existing_nothing_is_changed(server):
     feed = Feed(server)
     feed.sync([{"sku": "a", "v": 1}, {"sku": "b", "v": 1}])
@@ -188,6 +206,7 @@ def test_a_replacement_sets_updated(server, by):
 
     assert replace(v=1, created=EARLIER, updated=EARLIER) == (EARLIER, EARLIER)
     assert replace(v=1) == (EARLIER, EARLIER)
+    assert replace(v=1, updated=MOMENT) == (EARLIER, EARLIER if by else MOMENT)
     _, changed = replace(v=2, created=EARLIER, updated=EARLIER)
     assert changed > MOMENT
     # A repetition must not hide the change from a reader that polls. Only an import by id corrects `created`.

@@ -106,7 +106,7 @@ def test_only_imports_and_undos_change_created(items):
         assert now.json()["created"] == first["created"] and now.json()["updated"] >= first["updated"]
     items.commit("put", {"Prefer": "change=u, change-kind=undo"}, body=old)
     assert items.all()[0]["created"] == LONG_AGO < items.all()[0]["updated"]
-    items.add_all([old], "existing=replace")
+    items.add_all([old], "existing=replace&timestamps=keep")
     assert items.all() == [old | {"n": 10}]
 
 
