@@ -112,7 +112,8 @@ def compare(language: str, sync: Sync, node: Node, postgres: Postgres, options: 
         if server == "Coracle":
             node.request("DELETE", "/v1/collections/products")
         for name, price in PRICES.items():
-            before_s, revision = processor_s(pids[server]), node.get("/v1/collections/products?limit=1").revision
+            revision = node.get("/v1/collections/products?limit=1").header("coracle-revision")
+            before_s = processor_s(pids[server])
             seconds, client_s = sync(server, price)
             server_s = processor_s(pids[server]) - before_s
             figures.setdefault((name, server), []).append((seconds, server_s + client_s, server_s))
@@ -120,7 +121,7 @@ def compare(language: str, sync: Sync, node: Node, postgres: Postgres, options: 
             stored = node.get(f"/v1/collections/products?price:eq={price}&limit=1")
             if server == "Coracle" and int(stored.header("x-total-count")) != options.rows:
                 raise Failure(f"the sync has missed rows: {name}")
-            if name == "unchanged" and stored.revision != revision:
+            if name == "unchanged" and stored.header("coracle-revision") != revision:
                 raise Failure("an unchanged feed was written")
 
     for name in PRICES:

@@ -1,7 +1,9 @@
 #include "filter/columns.h"
 
 #include "filter/bound.h"
+#include "filter/derivation.h"
 #include "filter/internal.h"
+#include "filter/two_fields.h"
 
 enum {
   ROW_UNITS = 1,            /* for comparing a row with eight bytes */
@@ -152,6 +154,7 @@ static struct filtered_rows test_whole_column(const struct condition *c, const s
   case OPERATOR_ENDS_WITH:
   case OPERATOR_EQ_CASELESS:
   case OPERATOR_EQ_CONTAINER:
+  case OPERATOR_FIELDS:
   case OPERATOR_ANY:
   case OPERATOR_ID_TEST:
   case OPERATOR_OR:
@@ -180,18 +183,33 @@ static uint64_t sift_copies(const struct json_column *column, uint64_t rows, str
   return rows;
 }
 
-static struct filtered_rows test_condition(struct evaluator *e, const struct condition *c,
-                                           struct json_columns columns, uint64_t rows, size_t *budget) {
+static struct filtered_rows test_ids(struct id_test *test, const struct json_column *column,
+                                     const void *bases, uint64_t rows, size_t *budget) {
+  struct filtered_rows result = {0};
+  FOR_EACH_BIT (i, rows) {
+    const enum evaluation evaluation = test->evaluate(test, column_value(column, bases, i), budget);
+    result.matches |= (uint64_t)(evaluation == EVALUATION_HOLDS) << i;
+    result.failures |= (uint64_t)(evaluation == EVALUATION_FAILS) << i;
+  }
+  return result;
+}
+
+/* Tests the positive form of a condition on one field. */
+static struct filtered_rows test_field(struct evaluator *e, const struct condition *c,
+                                       struct json_columns columns, uint64_t rows, size_t *budget) {
   const struct json_column *column = columns.by_path[c->path];
   const uint64_t present = rows & column->rows[ROWS_PRESENT];
   struct filtered_rows result = {0};
   /* The values within an array are in no column, so such rows stay open. */
   if (c->test == NULL) rows &= ~column->rows[ROWS_IN_ARRAYS];
   /* A test that reads documents may scan, which would move the columns in their cache. */
-  if (*budget == 0 || (c->op == OPERATOR_ID_TEST && !c->test->is_quick)) return result;
+  if (c->op == OPERATOR_ID_TEST && !c->test->is_quick) return result;
   budget_spend(budget, ROW_UNITS);
   if (c->op != OPERATOR_EXISTS) column_prefetch(column, columns.bases, present, budget);
-  if (c->rest.n == 0) result = test_whole_column(c, column, columns.bases, present, budget);
+  if (c->rest.n == 0 && c->op == OPERATOR_ID_TEST)
+    result = test_ids(c->test, column, columns.bases, present & column->rows[ROWS_COPIED], budget);
+  else if (c->rest.n == 0)
+    result = test_whole_column(c, column, columns.bases, present, budget);
   result.failures |= rows & ~present;
   if (needs_text(c))
     result.failures |= sift_copies(column, rows & ~(result.matches | result.failures),
@@ -202,13 +220,22 @@ static struct filtered_rows test_condition(struct evaluator *e, const struct con
     result.matches |= (uint64_t)(evaluation == EVALUATION_HOLDS) << i;
     result.failures |= (uint64_t)(evaluation == EVALUATION_FAILS) << i;
   }
+  return result;
+}
+
+static struct filtered_rows test_condition(struct evaluator *e, const struct condition *c,
+                                           struct json_columns columns, uint64_t rows, size_t *budget) {
+  if (*budget == 0) return (struct filtered_rows){0};
+  const struct filtered_rows result = c->op == OPERATOR_FIELDS ? two_fields_filter(c, columns, rows, budget)
+                                                               : test_field(e, c, columns, rows, budget);
   return c->is_negated ? (struct filtered_rows){result.failures, result.matches} : result;
 }
 
 static struct filtered_rows test_conditions(struct evaluator *e, const struct condition *c,
                                             struct json_columns columns, uint64_t rows, size_t *budget) {
   struct filtered_rows all = {.matches = rows};
-  for (; c != NULL && all.failures != rows; c = c->next) {
+  const struct condition *end = e->query->derivation != NULL ? e->query->derivation->test.condition : NULL;
+  for (; c != NULL && c != end && all.failures != rows; c = c->next) {
     const uint64_t left = rows & ~all.failures;
     struct filtered_rows one = {.failures = left};
     if (c->op != OPERATOR_OR) one = test_condition(e, c, columns, left, budget);
@@ -283,6 +310,7 @@ struct compared_rows columns_compare(const struct query *q, struct json_columns 
                                      const struct place *place, size_t *budget) {
   struct compared_rows all = {.equal = rows};
   for (size_t i = 0; i < q->keys_n && all.equal != 0; i++) {
+    if (q->keys[i].derived.n > 0) return (struct compared_rows){.less = all.less, .greater = all.greater};
     const struct compared_rows one =
         compare_by_key(q, &q->keys[i], columns, all.equal, place->values[i], budget);
     all = (struct compared_rows){all.less | one.less, one.equal, all.greater | one.greater};

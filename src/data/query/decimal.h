@@ -25,6 +25,8 @@ bool decimal_holds_exactly(struct slice number);
 bool decimal_add_number(struct decimal *, struct slice number);
 /* The same for a short number of a column (json/column.h), which always fits. */
 void decimal_add_from_column(struct decimal *, struct slice number);
+/* The same for units / 10^scale, with a scale of up to 18. */
+void decimal_add_scaled(struct decimal *, int64_t units, uint32_t scale);
 /* The same for a number's key from json_number_key(), which must be exact. The key must be one that a sum
  * takes. */
 void decimal_add_key(struct decimal *, struct slice key, uint32_t times);
@@ -33,6 +35,11 @@ bool decimal_takes_key(struct slice key);
 void decimal_add(struct decimal *, const struct decimal *other);
 /* Takes out numbers that are added before or afterwards. The count wraps around meanwhile. */
 void decimal_subtract(struct decimal *, const struct decimal *other);
+
+/* These return false if the result has too many digits before the decimal point. A product is rounded half
+ * away from zero. Neither looks at the counts. */
+bool decimal_fits(struct decimal *);
+bool decimal_multiply(struct decimal *, struct decimal factor);
 
 /* Both write a JSON number without an exponent and without zeros at the end of its fraction, and a NUL. */
 void decimal_write_sum(struct decimal, char text[DECIMAL_TEXT_BYTES]);

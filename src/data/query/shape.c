@@ -71,6 +71,10 @@ static void append_filter(struct description *d, const struct filter *filter) {
       append(d, ":");
       append(d, name);
     }
+    if (c->op == OPERATOR_FIELDS) {
+      append(d, "=");
+      append_path(d, &c->other.field, false);
+    }
     if (c->op != OPERATOR_OR && c->op != OPERATOR_ANY) continue;
     append(d, "(");
     for (const struct filter *inner = c->filters; inner != NULL; inner = inner->next) {
@@ -94,6 +98,7 @@ static void append_grouping(struct description *d, const struct grouping *groupi
     append_path(d, &grouping->paths.paths[column->field.path], false);
     append_path(d, &column->field.rest, true);
   }
+  if (grouping->having != NULL) begin_word(d, "having");
 }
 
 bool selection_describe(const struct selection *s, char *text, size_t size) {
@@ -107,7 +112,8 @@ bool selection_describe(const struct selection *s, char *text, size_t size) {
   for (size_t i = 0; i < query->keys_n; i++) {
     if (i > 0) append(&d, ",");
     if (query->keys[i].descends) append(&d, "-");
-    append_path(&d, &query->paths.paths[query->keys[i].path], false);
+    const struct query_key *key = &query->keys[i];
+    append_path(&d, key->derived.n > 0 ? &key->derived : &query->paths.paths[key->path], false);
   }
   if (query->is_caseless) begin_word(&d, "collation=caseless");
   if (s->offset > 0) begin_word(&d, "offset");

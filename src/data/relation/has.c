@@ -15,8 +15,6 @@
 #include "relation/internal.h"
 
 TUNABLE(COST_ESTIMATE, 4096, 1, 8192); /* planning the sweeps, which a short read is spared */
-TUNABLE(COST_COLLECTED, 48, 1, 256);   /* noting the id of a match */
-TUNABLE(COST_LISTED, 400, 1, 1024);    /* planning the outer scan for one more id */
 
 static bool is_has_of(const struct part *inner, const struct part *outer) {
   return inner->is_has && inner->outer == outer;
@@ -71,7 +69,7 @@ static bool estimate(struct part *part, size_t *budget) {
   }
   for (size_t i = 1; i < all->n; i++)
     if (is_has_of(all->parts[i], part)) estimate_from_inner(part, all->parts[i]);
-  run->can_narrow = !part->has.condition->is_negated && outer_index_serves(part);
+  run->can_narrow = !part->has.condition->is_negated && part_index_serves(part->outer, &part->has);
   run->has_estimate = true;
   return true;
 }
@@ -89,10 +87,15 @@ static bool collect_if_due(struct part *part, size_t *budget) {
   return sweep_step(part, budget);
 }
 
+static bool is_spared(const struct part *part, struct slice id) {
+  return part->spares_times && id.n > 0 && iso_time_read(id, false).kind == ISO_ZONED;
+}
+
 enum evaluation has_evaluate(struct id_test *test, struct slice value, size_t *budget) {
   enum { STRETCH_UNITS = 4096 }; /* one probe among thousands of children may cost more than collecting */
   struct part *part = CONTAINER_OF(test, struct part, has);
   const struct slice id = id_named_by(value, &part->run->asked_id);
+  if (is_spared(part, id)) return EVALUATION_HOLDS;
   if (id.n == 0) return EVALUATION_FAILS;
   while (collect_if_due(part, budget)) {
     if (part->run->sweep_stage == SWEEP_DONE) {
@@ -121,6 +124,16 @@ static double cost_of_next_phase(const struct part *part) {
   return can_list ? (double)run->related.ids.n * COST_LISTED : (double)INFINITY;
 }
 
+/* A list would lose the other spellings of a time. */
+static bool has_spared_id(const struct part *part, size_t *budget) {
+  const struct id_map *related = &part->run->related;
+  for (size_t i = 0; part->spares_times && i < related->ids.n; i++) {
+    budget_spend(budget, ID_UNITS);
+    if (is_spared(part, id_map_id_at(related, i))) return true;
+  }
+  return false;
+}
+
 static void list_ids(struct part *part, size_t *budget) {
   struct part_run *run = part->run;
   const size_t n = run->related.ids.n;
@@ -128,10 +141,7 @@ static void list_ids(struct part *part, size_t *budget) {
   assert(n <= FILTER_LIST_VALUES_MAX);
   run->listed = memory_alloc((n + 1) * sizeof *run->listed);
   for (size_t i = 0; i < n; i++) run->listed[i] = operand_for_id(id_map_id_at(&run->related, i));
-  /* This halves the searches for integer ids. A later write may have a string, though. */
-  if (!part->all->run->options.judges_writes && outer_field_lacks_strings(part))
-    for (size_t i = 0; i < n; i++) run->listed[i].is_text = run->listed[i].type == JSON_STRING;
-  id_test_list_ids(&part->has, run->listed, n, part->all->seed);
+  part_list_ids(part->outer, &part->has, run->listed, n);
   budget_spend(budget, (n + 1) * ID_UNITS);
 }
 
@@ -157,6 +167,10 @@ enum narrowing part_narrow(struct part *outer, struct scan *scan, double spent, 
     }
     if (cheapest == NULL || cost_of_next_phase(cheapest) >= cost) return NARROWING_NONE;
     if (*budget == 0) return NARROWING_MORE;
+    if (cheapest->run->sweep_stage == SWEEP_DONE && has_spared_id(cheapest, budget)) {
+      cheapest->run->can_narrow = false;
+      continue;
+    }
     if (cheapest->run->sweep_stage == SWEEP_DONE) {
       list_ids(cheapest, budget);
       scan_restart(scan, all->run->store);

@@ -34,7 +34,7 @@ def documents(node, name):
 
 
 def revision(node, name):
-    return node.get(f"/v1/collections/{name}?limit=1").revision
+    return int(node.get(f"/v1/collections/{name}?limit=1").header("coracle-revision"))
 
 
 def feed(count, price):
@@ -105,7 +105,6 @@ def test_once_through_a_killed_leader(connect, make_cluster, name):
     leader = cluster.wait_leader()
     place = ["--data-dir", leader.data_dir]
     history = json.loads(process.run(leader.folder, "history", name, *place, "--output=json", status=0).stdout)
-    print(since, json.dumps(history)[:2500])
     (change,) = [each for each in history["changes"] if each["revision"] > since]
     assert change["replaced"] + change["created"] == ROWS, change
     process.run(leader.folder, "undo", change["revision"], *place, "--node", leader.address, "--yes", status=0)

@@ -177,11 +177,11 @@ def test_large_documents_and_small_requests(make_cluster: Maker, tmp_path: Path)
 def test_an_unchanged_file_writes_nothing(table: Keyed, existing: str, text: str) -> None:
     table.declare(id=SERIAL, no=INTEGER, price=INTEGER, updated=TIME | {"x-timestamp": "updated"}).index("no")
     table.upsert(text, "no", existing=existing, status=0)
-    revision = table.node.get(table.path).revision
+    revision = int(table.node.get(table.path).header("coracle-revision"))
     for words in (["--dry-run"], []):
         done = table.upsert(text, "no", *words, existing=existing, status=0)
         assert ", 2 unchanged" in done.stdout and "undo" not in done.stderr
-    assert table.node.get(table.path).revision == revision
+    assert int(table.node.get(table.path).header("coracle-revision")) == revision
 
     changed = as_json([{"no": 2, "price": 12, "updated": MOMENT}])
     table.upsert(changed, "no", "--keep-timestamps", existing=existing, status=0)

@@ -46,7 +46,7 @@ class Feed:
         return [tuple(map(document.get, fields)) for document in stored(self.node, self.name)]
 
     def revision(self):
-        return self.node.get(self.path).revision
+        return int(self.node.get(self.path).header("coracle-revision"))
 
 
 @pytest.mark.parametrize("existing", ["merge", "replace"])
