@@ -35,8 +35,8 @@ from coracle import Coracle  # noqa: E402
 BATCH_ROWS = 1000
 COLUMNS = {"sku": "string", "name": "string", "price": "integer", "stock": "integer", "active": "boolean"}
 SCHEMA = {"properties": {"id": {"type": "integer", "x-serial": True}} | {k: {"type": v} for k, v in COLUMNS.items()}}
-CREATE = """DROP TABLE IF EXISTS products;
-    CREATE TABLE products (id bigserial PRIMARY KEY, sku text UNIQUE, name text, price int, stock int, active boolean)"""
+CREATE = """DROP TABLE IF EXISTS products; CREATE TABLE products
+    (id bigserial PRIMARY KEY, sku text UNIQUE, name text, price int, stock int, active boolean)"""
 UPSERT = """INSERT INTO products AS p (sku, name, price, stock, active)
     SELECT * FROM unnest({}::text[], {}::text[], {}::int[], {}::int[], {}::boolean[])
     ON CONFLICT (sku) DO UPDATE
@@ -135,7 +135,8 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
     ask(node, "PUT", "/v1/collections/products/schema/current?table=true", SCHEMA)
     ask(node, "PUT", "/v1/collections/products/indexes/sku?unique=true")
     print(f"{options.rows} rows. Milliseconds: Coracle / PostgreSQL.\n")
-    print("| sync                    | time               | processor time     | of the server      |\n|---|---|---|---|")
+    print("| sync                    | time               | processor time     | of the server      |")
+    print("|---|---|---|---|")
     with running_postgres() as postgres:
         with in_javascript(node, postgres, options.rows) as sync:
             compare("JavaScript", sync, node, postgres, options)

@@ -39,8 +39,8 @@ import { alternativesOf, containsDefaults, containsNull, isTimestamp, metaOf } f
  *  `needsDocument`, the model must see the stored document first. With `lacksId`, the id is not in `text`, since a
  *  number may still replace it. A merge has `lacksDefaults` if a new document needs more than its fields, and then
  *  `insert` if the document was missing. With `storesNull`, it has a null that only a table's import would store.
- *  With `by`, a line may have no `id` until its result comes. `key` has the key's values, and `group` the lines that may
- *  have the same key. A line with a `refusal` is not sent, nor one that `isUnchanged`.
+ *  With `by`, a line may have no `id` until its result comes. `key` has the key's values, and `group` the lines that
+ *  may have the same key. A line with a `refusal` is not sent, nor one that `isUnchanged`.
  *  @typedef {{index: number, id: api.Id, text: string, lacksId: boolean, hasNewId: boolean, isInDoubt: boolean,
  *             needsDocument: boolean, lacksDefaults?: boolean, storesNull?: boolean, insert?: string,
  *             isUnchanged?: boolean,

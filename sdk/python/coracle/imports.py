@@ -85,8 +85,8 @@ class _Import:
         self._reads_first = bool(rules.model and self._existing) and (self._existing == "merge" or not rules.is_plain)
         self._path = _collection_path(collection)
         self._key = None if options["by"] is None else _ImportKey(db, rules.model, options["by"])
-        parameters = {"existing": None if self._reads_first else self._existing, "by": self._key and self._key.parameter}
-        self._url = self._path + _query(**{**options, **parameters})
+        existing, by = None if self._reads_first else self._existing, self._key and self._key.parameter
+        self._url = self._path + _query(**{**options, "existing": existing, "by": by})
         self._lines: list[_Line] = []
         self._ids: list[str | int | None] = []  # The ids of the documents that are stored.
         self._failures: list[Document] = []
@@ -453,7 +453,7 @@ class _Import:
         """Returns the lines whose group must be sent again. Alone, a line with a repeated key would be stored."""
         if not self._key or not self._key.has_groups:
             return set()
-        failed = (line for number, line in enumerate(batch, 1) if number not in results or _needs_retry(results[number]))
+        failed = (line for n, line in enumerate(batch, 1) if n not in results or _needs_retry(results[n]))
         return {each for line in failed for each in self._key.group_of(line.number)}
 
     def _id_of_rival(self, line: _Line, result: Document) -> str | None:

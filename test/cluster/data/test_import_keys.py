@@ -228,7 +228,8 @@ def test_imports_and_upserts_at_once(make_cluster):
 
     def count():
         for sku in keys[::30]:
-            upsert = {"method": "upsert", "path": feed.name, "key": {"sku": sku}, "create": {"n": 1}, "update": {"n": 1}}
+            upsert = {"method": "upsert", "path": feed.name, "key": {"sku": sku}}
+            upsert |= {"create": {"n": 1}, "update": {"n": 1}}
             assert follower.request("POST", "/v1/transactions", json.dumps({"operations": [upsert]})).status == 200
 
     with ThreadPoolExecutor() as pool:

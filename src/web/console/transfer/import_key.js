@@ -33,7 +33,8 @@ export class ImportKey {
   constructor(collection, by, conversion) {
     this.path = pathOf(collection) + queryText([['by', by], ['find', 'ids'], ...conversion]); // prettier-ignore
     this.fields = by.split(',').map(stepsOf);
-    /** Each earlier row, cut down to its key, by its rough key. @type {Map<string, {number: number, text: string}[]>} */
+    /** The earlier rows, cut down to their keys, by rough keys.
+     * @type {Map<string, {number: number, text: string}[]>} */
     this.earlier = new Map();
   }
 
