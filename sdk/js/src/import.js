@@ -78,7 +78,7 @@ function preparedDocument(collection, given, existing, found) {
   }
   if (found?.status === 200 && existing === 'merge') {
     const changes = copyAsJson({ ...document, id: undefined });
-    const { patch, needsDocument } = encodeChecked(collection, changes);
+    const { patch, needsDocument } = encodeChecked(collection, changes, undefined);
     const merge = { storesNull: storesNull(collection, changes) };
     return { document: { ...patch, id: found.id }, needsDocument, merge };
   }

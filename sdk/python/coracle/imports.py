@@ -33,7 +33,7 @@ from .rewrites import _BUNDLE_WRITES_MAX, _Rewrite, _Rewriter
 from .serial_ids import _provisional_id, _reserve_ids
 from .silence import _Silence
 from .sqlmodels import _give_sql_id, _is_sql_table
-from .timestamps import _without_unset_timestamps
+from .timestamps import _stored_timestamps, _without_unset_timestamps
 from .values import _Encoded, _parse_exactly, _stringify
 
 _BATCH_LINES_MAX, _BATCH_CHARACTERS_MAX = 1000, 512 * 1024
@@ -263,11 +263,21 @@ class _Import:
     def _write_for(self, id: str, stored: Document | None) -> tuple[str, object] | None:
         """A merge is a patch, since it keeps the document's time to live."""
         result = self._result_for(id, stored)
-        if self._key and stored is not None and not self._renews and _has_values_of(self._db, stored, result):
+        if self._key and stored is not None and not self._renews and self._is_unchanged(stored, result):
             return None
         if stored is not None and self._existing == "merge":
             return "patch", _patch_between(self._db, stored, result)
         return "put", result
+
+    def _is_unchanged(self, stored: Document, result: Document) -> bool:
+        """The table would set the timestamps, except for a default time that the result has."""
+        events = _stored_timestamps(self._rules.model)
+        blanks = {name: None for name, event in events.items() if event != "default" or name not in result}
+        before, after = (
+            _parse_exactly(_stringify({**each, **blanks, "id": None}, self._db._time_format).encode())
+            for each in (stored, result)
+        )
+        return bool(_is_equal(before, after))
 
     def _note_rewrite(self, id: str, error: CoracleError | None) -> None:
         line = self._lines[self._dependents[id][-1].number]
@@ -477,11 +487,6 @@ class _Import:
 
 def _needs_retry(result: Document) -> bool:
     return result["status"] in (503, 504) or result.get("code") in ("not_leader", "write_conflict")
-
-
-def _has_values_of(db: _Cluster, stored: Document, result: Document) -> bool:
-    sent = _parse_exactly(_stringify({**result, "id": stored["id"]}, db._time_format).encode())
-    return bool(_is_equal(sent, _parse_exactly(_stringify(stored).encode())))
 
 
 def _encode_line(db: _Cluster, number: int, document: Mapping[str, Any], makes_id: bool = True) -> _Line:

@@ -202,6 +202,8 @@ static void take_time_back(struct bytes *document, const struct schema *s,
                            const struct automatic_field *field, enum timestamp_rule rule, struct slice sent,
                            struct slice base) {
   const struct slice name = tape_source(&s->tape, field->name), text = slice_of_bytes(document);
+  /* A line that leaves the field out asks for a new time. */
+  if (rule == TIMESTAMPS_SET_IF_REPLACED && find_value(sent, name).at == NULL) return;
   const struct slice current = find_value(text, name);
   const size_t at = (size_t)(current.at - text.at);
 

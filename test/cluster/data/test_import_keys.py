@@ -205,7 +205,7 @@ def test_a_replacement_sets_updated(server, by):
         return feed.rows("created", "updated")[0]
 
     assert replace(v=1, created=EARLIER, updated=EARLIER) == (EARLIER, EARLIER)
-    assert replace(v=1) == (EARLIER, EARLIER)
+    assert replace(v=1, updated=EARLIER) == (EARLIER, EARLIER)
     assert replace(v=1, updated=MOMENT) == (EARLIER, EARLIER if by else MOMENT)
     _, changed = replace(v=2, created=EARLIER, updated=EARLIER)
     assert changed > MOMENT
@@ -213,7 +213,8 @@ def test_a_replacement_sets_updated(server, by):
     assert replace(v=2, created=MOMENT, updated=EARLIER) == (EARLIER if by else MOMENT, changed)
     assert replace("&timestamps=keep", v=3, created=EARLIER, updated=MOMENT) == (EARLIER, MOMENT)
     assert replace("&timestamps=keep", v=3, created=EARLIER, updated=None) == (EARLIER, None)
-    assert replace(v=3) == (EARLIER, None)
+    assert replace(v=3, updated=None) == (EARLIER, None)
+    assert (replace(v=3) == (EARLIER, None)) == bool(by)
 
 
 def test_imports_and_upserts_at_once(make_cluster):
