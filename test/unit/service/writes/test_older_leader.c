@@ -332,3 +332,11 @@ TEST(a_leader_refuses_such_a_filter_while_a_follower_is_older) {
     client_close(&c);
   }
 }
+
+/* ---- Imports ---- */
+
+TEST(an_import_by_a_key_needs_a_current_leader) {
+  static const char lines[] = "Content-Type: application/x-ndjson\r\n";
+  expect(TOO_OLD, "POST", "/v1/collections/items?by=sku&existing=merge", lines, NULL);
+  expect(TOO_OLD, "POST", "/v1/collections/items?timestamps=keep", lines, NULL);
+}
