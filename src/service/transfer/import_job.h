@@ -23,8 +23,10 @@ struct import {
   bool has_begun;          /* the answer has */
   bool is_over;            /* this node does not lead any more: no further line is tried */
   struct import_reader reader;
-  struct import_csv *csv;       /* is read instead of `reader`; owned; NULL: the body is JSON */
-  struct import_csv *converter; /* of JSON; owned; NULL: the lines are stored as they are */
+  struct import_decoding decoding; /* of `reader` */
+  struct bytes encoding;           /* its name in the request, for JSON; owned; may be empty */
+  struct import_csv *csv;          /* is read instead of `reader`; owned; NULL: the body is JSON */
+  struct import_csv *converter;    /* of JSON; owned; NULL: the lines are stored as they are */
   enum { LINE_AS_SENT, LINE_CONVERTING, LINE_CONVERTED } line_state;
   bool may_offer_conversion; /* the schema is strict, and no result has named that parameter yet */
   uint64_t number;           /* of the line that is dealt with */

@@ -139,6 +139,8 @@ def test_every_format(server):
         201, 201, "key_repeated"]
     assert feed.sync(f'[\n{{"sku": "007",\n"price": 1}},\n{large}]') == ["unchanged", 201]
     assert feed.sync([{"No": "8", "price": 4}], more="&rename=No=sku") == [200]
+    wide = ndjson([{"sku": "8", "price": 4}]).encode("utf-16")
+    assert feed.node.request("POST", f"{feed.path}?by=sku&existing=merge", wide, NDJSON).json()["unchanged"]
     assert feed.rows("price") == [(1,), (4,), (None,)]
 
 

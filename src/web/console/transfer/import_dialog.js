@@ -132,10 +132,12 @@ export class ImportDialog {
     const conversion = withValue(this.reading.conversion(), 'by', by);
     const query = withValue(conversion, 'existing', existing === 'fail' ? '' : existing);
     fill(this.existingLabel, `If ${by ? 'a key' : 'an id'} exists already`);
+    const { encoding } = this.reading.options;
+    const jsonType = `application/x-ndjson${encoding ? `; charset=${encoding}` : ''}`;
     const [path, type, options] =
       source instanceof CsvFile
         ? [source.path(Object.fromEntries(query)), 'text/csv', ['--data-binary', quote(`@${this.name || 'sheet.csv'}`)]]
-        : [pathOf(this.collection) + queryText(query), 'application/x-ndjson', ['-T', 'documents.ndjson']];
+        : [pathOf(this.collection) + queryText(query), jsonType, ['-T', 'documents.ndjson']];
     this.line.show(curl(here().url + path, { method: 'POST', headers: { 'Content-Type': type }, options }));
   }
 
