@@ -35,8 +35,8 @@ from coracle import Coracle  # noqa: E402
 BATCH_ROWS = 1000
 COLUMNS = {"sku": "string", "name": "string", "price": "integer", "stock": "integer", "active": "boolean"}
 SCHEMA = {"properties": {"id": {"type": "integer", "x-serial": True}} | {k: {"type": v} for k, v in COLUMNS.items()}}
-CREATE = """DROP TABLE IF EXISTS products;
-    CREATE TABLE products (id bigserial PRIMARY KEY, sku text UNIQUE, name text, price int, stock int, active boolean)"""
+CREATE = """DROP TABLE IF EXISTS products; CREATE TABLE products
+    (id bigserial PRIMARY KEY, sku text UNIQUE, name text, price int, stock int, active boolean)"""
 UPSERT = """INSERT INTO products AS p (sku, name, price, stock, active)
     SELECT * FROM unnest({}::text[], {}::text[], {}::int[], {}::int[], {}::boolean[])
     ON CONFLICT (sku) DO UPDATE
@@ -112,7 +112,8 @@ def compare(language: str, sync: Sync, node: Node, postgres: Postgres, options: 
         if server == "Coracle":
             node.request("DELETE", "/v1/collections/products")
         for name, price in PRICES.items():
-            before_s, revision = processor_s(pids[server]), node.get("/v1/collections/products?limit=1").revision
+            revision = node.get("/v1/collections/products?limit=1").header("coracle-revision")
+            before_s = processor_s(pids[server])
             seconds, client_s = sync(server, price)
             server_s = processor_s(pids[server]) - before_s
             figures.setdefault((name, server), []).append((seconds, server_s + client_s, server_s))
@@ -120,7 +121,7 @@ def compare(language: str, sync: Sync, node: Node, postgres: Postgres, options: 
             stored = node.get(f"/v1/collections/products?price:eq={price}&limit=1")
             if server == "Coracle" and int(stored.header("x-total-count")) != options.rows:
                 raise Failure(f"the sync has missed rows: {name}")
-            if name == "unchanged" and stored.revision != revision:
+            if name == "unchanged" and stored.header("coracle-revision") != revision:
                 raise Failure("an unchanged feed was written")
 
     for name in PRICES:
@@ -134,7 +135,8 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
     ask(node, "PUT", "/v1/collections/products/schema/current?table=true", SCHEMA)
     ask(node, "PUT", "/v1/collections/products/indexes/sku?unique=true")
     print(f"{options.rows} rows. Milliseconds: Coracle / PostgreSQL.\n")
-    print("| sync                    | time               | processor time     | of the server      |\n|---|---|---|---|")
+    print("| sync                    | time               | processor time     | of the server      |")
+    print("|---|---|---|---|")
     with running_postgres() as postgres:
         with in_javascript(node, postgres, options.rows) as sync:
             compare("JavaScript", sync, node, postgres, options)

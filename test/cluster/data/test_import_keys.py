@@ -46,7 +46,7 @@ class Feed:
         return [tuple(map(document.get, fields)) for document in stored(self.node, self.name)]
 
     def revision(self):
-        return self.node.get(self.path).revision
+        return int(self.node.get(self.path).header("coracle-revision"))
 
 
 @pytest.mark.parametrize("existing", ["merge", "replace"])
@@ -107,6 +107,24 @@ def test_keys_match_as_in_the_index(server):
     assert ids.sync([{"id": "7"}], "replace") == ["unchanged"]
 
 
+@pytest.mark.parametrize("is_table", [False, True])
+def test_a_merge_gives_the_result_of_a_patch(server, is_table):
+    """Goal: simple rows take a shortcut past the patcher, which must change no result."""
+    anything = {"type": ["string", "integer", "array", "object", "null"]}
+    fields = {"sku": INTEGER, "a": anything, "b": TEXT | {"default": "x"}, "c": {"type": "integer"}, "at": TIME}
+    feed, twin = (Feed(server, **(fields if is_table else {})) for _ in range(2))
+    values = {"a": [None, 1, "1", [1], [2], {"x": 1}], "b": [None, "y", "null"], "c": [None, 1, 2, "x"],
+              "at": [MOMENT, "2026-03-01T12:00:00+01:00", EARLIER]}
+    dice = random.Random(1)
+    for _ in range(8):
+        rows = [{"sku": sku} | {name: dice.choice(values[name]) for name in dice.sample([*values], dice.randrange(5))}
+                for sku in range(50)]
+        feed.sync(rows)
+        twin.post([row | {"id": row["sku"]} for row in rows], "existing=merge")
+        ours, theirs = ({row["sku"]: row | {"id": 0} for row in stored(server, each.name)} for each in (feed, twin))
+        assert ours == theirs
+
+
 def test_without_existing_nothing_is_changed(server):
     feed = Feed(server)
     feed.sync([{"sku": "a", "v": 1}, {"sku": "b", "v": 1}])
@@ -121,6 +139,8 @@ def test_every_format(server):
         201, 201, "key_repeated"]
     assert feed.sync(f'[\n{{"sku": "007",\n"price": 1}},\n{large}]') == ["unchanged", 201]
     assert feed.sync([{"No": "8", "price": 4}], more="&rename=No=sku") == [200]
+    wide = ndjson([{"sku": "8", "price": 4}]).encode("utf-16")
+    assert feed.node.request("POST", f"{feed.path}?by=sku&existing=merge", wide, NDJSON).json()["unchanged"]
     assert feed.rows("price") == [(1,), (4,), (None,)]
 
 
@@ -187,14 +207,16 @@ def test_a_replacement_sets_updated(server, by):
         return feed.rows("created", "updated")[0]
 
     assert replace(v=1, created=EARLIER, updated=EARLIER) == (EARLIER, EARLIER)
-    assert replace(v=1) == (EARLIER, EARLIER)
+    assert replace(v=1, updated=EARLIER) == (EARLIER, EARLIER)
+    assert replace(v=1, updated=MOMENT) == (EARLIER, EARLIER if by else MOMENT)
     _, changed = replace(v=2, created=EARLIER, updated=EARLIER)
     assert changed > MOMENT
     # A repetition must not hide the change from a reader that polls. Only an import by id corrects `created`.
     assert replace(v=2, created=MOMENT, updated=EARLIER) == (EARLIER if by else MOMENT, changed)
     assert replace("&timestamps=keep", v=3, created=EARLIER, updated=MOMENT) == (EARLIER, MOMENT)
     assert replace("&timestamps=keep", v=3, created=EARLIER, updated=None) == (EARLIER, None)
-    assert replace(v=3) == (EARLIER, None)
+    assert replace(v=3, updated=None) == (EARLIER, None)
+    assert (replace(v=3) == (EARLIER, None)) == bool(by)
 
 
 def test_imports_and_upserts_at_once(make_cluster):
@@ -209,7 +231,8 @@ def test_imports_and_upserts_at_once(make_cluster):
 
     def count():
         for sku in keys[::30]:
-            upsert = {"method": "upsert", "path": feed.name, "key": {"sku": sku}, "create": {"n": 1}, "update": {"n": 1}}
+            upsert = {"method": "upsert", "path": feed.name, "key": {"sku": sku}}
+            upsert |= {"create": {"n": 1}, "update": {"n": 1}}
             assert follower.request("POST", "/v1/transactions", json.dumps({"operations": [upsert]})).status == 200
 
     with ThreadPoolExecutor() as pool:
