@@ -20,7 +20,7 @@ from commands.test_bulk_commands import paste_undo
 from commands.test_import_into_tables import INTEGER, MOMENT, SERIAL, TEXT, TIME, Table, as_json, server
 
 __all__ = ["server"]
-LOOK_UP, WRITE = b"&find=", b"&existing="
+WRITE = b"&existing="
 
 
 class Keyed(Table):
@@ -214,11 +214,11 @@ def test_another_writer(table: Keyed, existing: str, write: Any, wanted: list[An
     assert [row for row in table.rows("id", "no") if row[0] < 3] == [row[:2] for row in wanted if row[0] < 3]
 
 
-@pytest.mark.parametrize("marker", [LOOK_UP, WRITE])
-def test_a_lost_response(table: Keyed, marker: bytes) -> None:
-    with relay(products(table).node, marker, lambda: None, loses=True) as address:
+def test_a_lost_response(table: Keyed) -> None:
+    """Goal: both rows count as written, although the retry cannot tell which of them was new."""
+    with relay(products(table).node, WRITE, lambda: None, loses=True) as address:
         done = table.upsert("no,price\n2,11\n3,31\n", "no", address=address, status=0)
-    assert done.stdout.startswith("1 created, 1 merged") and table.rows("no", "price") == [(2, 11), (1, 20), (3, 31)]
+    assert done.stdout.startswith("0 created, 2 merged") and table.rows("no", "price") == [(2, 11), (1, 20), (3, 31)]
 
 
 @pytest.mark.elections
