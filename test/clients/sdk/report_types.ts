@@ -32,7 +32,7 @@ const [best] = await customers.list({ billed: { gt: 100 }, last: { lt: new Date(
   sort: ['-billed', 'name'],
   fields: 'name',
 }).toArray();
-typeOf(best).is<{ name: string; billed: Numeric; usual: number | null; last: Date | null }>();
+typeOf(best).is<{ name: string; billed: Numeric; open: Numeric; usual: number | null; last: Date | null }>();
 // @ts-expect-error
 customers.list({}, { join: { billed: { sum: invoices, by: 'customerId', of: 'totl' } } });
 // @ts-expect-error
