@@ -232,16 +232,18 @@ static struct filtered_rows test_condition(struct evaluator *e, const struct con
 }
 
 static struct filtered_rows test_conditions(struct evaluator *e, const struct condition *c,
-                                            struct json_columns columns, uint64_t rows, size_t *budget) {
+                                            struct json_columns columns, uint64_t rows, uint64_t met,
+                                            size_t *budget) {
   struct filtered_rows all = {.matches = rows};
   const struct condition *end = e->query->derivation != NULL ? e->query->derivation->test.condition : NULL;
-  for (; c != NULL && c != end && all.failures != rows; c = c->next) {
+  for (; c != NULL && c != end && all.failures != rows; c = c->next, met >>= 1) {
+    if ((met & 1) != 0) continue;
     const uint64_t left = rows & ~all.failures;
     struct filtered_rows one = {.failures = left};
     if (c->op != OPERATOR_OR) one = test_condition(e, c, columns, left, budget);
     for (const struct filter *f = c->op == OPERATOR_OR ? c->filters : NULL; f != NULL; f = f->next) {
       const struct filtered_rows alternative =
-          test_conditions(e, f->conditions, columns, left & ~one.matches, budget);
+          test_conditions(e, f->conditions, columns, left & ~one.matches, 0, budget);
       one.matches |= alternative.matches;
       one.failures &= alternative.failures;
     }
@@ -252,8 +254,8 @@ static struct filtered_rows test_conditions(struct evaluator *e, const struct co
 }
 
 struct filtered_rows columns_filter(struct evaluator *e, struct json_columns columns, uint64_t rows,
-                                    size_t *budget) {
-  return test_conditions(e, query_conditions(e->query), columns, rows, budget);
+                                    uint64_t met, size_t *budget) {
+  return test_conditions(e, query_conditions(e->query), columns, rows, met, budget);
 }
 
 /* Unless the sieve only looks for a text, it must also find and compare a value. */

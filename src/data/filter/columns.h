@@ -13,8 +13,10 @@ struct filtered_rows {
 };
 
 /* Tests the rows against the query's conditions, as far as the budget goes. A derivation is left to the
- * caller. The evaluator must be between two documents. */
-struct filtered_rows columns_filter(struct evaluator *, struct json_columns, uint64_t rows, size_t *budget);
+ * caller. `met` has a bit for each of the first conditions that the rows are known to meet. The evaluator
+ * must be between two documents. */
+struct filtered_rows columns_filter(struct evaluator *, struct json_columns, uint64_t rows, uint64_t met,
+                                    size_t *budget);
 /* Compares the rows' sort values with those of a place. Rows that are `less` come before it. */
 struct compared_rows columns_compare(const struct query *, struct json_columns, uint64_t rows,
                                      const struct place *, size_t *budget);

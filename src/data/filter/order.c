@@ -24,6 +24,7 @@ static int rank_of(struct slice value) {
 static inline int compare_values(struct slice a, struct slice b, bool descends, bool is_caseless,
                                  size_t *budget) {
   if (a.at == NULL || b.at == NULL) return (a.at == NULL) - (b.at == NULL);
+  if (a.at == b.at && a.n == b.n) return 0; /* the children of one parent share its value */
   const int rank = rank_of(a);
   int difference = rank - rank_of(b);
   if (difference == 0 && rank == JSON_NUMBER) difference = json_numbers_compare(a, b);

@@ -334,7 +334,8 @@ static void decide_rows(struct leaf_scan *l, struct json_column *const all[], bo
   l->decided = goal->counts ? 0 : rows_outside_page(l, columns, rows, goal, &units);
   struct filtered_rows filtered = {.matches = l->left};
   if (!is_sure)
-    filtered = columns_filter(l->evaluator, columns, l->is_costly ? 0 : rows & ~l->decided, &units);
+    filtered =
+        columns_filter(l->evaluator, columns, l->is_costly ? 0 : rows & ~l->decided, goal->met, &units);
   l->matches = filtered.matches;
   if (filtered.failures != 0 && !l->is_sifted)
     l->are_matches_rare = bits_count(filtered.failures) >= bits_count(rows & ~l->decided) / 4 * 3;

@@ -27,6 +27,7 @@ struct row_taker;
 struct batch_goal {
   bool counts, only_counts;
   struct row_taker *taker; /* usually NULL */
+  uint64_t met;            /* the conditions that the batch is known to meet; see query/key_filter.h */
   const struct place *after,
       *last; /* it ignores matches up to the first, and after the second; may be NULL */
 };

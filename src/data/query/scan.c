@@ -555,13 +555,14 @@ static bool can_use_columns(const struct scan *scan) {
          range->alternative == NULL && !range->may_repeat && leaf_scan_suits(query, scan->groups);
 }
 
-static void list_batch(struct scan *scan, const struct batch_goal *goal, size_t *budget) {
+static void list_batch(struct scan *scan, struct batch_goal *goal, size_t *budget) {
   enum { LISTING_UNITS = 8192 }; /* a batch may take more than the budget has, but only so much */
   size_t n = 0, n_max, units = LISTING_UNITS;
   const struct store_record **records = leaf_scan_list(scan->leaves, &n_max);
   while (n < n_max && (records[n] = next_in_ranges(scan, &units)) != NULL) n++;
   budget_spend(budget, LISTING_UNITS - units);
   const struct source *source = scan->report.source;
+  if (source->undecided == 0) goal->met = source->met;
   leaf_scan_take_listed(scan->leaves, n, source->sure == source->candidates, goal, budget);
 }
 

@@ -159,33 +159,54 @@ bool part_index_serves(const struct part *part, const struct id_test *test) {
   return false;
 }
 
-/* Returns true if an index proves that no document has a string in the condition's field. */
-static bool field_lacks_strings(const struct part *part, const struct condition *c) {
+const struct field_tree *part_find_tree(const struct part *part, const struct id_test *test) {
   struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
   const size_t n = store_view_field_indexes(part->all->run->options.view, part_collection(part), indexes);
-  for (const struct field_index *index = indexes; index < indexes + n && c->rest.n == 0; index++)
-    if (index_has_field_at(index, 0, c))
-      return field_tree_unknown_key_count(index->values) == 0 && !has_keys_of_rank(index->values, KEY_STRING);
-  return false;
+  for (const struct field_index *index = indexes; index < indexes + n && test->condition->rest.n == 0;
+       index++)
+    if (index_has_field_at(index, 0, test->condition)) return index->values;
+  return NULL;
+}
+
+/* Returns true if an index proves that no document has a string in the tested field. */
+static bool field_lacks_strings(const struct part *part, const struct id_test *test) {
+  const struct field_tree *tree = part_find_tree(part, test);
+  return tree != NULL && field_tree_unknown_key_count(tree) == 0 && !has_keys_of_rank(tree, KEY_STRING);
 }
 
 void part_list_ids(const struct part *part, struct id_test *test, struct operand *ids, size_t n) {
   /* This halves the searches for integer ids. A later write may have a string, though. */
-  if (!part->all->run->options.judges_writes && field_lacks_strings(part, test->condition))
+  if (!part->all->run->options.judges_writes && field_lacks_strings(part, test))
     for (size_t i = 0; i < n; i++) ids[i].is_text = ids[i].type == JSON_STRING;
   id_test_list_ids(test, ids, n, part->all->seed);
 }
 
 /* ---- Searching ---- */
 
-static void add_direct_range(const struct child_index *c, const struct value_key *value,
-                             struct source *source, size_t *budget) {
+static void find_ranks(const struct field_tree *tree, const struct value_key *value, uint64_t *at,
+                       uint64_t *end) {
   struct field_key key;
-  struct range range = c->range;
-  assert(c->is_direct);
   field_key_clear(&key);
   field_key_append(&key, value);
-  field_tree_prefix_ranks(range.tree, field_key_slice(&key), &range.at, &range.end);
+  field_tree_prefix_ranks(tree, field_key_slice(&key), at, end);
+}
+
+uint64_t tree_estimate_children(const struct field_tree *tree, struct slice id) {
+  struct value_key value;
+  uint64_t at, end;
+  if (document_id_spells_integer(id))
+    value_key_of(&value, id);
+  else
+    value_key_of_text(&value, id);
+  find_ranks(tree, &value, &at, &end);
+  return end - at;
+}
+
+static void add_direct_range(const struct child_index *c, const struct value_key *value,
+                             struct source *source, size_t *budget) {
+  struct range range = c->range;
+  assert(c->is_direct);
+  find_ranks(range.tree, value, &range.at, &range.end);
   budget_spend(budget, TREE_SEARCH_UNITS);
   if (range.at < range.end) *ARRAY_APPEND(source->ranges, source->ranges_n, source->ranges_capacity) = range;
 }

@@ -194,6 +194,10 @@ bool part_can_probe(struct part *, size_t *budget);
 bool child_index_search(struct part *, size_t *budget);
 /* Returns true if the part's collection can be searched by the field of a test of ids in its filter. */
 bool part_index_serves(const struct part *, const struct id_test *);
+/* Returns the values of an index that begins with that field, or NULL. */
+const struct field_tree *part_find_tree(const struct part *, const struct id_test *);
+/* Counts the entries of such a tree that have the id in its usual type. */
+uint64_t tree_estimate_children(const struct field_tree *, struct slice id);
 /* Turns such a test into a list of these ids, which come from operand_for_id(). */
 void part_list_ids(const struct part *, struct id_test *, struct operand *ids, size_t n);
 

@@ -14,8 +14,12 @@ struct parent_walk {
   bool lacks_child_index, lacks_parent_index;
   bool has_total; /* the walk has counted the root's matches */
   uint64_t total;
-  uint64_t wanted;  /* number of parents for the next try */
-  double cost_left; /* before the whole scan takes over */
+  double children_per_parent;
+  const struct field_tree *children; /* by their parents; NULL if they cannot be counted there */
+  uint64_t wanted;                   /* the next try takes up to so many parents, ... */
+  double wanted_children;            /* ... until they have so many children */
+  double children_n;                 /* of the listed parents */
+  double cost_left;                  /* before the whole scan takes over */
   uint64_t examined;
   struct slice index; /* that has given the parents' order */
 
@@ -86,8 +90,8 @@ static const struct derived_field *find_walked_key(const struct relations *all, 
 }
 
 static double cost_of_try(const struct parent_walk *w) {
-  const double children = count_documents(root_of(w)) / (count_documents(w->key->part) + 1);
-  return (double)w->wanted * (COST_LISTED + COST_DOCUMENT + children * (COST_DOCUMENT + COST_DERIVED));
+  return (double)w->wanted *
+         (COST_LISTED + COST_DOCUMENT + w->children_per_parent * (COST_DOCUMENT + COST_DERIVED));
 }
 
 static bool may_try(const struct parent_walk *w) {
@@ -102,9 +106,17 @@ static void consider_walk(struct relations *all, const struct scan *scan) {
   memset(w, 0, offsetof(struct parent_walk, condition));
   w->key = key;
 
-  /* If the matches are spread evenly, this is half again as many parents as the page needs. */
+  /* These estimates assume that the matches are spread evenly, and allow for half as many. Without a filter,
+   * each child is a match. */
+  const double documents = count_documents(root_of(w)), first = (double)scan->report.goal.first;
   const double matches = source_documents(plan_smallest_source(&scan->plan));
-  const double wanted = 1.5 * (double)scan->report.goal.first * count_documents(key->part) / (matches + 1);
+  const struct query *query = &root_of(w)->selection->query;
+  const bool has_filter =
+      query->filter->conditions_n > 1 || query->words_n > 0 || all->derived->rest.filter != NULL;
+  const double needed = 2 * first * documents / (matches + 1);
+  w->children_per_parent = documents / (count_documents(key->part) + 1);
+  w->wanted_children = has_filter ? needed : first;
+  const double wanted = needed / w->children_per_parent;
   w->wanted = WANTED_MIN + (uint64_t)(wanted < FILTER_LIST_VALUES_MAX ? wanted : FILTER_LIST_VALUES_MAX);
   w->cost_left = scan->report.choice.cost + matches * COST_DERIVED;
   w->stage = WALK_IS_OVER;
@@ -112,6 +124,7 @@ static void consider_walk(struct relations *all, const struct scan *scan) {
 
   insert_test(w);
   w->lacks_child_index = !part_index_serves(root_of(w), &w->test);
+  w->children = part_find_tree(root_of(w), &w->test);
   id_test_withdraw(&w->test);
   if (!w->lacks_child_index) w->stage = scan->report.goal.counts ? WALK_COUNTS : WALK_TAKES_PARENTS;
 }
@@ -154,19 +167,37 @@ static void open_parents(struct parent_walk *w, size_t *budget) {
   if (of_root->after.n > 0) goal.after = (struct slice){"", 1};
   open_scan(w, w->key->part, goal, budget);
   w->ids.n = 0;
+  w->children_n = 0;
   w->bound = (struct slice){0};
+}
+
+static int compare_keys(const struct query *query, struct slice a, struct slice b) {
+  return (query->is_caseless ? order_compare_caseless : order_compare_values)(a, b, query->keys[0].descends);
+}
+
+/* Lists the scan's latest parent. Returns false if there are enough, and that is the bound instead. */
+static bool take_parent(struct parent_walk *w, size_t *budget) {
+  const struct selection *of_root = root_of(w)->selection;
+  const struct slice id = store_record_id(w->scan.report.record), value = w->scan.report.place.values[0];
+  if (w->ids.n == w->wanted || w->children_n >= w->wanted_children) {
+    w->bound = value;
+    return false;
+  }
+  *ARRAY_PUSH(w->ids) = operand_for_id(id);
+
+  /* Earlier pages may have shown the children of a parent with the cursor's value. */
+  budget_spend(budget, TREE_SEARCH_UNITS + value.n);
+  const bool is_new =
+      of_root->after.n == 0 || compare_keys(&of_root->query, value, of_root->after_place.values[0]) != 0;
+  if (is_new && w->children != NULL) w->children_n += (double)tree_estimate_children(w->children, id);
+  return true;
 }
 
 static bool list_parents(struct parent_walk *w, size_t *budget) {
   const struct scan_report *parents = &w->scan.report;
   if (!w->is_scanning) open_parents(w, budget);
   enum scan_result result;
-  while ((result = scan_next(&w->scan, budget)) == SCAN_MATCH) {
-    if (w->ids.n == w->wanted)
-      w->bound = parents->place.values[0];
-    else
-      *ARRAY_PUSH(w->ids) = operand_for_id(store_record_id(parents->record));
-  }
+  while ((result = scan_next(&w->scan, budget)) == SCAN_MATCH && take_parent(w, budget)) continue;
   if (result == SCAN_MORE) return false;
 
   w->index = parents->source->index;
@@ -201,10 +232,8 @@ enum narrowing parent_walk_step(struct relations *all, struct scan *scan, size_t
 
 /* Returns true if no child of a parent that is not listed can be on the page. */
 static bool is_page_complete(const struct parent_walk *w, const struct scan_report *scan) {
-  const struct query *query = &scan->selection->query;
-  if (scan->given < scan->goal.first) return false;
-  return (query->is_caseless ? order_compare_caseless : order_compare_values)(scan->place.values[0], w->bound,
-                                                                              query->keys[0].descends) < 0;
+  return scan->given == scan->goal.first &&
+         compare_keys(&scan->selection->query, scan->place.values[0], w->bound) < 0;
 }
 
 bool parent_walk_accept(struct relations *all, struct scan *scan) {
@@ -214,6 +243,7 @@ bool parent_walk_accept(struct relations *all, struct scan *scan) {
   if (w->stage == WALK_AWAITS_PAGE && scan->report.error == NULL && !is_page_complete(w, &scan->report)) {
     if (w->bound.at == NULL) w->cost_left = 0; /* no further parent has the value */
     w->wanted *= GROWTH;
+    w->wanted_children *= GROWTH;
     w->stage = WALK_TAKES_PARENTS;
     return false;
   }

@@ -27,6 +27,8 @@ from databases import Sql, postgres  # noqa: F401
 from lines import NDJSON
 from node import Node
 
+pytestmark = pytest.mark.long
+
 REPORTS = int(os.environ.get("CORACLE_REPORTS", 200))
 SEED = os.environ.get("CORACLE_TORTURE_SEED") or "1"
 ROUND = 100  # reports on one database
@@ -430,7 +432,6 @@ def compare_round(node: Node, sql: Sql, number: int, seen: Counter) -> None:
         node.request("DELETE", f"/v1/collections/{index['collection']}/indexes/{index['member']}")
 
 
-@pytest.mark.long
 @pytest.mark.limit_s(120 + REPORTS // 2)
 def test_reports_agree_with_postgres(make_cluster: Callable, postgres: Sql, measured: Callable) -> None:  # noqa: F811
     node, seen = make_cluster(1, ["--storage=memory"]).start().wait_leader(), Counter()

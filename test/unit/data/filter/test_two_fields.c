@@ -52,7 +52,7 @@ static struct filtered_rows filter_columns(struct evaluator *e, const char *base
     column_fill(columns[i], (const void *)&base, &position, 1);
   }
   const struct json_columns all = {(const struct json_column *const *)columns, (const void *)&base};
-  const struct filtered_rows rows = columns_filter(e, all, 1, &budget);
+  const struct filtered_rows rows = columns_filter(e, all, 1, 0, &budget);
   for (size_t i = 0; i < n; i++) free(columns[i]);
   return rows;
 }
