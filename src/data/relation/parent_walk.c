@@ -163,7 +163,8 @@ static void open_parents(struct parent_walk *w, size_t *budget) {
   query->is_caseless = of_root->query.is_caseless;
 
   /* No id sorts before this one, so the parents with the cursor's own value come first. */
-  struct scan_goal goal = {.first = w->wanted + 1, .after_values = of_root->after_place.values};
+  struct scan_goal goal = {
+      .first = w->wanted + 1, .defers_values = true, .after_values = of_root->after_place.values};
   if (of_root->after.n > 0) goal.after = (struct slice){"", 1};
   open_scan(w, w->key->part, goal, budget);
   w->ids.n = 0;
@@ -178,7 +179,9 @@ static int compare_keys(const struct query *query, struct slice a, struct slice 
 /* Lists the scan's latest parent. Returns false if there are enough, and that is the bound instead. */
 static bool take_parent(struct parent_walk *w, size_t *budget) {
   const struct selection *of_root = root_of(w)->selection;
-  const struct slice id = store_record_id(w->scan.report.record), value = w->scan.report.place.values[0];
+  struct place place = w->scan.report.place;
+  if (w->scan.report.lacks_values) scan_find_values(&w->scan, w->scan.report.record, &place, budget);
+  const struct slice id = place.id, value = place.values[0];
   if (w->ids.n == w->wanted || w->children_n >= w->wanted_children) {
     w->bound = value;
     return false;
