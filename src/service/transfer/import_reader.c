@@ -205,8 +205,12 @@ static enum import_found begin_decoding(struct import_reader *r, const struct ap
     d->taken = n - rest.n;
     return IMPORT_MORE;
   }
-  /* Invalid UTF-8 costs only its document. But a NUL so early shows UTF-16 without a mark. */
-  const bool is_text = d->decoder.fault == TEXT_FINE || d->decoder.fault == TEXT_INVALID;
+  /* An invalid byte costs only its document. But a NUL in the first two bytes shows UTF-16 without a mark.
+   * Later bytes must not count, since the network decides whether they have come yet. */
+  const enum text_fault fault = d->decoder.fault;
+  const bool is_wide = fault == TEXT_NUL && n >= 2 && memchr(call->body.data, '\0', 2) != NULL;
+  const bool is_text =
+      !is_wide && fault != TEXT_SPREADSHEET && fault != TEXT_COMPRESSED && fault != TEXT_UNKNOWN_ENCODING;
   return is_text ? IMPORT_MORE : find(r, IMPORT_NOT_TEXT, 0, 0);
 }
 
