@@ -600,6 +600,7 @@ WITH scalars AS (
   SELECT f.*, allows_null, jsonb_strip_nulls(jsonb_build_object(
     'type', CASE cardinality(types) WHEN 1 THEN to_jsonb(types[1]) ELSE to_jsonb(types) END,
     'format', CASE WHEN typname = 'uuid' AND kind = 'other' THEN 'uuid'
+      WHEN typname = 'interval' AND kind = 'other' THEN 'duration'
       WHEN 'special' <> ALL (findings) THEN json_format END,
     'x-digits', CASE WHEN 'microseconds' = ANY (findings) AND 'special' <> ALL (findings) THEN 6 END,
     'contentEncoding', CASE WHEN kind = 'bytea' THEN 'base64' END,
@@ -631,6 +632,7 @@ WITH scalars AS (
   SELECT c.table_id, coalesce(attnum, 0), 'id', CASE
     WHEN is_serial THEN '{"type": "integer", "x-serial": true}'
     WHEN typname = 'uuid' THEN '{"type": "string", "format": "uuid"}'
+    WHEN kind = 'bytea' THEN '{"type": "string", "contentEncoding": "base64"}'
     WHEN json_type = 'string' THEN '{"type": "string"}'
     ELSE '{"type": "integer"}' END::jsonb
     || jsonb_strip_nulls(jsonb_build_object('x-sql-name', coalesce(nullif(attname, 'id'), alias)))

@@ -3,6 +3,7 @@
 #include "base/shell_word.h"
 #include "base/utf8.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 
@@ -39,6 +40,53 @@ static bool may_become_signature(struct slice begin) {
   return false;
 }
 
+/* ---- Names ---- */
+
+static const struct {
+  const char *usual;
+  const char *others; /* each between spaces, in lower case and without punctuation */
+} NAMES[] = {
+    {UTF_8, " utf8 "},
+    /* The Shift_JIS of iconv(3) turns the backslash into a yen sign, and the tilde into an overline. Files
+     * mean ASCII there, as code page 932 does. */
+    {"cp932", " shiftjis sjis xsjis csshiftjis mskanji ms932 windows31j "},
+    {"windows-874", " cp874 "},
+    {"windows-1250", " cp1250 "},
+    {"windows-1251", " cp1251 "},
+    {"windows-1252", " cp1252 "},
+    {"windows-1253", " cp1253 "},
+    {"windows-1254", " cp1254 "},
+    {"windows-1255", " cp1255 "},
+    {"windows-1256", " cp1256 "},
+    {"windows-1257", " cp1257 "},
+    {"iso-8859-1", " iso88591 latin1 "},
+    {"iso-8859-2", " iso88592 latin2 "},
+    {"iso-8859-9", " iso88599 latin5 "},
+    {"iso-8859-13", " iso885913 latin7 "},
+    {"iso-8859-15", " iso885915 latin9 "},
+    {"cp437", " ibm437 "},
+    {"cp850", " ibm850 "},
+    {"cp852", " ibm852 "},
+    {"cp866", " ibm866 "},
+    {"macintosh", " mac macroman "},
+    {"euc-jp", " eucjp "},
+    {"euc-kr", " euckr "},
+    {"gbk", " cp936 gb2312 "},
+    {"big5", " cp950 "},
+};
+
+const char *text_usual_encoding(const char *name) {
+  enum { WORD_BYTES = 32 }; /* A name that is cut here is longer than any in the table. */
+  char word[WORD_BYTES] = " ";
+  size_t n = 1;
+  for (const char *at = name; *at != '\0' && n < sizeof word - 2; at++)
+    if (*at != '-' && *at != '_') word[n++] = *at == ' ' ? '?' : (char)tolower((uint8_t)*at);
+  word[n] = ' ';
+  for (size_t i = 0; i < sizeof NAMES / sizeof *NAMES; i++)
+    if (strstr(NAMES[i].others, word) != NULL) return NAMES[i].usual;
+  return name;
+}
+
 /* ---- Decoding ---- */
 
 static struct slice take(struct slice *rest, size_t n) {
@@ -60,14 +108,15 @@ static void begin(struct text_decoder *decoder, struct slice *rest) {
     decoder->fault = signature->fault;
   }
 
-  const struct slice name = slice_of(decoder->encoding != NULL ? decoder->encoding : UTF_8);
-  if (slice_is_caseless(name, UTF_8) || slice_is_caseless(name, "utf8")) {
+  decoder->is_assumed = decoder->encoding == NULL;
+  const char *name = decoder->is_assumed ? UTF_8 : text_usual_encoding(decoder->encoding);
+  if (name == UTF_8) {
     decoder->encoding = UTF_8;
     return;
   }
   /* An empty name would mean the locale's encoding, and a suffix such as //IGNORE would drop letters. */
-  if (name.n > 0 && memchr(name.at, '/', name.n) == NULL) {
-    decoder->converter = iconv_open("UTF-8", decoder->encoding);
+  if (*name != '\0' && strchr(name, '/') == NULL) {
+    decoder->converter = iconv_open("UTF-8", name);
     decoder->is_converted = decoder->converter != (iconv_t)-1;
   }
   if (!decoder->is_converted) decoder->fault = TEXT_UNKNOWN_ENCODING;
@@ -124,6 +173,19 @@ static struct slice take_converted(struct text_decoder *decoder, struct slice *r
   return slice_of_bytes(out);
 }
 
+/* ISO-2022-JP and its relatives would pass for UTF-8, since they use only ASCII's bytes. ESC $ begins their
+ * letters. Other uses of ESC, such as the colours in a log, are text. Returns the offset of that $, or the
+ * text's length. */
+static size_t find_iso_2022(struct text_decoder *decoder, struct slice text) {
+  enum { ESCAPE = 0x1B };
+  if (text.n == 0 || (decoder->is_after_escape && *text.at == '$')) return 0;
+  const char *const last = text.at + text.n - 1;
+  decoder->is_after_escape = *last == ESCAPE;
+  for (const char *at = text.at; (at = memchr(at, ESCAPE, (size_t)(last - at))) != NULL; at++)
+    if (at[1] == '$') return (size_t)(at + 1 - text.at);
+  return text.n;
+}
+
 /* A line ends with CR, LF, or both. */
 static void count_line_ends(struct text_decoder *decoder, struct slice text) {
   const char *const end = text.at + text.n;
@@ -149,6 +211,12 @@ struct slice text_decode(struct text_decoder *decoder, struct slice *rest, bool 
     decoder->fault = TEXT_NUL;
     text.n -= dropped_n;
     if (!decoder->is_converted) *rest = (struct slice){nul, rest->n + dropped_n};
+  }
+  const size_t plain_n = decoder->is_assumed ? find_iso_2022(decoder, text) : text.n;
+  if (plain_n < text.n) {
+    decoder->fault = TEXT_ISO_2022;
+    *rest = (struct slice){text.at + plain_n, rest->n + text.n - plain_n};
+    text.n = plain_n;
   }
   if (text.n > 0) count_line_ends(decoder, text);
   return text;
@@ -193,6 +261,9 @@ void text_decoder_explain(const struct text_decoder *decoder, const char *option
     break;
   case TEXT_NUL:
     bytes_printf(out, "line %" PRIu64 " has a NUL byte, so the file is not text", line);
+    break;
+  case TEXT_ISO_2022:
+    bytes_printf(out, "line %" PRIu64 " has the escape sequence ESC $, so the file is ISO-2022-JP", line);
     break;
   }
 

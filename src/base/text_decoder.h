@@ -19,6 +19,7 @@ enum text_fault {
   TEXT_INVALID,
   TEXT_TRUNCATED, /* the file ends within a character */
   TEXT_NUL,
+  TEXT_ISO_2022, /* the file has such an escape sequence, and nothing names its encoding */
 };
 
 /* All zero before the first use, except for `encoding`. */
@@ -26,14 +27,18 @@ struct text_decoder {
   const char *encoding; /* not owned; the user's name for iconv(3), or NULL; then the one in use */
   bool has_begun;       /* the first bytes are examined, and `encoding` is not NULL */
   bool has_mark;        /* the file begins with a byte order mark */
+  bool is_assumed;      /* neither a mark nor the user names the encoding */
   bool is_converted;    /* the file is not UTF-8, and `converter` is open */
   enum text_fault fault;
   uint64_t line_ends_n; /* in the text so far */
   bool is_after_cr;     /* that text ends with a carriage return */
+  bool is_after_escape; /* or with ESC */
   iconv_t converter;
   struct bytes converted; /* owned; the latest piece */
 };
 
+/* Returns the usual name of an encoding that has several, such as windows-1252 for CP1252; else `name`. */
+const char *text_usual_encoding(const char *name);
 /* Takes the whole characters off *rest, up to a fault, and returns them as UTF-8 without a byte order mark.
  * The result is a part of *rest unless `is_converted`, and lives until the next call. A few bytes may remain,
  * with which the next piece must begin. `is_last`: the file ends with this piece. */

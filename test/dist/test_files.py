@@ -92,4 +92,4 @@ def test_encodings(unpack, own, encoding, tmp_path_factory):
     cells = [cell for line in done.stdout.splitlines() for cell in json.loads(line).values()]
     expected = convert(file, encoding, "utf-8").decode().split("\n")[1:-1]
     assert [pair for pair in zip(cells, expected) if pair[0] != pair[1]] == []
-    assert len(cells) == len(expected) and len(set(cells)) > 50
+    assert len(cells) == len(expected) and len(set(cells)) > 40

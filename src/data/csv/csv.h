@@ -226,11 +226,12 @@ struct csv_column {
   unsigned key_kind;         /* near_keys.c: the kind of the current row's stored key, or 0 */
 
   struct field_summary field; /* all zero without a schema */
-  bool is_declared;      /* the schema has decided `kind`; only then is it CSV_DATES, CSV_TIMES or CSV_JSON */
-  const char *currency;  /* the one sign that is dropped from declared numbers, or NULL; static */
-  uint64_t times_cut;    /* number of times that lose digits beyond their milliseconds */
-  bool has_microseconds; /* its field stores them */
-  bool has_local_times;  /* a time has no zone of its own */
+  bool is_declared;     /* the schema has decided `kind`; only then is it CSV_DATES, CSV_TIMES or CSV_JSON */
+  const char *currency; /* the one sign that is dropped from declared numbers, or NULL; static */
+  uint64_t times_cut;   /* number of times that lose digits beyond their milliseconds */
+  bool has_unnested_cell;          /* with `may_be_json`: a cell is no hstore or composite of PostgreSQL */
+  bool has_microseconds;           /* its field stores them */
+  bool has_local_times;            /* a time has no zone of its own */
   struct csv_example either_order; /* a date whose meaning depends on the order of day and month */
   bool proves_order;               /* such a date is valid in only one order */
   struct csv_example unix_time;    /* the first number among its times */

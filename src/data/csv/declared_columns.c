@@ -5,6 +5,7 @@
  * doubts about text, which any spelling fits, are only raised where that is not the case: see
  * `relies_on_schema`. */
 #include "base/calendar.h"
+#include "csv/binary_cells.h"
 #include "csv/dates.h"
 #include "csv/internal.h"
 #include "schema/times.h"
@@ -164,6 +165,14 @@ static bool has_escape(const struct csv *csv, enum csv_kind kind, struct slice t
   return backslash != NULL && strchr(has_tabs ? "\\\n\tnrt0" : "\\\n", backslash[1]) != NULL;
 }
 
+static void check_bytes(struct csv *csv, size_t i) {
+  const struct csv_cell *cell = &csv->row.cells[i];
+  if (csv_null_word(csv, cell) != NULL) return; /* that has its own question */
+  csv->cell.n = 0;
+  csv_cell_append(cell, &csv->cell);
+  if (!binary_cell_is_readable(slice_of_bytes(&csv->cell))) note_cell(csv, &csv->check->doubts.not_bytes, i);
+}
+
 void csv_check_declared_cell(struct csv *csv, size_t i) {
   struct csv_doubts *doubts = &csv->check->doubts;
   struct csv_column *column = &csv->columns.all[i];
@@ -174,6 +183,9 @@ void csv_check_declared_cell(struct csv *csv, size_t i) {
   switch (column->kind) {
   case CSV_TEXT:
     if (!column->is_id && csv_null_word(csv, cell) != NULL) note_cell(csv, &doubts->null_word, i);
+    if (column->field.holds_bytes) check_bytes(csv, i);
+    if (column->field.holds_durations && !csv_may_be_duration(cell->text) && csv_null_word(csv, cell) == NULL)
+      note_cell(csv, &doubts->not_duration, i);
     break;
   case CSV_NUMBERS:
     if (column->currency == NULL) column->currency = csv_find_currency(cell->text);
@@ -193,6 +205,12 @@ void csv_check_declared_cell(struct csv *csv, size_t i) {
   }
 }
 
+/* True for PostgreSQL's spelling of an hstore, "a"=>"1", and of a composite, (1,x). The text is not empty. */
+static bool is_nested_in_postgresql(struct slice text) {
+  if (*text.at == '"') return memmem(text.at, text.n, "\"=>", 3) != NULL;
+  return *text.at == '(' && text.at[text.n - 1] == ')' && memchr(text.at, ',', text.n) != NULL;
+}
+
 void csv_check_json_cell(struct csv *csv, size_t i) {
   struct csv_column *column = &csv->columns.all[i];
   const struct csv_cell *cell = &csv->row.cells[i];
@@ -201,6 +219,7 @@ void csv_check_json_cell(struct csv *csv, size_t i) {
   csv->cell.n = 0;
   csv_cell_append(cell, &csv->cell);
   const struct slice text = slice_of_bytes(&csv->cell);
+  if (text.n > 0 && !is_nested_in_postgresql(text)) column->has_unnested_cell = true;
   unsigned kind = 0;
   if (json_check(text, csv->options.seed, &error)) kind = 1U << json_type(json_trim(text));
   if (kind == KIND_TEXT) kind = KIND_STRING;
@@ -262,6 +281,15 @@ void csv_decide_json_column(struct csv *csv, struct csv_column *column) {
     column->kind = CSV_JSON;
     return;
   }
+  /* As text, such cells would replace the objects that from-postgres.sql has stored. */
+  if (column->not_json.line > 0 && !column->has_unnested_cell) {
+    offer_text(csv,
+               ask_because(csv, column->not_json,
+                           ", which looks like an hstore or a composite of PostgreSQL. To store objects, "
+                           "export the column with to_jsonb()"),
+               column->not_json);
+    return;
+  }
   if (column->container.line == 0) return;
   struct csv_question *question = ask_because(csv, column->not_json, ", which is not JSON for this field");
   bytes_printf(&question->sentence,
@@ -288,6 +316,18 @@ static void ask_about_text(struct csv *csv) {
         ask_because(csv, doubts->escape, ", with a backslash that may be an escape");
     csv_offer_escapes(question);
     csv_offer(question, "escapes", CSV_SETS, slice_of("none"), "backslashes are part of the text");
+  } else if (doubts->not_bytes.line > 0) {
+    /* Such a cell may be fine once the escapes are read, so that question comes first. */
+    struct csv_question *question = ask_because(csv, doubts->not_bytes,
+                                                ", but its field holds bytes. Write them as base64, or in "
+                                                "hex like \\x00ff, as PostgreSQL does with bytea_output=hex");
+    offer_text(csv, question, doubts->not_bytes);
+  }
+  if (doubts->not_duration.line > 0) {
+    struct csv_question *question = ask_because(csv, doubts->not_duration,
+                                                ", but its field holds durations. Write them like P1DT2H, as "
+                                                "PostgreSQL does with intervalstyle=iso_8601");
+    offer_text(csv, question, doubts->not_duration);
   }
 }
 

@@ -39,6 +39,8 @@ enum csv_stage {
 
 /* The first cell of each sort that the declared columns have. */
 struct csv_doubts {
+  struct csv_example not_duration; /* a cell for a field of durations that is not in ISO 8601 */
+  struct csv_example not_bytes;    /* a cell for a field of bytes that is neither base64 nor hex */
   struct csv_example day_first, month_first, dotted_month_first, short_year, local_time;
   struct csv_example null_word, escape;
   bool relies_on_schema; /* a cell fits its field only because the schema is read */
@@ -286,6 +288,8 @@ const char *csv_text_note(const struct csv *, const struct csv_column *);
 
 /* ---- values.c ---- */
 
+/* True if the text begins like a duration of ISO 8601, such as P1DT2H or -PT5M. */
+bool csv_may_be_duration(struct slice);
 /* True if the file writes "no value" as a word or an escape, so that an empty cell of text is a string. */
 bool csv_has_word_for_null(const struct csv *);
 /* True if a row without a value for the field would be refused. */

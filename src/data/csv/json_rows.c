@@ -181,7 +181,8 @@ static bool convert_string(struct json_rows *rows, struct csv_column *column, st
   if (column->may_be_json && (column->field.kinds & KIND_TEXT) != 0 && looks_like_json(string))
     column->has_json_as_text = true;
   /* "1.250" would need the whole column, which may show its decimal separator. */
-  if (column->kind == CSV_NUMBERS || (column->kind == CSV_TEXT && column->enum_type == NULL)) return false;
+  if (column->kind == CSV_NUMBERS) return false;
+  if (column->kind == CSV_TEXT && column->enum_type == NULL && !column->field.holds_bytes) return false;
   csv->cell.n = 0;
   json_decode(string, &csv->cell);
   const struct slice text = slice_of_bytes(&csv->cell);

@@ -9,13 +9,13 @@
 
 /* ---- Options ---- */
 
-/* The iconv converters of rare encodings have had crashes, so an HTTP request can choose only these. */
+/* The iconv converters of rare encodings have had crashes, so an HTTP request can choose only these,
+ * under any of their names. */
 static const char REQUEST_ENCODINGS[] =
-    "utf-8|utf8|utf-16le|utf-16be|utf-32le|utf-32be|windows-1250|windows-1251|windows-1252|windows-"
-    "1253|"
-    "windows-1254|windows-1255|windows-1256|windows-1257|windows-874|iso-8859-1|iso-8859-2|iso-8859-5|"
-    "iso-8859-7|iso-8859-9|iso-8859-15|latin1|koi8-r|koi8-u|cp437|cp850|cp852|cp866|macintosh|cp932|"
-    "shift_jis|euc-jp|gbk|gb18030|big5|cp949|euc-kr";
+    "utf-8|utf-16le|utf-16be|utf-32le|utf-32be|windows-1250|windows-1251|windows-1252|windows-1253|"
+    "windows-1254|windows-1255|windows-1256|windows-1257|windows-874|iso-8859-1|iso-8859-2|iso-8859-3|"
+    "iso-8859-4|iso-8859-5|iso-8859-6|iso-8859-7|iso-8859-8|iso-8859-9|iso-8859-13|iso-8859-15|iso-8859-16|"
+    "koi8-r|koi8-u|cp437|cp850|cp852|cp866|macintosh|cp932|euc-jp|gbk|gb18030|big5|cp949|euc-kr";
 
 enum {
   MISSING_BYTES_MAX = 256, /* short, because each cell is compared with the `missing` list */
@@ -91,7 +91,7 @@ bool csv_set_option(struct csv_options *options, const char *name, const char *v
   if (strcmp(name, "timezone") == 0) return set_text(&options->timezone, value, CSV_TIMEZONE_BYTES_MAX, why);
   if (strcmp(name, "century") == 0) return set_century(&options->century, value, why);
   if (strcmp(name, "encoding") == 0) {
-    is_right = !options->is_request || choose(REQUEST_ENCODINGS, value, &chosen, why);
+    is_right = !options->is_request || choose(REQUEST_ENCODINGS, text_usual_encoding(value), &chosen, why);
     if (is_right) options->encoding = value;
   } else if (strcmp(name, "separator") == 0) {
     /* From here on, the position of a choice is the value of its field. */

@@ -1,4 +1,5 @@
 /* Turns the cells of a row into the values of a document. */
+#include "csv/binary_cells.h"
 #include "csv/dates.h"
 #include "csv/internal.h"
 #include "csv/stored_fields.h"
@@ -19,6 +20,11 @@ static bool append_boolean(struct slice text, struct bytes *out) {
   if (!csv_declared_boolean(text, &is_true)) return false;
   bytes_append_string(out, is_true ? "true" : "false");
   return true;
+}
+
+bool csv_may_be_duration(struct slice text) {
+  const size_t sign_n = text.n > 0 && *text.at == '-' ? 1 : 0;
+  return text.n > sign_n && text.at[sign_n] == 'P';
 }
 
 /* Takes an element of PostgreSQL's array off the text, and decodes it. The comma stays. */
@@ -42,8 +48,12 @@ static bool take_element(struct slice *rest, struct bytes *element) {
   return i > 0 && !is_in_quotes;
 }
 
-static bool append_element(const struct csv *csv, unsigned kinds, struct slice text, struct bytes *out) {
-  kinds &= ~(unsigned)KIND_NULL;
+static bool append_element(const struct csv *csv, const struct field_summary *field, struct slice text,
+                           struct bytes *out) {
+  const unsigned kinds = field->element_kinds & ~(unsigned)KIND_NULL;
+  if (field->holds_durations && !csv_may_be_duration(text)) return false;
+  if (field->holds_bytes && !binary_cell_is_readable(text)) return false;
+  if (field->holds_bytes && binary_cell_convert(text, out)) return true;
   if (kinds == KIND_BOOLEAN) return append_boolean(text, out);
   if (kinds == KIND_NUMBER || kinds == KIND_OBJECT) return csv_append_json(csv, text, out);
   if (kinds != KIND_TEXT && kinds != KIND_DATE && kinds != KIND_TIME) return false;
@@ -52,8 +62,8 @@ static bool append_element(const struct csv *csv, unsigned kinds, struct slice t
 }
 
 /* Converts an array of one dimension, such as {a,"b c",NULL}. After a failure, a part may be appended. */
-static bool append_postgresql_array(const struct csv *csv, unsigned element_kinds, struct slice text,
-                                    struct bytes *out) {
+static bool append_postgresql_array(const struct csv *csv, const struct field_summary *field,
+                                    struct slice text, struct bytes *out) {
   if (text.n < 2 || text.at[text.n - 1] != '}') return false;
   struct slice rest = {text.at + 1, text.n - 2};
   struct bytes element = {0};
@@ -65,7 +75,7 @@ static bool append_postgresql_array(const struct csv *csv, unsigned element_kind
     if (!is_quoted && slice_is(slice_of_bytes(&element), "NULL"))
       bytes_append_string(out, "null");
     else if (is_valid)
-      is_valid = append_element(csv, element_kinds, (struct slice){bytes_text(&element), element.n}, out);
+      is_valid = append_element(csv, field, (struct slice){bytes_text(&element), element.n}, out);
     has_more = rest.n > 0;
     if (has_more) {
       bytes_append_string(out, ",");
@@ -112,6 +122,7 @@ static bool append_number(const struct csv *csv, const struct csv_column *column
 
 bool csv_append_converted(const struct csv *csv, const struct csv_column *column, struct slice text,
                           struct bytes *out) {
+  if (column->field.holds_bytes && !column->stays_text && binary_cell_convert(text, out)) return true;
   if (csv_has_cell_kinds(column))
     return csv_append_as_kind(csv, column, column->stored_kinds, csv->columns.decimal, text, out);
   switch (column->kind) {
@@ -129,7 +140,7 @@ bool csv_append_converted(const struct csv *csv, const struct csv_column *column
            csv_unix_append(csv_unix_unit_of(csv, column), column->kind, text, out);
   case CSV_JSON:
     if (*text.at == '{' && (column->field.kinds & KIND_OBJECT) == 0)
-      return append_postgresql_array(csv, column->field.element_kinds, text, out);
+      return append_postgresql_array(csv, &column->field, text, out);
     /* A cell with JSON's null removes the field in a merge, as it does in NDJSON. */
     return csv_append_json(csv, text, out);
   }

@@ -20,7 +20,7 @@ struct field_search {
   const struct schema *schema;
   const struct json_path *path;
   size_t units;
-  bool has_uuid_format, is_listed;
+  bool has_uuid_format, is_listed, has_base64, has_duration_format;
 };
 
 static struct field_facts facts_of_types(unsigned types) {
@@ -68,6 +68,18 @@ static struct field_facts own_facts_of_parent(struct field_search *search, uint3
   return facts;
 }
 
+static bool has_string(const struct schema *s, uint32_t subschema, const char *keyword, const char *text) {
+  if (tape_type(&s->tape, subschema) != JSON_OBJECT) return false;
+  const uint32_t value = schema_keyword(s, subschema, keyword);
+  return value != 0 && tape_type(&s->tape, value) == JSON_STRING && schema_string_is(s, value, text);
+}
+
+/* The subschema applies to the field's value, or to its elements. */
+static void note_content(struct field_search *search, uint32_t subschema) {
+  if (has_string(search->schema, subschema, "contentEncoding", "base64")) search->has_base64 = true;
+  if (has_string(search->schema, subschema, "format", "duration")) search->has_duration_format = true;
+}
+
 /* Likewise for a subschema that applies to the field's value. */
 static struct field_facts own_facts_of_field(struct field_search *search, uint32_t subschema) {
   const struct schema *s = search->schema;
@@ -80,6 +92,9 @@ static struct field_facts own_facts_of_field(struct field_search *search, uint32
   const uint32_t format = schema_keyword(s, subschema, "format");
   if (format != 0 && (schema_string_is(s, format, "uuid") || schema_string_is(s, format, "uuid4")))
     search->has_uuid_format = true;
+  const uint32_t items = schema_keyword(s, subschema, "items");
+  note_content(search, subschema);
+  if (items != 0) note_content(search, items);
   if (constant != 0) facts = both(facts, facts_of_types(1U << tape_type(tape, constant + 1)));
   if (values == 0) return facts;
   const uint32_t list = values + 1;
@@ -140,6 +155,8 @@ struct field_summary schema_summarize_path(const struct schema *s, const struct 
       .is_required = facts.is_required,
       .is_listed = search.is_listed,
       .is_uuid = search.has_uuid_format,
+      .holds_bytes = search.has_base64 && schema_is_table(s),
+      .holds_durations = search.has_duration_format && schema_is_table(s),
       .has_default = facts.has_default && schema_is_table(s),
   };
   if (summary.is_integer) summary.kinds |= KIND_NUMBER;

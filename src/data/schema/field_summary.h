@@ -13,9 +13,11 @@ struct field_summary {
   bool is_integer;        /* its numbers have no fraction */
   bool is_nullable;       /* it allows null; outside tables, it must not allow every type */
   bool is_required;
-  bool is_listed;   /* a subschema names it in `properties` or `required` */
-  bool is_uuid;     /* a subschema has that format */
-  bool has_default; /* a table gives a missing field a default or a timestamp */
+  bool is_listed;       /* a subschema names it in `properties` or `required` */
+  bool is_uuid;         /* a subschema has that format */
+  bool holds_bytes;     /* a table declares its strings, or its elements, as base64 */
+  bool holds_durations; /* likewise for that format */
+  bool has_default;     /* a table gives a missing field a default or a timestamp */
 };
 
 /* Returns true for a strict schema or a table. */

@@ -144,3 +144,47 @@ def test_a_body_ends_at_its_first_invalid_character(node):
     assert (first["status"], fault["line"], fault["status"]) == (201, 2, 400)
     assert "all later ones were not stored: line 2 is not valid windows-1252" in fault["detail"]
     assert last == {"summary": {"created": 1, "replaced": 0, "failed": 1}}
+
+
+@pytest.mark.parametrize("encoding, name", [
+    ("Shift_JIS", '日本 \\ "~"'), ("sjis", "表\\~"), ("MS_Kanji", "\\~"), ("cp1252", "Zoë €"), ("CP1257", "Rīga"),
+    ("iso-8859-13", "Rīga"), ("latin2", "Łódź"), ("gb2312", "北京"), ("utf_8", "Rīga"),
+])
+def test_the_command_and_http_take_the_same_names(node, encoding, name):
+    by_command, by_http, documents = next(COLLECTIONS), next(COLLECTIONS), [{"id": "a", "name": name}]
+    file = text_of(documents, "ndjson").encode(encoding)
+    run(node, "import", "-", "--collection", by_command, "--encoding", encoding, input=file, status=0)
+    post(node, by_http, file, f"application/x-ndjson; charset={encoding}")
+    assert stored(node, by_command) == stored(node, by_http) == documents
+
+
+def test_a_refused_name_is_blamed_on_its_source(node):
+    detail = post(node, "rare", b"a\n1\n", "text/csv; charset=iso-2022-cn-ext").json()["detail"]
+    assert "charset of Content-Type" in detail and detail.endswith("euc-kr.")
+    assert "parameter encoding" in post(node, "rare?encoding=utf-7", b"a\n1\n", "text/csv").json()["detail"]
+
+
+def test_iso_2022_jp_needs_its_name(node, tmp_path):
+    documents, path = [{"id": "a", "name": "名前"}], tmp_path / "jis.csv"
+    path.write_bytes(text_of(documents, "csv").encode("iso-2022-jp"))
+    for message in run(node, "import", path, status=1).stderr, post(node, "jis", path.read_bytes(), "text/csv").body:
+        assert b"line 2 has the escape sequence" in message
+        assert_names_the_cause(message.decode())
+    assert stored(node, "jis") == []
+    run(node, "import", path, "--encoding=iso-2022-jp", status=0)
+    assert stored(node, "jis") == documents
+
+
+@pytest.mark.parametrize("line", [b"{}\0", b"{}\x1b$"])
+def test_an_early_bad_byte_costs_only_its_line(node, line):
+    collection = next(COLLECTIONS)
+    post(node, collection, line + b'\n{"id":"a"}\n', TYPES["ndjson"])
+    assert stored(node, collection) == [{"id": "a"}]
+
+
+def test_an_export_with_that_escape_sequence_comes_back(node, tmp_path):
+    documents, path = [{"id": "a", "name": "\x1b$B"}], tmp_path / "escaped.csv"
+    post(node, "exported", text_of(documents, "ndjson").encode(), TYPES["ndjson"])
+    run(node, "export", "exported", "--file", path, status=0)
+    run(node, "import", path, "--exported", status=0)
+    assert stored(node, "escaped") == documents

@@ -9,6 +9,7 @@ import json
 import os
 import re
 import shlex
+import subprocess
 import zoneinfo
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -25,6 +26,7 @@ Json = dict[str, Any]
 SAMPLES = Path(__file__).parents[2] / "csv"
 TEXT, NUMBER, INTEGER, BOOLEAN = ({"type": name} for name in ("string", "number", "integer", "boolean"))
 TIME, DATE = {**TEXT, "format": "date-time"}, {**TEXT, "format": "date"}
+BYTES = {**TEXT, "contentEncoding": "base64"}
 TABLE, STRICT, PLAIN = "table=true", "strict=true", "strict=false"
 ANY: Json = {"default": {}}
 ALL_TYPES = ANY | {"type": ["object", "array", "string", "number", "boolean", "null"]}
@@ -111,6 +113,9 @@ def test_other_programs_need_at_most_a_zone(follower: Any, kind: str, name: str,
     (ANY, "", {" 1,5 ": 1.5}),
     (ANY, "exported=true", {'"a"': "a", '"[1]"': [1], '""': "", "": None}),
     (TEXT, "escapes=none", {r"\\host": r"\\host"}),
+    (BYTES, "", {r"\x00FF10": "AP8Q", r"\x": "", "AP8=": "AP8="}),
+    (BYTES, "escapes=backslash", {r"\\x00ff": "AP8="}),
+    (BYTES, "text=v", {r"\x00": r"\x00"}),
     (BOOLEAN, "", {"t": True, "0": False, "Yes": True, "nein": False, "2": REFUSED}),
     (INTEGER, "", {"007": 7, "-9007199254740993": -9007199254740993, "+5": 5, "1 200": 1200, "1.5": REFUSED}),
     (NUMBER, "", {"$1,200.50": 1200.5, "-$3": -3}),
@@ -140,7 +145,7 @@ def test_spellings(follower: Any, field: Json, query: str, values: Json) -> None
     (NUMBER, ["5 €", "6 $"], "numbers"), (NUMBER, ["12%"], "numbers"), (NUMBER, ["n/a"], "missing"),
     (TEXT, ["NULL"], "null"), (TEXT, ["'01067"], "exported"), (TEXT, [r"a\\b"], "escapes"),
     (TEXT, ["4.00638E+12"], "text"), (ANY, ["[1]", "a"], "text"), (ANY, ["[1]", "NULL"], "null"),
-    (ANY, ["1.250"], "decimal"),
+    (ANY, ["1.250"], "decimal"), (BYTES, [r"\x0"], "text"), (BYTES, ["X'00ff'"], "text"), (ANY, ["(1,x)"], "text"),
 ])
 def test_a_doubt_is_asked_once(follower: Any, tmp_path: Path, field: Json, cells: list[str], parameter: str) -> None:
     sheet, file = Collection(follower, {"v": field}), tmp_path / "doubt.csv"
@@ -387,3 +392,15 @@ def test_completed_documents_are_recognised(trio: Any, tmp_path: Path) -> None:
     sheet.node = trio.wait_leader()
     file.write_text(column(["1", "2"]))
     assert sheet.run(file, status=1).stdout == "0 created, 0 replaced, 1 unchanged, 1 refused\n"
+
+
+def test_an_import_into_a_full_node_ends_with_its_counts(make_cluster: Maker, tmp_path: Path) -> None:
+    node = make_cluster(1, ["--max-data-bytes", "100K"]).start().wait_leader()
+    file, address = tmp_path / "feed.csv", ["--node", node.address]
+    file.write_text("sku,t\n" + "".join(f"S{i},{'x' * 60}\n" for i in range(2000)))
+    process.run(tmp_path, "index", "add", "feed", "sku", "--unique", *address, status=0)
+    done = process.run(tmp_path, "import", file, "--by=sku", "--existing=merge", *address,
+                       stderr=subprocess.STDOUT, status=1)
+    counts, advice, _ = done.stdout.splitlines()[-3:]
+    stored = int(process.run(tmp_path, "count", "feed", *address, status=0).stdout)
+    assert 0 < stored < 2000 and counts.startswith(f"{stored:,} created, ") and "not complete" in advice

@@ -581,3 +581,43 @@ def test_the_commands_for_a_dump(target: Target, option: str) -> None:
 def test_no_command_loads_a_dump_that_drops_a_database(target: Target) -> None:
     advice = advise_on_dump(target, "--create", "--clean")
     assert "only on a spare" in advice and "<" not in advice
+
+
+def test_a_csv_file_of_the_same_rows(database: Database, target: Target) -> None:
+    """Goal: COPY's spelling of a value gives what the script has stored, or a refusal with the remedy."""
+    cases = [
+        ("bytea", r"'\x00ff10'", None), ("bytea", "''", None), ("bytea[]", r"ARRAY['\x00ff'::bytea, NULL, '']", None),
+        ("boolean[]", "'{t,f}'", None), ("json", """'{"a": [1, 2]}'""", None), ("money", "-1200.5", None),
+        ("interval", "'1 day 2 hours'", "intervalstyle=iso_8601"), ("interval[]", "'{1 day}'", "refused"),
+        ("hstore", "'a=>1'", "to_jsonb()"), ("pair", "'(1,x)'", "to_jsonb()"), ("int[]", "'{{1},{2}}'", "refused"),
+    ]
+    database.sql("CREATE EXTENSION hstore; CREATE TYPE pair AS (n int, word text);" + "".join(
+        f"CREATE TABLE t{n} (id int PRIMARY KEY, v {kind}); INSERT INTO t{n} VALUES (1, {constant});"
+        for n, (kind, constant, _) in enumerate(cases)))
+    target.move()
+
+    def merge(table: str, remedy: str | None, setting: str = "") -> None:
+        before, file = target.get(f"{table}/1"), target.folder / f"{table}.csv"
+        file.write_text(database.sql(f"{setting}; COPY {table} TO STDOUT CSV HEADER"))
+        done = run(target.folder, "import", file, "--existing=merge", "--node", target.node.address,
+                   status=1 if remedy else 0)
+        assert (remedy or "") in done.stderr and target.get(f"{table}/1") == before
+
+    for n, (_, _, remedy) in enumerate(cases):
+        merge(f"t{n}", remedy)
+    merge("t0", "bytea_output=hex", "SET bytea_output = escape")
+    for table in "t6", "t7":
+        merge(table, None, "SET intervalstyle = iso_8601")
+
+
+def test_bytes_as_keys_and_in_json(database: Database, target: Target) -> None:
+    database.sql(r"CREATE TABLE t (id bytea PRIMARY KEY, k bytea UNIQUE); INSERT INTO t VALUES ('\x010203', '\x04')")
+    target.move()
+    before = target.get("t/AQID")
+    for name, query, options in [("t.csv", "COPY t TO STDOUT CSV HEADER", []),
+                                 ("t.csv", "COPY t (k) TO STDOUT CSV HEADER", ["--by=k"]),
+                                 ("t.ndjson", "SELECT to_json(t) FROM t", [])]:
+        (target.folder / name).write_text(database.sql(query))
+        done = run(target.folder, "import", target.folder / name, "--existing=merge", *options,
+                   "--node", target.node.address, status=0)
+        assert done.stdout.startswith("0 created") and target.get("t/AQID") == before, query

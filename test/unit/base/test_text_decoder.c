@@ -35,6 +35,10 @@ static const struct example {
     {FILE_OF("R\0i\0"), "windows-1252", "R", "line 1 has a NUL byte"},
     {FILE_OF("a"), "latin-99", "", "this program does not support the encoding"},
     {FILE_OF("a\xFF"), "utf-8//IGNORE", "", "this program does not support the encoding"},
+    {FILE_OF("\\~\x93\xFA"), "Shift_JIS", "\\~日", ""},
+    {FILE_OF("a\n\x1B$BL>"), NULL, "a\n\x1B", "line 2 has the escape sequence ESC $"},
+    {FILE_OF("\x1B$B"), "utf-8", "\x1B$B", ""},
+    {FILE_OF("\x1B[1m$\x1B(B\x1B"), NULL, "\x1B[1m$\x1B(B\x1B", ""},
     {FILE_OF("PK\x03\x04"), NULL, "", "the file is a spreadsheet"},
 };
 
