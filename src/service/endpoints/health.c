@@ -465,10 +465,7 @@ static void add_undo_findings(struct finding_list *out, const struct health_repo
     if (number != 0)
       bytes_printf(&remedy, "finish it with 'coracle undo %" PRIu64 "' on a node's host", number);
     else
-      bytes_printf(&remedy,
-                   "repeat its 'coracle undo' command. 'coracle history %s%.*s' prints that command again, "
-                   "below the one that would take the undo back",
-                   name.at[0] == '-' ? "-- " : "", (int)name.n, name.at);
+      bytes_append_string(&remedy, "repeat its 'coracle undo' command, with the same revisions");
     add_finding(out, "undo_unfinished", WARNING, NULL,
                 "%s has the interim schema of an undo, so it may lack documents, rules and indexes. Unless "
                 "the undo is still running, %s.",

@@ -3,14 +3,11 @@
  * ordinary writes. A row of a declaration says how it has changed. */
 #include "api/response.h"
 #include "base/memory.h"
-#include "base/shell_word.h"
 #include "client/client.h"
 #include "cmd/commands.h"
 #include "cmd/help/texts.h"
 #include "cmd/local_node.h"
 #include "declare/declarations.h"
-#include "requests/undo_offer.h"
-#include "store/stored_schema.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
 
@@ -48,8 +45,6 @@ struct row {
   bool is_whole;            /* its revision alone names its change, with all declarations */
   enum past_form form;      /* of one without */
   bool is_sum;              /* the row sums up several requests */
-  bool has_operations;      /* its first entry is a batch or a transaction */
-  bool keeps_timestamps;    /* its undo needs --keep-timestamps */
   struct bytes body;        /* if it is a version of the one document that was asked for */
   bool expires;             /* that version has a time to live */
 };
@@ -61,13 +56,10 @@ struct listing {
   size_t limit;
   struct row *rows; /* in the order of their first revisions; room for twice the limit */
   size_t n;
-  struct row newest;           /* the newest change that may be a mistake; `first` is 0 if there is none */
-  struct row last_declaration; /* likewise */
-  size_t current;              /* the row that took the last change */
-  uint64_t omitted;            /* the number of older rows that were removed */
+  size_t current;   /* the row that took the last change */
+  uint64_t omitted; /* the number of older rows that were removed */
   size_t body_bytes;
-  struct bytes place; /* the options with which a proposed undo finds the cluster and this history */
-  uint64_t now_ms;    /* the time of day before the files were read */
+  uint64_t now_ms; /* the time of day before the files were read */
 };
 
 static void row_close(struct listing *listing, struct row *row) {
@@ -219,39 +211,6 @@ static enum row_kind kind_of_row(const struct listing *listing, const struct pas
   return (is_bulk || is_large_cascade) && listing->subject.id.n == 0 ? ROW_BULK : ROW_WRITES;
 }
 
-/* Tells whether an undo is proposed for such a row. An undo is seldom the mistake, and a filling cannot be
- * undone. */
-static bool may_be_mistake(const struct row *row) {
-  return row->kind <= ROW_DROP && row->counts[PAST_EXPIRED] < row->documents && !past_is_undo(row->request) &&
-         row->request != ORIGIN_FILL;
-}
-
-/* Copies the fields that a proposal needs, since the row may yet be summed up with others. */
-static void note_newest(struct row *newest, const struct row *row) {
-  newest->kind = row->kind;
-  newest->first = row->first;
-  newest->request = row->request;
-  newest->change_id = row->change_id;
-  newest->is_whole = row->is_whole;
-  newest->has_operations = row->has_operations;
-  newest->keeps_timestamps = row->keeps_timestamps;
-  newest->token.n = 0;
-  bytes_append_slice(&newest->token, slice_of_bytes(&row->token));
-}
-
-/* A deletion from a table needs the option. */
-static bool needs_kept_timestamps(const struct past_change *change) {
-  if (change->kind != PAST_DROPPED && change->kind != PAST_DELETED) return false;
-  const struct store_record *schema =
-      store_get(change->store, slice_of(SCHEMAS_COLLECTION), change->collection);
-  return schema != NULL && stored_schema_is_table(store_record_body(schema));
-}
-
-/* The failed check of a unique index has no origin. It belongs to the declaration that has asked for it. */
-static bool is_failed_check(const struct listing *listing, const struct past_change *change) {
-  return change->command == COMMAND_CHECK_UNIQUE && listing->last_declaration.is_whole;
-}
-
 static void add_change(void *argument, const struct past_change *reported) {
   static const char *const token_settings[WRITE_KINDS] = {"added the token", "changed the token",
                                                           "removed the token", "let expire the token"};
@@ -274,10 +233,8 @@ static void add_change(void *argument, const struct past_change *reported) {
                         .first = change.revision,
                         .request = change.origin.kind,
                         .change_id = change.origin.change,
-                        .is_whole = change.kind == PAST_SETTING ? change.origin.names_declarations
-                                                                : origin_names_whole_change(&change.origin),
+                        .is_whole = past_names_whole_change(&change),
                         .form = change.form,
-                        .has_operations = change.operations_n > 0,
                         .setting = change.setting};
     bytes_append_slice(&row->collection, change.collection);
     bytes_append_slice(&row->id, change.id);
@@ -295,23 +252,12 @@ static void add_change(void *argument, const struct past_change *reported) {
   row->last = change.revision;
   row->documents += change.documents;
   if (change.kind <= PAST_EXPIRED) row->counts[change.kind]++;
-  /* The undo of a patch is a new version, so a change that also replaces documents sets `updated`. */
-  row->keeps_timestamps =
-      row->counts[PAST_REPLACED] == 0 && (row->keeps_timestamps || needs_kept_timestamps(&change));
-  if (may_be_mistake(row)) note_newest(&listing->newest, row);
-  if (reported->kind == PAST_SETTING && !is_failed_check(listing, reported))
-    note_newest(&listing->last_declaration, row);
 }
 
-/* Returns the drop or bulk change that has ended last, or NULL. */
-static const struct row *last_bulk_change(const struct listing *listing) {
-  const struct row *bulk = NULL;
-  if (listing->subject.id.n > 0) return NULL;
-  for (const struct row *row = listing->rows; row < listing->rows + listing->n; row++) {
-    if (row->kind == ROW_WRITES || !may_be_mistake(row)) continue;
-    if (bulk == NULL || row->last > bulk->last) bulk = row;
-  }
-  return bulk;
+/* Returns the number with which `coracle undo` takes back the row, or 0 if the row is not one such change. */
+static uint64_t row_number(const struct row *row) {
+  const bool is_change = row->kind != ROW_STATE && row->kind != ROW_UNKNOWN && row->counts[PAST_EXPIRED] == 0;
+  return is_change && row->is_whole && !row->is_sum ? row->first : 0;
 }
 
 /* ---- Text ---- */
@@ -354,165 +300,30 @@ static void append_change(const struct listing *listing, const struct row *row, 
   terminal_show(slice_of_bytes(is_document ? &row->body : &row->id), TEXT_COLUMNS, out);
 }
 
-/* The undo for one document takes back only that document, unless this would split a transaction. */
-static bool is_undone_alone(const struct listing *listing, const struct row *row) {
-  return listing->subject.id.n > 0 && !past_is_atomic(row->request);
-}
-
-/* Finds the declarations without an origin that seem to belong to a restore, an import or a drop. The caller
- * closes the series. */
-static struct past_series find_series_of_row(const struct listing *listing, const struct row *row) {
-  struct past_series series = {0};
-  struct past_request request = {0};
-  struct disk_fault ignored; /* the proposed undo reports it */
-  if (listing->subject.id.n > 0 || listing->token != NULL) return series;
-  if (row->is_whole && row->change_id != 0) return series;
-  if (row->request == ORIGIN_DROP) past_find_series(listing->past, row->first, &series);
-  if ((row->request == ORIGIN_RESTORE || row->request == ORIGIN_IMPORT) &&
-      past_find_request(listing->past, row->first, PAST_WRITES, &request, &ignored) == 0)
-    past_find_series_of_load(listing->past, &request, &series);
-  if (!series.has_declaration) past_series_close(&series);
-  past_request_close(&request);
-  return series;
-}
-
-static void append_undo_command(const struct listing *listing, const struct row *row,
-                                const struct past_series *series, struct bytes *out) {
-  const struct past_subject *subject = &listing->subject;
-  if (row->is_whole && !series->has_declaration && !is_undone_alone(listing, row)) {
-    bytes_printf(out, "coracle undo %" PRIu64, row->first);
-    bytes_append_slice(out, slice_of_bytes(&listing->place));
-    return;
-  }
-
-  bool looks_like_option = false;
-  struct bytes words = {0};
-  if (is_undone_alone(listing, row)) {
-    looks_like_option = subject->collection.at[0] == '-' || subject->id.at[0] == '-';
-    shell_argument_append(&words, subject->collection);
-    shell_argument_append(&words, subject->id);
-  }
-  bytes_printf(out, "coracle undo%s", looks_like_option ? "" : bytes_text(&words));
-  if (series->has_declaration)
-    undo_offer_append_series(series, row->first, out);
-  else
-    bytes_printf(out, " --change %" PRIu64, row->first);
-  /* A table's schema may have gone before its documents. */
-  if (row->keeps_timestamps || series->has_drop) bytes_append_string(out, " --keep-timestamps");
-  bytes_append_slice(out, slice_of_bytes(&listing->place));
-  if (looks_like_option) bytes_printf(out, " --%s", bytes_text(&words));
-  bytes_close(&words);
-}
-
-/* Returns the last revision of the declarations that the proposal includes, or 0. */
-static uint64_t append_proposal(const struct listing *listing, const struct row *row, struct bytes *out) {
-  if (row->request == ORIGIN_NONE && row->has_operations) {
-    bytes_printf(
-        out,
-        "\nRevision %" PRIu64 " does not name its request, like all writes below protocol version 12.\n"
-        "To take it back, give 'coracle undo' a collection, --to and --until, and check with --diff.\n",
-        row->first);
-    return 0;
-  }
-  const struct row *undo = listing->rows + listing->n - 1;
-  while (undo > listing->rows && !past_is_undo(undo->request)) undo--;
-  if (past_is_undo(undo->request) && undo->first > row->first && !past_is_undo(row->request))
-    bytes_printf(out, "\nThe undo at revision %" PRIu64 " may have taken back the following change already.",
-                 undo->first);
-  const char *noun = row->request != ORIGIN_NONE ? origin_kind_name(row->request) : "change";
-  if (row->kind == ROW_BULK && row->request == ORIGIN_WRITE && row->change_id == 0) noun = "cascading delete";
-  bytes_printf(out, "\nTo take back the %s", noun);
-  if (row->token.n > 0) bytes_append_string(out, " by ");
-  terminal_show(slice_of_bytes(&row->token), SIZE_MAX, out);
-  struct past_series series = find_series_of_row(listing, row);
-  const uint64_t last_declaration = series.until;
-  /* The history cannot tell an import's own tables from those that a user has declared just before it. */
-  const bool offers_both = series.has_declaration && row->request == ORIGIN_IMPORT;
-  bytes_printf(out, " at revision %" PRIu64 "%s%s, and keep all other writes:\n  ", row->first,
-               is_undone_alone(listing, row) ? " in this document" : "",
-               series.has_declaration && !offers_both ? " with the declarations around it" : "");
-  if (offers_both) {
-    append_undo_command(listing, row, &(struct past_series){0}, out);
-    bytes_append_string(
-        out, "\nTo take back the declarations around it too, such as the tables of a SQLite database:\n  ");
-  }
-  append_undo_command(listing, row, &series, out);
-  bytes_append_string(out, "\n");
-  past_series_close(&series);
-  return last_declaration;
-}
-
-static void append_proposal_for_declarations(const struct listing *listing, struct bytes *out) {
-  if (listing->last_declaration.is_whole) {
-    append_proposal(listing, &listing->last_declaration, out);
-    return;
-  }
-  struct past_series series;
-  past_find_series(listing->past, listing->last_declaration.first, &series);
-  if (series.has_declaration) {
-    bytes_printf(
-        out, "\nTo take back the %s up to revision %" PRIu64 ", and keep all other writes:\n  coracle undo",
-        series.is_undo ? "undo" : "declarations", series.until);
-    undo_offer_append_series(&series, 0, out);
-    if (series.has_undo_writes) bytes_append_string(out, " --keep-timestamps");
-    bytes_append_slice(out, slice_of_bytes(&listing->place));
-    bytes_append_string(out, "\n");
-  }
-  past_series_close(&series);
-}
-
-static bool is_same_change(const struct row *a, const struct row *b) {
-  return a->change_id != 0 && a->change_id == b->change_id &&
-         slice_equal(slice_of_bytes(&a->token), slice_of_bytes(&b->token));
-}
-
-/* Proposes undos for the last declarations, unless a bulk change is newer or includes them, and for the last
- * bulk change. Without one, it proposes that of the newest write. */
-static void append_proposals(const struct listing *listing, struct bytes *out) {
-  const struct row *bulk = last_bulk_change(listing), *newest = &listing->newest;
-  const struct row *declaration = &listing->last_declaration;
-  struct bytes of_newest = {0}, of_bulk = {0};
-  uint64_t included = bulk != NULL ? append_proposal(listing, bulk, &of_bulk) : 0;
-  bool has_same_change = bulk != NULL && is_same_change(bulk, declaration);
-
-  /* The newest write may be a bulk change whose row is summed up, or left out for many declarations. An
-   * ordinary one beside a bulk change is most likely the application's. */
-  const bool is_other_bulk = bulk != NULL && newest->kind != ROW_WRITES && newest->first != bulk->first;
-  if (newest->first != 0 && (bulk == NULL || is_other_bulk)) {
-    const uint64_t last = append_proposal(listing, newest, &of_newest);
-    if (last > included) included = last;
-    has_same_change = has_same_change || is_same_change(newest, declaration);
-  }
-
-  if (declaration->first > included && !has_same_change && (bulk == NULL || declaration->first > bulk->last))
-    append_proposal_for_declarations(listing, out);
-  else if (newest->first == 0)
-    bytes_append_string(out, "\nThis part of the history has no single change to undo.\n");
-  bytes_append_slice(out, slice_of_bytes(&of_newest));
-  bytes_append_slice(out, slice_of_bytes(&of_bulk));
-  bytes_close(&of_newest);
-  bytes_close(&of_bulk);
-}
-
 static void add_cell(struct table *table, struct slice text, bool may_be_several) {
   if (text.n == 0) text = slice_of(may_be_several ? "(several)" : "-");
   table_text(table, text, SIZE_MAX);
 }
 
-static void append_text(const struct local_node *node, const struct listing *listing, struct bytes *out) {
+static void append_text(const struct local_node *node, const struct local_node_options *local,
+                        const struct listing *listing, struct bytes *out) {
   const bool is_of_all = listing->subject.collection.n == 0;
-  struct table table = {.columns = 5 + is_of_all, .right = is_of_all ? "110000" : "11000"};
+  struct table table = {.columns = 6 + is_of_all, .right = is_of_all ? "1110000" : "111000"};
   struct bytes change = {0};
   bytes_append_string(out, "From the history in ");
   terminal_show(slice_of(node->path), SIZE_MAX, out);
   bytes_printf(out, "%s:\n\n", node->owner.in_use ? "" : ", whose node is not running");
-  table_cell(&table, "TIME"), table_cell(&table, "REVISION");
+  table_cell(&table, "NUMBER"), table_cell(&table, "TIME"), table_cell(&table, "REVISION");
   table_cell(&table, "TOKEN"), table_cell(&table, "REQUEST");
   if (is_of_all) table_cell(&table, "COLLECTION");
   table_cell(&table, "CHANGE");
   for (const struct row *row = listing->rows; row < listing->rows + listing->n; row++) {
     bool was_away;
     const uint64_t wall_ms = past_time_of(listing->past, row->first, &was_away);
+    if (row_number(row) != 0)
+      table_cell(&table, "%" PRIu64, row_number(row));
+    else
+      table_cell(&table, "-");
     table_cell(&table, "%s%s", wall_ms != 0 && was_away ? "by " : "",
                wall_ms != 0 ? TIME_TEXT(wall_ms) : "-");
     if (row->first == row->last)
@@ -533,7 +344,10 @@ static void append_text(const struct local_node *node, const struct listing *lis
   if (listing->omitted > 0)
     bytes_printf(out, "\nOlder changes are left out. To see them, pass --until %" PRIu64 ".\n",
                  listing->rows[0].first - (listing->rows[0].kind != ROW_STATE));
-  append_proposals(listing, out);
+  bytes_append_string(out,
+                      "\nTo take back one change, and keep all other writes, run:\n  coracle undo NUMBER");
+  local_node_append_place(node, local, out);
+  bytes_append_string(out, "\n");
 }
 
 /* ---- JSON ---- */
@@ -543,6 +357,7 @@ static void append_json_row(const struct listing *listing, const struct row *row
   const uint64_t wall_ms = past_time_of(listing->past, row->first, &was_away);
   array_begin_object(out);
   field_text(out, "kind", ROW_KINDS[row->kind]);
+  if (row_number(row) != 0) field_u64(out, "number", row_number(row));
   field_u64(out, "revision", row->first);
   field_u64(out, "last_revision", row->last);
   if (wall_ms != 0) field_u64(out, was_away ? "by_unix_ms" : "unix_ms", wall_ms);
@@ -625,16 +440,11 @@ static int show_history(const struct history_options *options) {
     /* check_options() has accepted the arguments. */
     if (options->arguments.n > 0) (void)local_node_read_subject(&options->arguments, &listing.subject, NULL);
     error = list_changes(options, node.past, &listing, &fault);
-    if (error == 0 && options->output == CLIENT_JSON) {
+    if (error == 0 && options->output == CLIENT_JSON)
       append_json(&listing, &out);
-    } else if (error == 0) {
-      local_node_append_place(&node, &options->local, &listing.place);
-      append_text(&node, &listing, &out);
-    }
-    bytes_close(&listing.place);
+    else if (error == 0)
+      append_text(&node, &options->local, &listing, &out);
     for (size_t i = 0; i < listing.n; i++) row_close(&listing, &listing.rows[i]);
-    row_close(&listing, &listing.newest);
-    row_close(&listing, &listing.last_declaration);
     free(listing.rows);
     local_node_close(&node);
   }

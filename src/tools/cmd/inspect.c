@@ -299,9 +299,9 @@ static void print_command(const struct log_record *record, FILE *out) {
   }
   if (command.type == COMMAND_DROP)
     fprintf(out,
-            ", the whole collection ('coracle undo %s%" PRIu64 "' brings it back; "
+            ", the whole collection ('coracle undo %" PRIu64 "' brings it back; "
             "'coracle recover --until %" PRIu64 "' takes all collections back)",
-            origin_names_whole_change(&command.origin) ? "" : "--change ", record->index, record->index - 1);
+            record->index, record->index - 1);
   if (uniqueness_ignores_case(command.unique))
     fprintf(out, ", caseless (%s)", uniqueness_word(command.unique));
   if (uniqueness_refuses_arrays(command.unique)) fputs(", refuses arrays", out);

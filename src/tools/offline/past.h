@@ -148,6 +148,14 @@ static inline bool past_is_cascade(const struct past_change *change) {
   return (kind == ORIGIN_WRITE || kind == ORIGIN_CLAIM) && change->operations_n > 1;
 }
 
+/* Returns true if the log names all that the change's command has done, so that its revision is enough for an
+ * undo. Below protocol 16 declarations have no origin, and below protocol 12 no entry has one. */
+static inline bool past_names_whole_change(const struct past_change *change) {
+  if (change->kind == PAST_SETTING) return change->origin.names_declarations;
+  if (change->origin.kind == ORIGIN_NONE) return change->operations_n == 0;
+  return origin_names_whole_change(&change->origin);
+}
+
 /* The documents that some entries write. The caller sets the fields before `read_until`, and calls
  * past_select(). */
 struct past_selection {

@@ -9,7 +9,6 @@
 #ifndef CORACLE_REQUESTS_UNDO_OFFER_H
 #define CORACLE_REQUESTS_UNDO_OFFER_H
 
-#include "offline/past.h"
 #include "requests/command.h"
 
 #define UNDO_FULL_DISK_WARNING                                                                               \
@@ -22,10 +21,5 @@
 void undo_offer_print(struct client *);
 /* Likewise for a delete, or an import that has declared nothing. `revision` is that of one of its writes. */
 void undo_offer_print_write(struct client *, uint64_t revision);
-
-/* Appends the long form's options for declarations that the history has guessed. They are spelt out, so that
- * the undo means the same after its own declarations. `revision` is that of a write, if the series surrounds
- * a load. */
-void undo_offer_append_series(const struct past_series *, uint64_t revision, struct bytes *out);
 
 #endif

@@ -10,7 +10,7 @@
  * A field's name may have got another meaning by then. So all requests name the revision of the count, and
  * the leader refuses a filter or patch with a field that was renamed or removed since.
  *
- * All requests have one change id, so `coracle undo --change` finds them all from any of their revisions. */
+ * All requests have one change id, so `coracle undo` finds them all from any of their revisions. */
 #ifndef CORACLE_CMD_DOCUMENTS_BATCHES_H
 #define CORACLE_CMD_DOCUMENTS_BATCHES_H
 

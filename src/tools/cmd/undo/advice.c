@@ -29,7 +29,6 @@ static void append_options_to_continue(const struct undo *undo, bool with_declar
   if (undo->subject.tables.n > 0)
     bytes_printf(out, " --tables=%.*s", (int)undo->subject.tables.n, undo->subject.tables.at);
   if (with_declarations) bytes_append_string(out, " --declarations");
-  if (with_declarations) append_option("revisions", undo->options->revisions, out);
   if (undo->keeps_writes) bytes_append_string(out, " --keep-writes");
   if (with_declarations && undo->declarations.later_values_n > 0)
     bytes_append_string(out, " --delete-later-values");

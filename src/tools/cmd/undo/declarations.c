@@ -2,33 +2,25 @@
 #include "cmd/undo/declarations.h"
 
 #include "cmd/undo/interim.h"
-#include "requests/undo_revisions.h"
 #include "schema/extensions.h"
 #include "terminal/terminal.h"
 
 /* ---- The history ---- */
 
-/* Returns false if all declarations of the range are the mistake. */
-static bool chooses_entries(const struct undo_declarations *d) {
-  return d->revisions != NULL || d->change != NULL;
-}
-
 static bool is_part_of_mistake(const struct undo_declarations *d, const struct past_change *change) {
   if (change->revision > d->until) return false;
-  if (!chooses_entries(d)) return true;
+  if (d->change == NULL) return true;
   /* A schema cannot be taken back past a later one that stays. */
   const struct undo_reversal *reversal = undo_reversals_find(&d->reversals, change->collection);
   const bool follows_kept_schema = command_changes_schema(change->command) && reversal != NULL &&
                                    undo_reversal_at(reversal, UINT64_MAX)->revision > reversal->last_revision;
-  if (follows_kept_schema) return false;
-  if (d->change != NULL) return origin_is_same_change(&change->origin, d->change);
-  return undo_revisions_have(d->revisions, change->revision);
+  return !follows_kept_schema && origin_is_same_change(&change->origin, d->change);
 }
 
 static void follow_schema(struct undo_declarations *d, const struct past_change *change, bool is_mistake) {
   struct undo_reversal *reversal = undo_reversals_find(&d->reversals, change->collection);
-  /* With chosen entries, the old schema may be one that somebody else has declared within the range. */
-  const uint64_t since = chooses_entries(d) ? change->revision - 1 : d->since;
+  /* Beside one change, the old schema may be one that somebody else has declared within the range. */
+  const uint64_t since = d->change != NULL ? change->revision - 1 : d->since;
   if (reversal == NULL && is_mistake) {
     reversal = *ARRAY_PUSH(d->reversals) = undo_reversal_new(change->collection, since, change->previous);
     reversal->number = d->number;

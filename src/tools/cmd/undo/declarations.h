@@ -17,11 +17,10 @@
 #include "cmd/undo/plan.h"
 #include "declare/declarations.h"
 
-/* The caller sets the first six fields. It must not be moved. */
+/* The caller sets the first five fields. It must not be moved. */
 struct undo_declarations {
   uint64_t since, until;               /* the revision before the mistake, and its last one */
-  const char *revisions;               /* of those, only these are the mistake (revisions.h); NULL: all are */
-  const struct command_origin *change; /* if not NULL, only those with its change id are */
+  const struct command_origin *change; /* if not NULL, only those with its change id count */
   uint64_t number;                     /* for the reversals */
   struct document_options requests;
 
