@@ -43,7 +43,6 @@ struct row {
   enum origin_kind request; /* ORIGIN_NONE if the log does not name it, or the row sums up several kinds */
   uint64_t change_id;       /* of a bulk change or a declaration with an origin */
   bool is_whole;            /* its revision alone names its change, with all declarations */
-  enum past_form form;      /* of one without */
   bool is_sum;              /* the row sums up several requests */
   struct bytes body;        /* if it is a version of the one document that was asked for */
   bool expires;             /* that version has a time to live */
@@ -59,7 +58,6 @@ struct listing {
   size_t current;   /* the row that took the last change */
   uint64_t omitted; /* the number of older rows that were removed */
   size_t body_bytes;
-  uint64_t now_ms; /* the time of day before the files were read */
 };
 
 static void row_close(struct listing *listing, struct row *row) {
@@ -153,16 +151,6 @@ static void shorten(struct listing *listing) {
   memmove(rows, rows + removed, listing->n * sizeof *rows);
 }
 
-static bool is_of_collection(const struct row *row, const struct past_change *change) {
-  return slice_equal(slice_of_bytes(&row->collection), change->collection);
-}
-
-/* The node has not yet noted the time of its last second of writes. */
-static uint64_t time_or_now(const struct listing *listing, uint64_t revision) {
-  const uint64_t wall_ms = past_time_of(listing->past, revision, NULL);
-  return wall_ms != 0 ? wall_ms : listing->now_ms;
-}
-
 static struct row *find_row_of_change(const struct listing *listing, const struct command_origin *origin) {
   enum { ROWS_APART_MAX = 4096 }; /* bounds the search; beyond it, a change only gets a second row */
   for (size_t i = 1; origin->change != 0 && i <= smaller_of(listing->n, ROWS_APART_MAX); i++) {
@@ -174,30 +162,12 @@ static struct row *find_row_of_change(const struct listing *listing, const struc
   return NULL;
 }
 
-/* For an entry without an origin: returns the bulk change that may still be running in the collection, or
- * NULL. A bulk change is many entries in quick succession, and other writes may pass in between. */
-static struct row *guess_bulk_row(const struct listing *listing, const struct past_change *change) {
-  enum { BULK_PAUSE_MS_MAX = 2500 };
-  for (size_t i = listing->n; i-- > 0;) {
-    struct row *row = &listing->rows[i];
-    if (row->kind == ROW_WRITES || row->kind == ROW_SETTING || !is_of_collection(row, change)) continue;
-    if (row->form == PAST_TRANSACTIONS && change->form != PAST_TRANSACTIONS) continue; /* of other clients */
-    const bool is_recent =
-        time_or_now(listing, change->revision) <= time_or_now(listing, row->last) + BULK_PAUSE_MS_MAX;
-    return row->kind == ROW_BULK && row->form == change->form && is_recent ? row : NULL;
-  }
-  return NULL;
-}
-
 /* Returns the row that the change belongs to, or NULL. */
 static struct row *find_row(struct listing *listing, const struct past_change *change) {
   if (listing->subject.id.n > 0 || change->kind > PAST_EXPIRED || listing->n == 0) return NULL;
   struct row *row = &listing->rows[listing->current];
   const bool is_same_entry = row->last == change->revision && row->kind != ROW_SETTING;
-  if (change->origin.kind != ORIGIN_NONE)
-    return is_same_entry ? row : find_row_of_change(listing, &change->origin);
-  if (is_same_entry && is_of_collection(row, change)) return row;
-  return change->is_bulk || change->continues_bulk ? guess_bulk_row(listing, change) : NULL;
+  return is_same_entry ? row : find_row_of_change(listing, &change->origin);
 }
 
 static enum row_kind kind_of_row(const struct listing *listing, const struct past_change *change) {
@@ -205,10 +175,8 @@ static enum row_kind kind_of_row(const struct listing *listing, const struct pas
   if (change->kind == PAST_EXISTED) return ROW_STATE;
   if (change->kind == PAST_UNKNOWN) return ROW_UNKNOWN;
   if (change->kind == PAST_SETTING) return ROW_SETTING;
-  /* The first entry of a change by filter may fail, and is then repeated in parts. */
-  const bool is_bulk = change->is_bulk || (change->continues_bulk && change->form != PAST_IMPORT);
   const bool is_large_cascade = past_is_cascade(change) && change->operations_n >= BULK_DOCUMENTS_MIN;
-  return (is_bulk || is_large_cascade) && listing->subject.id.n == 0 ? ROW_BULK : ROW_WRITES;
+  return (change->is_bulk || is_large_cascade) && listing->subject.id.n == 0 ? ROW_BULK : ROW_WRITES;
 }
 
 static void add_change(void *argument, const struct past_change *reported) {
@@ -234,7 +202,6 @@ static void add_change(void *argument, const struct past_change *reported) {
                         .request = change.origin.kind,
                         .change_id = change.origin.change,
                         .is_whole = past_names_whole_change(&change),
-                        .form = change.form,
                         .setting = change.setting};
     bytes_append_slice(&row->collection, change.collection);
     bytes_append_slice(&row->id, change.id);
@@ -429,11 +396,9 @@ static int show_history(const struct history_options *options) {
   struct disk_fault fault = {0};
   struct local_node node;
   struct bytes out = {0};
-  const uint64_t now_ms = clock_wall_ms();
   int error = local_node_open(&node, &options->local, NULL, &fault);
   if (error == 0) {
     struct listing listing = {.past = node.past,
-                              .now_ms = now_ms,
                               .token = options->token,
                               .limit = options->limit,
                               .rows = memory_alloc(2 * options->limit * sizeof(struct row))};

@@ -10,17 +10,25 @@ uint64_t subject_count_documents(const struct past_subject *subject, const struc
          (collection.n > 0 ? store_count(store, collection) : store_client_documents(store));
 }
 
-static void classify_by_origin(struct past_change *change) {
-  const struct command_origin *origin = &change->origin;
-  if (origin->kind == ORIGIN_DROP || origin->change != 0) {
-    change->is_bulk = true;
-    change->form = PAST_NAMED_BY_ORIGIN;
-  } else if (origin->kind == ORIGIN_CLAIM) {
-    change->form = PAST_NAMED_BY_ORIGIN;
-  } else if (origin->kind == ORIGIN_TRANSACTION && change->operations_n >= BULK_DOCUMENTS_MIN) {
-    change->is_bulk = true;
-    change->form = PAST_TRANSACTIONS;
-  }
+/* For an entry without an origin, which clusters below protocol 12 have written. The leader deletes expired
+ * documents in batches, on condition of their revisions. So does a deletion by filter, and the entry does not
+ * say what time it is. But the log carries the clock every 20 s while documents expire. */
+static bool is_expiry(const struct store *store, const struct command *command, const struct command *write) {
+  enum { CLOCK_AGE_MS_MAX = 21000 };
+  if (command->type != COMMAND_BATCH || write->type != COMMAND_DELETE ||
+      write->condition != COMMAND_IF_REVISION)
+    return false;
+  const struct store_record *record = store_get(store, write->collection, write->id);
+  if (record == NULL || record->revision != write->revision) return true; /* it fails, and proves nothing */
+  return record->expires && store_record_expires_ms(record) <= store_clock_ms(store) + CLOCK_AGE_MS_MAX;
+}
+
+static bool is_bulk(const struct command *command) {
+  const enum origin_kind kind = command->origin.kind;
+  /* A declaration has a change id too. */
+  if (!command_writes_documents(command)) return false;
+  if (command->type == COMMAND_DROP || command->origin.change != 0) return true;
+  return (kind == ORIGIN_TRANSACTION || kind == ORIGIN_NONE) && command->operations_n >= BULK_DOCUMENTS_MIN;
 }
 
 static void report(const struct change_reporter *reporter, const struct past_change *change) {
@@ -126,7 +134,7 @@ static int apply_setting(const struct change_reporter *reporter, struct store *s
   return error;
 }
 
-int changes_apply(struct change_reporter *reporter, struct store *store, const struct log_record *entry,
+int changes_apply(const struct change_reporter *reporter, struct store *store, const struct log_record *entry,
                   bool reports, struct disk_fault *fault) {
   const struct past_subject *subject = reporter->subject;
   const struct entry_writes all = entry_writes_of(entry);
@@ -138,11 +146,10 @@ int changes_apply(struct change_reporter *reporter, struct store *store, const s
                                .origin = command->origin,
                                .operations_n = command->operations_n,
                                .is_partial = subject_splits_transaction(subject, all),
+                               .is_bulk = is_bulk(command),
+                               .is_drop = command->type == COMMAND_DROP,
                                .collection = command->collection,
                                .store = store};
-  /* A declaration has a change id too, but is no bulk change. */
-  if (has_origin && command_writes_documents(command)) classify_by_origin(&change);
-  if (!has_origin) shapes_classify(&reporter->shapes, entry, &all, &change);
   if (reports && command->type == COMMAND_DROP && subject_is_target(subject, command))
     return apply_drop(reporter, store, entry, change, fault);
   change.setting = describe_setting(store, command);
@@ -156,18 +163,15 @@ int changes_apply(struct change_reporter *reporter, struct store *store, const s
   struct command write;
   struct store_result result;
   size_t n = 0;
-  bool expires = !has_origin || command->origin.kind == ORIGIN_EXPIRY, has_target = false;
+  bool expires = !has_origin || command->origin.kind == ORIGIN_EXPIRY;
   for (; entry_writes_next(&writes, &write); n++) {
     const bool is_target = subject_is_target(subject, &write);
     previous[n] = reports && is_target && has_versions ? store_get(store, write.collection, write.id) : NULL;
     if (previous[n] != NULL) store_record_ref(previous[n]);
-    if (is_target && !has_origin) expires = expires && shapes_is_expiry(store, command, &write);
-    has_target = has_target || is_target;
+    if (is_target && !has_origin) expires = expires && is_expiry(store, command, &write);
   }
   const int error = state_apply(store, entry, &result, fault);
   const bool is_new = error == 0 && !result.replayed, has_operations = command->operations_n > 0;
-  if (is_new && has_target && !has_origin && !expires)
-    shapes_note_result(&reporter->shapes, &change, entry, &result);
 
   const bool took_effect = reports && is_new && (!has_operations || result.outcome == STORE_DONE);
   writes = all;

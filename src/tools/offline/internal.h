@@ -1,11 +1,10 @@
 /* The files of this module share this header.
  *
- *   past.c     the revisions and times that a directory has
- *   replay.c   rebuilds documents from its history
- *   changes.c  tells what a log entry has changed
- *   origins.c  finds the entries of a request or a token
- *   series.c   guesses which declarations without an origin belong to one command
- *   shapes.c   guesses the request behind an entry that has no origin */
+ *   past.c          the revisions and times that a directory has
+ *   replay.c        rebuilds documents from its history
+ *   changes.c       tells what a log entry has changed
+ *   origins.c       finds the entries of a request or a token
+ *   declarations.c  finds declarations */
 #ifndef CORACLE_OFFLINE_INTERNAL_H
 #define CORACLE_OFFLINE_INTERNAL_H
 
@@ -78,40 +77,19 @@ bool selection_has(const struct past_selection *, struct slice collection, struc
 /* Returns true for a client's transaction that writes both inside and outside the subject. */
 bool subject_splits_transaction(const struct past_subject *, struct entry_writes);
 
-/* ---- series.c ---- */
+/* ---- declarations.c ---- */
 
 /* Returns true if the command declares an unfinished table. */
 bool command_begins_filling(const struct command *);
 
-/* ---- shapes.c ---- */
-
-/* How the last change by filter may continue. It is all zero at first. */
-struct shapes {
-  struct bytes retries; /* the ids that a change by filter has yet to try again, each with a NUL */
-  /* If the last entry of a change by filter was full, its form, and its collection and last id with a NUL
-   * between them. */
-  enum past_form open_form;
-  struct bytes open_at;
-};
-/* Call these two before the entry is applied. The first sets the form and the guesses of *change. */
-void shapes_classify(const struct shapes *, const struct log_record *, const struct entry_writes *,
-                     struct past_change *change);
-bool shapes_is_expiry(const struct store *, const struct command *, const struct command *write);
-/* Call this after an entry was applied that writes the subject, and is no expiry. */
-void shapes_note_result(struct shapes *, const struct past_change *, const struct log_record *,
-                        const struct store_result *);
-void shapes_close(struct shapes *);
-
 /* ---- changes.c ---- */
 
-/* The caller sets the first two fields, and closes the third. */
 struct change_reporter {
   const struct past_subject *subject;
   const struct past_visitor *visitor;
-  struct shapes shapes;
 };
 /* Does state_apply(). If `reports`, it also tells the visitor what the entry did to the subject. */
-MUST_CHECK int changes_apply(struct change_reporter *, struct store *, const struct log_record *,
+MUST_CHECK int changes_apply(const struct change_reporter *, struct store *, const struct log_record *,
                              bool reports, struct disk_fault *);
 uint64_t subject_count_documents(const struct past_subject *, const struct store *);
 

@@ -63,30 +63,23 @@ void visit_entries(struct past *past, uint64_t since, uint64_t until, entry_visi
 
 struct request_search {
   struct past_request *request;
-  enum past_extent extent;
   const char *obstacle; /* why the given revision names no request, or NULL */
   uint64_t visited;     /* the last revision that was read */
   uint64_t unknown;     /* the last revision that is missing, or may be part of a request without saying so */
 };
 
-static const char *find_obstacle(const struct command *command, enum past_extent extent) {
-  const enum origin_kind kind = command->origin.kind;
-  if (!command_writes_documents(command) || collection_is_hidden(command->collection)) {
-    if (extent == PAST_WRITES)
-      return "wrote no document. If it has changed a declaration, pass --declarations. 'coracle history' "
-             "shows "
-             "the revision of each change";
-    if (command->origin.names_declarations) return NULL;
-    return "has changed neither a document nor a declaration. 'coracle undo' alone lists the last changes";
-  }
-  if (kind == ORIGIN_EXPIRY) return "deleted expired documents, and those do not come back";
-  if (kind == ORIGIN_FILL)
-    return "filled in a table's defaults, and the table would add them again. To correct the "
-           "values, patch the documents. To take back the table's declaration too, pass --declarations";
-  if (kind == ORIGIN_NONE && command->operations_n > 0)
-    return "does not name its request, like all writes below protocol version 12. Give a collection, "
-           "--to with the revision before the change, and --until with its last one";
-  return NULL;
+static const char *find_obstacle(const struct command *command) {
+  if (command->origin.kind == ORIGIN_EXPIRY) return "deleted expired documents, and those do not come back";
+  const bool is_write = command_writes_documents(command) && !collection_is_hidden(command->collection);
+  if (is_write || command_is_declaration(command->type) || command->origin.names_declarations) return NULL;
+  return "has changed neither a document nor a declaration";
+}
+
+static bool names_whole_change(const struct command *command) {
+  return past_names_whole_change(
+      &(struct past_change){.kind = command_writes_documents(command) ? PAST_REPLACED : PAST_SETTING,
+                            .origin = command->origin,
+                            .operations_n = command->operations_n});
 }
 
 static void read_given_entry(void *argument, uint64_t revision, struct entry_writes writes) {
@@ -97,7 +90,8 @@ static void read_given_entry(void *argument, uint64_t revision, struct entry_wri
   request->origin = writes.command.origin;
   request->origin.token.at = request->token;
   if (token.n > 0) memcpy(request->token, token.at, token.n);
-  search->obstacle = find_obstacle(&writes.command, search->extent);
+  request->is_whole = names_whole_change(&writes.command);
+  search->obstacle = find_obstacle(&writes.command);
 }
 
 static void add_writes(struct past_request *request, uint64_t revision, struct entry_writes writes) {
@@ -123,8 +117,7 @@ static void add_entry(void *argument, uint64_t revision, struct entry_writes wri
   const struct command *command = &writes.command;
   const bool is_write = command_writes_documents(command);
   /* A whole change is named after its documents: a drop, say, that has first removed a reference. */
-  if (is_write && request->first_write == 0 && search->extent == PAST_WHOLE_CHANGE)
-    request->origin.kind = command->origin.kind;
+  if (is_write && request->first_write == 0) request->origin.kind = command->origin.kind;
   if (is_write) add_writes(request, revision, writes);
   if (command_is_declaration(command->type)) {
     if (request->first_declaration == 0) request->first_declaration = revision;
@@ -132,7 +125,6 @@ static void add_entry(void *argument, uint64_t revision, struct entry_writes wri
     past_list_add(&request->collections, command->collection);
   }
 
-  if (!is_write && search->extent == PAST_WRITES) return;
   if (revision <= request->first) {
     request->first = revision;
     request->may_have_more = command->origin.change != 0 && command->origin.since < search->unknown;
@@ -151,20 +143,20 @@ static void match_entry(void *argument, uint64_t revision, struct entry_writes w
   search->visited = revision;
 
   /* An upgrade may have been finished in the middle of the command. */
-  const bool wants_declarations = search->extent == PAST_WHOLE_CHANGE && request->origin.names_declarations;
+  const bool wants_declarations = request->origin.names_declarations;
   const bool may_belong =
       command->operations_n > 0 || (wants_declarations && command_is_declaration(command->type));
   if (command->origin.kind == ORIGIN_NONE && may_belong) search->unknown = revision;
   if (origin_is_same_change(&command->origin, &request->origin)) add_entry(search, revision, writes);
 }
 
-int past_find_request(struct past *past, uint64_t revision, enum past_extent extent,
-                      struct past_request *request, struct disk_fault *fault) {
-  struct request_search search = {.request = request, .extent = extent};
+int past_find_request(struct past *past, uint64_t revision, struct past_request *request,
+                      struct disk_fault *fault) {
+  struct request_search search = {.request = request};
   *request = (struct past_request){0};
   if (revision <= past->newest) visit_entries(past, revision - 1, revision, read_given_entry, &search);
   /* The origin of a filling has the revision of its schema. */
-  if (extent == PAST_WHOLE_CHANGE && request->origin.kind == ORIGIN_FILL) {
+  if (request->origin.kind == ORIGIN_FILL) {
     revision = request->origin.since;
     *request = (struct past_request){0};
     if (revision != 0) visit_entries(past, revision - 1, revision, read_given_entry, &search);
@@ -189,27 +181,6 @@ int past_find_request(struct past *past, uint64_t revision, enum past_extent ext
 void past_request_close(struct past_request *request) {
   bytes_close(&request->collections);
   *request = (struct past_request){0};
-}
-
-/* ---- One collection ---- */
-
-struct name_search {
-  struct slice collection;
-  bool is_found;
-};
-
-static void look_for_name(void *argument, uint64_t revision, struct entry_writes writes) {
-  struct name_search *search = argument;
-  (void)revision;
-  if (slice_equal(writes.command.collection, search->collection)) search->is_found = true;
-  for (struct command write; !search->is_found && entry_writes_next(&writes, &write);)
-    search->is_found = slice_equal(write.collection, search->collection);
-}
-
-bool past_names_collection(struct past *past, struct slice collection) {
-  struct name_search search = {.collection = collection};
-  visit_entries(past, 0, past->newest, look_for_name, &search);
-  return search.is_found;
 }
 
 /* ---- Undos ---- */

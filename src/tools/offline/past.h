@@ -106,17 +106,6 @@ enum past_change_kind {
   PAST_SETTING, /* a declaration was made or removed; not if the subject is one document */
 };
 
-/* The form of an entry tells which bulk change it may be part of, even if it has no origin. */
-enum past_form {
-  PAST_ORDINARY,
-  PAST_IMPORT,
-  PAST_PATCH_BY_FILTER,
-  PAST_DELETE_BY_FILTER,
-  PAST_TRANSACTIONS,
-  PAST_DROP,
-  PAST_NAMED_BY_ORIGIN
-};
-
 struct past_change {
   enum past_change_kind kind;
   uint64_t revision;
@@ -124,13 +113,8 @@ struct past_change {
   struct command_origin origin;
   size_t operations_n; /* of the whole entry; 0 if it is a single command */
   bool is_partial;     /* the entry is a transaction that also writes outside the subject */
-  bool is_bulk;        /* it is part of a bulk change */
-  enum past_form form;
-  /* The next two are guesses about an entry without an origin. */
-  bool continues_bulk; /* it is small, but part of an import, or the retry of a change by filter */
-  /* Not 0 if the entry is small, and fits behind the last full one of a change by filter. Of several such
-   * entries, the one with the highest score is the most likely to be the end of that change. */
-  size_t end_score;
+  bool is_bulk;        /* it is part of a bulk change, or a large transaction */
+  bool is_drop;        /* the entry is a drop, whose deletions are reported one by one too */
   struct slice collection;
   struct slice id;               /* the document that was written, or the name of the index; else empty */
   const char *setting;           /* PAST_SETTING: what has happened, such as "removed the unique index" */
@@ -241,36 +225,17 @@ struct past_request {
   struct bytes collections; /* the names of those that it writes or declares, with commas; owned */
   bool stores_documents;    /* it does more to documents than to delete them, with the references' actions */
   bool keeps_timestamps;    /* a write has had timestamps=keep */
+  bool is_whole;            /* the log names all that its command has done; see past_names_whole_change() */
   bool may_have_more;       /* the history lacks entries or origins where the request may have written too */
 };
 
-enum past_extent {
-  PAST_WRITES,       /* the given revision, `first` and `last` are writes of documents */
-  PAST_WHOLE_CHANGE, /* they may be declarations too, and a filling stands for the change of its schema */
-};
-
-/* Finds the request that wrote a revision. Fails with CORACLE_ENOTFOUND if that would be a guess. The caller
- * closes the request, also after an error. */
-MUST_CHECK int past_find_request(struct past *, uint64_t revision, enum past_extent, struct past_request *,
+/* Finds the request that wrote a revision. A filling stands for the change of its schema. Fails with
+ * CORACLE_ENOTFOUND if the revision is no change that an undo could take back. The caller closes the request,
+ * also after an error. */
+MUST_CHECK int past_find_request(struct past *, uint64_t revision, struct past_request *,
                                  struct disk_fault *);
 void past_request_close(struct past_request *);
-/* Returns true if some entry of the history writes or declares the collection. */
-bool past_names_collection(struct past *, struct slice collection);
 
-/* The declarations without an origin, and the drops, that one command seems to have made. All zero if there
- * are none. */
-struct past_series {
-  uint64_t since, until;    /* the revision before its first entry, and that of its last */
-  struct bytes collections; /* their names with commas; owned */
-  bool has_declaration, has_drop;
-  bool is_load;                  /* it surrounds a restore or an import */
-  bool is_undo, has_undo_writes; /* it is an undo's, and may include that undo's documents */
-};
-/* Finds the series of a declaration, a filling or a drop. */
-void past_find_series(struct past *, uint64_t revision, struct past_series *);
-/* Finds the declarations around a restore, or an import that has declared its tables. */
-void past_find_series_of_load(struct past *, const struct past_request *, struct past_series *);
-void past_series_close(struct past_series *);
 typedef ARRAY_OF(uint64_t) past_revisions;
 /* Finds the declarations that directly surround a drop, an import or a restore, and have its token and
  * collections, but other change ids. Appends one revision of each. */

@@ -36,7 +36,6 @@ static void free_store(struct replay *replay) {
 
 static void replay_close(struct replay *replay) {
   free_store(replay);
-  shapes_close(&replay->reporter.shapes);
 }
 
 /* ---- What the store holds ---- */

@@ -193,24 +193,6 @@ static void count_unnamed(struct undo_range *range, const struct past_change *ch
   if (is_in_range(range, change) && change->origin.kind == ORIGIN_NONE) range->unnamed_n += change->documents;
 }
 
-/* Returns true for the small entry that ends a bulk change. Only --only-bulk has chosen among the
- * candidates. */
-static bool ends_bulk_change(const struct undo_range *range, const struct past_change *change) {
-  return range->rules->only_bulk ? change->revision == bulk_guess_end(&range->bulk) : change->end_score > 0;
-}
-
-/* Returns true if a write counts as part of the range's bulk change, such as an import or a bulk update. */
-static bool is_in_bulk_change(const struct undo_range *range, const struct past_change *change) {
-  /* Beside a bulk change of another form, large transactions are other clients' work. */
-  if (change->form == PAST_TRANSACTIONS && range->bulk.keeps_transactions) return false;
-  if (change->is_bulk) return true;
-  /* A small entry that does not name its request is known only by its place: it begins the user's range, or
-   * continues a bulk change without patching only other fields, or ends one. */
-  if (change->revision == range->to + 1 && change->form != PAST_ORDINARY) return true;
-  if (change->continues_bulk && !bulk_guess_is_other_patch(&range->bulk, change)) return true;
-  return ends_bulk_change(range, change);
-}
-
 static struct undo_document *find_document(const struct undo_range *range, const struct past_change *change) {
   const struct undo_name name = {change->collection, change->id};
   HASH_FOR_EACH (struct hash_link, link, &range->by_name, hash_name(range, name)) {
@@ -226,8 +208,7 @@ static void follow_mistake(struct undo_range *range, struct undo_document *docum
   range->mistakes_n++;
   document->is_only_filled = document->has_lost_values = false;
   /* An ordinary write may have taken a lock, so the plan will leave the document alone if it expires. */
-  if (!change->is_bulk && !change->continues_bulk && !ends_bulk_change(range, change))
-    document->is_all_in_bulk = false;
+  if (!change->is_bulk) document->is_all_in_bulk = false;
 
   /* A transaction is taken back whole, unless the user allows otherwise. If it also writes outside the chosen
    * collection or document, the plan will warn of that. */
@@ -284,11 +265,11 @@ static void visit_write(struct undo_range *range, const struct past_change *chan
   /* The user chooses writes by their revisions, and by their request or token. The counts are for
    * warnings. */
   const bool is_chosen = is_in_range(range, change) && has_chosen_origin(range, &change->origin);
-  const bool is_bulk = is_in_bulk_change(range, change);
+  const bool is_bulk = change->is_drop || change->origin.change != 0;
   if (is_chosen && is_bulk) range->bulk_n++;
   if (is_chosen && !is_bulk) range->others_n++;
   /* A drop may not report all its deletions, so it is counted later, as a whole. */
-  if (change->form != PAST_DROP) count_unnamed(range, change);
+  if (!change->is_drop) count_unnamed(range, change);
 
   const struct undo_reversal *reversal = undo_tables_reversal(range->rules->tables, change->collection);
   if (reversal != NULL && change->origin.kind == ORIGIN_FILL) {
@@ -393,18 +374,7 @@ int undo_range_follow(struct undo_range *range, struct past *past, const struct 
     return 0;
   }
 
-  /* For --only-bulk, a first replay of the range finds out which entries are the bulk change. */
-  if (range->rules->only_bulk) {
-    range->bulk.rules = range->rules;
-    const struct past_visitor visitor = {.change = bulk_guess_visit,
-                                         .argument = &range->bulk,
-                                         .wants_versions = true,
-                                         .selection = &range->selection};
-    const int error = past_visit_changes(past, subject, range->to, range->until, &visitor, fault);
-    if (error != 0) return error;
-  }
-
-  /* The main replay continues to the newest revision, since later writes must stay. Knowing the earlier undos
+  /* The replay continues to the newest revision, since later writes must stay. Knowing the earlier undos
    * beforehand saves memory: only their documents need timelines. */
   const uint64_t since = past_selection_since(&range->selection);
   past_find_undos(past, since, &range->undos);

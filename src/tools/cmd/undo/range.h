@@ -13,17 +13,15 @@
 #ifndef CORACLE_CMD_UNDO_RANGE_H
 #define CORACLE_CMD_UNDO_RANGE_H
 
-#include "cmd/undo/bulk_guess.h"
 #include "cmd/undo/timeline.h"
 
-/* The caller sets the fields before `bulk`. */
+/* The caller sets the fields before `visitor`. */
 struct undo_range {
   uint64_t to, until; /* the revision before the mistake, and its last one */
   const struct undo_rules *rules;
   const struct command_origin *change;     /* if not NULL, only entries with its change id are the mistake */
   uint64_t fillings_since, fillings_until; /* the revisions of the declarations that are taken back, or 0 */
 
-  struct bulk_guess bulk;
   struct past_visitor visitor;
   struct past_selection selection;   /* the documents whose versions the replay holds */
   struct hash_table by_name;         /* links to the documents */

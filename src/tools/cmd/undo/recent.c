@@ -23,7 +23,6 @@ struct recent_change {
   uint64_t first, last; /* revisions */
   uint64_t id;          /* the change id, or 0 */
   enum origin_kind kind;
-  enum past_form form;
   struct bytes token, collections;
   uint64_t counts[WRITE_KINDS]; /* of documents, by enum past_change_kind */
   uint64_t declarations_n;
@@ -50,17 +49,14 @@ static bool is_listed(const struct past_change *change) {
   if (change->kind > PAST_DELETED || change->origin.kind == ORIGIN_FILL ||
       collection_is_hidden(change->collection))
     return false;
-  return change->is_bulk || change->continues_bulk || past_is_cascade(change);
+  return change->is_bulk || past_is_cascade(change);
 }
 
 static bool belongs_to(const struct recent_change *listed, const struct past_change *change) {
   const struct command_origin *origin = &change->origin;
   if (listed->last == change->revision) return true;
-  if (origin->change != 0)
-    return listed->id == origin->change && slice_equal(slice_of_bytes(&listed->token), past_token_of(origin));
-  /* Without origins, neighbouring entries of one form are most likely one bulk change. */
-  return origin->kind == ORIGIN_NONE && listed->kind == ORIGIN_NONE && listed->last + 1 == change->revision &&
-         change->operations_n > 0 && listed->form == change->form;
+  return origin->change != 0 && listed->id == origin->change &&
+         slice_equal(slice_of_bytes(&listed->token), past_token_of(origin));
 }
 
 /* Moves the change's line to the end, or adds one there. */
@@ -69,10 +65,8 @@ static struct recent_change *line_of(struct recent_changes *all, const struct pa
   while (after > 0 && !belongs_to(&all->at[after - 1], change)) after--;
   if (after > 0 && after == all->n) return &all->at[after - 1];
 
-  struct recent_change line = {.first = change->revision,
-                               .id = change->origin.change,
-                               .kind = change->origin.kind,
-                               .form = change->form};
+  struct recent_change line = {
+      .first = change->revision, .id = change->origin.change, .kind = change->origin.kind};
   if (after > 0) {
     line = all->at[after - 1];
   } else {

@@ -337,10 +337,9 @@ void undo_tables_number_removed_fields(struct undo_tables *tables, struct past *
     if (table->is_unfinished) table++; /* the end of its filling belongs to the same change */
     struct past_request request;
     struct disk_fault ignored;
-    if (past_find_request(past, removal, PAST_WHOLE_CHANGE, &request, &ignored) == 0 &&
-        origin_names_whole_change(&request.origin) && !request.may_have_more && request.first == removal &&
-        request.last == table->revision && request.first_write == 0 &&
-        slice_equal(slice_of_bytes(&request.collections), field->collection))
+    if (past_find_request(past, removal, &request, &ignored) == 0 && request.is_whole &&
+        !request.may_have_more && request.first == removal && request.last == table->revision &&
+        request.first_write == 0 && slice_equal(slice_of_bytes(&request.collections), field->collection))
       field->number = removal;
     past_request_close(&request);
   }

@@ -344,39 +344,6 @@ TEST(test_a_selection_holds_its_documents_and_the_others_are_counted) {
   close_node(&node);
 }
 
-static void append_size(void *sizes, const struct past_change *change) {
-  if (change->kind == PAST_REPLACED)
-    bytes_append_string(sizes, change->is_bulk ? "B" : change->continues_bulk ? "c" : ".");
-}
-
-TEST(test_the_retry_of_a_bulk_change_is_told_from_a_claim) {
-  const struct past_subject subject = subject_of("jobs", "");
-  struct command writes[3];
-  struct bytes sizes = {0};
-  struct node node;
-  open_node(&node);
-  for (size_t i = 0; i < 3; i++) {
-    writes[i] = put_command("jobs", &"a\0b\0c"[2 * i], "{}");
-    commit(&node, writes[i]);
-    writes[i].condition = COMMAND_IF_BASE;
-    writes[i].revision = node.last;
-  }
-  commit(&node, put_command("jobs", "a", "{}")); /* revision 4 overtakes the change */
-  commit(&node, (struct command){.type = COMMAND_BATCH, .operations = writes, .operations_n = 2});
-  commit(&node, (struct command){.type = COMMAND_BATCH, .operations = &writes[2], .operations_n = 1});
-  for (size_t i = 0; i < 2; i++) { /* the retry, and then a claim of the same document */
-    writes[0].revision = i == 0 ? 4 : node.last;
-    commit(&node, (struct command){.type = COMMAND_BATCH, .operations = writes, .operations_n = 1});
-  }
-  struct past *past = open_past(&node, UINT64_MAX, true);
-  const struct past_visitor visitor = {.change = append_size, .argument = &sizes};
-  assert_int_equal(past_visit_changes(past, &subject, 3, node.last, &visitor, &node.fault), 0);
-  assert_string_equal(bytes_text(&sizes), ".B.c.");
-  bytes_close(&sizes);
-  past_free(past);
-  close_node(&node);
-}
-
 /* ---- Origins ---- */
 
 static void commit_import(struct node *node, struct command_origin origin) {
@@ -389,7 +356,7 @@ static void assert_request(struct node *node, uint64_t revision, uint64_t first,
                            bool may_have_more) {
   struct past *past = open_past(node, UINT64_MAX, true);
   struct past_request request;
-  assert_int_equal(past_find_request(past, revision, PAST_WRITES, &request, &node->fault), 0);
+  assert_int_equal(past_find_request(past, revision, &request, &node->fault), 0);
   assert_int_equal(request.first, first);
   assert_int_equal(request.last, last);
   assert_int_equal(request.may_have_more, may_have_more);
@@ -415,7 +382,9 @@ TEST(test_a_request_is_found_whole_or_with_a_warning) {
   assert_request(&node, node.last, 3, node.last, false);
   assert_request(&node, 2, 2, 2, true); /* it began before the entry without an origin */
   struct past *past = open_past(&node, UINT64_MAX, true);
-  assert_int_equal(past_find_request(past, 1, PAST_WRITES, &request, &node.fault), CORACLE_ENOTFOUND);
+  assert_int_equal(past_find_request(past, 1, &request, &node.fault), 0);
+  assert_false(request.is_whole);
+  past_request_close(&request);
   past_free(past);
 
   assert_int_equal(node.table->remove(node.table->context, HISTORY_FOLDER "/0000000000000004.log"), 0);
