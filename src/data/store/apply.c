@@ -381,6 +381,8 @@ static int apply_command(struct store *store, const struct command *command, str
   case COMMAND_SCOPED_ONCE:
   case COMMAND_LASTING:
   case COMMAND_ORIGIN:
+  case COMMAND_UNDOES:
+  case COMMAND_NOTES:
   case COMMAND_MORE_INDEXES:
   case COMMAND_LARGE_TRANSACTION:
   case COMMAND_HUGE_TRANSACTION:

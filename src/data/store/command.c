@@ -20,6 +20,8 @@ enum {
   REVISION_COMMAND_BYTES = 1 + 8,
   ORIGIN_FIXED_BYTES = 1 + 1 + 1,
   CHANGE_BYTES = 8 + 8,
+  UNDOES_BYTES = 1 + 3 * 8,
+  NOTES_FIXED_BYTES = 1 + 4,
   PROGRESS_FIXED_BYTES = 1 + 4,
   DELETED_FIXED_BYTES = 8,
 };
@@ -103,7 +105,8 @@ static enum command_type type_in_log(const struct command *c) {
 static bool document_command_is_valid(const struct command *c) {
   if (c->condition > COMMAND_UNCHANGED) return false;
   if (!command_has_revision(c) && c->revision != 0) return false;
-  if (c->deleted.body.n > 0 && (c->type != COMMAND_DELETE || c->condition != COMMAND_IF_REVISION)) return false;
+  if (c->deleted.body.n > 0 && (c->type != COMMAND_DELETE || c->condition != COMMAND_IF_REVISION))
+    return false;
   if (c->type == COMMAND_PUT) {
     if (c->body.n == 0 || c->body.n > UINT32_MAX) return false;
   } else {
@@ -142,6 +145,8 @@ static bool count_is_valid(const struct command *c) {
 
 static bool origin_is_valid(const struct command *c) {
   if (c->origin.names_declarations && c->origin.change == 0) return false;
+  if (c->origin.undone.until != 0 && !origin_is_undo(c->origin.kind)) return false;
+  if ((c->origin.undone.until != 0 || c->notes.n > 0) && !command_writes_documents(c)) return false;
   return command_takes_origin(c) && origin_kind_name(c->origin.kind) != NULL &&
          c->origin.token.n <= ORIGIN_TOKEN_BYTES_MAX;
 }
@@ -212,6 +217,8 @@ size_t command_size(const struct command *c) {
   if (carries_clock(c)) size += CLOCK_BYTES;
   if (c->origin.kind != ORIGIN_NONE) size += ORIGIN_FIXED_BYTES + c->origin.token.n;
   if (c->origin.change != 0) size += CHANGE_BYTES;
+  if (c->origin.undone.until != 0) size += UNDOES_BYTES;
+  if (c->notes.n > 0) size += NOTES_FIXED_BYTES + c->notes.n;
   if (c->has_high_limits) size++;
   switch (types[c->type].layout) {
   case LAYOUT_DOCUMENT:
@@ -274,8 +281,14 @@ static uint8_t *write_origin(uint8_t *out, const struct command *c) {
   if (origin->keeps_timestamps) kind |= KEEPS_TIMESTAMPS;
   out = write_uint(out, kind, 1);
   out = write_slice(write_uint(out, origin->token.n, 1), origin->token);
-  if (origin->change == 0) return out;
-  return write_uint(write_uint(out, origin->change, 8), origin->since, 8);
+  if (origin->change != 0) out = write_uint(write_uint(out, origin->change, 8), origin->since, 8);
+
+  if (origin->undone.until != 0) {
+    out = write_uint(write_uint(out, COMMAND_UNDOES, 1), origin->undone.since, 8);
+    out = write_uint(write_uint(out, origin->undone.until, 8), origin->undone.choice, 8);
+  }
+  if (c->notes.n == 0) return out;
+  return write_slice(write_uint(write_uint(out, COMMAND_NOTES, 1), c->notes.n, 4), c->notes);
 }
 
 void command_encode(const struct command *c, uint8_t *out) {
@@ -446,6 +459,22 @@ static void read_origin(struct reader *r, struct command_origin *origin) {
   if (origin->change == 0) r->failed = true;
 }
 
+/* Reads the prefixes that may follow an origin, and the type behind them. */
+static void read_notes(struct reader *r, struct command *c) {
+  if (c->type == COMMAND_UNDOES) {
+    c->origin.undone.since = get_u64(r);
+    c->origin.undone.until = get_u64(r);
+    c->origin.undone.choice = get_u64(r);
+    if (c->origin.undone.until == 0) r->failed = true;
+    read_type(r, c);
+  }
+  if (c->type == COMMAND_NOTES) {
+    c->notes = read_slice(r, get_u32(r));
+    if (c->notes.n == 0) r->failed = true;
+    read_type(r, c);
+  }
+}
+
 int command_decode(const void *data, size_t bytes, struct command *command, struct command_once *once,
                    bool *has_once) {
   struct reader r = reader_of(data, bytes);
@@ -458,6 +487,7 @@ int command_decode(const void *data, size_t bytes, struct command *command, stru
   if (has_origin) {
     read_origin(&r, &c.origin);
     read_type(&r, &c);
+    read_notes(&r, &c);
   }
   if (c.type == COMMAND_MORE_INDEXES) {
     c.has_high_limits = true;

@@ -139,7 +139,21 @@
  *   2       1      n = length of the token's name, 0 to ORIGIN_TOKEN_BYTES_MAX
  *   3       n      the token's name
  *   3+n     16     only with a change id: that id, which is not 0, and the revision `since`, 8 bytes each
- *           rest   the command */
+ *           rest   the command
+ *
+ * From PROTOCOL_NOTES on, two prefixes may follow the origin of a write of documents, in this order. The
+ * store ignores both. COMMAND_UNDOES is only for an undo, and has its struct undone_writes:
+ *
+ *   0       1      enum command_type
+ *   1       24     since, until and choice, 8 bytes each; until is not 0
+ *   25      rest   the command
+ *
+ * COMMAND_NOTES names the fields that the entry's patches have set or incremented:
+ *
+ *   0       1      enum command_type
+ *   1       4      n = bytes of the notes, at least 1
+ *   5       n      the notes (store/notes.h)
+ *   5+n     rest   the command */
 #ifndef CORACLE_STORE_COMMAND_H
 #define CORACLE_STORE_COMMAND_H
 
@@ -197,7 +211,9 @@ enum {
   X(REMOVE_REFERENCES, 27, LAYOUT_SETTING, "remove-references")                                              \
   X(HUGE_TRANSACTION, 28, LAYOUT_OPERATIONS, "huge-transaction")                                             \
   X(PROGRESS, 29, LAYOUT_PREFIX, "progress")                                                                 \
-  X(FORGET_KEYS, 30, LAYOUT_REVISION, "forget-keys")
+  X(FORGET_KEYS, 30, LAYOUT_REVISION, "forget-keys")                                                         \
+  X(UNDOES, 31, LAYOUT_PREFIX, "undoes")                                                                     \
+  X(NOTES, 32, LAYOUT_PREFIX, "notes")
 
 enum command_type {
 #define X(type, number, layout, name) COMMAND_##type = (number),
@@ -283,15 +299,31 @@ enum {
   BULK_DOCUMENTS_MIN = 25, /* the history and the leader's log treat a change of so many documents as large */
 };
 
+/* The writes that an undo takes back. It sends these numbers as Prefer: undoes=SINCE.UNTIL.CHOICE. */
+struct undone_writes {
+  uint64_t since, until; /* the revision before the first, and that of the last; all zero if not known */
+  uint64_t choice;       /* which writes of these revisions; see cmd/undo/earlier_undos.h */
+};
+
 /* The origin says which request has written an entry. Applying the entry ignores it. */
 struct command_origin {
   enum origin_kind kind; /* ORIGIN_NONE if the entry has no origin */
   struct slice token;    /* the token's name, not owned; empty for expiry, and for the cluster's secret */
   uint64_t change;       /* entries with the same token and change id are one change; 0: the entry is alone */
   uint64_t since;        /* with a change id: the leader's revision when it first saw that id */
-  bool names_declarations; /* with a change id: the declarations of that change have origins too */
-  bool keeps_timestamps;   /* the request has had timestamps=keep; false in an older cluster's log */
+  bool names_declarations;     /* with a change id: the declarations of that change have origins too */
+  bool keeps_timestamps;       /* the request has had timestamps=keep; false in an older cluster's log */
+  struct undone_writes undone; /* only if origin_is_undo() */
 };
+
+static inline bool origin_is_undo(enum origin_kind kind) {
+  return kind == ORIGIN_UNDO || kind == ORIGIN_UNDO_TRANSACTION;
+}
+
+/* Returns true if such a request has a patch for each of its documents, and not one for all that it finds. */
+static inline bool origin_patches_singly(enum origin_kind kind) {
+  return kind == ORIGIN_WRITE || kind == ORIGIN_TRANSACTION || kind == ORIGIN_CLAIM;
+}
 
 /* Returns a name such as "import", or NULL for ORIGIN_NONE and for a number that is no kind. */
 const char *origin_kind_name(enum origin_kind);
@@ -340,8 +372,8 @@ struct command {
    * owned. Otherwise NULL. */
   const uint8_t *shared_key;
   struct slice progress; /* an encoded struct command_progress, not owned; empty if there is none */
-  uint64_t protocol; /* RAISE_PROTOCOL: the cluster's new protocol version */
-  uint64_t counter;  /* RAISE_COUNTER: the least value that the counter has afterwards */
+  uint64_t protocol;     /* RAISE_PROTOCOL: the cluster's new protocol version */
+  uint64_t counter;      /* RAISE_COUNTER: the least value that the counter has afterwards */
   struct {
     uint64_t term, id;
   } mark;                 /* MARK */
@@ -353,6 +385,7 @@ struct command {
   uint64_t stamp;
   uint64_t references_stamp;    /* PUT, DELETE, DROP: likewise, of the references */
   struct command_origin origin; /* only if command_takes_origin(), and not in operations */
+  struct slice notes;           /* store/notes.h; not owned; only with an origin, and may be empty */
 };
 
 /* Returns true if the write names a version that the leader has chosen, and that may still be pending. */

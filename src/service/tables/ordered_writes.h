@@ -8,6 +8,7 @@
 #define CORACLE_TABLES_ORDERED_WRITES_H
 
 #include "schema/completion.h"
+#include "store/notes.h"
 #include "tables/patch.h"
 
 enum {
@@ -24,6 +25,9 @@ struct ordered_write {
 
 /* Checks the form of the writes, which are valid JSON. A wrong form is reported as that problem. */
 bool ordered_writes_check(struct slice writes, bool may_end_with_delete, enum problem, struct error *);
+
+/* Adds checked writes to a record of notes. That is complete only if they are all patches. */
+void ordered_writes_note(struct slice writes, struct notes_record *, size_t *budget);
 
 /* These tell a client for which collections it must not fold writes. The first adds a collection to an empty
  * or begun list, if it is a table. The second appends the field "tables" unless the list is empty, and frees

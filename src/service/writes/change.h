@@ -45,6 +45,7 @@ struct change_job {
   struct change_progress *progress;  /* the call owns the progress */
   struct bytes collection;           /* owned */
   struct bytes patch;                /* the request's body; empty for a DELETE; owned */
+  struct bytes notes;                /* of that patch, for each log entry; owned */
   uint64_t lasts_ms;                 /* the time to live that the request asks for */
   uint64_t limit;                    /* UINT64_MAX for limit=all */
   bool is_claim;

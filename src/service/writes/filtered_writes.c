@@ -302,8 +302,9 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   if (action == API_WORKING && c->phase == PHASE_RESPONDING) action = change_write_response(x, c, budget);
 
   /* A batch counts twice, because it is also copied into the log. */
-  job->bytes = sizeof *c + c->patch.capacity + c->matches.capacity * c->matches.item_bytes +
-               writer_memory_bytes(&c->writer) + c->writer.bytes + c->documents_bytes + c->body.capacity +
+  job->bytes = sizeof *c + c->patch.capacity + c->notes.capacity +
+               c->matches.capacity * c->matches.item_bytes + writer_memory_bytes(&c->writer) +
+               c->writer.bytes + c->documents_bytes + c->body.capacity +
                (c->row != NULL ? sizeof *c->row : 0) + (c->is_scanning ? scan_memory_bytes(&c->scan) : 0);
   job->bytes += bulk_delete_memory_bytes(&c->deletion) + change_check_memory_bytes(c->check);
   job->bytes += c->key.progress.capacity + c->leftovers.capacity;
@@ -348,8 +349,8 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
 
 static void release(struct job *job) {
   struct change_job *c = CONTAINER_OF(job, struct change_job, job);
-  struct bytes *const buffers[] = {&c->collection, &c->patch,    &c->after,    &c->sorted_after,
-                                   &c->body,       &c->position, &c->leftovers};
+  struct bytes *const buffers[] = {&c->collection, &c->patch,    &c->after,     &c->sorted_after,
+                                   &c->body,       &c->position, &c->leftovers, &c->notes};
   bulk_delete_close(&c->deletion, job->replica);
   change_discard_candidates(job->replica, c);
   while (c->documents_n > 0) store_record_unref(c->documents[--c->documents_n]);
@@ -366,6 +367,15 @@ static void release(struct job *job) {
   change_discard_logged_documents(c);
   for (size_t i = 0; i < sizeof buffers / sizeof *buffers; i++) bytes_close(buffers[i]);
   free(c);
+}
+
+static void note_fields(struct exchange *x, struct change_job *c) {
+  size_t budget = SIZE_MAX;
+  struct notes_record record = notes_begin(&c->notes, NOTES_ALL_OPERATIONS);
+  notes_add_patch(&record, c->writer.patch_kind, slice_of_bytes(&c->patch), &budget);
+  notes_end(&record, write_notes_purpose(x));
+  c->writer.notes = slice_of_bytes(&c->notes);
+  x->call->units += SIZE_MAX - budget;
 }
 
 enum api_action filtered_write(struct exchange *x) {
@@ -396,6 +406,7 @@ enum api_action filtered_write(struct exchange *x) {
   c->writer.patch_kind = kind;
   c->writer.is_plain = is_plain;
   c->writer.spans_entries = true;
+  if (!change_is_delete(c)) note_fields(x, c);
   if (!change_is_delete(c)) c->lasts_ms = parameter_ttl_ms(x);
   c->limit = limit;
   c->is_claim = claims;

@@ -372,6 +372,8 @@ static bool begin_entry(struct footprint *f, const struct exchange *x, bool is_c
   case COMMAND_SCOPED_ONCE:
   case COMMAND_LASTING:
   case COMMAND_ORIGIN:
+  case COMMAND_UNDOES:
+  case COMMAND_NOTES:
   case COMMAND_CLOCK:
   case COMMAND_FORGET_KEYS:
   case COMMAND_PROGRESS:

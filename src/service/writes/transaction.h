@@ -117,6 +117,7 @@ struct transaction {
   bool is_patching;               /* that operation is begun */
   struct patcher patcher;         /* applies its patch */
   struct write_replay *replay;    /* applies its ordered writes; owned, or NULL */
+  struct bytes notes;             /* of the patches that are applied (store/notes.h); owned */
   size_t validated_n;             /* number of writes that have passed their schemas */
   struct conformance conformance; /* checks the next one */
   /* Owned; NULL until a write's collection has references. Its barrier and its deadline outlast the stage. */

@@ -72,6 +72,7 @@ struct entry_end {
 struct bulk_writer {
   enum json_patch_kind patch_kind; /* set by the caller, as is `is_plain`; see struct patch_input */
   bool is_plain;
+  struct slice notes; /* set by the caller, if all writes have one patch (store/notes.h); not owned */
   bool logs_deleted_documents; /* set by the caller, if a replay of the request is to show them */
   bool spans_entries;          /* set by the caller */
   bool is_by_key; /* set by an import by key: no two writes have one document, and see WRITER_UNCHANGED */

@@ -6,6 +6,7 @@
 #include "cmd/help/texts.h"
 #include "join/join.h"
 #include "offline/past.h"
+#include "store/notes.h"
 #include "terminal/options.h"
 #include "terminal/terminal.h"
 
@@ -275,6 +276,16 @@ static void print_origin(const struct command_origin *origin, FILE *out) {
   fprintf(out, ", %s%s", origin_kind_name(origin->kind), origin->kind != ORIGIN_EXPIRY ? " by " : "");
   print(past_token_of(origin), out);
   if (origin->change != 0) fprintf(out, ", change %016" PRIx64, origin->change);
+  if (origin->undone.until != 0)
+    fprintf(out, ", takes back writes of revisions %" PRIu64 " to %" PRIu64, origin->undone.since + 1,
+            origin->undone.until);
+}
+
+static void print_notes(struct slice fields, FILE *out) {
+  for (struct noted_field field; notes_next_field(&fields, &field);) {
+    fputs(field.is_increment ? ", increments " : ", sets ", out);
+    print(field.pointer, out);
+  }
 }
 
 static void print_command(const struct log_record *record, FILE *out) {
@@ -290,12 +301,15 @@ static void print_command(const struct log_record *record, FILE *out) {
     struct slice left = command.encoded_operations;
     const char *before = ": ";
     fprintf(out, "%zu operation%s", command.operations_n, command.operations_n == 1 ? "" : "s");
+    size_t position = 0;
     for (struct command operation; command_next(&left, &operation); before = "; ") {
       fprintf(out, "%s%s ", before, command_name(&operation));
       print_target(&operation, out);
+      print_notes(notes_of_operation(&command.notes, position++), out);
     }
   } else {
     print_target(&command, out);
+    print_notes(notes_of_operation(&command.notes, 0), out);
   }
   if (command.type == COMMAND_DROP)
     fprintf(out,
@@ -592,7 +606,29 @@ static json_t *origin_to_json(const struct command_origin *origin) {
   const struct slice token = past_token_of(origin);
   if (token.n > 0) set(object, "token", text(token.at, token.n));
   if (origin->change != 0) set(object, "change", json_sprintf("%016" PRIx64, origin->change));
+  if (origin->undone.until != 0) {
+    json_t *undone = json_object();
+    set(undone, "since", number(origin->undone.since));
+    set(undone, "until", number(origin->undone.until));
+    set(undone, "choice", json_sprintf("%016" PRIx64, origin->undone.choice));
+    set(object, "undoes", undone);
+  }
   return object;
+}
+
+/* The numbers stay text, since they may have any precision. */
+static void set_notes(json_t *object, struct slice fields) {
+  if (fields.at == NULL) return;
+  json_t *notes = json_array();
+  for (struct noted_field field; notes_next_field(&fields, &field);) {
+    json_t *note = json_object();
+    set(note, field.is_increment ? "increments" : "sets", text(field.pointer.at, field.pointer.n));
+    if (field.from.n > 0) set(note, "from", text(field.from.at, field.from.n));
+    if (field.min.n > 0) set(note, "min", text(field.min.at, field.min.n));
+    if (field.max.n > 0) set(note, "max", text(field.max.at, field.max.n));
+    append(notes, note);
+  }
+  set(object, "notes", notes);
 }
 
 static void set_command(json_t *object, const struct log_record *record) {
@@ -605,12 +641,14 @@ static void set_command(json_t *object, const struct log_record *record) {
     return;
   }
   set_operation(object, &command);
+  if (command.operations_n == 0) set_notes(object, notes_of_operation(&command.notes, 0));
   if (command.operations_n > 0) {
     json_t *operations = json_array();
     struct slice left = command.encoded_operations;
     for (struct command operation; command_next(&left, &operation);) {
       json_t *about = json_object();
       set_operation(about, &operation);
+      set_notes(about, notes_of_operation(&command.notes, json_array_size(operations)));
       append(operations, about);
     }
     set(object, "operations", operations);

@@ -3,6 +3,7 @@
 #define CORACLE_API_PROPOSALS_H
 
 #include "api/exchange.h"
+#include "store/notes.h"
 
 /* No document has revision 0, so a PUT with that condition can never succeed. The record of a refusal is one.
  */
@@ -42,6 +43,8 @@ bool write_explain_unique_too_large(const struct exchange *, uint64_t needed_byt
 bool change_is_claim(const struct exchange *);
 /* Sets the call's origins for a request that has reached the leader. */
 void write_note_origin(struct exchange *);
+/* Returns which of the request's patches get notes in the log. */
+enum notes_purpose write_notes_purpose(const struct exchange *);
 /* Takes each result of a call, to learn the revision by which `coracle undo` finds its whole change. */
 void write_note_result(struct api_call *, const struct replica_result *);
 /* Gives the replay of a success the headers Coracle-Change and Coracle-Actions of the first response. */
