@@ -1,6 +1,7 @@
 /* Applies a log entry, and tells what it has changed and whether it is part of a bulk change. */
 #include "offline/internal.h"
 
+#include "store/notes.h"
 #include "store/unique.h"
 
 uint64_t subject_count_documents(const struct past_subject *subject, const struct store *store) {
@@ -174,6 +175,7 @@ int changes_apply(const struct change_reporter *reporter, struct store *store, c
   const bool is_new = error == 0 && !result.replayed, has_operations = command->operations_n > 0;
 
   const bool took_effect = reports && is_new && (!has_operations || result.outcome == STORE_DONE);
+  struct slice notes = command->notes;
   writes = all;
   for (size_t i = 0; took_effect && i < n && entry_writes_next(&writes, &write); i++) {
     const struct store_operation done =
@@ -190,6 +192,7 @@ int changes_apply(const struct change_reporter *reporter, struct store *store, c
     change.id = write.id;
     change.record = has_versions ? done.record : NULL;
     change.previous = previous[i];
+    change.notes = notes_of_operation(&notes, i);
     report(reporter, &change);
   }
   while (n > 0) store_record_unref(previous[--n]);

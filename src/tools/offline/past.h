@@ -111,6 +111,7 @@ struct past_change {
   uint64_t revision;
   uint64_t documents; /* the number of the subject's documents that it concerns */
   struct command_origin origin;
+  struct slice notes; /* the fields of the document's patch (store/notes.h); `at` is NULL if there are none */
   size_t operations_n; /* of the whole entry; 0 if it is a single command */
   bool is_partial;     /* the entry is a transaction that also writes outside the subject */
   bool is_bulk;        /* it is part of a bulk change, or a large transaction */

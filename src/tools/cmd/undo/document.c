@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "cmd/undo/fields.h"
+#include "cmd/undo/named_fields.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -16,6 +17,7 @@ uint64_t undo_document_memory(const struct undo_document *document) {
          (document->is_current_copy ? document->current->body_bytes : 0) +
          (document->source != NULL && document->source != document->base ? document->source->body_bytes : 0) +
          (document->merged != NULL ? document->wanted.body.n : 0) +
+         (document->sums != NULL ? document->sums->bytes : 0) +
          (document->conflict != NULL ? strlen(document->conflict) : 0);
 }
 
@@ -152,7 +154,7 @@ static void keep_deletion(struct undo_document *document, struct undo_version ol
 static void keep_write(const struct undo_rules *rules, struct undo_document *document,
                        struct undo_version old, const struct undo_step *step) {
   const struct undo_version wanted = document->wanted, new = step->version;
-  document->has_later_write = true;
+  document->has_later_write = document->may_lose_write = true;
   if (new.body.at == NULL) {
     keep_deletion(document, old, step->author == BY_EXPIRY);
     return;
@@ -215,6 +217,160 @@ static void add_set_back(void *argument, struct slice path, struct slice old, st
     add_conflict(document, "another write has set the field ", path, " back since");
 }
 
+/* ---- Later patches with notes ---- */
+
+struct later_patch {
+  const struct undo_rules *rules;
+  struct undo_document *document;
+  const struct undo_step *step;
+  struct named_fields named;
+  struct bytes sum; /* the text of the last chosen value, if that is new */
+};
+
+/* Chooses the wanted value of a field that an earlier undo of the mistake has incremented. That is no good
+ * write, so the wanted value stays. Then a repeat finds nothing left to subtract. */
+static struct slice choose_beside_undo(struct later_patch *patch, const struct field_versions *field) {
+  struct undo_document *document = patch->document;
+  /* This undo would keep a later write, which that one has taken back: its user has asked for that. */
+  if (patch->step->author == BY_MARKED_UNDO && document->conflict != NULL &&
+      fields_are_equal(field->wanted, field->old))
+    return field->new;
+  undo_sums_add(&document->sums, field->pointer, (struct slice){0}, (struct slice){0});
+  return fields_are_equal(field->wanted, field->new) ? field->new : field->wanted;
+}
+
+/* Adds a later increment to the field's wanted value, in patch->sum. Returns false if the increment would
+ * have failed without the mistake. */
+static bool add_increment(struct later_patch *patch, const struct field_versions *field,
+                          const struct noted_field *increment) {
+  const struct slice wanted = field->wanted.at != NULL ? field->wanted : increment->from;
+  const struct slice old = field->old.at != NULL ? field->old : increment->from;
+  struct bytes amount = {0};
+  patch->sum.n = 0;
+  const bool is_added = sum_is_number(wanted) && sum_append_difference(old, field->new, &amount) &&
+                        json_numbers_add(wanted, slice_of_bytes(&amount), &patch->sum);
+  if (is_added) undo_sums_add(&patch->document->sums, field->pointer, increment->min, increment->max);
+  bytes_close(&amount);
+  return is_added;
+}
+
+/* Chooses the wanted value of a field that the patch has set, and that had the mistaken value before and
+ * after it. */
+static struct slice choose_repeated(struct later_patch *patch, const struct field_versions *field) {
+  /* The patch has set another value, and an undo has cancelled that. */
+  const struct slice written = store_record_body(patch->step->record);
+  if (written.at != patch->step->version.body.at &&
+      !fields_are_equal(fields_find(written, field->pointer), field->new))
+    return field->wanted;
+
+  /* A bulk change may be the same mistake once more. */
+  if (!patch->step->intent.is_single || patch->rules->revert_repeated) {
+    patch->document->may_lose_write = true;
+    return field->wanted;
+  }
+  add_conflict(patch->document, "the field ", field->path,
+               " was set to the same value since (see --revert-repeated)");
+  return field->new;
+}
+
+static struct slice choose_after_patch(void *argument, const struct field_versions *field) {
+  struct later_patch *patch = argument;
+  struct noted_field increment;
+  const enum field_use use = named_fields_find(&patch->named, field->pointer, &increment);
+  const enum undo_relation relation = patch->step->intent.relation;
+  const bool is_changed = !fields_are_equal(field->old, field->new);
+  if (use == FIELD_INCREMENTED && is_changed && relation == RELATION_WITHIN)
+    return choose_beside_undo(patch, field);
+  if (use == FIELD_INCREMENTED && is_changed && relation == RELATION_UNCLEAR) {
+    add_conflict(patch->document, "another undo may have taken the mistake out of the field ", field->path,
+                 "");
+    return field->new;
+  }
+
+  if (fields_are_equal(field->wanted, field->old)) return field->new; /* the mistake is not in this field */
+  if (use == FIELD_INCREMENTED && add_increment(patch, field, &increment))
+    return fields_are_equal(slice_of_bytes(&patch->sum), field->new) ? field->new
+                                                                     : slice_of_bytes(&patch->sum);
+  if (!is_changed) return use == FIELD_UNNAMED ? field->wanted : choose_repeated(patch, field);
+
+  /* The patch has changed the value, and wins like any other write. */
+  if (fields_are_equal(field->wanted, field->new))
+    add_set_back(patch->document, field->path, field->old, field->new);
+  else
+    add_field_conflict(patch->document, field->path, field->wanted, field->new);
+  return field->new;
+}
+
+/* Does keep_write() for a patch with notes. Returns false if it is none, or if a version has no fields. */
+static bool keep_patch(const struct undo_rules *rules, struct undo_document *document,
+                       struct undo_version old, const struct undo_step *step) {
+  const struct slice wanted = document->wanted.body, new = step->version.body;
+  if (step->intent.notes.at == NULL || wanted.at == NULL || old.body.at == NULL || new.at == NULL)
+    return false;
+  const bool may_differ = !slice_equal(wanted, old.body) || step->intent.relation != RELATION_NONE;
+  if (may_differ &&
+      !(undo_is_json(rules, wanted) && undo_is_json(rules, old.body) && undo_is_json(rules, new)))
+    return false;
+
+  struct bytes merged = {0};
+  bool differs_from_new = false;
+  if (may_differ) {
+    struct later_patch patch = {rules, document, step,
+                                .named = named_fields_read(rules, step->record, step->intent.notes)};
+    differs_from_new =
+        fields_choose(wanted, old.body, new, &merged, &(struct field_chooser){choose_after_patch, &patch});
+    named_fields_close(&patch.named);
+    bytes_close(&patch.sum);
+  }
+
+  const uint64_t expires_ms = merge_deadlines(document, old.expires_ms, step->version.expires_ms);
+  document->has_later_write = true;
+  set_wanted_step(document, step);
+  document->wanted.expires_ms = expires_ms;
+  if (differs_from_new) set_wanted_body(document, slice_of_bytes(&merged));
+  bytes_close(&merged);
+  return true;
+}
+
+struct sums_check {
+  struct undo_document *document;
+  bool has_increment; /* a sum is left to change */
+};
+
+static struct slice choose_within_limits(void *argument, const struct field_versions *field) {
+  struct sums_check *check = argument;
+  const struct undo_sum *sum = undo_sums_find(check->document->sums, field->pointer);
+  if (sum == NULL || !sum_is_number(field->wanted) || !sum_is_number(field->new)) return field->wanted;
+  if (fields_are_equal(field->wanted, field->new)) return field->new;
+  if (undo_sum_allows(sum, field->wanted)) {
+    check->has_increment = true;
+    return field->wanted;
+  }
+  add_conflict(check->document, "the field ", field->path,
+               " was incremented since, and would pass the min or max of that increment");
+  return field->new;
+}
+
+/* Leaves each sum as it is whose wanted value is beyond the limits of its increments. Afterwards the document
+ * has sums only if the undo increments one. */
+static void check_sums(const struct undo_rules *rules, struct undo_document *document) {
+  const struct slice wanted = document->wanted.body, now = undo_version_of(document->current).body;
+  struct sums_check check = {.document = document};
+  struct bytes text = {0};
+  if (document->sums == NULL) return;
+  if (wanted.at != NULL && now.at != NULL && undo_is_json(rules, wanted) && undo_is_json(rules, now)) {
+    const bool differs =
+        fields_choose(wanted, now, now, &text, &(struct field_chooser){choose_within_limits, &check});
+    set_wanted_body(document, differs ? slice_of_bytes(&text) : now);
+  }
+  bytes_close(&text);
+  if (check.has_increment) return;
+  undo_sums_free(document->sums);
+  document->sums = NULL;
+}
+
+/* ---- All later writes ---- */
+
 /* Merges a later filling into the wanted version. Its default must not replace a value that comes back. */
 static void keep_filling(struct undo_document *document, struct undo_version old,
                          const struct undo_step *step) {
@@ -237,6 +393,8 @@ static void merge_step(const struct undo_rules *rules, struct undo_document *doc
     keep_filling(document, old, step);
     return;
   }
+  if (keep_patch(rules, document, old, step)) return;
+
   /* A write that computes from stored values may reach an old value by chance, which is a conflict. An expiry
    * computes nothing. Neither does an import or restore, but it may have corrected only one part of a
    * transaction. */
@@ -253,12 +411,25 @@ static void note_field(void *is_found, struct slice path, struct slice from, str
   *(bool *)is_found = true;
 }
 
+static struct slice choose_wanted_sum(void *sums, const struct field_versions *field) {
+  return undo_sums_find(sums, field->pointer) != NULL ? field->wanted : field->new;
+}
+
 /* The mistake may be an undo whose old values a cancelled write has had too. If this undo wrote them, later
  * ones would conclude that it has brought that write back. So the document stays. */
 static void keep_if_ambiguous(const struct undo_rules *rules, struct undo_document *document) {
   const struct undo_timeline *timeline = document->timeline;
-  const struct slice now = undo_version_of(document->current).body;
+  const struct slice wanted = document->wanted.body;
+  struct slice now = undo_version_of(document->current).body;
   bool is_after_undo = false, is_ambiguous = false;
+
+  /* The undo increments a sum, from which later ones conclude nothing. So it counts as reverted already. */
+  struct bytes text = {0};
+  if (document->sums != NULL && wanted.at != NULL && now.at != NULL && undo_is_json(rules, wanted) &&
+      undo_is_json(rules, now) &&
+      fields_choose(wanted, now, now, &text, &(struct field_chooser){choose_wanted_sum, document->sums}))
+    now = slice_of_bytes(&text);
+
   for (const struct undo_step *step = timeline->steps.at; step < timeline->steps.at + timeline->steps.n;
        step++) {
     /* Has another write, after the mistaken undo, stored a value that the document now lacks and this undo
@@ -268,6 +439,7 @@ static void keep_if_ambiguous(const struct undo_rules *rules, struct undo_docume
                     &(struct field_visitor){note_field, &is_ambiguous});
     is_after_undo = is_after_undo || step->author == BY_MISTAKEN_UNDO;
   }
+  bytes_close(&text);
   if (!is_ambiguous) return;
   add_document_conflict(document, "another write has set it back since, and was undone too");
   set_wanted(document, document->current);
@@ -315,17 +487,29 @@ static void merge_timeline(const struct undo_rules *rules, struct undo_document 
 /* Begins the timeline with the version before the mistake, and the mistake's first write. */
 static void begin_timeline(struct undo_document *document) {
   document->timeline = memory_zalloc(sizeof *document->timeline);
-  undo_timeline_add(document->timeline, document->wanted.body.at != NULL ? document->base : NULL, BY_OTHER);
-  undo_timeline_add(document->timeline, document->current, document->first_author);
+  undo_timeline_add(document->timeline, document->wanted.body.at != NULL ? document->base : NULL, BY_OTHER,
+                    NULL);
+  undo_timeline_add(document->timeline, document->current, document->first_author, NULL);
 }
 
 /* ---- Following the writes ---- */
 
 void undo_document_follow(const struct undo_rules *rules, struct undo_document *document,
-                          struct store_record *stored, enum undo_author author, uint64_t revision,
-                          uint64_t last_undo) {
+                          struct store_record *stored, enum undo_author author,
+                          const struct undo_intent *intent, uint64_t revision, uint64_t last_undo) {
   struct store_record *completed = undo_tables_complete(rules->tables, stored);
+  struct undo_step step = {completed, author, .version = undo_version_of(completed)};
+  if (intent != NULL) step.intent = *intent;
   complete_wanted(rules, document);
+
+  /* The running undo has patched a version that it had not seen, and now looks at the writes in between. Its
+   * patch is skipped like the mistake, so the plan corrects it if it has overwritten one of them. The rest of
+   * the document's transaction is written already. */
+  if (step.intent.is_own) {
+    step.author = BY_MISTAKE;
+    document->is_patched = true;
+    document->transaction = 0;
+  }
 
   /* An undo in the history cancels writes before it. So while one may still come, the writes wait in a
    * timeline. Most documents are written only once, so the timeline begins at the second write, which may be
@@ -337,10 +521,9 @@ void undo_document_follow(const struct undo_rules *rules, struct undo_document *
   if (!document->is_selected)
     set_wanted(document, completed); /* --where leaves the document out, so all its writes stay */
   else if (document->timeline != NULL)
-    undo_timeline_add(document->timeline, completed, author);
+    undo_timeline_add(document->timeline, completed, step.author, intent);
   else
-    merge_step(rules, document, undo_version_of(document->current),
-               &(struct undo_step){completed, author, undo_version_of(completed)});
+    merge_step(rules, document, undo_version_of(document->current), &step);
   set_current(document, completed, stored);
   document->revision = revision;
   /* The wanted version now builds on this good write, and takes its timestamp from it. */
@@ -365,7 +548,7 @@ void undo_document_follow_filling(const struct undo_rules *rules, struct undo_do
   }
   /* An unfinished table was replaced by one with other defaults. The values that were stored must stay. */
   store_record_unref(record);
-  undo_document_follow(rules, document, change->record, BY_LOAD, change->revision, last_undo);
+  undo_document_follow(rules, document, change->record, BY_LOAD, NULL, change->revision, last_undo);
 }
 
 /* Makes the wanted version the one to write: without outdated defaults, and perhaps with its old time. */
@@ -391,9 +574,19 @@ static void adapt_wanted(const struct undo_rules *rules, struct undo_document *d
   document->source = NULL;
 }
 
+/* The undo's own patch has kept the document's order of fields. That is no reason to write it again. */
+static void accept_own_patch(const struct undo_rules *rules, struct undo_document *document) {
+  if (document->is_patched &&
+      undo_is_same_version(rules, document->wanted, undo_version_of(document->current)))
+    set_wanted(document, document->current);
+}
+
 void undo_document_finish(const struct undo_rules *rules, struct undo_document *document) {
   merge_timeline(rules, document);
+  check_sums(rules, document);
+  accept_own_patch(rules, document);
   adapt_wanted(rules, document);
+  accept_own_patch(rules, document);
 }
 
 void undo_document_free(struct undo_document *document) {
@@ -402,6 +595,7 @@ void undo_document_free(struct undo_document *document) {
   store_record_unref(document->source);
   free(document->merged);
   free(document->conflict);
+  undo_sums_free(document->sums);
   close_timeline(document);
   free(document);
 }

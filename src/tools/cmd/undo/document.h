@@ -3,7 +3,10 @@
  * From the mistake's first write on, the wanted version is kept beside the real one. Each other write is
  * merged into the wanted version, and wins wherever both have changed something. Comparing with today's
  * version alone would miss a field that was changed and changed back. A write and its undo cancel out
- * (timeline.h), so the writes are merged only once the document's last undo is known. */
+ * (timeline.h), so the writes are merged only once the document's last undo is known.
+ *
+ * A patch with notes tells more. A field that it sets to the mistaken value stays, and an increment is added
+ * to the wanted value (sums.h). */
 #ifndef CORACLE_CMD_UNDO_DOCUMENT_H
 #define CORACLE_CMD_UNDO_DOCUMENT_H
 
@@ -22,10 +25,13 @@ struct undo_document {
   uint64_t revision;              /* of the last write */
   char *merged;                   /* the wanted body if no version has it; owned */
   char *conflict;                 /* why a part of the mistake stays, or NULL; owned */
+  struct undo_sums *sums;         /* owned, or NULL */
   bool is_selected;               /* --where matches it */
   enum undo_author first_author;
   uint8_t writes_n; /* it stops at 2 */
   bool has_later_write;
+  bool may_lose_write;  /* a later write may have set a value on purpose that the undo takes back */
+  bool is_patched;      /* the running undo has sent it a patch */
   bool is_only_filled;  /* the mistake's only writes of it are fillings */
   bool has_lost_values; /* such a filling has deleted values, which no later write can have meant */
   bool is_id_reused;    /* a client has created it again with other content */
@@ -41,9 +47,10 @@ void undo_document_free(struct undo_document *);
 uint64_t undo_document_memory(const struct undo_document *);
 
 /* Takes the next write, which becomes the current version. `stored` is NULL for a deletion. No undo writes
- * the document after the revision `last_undo`. */
+ * the document after the revision `last_undo`. The intent may be NULL. */
 void undo_document_follow(const struct undo_rules *, struct undo_document *, struct store_record *stored,
-                          enum undo_author, uint64_t revision, uint64_t last_undo);
+                          enum undo_author, const struct undo_intent *, uint64_t revision,
+                          uint64_t last_undo);
 /* Takes a filling that the undo does not take back. */
 void undo_document_follow_filling(const struct undo_rules *, struct undo_document *,
                                   const struct past_change *, uint64_t last_undo);

@@ -137,15 +137,21 @@ static void compare_values(struct slice from, struct slice to, struct bytes *pat
   fields_close(&fields);
 }
 
-static bool merge_values(const struct slice values[VERSIONS_MAX], struct bytes *path, struct bytes *out,
-                         const struct field_visitor *conflicts);
+struct merge {
+  struct bytes path, pointer; /* of the current value */
+  struct bytes *out;
+  const struct field_visitor *conflicts; /* or NULL */
+  const struct field_chooser *chooser;   /* if not NULL, it decides in place of choose_value() */
+};
+
+static bool merge_values(struct merge *, const struct slice values[VERSIONS_MAX]);
 
 /* Appends the three-way merge of the objects {wanted, old, new}, field by field. Returns true if the result
  * differs from `new`. */
-static bool merge_objects(const struct slice objects[VERSIONS_MAX], struct bytes *path, struct bytes *out,
-                          const struct field_visitor *conflicts) {
+static bool merge_objects(struct merge *merge, const struct slice objects[VERSIONS_MAX]) {
   struct fields fields = fields_join(objects, VERSIONS_MAX);
-  const size_t object_offset = out->n, path_bytes = path->n;
+  struct bytes *out = merge->out;
+  const size_t object_offset = out->n, path_bytes = merge->path.n, pointer_bytes = merge->pointer.n;
   bool differs = false;
   bytes_append_string(out, "{");
   for (size_t i = 0; i < fields.n; i++) {
@@ -154,8 +160,10 @@ static bool merge_objects(const struct slice objects[VERSIONS_MAX], struct bytes
     bytes_append_slice(out, fields.all[i].quoted_name);
     bytes_append_string(out, ":");
     const size_t value_offset = out->n;
-    enter_field(path, path_bytes, &fields.all[i]);
-    differs |= merge_values(fields.all[i].values, path, out, conflicts);
+    enter_field(&merge->path, path_bytes, &fields.all[i]);
+    merge->pointer.n = pointer_bytes;
+    if (merge->chooser != NULL) pointer_append_token(&merge->pointer, fields.all[i].name);
+    differs |= merge_values(merge, fields.all[i].values);
     /* If the merged value is missing, the field's name and comma go too. */
     if (out->n == value_offset) out->n = field_offset;
   }
@@ -168,31 +176,41 @@ static bool merge_objects(const struct slice objects[VERSIONS_MAX], struct bytes
   return false;
 }
 
+static struct slice choose_value(const struct field_versions *field, const struct field_visitor *conflicts) {
+  /* The undo changes nothing here, or the write has made the same change. */
+  if (are_equal(field->wanted, field->old) || are_equal(field->wanted, field->new)) return field->new;
+  /* Only the undo changes the value. */
+  if (are_equal(field->old, field->new)) return field->wanted;
+  /* Both change it, in different ways. The later write wins, since an undo must lose no good write. */
+  if (conflicts != NULL) conflicts->field(conflicts->argument, field->path, field->wanted, field->new);
+  return field->new;
+}
+
 /* Merges three versions of one JSON value: the undo would turn `old` into `wanted`, and a later write has
  * turned `old` into `new`. Appends the result, or nothing if that is a missing value. Returns true if it
  * differs from `new`. */
-static bool merge_values(const struct slice values[VERSIONS_MAX], struct bytes *path, struct bytes *out,
-                         const struct field_visitor *conflicts) {
-  const struct slice wanted = values[0], old = values[1], new = values[2];
+static bool merge_values(struct merge *merge, const struct slice values[VERSIONS_MAX]) {
+  const struct field_versions field = {slice_of_bytes(&merge->path), slice_of_bytes(&merge->pointer),
+                                       values[0], values[1], values[2]};
   /* Comparing the bytes first saves opening most objects. */
-  const bool has_same_bytes = slice_equal(wanted, old) || slice_equal(wanted, new);
-  if (!has_same_bytes && is_object(wanted) && is_object(old) && is_object(new))
-    return merge_objects(values, path, out, conflicts);
+  const bool is_old = slice_equal(field.wanted, field.old), is_new = slice_equal(field.wanted, field.new);
+  struct slice value = field.new;
+  if (merge->chooser != NULL ? !is_old || !is_new : !is_old && !is_new) {
+    if (is_object(field.wanted) && is_object(field.old) && is_object(field.new))
+      return merge_objects(merge, values);
+    value = merge->chooser != NULL ? merge->chooser->choose(merge->chooser->argument, &field)
+                                   : choose_value(&field, merge->conflicts);
+  }
+  bytes_append_slice(merge->out, value);
+  return !slice_equal(value, field.new);
+}
 
-  /* The undo changes nothing here, or the write has made the same change. */
-  if (has_same_bytes || are_equal(wanted, old) || are_equal(wanted, new)) {
-    bytes_append_slice(out, new);
-    return false;
-  }
-  /* Only the undo changes the value. */
-  if (are_equal(old, new)) {
-    bytes_append_slice(out, wanted);
-    return true;
-  }
-  /* Both change it, in different ways. The later write wins, since an undo must lose no good write. */
-  if (conflicts != NULL) conflicts->field(conflicts->argument, slice_of_bytes(path), wanted, new);
-  bytes_append_slice(out, new);
-  return false;
+static bool merge_documents(struct merge merge, struct slice wanted, struct slice old, struct slice new) {
+  const bool differs =
+      merge_values(&merge, (struct slice[]){json_trim(wanted), json_trim(old), json_trim(new)});
+  bytes_close(&merge.path);
+  bytes_close(&merge.pointer);
+  return differs;
 }
 
 /* A write has turned the JSON value `old` into `new`. Tells the visitor each field that this write has set
@@ -239,7 +257,7 @@ bool fields_may_accumulate(struct slice value) {
 }
 
 bool fields_are_equal(struct slice a, struct slice b) {
-  return are_equal(json_trim(a), json_trim(b));
+  return are_equal(trim_if_present(a), trim_if_present(b));
 }
 
 void fields_compare(struct slice from, struct slice to, const struct field_visitor *visitor) {
@@ -250,11 +268,30 @@ void fields_compare(struct slice from, struct slice to, const struct field_visit
 
 bool fields_merge(struct slice wanted, struct slice old, struct slice new, struct bytes *out,
                   const struct field_visitor *conflicts) {
-  struct bytes path = {0};
-  const struct slice values[] = {json_trim(wanted), json_trim(old), json_trim(new)};
-  const bool differs = merge_values(values, &path, out, conflicts);
-  bytes_close(&path);
-  return differs;
+  return merge_documents((struct merge){.out = out, .conflicts = conflicts}, wanted, old, new);
+}
+
+bool fields_choose(struct slice wanted, struct slice old, struct slice new, struct bytes *out,
+                   const struct field_chooser *chooser) {
+  return merge_documents((struct merge){.out = out, .chooser = chooser}, wanted, old, new);
+}
+
+struct slice fields_find(struct slice document, struct slice pointer) {
+  struct bytes token = {0}, quoted = {0};
+  struct slice value = json_trim(document), name;
+  while (pointer.n > 0 && value.at != NULL) {
+    pointer_next_token(&pointer, &token);
+    quoted.n = 0;
+    name_quote(slice_of_bytes(&token), &quoted);
+    struct json_cursor cursor = json_open(is_object(value) ? value : slice_of("{}"));
+    bool is_found = false;
+    while (!is_found && json_next_member(&cursor, &name, &value))
+      is_found = json_strings_equal(name, slice_of_bytes(&quoted));
+    if (!is_found) value = (struct slice){0};
+  }
+  bytes_close(&token);
+  bytes_close(&quoted);
+  return value;
 }
 
 /* ---- Patches ---- */
@@ -273,20 +310,37 @@ static void append_operation(const char *op, const struct bytes *pointer, struct
   bytes_printf(out, "%s}", more);
 }
 
+/* Returns false if the field is no sum, or if one of the values is no number. */
+static bool append_increment(struct slice from, struct slice to, const struct undo_sums *sums,
+                             const struct bytes *pointer, struct bytes *out) {
+  const struct undo_sum *sum = undo_sums_find(sums, slice_of_bytes(pointer));
+  struct bytes difference = {0}, limits = {0};
+  const bool is_sum = sum != NULL && sum_append_difference(from, to, &difference);
+  if (is_sum) {
+    if (sum->min.n > 0) bytes_printf(&limits, ",\"min\":%.*s", (int)sum->min.n, (const char *)sum->min.data);
+    if (sum->max.n > 0) bytes_printf(&limits, ",\"max\":%.*s", (int)sum->max.n, (const char *)sum->max.data);
+    append_operation("increment", pointer, slice_of_bytes(&difference), bytes_text(&limits), out);
+  }
+  bytes_close(&difference);
+  bytes_close(&limits);
+  return is_sum;
+}
+
 /* Appends the operations for one value. `pointer` leads to it, and is overwritten for its fields. */
-static void append_operations(struct slice from, struct slice to, struct bytes *pointer, struct bytes *out) {
+static void append_operations(struct slice from, struct slice to, const struct undo_sums *sums,
+                              struct bytes *pointer, struct bytes *out) {
   if (slice_equal(from, to)) return;
   if (is_object(from) && is_object(to)) {
     struct fields fields = fields_join((struct slice[]){from, to}, 2);
     for (size_t i = 0, pointer_bytes = pointer->n; i < fields.n; i++) {
       pointer->n = pointer_bytes;
       pointer_append_token(pointer, fields.all[i].name);
-      append_operations(fields.all[i].values[0], fields.all[i].values[1], pointer, out);
+      append_operations(fields.all[i].values[0], fields.all[i].values[1], sums, pointer, out);
     }
     fields_close(&fields);
     return;
   }
-  if (are_equal(from, to)) return;
+  if (are_equal(from, to) || append_increment(from, to, sums, pointer, out)) return;
 
   if (from.at != NULL) {
     append_operation("test", pointer, from, "", out);
@@ -299,11 +353,12 @@ static void append_operations(struct slice from, struct slice to, struct bytes *
   append_operation(to.at != NULL ? "add" : "remove", pointer, to, "", out);
 }
 
-void fields_append_patch(struct slice from, struct slice to, struct bytes *out) {
+void fields_append_patch(struct slice from, struct slice to, const struct undo_sums *sums,
+                         struct bytes *out) {
   assert(is_object(json_trim(from)) && is_object(json_trim(to)));
   struct bytes pointer = {0};
   bytes_append_string(out, "[");
-  append_operations(json_trim(from), json_trim(to), &pointer, out);
+  append_operations(json_trim(from), json_trim(to), sums, &pointer, out);
   bytes_append_string(out, "]");
   bytes_close(&pointer);
 }

@@ -6,7 +6,7 @@
 #ifndef CORACLE_CMD_UNDO_FIELDS_H
 #define CORACLE_CMD_UNDO_FIELDS_H
 
-#include "base/bytes.h"
+#include "cmd/undo/sums.h"
 
 /* `path` is like a.b, and empty for the whole document. A missing value has at == NULL. */
 struct field_visitor {
@@ -14,6 +14,7 @@ struct field_visitor {
   void *argument;
 };
 
+/* The values may be missing. */
 bool fields_are_equal(struct slice, struct slice);
 
 /* Returns true if the value is or contains a number or an array. A write may compute those from the old
@@ -34,9 +35,30 @@ void fields_compare(struct slice from, struct slice to, const struct field_visit
 bool fields_merge(struct slice wanted, struct slice old, struct slice new, struct bytes *out,
                   const struct field_visitor *conflicts);
 
+/* One field in the three versions of a merge. */
+struct field_versions {
+  struct slice path, pointer;
+  struct slice wanted, old, new;
+};
+
+struct field_chooser {
+  /* Returns the field's value, which must last until the next call. It is `new` itself if nothing changes. */
+  struct slice (*choose)(void *argument, const struct field_versions *);
+  void *argument;
+};
+
+/* Like fields_merge(), but asks for the value of each field that does not have the same bytes in all three.
+ */
+bool fields_choose(struct slice wanted, struct slice old, struct slice new, struct bytes *out,
+                   const struct field_chooser *);
+
+/* Returns the value at a pointer that leads only through objects. It may be missing. */
+struct slice fields_find(struct slice document, struct slice pointer);
+
 /* Appends a JSON patch that turns the object `from` into the object `to`. It fails on any document in which
- * one of the fields that it changes is not as in `from`. All other fields may have any value, and keep it. */
-void fields_append_patch(struct slice from, struct slice to, struct bytes *out);
+ * one of the fields that it changes is not as in `from`. All other fields may have any value, and keep it.
+ * A sum only gets the difference added, within its limits. `sums` may be NULL. */
+void fields_append_patch(struct slice from, struct slice to, const struct undo_sums *sums, struct bytes *out);
 
 /* Appends `document` without the fields, at any depth, that neither `one` nor `other` has. A field that only
  * `other` has stays whole. All other bytes stay. The three texts have passed json_check(). */

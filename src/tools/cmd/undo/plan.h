@@ -12,12 +12,14 @@
 #include "json/text.h"
 
 struct evaluator;
+struct undo_sums;
 
 /* The user's choices. */
 struct undo_rules {
   bool keep_changed, delete_new, include_expiring, only_bulk, split_transactions, keep_timestamps,
       keep_defaults;
-  const char *token;             /* NULL selects the writes of all tokens */
+  const char *token; /* NULL selects the writes of all tokens */
+  bool revert_repeated;
   struct evaluator *where;       /* NULL selects all documents */
   struct bytes *ambiguity;       /* with `where`: it gets the reason if a document matches by accident */
   uint8_t seed[JSON_SEED_BYTES]; /* random, for json_check() */
@@ -81,6 +83,7 @@ struct undo_write {
   struct undo_version wanted;     /* the version to write */
   const struct store_record *now; /* the version that was counted; NULL if there is none */
   const struct undo_group *cycle; /* the writes that must be one request with it (sequence.h), or NULL */
+  const struct undo_sums *sums;   /* the fields to increment, or NULL; not owned */
   uint32_t first_need;            /* as `next` in struct undo_need */
   enum undo_state state;          /* for the writer */
   bool is_written;                /* likewise */

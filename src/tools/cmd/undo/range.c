@@ -59,9 +59,11 @@ static uint64_t last_undo_of(const struct undo_range *range, struct undo_name na
 
 /* These two count the document's memory anew, for the replay's limit. */
 static void follow_write(struct undo_range *range, struct undo_document *document,
-                         struct store_record *stored, enum undo_author author, uint64_t revision) {
+                         struct store_record *stored, enum undo_author author,
+                         const struct undo_intent *intent, uint64_t revision) {
   range->visitor.held_bytes -= undo_document_memory(document);
-  undo_document_follow(range->rules, document, stored, author, revision, last_undo_of(range, document->name));
+  undo_document_follow(range->rules, document, stored, author, intent, revision,
+                       last_undo_of(range, document->name));
   range->visitor.held_bytes += undo_document_memory(document);
 }
 
@@ -77,7 +79,7 @@ static void follow_filling(struct undo_range *range, struct undo_document *docum
 static void add_drop_step(const struct undo_range *range, struct drop *drop, struct store_record *stored,
                           enum undo_author author) {
   struct store_record *record = undo_tables_complete(range->rules->tables, stored);
-  undo_timeline_add(&drop->timeline, record, author);
+  undo_timeline_add(&drop->timeline, record, author, NULL);
   store_record_unref(record);
 }
 
@@ -93,7 +95,7 @@ static void apply_later_drops(struct undo_range *range, struct undo_document *do
     const struct drop *drop = queue_at(&range->drops, i);
     if (!drop->is_undone && drop->revision > document->revision &&
         is_missing_from(document, drop->name.collection))
-      follow_write(range, document, NULL, BY_OTHER, drop->revision);
+      follow_write(range, document, NULL, BY_OTHER, NULL, drop->revision);
   }
 }
 
@@ -219,7 +221,8 @@ static void follow_mistake(struct undo_range *range, struct undo_document *docum
   /* The mistake may itself be an undo. */
   const bool is_undo = is_by_undo(undo_author_of(change));
   if (is_undo) range->takes_back_undo = true;
-  follow_write(range, document, change->record, is_undo ? BY_MISTAKEN_UNDO : BY_MISTAKE, change->revision);
+  follow_write(range, document, change->record, is_undo ? BY_MISTAKEN_UNDO : BY_MISTAKE, NULL,
+               change->revision);
 }
 
 /* Takes a filling in a collection whose schemas are taken back. One that only renames changes nothing. */
@@ -246,7 +249,7 @@ static void follow_reversed_filling(struct undo_range *range, const struct undo_
     document->is_only_filled = true;
     document->has_lost_values = reversal->old != NULL && reversal->lost.n > 0;
   }
-  follow_write(range, document, change->record, is_mistake ? BY_MISTAKE : BY_FILLING, change->revision);
+  follow_write(range, document, change->record, is_mistake ? BY_MISTAKE : BY_FILLING, NULL, change->revision);
 }
 
 /* A client's write during a filling may have done the filling's work too. That part counts as the filling. */
@@ -292,10 +295,11 @@ static void visit_write(struct undo_range *range, const struct past_change *chan
   if (followed != NULL && !is_by_undo(author)) apply_later_drops(range, followed);
 
   const bool is_mistake = is_chosen && (is_bulk || !range->rules->only_bulk);
+  const struct undo_intent intent = undo_intent_of(&range->earlier_undos, change, is_mistake);
   if (is_mistake)
     follow_mistake(range, followed != NULL ? followed : add_document(range, change), change);
   else if (followed != NULL)
-    follow_write(range, followed, change->record, author, change->revision);
+    follow_write(range, followed, change->record, author, &intent, change->revision);
 }
 
 /* After a gap in the history, all that has happened to a document in it counts as one write. */
@@ -306,7 +310,7 @@ static void bridge_gap(struct undo_range *range, const struct past_change *chang
     /* The store is the state behind the gap, which begins at `missing_revision`. */
     const bool was_written = record != NULL && record->revision >= range->missing_revision;
     const bool was_deleted = record == NULL && document->current != NULL;
-    if (was_written || was_deleted) follow_write(range, document, record, BY_OTHER, change->revision);
+    if (was_written || was_deleted) follow_write(range, document, record, BY_OTHER, NULL, change->revision);
   }
   range->missing_revision = 0;
 }
@@ -409,6 +413,7 @@ static struct verdict verdict_of(const struct undo_range *range, const struct un
   const struct undo_write write = {.name = document->name,
                                    .wanted = document->wanted,
                                    .now = document->current,
+                                   .sums = document->sums,
                                    .has_lost_values = document->has_lost_values,
                                    .omits_defaults = document->omits_defaults};
   /* Documents that expire are spared because they may be locks, but a bulk change takes no lock. */
@@ -467,13 +472,13 @@ static void plan_document(struct undo_plan *plan, struct transaction *root,
   }
   if (root != NULL) verdict.write.group = &root->group;
   undo_plan_add(plan, verdict.write, verdict.action);
-  if (!undo_action_writes(verdict.action)) return;
 
-  /* The document will be written. Warn if a later write may have set the mistaken value on purpose, or if
+  /* If the undo writes the document, warn if a later write may have set the mistaken value on purpose, or if
    * only a part of a transaction is taken back. */
-  if (verdict.conflict == NULL && document->has_later_write && document->current != NULL &&
-      !document->has_lost_values)
+  if ((undo_action_writes(verdict.action) || document->is_patched) && verdict.conflict == NULL &&
+      document->may_lose_write && document->current != NULL && !document->has_lost_values)
     undo_plan_note(plan, UNDO_WRITTEN_AGAIN, (struct undo_note){name, "it was written again since"});
+  if (!undo_action_writes(verdict.action)) return;
   if (root != NULL && root->is_split) plan->split_revision = root->group.revision;
   if (document->partial_revision != 0) plan->split_revision = document->partial_revision;
 }
@@ -527,5 +532,6 @@ void undo_range_close(struct undo_range *range) {
   store_record_unref(range->last_deleted);
   hash_table_close(&range->selection.names);
   free(range->undos.writes);
+  earlier_undos_close(&range->earlier_undos);
   *range = (struct undo_range){0};
 }

@@ -21,6 +21,7 @@ struct undo_range {
   const struct undo_rules *rules;
   const struct command_origin *change;     /* if not NULL, only entries with its change id are the mistake */
   uint64_t fillings_since, fillings_until; /* the revisions of the declarations that are taken back, or 0 */
+  struct earlier_undos earlier_undos;      /* the caller sets only its first fields */
 
   struct past_visitor visitor;
   struct past_selection selection;   /* the documents whose versions the replay holds */

@@ -3,6 +3,7 @@
 #include "api/proposals.h"
 #include "base/memory.h"
 #include "cmd/undo/fields.h"
+#include "cmd/undo/named_fields.h"
 
 #include <stdlib.h>
 
@@ -27,9 +28,34 @@ enum undo_author undo_author_of(const struct past_change *change) {
   return kind == ORIGIN_IMPORT || kind == ORIGIN_RESTORE ? BY_LOAD : BY_OTHER;
 }
 
-void undo_timeline_add(struct undo_timeline *timeline, struct store_record *record, enum undo_author author) {
+struct undo_intent undo_intent_of(struct earlier_undos *undos, const struct past_change *change,
+                                  bool is_mistake) {
+  const struct command_origin *origin = &change->origin;
+  struct undo_intent intent = {change->notes, origin->change,
+                               .is_single = origin_patches_singly(origin->kind)};
+  if (!origin_is_undo(origin->kind) || origin->change == 0) return intent;
+  intent.is_own = origin->change == undos->own_change && change->notes.at != NULL;
+  intent.relation =
+      earlier_undos_follow(undos, origin, change->revision, is_mistake, has_mark(origin->change));
+  return intent;
+}
+
+static struct slice keep_text(struct undo_timeline *timeline, struct slice text) {
+  char *copy = memory_strndup(text.at, text.n);
+  *ARRAY_PUSH(timeline->texts) = copy;
+  return (struct slice){copy, text.n};
+}
+
+void undo_timeline_add(struct undo_timeline *timeline, struct store_record *record, enum undo_author author,
+                       const struct undo_intent *intent) {
   enum { RECORD_BYTES = 48 };
-  *ARRAY_PUSH(timeline->steps) = (struct undo_step){record, author, undo_version_of(record)};
+  struct undo_step step = {record, author, undo_version_of(record), .intent = {.notes = {0}}};
+  if (intent != NULL) step.intent = *intent;
+  if (step.intent.notes.at != NULL) {
+    step.intent.notes = keep_text(timeline, step.intent.notes);
+    timeline->bytes += RECORD_BYTES + step.intent.notes.n;
+  }
+  *ARRAY_PUSH(timeline->steps) = step;
   timeline->bytes += 2 * sizeof(struct undo_step); /* the array grows by doubling */
   if (record == NULL) return;
   store_record_ref(record);
@@ -68,13 +94,34 @@ static struct undo_version rewrite_before(struct undo_timeline *timeline, const 
   /* The deadline counts as one more field: unless it was rewritten, `before` keeps its own. */
   if (undo_has_deadline(after.expires_ms, rewritten.expires_ms)) rewritten.expires_ms = before.expires_ms;
   /* The timeline owns a merged body, since no record has it. */
-  if (fields_merge(before.body, after.body, rewritten.body, &merged, NULL)) {
-    char *text = memory_strndup(bytes_text(&merged), merged.n);
-    *ARRAY_PUSH(timeline->texts) = text;
-    rewritten.body = (struct slice){text, merged.n};
-  }
+  if (fields_merge(before.body, after.body, rewritten.body, &merged, NULL))
+    rewritten.body = keep_text(timeline, slice_of_bytes(&merged));
   bytes_close(&merged);
   return rewritten;
+}
+
+static struct slice choose_without_increment(void *named, const struct field_versions *field) {
+  struct noted_field increment;
+  return named_fields_find(named, field->pointer, &increment) == FIELD_INCREMENTED ? field->old : field->new;
+}
+
+/* Returns a step's version as it would be if its patch had incremented nothing. */
+static struct undo_version without_increments(struct undo_timeline *timeline, const struct undo_rules *rules,
+                                              size_t position) {
+  const struct undo_step *step = &timeline->steps.at[position];
+  const struct undo_version before = step[-1].version;
+  struct undo_version version = step->version;
+  if (step->intent.notes.at == NULL || !has_fields(rules, before) || !has_fields(rules, version))
+    return version;
+
+  struct named_fields named = named_fields_read(rules, step->record, step->intent.notes);
+  struct bytes text = {0};
+  if (fields_choose(before.body, before.body, version.body, &text,
+                    &(struct field_chooser){choose_without_increment, &named}))
+    version.body = keep_text(timeline, slice_of_bytes(&text));
+  bytes_close(&text);
+  named_fields_close(&named);
+  return version;
 }
 
 /* The step `undo` of a document's timeline has given some fields their earlier values. This rewrites the
@@ -83,8 +130,9 @@ static struct undo_version rewrite_before(struct undo_timeline *timeline, const 
 static void cancel_undone_writes(struct undo_timeline *timeline, const struct undo_rules *rules, size_t undo,
                                  size_t oldest) {
   struct undo_step *steps = timeline->steps.at;
-  /* Without those writes the undo would change nothing, so the step before it gets the undo's own version. */
-  struct undo_version rewritten = steps[undo].version;
+  /* Without those writes the undo would change nothing, so the step before it gets the undo's own version.
+   * Only its increments stay. */
+  struct undo_version rewritten = without_increments(timeline, rules, undo);
   for (size_t i = undo; i-- > oldest;) {
     /* A version that needs no change is the one to which the undo went back. */
     const struct undo_version original = steps[i].version;
@@ -100,6 +148,17 @@ static void cancel_undone_writes(struct undo_timeline *timeline, const struct un
   }
 }
 
+/* Returns true if the step may take back another undo's. An undo that has counted again may correct its own
+ * patch, whatever its mark. */
+static bool may_cancel_undo(const struct undo_timeline *timeline, size_t position) {
+  const struct undo_step *steps = timeline->steps.at;
+  if (steps[position].author != BY_MARKED_UNDO) return steps[position].author == BY_UNDO;
+  for (size_t i = position; i-- > 1;)
+    if (is_by_undo(steps[i].author))
+      return steps[i].intent.notes.at != NULL && steps[i].intent.change == steps[position].intent.change;
+  return false;
+}
+
 /* Rewrites a document's versions as if its earlier undos, and the writes that they took back, had not
  * happened. */
 void undo_timeline_cancel(struct undo_timeline *timeline, const struct undo_rules *rules) {
@@ -107,7 +166,7 @@ void undo_timeline_cancel(struct undo_timeline *timeline, const struct undo_rule
   /* An undo without a mark may take back other undos. The newest comes first, since an undo that is cancelled
    * cancels nothing. Step 0 is the version before the mistake, and no write. */
   for (size_t i = timeline->steps.n; i-- > 1;)
-    if (steps[i].author == BY_UNDO) cancel_undone_writes(timeline, rules, i, 0);
+    if (may_cancel_undo(timeline, i)) cancel_undone_writes(timeline, rules, i, 0);
 
   /* A marked undo takes back only ordinary writes. The oldest comes first, so each finds a past without
    * undos. */
@@ -118,7 +177,8 @@ void undo_timeline_cancel(struct undo_timeline *timeline, const struct undo_rule
      * far, and all steps before them, are out of reach. */
     if (steps[i].author == BY_MISTAKEN_UNDO) mistake_has_undo = true;
     if (mistake_has_undo && is_by_mistake(steps[i].author)) oldest_in_reach = i + 1;
-    if (steps[i].author == BY_MARKED_UNDO) cancel_undone_writes(timeline, rules, i, oldest_in_reach);
+    if (is_by_undo(steps[i].author) && !may_cancel_undo(timeline, i))
+      cancel_undone_writes(timeline, rules, i, oldest_in_reach);
   }
 }
 

@@ -1,8 +1,8 @@
 /* The writes of one document, from the mistake on, and which of them the undos among them have cancelled.
  *
- * The log does not say what an undo has taken back, but the values do. An undo gives a field a value that it
- * has had before, and so cancels the writes of that field since then. undo_timeline_cancel() rewrites the
- * versions as if neither had happened.
+ * The values show what an undo has taken back. It gives a field a value that it has had before, and so
+ * cancels the writes of that field since then. undo_timeline_cancel() rewrites the versions as if neither had
+ * happened. An undo's increment cancels nothing; see earlier_undos.h.
  *
  * Values cannot tell everything. After an import, a drop and the drop's undo, the documents are deleted both
  * by an undo of the import and by an undo of that undo. So an undo of ordinary writes has a mark in its
@@ -17,6 +17,7 @@
 
 #include "base/array.h"
 #include "client/retry.h"
+#include "cmd/undo/earlier_undos.h"
 #include "cmd/undo/plan.h"
 
 enum undo_author {
@@ -43,20 +44,35 @@ enum undo_author undo_author_of(const struct past_change *);
 /* Makes the text for an undo's header Prefer: change=ID. A mark takes about 65,000 hashes. */
 void undo_make_change_id(bool is_marked, char text[RETRY_KEY_BYTES]);
 
+/* What the log says about a write, beside its result. All zero is a write that may have set any field. */
+struct undo_intent {
+  struct slice notes; /* the fields of its patch (store/notes.h); `at` is NULL if it has no notes */
+  uint64_t change;    /* its change id, or 0 */
+  bool is_single;     /* the patch was for this document, and no part of a bulk change */
+  bool is_own;        /* the running undo has sent the patch, before it has counted again */
+  enum undo_relation relation;
+};
+
+/* Takes the writes of the history in order. */
+struct undo_intent undo_intent_of(struct earlier_undos *, const struct past_change *, bool is_mistake);
+
 struct undo_step {
   struct store_record *record; /* as it was written; NULL for a deletion */
   enum undo_author author;
   struct undo_version version; /* the record's, without the cancelled writes */
+  struct undo_intent intent;
 };
 
 /* All zero is empty. The first step is the version before the mistake. */
 struct undo_timeline {
   ARRAY_OF(struct undo_step) steps; /* each has a reference to its record */
-  ARRAY_OF(char *) texts;           /* the bodies that no record has; owned */
+  ARRAY_OF(char *) texts;           /* notes, and the bodies that no record has; owned */
   uint64_t bytes;                   /* the memory of the steps */
 };
 
-void undo_timeline_add(struct undo_timeline *, struct store_record *, enum undo_author);
+/* The intent is copied, and may be NULL. */
+void undo_timeline_add(struct undo_timeline *, struct store_record *, enum undo_author,
+                       const struct undo_intent *);
 /* Call this once, after the last undo. It does not change the last version. */
 void undo_timeline_cancel(struct undo_timeline *, const struct undo_rules *);
 /* Returns true if nothing is left of a step: it is an undo, or undos have cancelled all of it. */

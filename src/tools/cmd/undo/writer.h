@@ -7,7 +7,9 @@
  * A *busy* document is one that a client has written since the count. Its revision may never hold still, so
  * it gets a patch instead, on condition that each reverted field is as it was counted. A delete or a
  * restoration concerns the whole document, and a document that expires may be a lock. Those are left as they
- * are. */
+ * are.
+ *
+ * A document with sums (sums.h) always gets a patch, so that later undos know its increments as such. */
 #ifndef CORACLE_CMD_UNDO_WRITER_H
 #define CORACLE_CMD_UNDO_WRITER_H
 
@@ -22,6 +24,7 @@ struct undo_target {
   uint64_t fields_since;           /* the revision before the plan was made; see FIELDS_SINCE_FORMAT */
   const uint8_t *seed;             /* for json_check(); not owned */
   char change_id[RETRY_KEY_BYTES]; /* of all requests */
+  struct undone_writes undone;     /* likewise */
   bool keeps_timestamps;           /* all requests have timestamps=keep */
   bool patches_busy_documents;     /* otherwise they are all left as they are */
 };
@@ -49,6 +52,7 @@ struct undo_report {
     char *reason; /* owned; it may contain a user's text */
   } * failures;   /* the first documents that were left; owned */
   size_t failures_n, failures_capacity;
+  size_t patched_n;                              /* the last of `written_again` are so many busy documents */
   ARRAY_OF(struct slice) rejecting_schemas;      /* the collections whose schemas have rejected a document */
   ARRAY_OF(struct store_record *) written_again; /* owned; they name reverted documents to list as such */
 };

@@ -1,0 +1,45 @@
+/* Tells what an undo in the history has to do with the mistake. Values cannot show that for a sum: after the
+ * mistake was subtracted, the field has a value that it never had. So an undo's entries name the writes that
+ * it takes back (struct undone_writes), and a repeat does not subtract them again.
+ *
+ * Their `choice` is part of the history's format:
+ *
+ *     0              all writes of those revisions
+ *     1              the one entry of a request without a change id
+ *     from 2^62 on   the entries with this change id
+ *     otherwise      some writes; the number is a hash of the options that have chosen them */
+#ifndef CORACLE_CMD_UNDO_EARLIER_UNDOS_H
+#define CORACLE_CMD_UNDO_EARLIER_UNDOS_H
+
+#include "base/array.h"
+#include "store/command.h"
+
+enum { CHOICE_ALL = 0, CHOICE_ONE_ENTRY = 1 };
+/* Returns the choice of some writes, from a text of the options. */
+uint64_t undo_choice_of_options(struct slice text);
+
+enum undo_relation {
+  RELATION_NONE,    /* it is no undo, or it has taken back only other writes */
+  RELATION_WITHIN,  /* it has taken back only writes of the mistake, or such undos */
+  RELATION_UNCLEAR, /* it may have taken back both */
+};
+
+/* The caller sets the first two fields. */
+struct earlier_undos {
+  struct undone_writes mistake;
+  uint64_t own_change; /* the change id of the running undo, once it has written; otherwise 0 */
+  ARRAY_OF(struct earlier_undo {
+    struct undone_writes own;    /* its entries so far */
+    struct undone_writes undone; /* those that it has taken back */
+    enum undo_relation relation;
+    bool is_mistake, is_marked; /* see timeline.h */
+  })
+  all;
+};
+
+/* Takes the entries of undos in order, also those of the mistake itself. */
+enum undo_relation earlier_undos_follow(struct earlier_undos *, const struct command_origin *,
+                                        uint64_t revision, bool is_mistake, bool is_marked);
+void earlier_undos_close(struct earlier_undos *);
+
+#endif
