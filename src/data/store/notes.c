@@ -136,14 +136,13 @@ static void add_operation(struct notes_record *record, struct slice operation) {
   }
 }
 
-void notes_add_patch(struct notes_record *record, enum json_patch_kind kind, struct slice patch,
-                     size_t *budget) {
+void notes_add_patch(struct notes_record *record, struct slice patch, size_t *budget) {
   enum { PASSES_MAX = 4, SMALL_BYTES = 64 * 1024, READ_PER_UNIT = 4 };
   const size_t bytes_max = PASSES_MAX * patch.n + SMALL_BYTES;
   size_t unread_bytes = bytes_max;
-  if (kind == JSON_MERGE_PATCH && json_type(patch) == JSON_OBJECT) {
+  if (json_type(patch) == JSON_OBJECT) {
     add_merged_object(record, patch, NULL, &unread_bytes);
-  } else if (kind == JSON_PATCH && json_type(patch) == JSON_ARRAY) {
+  } else if (json_type(patch) == JSON_ARRAY) {
     struct slice operation;
     for (struct json_cursor cursor = json_open(patch);
          has_room(record, 0) && json_next_element(&cursor, &operation);)

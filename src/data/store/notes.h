@@ -17,14 +17,14 @@
 #ifndef CORACLE_STORE_NOTES_H
 #define CORACLE_STORE_NOTES_H
 
-#include "json/patch.h"
+#include "base/bytes.h"
 
 enum { NOTES_ALL_OPERATIONS = UINT16_MAX, NOTES_BYTES_MAX = 512 * 1024 };
 
 /* Makes one record:
  *
  *     struct notes_record record = notes_begin(&notes, position);
- *     notes_add_patch(&record, kind, patch, &budget);
+ *     notes_add_patch(&record, patch, &budget);
  *     notes_end(&record, purpose);
  */
 struct notes_record {
@@ -40,8 +40,9 @@ enum notes_purpose {
 };
 
 struct notes_record notes_begin(struct bytes *notes, size_t position);
-/* The patch is valid JSON and trimmed, but need not be a valid patch. The work is linear in its size. */
-void notes_add_patch(struct notes_record *, enum json_patch_kind, struct slice patch, size_t *budget);
+/* The patch is valid JSON and trimmed: an object for a merge patch, or an array for a JSON patch. It need not
+ * be a valid patch. The work is linear in its size. */
+void notes_add_patch(struct notes_record *, struct slice patch, size_t *budget);
 void notes_end(struct notes_record *, enum notes_purpose);
 
 /* Returns the fields of an operation; `at` is NULL if it has no record. It takes earlier records off the

@@ -97,17 +97,13 @@ bool ordered_writes_check(struct slice writes, bool may_end_with_delete, enum pr
   return true;
 }
 
-static enum json_patch_kind kind_of_patch(struct slice patch) {
-  return json_type(patch) == JSON_ARRAY ? JSON_PATCH : JSON_MERGE_PATCH;
-}
-
 void ordered_writes_note(struct slice writes, struct notes_record *record, size_t *budget) {
   struct ordered_write write;
   struct slice object;
   for (struct json_cursor cursor = json_open(writes);
        !record->is_incomplete && json_next_element(&cursor, &object);) {
     if (parse_write(object, &write) && write.method == ORDERED_PATCH)
-      notes_add_patch(record, kind_of_patch(write.body), write.body, budget);
+      notes_add_patch(record, write.body, budget);
     else
       record->is_incomplete = true;
     budget_spend(budget, object.n);
@@ -145,7 +141,8 @@ static enum json_patch_progress apply_write(struct write_replay *r, const struct
     budget_spend(budget, r->write.body.n + r->document.n); /* both are searched for their ids */
     return apply_put(r, error) ? JSON_PATCH_DONE : JSON_PATCH_FAILED;
   }
-  const struct patch_input input = {.kind = kind_of_patch(r->write.body),
+  const struct patch_input input = {.kind = json_type(r->write.body) == JSON_ARRAY ? JSON_PATCH
+                                                                                   : JSON_MERGE_PATCH,
                                     .is_plain = true,
                                     .patch = r->write.body,
                                     .collection = r->collection,

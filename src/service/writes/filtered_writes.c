@@ -372,7 +372,7 @@ static void release(struct job *job) {
 static void note_fields(struct exchange *x, struct change_job *c) {
   size_t budget = SIZE_MAX;
   struct notes_record record = notes_begin(&c->notes, NOTES_ALL_OPERATIONS);
-  notes_add_patch(&record, c->writer.patch_kind, slice_of_bytes(&c->patch), &budget);
+  notes_add_patch(&record, slice_of_bytes(&c->patch), &budget);
   notes_end(&record, write_notes_purpose(x));
   c->writer.notes = slice_of_bytes(&c->notes);
   x->call->units += SIZE_MAX - budget;

@@ -24,17 +24,18 @@ enum undo_relation {
   RELATION_UNCLEAR, /* it may have taken back both */
 };
 
+struct earlier_undo {
+  struct undone_writes own;    /* its entries so far */
+  struct undone_writes undone; /* those that it has taken back */
+  enum undo_relation relation;
+  bool is_mistake, is_marked; /* see timeline.h */
+};
+
 /* The caller sets the first two fields. */
 struct earlier_undos {
   struct undone_writes mistake;
   uint64_t own_change; /* the change id of the running undo, once it has written; otherwise 0 */
-  ARRAY_OF(struct earlier_undo {
-    struct undone_writes own;    /* its entries so far */
-    struct undone_writes undone; /* those that it has taken back */
-    enum undo_relation relation;
-    bool is_mistake, is_marked; /* see timeline.h */
-  })
-  all;
+  ARRAY_OF(struct earlier_undo) all;
 };
 
 /* Takes the entries of undos in order, also those of the mistake itself. */

@@ -6,13 +6,14 @@
 #include "cmd/undo/plan.h"
 #include "store/notes.h"
 
+struct named_field {
+  struct noted_field noted;
+  size_t position; /* in the patch */
+};
+
 struct named_fields {
-  ARRAY_OF(struct named_field {
-    struct noted_field noted;
-    size_t position; /* in the patch */
-  })
-  all;                    /* sorted by their pointers */
-  ARRAY_OF(char *) texts; /* the pointers of renamed fields; owned */
+  ARRAY_OF(struct named_field) all; /* sorted by their pointers */
+  ARRAY_OF(char *) texts;           /* the pointers of renamed fields; owned */
 };
 
 /* `record` is the patch's result, and `notes` are its fields. Those must outlive the result. */
