@@ -1,0 +1,292 @@
+"""Goal: an undo keeps a field that a later patch has set to the mistaken value, and takes a mistake out of a sum that
+later writes have only incremented.
+
+Method: one real node. CORACLE_SUM_SEEDS chooses the seeds of the last test, such as 1..50."""
+
+import json
+import os
+from decimal import Decimal
+from random import Random
+
+import pytest
+from background import Background
+from commands.test_table_commands import CONFLICT
+from node import Node
+from process import run
+from recovery.test_undo import ask_at_terminal, words
+from related import Database, command
+from shop import declare_table
+
+FIRST, LAST = map(int, os.environ.get("CORACLE_SUM_SEEDS", "1..2").split(".."))
+ALL = "items?id:exists=true&limit=all"
+PAID = {"status": "paid"}
+
+
+@pytest.fixture
+def node(make_cluster) -> Node:
+    return make_cluster(1).start().wait_leader()
+
+
+def write(node: Node, method: str, path: str, body: object = None) -> int:
+    """Returns the number for an undo of the write."""
+    answer = Database(node).send(method, path, body)
+    assert answer.status // 100 == 2, answer
+    return int(answer.header("coracle-change") or answer.revision or node.view()["applied"])
+
+
+def transact(node: Node, *operations: dict) -> int:
+    answer = node.request("POST", "/v1/transactions", json.dumps({"operations": operations}))
+    assert answer.status == 200, answer
+    return node.view()["applied"]
+
+
+def plus(amount: float, path: str = "/n", **more: object) -> list[dict]:
+    return [{"op": "increment", "path": path, "value": amount} | more]
+
+
+def undo(node: Node, *arguments: object, status: int | None = 0) -> dict[str, dict[str, str]]:
+    """Returns the lists that are not empty. Each has the reasons by id."""
+    done = run(node.folder, *words(node, "--yes", "--diff", "--output=json", *arguments), status=status)
+    report = json.loads(done.stdout)
+    names = ("later_writes", "written_again", "kept_transactions", "failures")
+    return {name: {note["id"]: note["reason"] for note in report[name]} for name in names if report[name]}
+
+
+def listed(node: Node, *arguments: object, status: int = 0) -> dict[str, list[str]]:
+    return {name: sorted(notes) for name, notes in undo(node, *arguments, status=status).items()}
+
+
+def values(node: Node, field: str) -> dict[str, object]:
+    documents = json.loads(Database(node).send("GET", "items?limit=1000").body, parse_float=Decimal)
+    return {document["id"]: document.get(field) for document in documents}
+
+
+def last_number(node: Node) -> int:
+    return node.view()["applied"]
+
+
+# ---- Repeated fields
+
+
+def test_each_kind_of_patch_keeps_its_field(node: Node) -> None:
+    kept = ["merge", "add", "replace", "copy", "transaction", "ordered", "upsert", "claim", "escaped"]
+    Database(node).load("items", [{"id": name, "name": name, "status": "sent", "was": "paid"}
+                                  for name in [*kept, "note", "test", "put", "bulk", "untouched"]])
+    write(node, "PUT", "items/indexes/name?unique=true")
+    mistake = write(node, "PATCH", ALL, PAID)
+
+    write(node, "PATCH", "items/merge", PAID)
+    for op in ("add", "replace", "test"):
+        write(node, "PATCH", f"items/{op}", [{"op": op, "path": "/status", "value": "paid"}])
+    write(node, "PATCH", "items/copy", [{"op": "copy", "from": "/was", "path": "/status"}])
+    assert node.request("PATCH", "/v1/collections/items/escaped", r'{"st\u0061tus":"p\u0061id"}').status == 200
+    transact(node,
+             {"method": "patch", "path": "items/note", "body": {"note": "called"}},
+             {"method": "put", "path": "others/a", "body": {}},
+             {"method": "patch", "path": "items/transaction", "body": PAID},
+             {"method": "patch", "path": "items/ordered",
+              "writes": [{"method": "patch", "body": PAID}, {"method": "patch", "body": {"note": "x"}}]},
+             {"method": "upsert", "path": "items", "key": {"name": "upsert"}, "create": {}, "update": PAID})
+    write(node, "PATCH", "items?name:eq=claim&limit=1", PAID)
+    write(node, "PUT", "items/put", {"name": "put"} | PAID)
+    write(node, "PATCH", "items?name:eq=bulk&limit=all", PAID)
+
+    lists = {"later_writes": sorted(kept), "written_again": ["bulk", "put"]}
+    assert listed(node, mistake, status=CONFLICT) == lists
+    assert sorted(name for name, status in values(node, "status").items() if status == "paid") == sorted(kept)
+    assert "--revert-repeated" in undo(node, mistake, status=CONFLICT)["later_writes"]["merge"]
+
+    assert listed(node, mistake, "--revert-repeated") == {"written_again": sorted(kept)}
+    assert listed(node, mistake) == {} and set(values(node, "status").values()) == {"sent"}
+
+
+def test_only_the_named_fields_stay(node: Node) -> None:
+    good = {"id": "a", "gone": 1, "size": {"w": 1, "h": 1}, "box": {"w": 1}, "tags": [], "a/b~": 1, "a": {"b": 1}}
+    wrong = {"id": "a", "size": {"w": 2, "h": 2}, "box": {"w": 2}, "tags": ["x"], "a/b~": 2, "a": {"b": 2}}
+    write(node, "PUT", "items/a", good)
+    mistake = write(node, "PUT", "items/a", wrong)
+    write(node, "PATCH", "items/a", {"gone": None, "size": {"w": 2.0}, "a/b~": 2})
+    write(node, "PATCH", "items/a", [{"op": "include", "path": "/tags", "value": "x"},
+                                     {"op": "replace", "path": "/box", "value": {"w": 2}}])
+    assert listed(node, mistake, status=CONFLICT) == {"later_writes": ["a"]}
+    assert Database(node).get("items/a") == wrong | {"size": {"w": 2, "h": 1}, "a": {"b": 1}}
+
+
+def test_a_bulk_mistake_that_ran_twice_goes(node: Node) -> None:
+    Database(node).load("items", [{"id": "a", "status": "sent", "n": 1}])
+    patch = [{"op": "add", "path": "/status", "value": "paid"}, *plus(10)]
+    first, second = write(node, "PATCH", ALL, patch), write(node, "PATCH", ALL, patch)
+    assert listed(node, first) == {"written_again": ["a"]}
+    assert Database(node).get("items/a") == {"id": "a", "status": "sent", "n": 11}
+    for number in (second, first, second):
+        undo(node, number)
+        assert Database(node).get("items/a") == {"id": "a", "status": "sent", "n": 1}
+
+
+def test_a_bulk_command_keeps_no_field(node: Node) -> None:
+    """Goal: also if it sends its patches in transactions."""
+    write(node, "PUT", "items/a", {"status": "sent"})
+    mistake = write(node, "PATCH", ALL, PAID)
+    command(node, "patch", "items", "--where=id:exists=true", json.dumps(PAID), "--yes")
+    assert listed(node, mistake) == {"written_again": ["a"]} and values(node, "status") == {"a": "sent"}
+
+
+def test_a_patch_that_was_undone_keeps_no_field(node: Node) -> None:
+    write(node, "PUT", "items/a", {"status": "sent"})
+    first, second = write(node, "PATCH", "items/a", PAID), write(node, "PATCH", "items/a", {"status": "void", "n": 1})
+    write(node, "PATCH", "items/a", {"n": 2})
+    undo(node, second, status=CONFLICT)
+    assert listed(node, first) == {} and values(node, "status") == {"a": "sent"}
+
+
+def test_notes_follow_a_rename(node: Node) -> None:
+    number = {"type": "integer"}
+    declare_table(node, "items", {"id": {"type": "string"}, "p": number, "n": number})
+    write(node, "PUT", "items/a", {"p": 1, "n": 1})
+    mistake = write(node, "PATCH", ALL, {"p": 100, "n": 100})
+    write(node, "PATCH", "items/a", [{"op": "add", "path": "/p", "value": 100}, *plus(1)])
+    renamed = {"price": number | {"x-renamed-from": "p"}, "count": number | {"x-renamed-from": "n"}}
+    declare_table(node, "items", {"id": {"type": "string"}} | renamed)
+    write(node, "PATCH", "items/a", plus(1, "/count"))
+    for _ in range(2):
+        assert listed(node, mistake, status=CONFLICT) == {"later_writes": ["a"]}
+        assert Database(node).get("items/a") == {"id": "a", "price": 100, "count": 3}
+
+
+def test_patches_after_the_count_stay_too(node: Node) -> None:
+    """Goal: the undo cannot see them before it writes, so it looks again afterwards."""
+    Database(node).load("items", [{"id": name, "status": "sent", "n": 1} for name in ("paid", "set", "sum")])
+    mistake = write(node, "PATCH", ALL, PAID | {"n": 100})
+    write(node, "PATCH", ALL, plus(1))
+
+    terminal = ask_at_terminal(node, mistake)
+    write(node, "PATCH", "items/paid", PAID)
+    write(node, "PATCH", "items/set", {"n": 50})
+    write(node, "PATCH", "items/sum", plus(1))
+    assert terminal.end(b"y\n")[0] == CONFLICT, terminal.text
+    assert "items/paid: the field status" in terminal.text and "items/set: the field n" in terminal.text
+    assert "items/sum:" not in terminal.text
+    for _ in range(2):
+        assert values(node, "status") == {"paid": "paid", "set": "sent", "sum": "sent"}
+        assert values(node, "n") == {"paid": 2, "set": 50, "sum": 3}
+        assert listed(node, mistake, status=CONFLICT) == {"later_writes": ["paid", "set"]}
+
+
+# ---- Sums
+
+
+def test_a_sum_loses_the_mistake(node: Node) -> None:
+    cases = {  # the value before the mistake, the mistake, the later patches, and the result
+        "decimal": (0.1, plus(1e15), [plus(0.2), plus(0.01)], Decimal("0.31")),
+        "set": (50, {"n": 0}, [plus(-3), plus(-4)], 43),
+        "passes": (5, plus(1), [plus(-1)], 4),
+        "new": (None, {"n": 100}, [plus(1, **{"from": 10})], 11),
+        "removed": (50, {"n": None}, [plus(1, **{"from": 10})], 51),
+        "twice": (1, plus(100), [plus(1) + plus(2)], 4),
+        "recovers": (5, plus(100), [plus(-50, min=0), plus(60)], 15),
+        # These stay.
+        "min": (5, plus(100), [plus(-50, min=0), plus(1, min=-1000)], 56),
+        "max": (5, plus(-100), [plus(50, max=10)], -45),
+        "overwritten": (5, plus(100), [plus(1), {"n": 7}, plus(1)], 8),
+        "mixed": (5, plus(100), [[{"op": "add", "path": "/n", "value": 7}, *plus(1)]], 8),
+        "text": ("five", {"n": 5}, [plus(1)], 6),
+        "missing": (None, {"n": 100}, [plus(1)], 101),
+    }
+    Database(node).load("items", [{"id": k} | ({} if case[0] is None else {"n": case[0]}) for k, case in cases.items()])
+    to = last_number(node)
+    for name, (_, mistake, _, _) in cases.items():
+        until = write(node, "PATCH", f"items/{name}", mistake)
+    for name, (_, _, later, _) in cases.items():
+        for patch in later:
+            write(node, "PATCH", f"items/{name}", patch)
+
+    period = ["items", "--to", to, "--until", until]
+    for _ in range(2):
+        assert listed(node, *period, status=CONFLICT) == {"later_writes": sorted(list(cases)[7:])}
+        assert values(node, "n") == {name: case[3] for name, case in cases.items()}
+
+    # A deposit makes room for the undo.
+    write(node, "PATCH", "items/min", plus(44))
+    assert "min" not in listed(node, *period, status=CONFLICT)["later_writes"] and values(node, "n")["min"] == 0
+
+
+def test_a_limit_holds_after_the_count(node: Node) -> None:
+    write(node, "PUT", "items/a", {"n": 10})
+    mistake = write(node, "PATCH", "items/a", plus(100))
+    write(node, "PATCH", "items/a", plus(-1, min=0))
+    terminal = ask_at_terminal(node, mistake)
+    write(node, "PATCH", "items/a", plus(-50, min=0))
+    assert terminal.end(b"y\n")[0] == CONFLICT and values(node, "n") == {"a": 59}, terminal.text
+
+
+def test_a_transfer_is_taken_back_beside_later_ones(node: Node) -> None:
+    def transfer(amount: int, source: str, target: str) -> int:
+        return transact(node, {"method": "patch", "path": f"items/{source}", "body": plus(-amount, min=0)},
+                        {"method": "patch", "path": f"items/{target}", "body": plus(amount)})
+
+    Database(node).load("items", [{"id": name, "n": 100} for name in "abc"])
+    mistake = transfer(80, "a", "b")
+    transfer(10, "c", "a")
+    transfer(150, "b", "c")
+    assert listed(node, mistake, status=CONFLICT) == {"later_writes": ["b"], "kept_transactions": ["a"]}
+    transfer(60, "c", "b")
+    assert listed(node, mistake) == {} and values(node, "n") == {"a": 110, "b": 10, "c": 180}
+
+
+def test_two_undos_at_once_subtract_once(node: Node) -> None:
+    write(node, "PUT", "items/a", {"n": 0})
+    mistake = write(node, "PATCH", "items/a", plus(100))
+    write(node, "PATCH", "items/a", plus(1))
+    terminal = ask_at_terminal(node, mistake)
+    undo(node, mistake)
+    assert terminal.end(b"y\n")[0] == 0 and values(node, "n") == {"a": 1}, terminal.text
+    assert listed(node, mistake) == {} and values(node, "n") == {"a": 1}
+
+
+def test_overlapping_undos_subtract_once(node: Node) -> None:
+    to = write(node, "PUT", "items/a", {"n": 0})
+    first, second, third = (write(node, "PATCH", "items/a", plus(amount)) for amount in (100, 200, 400))
+    write(node, "PATCH", "items/a", plus(1))
+    undo(node, first)
+    assert listed(node, "items", "--to", to, "--until", second) == {} and values(node, "n") == {"a": 401}
+    assert listed(node, second, status=CONFLICT) == {"later_writes": ["a"]} and values(node, "n") == {"a": 401}
+    assert listed(node, third) == {} and values(node, "n") == {"a": 1}
+
+
+def test_a_sum_comes_out_right_beside_its_writer(node: Node) -> None:
+    Database(node).load("items", [{"id": str(n), "n": 0} for n in range(5)])
+    mistake = write(node, "PATCH", ALL, plus(1000))
+    rounds = [write(node, "PATCH", ALL, plus(0.25))]
+    with Background([lambda: rounds.append(write(node, "PATCH", ALL, plus(0.25)))], pause_s=0.001):
+        assert listed(node, mistake) == {} and listed(node, mistake) == {}
+    assert set(values(node, "n").values()) == {Decimal(len(rounds)) / 4}
+
+
+@pytest.mark.parametrize("seed", range(FIRST, LAST + 1))
+def test_sums_follow_a_model(node: Node, seed: int) -> None:
+    """Method: increments, and undos of them and of undos, in any order. An increment and its undos form a family. An
+    undo of any member sets whether the increment counts, or else lists the document, or has nothing to do."""
+    print(f"CORACLE_SUM_SEEDS={seed}..{seed}")
+    dice = Random(seed)
+    write(node, "PUT", "items/a", {"n": 0})
+    counts: dict[int, bool] = {}  # by amount; each is a power of two
+    members: list[tuple[int, int, bool]] = []  # the number, the amount, and whether that counts afterwards
+    for _ in range(30):
+        if not members or dice.random() < 0.35:
+            amount = 2 ** len(counts)
+            counts[amount] = True
+            members.append((write(node, "PATCH", dice.choice([ALL, "items/a"]), plus(amount)), amount, True))
+            print(members[-1])
+            continue
+
+        number, amount, has_counted = dice.choice(members[-5:] if dice.random() < 0.7 else members)
+        before, was = last_number(node), values(node, "n")
+        lists = undo(node, number, status=None)
+        print(f"undo {number}: {was} -> {values(node, 'n')}", lists, last_number(node))
+        if last_number(node) > before:
+            counts[amount] = not has_counted
+            members.append((last_number(node), amount, not has_counted))
+        assert values(node, "n") == {"a": sum(each for each in counts if counts[each])}
+        if number == min(member[0] for member in members if member[1] == amount):
+            assert not counts[amount] and not lists, "the undo of an increment always works"
+        assert counts[amount] != has_counted or lists
