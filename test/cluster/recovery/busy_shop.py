@@ -26,6 +26,7 @@ FIELDS = {
 UNUSED_NOTE = "notes/n9"  # the writer tries it too, but only a mistake creates it
 RESTORED_NOTE = "notes/n8"  # the writer never creates it, so that a restore can
 WHOLE = "(whole)"  # stands for a field in writes that create or delete a document
+WRONG = -1  # the price that mistakes set
 VIEW = [{"op": "increment", "path": "/views", "value": 1}]
 
 
@@ -101,10 +102,14 @@ class Writer:
         price = next(self.prices)
         self.send("PATCH", path, {"price": price}, "price", price)
 
+    def set_wrong_price(self, path: str) -> None:
+        """Sets the value that a mistake may have set, but on purpose."""
+        self.send("PATCH", path, {"price": WRONG}, "price", WRONG)
+
     def add(self, collection, name=None):
         own = {"owner": self.dice.choice(ROWS["owners"]), "state": "added"} if collection == "items" else {}
-        body = {"name": name or f"added-{next(self.prices)}"} | own
-        self.send("POST", collection, body, WHOLE, ({"price": 0, "views": 0} if collection in FIELDS else {}) | body)
+        body = {"name": name or f"added-{next(self.prices)}", "views": 0} | own
+        self.send("POST", collection, body, WHOLE, ({"price": 0} if collection in FIELDS else {}) | body)
 
     def step(self):
         collection = self.dice.choice(["owners", "items", "items", "notes", "notes"])
@@ -112,8 +117,10 @@ class Writer:
         path = f"{collection}/{key}"
         if luck < 0.15:
             self.add(collection)
-        elif luck < 0.85 or not self.contests:
+        elif luck < 0.78 or not self.contests:
             self.view(path)
+        elif luck < 0.85:
+            self.set_wrong_price(path)
         elif luck < 0.93:
             self.set_price(self.dice.choice([path, path, UNUSED_NOTE]))
         elif luck < 0.95:

@@ -6,11 +6,11 @@ from contextlib import closing
 from dataclasses import dataclass, field
 
 from lines import NDJSON
-from recovery.busy_shop import FIELDS, RESTORED_NOTE, ROWS, SHOP, UNUSED_NOTE, WHOLE, row
+from recovery.busy_shop import FIELDS, RESTORED_NOTE, ROWS, SHOP, UNUSED_NOTE, WHOLE, WRONG, row
 from related import Database, command
 from shop_mistakes import file_of
 
-WRONG = -1  # a price that no other write sets
+WRONG_VIEWS = [{"op": "increment", "path": "/views", "value": 1000}]
 
 
 @dataclass
@@ -19,6 +19,7 @@ class Mistake:
     request: tuple = None  # otherwise: the method, the path below /v1/, the body's text, and the headers
     writes: dict = field(default_factory=dict)  # by a pattern of paths: the fields that it may change, or WHOLE
     is_atomic: bool = False  # its writes are taken back together, or not at all
+    may_run_twice: bool = False  # it only patches, and its second run keeps nothing from the undo of the first
     prints_undo: bool = True  # otherwise the history names its number
 
 
@@ -82,13 +83,28 @@ def delete(dice, _, as_command):
     return http("DELETE", f"{collection}/{key}", **more)
 
 
+def patch_by_filter(collection: str, body: object, fields: set[str], as_command: bool) -> Mistake:
+    more = {"writes": {f"{collection}/*": fields}, "may_run_twice": True}
+    if as_command:
+        return Mistake(["patch", collection, "--where=id:exists=true", json.dumps(body), "--yes"], **more)
+    return http("PATCH", f"{collection}?id:exists=true&limit=all", body, **more)
+
+
 def patch_all(dice, _, as_command):
     collection = dice.choice(SHOP)
     body = {"price": dice.choice([WRONG, None]) if collection == "notes" else WRONG}
-    writes = {f"{collection}/*": {"price"}}
-    if as_command:
-        return Mistake(["patch", collection, "--where=id:exists=true", json.dumps(body), "--yes"], writes=writes)
-    return http("PATCH", f"{collection}?id:exists=true&limit=all", body, writes=writes)
+    return patch_by_filter(collection, body, {"price"}, as_command)
+
+
+def add_to_all_sums(dice, _, as_command):
+    price = dice.choice([[], [{"op": "add", "path": "/price", "value": WRONG}]])
+    return patch_by_filter(dice.choice(SHOP), WRONG_VIEWS + price, {"views", "price"}, as_command)
+
+
+def add_to_sum(dice, *_):
+    collection, key = any_document(dice)
+    path = f"{collection}/{key}"
+    return http("PATCH", path, WRONG_VIEWS, writes={path: {"views"}}, may_run_twice=True)
 
 
 def delete_all(dice, _, as_command):
@@ -249,7 +265,7 @@ def prune(dice, node, _):
 COMMANDS = {
     "add": [add],
     "put": [put],
-    "patch": [patch, patch_all],
+    "patch": [patch, patch_all, add_to_all_sums],
     "delete": [delete, delete_all],
     "index": [add_index, remove_index, set_search, remove_search],
     "schema": [set_schema, remove_schema],
@@ -287,5 +303,5 @@ OTHER_ROUTES = ("/v1/cluster", "/v1/tokens", "/v1/reads", "/v1/collections/{coll
 # Each has a function, and whether that makes a command.
 ALL_MISTAKES = [
     *((choose, True) for choices in COMMANDS.values() for choose in choices),
-    *((choose, False) for choose in [*ROUTES.values(), load, delete_all]),
+    *((choose, False) for choose in [*ROUTES.values(), load, delete_all, add_to_sum, add_to_all_sums]),
 ]

@@ -264,8 +264,8 @@ def test_a_sum_comes_out_right_beside_its_writer(node: Node) -> None:
 
 @pytest.mark.parametrize("seed", range(FIRST, LAST + 1))
 def test_sums_follow_a_model(node: Node, seed: int) -> None:
-    """Method: increments, and undos of them and of undos, in any order. An increment and its undos form a family. An
-    undo of any member sets whether the increment counts, or else lists the document, or has nothing to do."""
+    """Method: increments, and undos of them and of undos, in any order. An increment and its undos form a family. The
+    undo of any member may only change whether that increment counts."""
     print(f"CORACLE_SUM_SEEDS={seed}..{seed}")
     dice = Random(seed)
     write(node, "PUT", "items/a", {"n": 0})
@@ -280,6 +280,7 @@ def test_sums_follow_a_model(node: Node, seed: int) -> None:
             continue
 
         number, amount, has_counted = dice.choice(members[-5:] if dice.random() < 0.7 else members)
+        family = [member[0] for member in members if member[1] == amount]
         before, was = last_number(node), values(node, "n")
         lists = undo(node, number, status=None)
         print(f"undo {number}: {was} -> {values(node, 'n')}", lists, last_number(node))
@@ -287,6 +288,7 @@ def test_sums_follow_a_model(node: Node, seed: int) -> None:
             counts[amount] = not has_counted
             members.append((last_number(node), amount, not has_counted))
         assert values(node, "n") == {"a": sum(each for each in counts if counts[each])}
-        if number == min(member[0] for member in members if member[1] == amount):
+        if number == family[0]:
             assert not counts[amount] and not lists, "the undo of an increment always works"
-        assert counts[amount] != has_counted or lists
+        if number == family[-1]:
+            assert counts[amount] != has_counted or lists

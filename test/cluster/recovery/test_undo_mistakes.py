@@ -2,8 +2,9 @@
 acknowledged write and every foreign declaration, and ends with 0, unless it names a later write that is in its way.
 
 Method: three real nodes. Each seed makes all mistakes of random_mistakes.py, in a random order and with random
-targets, beside the two programs of busy_shop.py. Each undo meets one of the TROUBLES. The judge knows nothing of the
-log: the right state is the one before the mistake, plus the acknowledged writes.
+targets, beside the two programs of busy_shop.py. Each undo meets one of the TROUBLES. A patch may also have one of
+the SEQUELS. The writer increments wrong sums, and sets wrong prices on purpose. The judge knows nothing of the log:
+the right state is the one before the mistake, plus the acknowledged writes.
 
 CORACLE_MISTAKE_SEEDS chooses the seeds, such as 1..50. A seed repeats the mistakes, but not the races."""
 
@@ -24,7 +25,8 @@ from commands.test_table_commands import CONFLICT
 from process import begin, run
 from recovery.busy_shop import ROWS, SHOP, WHOLE, Declarer, Writer, build_shop, row
 from recovery.random_mistakes import (
-    ALL_MISTAKES, COMMANDS, OTHER_COMMANDS, OTHER_ROUTES, ROUTES, import_by_key, patch_all, remove_tables, set_schema,
+    ALL_MISTAKES, COMMANDS, OTHER_COMMANDS, OTHER_ROUTES, ROUTES, add_to_all_sums, add_to_sum, import_by_key, patch_all,
+    remove_tables, set_schema,
 )  # fmt: skip
 from recovery.test_history_command import changes
 from recovery.test_undo_number import catch_up
@@ -34,6 +36,8 @@ from shop_mistakes import is_short, printed_undos
 
 FIRST, LAST = map(int, os.environ.get("CORACLE_MISTAKE_SEEDS", "2..2").split(".."))
 TROUBLES = ["follower", "races", "killed leader", "interruption"]
+SEQUELS = [None, "it runs twice", "the undo is repeated", "the undo is undone and repeated"]
+LISTS = ("later_writes", "failures", "kept_transactions", "written_again")
 TAKEN_NAME = row("owners", 2)["name"]
 
 
@@ -87,10 +91,12 @@ class Judge:
         fields = self.mistaken_fields(path)
         return [w for w in self.later if w.path == path and fields and ({w.field, WHOLE} & fields or w.field == WHOLE)]
 
+    def has_put(self, path: str) -> bool:
+        return any(write.field == WHOLE and write.value for write in self.obstacles(path))
+
     def may_repeat_mistake(self, path):
         """The writer's PUT sets `views` to 0, as a restore does. The undo then reverts that field, and says so."""
-        has_put = any(write.field == WHOLE and write.value for write in self.obstacles(path))
-        return has_put and path in self.right and bool({"views", WHOLE} & self.mistaken_fields(path))
+        return self.has_put(path) and path in self.right and bool({"views", WHOLE} & self.mistaken_fields(path))
 
     def check_reasons(self, report):
         """Returns the documents that the undo has left, wholly or in part, with the lists that name them."""
@@ -98,6 +104,7 @@ class Judge:
                 for name in ("later_writes", "failures", "kept_transactions")}
         has_obstacle = self.has_twin or any(self.obstacles(write.path) for write in self.later)
         for path, reason in (left["later_writes"] | left["failures"]).items():
+            assert "field views" not in reason or self.has_put(path), f"{path} has only increments: {reason}"
             is_held = path in left["failures"] and (self.has_twin or self.mistake.is_atomic and has_obstacle)
             assert self.obstacles(path) or is_held, f"no write is in the way of {path}: {reason}"
         assert not left["kept_transactions"] or (self.mistake.is_atomic and has_obstacle), "no transaction is held up"
@@ -122,7 +129,7 @@ class Judge:
             if last and last[0].field == name and last[0].value is not None and last[0].revision > self.until:
                 assert document[name] in (last[0].value, (right or {}).get(name)), path
         if right and not (has_failed or self.mistake.is_atomic or self.has_twin or WHOLE in self.mistaken_fields(path)):
-            held = {write.field for write in self.obstacles(path)} & {"views"}
+            held = {"views"} if self.has_put(path) else set()
             assert all(document.get(k) == right.get(k) for k in {*document, *right} - held), (path, right)
 
     def check(self, status, report, documents, is_repeated):
@@ -238,10 +245,28 @@ class Story:
         assert status in (0, CONFLICT) and output, errors
         return status, json.loads(output)
 
-    def play(self, choose, as_command, trouble, contests):
+    def undo_last_undo(self, since: int, writer: Writer) -> None:
+        catch_up(self.leader)
+        rows = [each for each in changes(self.leader, "--since", since, "--limit=1000") if each.get("request") == "undo"]
+        if rows:
+            self.undo(rows[-1]["last_revision"], "follower", writer)
+
+    def undo_all(self, numbers: list[int], trouble: str, sequel: str | None, writer: Writer) -> tuple[int, dict]:
+        """Returns the worst exit status, and a report that lists what any of the undos has listed."""
+        since = self.revision()
+        results = [self.undo(number, trouble, writer) for number in self.dice.sample(numbers, len(numbers))]
+        if sequel == "the undo is undone and repeated":
+            self.undo_last_undo(since, writer)
+        if sequel and sequel.endswith("repeated"):
+            results.append(self.undo(numbers[0], self.dice.choice(TROUBLES), writer))
+        lists = {name: [note for _, report in results for note in report[name]] for name in LISTS}
+        return max(status for status, _ in results), results[-1][1] | lists
+
+    def play(self, choose, as_command, trouble, contests, sequel=None):
         mistake = choose(self.dice, self.leader, as_command)
         writer = Writer(self.cluster, self.dice.random(), contests)
-        print(f"{mistake.words or mistake.request[:2]}, {trouble}, contests={contests}")
+        sequel = sequel if mistake.may_run_twice else None
+        print(f"{mistake.words or mistake.request[:2]}, {trouble}, contests={contests}, {sequel}")
         for collection in SHOP:  # so that a restore has something to change
             writer.view(f"{collection}/{ROWS[collection][0]}")
         writer.writes.clear()
@@ -249,14 +274,16 @@ class Story:
 
         with Background([writer.step], pause_s=0.015), Background([self.declarer.step], pause_s=0.05):
             since = self.revision()
-            number = self.make(mistake, since)
+            numbers = [self.make(mistake, since) for _ in range(2 if sequel == "it runs twice" else 1)]
             until = self.revision()
             self.declarer.step()
             for collection in SHOP:
                 writer.add(collection)
+                writer.view(f"{collection}/{ROWS[collection][0]}")
                 if contests:
+                    writer.set_wrong_price(f"{collection}/{ROWS[collection][2]}")
                     writer.set_price(f"{collection}/{ROWS[collection][1]}")
-            status, report = self.undo(number, trouble, writer)
+            status, report = self.undo_all(numbers, trouble, sequel, writer)
 
         documents, (own, foreign) = read_documents(self.leader), read_declarations(self.leader)
         judge = Judge(mistake, before, writer.writes, since, until)
@@ -278,7 +305,7 @@ class Story:
 
     def play_at_random(self, mistakes_n):
         for choose, as_command in self.dice.sample(ALL_MISTAKES, mistakes_n):
-            self.play(choose, as_command, self.dice.choice(TROUBLES), contests=self.dice.random() < 0.5)
+            self.play(choose, as_command, self.dice.choice(TROUBLES), self.dice.random() < 0.5, self.dice.choice(SEQUELS))
 
 
 def test_some_mistakes_are_taken_back(make_cluster, fake_node):
@@ -288,7 +315,8 @@ def test_some_mistakes_are_taken_back(make_cluster, fake_node):
     story.play(patch_all, True, "races", contests=False)
     story.play(import_by_key, True, "follower", contests=True)
     story.play(set_schema, False, "killed leader", contests=False)
-    story.play_at_random(6)
+    story.play(add_to_all_sums, True, "interruption", contests=True, sequel="it runs twice")
+    story.play_at_random(5)
 
 
 @pytest.mark.long
@@ -299,6 +327,17 @@ def test_each_mistake_is_taken_back(make_cluster, fake_node, measured, seed):
     story = Story(make_cluster(3).start(), fake_node("p"), seed)
     story.play_at_random(len(ALL_MISTAKES))
     measured(f"undo: {dict(story.counts)}")
+
+
+@pytest.mark.long
+@pytest.mark.limit_s(900)  # It runs a hundred commands.
+@pytest.mark.parametrize("seed", range(FIRST, LAST + 1))
+def test_each_patch_is_taken_back_with_each_sequel(make_cluster, fake_node, seed):
+    print(f"CORACLE_MISTAKE_SEEDS={seed}..{seed}")
+    story = Story(make_cluster(3).start(), fake_node("p"), seed)
+    for choose in (patch_all, add_to_sum, add_to_all_sums):
+        for sequel in SEQUELS:
+            story.play(choose, story.dice.random() < 0.5, story.dice.choice(TROUBLES), story.dice.random() < 0.7, sequel)
 
 
 def test_the_mistakes_have_every_command_and_route(make_cluster):

@@ -257,12 +257,6 @@ static bool add_increment(struct later_patch *patch, const struct field_versions
 /* Chooses the wanted value of a field that the patch has set, and that had the mistaken value before and
  * after it. */
 static struct slice choose_repeated(struct later_patch *patch, const struct field_versions *field) {
-  /* The patch has set another value, and an undo has cancelled that. */
-  const struct slice written = store_record_body(patch->step->record);
-  if (written.at != patch->step->version.body.at &&
-      !fields_are_equal(fields_find(written, field->pointer), field->new))
-    return field->wanted;
-
   /* A bulk change may be the same mistake once more. */
   if (!patch->step->intent.is_single || patch->rules->revert_repeated) {
     patch->document->may_lose_write = true;
@@ -273,10 +267,21 @@ static struct slice choose_repeated(struct later_patch *patch, const struct fiel
   return field->new;
 }
 
+/* Returns what the patch has done to the field. The notes say nothing about a value that an undo has put in the
+ * place of the patch's own (timeline.h). */
+static enum field_use use_of_field(const struct later_patch *patch, const struct field_versions *field,
+                                   struct noted_field *increment) {
+  const enum field_use use = named_fields_find(&patch->named, field->pointer, increment);
+  const struct slice written = store_record_body(patch->step->record);
+  const bool is_rewritten = use != FIELD_UNNAMED && written.at != patch->step->version.body.at &&
+                            !fields_are_equal(fields_find(written, field->pointer), field->new);
+  return is_rewritten ? FIELD_UNNAMED : use;
+}
+
 static struct slice choose_after_patch(void *argument, const struct field_versions *field) {
   struct later_patch *patch = argument;
   struct noted_field increment;
-  const enum field_use use = named_fields_find(&patch->named, field->pointer, &increment);
+  const enum field_use use = use_of_field(patch, field, &increment);
   const enum undo_relation relation = patch->step->intent.relation;
   const bool is_changed = !fields_are_equal(field->old, field->new);
   if (use == FIELD_INCREMENTED && is_changed && relation == RELATION_WITHIN)
