@@ -66,3 +66,9 @@ char *shell_word_copy(const char *text) {
   shell_word_append(&word, slice_of(text));
   return bytes_text(&word);
 }
+
+void shell_option_append(struct bytes *out, const char *name, const char *value) {
+  if (value == NULL) return;
+  bytes_printf(out, " --%s", name);
+  shell_argument_append(out, slice_of(value));
+}

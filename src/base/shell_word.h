@@ -12,6 +12,8 @@
 void shell_word_append(struct bytes *out, struct slice text);
 /* Appends a space, and then the word. */
 void shell_argument_append(struct bytes *out, struct slice text);
+/* Appends " --NAME VALUE", or nothing if the value is NULL. */
+void shell_option_append(struct bytes *out, const char *name, const char *value);
 /* Returns the word. The caller frees it. */
 char *shell_word_copy(const char *text);
 

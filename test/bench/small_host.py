@@ -69,7 +69,7 @@ def measure_size(make_cluster: ClusterMaker, documents: int, writes: int) -> Non
         flush=True,
     )
     program = ["prlimit", f"--data={(host_mib - node_mib) * MIB}", node.binary]
-    for command in ["history", f"undo --change {first}", f"undo d second --to {second - 1}", f"undo --change {late}"]:
+    for command in ["history", f"undo {first}", f"undo d second --to {second - 1}", f"undo {late}"]:
         options = [] if command == "history" else ["--yes", "--node", node.address]
         usage = run_measured(*program, *command.split(), *options, "--data-dir", node.data_dir)
         print(f"  {command:32}{usage}", flush=True)

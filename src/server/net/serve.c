@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/shell_word.h"
 #include "base/slab.h"
+#include "base/utf8.h"
 #include "coracle/version.h"
 #include "disk/secret.h"
 
@@ -42,6 +43,7 @@ struct start {
   struct address http_name;           /* the name by which clients reach it; family NONE: they use no name */
   char host[HOST_NAME_BYTES_MAX + 1]; /* the same without the port; empty: there is only this host */
   struct bytes first_token_command;   /* of a node that is closed because of its address */
+  char data_dir[PATH_MAX];            /* the absolute path */
   struct log log;                     /* until the shell has its own */
   struct recovery recovery;           /* disk storage */
   uint64_t connections_max;           /* as many as there are descriptors for */
@@ -195,6 +197,10 @@ static struct node *make_node(struct start *start, const struct shell *shell) {
     node.first_token_command = make_first_token_command(start, shell, node.settings.has_tls);
   }
   if (start->is_durable) {
+    /* Responses name the directory, and JSON cannot hold every path. */
+    if (realpath(start->recovery.data_dir, start->data_dir) != NULL &&
+        utf8_is_valid(start->data_dir, strlen(start->data_dir)))
+      node.data_dir = start->data_dir;
     node.durable = true;
     node.id = start->recovery.found.id;
     node.start = start->recovery.found.start;

@@ -173,7 +173,8 @@ static void append_last_backup(struct bytes *out, const struct exchange *x) {
   bytes_append_string(out, "}");
 }
 
-static void append_history(struct bytes *out, const struct measures *measures) {
+static void append_history(struct bytes *out, const struct exchange *x) {
+  const struct measures *measures = x->view->measures;
   static const char *const limits[] = {
       [HISTORY_NOT_LIMITED] = NULL, [HISTORY_LIMITED_BY_BYTES] = "bytes", [HISTORY_LIMITED_BY_DISK] = "disk"};
   if (measures == NULL || measures->history.seconds == 0) {
@@ -191,6 +192,8 @@ static void append_history(struct bytes *out, const struct measures *measures) {
   field_u64(out, "bytes", history->bytes);
   field_u64(out, "bytes_max", history->bytes_max);
   field_text(out, "limited_by", limits[history->limit]);
+  /* `coracle undo` looks for the history there, so only a client that could undo gets the path. */
+  field_text(out, "data_dir", x->call->grant->may >= RIGHT_WRITE ? x->api->data_dir : NULL);
   bytes_append_string(out, "}");
 }
 
@@ -340,7 +343,7 @@ enum api_action cluster_get(struct exchange *x) {
   field_bool(&body, "reachable", facts.is_reachable);
   field_u64_or_null(&body, "tokens_expire_in", facts.token_expiry_s > 0, facts.token_expiry_s);
   append_last_backup(&body, x);
-  append_history(&body, view->measures);
+  append_history(&body, x);
   forget_append_json_field(&body, x);
   health_append_json_field(&body, view, &facts);
   field_bool_or_null(&body, "writes_taken", leads, facts.writes_refused == NULL);

@@ -85,6 +85,7 @@ struct cluster_view {
   bool has_history_off;                  /* the node says that it keeps none */
   struct cluster_number history_reach_s; /* how far back the node's history reaches */
   struct cluster_number history_bytes;
+  char *data_dir; /* the absolute path that has the history; empty if the node does not tell it */
   struct cluster_number backup_age_s; /* of the last whole backup */
   char *backup_time;                  /* empty: the node knows of none */
   struct cluster_number unopened;     /* datagrams that another secret has sealed, since the node's start */

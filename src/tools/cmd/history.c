@@ -15,11 +15,11 @@
 #include <stdlib.h>
 
 struct history_options {
+  struct client_options client;
   struct option_arguments arguments;
   struct local_node_options local;
   const char *since, *until, *token;
   uint64_t limit;
-  enum client_output output;
 };
 
 /* ---- Rows ---- */
@@ -272,7 +272,7 @@ static void add_cell(struct table *table, struct slice text, bool may_be_several
   table_text(table, text, SIZE_MAX);
 }
 
-static void append_text(const struct local_node *node, const struct local_node_options *local,
+static void append_text(const struct local_node *node, const struct history_options *options,
                         const struct listing *listing, struct bytes *out) {
   const bool is_of_all = listing->subject.collection.n == 0;
   struct table table = {.columns = 6 + is_of_all, .right = is_of_all ? "1110000" : "111000"};
@@ -313,7 +313,7 @@ static void append_text(const struct local_node *node, const struct local_node_o
                  listing->rows[0].first - (listing->rows[0].kind != ROW_STATE));
   bytes_append_string(out,
                       "\nTo take back one change, and keep all other writes, run:\n  coracle undo NUMBER");
-  local_node_append_place(node, local, out);
+  local_node_append_place(node, &options->local, &options->client, out);
   bytes_append_string(out, "\n");
 }
 
@@ -392,11 +392,24 @@ static int list_changes(const struct history_options *options, struct past *past
   return error;
 }
 
+/* The files are enough, so a node is asked only to find them. */
+static int open_node(const struct history_options *options, struct local_node *node,
+                     struct disk_fault *fault) {
+  struct client client;
+  uint8_t cluster[CLUSTER_ID_BYTES];
+  client_open(&client, "history", &options->client);
+  const bool knows_cluster = options->local.data_dir == NULL && options->client.node != NULL &&
+                             local_node_ask_cluster(&client, cluster);
+  const int error = local_node_open(node, &options->local, &client, knows_cluster ? cluster : NULL, fault);
+  client_close(&client);
+  return error;
+}
+
 static int show_history(const struct history_options *options) {
   struct disk_fault fault = {0};
   struct local_node node;
   struct bytes out = {0};
-  int error = local_node_open(&node, &options->local, NULL, &fault);
+  int error = open_node(options, &node, &fault);
   if (error == 0) {
     struct listing listing = {.past = node.past,
                               .token = options->token,
@@ -405,10 +418,10 @@ static int show_history(const struct history_options *options) {
     /* check_options() has accepted the arguments. */
     if (options->arguments.n > 0) (void)local_node_read_subject(&options->arguments, &listing.subject, NULL);
     error = list_changes(options, node.past, &listing, &fault);
-    if (error == 0 && options->output == CLIENT_JSON)
+    if (error == 0 && options->client.output == CLIENT_JSON)
       append_json(&listing, &out);
     else if (error == 0)
-      append_text(&node, &options->local, &listing, &out);
+      append_text(&node, options, &listing, &out);
     for (size_t i = 0; i < listing.n; i++) row_close(&listing, &listing.rows[i]);
     free(listing.rows);
     local_node_close(&node);
@@ -457,7 +470,7 @@ int history_command(int argc, char **argv) {
           .has_no_variable = true,
       },
       LOCAL_NODE_OPTIONS(struct history_options),
-      CLIENT_OPTION_OUTPUT(struct history_options, output),
+      CLIENT_OPTIONS(struct history_options),
   };
   static const struct option_command command = {
       .name = "history",

@@ -21,38 +21,44 @@
 
 #define SERVICE_FOLDER "/var/lib/coracle" /* where the package's services keep their data directories */
 
+enum { ASK_MS = 2000 };
+
 struct search {
   const uint8_t *cluster; /* the wanted one, or NULL */
   const char *folder;     /* that is being listed */
   struct local_node *best;
-  bool is_unclear;    /* a directory of another cluster is as good as the best */
-  struct bytes paths; /* of all that were found, for a message */
+  bool is_unclear;         /* a directory of another cluster is as good as the best */
+  struct bytes paths;      /* of all that were found, for a message */
+  struct bytes unreadable; /* a directory that a node has named, and that this user may not read */
+  bool knows_members;
 };
 
-static int consider_directory(void *argument, const char *name) {
-  struct search *search = argument;
+static void consider_directory(struct search *search, const char *path) {
   struct local_node *best = search->best;
   struct data_dir_owner owner;
-  struct bytes path = {0};
-  bytes_printf(&path, "%s/%s", search->folder, name);
-  if (data_dir_owner(bytes_text(&path), &owner) != 0 || cluster_id_is_none(owner.cluster) ||
-      (search->cluster != NULL && memcmp(owner.cluster, search->cluster, CLUSTER_ID_BYTES) != 0)) {
-    bytes_close(&path);
-    return 0;
-  }
+  if (data_dir_owner(path, &owner) != 0 || cluster_id_is_none(owner.cluster) ||
+      (search->cluster != NULL && memcmp(owner.cluster, search->cluster, CLUSTER_ID_BYTES) != 0))
+    return;
   bytes_append_string(&search->paths, search->paths.n > 0 ? ", " : "");
-  printable_append(&search->paths, bytes_text(&path));
+  printable_append(&search->paths, path);
 
   const bool is_better = best->path == NULL || owner.in_use > best->owner.in_use;
   const bool is_as_good = !is_better && owner.in_use == best->owner.in_use;
   if (is_better) search->is_unclear = false;
   if (is_as_good && memcmp(owner.cluster, best->owner.cluster, CLUSTER_ID_BYTES) != 0)
     search->is_unclear = true;
-  if (is_better || (is_as_good && strcmp(bytes_text(&path), best->path) < 0)) {
+  if (is_better || (is_as_good && strcmp(path, best->path) < 0)) {
     free(best->path);
-    best->path = memory_strndup(bytes_text(&path), path.n);
+    best->path = memory_strndup(path, strlen(path));
     best->owner = owner;
   }
+}
+
+static int consider_entry(void *argument, const char *name) {
+  struct search *search = argument;
+  struct bytes path = {0};
+  bytes_printf(&path, "%s/%s", search->folder, name);
+  consider_directory(search, bytes_text(&path));
   bytes_close(&path);
   return 0;
 }
@@ -63,23 +69,62 @@ static int search_folder(struct search *search, const char *folder) {
   int error = files_open(folder, &files);
   if (error != 0) return error;
   search->folder = folder;
-  error = files.list(files.context, "", consider_directory, search);
+  error = files.list(files.context, "", consider_entry, search);
   files_close(&files);
   return error;
 }
 
-static int find_directory(struct local_node *node, const uint8_t *cluster, struct disk_fault *fault) {
+static bool has_running_node(const struct search *search) {
+  return search->best->path != NULL && search->best->owner.in_use;
+}
+
+/* Asks one node for its data directory. The path counts only if this host has a directory of the cluster
+ * there. */
+static enum node_attempt ask_node(struct client *client, void *argument) {
+  struct search *search = argument;
+  struct cluster_view view = {0};
+  const struct http_client_call call = {
+      .method = "GET", .url = "/v1/cluster", .timeout_ms = clock_stretch_ms(ASK_MS)};
+  if (client_send(client, call) && cluster_view_parse(&view, slice_of_bytes(&client->reply.body)) == 0) {
+    consider_directory(search, view.data_dir);
+    if (search->unreadable.n == 0 && access(view.data_dir, R_OK | X_OK) != 0 && errno == EACCES)
+      printable_append(&search->unreadable, view.data_dir);
+    /* The first node may be on another host, so the others come next. */
+    if (!search->knows_members) client_use_members(client, &view);
+    search->knows_members = true;
+  }
+  cluster_view_close(&view);
+  return has_running_node(search) ? NODE_DONE : NODE_UNAVAILABLE;
+}
+
+/* The search has a client of its own, so that the caller's stays at its node. */
+static void ask_nodes(struct search *search, const struct client *callers) {
+  struct client client;
+  client_open(&client, callers->command, callers->options);
+  client_try_each_node(&client, ask_node, search);
+  client_close(&client);
+}
+
+static int find_directory(struct local_node *node, const struct client *client, const uint8_t *cluster,
+                          struct disk_fault *fault) {
   struct search search = {.cluster = cluster, .best = node};
   char *own_folder = files_default_path("XDG_DATA_HOME", "/.local/share", "");
   if (own_folder != NULL) search_folder(&search, own_folder);
   const bool needs_root = search_folder(&search, SERVICE_FOLDER) == -EACCES;
+  if (!has_running_node(&search)) ask_nodes(&search, client);
+
   const char *remedy = "run this on a node's host";
   if (getenv("SUDO_USER") != NULL)
     remedy = "if you started the nodes yourself, run this without sudo. Otherwise run it on a node's host";
   else if (needs_root)
     remedy = "run this on a node's host with sudo";
-  if (node->path == NULL)
-    disk_fault_set(fault, "found no data directory%s in %s%s" SERVICE_FOLDER "%s: %s, or pass --data-dir",
+  if (node->path == NULL && search.unreadable.n > 0)
+    disk_fault_set(fault, "this user may not read the node's data directory %s: run this with sudo",
+                   bytes_text(&search.unreadable));
+  else if (node->path == NULL)
+    disk_fault_set(fault,
+                   "found no data directory%s in %s%s" SERVICE_FOLDER "%s, and no node has named one on this "
+                   "host: %s, or pass --data-dir",
                    cluster != NULL ? " of this cluster" : "", own_folder != NULL ? own_folder : "",
                    own_folder != NULL ? " or " : "", needs_root ? ", which this user may not read" : "",
                    remedy);
@@ -89,7 +134,20 @@ static int find_directory(struct local_node *node, const uint8_t *cluster, struc
                    bytes_text(&search.paths));
   free(own_folder);
   bytes_close(&search.paths);
+  bytes_close(&search.unreadable);
   return node->path == NULL || search.is_unclear ? CORACLE_ENOTFOUND : 0;
+}
+
+bool local_node_ask_cluster(struct client *client, uint8_t cluster[CLUSTER_ID_BYTES]) {
+  struct cluster_view view = {0};
+  size_t n = 0;
+  if (client_ask_briefly(client, "/v1/cluster", clock_stretch_ms(ASK_MS)) &&
+      cluster_view_parse(&view, slice_of_bytes(&client->reply.body)) == 0 &&
+      sodium_hex2bin(cluster, CLUSTER_ID_BYTES, view.cluster_id, strlen(view.cluster_id), NULL, &n, NULL) !=
+          0)
+    n = 0;
+  cluster_view_close(&view);
+  return n == CLUSTER_ID_BYTES;
 }
 
 static int check_directory(struct local_node *node, const uint8_t *cluster, struct disk_fault *fault) {
@@ -137,8 +195,8 @@ uint64_t local_node_cluster_created_ms(const char *path) {
   return created_ms <= clock_wall_ms() ? created_ms : 0;
 }
 
-int local_node_open(struct local_node *node, const struct local_node_options *options, const uint8_t *cluster,
-                    struct disk_fault *fault) {
+int local_node_open(struct local_node *node, const struct local_node_options *options,
+                    const struct client *client, const uint8_t *cluster, struct disk_fault *fault) {
   *node = (struct local_node){0};
   if (sodium_init() < 0) {
     disk_fault_set(fault, "cannot initialize libsodium");
@@ -148,8 +206,8 @@ int local_node_open(struct local_node *node, const struct local_node_options *op
   lower_priority();
 
   if (options->data_dir != NULL) node->path = memory_strndup(options->data_dir, strlen(options->data_dir));
-  int error =
-      node->path != NULL ? check_directory(node, cluster, fault) : find_directory(node, cluster, fault);
+  int error = node->path != NULL ? check_directory(node, cluster, fault)
+                                 : find_directory(node, client, cluster, fault);
   if (error != 0) goto free_path;
   error = files_open(node->path, &node->files);
   if (error != 0) {
@@ -205,7 +263,7 @@ static void append_address(const struct join_member *member, struct bytes *out) 
 }
 
 void local_node_append_place(const struct local_node *node, const struct local_node_options *options,
-                             struct bytes *out) {
+                             const struct client_options *client, struct bytes *out) {
   struct coracle_raft_configuration members;
   struct bytes nodes = {0};
   past_read_members(node->past, &members);
@@ -217,15 +275,13 @@ void local_node_append_place(const struct local_node *node, const struct local_n
         join_member_decode(member, &info) == 0)
       append_address(&info, &nodes);
   }
-  if (nodes.n > 0 && !slice_is(slice_of_bytes(&nodes), DEFAULT_NODE)) {
-    bytes_append_string(out, " --node");
-    shell_argument_append(out, slice_of_bytes(&nodes));
-  }
+  if (nodes.n > 0 && !slice_is(slice_of_bytes(&nodes), DEFAULT_NODE))
+    shell_option_append(out, "node", bytes_text(&nodes));
   bytes_close(&nodes);
 
-  if (options->data_dir == NULL) return;
-  bytes_append_string(out, " --data-dir");
-  shell_argument_append(out, slice_of(options->data_dir));
+  shell_option_append(out, "ca", client->ca);
+  shell_option_append(out, "secret-file", client->secret_file);
+  shell_option_append(out, "data-dir", options->data_dir);
 }
 
 const char *local_node_refuse_moment(const void *field) {

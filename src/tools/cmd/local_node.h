@@ -3,6 +3,7 @@
 #ifndef CORACLE_CMD_LOCAL_NODE_H
 #define CORACLE_CMD_LOCAL_NODE_H
 
+#include "client/client.h"
 #include "disk/disk.h"
 #include "offline/past.h"
 #include "terminal/options.h"
@@ -16,7 +17,7 @@ struct local_node_options {
 #define LOCAL_NODE_OPTIONS(type)                                                                             \
   {                                                                                                          \
       PATH_OPTION("data-dir", "PATH", offsetof(type, local.data_dir)),                                       \
-      .initial_help = "a node's directory in ~/.local/share/coracle or /var/lib/coracle",                    \
+      .initial_help = "that of a node on this host",                                                         \
       .help = "The data directory of a node on this host. It is only read, and the node may be running.",    \
   },                                                                                                         \
   {                                                                                                          \
@@ -44,17 +45,22 @@ struct local_node {
   struct past *past;
 };
 
-/* Finds and opens the data directory. If the host has several, this takes one of `cluster`, and prefers one
- * that is in use. `cluster` has CLUSTER_ID_BYTES, and a directory of another cluster is an error. If it is
- * NULL, the choice must be clear without it. This also lowers the process's priority for processor, disk and
- * memory. After an error there is nothing to close. */
-MUST_CHECK int local_node_open(struct local_node *, const struct local_node_options *, const uint8_t *cluster,
-                               struct disk_fault *);
+/* Asks the client's node for the id of its cluster. Returns false if it does not tell. */
+bool local_node_ask_cluster(struct client *, uint8_t cluster[CLUSTER_ID_BYTES]);
+
+/* Finds and opens the data directory. It looks into the default folders, and if no node runs there, it asks
+ * the nodes of the client's cluster for theirs. If the host has several, this takes one of `cluster`, and
+ * prefers one that is in use. `cluster` has CLUSTER_ID_BYTES, and a directory of another cluster is an error.
+ * If it is NULL, the choice must be clear without it. This also lowers the process's priority for processor,
+ * disk and memory. After an error there is nothing to close. */
+MUST_CHECK int local_node_open(struct local_node *, const struct local_node_options *, const struct client *,
+                               const uint8_t *cluster, struct disk_fault *);
 void local_node_close(struct local_node *);
 
 /* Appends the options with which a printed command finds the directory and its cluster. --node is left out if
  * the default does that, or the address is not known. */
-void local_node_append_place(const struct local_node *, const struct local_node_options *, struct bytes *out);
+void local_node_append_place(const struct local_node *, const struct local_node_options *,
+                             const struct client_options *, struct bytes *out);
 
 /* Does past_find_revision(), and waits a moment if the node has yet to note the
  * time of its newest writes. */

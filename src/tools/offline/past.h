@@ -126,6 +126,12 @@ struct past_change {
   const struct store *store;
 };
 
+/* Returns true if the change is a part of an import, a restore, a change by filter, a drop, or of requests
+ * that share a change id. Unlike `is_bulk`, this leaves out an application's large transactions. */
+static inline bool past_is_bulk_change(const struct past_change *change) {
+  return change->is_drop || change->origin.change != 0;
+}
+
 /* Returns true if the change is a part of one document's delete, to which references have added writes. */
 static inline bool past_is_cascade(const struct past_change *change) {
   const enum origin_kind kind = change->origin.kind;

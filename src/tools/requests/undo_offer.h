@@ -14,7 +14,8 @@
 #define UNDO_FULL_DISK_WARNING                                                                               \
   "warning: an undo may be impossible, because a node with a full disk deletes its history\n"
 
-#define SEE_HISTORY_ADVICE "On a node's host, 'coracle history' shows what was changed, and how to undo it.\n"
+#define SEE_HISTORY_ADVICE                                                                                   \
+  "On a node's host, 'coracle history' shows what was changed, and its number for an undo.\n"
 
 /* Prints to standard error, since programs read the other output. Prints nothing if the cluster keeps no
  * history, or if the client's change has changed nothing. */

@@ -63,6 +63,7 @@ struct api {
   const char *host;
   bool loopback;
   const char *first_token_command;
+  const char *data_dir;
   bool has_tls;
   uint64_t level;
   struct cors_origin_list origins;

@@ -23,6 +23,7 @@ struct api *api_new(const struct api_options *options) {
   api->host = options->host;
   api->loopback = options->loopback;
   api->first_token_command = options->first_token_command;
+  api->data_dir = options->data_dir;
   api->has_tls = options->has_tls;
   api->level = options->level;
   origins_init(&api->origins, options->cors_origins);

@@ -183,7 +183,7 @@ class Administrator:
         """Without a printed undo, the history names the changes. The newest is undone first."""
         node, rows = wait_until("a history", lambda: self.find_history(undo.since, undo.until))
         commands = [undo.words] if undo.is_printed else [
-            ["undo", f"--change={row['revision']}", *self.dice.choice([[], ["--keep-timestamps"]])]
+            ["undo", str(row["number"]), *self.dice.choice([[], ["--keep-timestamps"]])]
             for row in reversed(rows) if row["kind"] == "bulk"
         ]
         for words in commands:

@@ -284,8 +284,6 @@ def test_the_undo_of_a_deletion_keeps_a_tables_timestamps(node: Node) -> None:
     before = fill(node, 30, updated="2020-01-01T00:00:00.000Z")
     for change in ("drop", "delete"):
         undo = script(node, *CHANGES[change])["undo"]
-        proposed = f"coracle undo {undo.split()[2]} "
-        wait_until("it is listed", lambda: proposed in run(node.folder, "history", "--data-dir", node.data_dir).stdout)
         paste_undo(node, undo)
         assert stored(node) == before
 

@@ -163,7 +163,7 @@ def test_an_undo_brings_back_a_cascade_that_is_larger_than_a_request(node: Node)
     assert undo(node, "walls", "--to", revision - 1, "--dry-run")["splits_transactions"]
     send(node, "PATCH", "alerts/a", 200, {"seen": True})
     before["alerts/a"]["seen"] = True
-    assert undo(node, "--change", revision)["result"]["written"] == 806
+    assert undo(node, revision)["result"]["written"] == 806
     assert documents_of(node) == before
     assert 2 < revision_of(node) - revision < 20
 
@@ -188,24 +188,24 @@ def test_an_undo_gives_no_children_to_a_document_that_took_their_parents_id(node
     deletion = revision_of(node)
     send(node, "PUT", "walls/1", 201, {"owner": "another"})
     creation, taken = revision_of(node), documents_of(node)
-    assert undo(node, "--change", deletion, status=CONFLICT)["result"]["rejected"] == 11
+    assert undo(node, deletion, status=CONFLICT)["result"]["rejected"] == 11
     assert documents_of(node) == taken
-    undo(node, "--change", creation)
-    undo(node, "--change", deletion)
+    undo(node, creation)
+    undo(node, deletion)
     assert documents_of(node) == before
 
     # A field that became null stays so, until the user names the child's collection.
     send(node, "DELETE", "cards/0", 204)
     deletion = revision_of(node)
     send(node, "PUT", "cards/0", 201, {"text": "another"})
-    assert undo(node, "--change", deletion, status=CONFLICT)["result"]["rejected"] == 1
-    assert undo(node, "alerts", "--change", deletion)["result"]["written"] == 1
+    assert undo(node, deletion, status=CONFLICT)["result"]["rejected"] == 1
+    assert undo(node, deletion, "--tables=alerts")["result"]["written"] == 1
 
     # An equal document is the old parent.
     send(node, "DELETE", "walls/2", 204)
     deletion = revision_of(node)
     store(node, "walls", [{"id": 2}])
-    assert undo(node, "--change", deletion)["result"]["written"] == 1
+    assert undo(node, deletion)["result"]["written"] == 1
 
 
 def test_the_children_of_a_rejected_parent_wait_for_the_next_undo(node: Node) -> None:
@@ -216,10 +216,10 @@ def test_the_children_of_a_rejected_parent_wait_for_the_next_undo(node: Node) ->
     send(node, "DELETE", "walls/1", 204)
     revision = revision_of(node)
     send(node, "PUT", "lists/new", 201, {"name": "todo"})
-    result = undo(node, "--change", revision, status=CONFLICT)["result"]
+    result = undo(node, revision, status=CONFLICT)["result"]
     assert (result["not_unique"], result["rejected"]) == (1, 11)
     send(node, "DELETE", "lists/new", 204)
-    undo(node, "--change", revision)
+    undo(node, revision)
     assert documents_of(node) == before
 
 
@@ -253,9 +253,9 @@ def test_a_cycle_that_exceeds_a_request_names_its_remedy(node: Node, n: int, tex
     refer(node, "ring", "next", "ring")
     send(node, "DELETE", "ring/0", 204)
     revision = revision_of(node)
-    assert "remove one of these" in undo(node, "--change", revision, status=CONFLICT)["failures"][0]["reason"]
+    assert "remove one of these" in undo(node, revision, status=CONFLICT)["failures"][0]["reason"]
     command(node, "reference", "ring", "next", "--remove")
-    assert undo(node, "--change", revision)["result"]["written"] == n
+    assert undo(node, revision)["result"]["written"] == n
 
 
 @pytest.mark.elections
@@ -280,6 +280,6 @@ def test_a_large_delete_survives_its_leader_and_is_undone(make_cluster: Callable
     assert documents_of(leader).keys() == {"walls/2", "lists/9", "alerts/a", "alerts/b"}
 
     term, began = leader.view()["term"], time.monotonic()
-    undo(leader, "--change", start + 2, timeout=120)
+    undo(leader, start + 2, timeout=120)
     measured(f"undo of {DESCENDANTS} descendants: {time.monotonic() - began:.2f} s")
     assert documents_of(leader) == before and leader.view()["term"] == term

@@ -104,7 +104,7 @@ def test_a_delete_in_parts_and_its_undo(trio: Cluster, tmp_path: Path, measured:
     assert count_descendants(db) == db.count("boards") == 0
 
     began = time.monotonic()
-    undo = ["undo", "--change", str(db.send("GET", "notes/n").revision), "--yes", "--data-dir", db.node.data_dir]
+    undo = ["undo", str(db.send("GET", "notes/n").revision), "--yes", "--data-dir", db.node.data_dir]
     run(tmp_path, *undo, "--node", db.node.address, status=0)
     measured(f"{left:,} of {DESCENDANTS:,} were left after the kill; the undo took {time.monotonic() - began:.1f} s")
     assert (count_descendants(db), db.get("notes/n")["card"]) == (DESCENDANTS, 0)

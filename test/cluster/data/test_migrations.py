@@ -254,7 +254,7 @@ def test_an_undo_uses_the_new_names(users: Table) -> None:
     assert users.all() == AFTER
 
 
-@pytest.mark.parametrize("form", ["--change", "--to"])
+@pytest.mark.parametrize("form", ["number", "state"])
 def test_an_undo_filters_by_either_name(node: Node, form: str) -> None:
     for number, where in enumerate(["mail:eq=a@x", "email:eq=a@x", "email:ne=b@x", '{"fax":"1","email":"a@x"}']):
         users = Table(node, f"either{form}{number}")
@@ -263,8 +263,8 @@ def test_an_undo_filters_by_either_name(node: Node, form: str) -> None:
         undo = json.loads(users.command("delete", users.name, "--where", "team:eq=t", "--yes").stdout)["undo"].split()
         revision = int(undo[2])
         users.set(NEW)
-        users.command("undo", users.name, form, revision if form == "--change" else revision - 1, "--where", where,
-                      "--keep-timestamps", "--yes", "--data-dir", node.data_dir)
+        chosen = [revision] if form == "number" else [users.name, "--to", revision - 1]
+        users.command("undo", *chosen, "--where", where, "--keep-timestamps", "--yes", "--data-dir", node.data_dir)
         assert users.all() == AFTER[:1], where
 
 

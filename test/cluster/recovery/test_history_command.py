@@ -20,6 +20,13 @@ def changes(node, *arguments):
     return json.loads(history(node, "--output", "json", *arguments).stdout)["changes"]
 
 
+def numbers(node, *arguments):
+    """Returns the numbers of the rows that an undo can take back, once the history has the node's last write."""
+    last = node.view()["applied"]
+    wait_until("the history has all", lambda: history(node, "--until", last, status=None).returncode == 0)
+    return [row["number"] for row in changes(node, *arguments) if "number" in row]
+
+
 def wait_noted(node, collection, revision):
     """Waits until the node has noted the time of that revision, which is the collection's last change."""
 
@@ -31,8 +38,8 @@ def wait_noted(node, collection, revision):
 
 
 def test_many_changes_are_few_rows(make_cluster):
-    """Goal: an import, a change by filter and a drop are a row each, and later writes do not push them out. The
-    output ends with the commands that undo the newest write and the drop."""
+    """Goal: an import, a change by filter and a drop are a row each, and later writes do not push them out. Each
+    row that is one change has its number."""
     node = make_cluster(1).start().wait_leader()
     lines = "".join(f'{{"id":"d{number}","price":1}}\n' for number in range(1000))
     assert node.request("POST", ITEMS, lines, {"Content-Type": NDJSON}).status == 200
@@ -46,16 +53,17 @@ def test_many_changes_are_few_rows(make_cluster):
         "had 0 documents", "IN BULK: 1,000 created", "IN BULK: 1,000 replaced", "DROPPED with 1,000 documents",
         "29 created", "created n29",
     ], text  # fmt: skip
-    assert text.endswith(f"  coracle undo {drop} --node {node.address} --data-dir {node.data_dir}\n")
-    assert re.findall(r"coracle undo (\d+)", text) == [str(drop)]
-    assert re.findall(r"coracle undo (\d+)", history(node, "--until", drop).stdout) == [str(drop)]
+    assert text.endswith(f"  coracle undo NUMBER --node {node.address} --data-dir {node.data_dir}\n")
+    column = re.findall(r"(?m)^ *(\S+) .*\+05:30", text)
+    assert (column[0], column[3:]) == ("-", [str(drop), "-", str(last)])
+    assert [str(number) for number in numbers(node, "items", "--limit", 6)] == [n for n in column if n != "-"]
     assert f"pass --until {drop - 1}." in history(node, "items", "--limit", 2).stdout
     rows = changes(node, "items", "--since", drop - 1, "--until", drop)
     assert [(row["kind"], row["documents"]) for row in rows] == [("state", 1000), ("drop", 1000)]
 
 
 def test_all_collections_are_listed(make_cluster):
-    """Goal: indexes and tokens have rows too. The printed command takes back the newest bulk change, with the last
+    """Goal: indexes and tokens have rows too. The number of a bulk change takes it back, with the last
     document that had an entry of its own, and no write before, during or after it."""
     cluster = make_cluster(1).start()
     node = cluster.wait_leader()
@@ -77,7 +85,7 @@ def test_all_collections_are_listed(make_cluster):
     wait_until("the last write", lambda: changes(node)[-1].get("id") == "ada")
 
     text = history(node).stdout
-    assert [" ".join(row.split()) for row in re.findall(r"(?m)^.*? [\d-]*\d  (\D.*)$", text)] == [
+    assert [" ".join(row.split()) for row in re.findall(r"(?m)^ *\S+  .*? [\d-]*\d  (\D.*)$", text)] == [
         "- - - had 0 documents", "anyone import items IN BULK: 3 created",
         "anyone patch-by-filter items IN BULK: 3 replaced", "anyone import items IN BULK: 4 created",
         "anyone write items replaced d0", "anyone declaration users asked for the unique index mail",
@@ -85,7 +93,8 @@ def test_all_collections_are_listed(make_cluster):
         "anyone write users created ada",
     ], text  # fmt: skip
     assert changes(node)[-3].items() >= {"kind": "setting", "collection": "users", "name": "mail"}.items()
-    run(node.folder, *text.splitlines()[-1].split()[1:], "--node", node.address, "--yes", status=0, **secret)
+    (number,) = re.findall(r"(?m)^ *(\d+) .* IN BULK: 4 created", text)
+    run(node.folder, *text.splitlines()[-1].replace("NUMBER", number).split()[1:], "--yes", status=0, **secret)
     assert [document["price"] for document in node.get(ITEMS).json()] == [3, 2, 2]
 
 
@@ -99,7 +108,7 @@ def test_a_change_id_joins_requests_and_nothing_else_does(make_cluster):
     wait_until("the last write", lambda: changes(node)[-1].get("id") == "last")
     imports = [row for row in changes(node) if row.get("request") == "import"]
     assert [row["created"] for row in imports] == [2, 2, 4, 2]
-    assert f"coracle undo {imports[2]['revision']} " in history(node).stdout
+    assert [row["number"] for row in imports] == [row["revision"] for row in imports]
 
 
 def test_large_transactions_are_one_row(make_cluster):
@@ -112,7 +121,7 @@ def test_large_transactions_are_one_row(make_cluster):
 
 def test_the_versions_of_a_document(make_cluster):
     """Goal: each version shows with its bytes, but no rejected or repeated write. Expiry is told from a deletion. An
-    id and a body cannot control the terminal, and the printed command gives the id back to a shell."""
+    id and a body cannot control the terminal."""
     node = make_cluster(1).start().wait_leader()
     name, once = "-it's $(x) \u202e", {"Idempotency-Key": "k"}
     assert node.put(name, '{"n": 1.10}', headers=once).status == 201
@@ -127,9 +136,7 @@ def test_the_versions_of_a_document(make_cluster):
     assert '"n": 1.10}' in history(node, "--output", "json", "--", "items", name).stdout
     text = history(node, "--", "items", name).stdout + history(node, "items").stdout
     assert not re.search("[\u009b\u202e]", text)
-    word = re.search(r"coracle undo --change \d+ --node \S+ --data-dir \S+ -- items (.*)", text)[1]
-    echoed = run(node.folder, wrapper=["bash", "-c", f"printf %s {word}"]).stdout
-    assert echoed == name, text
+    assert "number" not in changes(node, "items", "brief")[-1]
 
 
 def test_the_data_directory_is_found(make_cluster, tmp_path):
@@ -170,13 +177,3 @@ def test_recover_takes_a_time(make_cluster):
 
     node.pause()
     assert "has stored no write since" in recover("0 seconds ago", 0, "frozen", **ORDINARY_DEADLINES).stdout
-
-
-def test_the_newest_write_is_offered_from_within_a_sum(make_cluster):
-    node = make_cluster(1).start().wait_leader()
-    for number in range(22):
-        node.put("a", "{}", f"c{number}")
-    newest = node.put("mistake", "{}", "c0").revision
-    wait_noted(node, "c0", newest)
-    for options in ([], ["--limit", 1]):
-        assert re.findall(r"coracle undo (\d+)", history(node, *options).stdout) == [str(newest)]

@@ -187,13 +187,6 @@ def test_the_undo_keeps_the_declarations_that_others_make_meanwhile(node: Node, 
     assert declarations_of(node) == others and db.count("invoices") == 0
 
 
-def test_an_undo_rejects_a_wrong_list_of_revisions(node: Node) -> None:
-    words = ("undo", "--declarations", "--to", 1, "--until", 9)
-    for wrong in ("3,", "5-4", "-3", "3-", "x"):
-        assert "such as 11,14-16" in command(node, *words, f"--revisions={wrong}", status=2).stderr
-    assert "needs --declarations" in command(node, "undo", "--change", 3, "--revisions", 3, status=2).stderr
-
-
 def test_the_remedy_for_a_restored_orphan_works_as_printed(node: Node) -> None:
     db, file = Database(node), back_up(node)
     db.delete("customers/1")
@@ -281,7 +274,6 @@ def test_the_command_continues_at_the_next_leader(make_cluster: MakeCluster, pat
         assert restoring.returncode == 0, messages
     cluster.wait_leader(cluster.running)
     assert state_of(follower) == before
-    assert "--revisions" not in messages
     paste_undo(follower, messages)
     assert state_of(follower) == dropped
 

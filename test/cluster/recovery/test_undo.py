@@ -154,7 +154,7 @@ def test_later_writes_stay_unless_asked(node):
     assert {name: body_of(node, name) for name in expected} == expected
 
     ok(node.request("DELETE", ITEMS + "/e"))
-    advice = re.search(r"repeat it with (.*)", terminal.text)[1].split()
+    advice = re.search(r"  coracle undo (.*) --node .* items", terminal.text)[1].split()
     assert undo(node, "items", *advice, status=4) == {"unchanged": 4, "keep_later": 3}
     assert {name: body_of(node, name) for name in expected} == expected | {"e": None}
 
@@ -170,7 +170,7 @@ def test_a_range_is_shown_and_taken_back(node):
     assert terminal.end(b"y\n")[0] == 4
     for line in ("revert b", "  n: 0 -> 1", '  x: {"y":"\\u009b"} -> (none)', "  a: the field n was changed since"):
         assert line in terminal.text.splitlines(), terminal.text
-    assert re.search(r"\(time to live\): \d+ s -> \(none\)", terminal.text) and "where id:ne=d\r" in terminal.text
+    assert re.search(r"\(time to live\): \d+ s -> \(none\)", terminal.text) and "where id:ne=d " in terminal.text
 
     assert undo(node, *span, status=4)["written"] == 2
     assert [(row["document"], row["expires_in"]) for row in node.get(ITEMS + "?with=expires_in").json()] == [
@@ -419,7 +419,7 @@ def test_a_drop_and_a_wrong_patch_are_undone(make_cluster, tmp_path, measured):
         wait_until("the undo writes", lambda: len(os.listdir(f"/proc/{terminal.pid}/task")) > 1)
         os.kill(terminal.pid, signal.SIGINT)
         leader.resume()
-        assert terminal.end(b"")[0] == 1 and f"repeat it with --to {before_drop}" in terminal.text, terminal.text
+        assert terminal.end(b"")[0] == 1 and f"coracle undo --to {before_drop}" in terminal.text, terminal.text
         written = int(re.search(r"Written: (\d+) of", terminal.text)[1])
 
         leader, (host, _) = cluster.wait_formed()

@@ -66,11 +66,11 @@ def test_a_busy_document_gets_its_fields_back(node):
     write(node, "PUT", "items/a", good)
     mistake = write(node, "PUT", "items/a", {"price": 0, "new": {}, "size": {"w": 5, "h": 2}, "a/b~": [1, 2]})
 
-    terminal = ask_at_terminal(node, "--change", mistake)
+    terminal = ask_at_terminal(node, mistake)
     write(node, "PATCH", "items/a", {"views": 1, "size": {"h": 3}})
     assert confirm(terminal) == 0 and "items/a: it was written again since" in terminal.text, terminal.text
     assert Database(node).get("items/a") == good | {"views": 1, "size": {"w": 1, "h": 3}}
-    assert undo(node, "--change", mistake) == {"unchanged": 1}
+    assert undo(node, mistake) == {"unchanged": 1}
 
 
 def test_a_later_write_to_a_reverted_field_stays(node):
@@ -134,7 +134,7 @@ def test_a_transaction_with_a_busy_document_stays_whole(node, is_in_parts, field
     db.load("items", [{"id": name, "n": 1, "padding": padding} for name in names])
     assert db.transact(*[("patch", f"items/{name}", {"n": 2}) for name in names]).status == 200
 
-    terminal = ask_at_terminal(node, "--change", node.view()["applied"])
+    terminal = ask_at_terminal(node, node.view()["applied"])
     write(node, "PATCH", "items/b", {field: 9})
     assert confirm(terminal) == status and ("written in parts" in terminal.text) == is_in_parts, terminal.text
     assert [db.get(f"items/{name}")["n"] for name in names] == ([1, 1, 1] if status == 0 else [2, 9, 2])
@@ -155,7 +155,7 @@ def test_a_table_keeps_the_timestamps_of_a_busy_document(node, fake_node):
             return super().get(request, default)
 
     Racer(fake, node, lambda _: False)
-    done = command(node, "undo", "--change", mistake, "--keep-timestamps", "--yes", "--output=json",
+    done = command(node, "undo", mistake, "--keep-timestamps", "--yes", "--output=json",
                    "--data-dir", node.data_dir, "--node", fake.address)
     assert [document["id"] for document in json.loads(done.stdout)["written_again"]] == ["a"]
     assert db.get("items/a") == versions[-1] | {"n": 1}
@@ -214,7 +214,7 @@ def test_the_rows_of_an_import_by_a_key_are_independent(node):
     mistake = db.send("GET", "goods/g0").header("etag").strip('"')
     write(node, "PATCH", "goods/g7", {"price": 12})
 
-    assert undo(node, "--change", mistake, status=CONFLICT) == {"revert": 39, "delete": 1, "keep_later": 1,
+    assert undo(node, mistake, status=CONFLICT) == {"revert": 39, "delete": 1, "keep_later": 1,
                                                                 "written": 40}
     assert (db.count("goods"), db.count("goods", "price:eq=10"), db.get("goods/g7")["price"]) == (40, 39, 12)
 
@@ -314,8 +314,8 @@ def test_an_undo_names_the_values_that_stay_lost(node, mistake, history):
     (field,) = json.loads(command(node, *way_back, "--dry-run", "--output=json").stdout)["removed_fields"]
     shown = command(node, *way_back).stdout
     (advice,) = printed_undos(shown)
-    assert "The field remarks of visits" in shown and field["undo"].startswith("coracle undo --declarations --to ")
-    assert is_short(advice) if history == "same schema" else field["undo"] in shown
+    assert "The field remarks of visits" in shown and field["undo"] in shown
+    assert is_short(advice) == (history == "same schema")
     assert db.get("visits/v7") == good | {"remarks": ""}
 
     command(node, *advice, "--yes")

@@ -7,7 +7,7 @@ import pytest
 from client import wait_until
 from lines import NDJSON, export_lines
 from process import run
-from recovery.test_history_command import changes, history
+from recovery.test_history_command import changes, numbers
 from recovery.test_undo import ITEMS, ask_at_terminal, fill, ok, set_numbers, undo, words
 
 
@@ -77,7 +77,7 @@ def test_a_change_whose_batches_have_several_entries(node, method):
         ok(node.request(method, ITEMS + "?existing=replace", lines, {"Content-Type": NDJSON}))
     else:
         ok(node.request(method, ITEMS + "?n:eq=0&limit=all", '{"n":1}' if method == "PATCH" else None))
-    assert undo(node, "--change", before + 3)["written"] == len(names)
+    assert undo(node, before + 3)["written"] == len(names)
     assert export_lines(node, "items") == original
 
 
@@ -89,22 +89,22 @@ def test_a_closed_cluster(make_cluster):
     fill(node, {"a": 1})
     moved = move(node, "a")
     run(node.folder, "token", "set", "anyone", "--may", "nothing", "--yes", "--node", node.address, status=0, **secret)
-    assert "written" not in undo(node, "--change", moved, status=6, CORACLE_TOKEN=half)
-    assert undo(node, "--change", moved, **secret)["written"] == 2
+    assert "may not" in run(node.folder, *words(node, moved, "--yes"), status=6, CORACLE_TOKEN=half).stderr
+    assert undo(node, moved, **secret)["written"] == 2
     assert undo(node, "--token", "(host)", "--to", moved, CORACLE_TOKEN=whole)["written"] == 2
 
 
 def test_a_transaction_comes_back_in_one_revision(node):
     before = fill(node, {"a": 1, "b": 2})
     moved = move(node, "ab")
-    for part in (["items", "--to", before], ["archive", "--to", before, "--until", moved], ["items", "--change", moved],
-                 ["--change", moved, "--where", "id:eq=a"], ["--change", moved, "--keep-new"]):  # fmt: skip
+    for part in (["items", "--to", before], ["archive", "--to", before, "--until", moved], [moved, "--tables=items"],
+                 [moved, "--where", "id:eq=a"], [moved, "--keep-new"]):  # fmt: skip
         assert "This splits transactions" in run(node.folder, *words(node, *part, "--dry-run"), status=0).stdout
-    assert f"coracle undo {moved} " in history(node, "items", "a").stdout
+    assert numbers(node, "items", "a")[-1] == moved
 
-    assert undo(node, "--change", moved) == {"restore": 2, "delete": 2, "written": 4}
+    assert undo(node, moved) == {"restore": 2, "delete": 2, "written": 4}
     assert (counts(node), node.view()["applied"]) == ((2, 0), moved + 1)
-    assert undo(node, "--change", moved + 1)["written"] == 4
+    assert undo(node, moved + 1)["written"] == 4
     assert counts(node) == (0, 2)
 
 
@@ -112,13 +112,13 @@ def test_a_transaction_comes_back_in_one_revision(node):
 def test_a_write_after_the_count_leaves_the_whole_transaction(node, size):
     fill(node, dict.fromkeys("abc", "x" * size))
     moved = move(node, "abc")
-    terminal = ask_at_terminal(node, "--change", moved)
+    terminal = ask_at_terminal(node, moved)
     assert ("written in parts" in terminal.text) == (size > 1)
     ok(node.put("c", '{"late":true}', "archive"))
-    assert terminal.end(b"y\n")[0] == 4 and f"repeat it with --change {moved}" in terminal.text
-    assert undo(node, "--change", moved, status=4) == {"keep_later": 1, "keep_transaction": 5}
+    assert terminal.end(b"y\n")[0] == 4 and f"  coracle undo {moved} --node" in terminal.text
+    assert undo(node, moved, status=4) == {"keep_later": 1, "keep_transaction": 5}
     assert counts(node) == (0, 3)
-    assert undo(node, "--change", moved, "--split-transactions", status=4)["written"] == 5
+    assert undo(node, moved, "--split-transactions", status=4)["written"] == 5
 
 
 @pytest.mark.parametrize("size, restored", [(1, 0), (3000, 2)])
@@ -126,10 +126,10 @@ def test_a_rejected_restoration_deletes_nothing_and_is_resumed(node, size, resto
     fill(node, {"a": "x" * size, "b": "x" * size, "c": ["x" * size]})
     moved = move(node, "abc")
     ok(node.request("PUT", ITEMS + "/schema/current", '{"properties":{"n":{"type":"string"}}}'))
-    assert undo(node, "--change", moved, status=4)["rejected"] == 6 - restored
+    assert undo(node, moved, status=4)["rejected"] == 6 - restored
     assert counts(node) == (restored, 3)
     ok(node.request("DELETE", ITEMS + "/schema/current"))
-    assert undo(node, "--change", moved)["written"] == 6 - restored
+    assert undo(node, moved)["written"] == 6 - restored
     assert counts(node) == (3, 0)
 
 
@@ -137,15 +137,15 @@ def test_a_batch_is_no_transaction(node):
     fill(node, {"a": 1, "b": 2})
     moved = move(node, "ab", Prefer="change=x, change-kind=batch")
     ok(node.put("a", '{"late":true}', "archive"))
-    assert undo(node, "--change", moved, status=4)["written"] == 3
+    assert undo(node, moved, status=4)["written"] == 3
 
 
 def test_transactions_that_hold_each_others_unique_values(node):
     ok(node.request("PUT", ITEMS + "/indexes/n?unique=true"))
     before = fill(node, {name: n for n, name in enumerate("abcde")})
     original = export_lines(node, "items")
-    for numbers in ({"a": 10, "b": 11}, {"c": 0, "d": 13}, {"e": 1}, {"a": 2, "b": 4}):
-        set_numbers(node, numbers)
+    for values in ({"a": 10, "b": 11}, {"c": 0, "d": 13}, {"e": 1}, {"a": 2, "b": 4}):
+        set_numbers(node, values)
     assert undo(node, "--token", "anyone", "--to", before) == {"revert": 5, "written": 5}
     assert export_lines(node, "items") == original
 
@@ -157,7 +157,7 @@ def test_a_deletion_just_before_the_deadline_is_no_expiry(node):
     rows = wait_until("both are gone", lambda: len(found := changes(node, "items")) == 5 and found)
     assert sum(row.get("deleted", 0) for row in rows) == deleted_n
     expiry = next(row for row in rows if row.get("request") == "expiry")
-    assert "expired" in run(node.folder, *words(node, "--change", expiry["revision"]), status=1).stderr
+    assert "expired" in run(node.folder, *words(node, expiry["revision"]), status=1).stderr
 
 
 def test_what_names_no_change_is_refused(node):
@@ -167,9 +167,13 @@ def test_what_names_no_change_is_refused(node):
         (2, "name a collection", ["--to", 1]),
         (2, "--to is missing", ["--token", "anyone"]),
         (2, "--token", ["--token", "", "--to", 1]),
-        (2, "leave out", ["--change", filled, "--to", 1]),
-        (1, "wrote no document", ["--change", 1]),
-        (1, "not in this node's history", ["--change", filled + 1]),
+        (2, "leave out", [filled, "--until", 9]),
+        (2, "leave out", [filled, "--token", "anyone"]),
+        (2, "takes no id", [filled, "a"]),
+        (2, "excludes --declarations", [filled, "--where", "n:eq=1", "--keep-writes"]),
+        (2, "--to is missing", ["--where", "n:eq=1"]),
+        (1, "neither a document nor", [1]),
+        (1, "not in this node's history", [filled + 1]),
         (3, "that token", ["--token", "nobody", "--to", 1]),
     ]:
         assert text in run(node.folder, *words(node, "--yes", *arguments), status=status).stderr

@@ -1,4 +1,4 @@
-"""Goal: `coracle undo --change` and `--token` take back exactly the mistake, list what they leave, and split no
+"""Goal: `coracle undo NUMBER` and `--token` take back exactly the mistake, list what they leave, and split no
 transaction. Method: one token makes a mistake of 1 to 5,000 documents, by any kind of request. Two others make bulk
 changes and transfers meanwhile, the leader changes, and later writes hit some of the same documents. A model works out
 the result from the documents before and after the mistake.
@@ -207,7 +207,7 @@ class Story:
         words = ["history", "--token=intern", "--since", since, "--until", self.revision(), "--output=json"]
         text = wait_until("the history", lambda: run(self.node.folder, *words, "--data-dir", self.node.data_dir).stdout)
         _, row = json.loads(text)["changes"]
-        return ["--change", row[self.random.choice(["revision", "last_revision"])]]
+        return [row[self.random.choice(["revision", "last_revision"])]]
 
     def undo(self, options, status):
         words = ["--node", self.node.address, "--data-dir", self.node.data_dir, "--yes", "--diff", "--output=json"]

@@ -17,7 +17,7 @@ from commands.test_table_commands import CONFLICT, FAILED, USAGE
 from fake_node import FakeNode
 from node import Node
 from process import begin, run
-from recovery.test_history_command import changes, history
+from recovery.test_history_command import changes, history, numbers
 from related import Database, command, documents_of
 from shop import declarations_of, declare_table, new_token
 
@@ -56,15 +56,8 @@ class People:
     def take_back(self, until: int, *words: Any, **more: Any) -> str:
         return self.undo("--to", self.to, "--until", until, "--declarations", "--keep-writes", *words, **more)
 
-    def proposals(self) -> str:
-        last = self.revision()
-        wait_until("the history has all", lambda: history(self.node, "--until", last, status=None).returncode == 0)
-        return history(self.node).stdout
-
-    def paste(self, shown: str) -> str:
-        """Runs the first undo as it was printed, so it must find the cluster by itself."""
-        line = re.findall(r"^  coracle (undo .*)", shown, re.M)[0]
-        return run(self.node.folder, *shlex.split(line), "--yes", status=0).stdout
+    def undo_last_change(self) -> None:
+        self.undo(numbers(self.node)[-1])
 
 
 @pytest.fixture
@@ -95,7 +88,7 @@ def test_a_removal_that_was_taken_back_spares_older_versions(node: Node, is_decl
     if is_declared_again:
         people.declare(PERSON)
     people.take_back(until)
-    people.undo("--change", deletion)
+    people.undo(deletion)
     assert people.state() == people.before
     assert "nothing to write" in people.undo("people", "--to", start)
 
@@ -108,16 +101,15 @@ def test_the_history_says_what_changed_and_an_undo_can_be_undone(node: Node) -> 
     begun, filling = changes(node)[-3:-1]
     assert begun["details"] == "renamed name to title; added paid; removed phone"
     assert begun["details"] in history(node, "people").stdout
-    assert "--declarations" in people.undo("--change", filling["revision"], status=FAILED)
 
-    shown = people.undo("--change", filling["revision"], "--declarations")
+    shown = people.undo(filling["number"])
     assert "title back to name" in shown and "remove the field paid" in shown and people.state() == people.before
     people.undo("people", "--to", last, "--declarations")
     assert people.state() == mistaken
 
 
 @pytest.mark.parametrize("mistake", ["removal", *(pytest.param(m, marks=pytest.mark.long) for m in ("rename", "drop"))])
-def test_the_undo_of_an_undo_can_be_pasted(node: Node, mistake: str) -> None:
+def test_an_undo_and_its_undo_have_numbers(node: Node, mistake: str) -> None:
     people = People(node, PERSON | {"seen": TIME | {"x-timestamp": "updated"}})
     fields = {"name": TEXT, "seen": TIME | {"x-timestamp": "updated"}}
     if mistake == "drop":
@@ -130,7 +122,7 @@ def test_the_undo_of_an_undo_can_be_pasted(node: Node, mistake: str) -> None:
     shown = people.undo("people", "--to", people.to, "--declarations", "--keep-timestamps")
     assert "coracle undo" not in shown  # users run the commands that an undo prints, in order to finish it
     for expected in (mistaken, people.before):
-        people.paste(people.proposals())
+        people.undo_last_change()
         assert people.state() == expected
 
 
@@ -148,7 +140,7 @@ def test_a_script_deletes_later_values_only_if_it_says_so(node: Node) -> None:
 
     people.take_back(until, "--delete-later-values")
     assert people.state() == people.before
-    people.paste(people.proposals())
+    people.undo_last_change()
     assert people.state() == written
 
 
@@ -318,7 +310,7 @@ def test_a_first_table_loses_its_defaults_and_converted_times(node: Node, first_
 def test_an_import_has_only_its_own_declarations(node: Node) -> None:
     people = People(node, None)
     people.db.put("people/indexes/name")
-    assert "declarations" not in people.undo("--change", people.to, "--dry-run")
+    assert "declarations" not in people.undo(people.to, "--dry-run")
 
     people.db.put("people/p3", {})
     people.mark()
@@ -327,10 +319,8 @@ def test_an_import_has_only_its_own_declarations(node: Node) -> None:
         database.executescript("CREATE TABLE boats (a); CREATE INDEX i ON boats (a); INSERT INTO boats VALUES (1)")
     command(node, "import", path)
     rows = people.db.send("GET", "boats/1").header("etag").strip('"')
-    assert "boats: remove the table" in people.undo("--change", rows, "--dry-run")
-    shown = people.proposals()
-    assert f"coracle undo {rows} --node" in shown
-    people.paste(shown)
+    assert "boats: remove the table" in people.undo(rows, "--dry-run")
+    people.undo(rows)
     assert people.state() == people.before
 
 

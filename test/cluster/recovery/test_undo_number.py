@@ -10,7 +10,7 @@ import pytest
 from client import wait_until
 from shop_mistakes import MISTAKES, is_short, prepare, printed_undos, state_of
 from process import run
-from recovery.test_history_command import changes, history
+from recovery.test_history_command import changes, history, numbers
 from related import Database, command, indexes_of
 from shop import new_token
 from terminal import Terminal
@@ -34,7 +34,7 @@ def make(node, words, **more):
 
 
 def undo(node, *words, **more):
-    done = command(node, "undo", *words, "--yes", "--data-dir", node.data_dir, **more)
+    done = command(node, "undo", *words, "--yes", **more)
     return done.stdout + done.stderr
 
 
@@ -43,13 +43,18 @@ def catch_up(node):
     wait_until("the history has all", lambda: history(node, "--until", last, status=None).returncode == 0)
 
 
+def listed(node):
+    return json.loads(command(node, "undo", "--json").stdout)["changes"]
+
+
 def number_of(answer):
     return int(answer.header("coracle-change"))
 
 
 @pytest.mark.parametrize("kind", MISTAKES)
 def test_the_printed_number_takes_back_the_command(node, kind):
-    """Goal: the history proposes the same change, and the indexes that others add just before and after it stay."""
+    """Goal: the command works as it is printed, though the node has a data directory of its own. The list of changes
+    has the same number, and the indexes that others add just before and after it stay."""
     words = MISTAKES[kind](node)
     db = Database(node)
     db.put("others/indexes/before")
@@ -57,12 +62,10 @@ def test_the_printed_number_takes_back_the_command(node, kind):
     printed = make(node, words)
     assert is_short(printed) and state_of(node) != (documents, declarations)
     catch_up(node)
-    proposed = printed_undos(history(node).stdout)[0]
-    plan = undo(node, printed[1], "--dry-run", "--output=json")
-    assert is_short(proposed) and undo(node, proposed[1], "--dry-run", "--output=json") == plan
+    assert listed(node)[-1]["number"] == int(printed[1])
 
     db.put("others/indexes/after")
-    run(node.folder, *printed, "--yes", "--data-dir", node.data_dir, status=0)
+    run(node.folder, *printed, "--yes", status=0)
     assert indexes_of(node, "others") == ["after", "before"]
     db.delete("others/indexes/after")
     assert state_of(node) == (documents, declarations)
@@ -79,14 +82,13 @@ def test_a_declaration_in_the_middle_of_the_change_stays(node):
     db.put("notes/b", {})
     last = number_of(job.delete("people/schema/current"))
     plans = {undo(node, number, "--dry-run", "--output=json") for number in (first, middle, last)}
-    long_form = "--change", middle, "--declarations", "--keep-timestamps"
-    assert plans == {undo(node, *long_form, "--dry-run", "--output=json")}
+    assert len(plans) == 1
 
-    # Without --declarations, --change means only the documents.
-    assert "wrote no document" in undo(node, "--change", first, status=FAILED)
-    left = json.loads(undo(node, "--change", middle, "--dry-run", "--output=json"))
-    assert (left["to"], left["until"], len(left["left_declarations"])) == (middle - 1, middle, 2)
-    assert f"--change {middle}" in undo(node, first, "--where", "name:eq=N0", status=USAGE)
+    # With a filter, the number means only the documents.
+    left = json.loads(undo(node, first, "--where", "name:eq=N0", "--dry-run", "--output=json"))
+    assert (left["plan"]["restore"], len(left["left_declarations"])) == (1, 2)
+    assert "Without --where, it would" in undo(node, first, "--where", "name:eq=N0", "--dry-run")
+    assert "--keep-changed" in undo(node, first, "--keep-changed", status=USAGE)
 
     undo(node, last)
     assert "email,last" in indexes_of(node, "customers") and db.get("notes/b")
@@ -104,22 +106,19 @@ def test_a_filling_names_its_declaration_and_an_undo_has_a_number(node):
     undo(node, filling)
     assert state_of(node) == before
 
-    catch_up(node)
-    text = history(node).stdout
-    assert "To take back the undo by " in text
-    undo(node, printed_undos(text)[0][1])
+    undo(node, numbers(node)[-1])
     assert state_of(node) == mistaken
 
 
 def test_single_requests_have_numbers(node):
     before, db = state_of(node), Database(node)
-    numbers = [
+    made = [
         number_of(db.send("PUT", "notes/indexes/text?unique=true")),
         int(db.send("PATCH", "notes/a", {"text": "new"}).header("etag").strip('"')),
         number_of(db.delete("people/p1")),
         number_of(db.delete("customers/1")),
     ]
-    for number in reversed(numbers):
+    for number in reversed(made):
         undo(node, number)
     assert state_of(node) == before
 
@@ -151,19 +150,27 @@ def test_the_json_history_of_a_collection_has_its_declarations(node):
     assert (row["kind"], row["revision"], row["name"]) == ("setting", number, "phone")
 
 
-def test_a_number_that_could_be_a_collection_is_refused(node):
+def test_a_number_is_a_collection_only_beside_to(node):
     db = Database(node)
     number = number_of(db.delete("people"))
-    forms = f"coracle undo --change {number}", f"coracle undo {number} --to"
-    refusals = [undo(node, number, *more, status=USAGE) for more in (["p1"], ["--until", number])]
     db.put(f"{number}/a", {})
-    refusals.append(undo(node, number, status=USAGE))
     emptied = number_of(db.delete(str(number)))
-    refusals.append(undo(node, number, status=USAGE))
-    assert all(form in refusal for form in forms for refusal in refusals) and db.count("people") == 0
+    assert all("add --to" in undo(node, number, *more, status=USAGE) for more in (["a"], ["--until", emptied]))
 
+    undo(node, number)
+    assert (db.count("people"), db.count(str(number))) == (3, 0)
     undo(node, number, "--to", emptied - 1)
-    assert db.get(f"{number}/a") and db.count("people") == 0
+    assert db.get(f"{number}/a")
+
+
+def test_a_period_needs_no_collection(node):
+    db, before, to = Database(node), state_of(node), node.view()["applied"]
+    db.delete("notes/a")
+    until = number_of(db.delete("customers/1"))
+    db.put("notes/later", {})
+    undo(node, "--to", to, "--until", until)
+    db.delete("notes/later")
+    assert state_of(node) == before
 
 
 @pytest.mark.parametrize("wrong, cause", [(1_000_000, "is not in this node's history"), (1, "neither a document nor")])
@@ -172,7 +179,7 @@ def test_a_wrong_number_leads_to_the_list(node, wrong, cause):
     refusal = undo(node, wrong, status=FAILED)
     advised = shlex.split(refusal.partition("To list the last changes with their numbers, run: ")[2])
     assert cause in refusal and advised[:2] == ["coracle", "undo"]
-    assert re.search(rf"^ *{number} .* people ", command(node, *advised[1:], status=USAGE).stdout, re.MULTILINE)
+    assert re.search(rf"^ *{number} .* people ", run(node.folder, *advised[1:], status=0).stdout, re.MULTILINE)
 
 
 @pytest.mark.parametrize("kind", ["removal", "field", "restore"])
@@ -187,25 +194,45 @@ def test_at_a_follower(make_cluster, kind):
     assert state_of(leader) == before
 
 
+def test_the_data_directory_is_found_through_any_node(make_cluster):
+    """Method: the node that the command names keeps no history, so it stands for one on another host."""
+    cluster = make_cluster(2)
+    cluster.nodes[0].options.append("--history=off")
+    cluster.start().wait_formed()
+    blind, keeper = cluster.nodes
+    db = Database(blind)
+    db.put("notes/a", {})
+    number = number_of(db.delete("notes/a"))
+    undo(blind, number)
+    assert db.get("notes/a") and f"From the history in {keeper.data_dir}" in command(blind, "history").stdout
+
+
+def test_only_a_writer_learns_the_data_directory(node):
+    for may, path in (("read", None), ("write", str(node.data_dir))):
+        token = node.request("POST", "/v1/tokens", json.dumps({"name": may, "may": may})).json()["token"]
+        view = node.request("GET", "/v1/cluster", None, {"Authorization": f"Bearer {token}"}).json()
+        assert view["history"]["data_dir"] == path
+
+
 @pytest.mark.parametrize("copied_n", [1, 2, 3])
 def test_a_copy_that_ends_within_the_change(node, tmp_path, copied_n):
     """Goal: the undo says that it may have taken back only a part, and the node's own history has the rest."""
     before, job = state_of(node), Database(node).having("Prefer", "change=job")
     single = number_of(Database(node).delete("notes/a"))
-    numbers = []
+    parts = []
     for path in ("customers/indexes/email", "people/p0", "people", "people/schema/current"):
-        numbers.append(number_of(job.delete(path)))
-        if len(numbers) == copied_n:
+        parts.append(number_of(job.delete(path)))
+        if len(parts) == copied_n:
             node.stop()
             shutil.copytree(node.data_dir, tmp_path / "copy")
             node.start().wait_ready()
 
     at_copy = "--yes", "--data-dir", tmp_path / "copy"
     assert "only a part" not in command(node, "undo", single, *at_copy).stdout
-    report = command(node, "undo", numbers[0], *at_copy, "--dry-run", "--output=json").stdout
+    report = command(node, "undo", parts[0], *at_copy, "--dry-run", "--output=json").stdout
     assert json.loads(report)["may_miss_writes"]
-    assert "only a part of the mistake" in command(node, "undo", numbers[0], *at_copy, status=CONFLICT).stdout
-    undo(node, numbers[0])
+    assert "only a part of the mistake" in command(node, "undo", parts[0], *at_copy, status=CONFLICT).stdout
+    undo(node, parts[0])
     assert state_of(node) == before
 
 
@@ -237,18 +264,28 @@ def test_undo_alone_lists_the_last_ten_changes(node):
     removal = make(node, ["drop", "people", "--declarations", "--yes"])[1]
     catch_up(node)
     before = state_of(node)
-    done = command(node, "undo", "--yes", "--data-dir", node.data_dir, status=USAGE)
+    done = command(node, "undo", "--yes")
     heading, *lines = (re.split(r"  +", line.strip()) for line in done.stdout.splitlines())
     assert heading == ["NUMBER", "TIME", "TOKEN", "REQUEST", "COLLECTION", "CHANGE"] and len(lines) == 10
     assert lines[0][3:] == ["declaration", "notes", "declared the index f2"]
     assert [[line[0], *line[3:]] for line in lines[-2:]] == [
-        [str(cascade), "write", "customers,invoices", "3 deleted"],
+        [str(cascade), "delete", "customers,invoices", "3 deleted"],
         [removal, "drop", "people", "3 deleted, 1 declaration"],
     ]
     assert "coracle undo NUMBER" in done.stderr and state_of(node) == before
+    as_json = listed(node)
+    assert [str(change["number"]) for change in as_json] == [line[0] for line in lines]
+    assert as_json[-2].items() >= {"request": "delete", "collections": ["customers", "invoices"], "deleted": 3}.items()
 
 
-def test_the_history_proposes_a_large_cascade_and_no_ordinary_write(node):
+@pytest.mark.parametrize("kind, name", [("delete", "delete"), ("cascade", "delete"), ("patch", "update")])
+def test_the_list_names_a_change_as_its_user_would(node, kind, name):
+    make(node, MISTAKES[kind](node))
+    catch_up(node)
+    assert listed(node)[-1]["request"] == name
+
+
+def test_a_large_cascade_keeps_its_row(node):
     db = Database(node)
     db.load("invoices", ({"id": n, "customer": 1, "total": n} for n in range(100, 130)))
     cascade = number_of(db.delete("customers/1"))
@@ -256,9 +293,8 @@ def test_the_history_proposes_a_large_cascade_and_no_ordinary_write(node):
         db.put(f"notes/n{n}", {})
     catch_up(node)
     text = history(node).stdout
-    assert "IN BULK: 33 deleted" in text and [words[1] for words in printed_undos(text)] == [str(cascade)]
+    assert re.search(rf"(?m)^ *{cascade} .*IN BULK: 33 deleted", text)
     assert [row["kind"] for row in changes(node, "--limit=100") if row["revision"] == cascade] == ["bulk"]
-    assert printed_undos(history(node, "--since", cascade).stdout)[0][1] == str(node.view()["applied"])
 
 
 @pytest.mark.parametrize(
@@ -303,45 +339,26 @@ def migrate_by_hand(db):
     db.put("people/indexes/name")
     db.put("people/indexes/phone?unique=true")
     db.put("others/schema/current", {"required": ["name"]})
-    return db.node.view()["applied"]
 
 
 def drop_by_hand(db):
-    number = number_of(db.having("Prefer", "change=drop").delete("people"))
+    db.having("Prefer", "change=drop").delete("people")
     db.delete("people/schema/current")
-    return number
 
 
 def import_by_hand(db):
     db.put("others/schema/current", {"required": ["name"]})
     headers = {"Content-Type": "application/x-ndjson", "Prefer": "change=import"}
-    number = number_of(db.node.request("POST", "/v1/collections/others", '{"name":"Ada"}\n', headers))
+    assert db.node.request("POST", "/v1/collections/others", '{"name":"Ada"}\n', headers).status == 200
     db.put("others/indexes/name")
-    return number
 
 
-@pytest.mark.deadlines  # a pause would part the requests
 @pytest.mark.parametrize("program", [migrate_by_hand, drop_by_hand, import_by_hand])
-def test_the_long_form_still_groups_declarations_without_a_change_id(node, program):
-    """Goal: scripts for 0.9.0 keep their result. Method: the requests are like those of its commands."""
-    command(node, "index", "add", "notes", "title")  # It has a change id, so it stays.
-    before = state_of(node)
-    number = program(Database(node))
-    undo(node, "--change", number, "--declarations", "--keep-timestamps")
-    assert state_of(node) == before
-
-
-def test_a_drop_takes_no_declaration_from_before_another_command(node):
-    db = Database(node)
-    db.put("people/indexes/name")
-    db.put("people/later", {})  # It parts the index from its removal.
-    db.delete("people/indexes/name")
+def test_a_period_takes_back_declarations_without_a_change_id(node, program):
     command(node, "index", "add", "notes", "title")
-    before = state_of(node)
-    number = number_of(db.having("Prefer", "change=drop").delete("people"))
-
-    assert "left_declarations" not in json.loads(undo(node, "--change", number, "--dry-run", "--output=json"))
-    undo(node, "--change", number, "--declarations", "--keep-timestamps")
+    before, to = state_of(node), node.view()["applied"]
+    program(Database(node))
+    undo(node, "--to", to, "--until", node.view()["applied"], "--declarations", "--keep-timestamps")
     assert state_of(node) == before
 
 

@@ -183,7 +183,7 @@ class Story:
 
     def undo(self, target):
         words = ["--node", self.node.address, "--data-dir", self.node.data_dir, "--yes", "--diff", "--output=json"]
-        done = run(self.node.folder, "undo", "--change", target.revision, *words)
+        done = run(self.node.folder, "undo", target.revision, *words)
         assert done.returncode in (0, 4), done.stderr
         report, before = json.loads(done.stdout), self.documents
         listed = {entry["id"] for entry in report["later_writes"] + report["kept_transactions"]}

@@ -68,12 +68,12 @@ def test_updated_is_no_conflict(node: Node) -> None:
     write(node, "PATCH", "/a", '{"note":"later"}')
     seen = stored(node)["a"]["seen"]
 
-    assert undo(node, "--change", mistake, CORACLE_TOKEN=token) == {"revert": 2, "written": 2}
+    assert undo(node, mistake, CORACLE_TOKEN=token) == {"revert": 2, "written": 2}
     undone = node.view()["applied"]
     assert stored(node, "seen") == before | {"a": before["a"] | {"note": "later"}}
     assert all(document["seen"] > seen for document in stored(node).values())
-    assert undo(node, "--change", mistake) == {"unchanged": 2}
-    assert undo(node, "--change", undone) == {"revert": 2, "written": 2}
+    assert undo(node, mistake) == {"unchanged": 2}
+    assert undo(node, undone) == {"revert": 2, "written": 2}
     assert stored(node, *STAMPS) == {"a": {"n": 0, "note": "later"}, "b": {"n": 0}}
 
 
@@ -117,7 +117,7 @@ def test_a_mistake_from_before_the_table(node: Node, form: str) -> None:
 
 
 def test_a_filling_is_no_mistake_and_no_later_write(node: Node) -> None:
-    write(node, "PUT", "/b", '{"n":2}')  # no import, which the history would propose instead
+    write(node, "PUT", "/b", '{"n":2}')
     write(node, "PUT", "/a", '{"paid":true}')
     mistake = write(node, "PUT", "/a", "{}")
     last = declare(node, paid=PAID)
@@ -125,16 +125,12 @@ def test_a_filling_is_no_mistake_and_no_later_write(node: Node) -> None:
     begun, filling, finished = changes(node)[-3:]
     assert (begun["change"], finished["change"]) == ("began to fill a table", "declared a table")
     assert (filling["request"], filling["replaced"]) == ("fill", 2)
-    for subject in ([], ["items"], ["items", "a"]):
-        shown = history(node, *subject).stdout
-        assert re.search(rf"(coracle undo|--change) {mistake} ", shown) and "take back the fill" not in shown
-    assert "table's defaults" in run(node.folder, *words(node, "--change", filling["revision"]), status=1).stderr
 
     # The filled values also stay once the table has ended.
     declare(node, "strict=false")
     assert undo(node, "items", "--to", mistake) == {"unchanged": 2}
     assert undo(node, "items", "--to", mistake, "--until", last, "--only-bulk") == {}
-    assert undo(node, "--change", mistake) == {"revert": 1, "written": 1}
+    assert undo(node, mistake) == {"revert": 1, "written": 1}
     assert stored(node) == {"a": {"paid": True}, "b": {"n": 2, "paid": False}}
 
 
@@ -144,7 +140,7 @@ def test_a_deletion_before_a_drop_that_was_undone(node: Node) -> None:
     drop = write(node, "DELETE", "")
     declare(node, paid=PAID, **STAMPS)
     for mistake in (drop, deletion):
-        assert undo(node, "--change", mistake) == {"restore": 1, "written": 1}
+        assert undo(node, mistake) == {"restore": 1, "written": 1}
     assert stored(node, "seen") == {"a": {"n": 1, "paid": False}, "b": {"n": 2, "paid": False}}
 
 
@@ -152,14 +148,14 @@ def test_an_undo_recognises_a_time_that_a_strict_schema_has_converted(node: Node
     to = write(node, "PUT", "/a", '{"due":"2026-03-01T12:00:00+01:00"}')
     mistake = write(node, "DELETE", "/a")
     declare(node, "strict=true", due=TIME)
-    assert undo(node, "--change", mistake) == {"restore": 1, "written": 1}
+    assert undo(node, mistake) == {"restore": 1, "written": 1}
     assert stored(node) == {"a": {"due": "2026-03-01T11:00:00.000Z"}}
-    assert undo(node, "--change", mistake) == undo(node, "items", "--to", to) == {"unchanged": 1}
+    assert undo(node, mistake) == undo(node, "items", "--to", to) == {"unchanged": 1}
 
 
 def both_forms(mistake: int) -> list[tuple[Any, ...]]:
     """The command has two ways to plan: from the writes of a range, and from two states."""
-    return [("--change", mistake), ("items", "--to", mistake - 1)]
+    return [(mistake,), ("items", "--to", mistake - 1)]
 
 
 def lines_with(**fields: Any) -> dict[str, Any]:
@@ -267,7 +263,7 @@ def test_a_stored_value_of_a_removed_field_is_not_dropped(node: Node) -> None:
     write(node, "PUT", "/a", '{"legacy":7}')
     drop = write(node, "DELETE", "")
     declare(node, paid=PAID)
-    removal, second_undo, declaration = printed_commands(node, "--change", drop)
+    removal, second_undo, declaration = printed_commands(node, drop)
     run_printed(node, removal)
     run_printed(node, second_undo)
     assert stored(node) == {"a": {"legacy": 7, "paid": False}}
@@ -306,7 +302,7 @@ def test_keep_timestamps_with_other_writes(node: Node) -> None:
     ok(node.request("DELETE", ITEMS + "/deleted", headers=job))
     ok(node.request("PUT", ITEMS + "/created", "{}", headers=job))
 
-    assert undo(node, "--change", mistake, "--keep-timestamps")["written"] == 3
+    assert undo(node, mistake, "--keep-timestamps")["written"] == 3
     assert stored(node) == {"deleted": before["deleted"] | {"n": 1}, "changed": before["changed"] | {"n": 2}}
 
 
@@ -314,7 +310,7 @@ def test_keep_timestamps_holds_a_dropped_table_only_once(node: Node) -> None:
     declare(node, **STAMPS)
     import_lines(node, "items", (json.dumps({"note": "x" * 20_000}) + "\n").encode() * 300)  # 6 MB
     drop = write(node, "DELETE", "")
-    assert undo(node, "--change", drop, "--keep-timestamps", "--dry-run", "--replay-mib=10") == {"restore": 300}
+    assert undo(node, drop, "--keep-timestamps", "--dry-run", "--replay-mib=10") == {"restore": 300}
 
 
 @pytest.mark.parametrize("keeps_schema", [False, True])
@@ -325,5 +321,5 @@ def test_a_default_does_not_replace_a_renamed_value(node: Node, keeps_schema: bo
     declare(node, x={"default": 9, "x-renamed-from": "a"})
     if not keeps_schema:
         write(node, "DELETE", "/schema/current")
-    assert undo(node, "--change", deletion) == {"restore": 1, "written": 1}
+    assert undo(node, deletion) == {"restore": 1, "written": 1}
     assert stored(node) == {"d": {"x": 1}}

@@ -57,7 +57,7 @@ def test_it_is_followed_and_undone_as_one(make_cluster):
     changes = node.get(f"/v1/changes?collection=items&since={before}").json()["changes"]
     assert [(each["id"], each["revision"]) for each in changes] == [(name, deleted) for name in NUMBERS]
 
-    assert undo(node, "--change", deleted) == {"restore": N, "written": N}
+    assert undo(node, deleted) == {"restore": N, "written": N}
     assert node.view()["applied"] == deleted + 1
     node.kill()
     node.start().wait_ready()

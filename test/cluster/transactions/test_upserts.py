@@ -90,7 +90,7 @@ def test_a_kept_document_is_no_change(node, users):
     assert max(row["revision"] for row in rows) == int(created["etag"].strip('"')), rows
 
     change = answer.header("ETag").strip('"')
-    run(node.folder, "undo", "--change", change, "--yes", "--data-dir", node.data_dir, "--node", node.address, status=0)
+    run(node.folder, "undo", change, "--yes", "--data-dir", node.data_dir, "--node", node.address, status=0)
     assert users.stored() == [created["body"]]
 
 

@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import re
 import tarfile
 from functools import partial
 from pathlib import Path
@@ -180,11 +181,21 @@ def check_declarations(node, parts):
     check_schemas(node)
 
 
+def undo_period(node, revision):
+    """Takes back a change by its number. Below protocol 16 the log may not name all of it, and the refusal then names
+    its period."""
+    tried = run(node.folder, "undo", revision, "--dry-run", "--node", node.address)
+    if tried.returncode == 0:
+        return undo(node, revision)
+    to, until = re.search(r"Undo its period instead.* after revision (\d+), up to (\d+)", tried.stderr).groups()
+    return undo(node, "--to", to, "--until", until)
+
+
 def undo_mistakes(node, parts):
     """Takes back the mistakes of use_every_feature(): the large transaction by its revision, the rest by token."""
     for noted in parts:
         part = noted["part"]
-        assert undo(node, "--change", noted["emptied"]) == {"restore": BINS, "written": BINS}
+        assert undo(node, noted["emptied"]) == {"restore": BINS, "written": BINS}
         assert {json.loads(line)["n"] for line in export_lines(node, f"bins-{part}").splitlines()} == set(range(BINS))
         assert undo(node, "--token", f"intern-{part}", "--to", noted["before"])["written"] == 4
         assert export_lines(node, f"articles-{part}").decode().splitlines() == ARTICLES
@@ -215,8 +226,8 @@ def test_a_directory_with_undos(make_cluster, name):
     (node,) = cluster.nodes
     imported, dropped = unpack(name, node.data_dir)[0]["undone"]
     wait_raised(cluster.start())
-    assert [undo(node, "--change", each["mistake"]) for each in (dropped, imported)] == [{"unchanged": 2}] * 2
-    assert undo(node, "--change", imported["undo"]) == {"restore": 2, "written": 2}
+    assert [undo_period(node, each["mistake"]) for each in (dropped, imported)] == [{"unchanged": 2}] * 2
+    assert undo_period(node, imported["undo"]) == {"restore": 2, "written": 2}
 
 
 def check_strict_schemas(node: Node) -> None:
@@ -343,11 +354,11 @@ def test_a_repaired_directory_with_bulk_commands(make_cluster, is_finished):
 
     for noted in then["bulk"]:
         part = noted["part"]
-        assert undo(node, *noted["delete"]) == {"restore": POSITIONS, "written": POSITIONS}
+        assert undo(node, noted["delete"][-1]) == {"restore": POSITIONS, "written": POSITIONS}
         assert Database(node).count(f"positions-{part}") == POSITIONS
         undo(node, *noted["drop"])
         check_crew(node, f"crew-dropped-{part}")
-        undo(node, *noted["merge"])
+        undo_period(node, int(noted["merge"][-1]))
         check_crew(node, f"crew-merged-{part}")
     assert node.view()["protocol_version"] == (protocol_of(BINARY) if is_finished else RAISED_PROTOCOL)
 

@@ -46,7 +46,7 @@ const struct command_help RESTORE_HELP = {
 
 const struct command_help HISTORY_HELP = {
     .about =
-        "Shows what has changed, when, and by which token. 'coracle undo' takes the revisions that it shows. "
+        "Shows what has changed, when, and by which token. 'coracle undo' takes the numbers that it shows. "
         "Run it on the host of any node, with sudo if the node is a service.",
     .examples =
         {
@@ -84,7 +84,7 @@ const struct command_help UNDO_HELP = {
             COMMON_YES_FOR_SCRIPTS,
             {"where", "Take back only the documents that matched this."},
             {"to", "Instead of NUMBER: the revision or time to go back to, for a collection or a document."},
-            {"until", "With --to: the end of the mistake. Later writes stay."},
+            {"until", "With --to: the end of a period. Later writes stay."},
             COMMON_DATA_DIR,
             COMMON_NODE,
         },

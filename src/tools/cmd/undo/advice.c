@@ -5,45 +5,17 @@
 
 #include <inttypes.h>
 
-/* Appends nothing if the value is NULL. */
-static void append_option(const char *name, const char *value, struct bytes *out) {
-  if (value == NULL) return;
-  bytes_printf(out, " --%s", name);
-  shell_argument_append(out, slice_of(value));
-}
-
-/* Appends the options with which a second run continues this undo. */
-static void append_options_to_continue(const struct undo *undo, bool with_declarations, struct bytes *out) {
+/* Appends the options with which a second run decides about each document as this one has. */
+static void append_rules(const struct undo *undo, struct bytes *out) {
+  /* A state is repeated as a period, which by default deletes new documents and keeps transactions whole. So
+   * --keep-new and --split-transactions may be needed although the user has not given them. */
   const struct undo_rules *rules = &undo->rules;
-  /* --until is always named, so the second run takes back no write that has come since the first. */
-  const bool names_request = undo->request.first != 0;
-  const bool names_declarations = undo->declarations.change != NULL;
-  /* The user's revision may be a declaration, which --change takes only with --declarations. */
-  const bool needs_write = undo->options->declarations && names_declarations && !with_declarations;
-  if (names_request)
-    bytes_printf(out, " --change %" PRIu64, needs_write ? undo->request.first_write : undo->options->change);
-  if (!names_request || (with_declarations && undo->declarations.until != 0 && !names_declarations))
-    bytes_printf(out, " --to %" PRIu64 " --until %" PRIu64,
-                 names_request ? undo->declarations.since : undo->to,
-                 names_request ? undo->declarations.until : undo->until);
-  if (undo->subject.tables.n > 0)
-    bytes_printf(out, " --tables=%.*s", (int)undo->subject.tables.n, undo->subject.tables.at);
-  if (with_declarations) bytes_append_string(out, " --declarations");
-  if (undo->keeps_writes) bytes_append_string(out, " --keep-writes");
-  if (with_declarations && undo->declarations.later_values_n > 0)
-    bytes_append_string(out, " --delete-later-values");
-
-  /* The rules stay the same. Unlike --to alone, --until deletes new documents and keeps transactions whole by
-   * default. So --keep-new and --split-transactions may be needed although the user has not given them. */
-  if (rules->only_bulk) bytes_append_string(out, " --only-bulk");
   if (rules->keep_changed) bytes_append_string(out, " --keep-changed");
   if (!rules->delete_new) bytes_append_string(out, " --keep-new");
   if (rules->include_expiring) bytes_append_string(out, " --include-expiring");
   if (rules->split_transactions) bytes_append_string(out, " --split-transactions");
-  if (rules->keep_timestamps) bytes_append_string(out, " --keep-timestamps");
+  if (undo->options->rules.keep_timestamps) bytes_append_string(out, " --keep-timestamps");
   if (rules->keep_defaults) bytes_append_string(out, " --keep-defaults");
-  append_option("token", rules->token, out);
-  append_option("where", undo->options->where, out);
 }
 
 /* Begins a command that reaches the cluster in the same way as this undo. */
@@ -89,19 +61,22 @@ static bool is_rejected_by_table(const struct undo *undo) {
 void undo_append_place(const struct undo *undo, struct bytes *out) {
   const struct local_node_options *local = &undo->options->local;
   append_connection_options(&undo->client, NULL, out);
-  append_option("data-dir", local->data_dir, out);
+  shell_option_append(out, "data-dir", local->data_dir);
   if (local->memory_mib != 0) bytes_printf(out, " --replay-mib %" PRIu64, local->memory_mib);
 }
 
-static void append_second_undo(const struct undo *undo, bool with_declarations, struct bytes *out) {
+/* `adds_defaults` is for a run without the schemas. */
+static void append_second_undo(const struct undo *undo, bool with_declarations, bool adds_defaults,
+                               struct bytes *out) {
   bytes_append_string(out, "  coracle undo");
+  mistake_append_options(undo->mistake, with_declarations, out);
+  append_rules(undo, out);
+  if (adds_defaults && !undo->rules.keep_defaults) bytes_append_string(out, " --keep-defaults");
+  if (with_declarations && undo->declarations.later_values_n > 0)
+    bytes_append_string(out, " --delete-later-values");
   undo_append_place(undo, out);
-  append_options_to_continue(undo, with_declarations, out);
-  /* A table returns only if all its documents have its defaults. */
-  if (!with_declarations && !undo->rules.keep_defaults && is_rejected_by_table(undo))
-    bytes_append_string(out, " --keep-defaults");
   if (undo->options->yes) bytes_append_string(out, " --yes");
-  append_subject(undo->subject, out);
+  append_subject(undo->mistake->subject, out);
   bytes_append_string(out, "\n");
 }
 
@@ -129,7 +104,8 @@ static void append_way_past_schemas(const struct undo *undo, struct bytes *out) 
                            "take the schema off for the undo. Run these commands one at a time:\n");
   for (size_t i = 0; i < n; i++) append_schema_removal(undo, collections[i], out);
   if (is_from_copy(undo)) bytes_append_string(out, "Take a new copy of the data directory, and continue:\n");
-  append_second_undo(undo, false, out);
+  /* A table returns only if all its documents have its defaults. */
+  append_second_undo(undo, false, is_rejected_by_table(undo), out);
   bool has_strict = false;
   for (size_t i = 0; i < n; i++) {
     append_schema_declaration(undo, collections[i], out);
@@ -143,8 +119,8 @@ static void append_way_past_schemas(const struct undo *undo, struct bytes *out) 
 
 /* Returns true if a schema that has rejected a document is itself a part of the mistake. */
 static bool is_rejected_by_mistake(const struct undo *undo) {
-  const struct undo_options *options = undo->options;
-  if (options->declarations || options->where != NULL || options->rules.keep_changed) return false;
+  const struct mistake *mistake = undo->mistake;
+  if (mistake->has_declarations || mistake->filter != NULL || undo->rules.keep_changed) return false;
   for (size_t i = 0; i < undo->report.rejecting_schemas.n; i++) {
     const struct undo_reversal *reversal =
         undo_reversals_find(&undo->declarations.reversals, undo->report.rejecting_schemas.at[i]);
@@ -154,21 +130,16 @@ static bool is_rejected_by_mistake(const struct undo *undo) {
   return false;
 }
 
-static void append_undo_with_declarations(const struct undo *undo, struct bytes *out) {
-  bytes_append_string(out, "A schema of these revisions rejects old documents. To take it back too:\n");
-  append_second_undo(undo, true, out);
-}
-
 void undo_append_advice(const struct undo *undo, struct bytes *out) {
-  bytes_printf(out, "The undo is incomplete. To count again and continue, %srepeat it",
-               is_from_copy(undo) ? "take a new copy and " : "");
-  /* A number means the same change every time. */
-  bytes_append_string(out, undo->options->number != NULL ? "." : " with");
-  if (undo->options->number == NULL) append_options_to_continue(undo, undo->options->declarations, out);
-  bytes_append_string(out, "\n");
-  if (undo->report.rejecting_schemas.n == 0 || undo->keeps_writes) return;
-  if (is_rejected_by_mistake(undo))
-    append_undo_with_declarations(undo, out);
-  else
+  bytes_append_string(out, "The undo is incomplete. ");
+  if (undo->report.rejecting_schemas.n == 0 || undo->mistake->keeps_writes) {
+    bytes_printf(out, "To count again and continue, %srun:\n",
+                 is_from_copy(undo) ? "take a new copy and " : "");
+    append_second_undo(undo, undo->mistake->has_declarations, false, out);
+  } else if (is_rejected_by_mistake(undo)) {
+    bytes_append_string(out, "A schema of these revisions rejects old documents. To take it back too:\n");
+    append_second_undo(undo, true, false, out);
+  } else {
     append_way_past_schemas(undo, out);
+  }
 }

@@ -102,22 +102,9 @@ static bool is_later_write(const struct undo *undo, const struct past_change *ch
   if (change->origin.kind == ORIGIN_FILL) return false;
 
   /* The mistake may be an undo that has brought the field back. The values that it restored belong to the
-   * mistake then, even if the options below would keep its writes. */
+   * mistake then, even if the undo keeps its writes. */
   if (past_is_undo(change->origin.kind) && change->revision <= undo->declarations.until) return false;
-
-  /* With --keep-writes, only declarations and their fillings are taken back. */
-  if (undo->keeps_writes) return true;
-
-  /* The mistake's writes are in this range. Its declarations may begin earlier, and so may the replay. */
-  const bool is_in_range = change->revision > undo->to && change->revision <= undo->until;
-  if (!is_in_range) return true;
-
-  /* With --only-bulk, the single writes within the range stay. */
-  if (undo->rules.only_bulk && !change->is_bulk) return true;
-
-  /* With --change, the writes of all other requests stay. Without a change id, the whole range goes. */
-  const struct command_origin *request = &undo->request.origin;
-  return !past_selects_origin(request->change != 0 ? request : NULL, NULL, &change->origin);
+  return !mistake_has_write(undo->mistake, change);
 }
 
 static struct written_document *find_document(const struct value_count *count, struct slice id) {

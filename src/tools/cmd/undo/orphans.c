@@ -85,13 +85,14 @@ static void keep_orphans(struct undo *undo, struct turn *turns, size_t n) {
 }
 
 void undo_find_orphans(struct undo *undo, struct past *past) {
-  if (!undo->options->declarations || undo->plan.counts[UNDO_DELETE] == 0) return;
+  if (!undo->mistake->has_declarations || undo->plan.counts[UNDO_DELETE] == 0) return;
   struct orphan_search search = {.undo = undo, .removed = reference_set_new()};
   find_removed_references(&search);
 
   if (search.collections.n > 0) {
     const struct past_subject subject = {.tables = slice_of_bytes(&search.collections)};
-    struct past_selection selection = {.subject = &subject, .since = undo->to, .until = past_newest(past)};
+    struct past_selection selection = {
+        .subject = &subject, .since = undo->mistake->to, .until = past_newest(past)};
     const struct past_visitor visitor = {
         .change = note_turn, .argument = &search, .wants_versions = true, .selection = &selection};
     struct disk_fault ignored;

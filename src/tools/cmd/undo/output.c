@@ -2,7 +2,6 @@
 #include "cmd/undo/undo.h"
 
 #include "api/response.h"
-#include "base/shell_word.h"
 #include "cmd/undo/fields.h"
 #include "terminal/terminal.h"
 
@@ -52,7 +51,8 @@ static void print_if_long(struct bytes *out) {
 
 /* The collection is left out if the user has named it. */
 static void append_name(const struct undo *undo, struct undo_name name, size_t columns, struct bytes *out) {
-  if (undo->subject.collection.n == 0) bytes_printf(out, "%.*s/", (int)name.collection.n, name.collection.at);
+  if (undo->mistake->subject.collection.n == 0)
+    bytes_printf(out, "%.*s/", (int)name.collection.n, name.collection.at);
   terminal_show(name.id, columns, out);
 }
 
@@ -176,28 +176,26 @@ static void append_declarations(const struct undo *undo, struct bytes *out) {
            d->until);
   if (d->until == d->since + 1)
     snprintf(heading, sizeof heading, "Declarations of revision %" PRIu64, d->until);
-  if (!undo->options->declarations)
-    snprintf(heading, sizeof heading,
-             "This leaves the declarations as they are. With --declarations, it would");
+  if (!undo->mistake->has_declarations)
+    snprintf(heading, sizeof heading, "This leaves the declarations as they are. %s, it would",
+             undo->mistake->form == MISTAKE_CHANGE ? "Without --where" : "With --declarations");
   append_lines(heading, &d->changes, out);
   append_lines("These declarations stay", &d->kept, out);
-  if (undo->options->declarations && d->changes.n + d->kept.n == 0)
+  if (undo->mistake->has_declarations && d->changes.n + d->kept.n == 0)
     bytes_append_string(out, "No declaration is left to take back.\n");
 }
 
-/* Appends the command that takes back the removal of a field. Without a number, it is the long form. */
+/* Appends the command that takes back the removal of a field. That is a period if the removal's change has
+ * done more, or the field has returned in another change. */
 static void append_undo_of_removal(const struct undo *undo, const struct undo_removed_field *field,
-                                   uint64_t number, struct bytes *out) {
-  if (number != 0)
-    bytes_printf(out, "coracle undo %" PRIu64, number);
+                                   struct bytes *out) {
+  if (field->number != 0)
+    bytes_printf(out, "coracle undo %" PRIu64, field->number);
   else
     bytes_printf(
         out, "coracle undo --declarations --to %" PRIu64 " --until %" PRIu64 " --tables=%.*s --keep-writes",
         field->since, field->until, (int)field->collection.n, field->collection.at);
-  append_connection_options(&undo->client, NULL, out);
-  if (undo->options->local.data_dir == NULL) return;
-  bytes_append_string(out, " --data-dir");
-  shell_argument_append(out, slice_of(undo->options->local.data_dir));
+  undo_append_place(undo, out);
 }
 
 /* The old values of such a field count as deleted, so the plan shows no change for them. */
@@ -211,7 +209,7 @@ static void append_removed_fields(const struct undo *undo, struct bytes *out) {
         " of %.*s was removed and declared again since, so its old values stay lost. To bring them back "
         "in all documents, run this first, and then repeat the undo:\n  ",
         (int)field.collection.n, field.collection.at);
-    append_undo_of_removal(undo, &field, field.number, out);
+    append_undo_of_removal(undo, &field, out);
     bytes_append_string(out, "\n");
   }
 }
@@ -242,11 +240,11 @@ static void append_numbers(const past_revisions *numbers, const char *separator,
 }
 
 static void append_neighbours(const struct undo *undo, struct bytes *out) {
-  if (undo->neighbours.n == 0) return;
+  if (undo->mistake->neighbours.n == 0) return;
   bytes_append_string(
       out, "The same token has changed declarations of these collections right before or after this change. "
            "They stay. If they belong to the mistake, undo their numbers too: ");
-  append_numbers(&undo->neighbours, ", ", out);
+  append_numbers(&undo->mistake->neighbours, ", ", out);
   bytes_append_string(out, ".\n");
 }
 
@@ -266,7 +264,7 @@ static void append_remarks(const struct undo *undo, struct bytes *out) {
   if (undo->plan.split_revision != 0)
     bytes_printf(out,
                  "This splits transactions, such as that of revision %" PRIu64
-                 ": their writes to other documents stay. --change or --token, without a collection or a "
+                 ": their writes to other documents stay. A number or a period, without a collection or a "
                  "filter, takes them back whole.\n",
                  undo->plan.split_revision);
   if (undo->in_parts_n > 0)
@@ -280,7 +278,7 @@ static void append_remarks(const struct undo *undo, struct bytes *out) {
                              "node's history, or do not name their request. Another node may have more.\n");
   /* `others_n` counts the chosen writes that are no part of a bulk change. Beside one, they may be good
    * writes. */
-  if (undo->range.others_n > 0 && undo->rules.only_bulk)
+  if (undo->range.others_n > 0 && undo->mistake->only_bulk)
     bytes_printf(out, "Other writes in these revisions, which stay: %s.\n", GROUPED(undo->range.others_n));
   else if (undo->range.others_n > 0 && undo->range.bulk_n > 0)
     bytes_printf(out,
@@ -301,42 +299,45 @@ static void append_remarks(const struct undo *undo, struct bytes *out) {
 /* Appends the lines above the plan's counts, with which the user can check that the right writes were
  * chosen. */
 static void append_heading(const struct undo *undo, struct bytes *out) {
-  const struct command_origin *origin = &undo->request.origin;
+  const struct mistake *mistake = undo->mistake;
+  const struct command_origin *origin = &mistake->request.origin;
   const char *part = "";
-  if (undo->options->change != 0) part = "its writes in ";
-  if (undo->rules.token != NULL) part = "that token's writes in ";
-  if (undo->keeps_writes) part = "the declarations in ";
+  if (mistake->form == MISTAKE_CHANGE) part = "its writes in ";
+  if (mistake->token != NULL) part = "that token's writes in ";
+  if (mistake->keeps_writes) part = "the declarations in ";
 
-  /* Say what the options were taken for: the revision of each time, and the request of --change. */
-  if (undo->to_moment.is_time)
-    bytes_printf(out, "%s is revision %" PRIu64 ".\n", TIME_TEXT(undo->to_moment.wall_ms), undo->to);
-  if (undo->until_moment.is_time)
-    bytes_printf(out, "%s is revision %" PRIu64 ".\n", TIME_TEXT(undo->until_moment.wall_ms), undo->until);
+  /* Say what the options were taken for: the revision of each time, and the request of the number. */
+  if (mistake->to_moment.is_time)
+    bytes_printf(out, "%s is revision %" PRIu64 ".\n", TIME_TEXT(mistake->to_moment.wall_ms), mistake->to);
+  if (mistake->until_moment.is_time)
+    bytes_printf(out, "%s is revision %" PRIu64 ".\n", TIME_TEXT(mistake->until_moment.wall_ms),
+                 mistake->until);
   if (origin->kind != ORIGIN_NONE) {
     const struct slice token = past_token_of(origin);
-    bytes_printf(out, "Revision %" PRIu64 " was written by ", undo->options->change);
+    bytes_printf(out, "Revision %" PRIu64 " was written by ", mistake->number);
     terminal_show(token.n > 0 ? token : slice_of("the cluster"), SIZE_MAX, out);
     bytes_printf(out, " (%s).\n", origin_kind_name(origin->kind));
   }
 
   /* Name the documents and the revisions. `to` is the last one before the mistake, and `from` the newest. */
-  if (undo->subject.collection.n + undo->subject.tables.n == 0) bytes_append_string(out, "All collections");
-  bytes_append_slice(out, undo->subject.tables);
-  bytes_append_slice(out, undo->subject.collection);
-  if (undo->subject.id.n > 0) bytes_append_string(out, "/");
-  terminal_show(undo->subject.id, SIZE_MAX, out);
-  if (!keeps_other_writes(undo->options))
-    bytes_printf(out, ", from revision %" PRIu64 " back to %" PRIu64 ":\n", undo->from, undo->to);
-  else if (undo->until == undo->to + 1)
-    bytes_printf(out, ", taking back revision %" PRIu64 ":\n", undo->until);
+  if (mistake->subject.collection.n + mistake->subject.tables.n == 0)
+    bytes_append_string(out, "All collections");
+  bytes_append_slice(out, mistake->subject.tables);
+  bytes_append_slice(out, mistake->subject.collection);
+  if (mistake->subject.id.n > 0) bytes_append_string(out, "/");
+  terminal_show(mistake->subject.id, SIZE_MAX, out);
+  if (mistake_compares_states(mistake))
+    bytes_printf(out, ", from revision %" PRIu64 " back to %" PRIu64 ":\n", undo->from, mistake->to);
+  else if (mistake->until == mistake->to + 1)
+    bytes_printf(out, ", taking back revision %" PRIu64 ":\n", mistake->until);
   else
-    bytes_printf(out, ", taking back %srevisions %" PRIu64 " to %" PRIu64 ":\n", part, undo->to + 1,
-                 undo->until);
+    bytes_printf(out, ", taking back %srevisions %" PRIu64 " to %" PRIu64 ":\n", part, mistake->to + 1,
+                 mistake->until);
 }
 
 /* Appends the plan as the user sees it before confirming: a heading, a table of counts, and the warnings. */
 void undo_append_plan(const struct undo *undo, struct bytes *out) {
-  const bool is_range = keeps_other_writes(undo->options);
+  const bool is_range = !mistake_compares_states(undo->mistake);
   struct table table = {.columns = 4, .right = "0100"}; /* the counts are aligned to the right */
   struct bytes ids = {0};
   append_heading(undo, out);
@@ -405,7 +406,7 @@ static void append_json_lines(const char *name, const struct bytes *lines, struc
 }
 
 static void append_json_name(const struct undo *undo, struct undo_name name, struct bytes *out) {
-  if (undo->subject.collection.n == 0) field_string(out, "collection", name.collection);
+  if (undo->mistake->subject.collection.n == 0) field_string(out, "collection", name.collection);
   field_string(out, "id", name.id);
 }
 
@@ -430,7 +431,7 @@ static void append_json_removed_fields(const struct undo *undo, struct bytes *ou
   field_open_nested(out, "removed_fields", "[");
   for (size_t i = 0; undo_tables_removed_field_at(undo->rules.tables, i, &field); i++) {
     command.n = 0;
-    append_undo_of_removal(undo, &field, 0, &command);
+    append_undo_of_removal(undo, &field, &command);
     array_begin_object(out);
     field_string(out, "collection", field.collection);
     field_string(out, "field", field.name);
@@ -500,8 +501,8 @@ void undo_keep_first_count(struct undo *undo) {
 void undo_print_json(const struct undo *undo) {
   struct bytes out = {0};
   bytes_append_string(&out, "{");
-  field_u64(&out, "to", undo->to);
-  field_u64(&out, "until", undo->until);
+  field_u64(&out, "to", undo->mistake->to);
+  field_u64(&out, "until", undo->mistake->until);
   field_u64(&out, "from", undo->from);
   field_open_nested(&out, "plan", "{");
   const uint64_t *counts = undo->is_recounted ? undo->first_counts : undo->plan.counts;
@@ -529,13 +530,14 @@ void undo_print_json(const struct undo *undo) {
   if (undo->plan.omits_defaults) field_bool(&out, "omits_defaults", true);
   append_json_removed_fields(undo, &out);
   append_json_orphans(undo, &out);
-  if (undo->neighbours.n > 0) {
+  if (undo->mistake->neighbours.n > 0) {
     field_open_nested(&out, "nearby_declarations", "[");
-    append_numbers(&undo->neighbours, ",", &out);
+    append_numbers(&undo->mistake->neighbours, ",", &out);
     bytes_append_string(&out, "]");
   }
   const struct undo_declarations *d = &undo->declarations;
-  append_json_lines(undo->options->declarations ? "declarations" : "left_declarations", &d->changes, &out);
+  append_json_lines(undo->mistake->has_declarations ? "declarations" : "left_declarations", &d->changes,
+                    &out);
   if (d->later_values_n > 0) field_u64(&out, "later_values", d->later_values_n);
   append_json_lines("kept_declarations", &d->kept, &out);
   append_json_lines("refused_declarations", &d->failures, &out);

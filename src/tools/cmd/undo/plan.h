@@ -15,9 +15,7 @@ struct evaluator;
 
 /* The user's choices. */
 struct undo_rules {
-  bool keep_changed, delete_new, include_expiring, only_bulk, split_transactions, keep_timestamps,
-      keep_defaults;
-  const char *token;             /* NULL selects the writes of all tokens */
+  bool keep_changed, delete_new, include_expiring, split_transactions, keep_timestamps, keep_defaults;
   struct evaluator *where;       /* NULL selects all documents */
   struct bytes *ambiguity;       /* with `where`: it gets the reason if a document matches by accident */
   uint8_t seed[JSON_SEED_BYTES]; /* random, for json_check() */

@@ -181,16 +181,9 @@ static struct undo_document *add_document(struct undo_range *range, const struct
   return document;
 }
 
-static bool is_in_range(const struct undo_range *range, const struct past_change *change) {
-  return change->revision > range->to && change->revision <= range->until && change->kind != PAST_EXPIRED;
-}
-
-static bool has_chosen_origin(const struct undo_range *range, const struct command_origin *origin) {
-  return past_selects_origin(range->change, range->rules->token, origin);
-}
-
 static void count_unnamed(struct undo_range *range, const struct past_change *change) {
-  if (is_in_range(range, change) && change->origin.kind == ORIGIN_NONE) range->unnamed_n += change->documents;
+  if (mistake_spans(range->mistake, change) && change->origin.kind == ORIGIN_NONE)
+    range->unnamed_n += change->documents;
 }
 
 static struct undo_document *find_document(const struct undo_range *range, const struct past_change *change) {
@@ -262,12 +255,13 @@ static void follow_early_filling(struct undo_range *range, const struct undo_rev
  * document is followed from the mistake's first write of it on; writes of other documents are only
  * counted. */
 static void visit_write(struct undo_range *range, const struct past_change *change) {
-  /* The user chooses writes by their revisions, and by their request or token. The counts are for
-   * warnings. */
-  const bool is_chosen = is_in_range(range, change) && has_chosen_origin(range, &change->origin);
-  const bool is_bulk = change->is_drop || change->origin.change != 0;
-  if (is_chosen && is_bulk) range->bulk_n++;
-  if (is_chosen && !is_bulk) range->others_n++;
+  /* The counts are for warnings. */
+  if (mistake_has_author(range->mistake, change)) {
+    if (past_is_bulk_change(change))
+      range->bulk_n++;
+    else
+      range->others_n++;
+  }
   /* A drop may not report all its deletions, so it is counted later, as a whole. */
   if (!change->is_drop) count_unnamed(range, change);
 
@@ -291,8 +285,7 @@ static void visit_write(struct undo_range *range, const struct past_change *chan
   follow_drop_samples(range, change);
   if (followed != NULL && !is_by_undo(author)) apply_later_drops(range, followed);
 
-  const bool is_mistake = is_chosen && (is_bulk || !range->rules->only_bulk);
-  if (is_mistake)
+  if (mistake_has_write(range->mistake, change))
     follow_mistake(range, followed != NULL ? followed : add_document(range, change), change);
   else if (followed != NULL)
     follow_write(range, followed, change->record, author, change->revision);
@@ -324,7 +317,7 @@ static void visit_change(void *argument, const struct past_change *change) {
   struct undo_range *range = argument;
   if (change->documents > 0) range->has_subject = true;
   /* The cluster clock at the mistake's end helps to tell which old versions have expired by now. */
-  if (change->store != NULL && change->revision <= range->until) {
+  if (change->store != NULL && change->revision <= mistake_last_write(range->mistake)) {
     range->clock_revision = change->revision;
     range->clock_ms = store_clock_ms(change->store);
   }
@@ -341,7 +334,7 @@ static void visit_change(void *argument, const struct past_change *change) {
     /* Its deletions were reported before. A drop outside the mistake also covers documents that were
      * missing. */
     count_unnamed(range, change);
-    if (!is_in_range(range, change) || !has_chosen_origin(range, &change->origin)) add_drop(range, change);
+    if (!mistake_has_write(range->mistake, change)) add_drop(range, change);
     break;
   case PAST_UNKNOWN:
     /* A gap in the history begins. The undo fails unless it is bridged. */
@@ -350,26 +343,29 @@ static void visit_change(void *argument, const struct past_change *change) {
   case PAST_EXISTED:
     /* This is the whole state, at the start or behind a gap. Only a gap after the mistake can be bridged. */
     if (range->rules->tables != NULL) add_schemas(range->rules->tables, change->store);
-    if (range->missing_revision > range->until) bridge_gap(range, change);
+    if (range->missing_revision > mistake_last_write(range->mistake)) bridge_gap(range, change);
     break;
   case PAST_SETTING:
     break;
   }
 }
 
-int undo_range_follow(struct undo_range *range, struct past *past, const struct past_subject *subject,
-                      struct disk_fault *fault) {
+int undo_range_follow(struct undo_range *range, struct past *past, struct disk_fault *fault) {
+  const struct mistake *mistake = range->mistake;
+
   /* Find the documents that the mistake writes, so that the replay need hold only those. If the history lacks
    * a part of the mistake, the caller learns that from `missing_revision`. */
-  range->selection = (struct past_selection){.subject = subject,
-                                             .since = range->to,
-                                             .until = range->until,
-                                             .change = range->change,
-                                             .token = range->rules->token,
-                                             .fillings_since = range->fillings_since,
-                                             .fillings_until = range->fillings_until};
+  range->selection = (struct past_selection){.subject = &mistake->subject,
+                                             .since = mistake->to,
+                                             .until = mistake_last_write(mistake),
+                                             .change = mistake_origin(mistake),
+                                             .token = mistake->token};
+  if (range->has_fillings) {
+    range->selection.fillings_since = mistake->declarations_since;
+    range->selection.fillings_until = mistake->declarations_until;
+  }
   past_select(past, &range->selection);
-  if (range->selection.read_until < range->until) {
+  if (range->selection.read_until < range->selection.until) {
     range->missing_revision = range->selection.read_until + 1;
     return 0;
   }
@@ -379,7 +375,8 @@ int undo_range_follow(struct undo_range *range, struct past *past, const struct 
   const uint64_t since = past_selection_since(&range->selection);
   past_find_undos(past, since, &range->undos);
   range->knows_undos = true;
-  return past_visit_changes(past, subject, since, past_newest(past), undo_range_visitor(range), fault);
+  return past_visit_changes(past, &mistake->subject, since, past_newest(past), undo_range_visitor(range),
+                            fault);
 }
 
 const struct past_visitor *undo_range_visitor(struct undo_range *range) {

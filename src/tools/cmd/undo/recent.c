@@ -1,31 +1,37 @@
 /* `coracle undo` alone lists the last bulk changes, cascades and declarations, each with its number. */
 #include "cmd/undo/undo.h"
 
+#include "api/response.h"
 #include "declare/declarations.h"
+#include "filter/query.h"
 #include "terminal/clock.h"
 #include "terminal/terminal.h"
 
 #include <inttypes.h>
-#include <sodium.h>
 #include <stdio.h>
 
 enum {
   CHANGES_SHOWN = 10,
   CHANGES_KEPT = 256, /* a change that continues after so many others gets a second line */
   NAMES_COLUMNS = 30,
+  NAMES_BYTES_KEPT = 1000,
   DECLARATION_COLUMNS = 70,
-  REQUEST_MS = 2000,
 };
 
 enum { WRITE_KINDS = PAST_DELETED + 1 };
+static const char *const WRITE_NAMES[WRITE_KINDS] = {
+    [PAST_CREATED] = "created", [PAST_REPLACED] = "replaced", [PAST_DELETED] = "deleted"};
 
 struct recent_change {
-  uint64_t first, last; /* revisions */
-  uint64_t id;          /* the change id, or 0 */
+  uint64_t number, last; /* revisions; the first is the one that the response has named */
+  uint64_t id;           /* the change id, or 0 */
   enum origin_kind kind;
+  bool stores_documents; /* one of its entries begins with a put; those behind a delete are a reference's
+                            nulls */
   struct bytes token, collections;
   uint64_t counts[WRITE_KINDS]; /* of documents, by enum past_change_kind */
   uint64_t declarations_n;
+  bool has_only_id_index;
   struct bytes declaration; /* what the first one has done */
 };
 
@@ -66,7 +72,7 @@ static struct recent_change *line_of(struct recent_changes *all, const struct pa
   if (after > 0 && after == all->n) return &all->at[after - 1];
 
   struct recent_change line = {
-      .first = change->revision, .id = change->origin.change, .kind = change->origin.kind};
+      .number = change->revision, .id = change->origin.change, .kind = change->origin.kind};
   if (after > 0) {
     line = all->at[after - 1];
   } else {
@@ -87,9 +93,18 @@ static struct recent_change *line_of(struct recent_changes *all, const struct pa
 static void add_change(void *all, const struct past_change *change) {
   if (!is_listed(change)) return;
   struct recent_change *line = line_of(all, change);
+  if (change->revision != line->last && change->kind < PAST_DELETED) line->stores_documents = true;
   line->last = change->revision;
-  /* The line shows only the first names, and a restore may have thousands. */
-  if (line->collections.n <= NAMES_COLUMNS) past_list_add(&line->collections, change->collection);
+  /* A restore may have thousands of collections, so only the first are kept. */
+  if (line->collections.n <= NAMES_BYTES_KEPT) past_list_add(&line->collections, change->collection);
+
+  /* A table with serial ids first gets an index on them, but its response names the table's own revision. */
+  if (line->has_only_id_index && command_changes_schema(change->command)) {
+    line->number = change->revision;
+    line->declarations_n = line->declaration.n = 0;
+  }
+  line->has_only_id_index = line->number == change->revision && change->command == COMMAND_DECLARE_INDEX &&
+                            slice_is(change->id, "id");
 
   if (change->kind != PAST_SETTING) {
     if (line->kind == ORIGIN_DECLARATION) line->kind = change->origin.kind;
@@ -107,12 +122,21 @@ static void add_change(void *all, const struct past_change *change) {
 
 /* ---- The list ---- */
 
+/* Returns the kind of request, or NULL if the log does not name it. The commands and the console send their
+ * bulk changes as batches, and a cascade is one write, so those get the name that the user knows. */
+static const char *request_name(const struct recent_change *line) {
+  const bool is_unspecific =
+      line->kind == ORIGIN_BATCH || line->kind == ORIGIN_WRITE || line->kind == ORIGIN_CLAIM;
+  if (is_unspecific && !line->stores_documents) return "delete";
+  if (line->kind == ORIGIN_BATCH && line->counts[PAST_CREATED] + line->counts[PAST_DELETED] == 0)
+    return "update";
+  return origin_kind_name(line->kind);
+}
+
 static void append_effect(const struct recent_change *line, struct bytes *out) {
-  static const char *const names[WRITE_KINDS] = {
-      [PAST_CREATED] = "created", [PAST_REPLACED] = "replaced", [PAST_DELETED] = "deleted"};
   for (size_t kind = 0; kind < WRITE_KINDS; kind++)
     if (line->counts[kind] > 0)
-      bytes_printf(out, "%s%s %s", out->n > 0 ? ", " : "", GROUPED(line->counts[kind]), names[kind]);
+      bytes_printf(out, "%s%s %s", out->n > 0 ? ", " : "", GROUPED(line->counts[kind]), WRITE_NAMES[kind]);
   if (line->declarations_n == 0) return;
 
   if (out->n > 0) {
@@ -134,12 +158,12 @@ static void print_changes(const struct past *past, const struct recent_changes *
     const struct recent_change *line = &all->at[i];
     /* The node has not yet noted the time of its last second of entries. */
     bool was_away;
-    const uint64_t wall_ms = past_time_of(past, line->first, &was_away);
-    table_cell(&table, "%" PRIu64, line->first);
+    const uint64_t wall_ms = past_time_of(past, line->number, &was_away);
+    table_cell(&table, "%" PRIu64, line->number);
     table_cell(&table, "%s%s", wall_ms != 0 && was_away ? "by " : "",
                wall_ms != 0 ? TIME_TEXT(wall_ms) : "just now");
     table_text(&table, line->token.n > 0 ? slice_of_bytes(&line->token) : slice_of("-"), SIZE_MAX);
-    table_cell(&table, "%s", line->kind != ORIGIN_NONE ? origin_kind_name(line->kind) : "-");
+    table_cell(&table, "%s", request_name(line) != NULL ? request_name(line) : "-");
     table_text(&table, slice_of_bytes(&line->collections), NAMES_COLUMNS);
     effect.n = 0;
     append_effect(line, &effect);
@@ -151,44 +175,81 @@ static void print_changes(const struct past *past, const struct recent_changes *
   bytes_close(&out);
 }
 
-/* A host may have nodes of several clusters, and a number means another change in each. */
-static bool read_cluster_id(struct client *client, uint8_t id[CLUSTER_ID_BYTES]) {
-  struct cluster_view view = {0};
-  const bool is_known =
-      client_ask_briefly(client, "/v1/cluster", clock_stretch_ms(REQUEST_MS)) &&
-      cluster_view_parse(&view, slice_of_bytes(&client->reply.body)) == 0 &&
-      sodium_hex2bin(id, CLUSTER_ID_BYTES, view.cluster_id, strlen(view.cluster_id), NULL, NULL, NULL) == 0;
-  cluster_view_close(&view);
-  return is_known;
+static void print_text(const struct local_node *node, const struct local_node_options *local,
+                       const struct client_options *client, const struct recent_changes *all) {
+  if (all->n > 0)
+    print_changes(node->past, all);
+  else
+    fputs("The history has no bulk change, cascade or declaration.\n", stderr);
+
+  struct bytes place = {0};
+  local_node_append_place(node, local, client, &place);
+  fprintf(stderr,
+          "\nNothing was changed. To take back one change, run:\n  coracle undo NUMBER%s\n"
+          "'coracle history' also shows the numbers of single writes.\n",
+          bytes_text(&place));
+  bytes_close(&place);
 }
 
-void undo_list_recent(struct client *client, const struct undo_options *options) {
-  uint8_t cluster[CLUSTER_ID_BYTES] = {0};
+static void append_json_change(const struct past *past, const struct recent_change *line, struct bytes *out) {
+  bool was_away;
+  const uint64_t wall_ms = past_time_of(past, line->number, &was_away);
+  array_begin_object(out);
+  field_u64(out, "number", line->number);
+  if (wall_ms != 0) field_u64(out, was_away ? "by_unix_ms" : "unix_ms", wall_ms);
+  if (line->token.n > 0) field_string(out, "token", slice_of_bytes(&line->token));
+  if (request_name(line) != NULL) field_text(out, "request", request_name(line));
+
+  field_open_nested(out, "collections", "[");
+  struct slice rest = slice_of_bytes(&line->collections), name;
+  for (const char *comma = ""; rest.n > 0 && query_next_item(&rest, &name); comma = ",") {
+    bytes_append_string(out, comma);
+    json_append_string(out, name);
+  }
+  bytes_append_string(out, "]");
+  for (size_t kind = 0; kind < WRITE_KINDS; kind++)
+    if (line->counts[kind] > 0) field_u64(out, WRITE_NAMES[kind], line->counts[kind]);
+  if (line->declarations_n > 0) field_u64(out, "declarations", line->declarations_n);
+  bytes_append_string(out, "}");
+}
+
+static void print_json(const struct past *past, const struct recent_changes *all) {
+  struct bytes json = {0};
+  bytes_append_string(&json, "{");
+  field_open_nested(&json, "changes", "[");
+  for (size_t i = all->n - smaller_of(all->n, CHANGES_SHOWN); i < all->n; i++)
+    append_json_change(past, &all->at[i], &json);
+  bytes_append_string(&json, "]}");
+  client_print_json(slice_of_bytes(&json));
+  bytes_close(&json);
+}
+
+enum outcome undo_list_recent(struct client *client, const struct local_node_options *local) {
   struct local_node node;
   struct disk_fault fault = {0};
-  const struct local_node_options *local = &options->local;
-  const bool knows_cluster = local->data_dir == NULL && read_cluster_id(client, cluster);
-  if (local_node_open(&node, local, knows_cluster ? cluster : NULL, &fault) != 0) {
-    client_fail(client, "a NUMBER, --change or --to is missing, and the last changes cannot be listed: %s",
-                fault.text);
-    return;
+  /* A host may have nodes of several clusters, and a number means another change in each. */
+  uint8_t cluster[CLUSTER_ID_BYTES];
+  const bool knows_cluster = local->data_dir == NULL && local_node_ask_cluster(client, cluster);
+  if (local_node_open(&node, local, client, knows_cluster ? cluster : NULL, &fault) != 0) {
+    client_fail(client, "the last changes cannot be listed: %s", fault.text);
+    return OUTCOME_FAILED;
   }
 
   struct recent_changes all = {0};
   const struct past_visitor visitor = {.change = add_change, .argument = &all};
   const int error = past_visit_changes(node.past, &(struct past_subject){0}, past_oldest(node.past),
                                        past_newest(node.past), &visitor, &fault);
-  if (error == 0 && all.n > 0) print_changes(node.past, &all);
-  if (fault.text[0] != '\0') fprintf(stderr, "coracle undo: warning: %s\n", fault.text);
+  if (error != 0) {
+    client_fail(client, "the last changes cannot be listed: %s", fault.text);
+  } else {
+    if (fault.text[0] != '\0') fprintf(stderr, "coracle undo: warning: %s\n", fault.text);
+    if (client->options->output == CLIENT_JSON)
+      print_json(node.past, &all);
+    else
+      print_text(&node, local, client->options, &all);
+  }
 
-  struct bytes place = {0};
-  local_node_append_place(&node, local, &place);
-  if (error == 0 && all.n == 0) fputs("The history has no bulk change, cascade or declaration.\n", stderr);
-  fprintf(stderr,
-          "\nNothing was changed. To take back one change, run:\n  coracle undo NUMBER%s\n"
-          "'coracle history' also shows the numbers of single writes.\n",
-          bytes_text(&place));
-  bytes_close(&place);
   for (size_t i = 0; i < all.n; i++) close_change(&all.at[i]);
   local_node_close(&node);
+  return error == 0 ? OUTCOME_DONE : OUTCOME_FAILED;
 }

@@ -8,8 +8,8 @@
  * by an undo of the import and by an undo of that undo. So an undo of ordinary writes has a mark in its
  * change id, and never cancels another undo.
  *
- * A change id is marked if its lowest 16 bits are 0. An undo has the mark if it selects by --change, --token
- * or --until, and reverts no earlier undo. Version 0.4.0 sets no marks, but one in 65,536 of its undos is
+ * A change id is marked if its lowest 16 bits are 0. An undo has the mark if it takes back a change
+ * or a period, and reverts no earlier undo. Version 0.4.0 sets no marks, but one in 65,536 of its undos is
  * marked by chance. Where the values of its other undos leave it open, the later undo is taken to have
  * cancelled the earlier one. Repeating the earlier undo then proposes writes again. */
 #ifndef CORACLE_CMD_UNDO_TIMELINE_H

@@ -177,7 +177,8 @@ TEST(a_range_keeps_later_writes_and_locks) {
       {3, {A, B, B_MORE}, {PAST_MS, 0, 0}, .action = UNDO_KEEP_LATER},
   };
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-    struct undo_range range = {.to = 1, .until = 2, .rules = &(struct undo_rules){.delete_new = true}};
+    struct undo_range range = {.mistake = &(struct mistake){.to = 1, .until = 2},
+                               .rules = &(struct undo_rules){.delete_new = true}};
     const struct past_visitor *visitor = undo_range_visitor(&range);
     struct past_change change = {
         .revision = 1, .collection = slice_of("items"), .id = slice_of("a"), .is_bulk = cases[i].is_bulk};
@@ -215,7 +216,8 @@ TEST(a_transfer_is_taken_back_whole_or_not_at_all) {
       {OLD, ORIGIN_UNDO_TRANSACTION, 1}, /* an undo in parts was interrupted */
   };
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-    struct undo_range range = {.to = 1, .until = 2, .rules = &(struct undo_rules){0}};
+    struct undo_range range = {.mistake = &(struct mistake){.to = 1, .until = 2},
+                               .rules = &(struct undo_rules){0}};
     const struct past_visitor *visitor = undo_range_visitor(&range);
     struct store_record *versions[] = {record_of("a", OLD, 1, 0), record_of("b", OLD, 1, 0),
                                        record_of("a", "{\"n\":4}", 2, 0), record_of("b", "{\"n\":6}", 2, 0),
@@ -244,7 +246,8 @@ TEST(a_transfer_is_taken_back_whole_or_not_at_all) {
 
 TEST(only_a_gap_after_the_range_is_bridged) {
   for (uint64_t until = 2; until <= 3; until++) {
-    struct undo_range range = {.to = 1, .until = until, .rules = &(struct undo_rules){0}};
+    struct undo_range range = {.mistake = &(struct mistake){.to = 1, .until = until},
+                               .rules = &(struct undo_rules){0}};
     const struct past_visitor *visitor = undo_range_visitor(&range);
     const struct command later = {.type = COMMAND_PUT,
                                   .collection = slice_of("items"),
