@@ -5,8 +5,23 @@
 /* The id of a lone declaration has this bit in place of the usual one. */
 #define CHANGE_ID_MIN (CHANGE_ID_USUAL_BIT >> 1)
 
-uint64_t undo_choice_of_options(struct slice text) {
-  return write_hash_change_id(text) % CHANGE_ID_MIN | 2;
+enum { CHOICE_ALL = 0, CHOICE_ONE_ENTRY = 1, CHOICE_HASH_BIT = 2 };
+
+static uint64_t choice_of(const struct mistake *mistake) {
+  if (mistake_origin(mistake) != NULL) return mistake_origin(mistake)->change;
+  if (mistake->form == MISTAKE_CHANGE) return CHOICE_ONE_ENTRY;
+  if (mistake->token == NULL && !mistake->only_bulk && !mistake->keeps_writes) return CHOICE_ALL;
+
+  struct bytes text = {0};
+  bytes_printf(&text, "%d %d %s", mistake->only_bulk, mistake->keeps_writes,
+               mistake->token != NULL ? mistake->token : "");
+  const uint64_t hash = write_hash_change_id(slice_of_bytes(&text));
+  bytes_close(&text);
+  return hash % CHANGE_ID_MIN | CHOICE_HASH_BIT;
+}
+
+struct undone_writes undone_writes_of(const struct mistake *mistake) {
+  return (struct undone_writes){mistake->to, mistake->until, choice_of(mistake)};
 }
 
 static bool is_one_change(struct undone_writes writes) {

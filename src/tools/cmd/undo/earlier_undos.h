@@ -12,11 +12,9 @@
 #define CORACLE_CMD_UNDO_EARLIER_UNDOS_H
 
 #include "base/array.h"
-#include "store/command.h"
+#include "cmd/undo/mistake.h"
 
-enum { CHOICE_ALL = 0, CHOICE_ONE_ENTRY = 1 };
-/* Returns the choice of some writes, from a text of the options. */
-uint64_t undo_choice_of_options(struct slice text);
+struct undone_writes undone_writes_of(const struct mistake *);
 
 enum undo_relation {
   RELATION_NONE,    /* it is no undo, or it has taken back only other writes */
