@@ -5,6 +5,7 @@
 
 #include "base/codec.h"
 #include "store/image.h"
+#include "store/notes.h"
 #include "store/search.h"
 
 #include <string.h>
@@ -93,8 +94,23 @@ static void put_once(struct bytes *b, struct fuzz_input *in) {
     put_u8(b, i % COMMAND_DIGEST_BYTES == 0 ? fuzz_byte(in) % 16 : 0);
 }
 
+static void put_origin_and_notes(struct bytes *b, struct fuzz_input *in) {
+  const uint8_t how = fuzz_byte(in);
+  put_u8(b, COMMAND_ORIGIN);
+  put_u8(b, how % 2 == 0 ? ORIGIN_UNDO : ORIGIN_WRITE);
+  put_u8(b, 0);
+  if (how / 2 % 2 == 0) {
+    put_u8(b, COMMAND_UNDOES);
+    for (int i = 0; i < 3; i++) put_u64(b, fuzz_byte(in));
+  }
+  put_u8(b, COMMAND_NOTES);
+  put_u32(b, how / 4);
+  for (uint8_t n = how / 4; n > 0; n--) put_u8(b, fuzz_byte(in) % 8);
+}
+
 static void put_command(struct bytes *b, struct fuzz_input *in) {
   const uint8_t how = fuzz_byte(in);
+  if (how / 16 % 4 == 1) put_origin_and_notes(b, in);
   if (how / 8 % 4 == 0) put_once(b, in);
   if (how / 64 % 2 == 1) put_clock(b, in);
   switch (how % 8) {
@@ -153,6 +169,8 @@ static bool is_canonical(const struct bytes *bytes) {
   bool has_once;
   if (command_decode(bytes->data, bytes->n, &command, &once, &has_once) != 0) return false;
   check_encoded_again(&command, has_once ? &once : NULL, bytes);
+  struct slice fields = notes_of_operation(&command.notes, 1);
+  for (struct noted_field field; notes_next_field(&fields, &field);) FUZZ_CHECK(field.pointer.n < bytes->n);
   return true;
 }
 

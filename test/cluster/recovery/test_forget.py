@@ -24,9 +24,11 @@ def grep(node):
 
 
 def write_address(node):
-    """Writes it as an id, and in a document."""
+    """Writes it as an id, in a document, and as a field in the notes of a patch."""
     assert node.put(ADDRESS, json.dumps({"mail": ADDRESS}), "users").status == 201
     assert node.put("order", json.dumps({"buyer": ADDRESS})).status in (200, 201)
+    patch = json.dumps({"readers": {ADDRESS: None}})
+    assert node.request("PATCH", "/v1/collections/items/order", patch).status == 200
 
 
 def claim_address(node):

@@ -13,6 +13,7 @@ from background import Background
 from commands.test_table_commands import CONFLICT
 from node import Node
 from process import run
+from recovery.test_offline import inspect, inspect_log
 from recovery.test_undo import ask_at_terminal, words
 from related import Database, command
 from shop import declare_table
@@ -170,6 +171,21 @@ def test_patches_after_the_count_stay_too(node: Node) -> None:
         assert values(node, "status") == {"paid": "paid", "set": "sent", "sum": "sent"}
         assert values(node, "n") == {"paid": 2, "set": 50, "sum": 3}
         assert listed(node, mistake, status=CONFLICT) == {"later_writes": ["paid", "set"]}
+
+
+def test_inspect_shows_the_notes(node: Node) -> None:
+    write(node, "PUT", "items/a", {"n": 1})
+    mistake = write(node, "PATCH", "items/a", [{"op": "add", "path": "/s", "value": "x"}, *plus(7, min=0.5)])
+    write(node, "PATCH", ALL, plus(1))
+    undo(node, mistake)
+    write(node, "PATCH", ALL, PAID)
+    node.stop()
+    patch, bulk, undone, plain = [entry for entry in inspect_log(node) if "origin" in entry][-4:]
+    assert patch["notes"] == [{"sets": "/s"}, {"increments": "/n", "min": "0.5"}]
+    assert bulk["operations"][0]["notes"] == [{"increments": "/n"}] and "notes" not in plain["operations"][0]
+    assert undone["origin"]["undoes"] == {"since": mistake - 1, "until": mistake, "choice": f"{1:016}"}
+    text = inspect(node, "--log").stdout
+    assert ", sets /s, increments /n" in text and f"takes back writes of revisions {mistake} to {mistake}" in text
 
 
 # ---- Sums

@@ -1,0 +1,31 @@
+/* Goal: a leader logs the notes for an undo only once all nodes can read them. A node of the last release
+ * would exit on such an entry. */
+#include "node_talk.h"
+
+#include "node/internal.h"
+#include "unit.h"
+
+TEST(a_cluster_with_the_last_release_logs_no_notes) {
+  for (unsigned has_older = 0; has_older < 2; has_older++) {
+    struct world *w = world_new_formed(&(struct world_options){
+        .seed = 1, .nodes = 3, .durable = true, .peers = true, .older = has_older << 2});
+    world_run(w, ELECTION_TIMEOUT_MS);
+    assert_int_equal(world_status(w, world_leader(w), "PUT", "/v1/collections/c/a", "{\"n\":1}"), 201);
+    struct client client;
+    client_open(&client, w, world_leader(w));
+    client_ask_if(&client, "PATCH", "/v1/collections/c/a", "{\"n\":1}",
+                  "Prefer: change=x, change-kind=undo, undoes=3.4.5\r\n");
+    WORLD_UNTIL(w, client_answers(&client) > 0, 20000);
+
+    const struct replica *replica = world_node(w, world_leader(w))->replica;
+    const struct coracle_raft_entry *entry = replica_applied_entry(replica, replica_applied(replica));
+    struct command logged;
+    assert_int_equal(
+        command_decode(entry->data, entry->bytes, &logged, &(struct command_once){0}, &(bool){false}), 0);
+    assert_int_equal(logged.origin.kind, ORIGIN_UNDO);
+    assert_int_equal(logged.notes.n > 0, !has_older);
+    assert_int_equal(logged.origin.undone.until, has_older ? 0 : 4);
+    client_close(&client);
+    world_free(w);
+  }
+}
