@@ -68,7 +68,7 @@ def test_a_busy_document_gets_its_fields_back(node):
 
     terminal = ask_at_terminal(node, mistake)
     write(node, "PATCH", "items/a", {"views": 1, "size": {"h": 3}})
-    assert confirm(terminal) == 0 and "items/a: it was written again since" in terminal.text, terminal.text
+    assert confirm(terminal) == 0 and "written again" not in terminal.text, terminal.text
     assert Database(node).get("items/a") == good | {"views": 1, "size": {"w": 1, "h": 3}}
     assert undo(node, mistake) == {"unchanged": 1}
 
@@ -157,7 +157,7 @@ def test_a_table_keeps_the_timestamps_of_a_busy_document(node, fake_node):
     Racer(fake, node, lambda _: False)
     done = command(node, "undo", mistake, "--keep-timestamps", "--yes", "--output=json",
                    "--data-dir", node.data_dir, "--node", fake.address)
-    assert [document["id"] for document in json.loads(done.stdout)["written_again"]] == ["a"]
+    assert json.loads(done.stdout)["written_again"] == []
     assert db.get("items/a") == versions[-1] | {"n": 1}
 
 
@@ -169,13 +169,14 @@ def test_every_count_lists_its_documents_that_were_written_again(node, fake_node
     for name in names:
         to = write(node, "PUT", f"items/{name}" + "?expires_in=9999" * (name == "expiring"), {"n": 1})
     until = write(node, "PATCH", "items?id:exists=true&limit=all", {"n": 2})
-    write(node, "PATCH", "items/early", VIEW)
+    again = [*VIEW, {"op": "add", "path": "/n", "value": 2}]
+    write(node, "PATCH", "items?id:eq=early&limit=all", again)
     races = ["busy", "expiring"]
 
     class Racer(Proxy):
         def get(self, request, default):
             while request[0] != "GET" and races:
-                write(node, "PATCH", f"items/{races.pop()}", VIEW)
+                write(node, "PATCH", f"items?id:eq={races.pop()}&limit=all", again)
             return super().get(request, default)
 
     Racer(fake, node, lambda _: False)

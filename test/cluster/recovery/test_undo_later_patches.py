@@ -226,6 +226,13 @@ def test_a_sum_loses_the_mistake(node: Node) -> None:
     assert "min" not in listed(node, *period, status=CONFLICT)["later_writes"] and values(node, "n")["min"] == 0
 
 
+def test_the_first_increment_may_come_after_the_count(node: Node) -> None:
+    write(node, "PUT", "items/a", {"n": 10})
+    terminal = ask_at_terminal(node, write(node, "PATCH", "items/a", plus(100)))
+    write(node, "PATCH", "items/a", plus(1))
+    assert terminal.end(b"y\n")[0] == 0 and values(node, "n") == {"a": 11}, terminal.text
+
+
 def test_a_limit_holds_after_the_count(node: Node) -> None:
     write(node, "PUT", "items/a", {"n": 10})
     mistake = write(node, "PATCH", "items/a", plus(100))

@@ -68,14 +68,15 @@ class Model:
         if wanted is None and new is None:
             del self.owed[name]
 
-    def good_write(self, name, new, is_import):
+    def good_write(self, name, new, is_import, named):
+        """`named` has the fields of a patch of this one document."""
         old, wanted = self.documents.get(name), self.wanted(name)
         if None in (old, new, wanted):
             if wanted != old and (wanted != new or (not is_import and new and may_be_computed(nest(new)))):
                 self.listed.add(name)
             self.owed.pop(name, None)
             return
-        for field in [f for f in self.owed.get(name, {}) if old[f] != new[f]]:
+        for field in [f for f in self.owed.get(name, {}) if old[f] != new[f] or f in named]:
             is_by_chance = not is_import and field != "hours" and may_be_computed(new[field])
             if self.owed[name].pop(field) != new[field] or is_by_chance:
                 self.listed.add(name)
@@ -85,6 +86,7 @@ class Story:
     def __init__(self, node, seed):
         self.node, self.random, self.collection = node, random.Random(seed), f"c{seed}"
         self.model, self.revisions, self.hours, self.is_import = Model(), {}, 0, False
+        self.named = []
         self.is_unique = self.random.random() < 0.5
         if self.is_unique:
             assert self.send("PUT", "/indexes/email?unique=true").status == 201
@@ -107,8 +109,9 @@ class Story:
                 if is_mistake:
                     self.model.mistake(name, documents.get(name))
                 else:
-                    self.model.good_write(name, documents.get(name), self.is_import)
+                    self.model.good_write(name, documents.get(name), self.is_import, self.named)
         self.model.documents, self.revisions, self.is_import = documents, revisions, False
+        self.named = []
 
     def expiry(self):
         """Each time to live is another number of hours, so the model can tell them apart."""
@@ -118,8 +121,9 @@ class Story:
     def fields(self):
         return {name: self.random.choice(values) for name, values in VALUES.items() if self.random.random() < 0.8}
 
-    def patch(self, names):
+    def patch(self, names, is_single=False):
         chosen = {name: self.random.choice([*VALUES[name], None]) for name in self.random.sample(names, 2)}
+        self.named = list(chosen) if is_single else []
         return json.dumps(nest(chosen))
 
     def load(self, names):
@@ -139,7 +143,7 @@ class Story:
             self.random.shuffle(fields)
             self.send("PUT", f"/{name}", json.dumps(nest(dict(fields)), indent=1))
         else:
-            self.send("PATCH", f"/{name}?{self.expiry()}", self.patch(list(VALUES)), MERGE)
+            self.send("PATCH", f"/{name}?{self.expiry()}", self.patch(list(VALUES), is_single=True), MERGE)
 
     def bulk_write(self, drops):
         """The change is large enough to be told from single writes."""

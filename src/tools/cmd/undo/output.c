@@ -365,8 +365,12 @@ void undo_append_plan(const struct undo *undo, struct bytes *out) {
 void undo_append_report(const struct undo *undo, struct bytes *out) {
   const struct undo_report *report = &undo->report;
   const uint64_t *counts = report->counts, failures_n = count_failures(report);
+  /* A later count no longer plans the documents that clients have overtaken. */
+  const uint64_t *first = undo->first_counts;
+  const uint64_t first_n = first[UNDO_RESTORE] + first[UNDO_REVERT] + first[UNDO_DELETE];
+  const uint64_t last_n = undo->written_before_n + undo->plan.writes_n;
   bytes_printf(out, "Written: %s of %s.\n", GROUPED(counts[UNDO_WRITTEN]),
-               GROUPED(undo->written_before_n + undo->plan.writes_n));
+               GROUPED(first_n > last_n ? first_n : last_n));
   if (undo->is_recounted && undo->plan.counts[UNDO_KEEP_LATER] > undo->first_counts[UNDO_KEEP_LATER])
     append_list(undo, UNDO_LATER_WRITES, out);
   const struct undo_notes written_again = list_written_again(undo, !undo->is_plan_shown);

@@ -52,7 +52,8 @@ struct undo_report {
     char *reason; /* owned; it may contain a user's text */
   } * failures;   /* the first documents that were left; owned */
   size_t failures_n, failures_capacity;
-  size_t patched_n;                              /* the last of `written_again` are so many busy documents */
+  bool has_busy_documents; /* the last plan has met some, whether their patches have succeeded or not */
+  size_t patched_n;        /* the last of `written_again` are so many busy documents */
   ARRAY_OF(struct slice) rejecting_schemas;      /* the collections whose schemas have rejected a document */
   ARRAY_OF(struct store_record *) written_again; /* owned; they name reverted documents to list as such */
 };

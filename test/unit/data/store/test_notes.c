@@ -4,6 +4,9 @@
 
 #include "store/command.h"
 
+#include <stdlib.h>
+
+#include "golden.h"
 #include "unit.h"
 
 static void add_record(struct bytes *notes, size_t position, enum notes_purpose purpose, const char *patch) {
