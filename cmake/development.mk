@@ -8,7 +8,7 @@ SINCE =
 
 TORTURES = processes once serial sale scrub bookings unique schemas strict search limits fill locks desk holders calls late replay tables references upserts filters joins reports filling undo mistakes year sqlite moments checks power sim
 PYTHON_BENCHES = abuse change contention groups history_cost import_by import_by_csv index_build joins lists overload postgres previous reads references reports restart rolling scrub sdk search serial_ids small_host sql_export sqlite standby streams sync tls undo year
-BENCHES = $(sort backup busy checks compare distance export failover page schemas static strict tables turns unique validator $(PYTHON_BENCHES))
+BENCHES = $(sort backup breadth busy checks compare distance export failover page schemas static strict tables turns unique validator $(PYTHON_BENCHES))
 
 # `-C all` adds the long tests.
 CTEST = python3 test/programs.py all ctest $(CTEST_OPTIONS) -C all
@@ -315,6 +315,14 @@ bench-joins bench-postgres bench-reports bench-sdk bench-sync: $(NODE_MODULES)
 bench-postgres: $(BENCH_DATA)
 $(PYTHON_BENCHES:%=bench-%): bench-%: build | setup-all
 	$(BENCH_PYTHON) test/bench/$*.py $(CORACLE) $(ARGS)
+
+# Debian has neither psycopg 3 with its C part, nor pydantic 2.
+BREADTH_PYTHON = $(abspath $(BUILD))/breadth/bin/python3
+$(abspath $(BUILD))/breadth/bin/python3:
+	micromamba create --yes --quiet --override-channels -c conda-forge -p $(@D)/.. python=3.12 pydantic psycopg psycopg-c
+
+bench-breadth: build $(NODE_MODULES) $(BREADTH_PYTHON) | setup-all
+	$(BREADTH_PYTHON) -B test/bench/breadth.py $(CORACLE) $(ARGS)
 
 bench-backup bench-export: bench-%: build | setup-all
 	$(BENCH_PYTHON) test/bench/bulk.py $(CORACLE) $* $(ARGS)

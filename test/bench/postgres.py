@@ -36,7 +36,7 @@ import re
 import signal
 import subprocess
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -70,21 +70,24 @@ def find_postgres() -> Path:
 
 
 @contextlib.contextmanager
-def running_postgres() -> Iterator[Postgres]:
-    """Yields a new, empty server."""
+def running_postgres(
+    settings: Sequence[str] = (), locale: str = "C", authentication: str = "scram-sha-256"
+) -> Iterator[Postgres]:
+    """Yields a new, empty server. The settings overrule those of SETTINGS."""
     programs, port, password = find_postgres(), free_port(), os.urandom(16).hex()
     with tempfile.TemporaryDirectory(prefix="coracle-bench-postgres-") as folder:
         data, password_file = Path(folder, "data"), Path(folder, "password")
         password_file.write_text(password)
         command = [programs / "postgres", "-D", data, "-h", LOOPBACK, "-p", str(port)]
-        server = Process(folder, "postgres", port, command + [f"--{setting}" for setting in SETTINGS])
+        command += [f"--{setting}" for setting in (*SETTINGS, *settings)]
+        server = Process(folder, "postgres", port, command)
         if os.getuid() == 0:  # PostgreSQL refuses to run as root
             _, _, user, group, *_ = pwd.getpwnam("nobody")
             for path in (password_file, Path(folder)):
                 os.chown(path, user, group)
             server.wrapper = ["setpriv", f"--reuid={user}", f"--regid={group}", "--clear-groups", "--pdeathsig=keep"]
-        initdb = [programs / "initdb", data, "--no-sync", "--encoding=UTF8", "--locale=C", "--username=postgres"]
-        initdb += ["--auth=scram-sha-256", f"--pwfile={password_file}"]
+        initdb = [programs / "initdb", data, "--no-sync", "--encoding=UTF8", f"--locale={locale}"]
+        initdb += ["--username=postgres", f"--auth={authentication}", f"--pwfile={password_file}"]
         if subprocess.run(server.wrapper + initdb, cwd=folder, stdout=subprocess.DEVNULL, check=False).returncode:
             raise Failure(f"initdb has failed. Under root, the user nobody must be able to read {programs}.")
         server.start()

@@ -20,6 +20,7 @@ def settings_of(build: Path) -> dict[str, list[str]]:
     return {
         "abuse": ["ARGS=--seconds 1 --connections 50"],
         "backup": ["ARGS=--documents 2000"],
+        "breadth": ["ARGS=--size 1000"],
         "busy": [f"ARGS={COMPARISON}", STEADY_LEADER],
         "change": ["ARGS=--jobs 20000 --workers 2 --documents 2000 --rounds 1 --seconds 0.05"],
         "checks": [f"ARGS={COMPARISON}", STEADY_LEADER],
