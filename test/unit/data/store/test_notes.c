@@ -74,7 +74,7 @@ TEST(each_operation_finds_its_record) {
 
   /* A record that is cut off is none. */
   for (size_t n = 0; n < notes.n; n++) {
-    char *copy = exact_copy(notes.data, n);
+    char *copy = (char *)exact_copy(notes.data, n);
     assert_fields(&(struct slice){copy, n}, 3, "none");
     free(copy);
   }

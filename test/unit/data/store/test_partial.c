@@ -161,6 +161,8 @@ static struct command random_command(struct run *run, uint64_t revision) {
   case COMMAND_SCOPED_ONCE:
   case COMMAND_LASTING:
   case COMMAND_ORIGIN:
+  case COMMAND_UNDOES:
+  case COMMAND_NOTES:
     break;
   }
   c = random_change(run);
