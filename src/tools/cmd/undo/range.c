@@ -421,6 +421,12 @@ static struct verdict verdict_of(const struct undo_range *range, const struct un
   rules.include_expiring |= document->is_all_in_bulk;
   const enum undo_action action = undo_choose_action(&write, &rules, clock_ms);
 
+  /* A client has written a possible lock since the user has confirmed the undo. Only declarations must have
+   * all their documents back. */
+  if (range->own_change != 0 && !range->mistake->has_declarations && undo_action_writes(action) &&
+      write.now != NULL && write.now->expires)
+    return (struct verdict){write, UNDO_KEEP_LATER, "it expires, and was left when the undo first tried it"};
+
   /* Later writes have overtaken all that there was to take back. */
   if (action == UNDO_UNCHANGED && document->conflict != NULL)
     return (struct verdict){write, UNDO_KEEP_LATER, document->conflict};
