@@ -1,15 +1,33 @@
 #include "filter/signature.h"
 
+#include "base/utf8.h"
 #include "filter/internal.h"
 
-/* Shifts a byte into the low end of `window`, which holds the last four bytes of a text. ASCII letters are
- * lowercased here, so a plain ASCII string needs no case-folded copy. */
-static uint32_t shift_into_window(uint32_t window, uint8_t byte) {
-  return window << 8 | (byte >= 'A' && byte <= 'Z' ? byte | 0x20U : byte);
-}
+enum { GRAM_CHARACTERS_MAX = 4, GRAM_BYTES_MIN = 3 };
 
-static uint32_t last_three_bytes(uint32_t window) {
-  return window & 0xffffff;
+/* The runs of one to four characters that end at a place in a text. All zero is the text's beginning. */
+struct runs {
+  uint32_t hashes[GRAM_CHARACTERS_MAX];
+  uint32_t bytes[GRAM_CHARACTERS_MAX]; /* 0 if the text has fewer characters so far */
+};
+
+/* Takes the character at *at, and moves behind it. ASCII letters are lowercased here, so a plain ASCII string
+ * needs no case-folded copy. */
+static inline void take_character(struct runs *runs, struct slice text, size_t *at) {
+  const size_t begin = *at;
+  uint32_t character = (uint8_t)text.at[(*at)++];
+  if (character >= 'A' && character <= 'Z') character |= 0x20U;
+  while (*at < text.n && ((uint8_t)text.at[*at] & 0xc0) == 0x80)
+    character = character << 8 | (uint8_t)text.at[(*at)++];
+
+  const uint32_t bytes = (uint32_t)(*at - begin);
+#pragma GCC unroll 4
+  for (size_t i = GRAM_CHARACTERS_MAX - 1; i > 0; i--) {
+    runs->hashes[i] = runs->hashes[i - 1] * UINT32_C(0x01000193) + character;
+    runs->bytes[i] = runs->bytes[i - 1] != 0 ? runs->bytes[i - 1] + bytes : 0;
+  }
+  runs->hashes[0] = character;
+  runs->bytes[0] = bytes;
 }
 
 static void set_bit(uint64_t *signature, uint32_t bit) {
@@ -17,11 +35,12 @@ static void set_bit(uint64_t *signature, uint32_t bit) {
 }
 
 static void set_bits_for_text(uint64_t *signature, uint32_t bits_n, struct slice text) {
-  uint32_t window = 0;
-  for (size_t i = 0; i < text.n; i++) {
-    window = shift_into_window(window, (uint8_t)text.at[i]);
-    if (i >= 2) set_bit(signature, signature_bit_of_gram(last_three_bytes(window), bits_n));
-    if (i >= 3) set_bit(signature, signature_bit_of_gram(window, bits_n));
+  struct runs runs = {0};
+  for (size_t at = 0; at < text.n;) {
+    take_character(&runs, text, &at);
+#pragma GCC unroll 4
+    for (size_t i = 0; i < GRAM_CHARACTERS_MAX; i++)
+      if (runs.bytes[i] >= GRAM_BYTES_MIN) set_bit(signature, signature_bit_of_gram(runs.hashes[i], bits_n));
   }
 }
 
@@ -70,19 +89,30 @@ size_t signature_add_document(uint64_t *signature, uint32_t bits_n, struct slice
   return units;
 }
 
-size_t signature_query_grams(const struct query *query, uint32_t grams[SIGNATURE_GRAMS_MAX]) {
+/* Takes the two longest grams that end at every `distance`th place of the query's words. Without `grams`, it
+ * only counts the places at which any ends. */
+static size_t take_query_grams(const struct query *query, size_t distance, uint32_t *grams) {
   size_t places = 0, n = 0;
-  for (size_t w = 0; w < query->words_n; w++) places += query->words[w].n > 2 ? query->words[w].n - 2 : 0;
-  /* Up to two grams end at each position. If there are too many, use evenly spaced positions. */
-  const size_t distance = (2 * places + SIGNATURE_GRAMS_MAX - 1) / SIGNATURE_GRAMS_MAX;
-  for (size_t w = 0, place = 0; w < query->words_n; w++) {
-    uint32_t window = 0;
-    for (size_t i = 0; i < query->words[w].n; i++) {
-      window = shift_into_window(window, (uint8_t)query->words[w].at[i]);
-      if (i < 2 || place++ % distance != 0) continue;
-      if (i >= 3) grams[n++] = window;
-      grams[n++] = last_three_bytes(window);
+  for (size_t w = 0; w < query->words_n; w++) {
+    /* A piece of a character could match the bytes of a document, which has no gram for it. */
+    const struct slice word = query->words[w];
+    if (!utf8_is_valid(word.at, word.n)) continue;
+
+    struct runs runs = {0};
+    for (size_t at = 0; at < word.n;) {
+      take_character(&runs, word, &at);
+      if (at < GRAM_BYTES_MIN || places++ % distance != 0 || grams == NULL) continue;
+      const size_t end = n + 2;
+      for (size_t i = GRAM_CHARACTERS_MAX; i-- > 0 && n < end;)
+        if (runs.bytes[i] >= GRAM_BYTES_MIN) grams[n++] = runs.hashes[i];
     }
   }
-  return n;
+  return grams != NULL ? n : places;
+}
+
+size_t signature_query_grams(const struct query *query, uint32_t grams[SIGNATURE_GRAMS_MAX]) {
+  /* If there are too many grams, those of evenly spaced places must do. */
+  const size_t places = take_query_grams(query, 1, NULL);
+  const size_t distance = (2 * places + SIGNATURE_GRAMS_MAX - 1) / SIGNATURE_GRAMS_MAX;
+  return places > 0 ? take_query_grams(query, distance, grams) : 0;
 }

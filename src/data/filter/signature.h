@@ -1,9 +1,11 @@
 /* A signature is a Bloom filter that shows cheaply that a document lacks the words of a text search.
  *
- * A gram is a run of three or four bytes in a case-folded string. (Three bytes alone would distinguish
- * numbers badly: digits form only a thousand such grams.) Each gram in a document's string values sets one
- * bit. A document that contains a word has the bits of all that word's grams. Other documents may have these
- * bits too, so each candidate must still be checked against the query. */
+ * A gram is a run of up to four characters in a case-folded string, with at least three bytes. So ASCII has
+ * grams of three and four letters, Greek of two to four, and Chinese of one to four. The short ones serve
+ * short words, and the long ones tell documents apart: digits form only a thousand grams of three. Each gram
+ * in a document's string values sets one bit. A document that contains a word has the bits of all that word's
+ * grams. Other documents may have these bits too, so each candidate must still be checked against the query.
+ */
 #ifndef CORACLE_FILTER_SIGNATURE_H
 #define CORACLE_FILTER_SIGNATURE_H
 
