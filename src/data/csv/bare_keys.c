@@ -3,6 +3,7 @@
 #include "csv/internal.h"
 #include "csv/near_keys.h"
 
+#include <inttypes.h>
 #include <utf8proc.h>
 
 static struct slice behind(struct slice text, size_t n) {
@@ -49,6 +50,59 @@ static bool read_formatted_number(struct slice text, struct bytes *out) {
          csv_number(text, CSV_DECIMAL_COMMA, true, out);
 }
 
+/* ---- Scientific notation ---- */
+
+enum { EXPONENT_DIGITS_MAX = 3 };
+enum { SCIENTIFIC_INTEGER_DIGITS_MIN = 12 }; /* a spreadsheet shows a shorter integer in full */
+
+static bool read_exponent(struct slice text, uint64_t *exponent) {
+  return text.n > 0 && text.n <= EXPONENT_DIGITS_MAX && count_digits(text) == text.n &&
+         slice_to_u64(text, exponent);
+}
+
+/* For a text such as 1.20E+04 or 1,20E+004, appends 120E+4, and returns the number of digits before the E.
+ * Returns 0 for any other text. */
+static size_t read_scientific(struct slice text, struct bytes *out) {
+  if (count_digits(text) != 1 || text.n < strlen("1E+04")) return 0;
+  struct slice rest = behind(text, 1);
+  if (*rest.at == '.' || *rest.at == ',') rest = behind(rest, 1);
+  const struct slice fraction = {rest.at, count_digits(rest)};
+  rest = behind(rest, fraction.n);
+
+  uint64_t exponent;
+  if (fraction.n >= CSV_DIGITS_MAX || rest.n < strlen("E+04") || (*rest.at != 'E' && *rest.at != 'e') ||
+      rest.at[1] != '+' || !read_exponent(behind(rest, strlen("E+")), &exponent))
+    return 0;
+  bytes_printf(out, "%c%.*sE+%" PRIu64, *text.at, (int)fraction.n, fraction.at, exponent);
+  return 1 + fraction.n;
+}
+
+void csv_make_scientific(struct bytes *text, size_t begin, size_t digits_n) {
+  assert(digits_n > 0 && digits_n <= CSV_DIGITS_MAX);
+  if (text->n > begin && text->data[begin] == '-') begin++;
+  const struct slice key = {bytes_text(text) + begin, text->n - begin};
+  const size_t own_n = count_digits(key);
+  uint64_t exponent = 0;
+  const bool has_exponent = own_n > 0 && own_n < key.n && (key.at[own_n] == 'E' || key.at[own_n] == 'e') &&
+                            read_exponent(behind(key, own_n + 1), &exponent);
+  if (!has_exponent && (own_n < key.n || own_n < SCIENTIFIC_INTEGER_DIGITS_MIN)) return;
+  exponent += own_n - 1;
+
+  uint64_t digits = 0, limit = 1;
+  for (size_t i = 0; i < digits_n; i++, limit *= 10)
+    digits = digits * 10 + (i < own_n ? (uint64_t)(key.at[i] - '0') : 0);
+  if (digits_n < own_n && key.at[digits_n] >= '5') digits++;
+  /* 9.996 is rounded to 10.0. */
+  if (digits == limit) {
+    digits /= 10;
+    exponent++;
+  }
+  text->n = begin;
+  bytes_printf(text, "%" PRIu64 "E+%" PRIu64, digits, exponent);
+}
+
+/* ---- The bare text ---- */
+
 /* Returns the text in Unicode's form NFKC and without invisible characters, which the caller frees; or NULL
  * if the text stays as it is. */
 static char *normalise(struct slice *text) {
@@ -77,6 +131,12 @@ struct csv_bare_key csv_bare_key(struct slice whole, bool prefers_thousands, str
   }
   key.is_padded = trimmed.n < whole.n || key.apostrophes_n > 0;
 
+  /* Some programs write a key as a formula, so that a spreadsheet keeps its zeros. */
+  const size_t formula_bytes = strlen("=\"\"");
+  key.is_formula =
+      key.text.n > formula_bytes && memcmp(key.text.at, "=\"", 2) == 0 && key.text.at[key.text.n - 1] == '"';
+  if (key.is_formula) key.text = (struct slice){key.text.at + 2, key.text.n - formula_bytes};
+
   /* A spreadsheet keeps the minus of a number, and drops the plus, even that of a phone number. */
   const bool may_have_sign = key.text.n > 1 && count_digits(behind(key.text, 1)) > 0;
   const bool has_minus = may_have_sign && *key.text.at == '-';
@@ -90,7 +150,9 @@ struct csv_bare_key csv_bare_key(struct slice whole, bool prefers_thousands, str
 
   struct bytes number = {0};
   if (!prefers_thousands) drop_needless_fraction(&key);
-  if (read_formatted_number(key.text, &number)) key.text = slice_of_bytes(&number);
+  key.scientific_digits_n = read_scientific(key.text, &number);
+  if (key.scientific_digits_n > 0 || read_formatted_number(key.text, &number))
+    key.text = slice_of_bytes(&number);
   drop_needless_fraction(&key);
 
   const size_t begin = out->n;

@@ -304,7 +304,8 @@ void csv_columns_add_row(struct csv *csv) {
     if (csv->options.schema != NULL) csv_inspect_for_advice(csv, i);
     if (csv->options.exported && is_exported_code(text)) column->has_codes = true;
     if (column->is_declared) csv_check_declared_cell(csv, i);
-    if (text.n > CSV_DIGITS_MAX) column->has_long_cell = true;
+    if (text.n > CSV_DIGITS_MAX || (column->is_declared && memchr(text.at, '+', text.n) != NULL))
+      column->may_lack_digits = true;
     if (column->stored_kinds != 0) csv_check_stored_cell(csv, i);
     if (column->may_be_json) csv_check_json_cell(csv, i);
     if (!column->stays_text && !csv->options.exported) inspect_value(csv, column, stats, text);

@@ -90,7 +90,7 @@ static bool may_have_near_keys(const struct csv_comparison *c, size_t fields_n) 
   for (size_t i = 0; i < fields_n; i++) {
     const struct csv_column *column = &c->csv->columns.all[c->keys.columns[i]];
     if (!column->is_declared || column->kind == CSV_TEXT ||
-        (column->kind == CSV_NUMBERS && column->has_long_cell))
+        (column->kind == CSV_NUMBERS && column->may_lack_digits))
       return true;
   }
   return false;

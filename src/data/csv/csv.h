@@ -221,7 +221,7 @@ struct csv_column {
   bool has_stored_keys;  /* rows find stored documents by it, so no question offers to change its type */
   bool has_stored_dates; /* all stored values are dates or times */
   bool has_integer_keys; /* a text column whose integers become numbers, like the stored keys */
-  bool has_long_cell;    /* a cell has more characters than a spreadsheet keeps digits */
+  bool may_lack_digits;  /* a cell is longer than a spreadsheet's numbers, or has an exponent */
   struct csv_example misfit; /* its first cell that has none of `stored_kinds` */
   unsigned key_kind;         /* near_keys.c: the kind of the current row's stored key, or 0 */
 

@@ -48,11 +48,15 @@ bool csv_offer_as_id(const struct csv *csv, struct csv_question *question, size_
 
 /* ---- A column named ID ---- */
 
+bool csv_may_guess_id_column(const struct csv_options *options) {
+  /* The console shows such a column as id, and then names it so. */
+  if (options->id != NULL) return strcmp(options->id, "id") == 0;
+  return options->by != NULL ? strcmp(options->by, "id") == 0 : !options->new_ids;
+}
+
 struct csv_column *csv_guess_id_column(const struct csv *csv) {
   const struct csv_options *options = &csv->options;
-  /* The console shows such a column as id, and then names it so. */
-  const bool is_named = options->id != NULL && strcmp(options->id, "id") == 0;
-  if (!is_named && (options->id != NULL || options->by != NULL || options->new_ids)) return NULL;
+  if (!csv_may_guess_id_column(options)) return NULL;
 
   for (size_t i = 0; i < csv->columns.n; i++) {
     struct csv_column *column = &csv->columns.all[i];

@@ -236,6 +236,8 @@ bool csv_offer_as_id(const struct csv *, struct csv_question *, size_t i);
 void csv_check_serial_id(struct csv *, struct slice field);
 /* Returns the column named ID, if it has the ids although no option names it; or NULL. */
 struct csv_column *csv_guess_id_column(const struct csv *);
+/* Returns false if an option makes a column such as ID an ordinary one. */
+bool csv_may_guess_id_column(const struct csv_options *);
 /* Offers to take such a column for the ids, or not to. */
 void csv_offer_id_choices(const struct csv *, struct csv_question *, size_t i);
 /* Appends a line if a merge over HTTP can find no document of a serial table. */

@@ -238,12 +238,11 @@ void csv_name_unnamed_column(struct csv *csv, size_t i) {
 
 void csv_match_name(struct csv *csv, struct csv_column *column, size_t *budget) {
   const struct slice name = slice_of_bytes(&column->name);
-  const char *id = csv->options.id;
   if (column->member.n == 0 || column->is_left_out || column->is_renamed) return;
   const struct slice field = schema_match_field(csv->options.schema, name, budget);
   if (slice_equal(field, name)) return;
   budget_spend(budget, csv->columns.n);
-  const bool has_other_ids = slice_is(field, "id") && id != NULL && strcmp(id, "id") != 0;
+  const bool has_other_ids = slice_is(field, "id") && !csv_may_guess_id_column(&csv->options);
   if (has_other_ids || csv_find_field(&csv->columns, field) != NULL) return;
   column->is_matched = true;
   csv_set_field(column, field);

@@ -25,9 +25,10 @@ struct key_form {
 enum form {
   FORM_TEXT,
   FORM_BARE,
-  FORM_THOUSANDS, /* a row's 1.500 may be a spreadsheet's spelling of 1500, and not only of 1.5 */
-  FORM_CUT,       /* a stored integer with zeros behind its first 15 digits */
-  FORM_ROUNDED,   /* likewise, but rounded up */
+  FORM_THOUSANDS,  /* a row's 1.500 may be a spreadsheet's spelling of 1500, and not only of 1.5 */
+  FORM_CUT,        /* a stored integer with zeros behind its first 15 digits */
+  FORM_ROUNDED,    /* likewise, but rounded up */
+  FORM_SCIENTIFIC, /* a stored key in scientific notation with one digit; each later value has one more */
 };
 
 void csv_append_key_text(const struct csv *csv, const struct csv_column *column, const struct csv_cell *cell,
@@ -114,7 +115,7 @@ static void cut_digits(struct bytes *text, size_t begin, bool rounds) {
   }
 }
 
-/* `has_unseen_change` may be NULL. */
+/* `has_unseen_change` is NULL for a stored key. */
 static uint64_t hash_form(struct near_keys *keys, const struct slice texts[], enum form form,
                           bool *has_unseen_change) {
   struct bytes *out = &keys->form;
@@ -128,6 +129,8 @@ static uint64_t hash_form(struct near_keys *keys, const struct slice texts[], en
     }
     const struct csv_bare_key bare = csv_bare_key(texts[i], form == FORM_THOUSANDS, out);
     if (has_unseen_change != NULL && (bare.is_padded || bare.is_normalised)) *has_unseen_change = true;
+    if (form >= FORM_SCIENTIFIC) csv_make_scientific(out, begin, (size_t)(form - FORM_SCIENTIFIC) + 1);
+    if (has_unseen_change != NULL) keys->scientific_lengths |= 1U << bare.scientific_digits_n;
     if (form == FORM_CUT || form == FORM_ROUNDED) cut_digits(out, begin, form == FORM_ROUNDED);
   }
   if (keys->ignores_case) case_fold(out, 0);
@@ -219,6 +222,12 @@ bool near_keys_add_stored(struct near_keys *keys, const struct slice values[]) {
       may_be_cut = true;
   for (enum form form = FORM_CUT; may_be_cut && form <= FORM_ROUNDED; form++)
     keep_if_near(keys, find_form(keys, hash_form(keys, texts, form, NULL)), values, false);
+
+  /* The stored key is rounded only to the lengths that the file has, which are mostly none. */
+  for (unsigned n = 1; !is_in_file && keys->scientific_lengths >> n != 0; n++)
+    if ((keys->scientific_lengths >> n & 1) != 0)
+      keep_if_near(keys, find_form(keys, hash_form(keys, texts, FORM_SCIENTIFIC + n - 1, NULL)), values,
+                   false);
   return is_in_file;
 }
 
@@ -242,10 +251,13 @@ static const char *find_difference(struct near_keys *keys, struct slice own, str
   const struct csv_bare_key a = csv_bare_key(own, false, &keys->form);
   const bool is_long = a.text.n > CSV_DIGITS_MAX && csv_is_long_integer(a.text);
   const struct csv_bare_key b = csv_bare_key(stored, false, &keys->form);
+  if (a.scientific_digits_n > 0 && b.scientific_digits_n == 0)
+    return "a spreadsheet has taken it for a number, and written that in scientific notation";
   if (is_long && !slice_equal((struct slice){(const char *)keys->form.data, a.text.n}, b.text))
     return "a spreadsheet keeps only 15 digits of a number";
   if (are_numbers) return NULL;
 
+  if (a.is_formula != b.is_formula) return "one is written as a formula";
   if (a.apostrophes_n != b.apostrophes_n) return "one has an apostrophe in front";
   if (a.zeros_n != b.zeros_n) return "their leading zeros differ";
   if (a.has_plus != b.has_plus) return "one has a plus in front";

@@ -2,7 +2,8 @@
  *
  * A key has two forms here. Its *text* has no type: 417 and "417" have the same. Its *bare text* also lacks
  * all that a spreadsheet, an export or a copy from a web page may add or drop. Keys are *near* if only their
- * bare texts are equal, or if the row has the stored integer with all but 15 digits set to zero.
+ * bare texts are equal, if the row has the stored integer with all but 15 digits set to zero, or if it has
+ * the stored key in a spreadsheet's scientific notation.
  *
  *     a stored key has the row's text    the row gets that key's type, and so finds its document
  *     a stored key is near               the row is refused, and the reason names both keys
@@ -24,11 +25,16 @@ struct csv_bare_key {
   bool is_padded;                /* the key has spaces around it, or an apostrophe */
   bool is_normalised;            /* it has invisible characters, or another Unicode form of some */
   bool has_plus;                 /* in front of a digit */
+  bool is_formula;               /* it is written as ="00417" */
+  size_t scientific_digits_n;    /* 3 for 1.20E+04; 0 for a key in any other notation */
   size_t apostrophes_n, zeros_n; /* in front of it */
 };
 
 /* Appends the bare text, and points to it. 1.500 becomes 1500 with `prefers_thousands`, and otherwise 1.5. */
 struct csv_bare_key csv_bare_key(struct slice key, bool prefers_thousands, struct bytes *out);
+/* Rewrites the bare text at the end of the buffer, from `begin` on, in scientific notation with that many
+ * digits. It does so only where a spreadsheet would: for a text such as 12E3, and for a long integer. */
+void csv_make_scientific(struct bytes *text, size_t begin, size_t digits_n);
 
 /* ---- near_keys.c ---- */
 
@@ -40,8 +46,9 @@ struct near_keys {
   bool refuses_near; /* otherwise only equal texts count */
   uint8_t seed[JSON_SEED_BYTES];
 
-  struct hash_table forms;                    /* the texts and bare texts of the file's keys */
-  uint64_t unmatched_n;                       /* texts of the file that no stored key has had so far */
+  struct hash_table forms;     /* the texts and bare texts of the file's keys */
+  uint64_t unmatched_n;        /* texts of the file that no stored key has had so far */
+  unsigned scientific_lengths; /* has bit n if a row has a key in scientific notation with n digits */
   unsigned matched_kinds[CSV_KEY_FIELDS_MAX]; /* of the stored keys that have such a text */
   struct bytes near;                          /* owned; stored keys, each a JSON array */
   struct bytes refusal;                       /* owned; see csv_refusal() */

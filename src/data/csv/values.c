@@ -47,7 +47,7 @@ static bool append_element(const struct csv *csv, unsigned kinds, struct slice t
   if (kinds == KIND_BOOLEAN) return append_boolean(text, out);
   if (kinds == KIND_NUMBER || kinds == KIND_OBJECT) return csv_append_json(csv, text, out);
   if (kinds != KIND_TEXT && kinds != KIND_DATE && kinds != KIND_TIME) return false;
-  name_quote(text, out);
+  json_quote(text, out);
   return true;
 }
 
@@ -85,7 +85,7 @@ static bool append_trimmed_enum(const struct schema *schema, const struct field_
   if (trimmed.n == text.n || field_type_allows(schema, type, JSON_STRING, text) ||
       !field_type_allows(schema, type, JSON_STRING, trimmed))
     return false;
-  name_quote(trimmed, out);
+  json_quote(trimmed, out);
   return true;
 }
 
@@ -155,7 +155,7 @@ static void append_exported(struct csv *csv, const struct csv_column *column, co
   /* The option `text`, the schema and the stored values override the export's types. */
   if (column->stays_text || column->stored_kinds == KIND_TEXT ||
       (column->is_declared && column->kind == CSV_TEXT)) {
-    name_quote(text, out);
+    json_quote(text, out);
     return;
   }
   if ((column->stored_kinds & KIND_TEXT) == 0 &&
@@ -173,7 +173,7 @@ static void append_exported(struct csv *csv, const struct csv_column *column, co
     const bool is_appended = csv_number(text, CSV_DECIMAL_COMMA, false, out);
     if (is_appended) return;
   }
-  name_quote(text, out);
+  json_quote(text, out);
 }
 
 void csv_append_value(struct csv *csv, struct csv_column *column, const struct csv_cell *cell,
@@ -183,7 +183,7 @@ void csv_append_value(struct csv *csv, struct csv_column *column, const struct c
     csv->cell.n = 0;
     csv_append_key_text(csv, column, cell, &csv->cell);
     if (column->key_kind == KIND_TEXT || !csv_append_json(csv, slice_of_bytes(&csv->cell), out))
-      name_quote(slice_of_bytes(&csv->cell), out);
+      json_quote(slice_of_bytes(&csv->cell), out);
     return;
   }
 
@@ -200,7 +200,7 @@ void csv_append_value(struct csv *csv, struct csv_column *column, const struct c
   if (csv_append_converted(csv, column, slice_of_bytes(&csv->cell), out)) return;
   if (column->has_times) column->has_unread_times = true;
   out->n = out_n;
-  name_quote(slice_of_bytes(&csv->cell), out);
+  json_quote(slice_of_bytes(&csv->cell), out);
 }
 
 /* ---- Cells without a value ---- */
@@ -278,7 +278,7 @@ static void append_kept_id(struct csv *csv, size_t id_begin, struct bytes *out) 
   else if (is_string)
     bytes_printf(&csv->cell, "\"%.*s\"", (int)id.n, id.at);
   else
-    name_quote(id, &csv->cell); /* a number may end with a tab, which a string must escape */
+    json_quote(id, &csv->cell); /* a number may end with a tab, which a string must escape */
   bytes_append_slice(out, slice_of_bytes(&csv->cell));
 }
 

@@ -1,5 +1,7 @@
 #include "json/flat_merge.h"
 
+#include "json/same_fields.h"
+
 enum { FIELDS_MAX = 64 };
 
 struct given_field {
@@ -39,7 +41,7 @@ enum json_flat_merge json_merge_flat(struct slice document, struct slice patch, 
     matched_n++;
 
     const bool is_null = new.at[0] == 'n';
-    if (slice_equal(value, new) && (!is_null || keeps_nulls)) continue;
+    if (json_is_same_value(value, new) && (!is_null || keeps_nulls)) continue;
     if (is_null || is_container(new) || is_container(value)) return JSON_NOT_FLAT;
     replacements[replaced_n++] = (struct replacement){value, new};
   }

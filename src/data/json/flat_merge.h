@@ -8,7 +8,7 @@
 
 enum json_flat_merge {
   JSON_NOT_FLAT,       /* the patch needs json/patch.h */
-  JSON_FLAT_UNCHANGED, /* the document has all its values, with the same bytes */
+  JSON_FLAT_UNCHANGED, /* the document has all its values, as json_is_same_value() judges */
   JSON_FLAT_MERGED,
 };
 

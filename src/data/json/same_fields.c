@@ -1,5 +1,39 @@
 #include "json/same_fields.h"
 
+#include "json/internal.h"
+
+/* Takes a string off the front of both texts, and compares what they mean. */
+static bool take_same_string(struct slice *a, struct slice *b) {
+  struct slice of_a, of_b;
+  bool is_name;
+  json_next_string(a, &of_a, &is_name);
+  json_next_string(b, &of_b, &is_name);
+  if (slice_equal(of_a, of_b)) return true;
+  if (memchr(of_a.at, '\\', of_a.n) == NULL && memchr(of_b.at, '\\', of_b.n) == NULL) return false;
+  if (!json_can_decode(of_a) || !json_can_decode(of_b)) return false;
+
+  struct pair pair = {.a = of_a.at + 1, .b = of_b.at + 1, .escaped = true};
+  enum pair_result result = PAIR_MORE;
+  while (result == PAIR_MORE) result = pair_compare(&pair, &(size_t){0});
+  return result == PAIR_SAME;
+}
+
+bool json_is_same_value(struct slice a, struct slice b) {
+  if (slice_equal(a, b)) return true;
+  for (;;) {
+    a = json_trim(a);
+    b = json_trim(b);
+    if (a.n == 0 || b.n == 0) return a.n == b.n;
+    if (*a.at != *b.at) return false;
+    if (*a.at == '"') {
+      if (!take_same_string(&a, &b)) return false;
+    } else {
+      a = (struct slice){a.at + 1, a.n - 1};
+      b = (struct slice){b.at + 1, b.n - 1};
+    }
+  }
+}
+
 struct fields {
   struct json_cursor cursor;
   const struct slice *ignored;
@@ -9,7 +43,7 @@ struct fields {
 static bool next_field(struct fields *fields, struct slice *name, struct slice *value) {
   while (json_next_member(&fields->cursor, name, value)) {
     size_t i = 0;
-    while (i < fields->ignored_n && !slice_equal(*name, fields->ignored[i])) i++;
+    while (i < fields->ignored_n && !json_is_same_value(*name, fields->ignored[i])) i++;
     if (i == fields->ignored_n) return true;
   }
   return false;
@@ -27,7 +61,7 @@ bool json_have_same_fields(struct slice a, struct slice b, const struct slice ig
   for (; next_field(&of_a, &name, &value); fields_n++) {
     for (bool has_wrapped = false;;) {
       if (next_field(&of_b, &other_name, &other_value)) {
-        if (slice_equal(name, other_name)) break;
+        if (json_is_same_value(name, other_name)) break;
         continue;
       }
       rounds_n++;
@@ -35,7 +69,7 @@ bool json_have_same_fields(struct slice a, struct slice b, const struct slice ig
       has_wrapped = true;
       of_b = all_of_b;
     }
-    if (!slice_equal(value, other_value)) return false;
+    if (!json_is_same_value(value, other_value)) return false;
   }
 
   /* No name comes twice in a valid object, so equal numbers mean that `b` has no further field. */

@@ -304,11 +304,13 @@ bool name_is(struct slice name, struct slice wanted) {
   return wanted.n == 0;
 }
 
-void name_quote(struct slice decoded, struct bytes *out) {
+static void quote(struct slice decoded, bool has_short_escapes, struct bytes *out) {
   bytes_append(out, "\"", 1);
   for (size_t i = 0; i < decoded.n; i++) {
     const char c = decoded.at[i];
-    if ((uint8_t)c < ' ') {
+    if (has_short_escapes && (c == '\n' || c == '\r' || c == '\t')) {
+      bytes_append_string(out, c == '\n' ? "\\n" : c == '\r' ? "\\r" : "\\t");
+    } else if ((uint8_t)c < ' ') {
       const char escape[] = {'\\', 'u', '0', '0', c < 16 ? '0' : '1', "0123456789abcdef"[c & 15]};
       bytes_append(out, escape, sizeof escape);
     } else {
@@ -317,6 +319,14 @@ void name_quote(struct slice decoded, struct bytes *out) {
     }
   }
   bytes_append(out, "\"", 1);
+}
+
+void name_quote(struct slice decoded, struct bytes *out) {
+  quote(decoded, false, out);
+}
+
+void json_quote(struct slice decoded, struct bytes *out) {
+  quote(decoded, true, out);
 }
 
 _Static_assert((int)JSON_SEED_BYTES == (int)crypto_shorthash_KEYBYTES, "the key of SipHash-2-4");

@@ -127,6 +127,9 @@ void json_decode_step(struct slice *rest, size_t bytes, struct bytes *out);
 bool json_strings_equal(struct slice a, struct slice b);
 /* Appends the text as a JSON string, with quotes. */
 void name_quote(struct slice decoded, struct bytes *out);
+/* Likewise, but with \n, \r and \t, as other programs write them. name_quote() cannot follow, since a patch
+ * must give the same bytes on the nodes of every release. */
+void json_quote(struct slice decoded, struct bytes *out);
 /* Puts valid JSON, or a part of it, on one line. */
 void json_replace_line_breaks(uint8_t *text, size_t n);
 

@@ -2,6 +2,7 @@
 #ifndef CORACLE_TRANSFER_IMPORT_JOB_H
 #define CORACLE_TRANSFER_IMPORT_JOB_H
 
+#include "store/seen_keys.h"
 #include "transfer/import.h"
 #include "transfer/import_key.h"
 #include "transfer/import_progress.h"
@@ -39,6 +40,7 @@ struct import {
   enum { FINDS_NOTHING, FINDS_IDS, FINDS_DOCUMENTS } finds; /* by ?find= */
   size_t read_bytes; /* so much of call->body had come when the last linearizable read began */
   bool has_checked_index;
+  struct seen_keys row_ids; /* of the rows of CSV that change documents without a key */
 
   /* Lines that are settled before the log wait for the batch, so that results come in the order of the lines.
    */

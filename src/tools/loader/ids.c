@@ -184,9 +184,9 @@ bool import_identify(struct import_ids *ids, const struct import_document *docum
     return true;
   }
   if (!has_id && !ids->generates_ids) {
-    /* Only a merge may repeat ids, and it refuses --new-ids. */
     bytes_printf(why, "the document has no id. Pass --id to name the column or field with the ids, or %s",
-                 ids->may_repeat ? "--by to find documents by a unique field" : "--new-ids to generate ids");
+                 ids->cannot_be_generated ? "--by to find documents by a unique field"
+                                          : "--new-ids to generate ids");
     return false;
   }
   if (!has_id && ids->are_serial) {
@@ -213,8 +213,8 @@ bool import_identify(struct import_ids *ids, const struct import_document *docum
     return false;
   }
   const struct slice decoded = {(const char *)id->data + id_at, id->n - id_at};
-  /* An id may occur only once in the file, except in a merge. Generated ids cannot repeat. With a key, the
-   * node finds a repeated id. */
+  /* An id may occur only once in the file, except in a merge of JSON. Generated ids cannot repeat. With a
+   * key, the node finds a repeated id. */
   const uint64_t earlier_line = has_id && !ids->are_optional ? remember_id(ids, decoded, document->line) : 0;
   if (earlier_line > 0) {
     bytes_append_string(why, "the id ");

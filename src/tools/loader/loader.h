@@ -143,6 +143,7 @@ struct import_ids {
   bool generates_ids;  /* for documents that have none */
   struct ulids ulids;  /* each new id is the one before plus one, so a repeated import finds them */
   char next[ULID_CHARACTERS + 1]; /* the id that is made next */
+  bool cannot_be_generated;       /* the other options rule out --new-ids */
   bool may_repeat;                /* several documents of the file may have the same id */
   bool are_optional;              /* documents are found by a key, and the node makes the missing ids */
 

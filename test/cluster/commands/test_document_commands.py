@@ -215,7 +215,7 @@ def test_an_unfinished_index_is_not_called_unique(coracle, fake_node):
 @pytest.mark.parametrize("ending, options", [("ndjson", []), ("csv", ["--exported"])])
 def test_import_reads_an_export(coracle, tmp_path, nodes, ending, options):
     documents = [
-        '{"id":7,"n":12345678901234567890,"s":"=1;\\"a\\"\\u000a,b","v":{"a":[1.50]}}',
+        '{"id":7,"n":12345678901234567890,"s":"=1;\\"a\\"\\n,b","v":{"a":[1.50]}}',
         '{"id":"a","n":1.250,"s":"01067","v":"true"}',
     ]
     for id, document in zip((7, "a"), documents):

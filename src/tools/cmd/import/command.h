@@ -71,6 +71,8 @@ struct import {
 bool import_choose_key(struct import *, struct bytes *why);
 /* Only looks for the index of --by, and explains nothing. False: client->error has the reason. */
 bool import_find_key(struct import *);
+/* Returns true for --by=id. */
+bool import_is_by_id(const struct import *);
 /* True if the column fills a field of the chosen key. */
 bool import_is_key_column(const struct import *, const struct csv_column *);
 /* Appends the remedy for a file in which most keys are empty or repeated. */

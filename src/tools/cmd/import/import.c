@@ -91,7 +91,8 @@ static const struct option OPTIONS[] = {
         .has_no_variable = true,
         .help =
             "With --existing=merge or replace: find each document by these columns or JSON fields, such as "
-            "an e-mail address. They need a unique index. Rows that find no document are added.",
+            "an e-mail address. They need a unique index, except for id. Rows that find no document are "
+            "added, and rows that would change nothing are not written.",
     },
     {
         CHOICE_OPTION("near-keys", offsetof(struct import_options, csv.near_keys)),
@@ -548,7 +549,8 @@ static bool choose_key(struct import *import) {
     client_print_error(&import->client);
   bytes_close(&why);
   import->client.error[0] = '\0';
-  import->ids.are_optional = true;
+  import->ids.are_optional = !import_is_by_id(import);
+  import->ids.cannot_be_generated = true;
   import->ids.are_serial = import->target.is_serial;
   return is_chosen;
 }
@@ -598,8 +600,9 @@ static bool choose_ids(struct import *import, bool has_id) {
   }
   open_ids(import, id);
   import->ids.generates_ids = generates_ids;
-  /* Several lines may be merged into one document. */
-  import->ids.may_repeat = options->existing == IMPORT_MERGE;
+  import->ids.cannot_be_generated = options->existing == IMPORT_MERGE;
+  /* Several lines of JSON may be merged into one document. In a sheet, a repeated id is a mistake. */
+  import->ids.may_repeat = options->existing == IMPORT_MERGE && import->source.form != IMPORT_CSV;
   /* With this id, an interrupted import can generate the same ids again. */
   memcpy(import->first_id, import->ids.next, sizeof import->first_id);
   import->ids.are_serial = is_serial;

@@ -278,7 +278,7 @@ static void explain_missing_index(const struct import *import, struct slice othe
         why,
         "--id and --by name the same column. Keep --id if it has the documents' ids, and otherwise --by");
   } else if (slice_is(slice_of_bytes(&index), "id")) {
-    bytes_append_string(why, "--by names the ids, by which documents are found anyway. Leave it out");
+    bytes_append_string(why, "--by names the column with the ids. Write --by=id");
   } else {
     bytes_printf(why, "--by needs a unique index of %s on exactly these fields. Add it with:",
                  import->target.collection);
@@ -309,8 +309,19 @@ static bool find_key_column(struct import *import, size_t i, struct bytes *why) 
   return false;
 }
 
-bool import_find_key(struct import *import) {
+bool import_is_by_id(const struct import *import) {
+  return import->options.by != NULL && strcmp(import->options.by, "id") == 0;
+}
+
+/* Returns true if the key is known without the list of indexes. The ids need no index. */
+static bool open_known_key(struct import *import) {
+  static const char IDS[] = "{\"member\":\"id\",\"fields\":[\"id\"],\"unique\":true}";
   if (import->key.paths.n > 0) return true;
+  return import_is_by_id(import) && import_key_open(&import->key, slice_of(IDS), NULL, import->source.seed);
+}
+
+bool import_find_key(struct import *import) {
+  if (open_known_key(import)) return true;
   if (!import_request(&import->target, LIST_INDEXES)) return false;
   struct bytes others = {0};
   find_index(import, is_named_by_option, &others);
@@ -320,7 +331,7 @@ bool import_find_key(struct import *import) {
 
 bool import_choose_key(struct import *import, struct bytes *why) {
   /* The check of a CSV file may have found the key, or the user may have accepted a proposed one. */
-  if (import->key.paths.n == 0) {
+  if (!open_known_key(import)) {
     struct bytes others = {0};
     if (!import_request(&import->target, LIST_INDEXES)) return false;
     find_index(import, is_named_by_option, &others);

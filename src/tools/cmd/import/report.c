@@ -96,6 +96,18 @@ static void append_renaming(const struct csv_columns *columns, const struct csv_
   bytes_append(list, "", 1);
 }
 
+/* A serial table may take its ids from a column such as ID, and number the rows that lack one. Beside
+ * --new-ids or --first-id, that column must be named. Sets `name` to it, with a NUL, if there is one. */
+static void name_matched_ids(const struct import *import, struct bytes *name) {
+  const struct import_source *source = &import->source;
+  const struct csv *csv = source->converts_json ? &source->json_rows.csv : &source->csv;
+  const struct csv_column *column = csv_find_field(&csv->columns, slice_of("id"));
+  if (!import->ids.generates_ids || import->reading.csv.id != NULL || column == NULL || !column->is_matched)
+    return;
+  bytes_append_slice(name, slice_of_bytes(&column->name));
+  bytes_append(name, "", 1);
+}
+
 /* Appends the command that imports the file of refused documents. Its few rows prove less than the whole file
  * did, so options must state what was detected there. */
 static void append_command_for_refused(const struct import *import, struct bytes *out) {
@@ -143,7 +155,7 @@ static void append_command_for_refused(const struct import *import, struct bytes
     if (column->has_times) append_column(column, place, &times);
     if (column->is_renamed) append_renaming(columns, column, place, &renamings);
   }
-  if (by.n > 0) options.by = (const char *)by.data;
+  if (by.n > 0 && !import_is_by_id(import)) options.by = (const char *)by.data;
   options.csv.id = (const char *)id.data;
   options.csv.numbers = (const char *)numbers.data;
   options.csv.text = (const char *)text.data;
@@ -152,6 +164,8 @@ static void append_command_for_refused(const struct import *import, struct bytes
   options.csv.times = (const char *)times.data;
   /* JSON has no columns, so its options are passed on as they were given. */
   if (import->source.form != IMPORT_CSV) options.csv = *reading;
+  name_matched_ids(import, &id);
+  if (options.csv.id == NULL) options.csv.id = (const char *)id.data;
   append_command(&options, out);
   bytes_close(&text);
   bytes_close(&numbers);
@@ -216,9 +230,11 @@ void import_report_refused(struct import *import) {
 
 void import_print_resume_command(const struct import *import) {
   struct import_options options = import->options;
-  struct bytes text = {0};
+  struct bytes text = {0}, id = {0};
   options.collection = import->target.collection;
   options.csv = import->reading.csv;
+  name_matched_ids(import, &id);
+  if (options.csv.id == NULL) options.csv.id = (const char *)id.data;
   options.new_ids = false;
   options.first_id = import->ids.generates_ids ? import->first_id : NULL;
   bytes_append_string(
@@ -226,6 +242,7 @@ void import_print_resume_command(const struct import *import) {
   append_command(&options, &text);
   fwrite(text.data, 1, text.n, stderr);
   bytes_close(&text);
+  bytes_close(&id);
 }
 
 void import_print_summary(const struct import *import) {

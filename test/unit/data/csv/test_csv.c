@@ -88,7 +88,7 @@ TEST(cells) {
       {"2026-12-21", "\"2026-12-21\""},
       {"21.12.2026", "\"21.12.2026\""},
       {"\"say \"\"ah\"\"\"", "\"say \\\"ah\\\"\""},
-      {"\"two\nlines\"", "\"two\\u000alines\""},
+      {"\"two\nlines\"", "\"two\\nlines\""},
       {"\" kept \"", "\" kept \""},
       {"back\\slash", "\"back\\\\slash\""},
       {"$9.50", "\"$9.50\""},
@@ -148,7 +148,7 @@ TEST(options_decide) {
   assert_documents(slice_of("a\tb\n\"x\t1\ny\"\t2\n"), &(struct csv_options){.quotes = CSV_QUOTES_NONE},
                    "{\"a\":\"\\\"x\",\"b\":1}\n{\"a\":\"y\\\"\",\"b\":2}\n");
   assert_documents(slice_of("a\tb\n\"x\t1\ny\"\t2\n"), &(struct csv_options){.quotes = CSV_QUOTES_DOUBLE},
-                   "{\"a\":\"x\\u00091\\u000ay\",\"b\":2}\n");
+                   "{\"a\":\"x\\t1\\ny\",\"b\":2}\n");
   assert_documents(slice_of("a;b, c\n1;2\n"), &(struct csv_options){.text = "a,#2"},
                    "{\"a\":\"1\",\"b, c\":\"2\"}\n");
   assert_documents(slice_of("a,b\n0.5,1.250\n"), &(struct csv_options){0}, "{\"a\":0.5,\"b\":1.250}\n");
@@ -200,7 +200,7 @@ TEST(the_copy_of_an_id_escapes_a_tab) {
   assert_int_equal(schema_compile(table, &(size_t){SIZE_MAX}), SCHEMA_VALID);
   assert_documents(slice_of("no\n7\\t\n"),
                    &(struct csv_options){.schema = table, .id = "no", .escapes = CSV_ESCAPES_BACKSLASH},
-                   "{\"id\":7\t,\"no\":\"7\\u0009\"}\n");
+                   "{\"id\":7\t,\"no\":\"7\\t\"}\n");
   schema_release(table);
 }
 

@@ -29,10 +29,9 @@ TEST(each_row_has_the_result_of_its_line) {
     assert_int_equal(integer(results, 0, "line"), 2);
     assert_int_equal(integer(results, 1, "line"), 5);
     assert_string_equal(string(results, 1, "code"), "document_exists");
-    assert_stored(&c, "A1",
-                  "{\"id\":\"A1\",\"Name\":\"Oar,\\u000along\",\"Price\":1234.50,\"Zip\":\"80331\"}");
+    assert_stored(&c, "A1", "{\"id\":\"A1\",\"Name\":\"Oar,\\nlong\",\"Price\":1234.50,\"Zip\":\"80331\"}");
     post(&c, "?existing=merge", "id,Price\nA1,7\n");
-    assert_stored(&c, "A1", "{\"id\":\"A1\",\"Name\":\"Oar,\\u000along\",\"Price\":7,\"Zip\":\"80331\"}");
+    assert_stored(&c, "A1", "{\"id\":\"A1\",\"Name\":\"Oar,\\nlong\",\"Price\":7,\"Zip\":\"80331\"}");
     json_decref(results);
     client_close(&c);
   }
