@@ -82,6 +82,7 @@ static void describe_column(struct csv *csv, struct csv_column *column, size_t *
   column->is_id = options->id != NULL && slice_is(field, options->id);
   if (options->schema != NULL && !column->is_renamed && !column->is_id) {
     field = schema_match_field(options->schema, name, budget);
+    if (slice_is(field, "id") && !csv_may_guess_id_column(options)) field = name;
     column->is_matched = !slice_equal(field, name);
   }
   csv_set_field(column, field);

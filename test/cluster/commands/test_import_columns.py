@@ -168,7 +168,8 @@ def test_a_doubtful_id_column(table: Keyed, stored: list[Json], text: str, cause
     assert cause in told and has(table, *stored)
     as_ids, as_field = options_in(told)
     assert load(table, text, as_field) == "" and len(table.documents("ID:exists=true")) == len(stored) + 2
-    assert load(table, text, as_ids, "existing=merge") == "" and len(table.documents("id=a")) == 1
+    told = load(table, text, as_ids, "existing=merge")
+    assert (told == "" if stored else "ine 2" in told) and len(table.documents("id=a")) == 1
 
 
 @pytest.mark.parametrize("text", ["no,v\n2,9\n", '{"no":2,"v":9}\n'])

@@ -220,7 +220,9 @@ def test_a_merge_copies_the_id_only_into_new_documents(
     table = Table(server, tmp_path, way).declare("v", v=field, n=INTEGER)
     table.post(as_json([{"id": old, "v": current, "n": 0}]), {})
     rows = [{"V": name, "n": n} for n, name in enumerate([old, new, old, new])]
-    table.load(form(rows), id="V", existing="merge")
+    # Only JSON may repeat an id.
+    for part in [rows[:2], rows[2:]] if form is as_csv else [rows]:
+        table.load(form(part), id="V", existing="merge")
     assert {str(row["id"]): (row["v"], row["n"]) for row in table.documents()} == {
         str(old): (current, 2), str(new): (new, 3)}
     table.load(form(rows[:1]), id="V", existing="replace")

@@ -51,6 +51,7 @@ def test_an_option_keeps_a_table_from_taking_a_column_for_ids(table: Keyed) -> N
     for words in (["--by=sku", "--existing=merge"], ["--new-ids"]):
         assert "--skip=ID" in load(table, text, *words, status=1).stderr
     assert "ID" in post(table, text, "by=sku&existing=merge")[0]["detail"]
+    assert "--skip=ID" in table.upsert('{"ID":77,"sku":"c"}\n', "sku", status=1).stderr
     assert table.rows("id") == [(1,)]
     load(table, text, "--by=sku", "--existing=merge", "--id=ID")
     assert table.rows("id") == [(1,), (77,)]
