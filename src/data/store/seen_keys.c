@@ -8,7 +8,8 @@ struct __attribute__((packed)) seen_key {
 uint64_t seen_keys_add(struct seen_keys *seen, struct digest key, uint64_t line) {
   enum { CAPACITY_MIN = 16 };
   const struct hash_layout layout = HASH_LAYOUT(struct seen_key);
-  struct hash_table *table = &seen->tables[key.high % SEEN_KEYS_TABLES];
+  /* The digest of an id has only its lower half. Its last bits are free, since the first choose the slot. */
+  struct hash_table *table = &seen->tables[(key.high ^ key.low) % SEEN_KEYS_TABLES];
   const struct seen_key *earlier = hash_table_find(table, key.low, layout);
   if (earlier != NULL) return earlier->line;
 
