@@ -50,7 +50,6 @@ void relations_limit_memory(struct relations *all) {
   if (bytes <= run->options.spare_bytes) return;
 
   /* A document that a restart has cut short may have left a sweep in the middle of a child. */
-  RARE("the joins of a long read forget their results");
   for (size_t i = 1; i < all->n; i++)
     if (!all->parts[i]->is_has && all->parts[i]->run->sweep_stage != SWEEP_UNDER_WAY)
       forget_results(all->parts[i]);
