@@ -358,11 +358,12 @@ static enum schema_result check_parts(struct list_parameters *listing, const str
   b->stage = BINDING_CHECKS;
   for (; *budget > 0; b->at++) {
     const bool may_refuse = refusable == NULL || (refusable->bits[b->at / 64] >> b->at % 64 & 1) != 0;
-    const struct path_check p = {schema, collection, may_refuse ? error : NULL};
-    bool fits;
+    bool fits, lacks_field = false;
+    const struct path_check p = {schema, collection, may_refuse ? error : NULL, &lacks_field};
     const bool has_part = check_part(listing, &p, x->api->secret, budget, &fits);
     if (!has_part) return SCHEMA_VALID;
     if (!fits && may_refuse) {
+      if (lacks_field && listing->part != NULL) related_name_added_fields(listing->part, error);
       budget_spend(budget, MESSAGE_UNITS);
       return SCHEMA_INVALID;
     }

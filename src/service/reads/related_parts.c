@@ -7,6 +7,7 @@
 #include "reads/related.h"
 #include "reads/serial_order.h"
 #include "reads/unfinished.h"
+#include "relation/derived.h"
 #include "store/references.h"
 
 /* An unknown `by` often means that one and many are mixed up. */
@@ -21,6 +22,7 @@ static bool holds_ids(const struct path_check *p, struct json_path path) {
   const unsigned kinds = path_follow(p, schema_document_type(p->schema), path, PATH_BY_STAR)->kinds;
   if (kinds == 0) { /* path_follow() has refused the path. */
     explain_direction(p->error);
+    if (p->lacks_field != NULL) *p->lacks_field = false; /* A `by` names only stored fields. */
     return false;
   }
   if ((kinds & (KIND_STRING | KIND_NUMBER)) != 0) return true;
@@ -50,6 +52,21 @@ bool related_part_fits(const struct path_check *p, const struct part *part) {
   FOR_EACH_USE (use, part)
     if (use->kind != USE_CONDITION && use->kind != USE_COLUMN && !path_use_fits(p, use)) return false;
   return part->outer != NULL || computed_names_fit(p, part);
+}
+
+void related_name_added_fields(const struct part *part, struct error *error) {
+  struct bytes names = {0};
+  for (const struct part *join = part->joins; join != NULL; join = join->next_join)
+    bytes_printf(&names, ", %.*s", (int)join->name.n, join->name.data);
+  const struct derived *derived = part->outer == NULL ? part->all->derived : NULL;
+  for (size_t i = 0; derived != NULL && i < derived->computed_n; i++)
+    bytes_printf(&names, ", %.*s", (int)derived->computed[i].name.n, derived->computed[i].name.data);
+  if (names.n == 0) return;
+
+  const size_t n = strlen(error->detail);
+  snprintf(error->detail + n, sizeof error->detail - n, " The joined or computed fields there are: %s.",
+           bytes_text(&names) + strlen(", "));
+  bytes_close(&names);
 }
 
 static bool is_table(const struct store *store, const struct part *part) {

@@ -12,6 +12,8 @@ enum schema_result related_parts_bind(struct list_parameters *, const struct exc
 bool related_condition_fits(const struct path_check *, const struct condition *);
 /* Checks that the part's schema has ids in the `by` of each `one`, and no field with a join's name. */
 bool related_part_fits(const struct path_check *, const struct part *);
+/* Adds the names of the part's joins and computed fields to the refusal of an unknown field. */
+void related_name_added_fields(const struct part *, struct error *);
 /* Frees the list's parts with their bindings, if it has any. */
 void related_parts_free(struct list_parameters *);
 

@@ -67,6 +67,9 @@ static void refuse_unknown(const struct path_check *p, const struct field_type *
   char corrected[PATH_TEXT_BYTES];
   struct bytes names = {0};
   field_type_append_fields(p->schema, last, &names);
+  if (p->lacks_field != NULL && last == schema_document_type(p->schema) && known_n == 0)
+    *p->lacks_field = true;
+
   struct old_name old;
   if (last == schema_document_type(p->schema) &&
       schema_find_old_name(p->schema, path.steps[known_n].name, &old)) {
@@ -151,6 +154,6 @@ enum schema_result paths_check_declared(struct strict_schema *strict, const stru
   const enum schema_result loaded = strict_schema_load(strict, x, collection, &budget, error);
   x->call->units += NODE_TURN_UNITS - budget;
   if (loaded != SCHEMA_VALID || strict->held.schema == NULL) return loaded;
-  return fit(&(struct path_check){strict->held.schema, collection, error}, declared) ? SCHEMA_VALID
-                                                                                     : SCHEMA_INVALID;
+  return fit(&(struct path_check){strict->held.schema, collection, error, NULL}, declared) ? SCHEMA_VALID
+                                                                                           : SCHEMA_INVALID;
 }

@@ -9,6 +9,8 @@ struct path_check {
   const struct schema *schema;
   struct slice collection;
   struct error *error; /* NULL if a refusal needs no message */
+  bool
+      *lacks_field; /* may be NULL; a message sets it if the document has no field of the path's first name */
 };
 
 /* How a path leads into arrays. Each way includes those before it. */

@@ -327,7 +327,7 @@ static enum outcome try_fields(struct applier *a, const struct step *step) {
   struct schema *schema = future_strict_schema(a, item);
   if (schema == NULL) return OUTCOME_DONE;
   struct error error;
-  const struct path_check check = {schema, slice_of(item->collection), &error};
+  const struct path_check check = {schema, slice_of(item->collection), &error, NULL};
   struct bytes warning = {0}, shown = {0};
   bool fits = true;
   turn_to(a, item);
