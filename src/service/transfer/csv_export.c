@@ -30,11 +30,11 @@ enum {
 };
 
 struct column {
-  struct bytes name;     /* as a JSON string; owned */
+  struct bytes name;     /* of its field in a flat row, as a JSON string; owned; empty with ?fields= */
+  struct bytes title;    /* in the header, as a JSON string; owned */
   struct slice value;    /* in the current document; .at NULL: it has none */
   struct json_path rest; /* the steps of its field from the first * on; not owned */
-  bool is_path;          /* its name leads to a field within an object */
-  bool needs_mark;       /* `value` is its name, which must not be taken for a path */
+  bool needs_mark;       /* `value` is its title, which must not be taken for a path */
   struct bytes array;    /* the values of such a field in the current document; owned */
 };
 
@@ -42,7 +42,7 @@ struct csv_export {
   struct job job;
   const struct selection *selection; /* the call's */
   struct bytes head;                 /* of the response, as of the view; owned */
-  enum { CSV_SORTS, CSV_COLLECTS, CSV_WRITES, CSV_IS_OVER } stage;
+  enum { CSV_SORTS, CSV_COLLECTS, CSV_ADDS_JOINS, CSV_WRITES, CSV_IS_OVER } stage;
   const char *error; /* why there is no export; not owned */
 
   /* The documents. Both scans begin at the same moment, so they find the same ones. */
@@ -57,6 +57,7 @@ struct csv_export {
   struct relations *relations; /* the call's, or NULL */
   struct bytes joined, flat;   /* owned; the second is empty until the first is complete */
   struct flattener flattener;
+  size_t parts_n; /* that CSV_ADDS_JOINS has passed, without the root */
 
   struct column columns[CSV_COLUMNS_MAX];
   size_t columns_n, names_bytes;
@@ -193,7 +194,7 @@ static struct column *column_of(struct csv_export *e, struct slice name, size_t 
 
 /* Names a column as ?fields= would: address.city. If an import would not find the path in that, as with
  * "address.zip code", the name is a JSON pointer. */
-static void add_field(struct csv_export *e, const struct json_path *path) {
+static void entitle_column(struct column *column, const struct json_path *path) {
   struct bytes name = {0};
   bool has_elements = false, has_dot = false;
   for (size_t i = 0; i < path->n; i++) {
@@ -208,11 +209,33 @@ static void add_field(struct csv_export *e, const struct json_path *path) {
     for (size_t i = 0; i < path->n; i++) pointer_append_token(&name, path->steps[i].name);
   }
 
+  name_quote(slice_of_bytes(&name), &column->title);
+  column->needs_mark = path->n == 1 && csv_name_looks_like_path(slice_of_bytes(&name));
+  bytes_close(&name);
+}
+
+static void add_field(struct csv_export *e, const struct json_path *path) {
   struct column *column = &e->columns[e->columns_n++];
-  name_quote(slice_of_bytes(&name), &column->name);
-  column->is_path = path->n > 1;
+  entitle_column(column, path);
   e->paths.paths[e->paths.n] = *path;
   column->rest = json_path_split(&e->paths.paths[e->paths.n++]);
+}
+
+/* Gives a column of the first pass its title. A joined field is named like a nested one. */
+static void entitle_flat_column(struct column *column) {
+  struct json_step steps[1 + RELATION_LEVELS_MAX];
+  struct json_path path = {steps, 0};
+  struct bytes name = {0};
+  json_decode(slice_of_bytes(&column->name), &name);
+  const char *at = bytes_text(&name), *const end = at + name.n;
+  while (path.n < RELATION_LEVELS_MAX) {
+    const char *separator = memchr(at, *FLAT_NAME_SEPARATOR, (size_t)(end - at));
+    if (separator == NULL) break;
+    steps[path.n++] = (struct json_step){{at, (size_t)(separator - at)}, SIZE_MAX};
+    at = separator + 1;
+  }
+  steps[path.n++] = (struct json_step){{at, (size_t)(end - at)}, SIZE_MAX};
+  entitle_column(column, &path);
   bytes_close(&name);
 }
 
@@ -328,8 +351,10 @@ static void next_document(struct csv_export *e, size_t *budget) {
   else if (wants_more && e->passed < e->sorted_n)
     matching = SCAN_MATCH;
   if (matching == SCAN_END) {
-    e->stage = e->stage == CSV_COLLECTS ? CSV_WRITES : CSV_IS_OVER;
+    if (e->columns_n == 0) column_of(e, slice_of("\"id\""), budget);
+    e->stage = e->stage == CSV_COLLECTS ? CSV_ADDS_JOINS : CSV_IS_OVER;
     e->passed = 0;
+    e->document = (struct slice){0};
   }
   if (matching != SCAN_MATCH) return;
   budget_spend(budget, STEP_UNITS);
@@ -357,6 +382,19 @@ static void join_document(struct csv_export *e, size_t *budget) {
   if (flattener_step(&e->flattener, &e->flat, budget)) begin_values(e, slice_of_bytes(&e->flat));
 }
 
+/* Takes the next step of adding the columns that a join has even if no row has shown them. */
+static void add_joined_columns(struct csv_export *e, const struct store *store, size_t *budget) {
+  if (e->document.at != NULL) {
+    if (find_values(e, budget)) e->document = (struct slice){0};
+  } else if (e->relations == NULL || e->parts_n + 1 == e->relations->n) {
+    e->stage = CSV_WRITES;
+  } else {
+    e->flat.n = 0;
+    flat_columns_append(e->relations->parts[++e->parts_n], store, &e->flat, budget);
+    begin_values(e, slice_of_bytes(&e->flat));
+  }
+}
+
 /* ---- The response ---- */
 
 static void write_head(const struct exchange *x, const struct selection *s, struct bytes *out) {
@@ -373,15 +411,11 @@ static void begin_response(struct exchange *x, struct csv_export *e, struct byte
   bytes_append_slice(x->response.out, slice_of_bytes(&e->head));
   x->call->streams = true;
   bytes_append_string(text, CSV_BYTE_ORDER_MARK);
-  if (e->columns_n == 0) bytes_append_string(&e->columns[e->columns_n++].name, "\"id\"");
-  struct bytes name = {0};
-  for (size_t i = 0; i < e->columns_n; i++, name.n = 0) {
+  for (size_t i = 0; i < e->columns_n; i++) {
     struct column *column = &e->columns[i];
-    column->value = slice_of_bytes(&column->name);
-    json_decode(column->value, &name);
-    column->needs_mark = !column->is_path && csv_name_looks_like_path(slice_of_bytes(&name));
+    if (column->title.n == 0) entitle_flat_column(column);
+    column->value = slice_of_bytes(&column->title);
   }
-  bytes_close(&name);
   e->has_row = true;
 }
 
@@ -394,6 +428,8 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
     const size_t before = text.n;
     if (e->stage == CSV_SORTS) {
       sort_step(e, budget);
+    } else if (e->stage == CSV_ADDS_JOINS) {
+      add_joined_columns(e, replica_store(x->replica), budget);
     } else if (e->stage == CSV_WRITES && !x->call->streams) {
       begin_response(x, e, &text);
     } else if (e->has_row) {
@@ -413,7 +449,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   }
   for (size_t i = 0; i < 2; i++) shape_count_scan(x, &e->scans[i]);
   response_write_chunk(&x->response, &text);
-  job->bytes = sizeof *e + e->names_bytes + scan_memory_bytes(&e->scans[0]) +
+  job->bytes = sizeof *e + 2 * e->names_bytes + scan_memory_bytes(&e->scans[0]) +
                scan_memory_bytes(&e->scans[1]) + e->sorted_n * sizeof(struct store_record *);
   job->bytes += relations_run_bytes(e->relations) + e->joined.capacity + e->flat.capacity;
   for (size_t i = 0; i < e->paths.n; i++) job->bytes += e->columns[i].array.capacity;
@@ -428,6 +464,7 @@ static void release(struct job *job) {
   free(e->sorted);
   for (size_t i = 0; i < e->columns_n; i++) {
     bytes_close(&e->columns[i].name);
+    bytes_close(&e->columns[i].title);
     bytes_close(&e->columns[i].array);
   }
   json_values_close(&e->values);

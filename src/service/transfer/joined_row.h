@@ -9,8 +9,11 @@
 bool joined_row_write(struct relations *, struct joined_row, struct bytes *out, const char **error,
                       size_t *budget);
 
+/* This byte separates the steps of a path in a flat name. Unlike a dot, no name of a field can have it. */
+#define FLAT_NAME_SEPARATOR "\xff"
+
 /* Turns such a row into an object with a field for each column of CSV. {"id":1,"product":{"name":"oar"}}
- * becomes {"id":1,"product.name":"oar"}. A null parent has no fields. */
+ * becomes {"id":1,"product|name":"oar"}, with that separator for |. A null parent has no fields. */
 struct flattener {
   struct flattened_object {
     const struct part *part;
@@ -26,5 +29,9 @@ void flattener_begin(struct flattener *, const struct relations *, struct slice 
 /* Returns false if the budget ran out. */
 bool flattener_step(struct flattener *, struct bytes *out, size_t *budget);
 void flattener_close(struct flattener *);
+
+/* Appends a flat object with the columns that the part gives even if no row has a parent: its total or array,
+ * or else its `fields`, or the properties of its table. All values are null. */
+void flat_columns_append(const struct part *, const struct store *, struct bytes *out, size_t *budget);
 
 #endif

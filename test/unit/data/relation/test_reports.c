@@ -139,6 +139,13 @@ TEST(a_table_checks_the_paths_of_a_report) {
       {WITH_CUSTOMER ",'filter':{'total':{'ltField':'customer.name'}}", "same type"},
       {WITH_CUSTOMER ",'compute':{'x':{'plus':[1,'customer.name']}}", "only numbers"},
       {COMPUTE("'totla'"), "Did you mean"},
+      {WITH_CUSTOMER ",'sort':'client.name'", "joined or computed fields there are: customer.'"},
+      {WITH_CUSTOMER ",'filter':{'client.name':'Ada'}", "are: customer.'"},
+      {WITH_CUSTOMER ",'compute':{'x':1},'group':'client.name'", "are: customer, x.'"},
+      {"'path':'orders','join':{" CUSTOMER
+       ",'join':{'o':{'first':'orders','by':'customerId'}}}},'sort':'customer.p.id'",
+       "are: o.'"},
+      {"'path':'orders','join':{'j':{'one':'customers','by':'client'}}", "swap one and many.'"},
       {"'path':'orders','compute':{'total':1}", "another name"},
       {WITH_ORDERS("sum", ",'of':'note'"), "field with numbers"},
       {WITH_ORDERS("sum", ",'of':{'times':['note',2]}"), "only numbers"},
@@ -176,6 +183,44 @@ TEST(the_table_of_a_parent_converts_the_operands) {
   store(&c, "orders", "{'id':'a','customerId':'ada'}");
   store(&c, "orders", "{'id':'b','customerId':'bob'}");
   assert_answers(&c, 200, cases, COUNT(cases));
+  client_close(&c);
+}
+
+static void assert_csv(struct client *c, const char *query, const char *expected) {
+  for (c->budget = 0; c->budget < 2; c->budget++) {
+    ask(c, "GET", quoted(COLLECTIONS "orders?%s", query), "Accept: text/csv\r\n", NULL);
+    assert_int_equal(c->status, 200);
+    assert_string_equal(c->body + strlen("\xef\xbb\xbf"), expected);
+  }
+  c->budget = 0;
+}
+
+TEST(csv_names_a_joined_field_like_a_nested_one) {
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  store(&c, "customers", "{'id':1,'name':'Ada','zip code':7,'a.b':8}");
+  store(&c, "orders", "{'id':2,'customerId':1,'customer.name':'own'}");
+  assert_csv(&c, "join={" CUSTOMER "}}",
+             "\"id\",\"customerId\",\"'customer.name\",\"customer.id\",\"customer.name\","
+             "\"/customer/zip code\",\"/customer/a.b\"\r\n2,1,\"own\",1,\"Ada\",7,8\r\n");
+  client_close(&c);
+}
+
+TEST(csv_has_the_columns_of_a_parent_that_no_row_has) {
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  store(&c, "orders", "{'id':2}");
+  assert_csv(&c, "join={" CUSTOMER "}}", "\"id\"\r\n2\r\n");
+  assert_csv(&c, "join={" CUSTOMER ",'fields':'name,home.city,home.zip'}}",
+             "\"id\",\"customer.name\",\"customer.home\"\r\n2,,\r\n");
+
+  declare_table(&c, "customers", "'name':{'type':'string'}");
+  assert_csv(&c, "sort=-id&join={" CUSTOMER "}}", "\"id\",\"customer.id\",\"customer.name\"\r\n2,,\r\n");
+  assert_csv(&c, "id=3&join={" CUSTOMER "}}", "\"id\",\"customer.id\",\"customer.name\"\r\n");
+  assert_csv(&c,
+             "join={" CUSTOMER ",'fields':'name,o','filter':{'$has':{'many':'orders','by':'id'}},'join':{"
+             "'n':{'count':'orders','by':'id'},'o':{'first':'orders','by':'id','fields':'total'}}}}",
+             "\"id\",\"customer.name\",\"customer.n\",\"customer.o.total\"\r\n2,,,\r\n");
   client_close(&c);
 }
 
