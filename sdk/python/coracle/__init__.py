@@ -38,6 +38,6 @@ __version__ = "0.11.0"
 # have such names as well.
 __all__ = [
     "AsyncCollection", "AsyncCoracle", "AsyncJob", "AsyncLock", "AsyncQueue", "AsyncTransaction", "Changes",
-    "Collection", "Conflict", "Coracle", "CoracleError", "Job", "Lock", "Page", "Queue", "Reply", "Serial",
-    "Transaction", "Unavailable", "exclude", "include", "increment", "json_patch", "set_to",
+    "Collection", "Conflict", "Coracle", "CoracleError", "Job", "Lock", "Page", "Periods", "Queue", "Reply",
+    "Serial", "Transaction", "Unavailable", "exclude", "include", "increment", "json_patch", "set_to",
 ]

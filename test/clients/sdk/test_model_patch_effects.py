@@ -123,3 +123,9 @@ def test_a_star_import_has_all_kinds_of_changes():
     names = {}
     exec("from coracle import *", names)
     assert {"increment", "include", "exclude", "set_to", "json_patch", "Serial"} <= names.keys()
+
+
+def test_a_star_import_has_the_periods_of_buckets():
+    names = {}
+    exec("from coracle import *", names)
+    assert "Periods" in names
