@@ -60,6 +60,11 @@ enum json_flat_merge json_merge_flat(struct slice document, struct slice patch, 
 }
 
 bool json_merge_is_document(struct slice patch) {
-  return memchr(patch.at + 1, '{', patch.n - 1) == NULL &&
-         memmem(patch.at, patch.n, "null", strlen("null")) == NULL;
+  const char *end = patch.at + patch.n;
+  if (memchr(patch.at + 1, '{', patch.n - 1) != NULL) return false;
+
+  /* For a short text, memmem() takes longer to prepare than to search. The u is the rarest letter of null. */
+  for (const char *u = patch.at + 1; (u = memchr(u, 'u', (size_t)(end - u))) != NULL; u++)
+    if (end - u > 2 && memcmp(u - 1, "null", strlen("null")) == 0) return false;
+  return true;
 }

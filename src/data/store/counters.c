@@ -11,17 +11,17 @@ uint64_t serial_number(struct slice id) {
 }
 
 bool store_has_counter(const struct store *store, struct slice collection) {
-  return store_get(store, slice_of(COUNTERS_COLLECTION), collection) != NULL;
+  return store_counter_record(store, collection) != NULL;
 }
 
 uint64_t store_counter(const struct store *store, struct slice collection) {
-  const struct store_record *counter = store_get(store, slice_of(COUNTERS_COLLECTION), collection);
+  const struct store_record *counter = store_counter_record(store, collection);
   return counter != NULL ? serial_number(store_record_body(counter)) : 0;
 }
 
 static void write_if_greater(struct store *store, struct slice collection, struct slice digits,
                              uint64_t revision, bool creates) {
-  const struct store_record *old = store_get(store, slice_of(COUNTERS_COLLECTION), collection);
+  const struct store_record *old = store_counter_record(store, collection);
   if (old == NULL && !creates) return;
   if (old != NULL && serial_number(digits) <= serial_number(store_record_body(old))) return;
   store_put_hidden(store, slice_of(COUNTERS_COLLECTION), collection, digits, revision);

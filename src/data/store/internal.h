@@ -586,6 +586,17 @@ void store_add_mark(struct store *, const struct command *, uint64_t revision);
 /* Reads the marks of an image into a new store. Returns false if they are malformed. */
 bool store_read_marks(struct store *, struct reader *, bool may_be_empty);
 
+/* The table's hash for the id that was last looked up in one hidden collection. */
+struct recent_hash {
+  uint64_t hash;
+  size_t name_bytes; /* 0: there is none yet */
+  char name[COLLECTION_BYTES_MAX];
+};
+
+struct recent_hashes {
+  struct recent_hash schema, counter;
+};
+
 struct store {
   struct table table;
   struct record_tree index;       /* of the same records, without those of `dropped` */
@@ -619,6 +630,7 @@ struct store {
   struct defragment_cursor defragmented;
   struct column_cache *column_cache;                /* a reference */
   struct view_generation *new_views, *marked_views; /* references */
+  struct recent_hashes *recent;                     /* owned, and changed also by readers */
   struct list *loans; /* of struct store_view, oldest first; owned, and changed also by readers */
 };
 
@@ -645,6 +657,8 @@ static inline bool store_view_is_current(const struct store_view *view, const st
   return view->index.root == store->index.root;
 }
 
+/* Returns the hidden record of the collection's counter, or NULL. */
+struct store_record *store_counter_record(const struct store *, struct slice collection);
 /* As store_get(). Here and below, `hash` is table_hash() of the collection and id. */
 struct store_record *store_find(const struct store *, uint64_t hash, struct slice collection,
                                 struct slice id);

@@ -24,6 +24,7 @@ struct store *store_new(const uint8_t key[STORE_HASH_KEY_BYTES]) {
   store->column_cache = column_cache_new(key);
   store->new_views = view_generation_new();
   store->marked_views = view_generation_new();
+  store->recent = memory_zalloc(sizeof *store->recent);
   store->loans = memory_alloc(sizeof *store->loans);
   list_init(store->loans);
   return store;
@@ -54,6 +55,7 @@ bool store_free_step(struct store *store, size_t records) {
   view_generation_unref(store->new_views);
   view_generation_unref(store->marked_views);
   column_cache_unref(store->column_cache);
+  free(store->recent);
   free(store->loans);
   free(store);
   return true;
@@ -412,9 +414,26 @@ struct store_record *store_get(const struct store *store, struct slice collectio
   return store_find(store, table_hash(&store->table, collection, id), collection, id);
 }
 
+/* As store_get(), for a hidden collection whose ids are names of collections. Each write asks several times
+ * for the same name, and hashing it would take most of that time. */
+static struct store_record *get_by_name(const struct store *store, struct recent_hash *recent,
+                                        struct slice hidden, struct slice name) {
+  if (name.n == 0 || name.n > sizeof recent->name) return store_get(store, hidden, name);
+  if (!slice_equal(name, (struct slice){recent->name, recent->name_bytes})) {
+    recent->hash = table_hash(&store->table, hidden, name);
+    recent->name_bytes = name.n;
+    memcpy(recent->name, name.at, name.n);
+  }
+  return store_find(store, recent->hash, hidden, name);
+}
+
+struct store_record *store_counter_record(const struct store *store, struct slice collection) {
+  return get_by_name(store, &store->recent->counter, slice_of(COUNTERS_COLLECTION), collection);
+}
+
 struct store_record *store_schema(const struct store *store, struct slice collection) {
   if (!store->has_had_schema) return NULL;
-  return store_get(store, slice_of(SCHEMAS_COLLECTION), collection);
+  return get_by_name(store, &store->recent->schema, slice_of(SCHEMAS_COLLECTION), collection);
 }
 
 struct store_record *store_search_declaration(const struct store *store, struct slice collection) {

@@ -30,6 +30,7 @@ static void write_number(struct write *write) {
   char digits[U64_DIGITS_MAX];
   const struct slice id = slice_of_u64(write->serial_id.number, digits);
   struct bytes copy = {0};
+  bytes_reserve(&copy, write->collection.n + id.n + write->text.n + id.n); /* one allocation for all three */
   bytes_append_slice(&copy, write->collection);
   bytes_append_slice(&copy, id);
   document_append_with_integer_id(&copy, write->text, id);

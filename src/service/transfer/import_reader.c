@@ -156,6 +156,15 @@ static bool ends_with(struct import_reader *r, char c, bool *is_before) {
   return *is_before;
 }
 
+/* Returns the first position from `i` on whose byte may matter to ends_with(), or `end`. */
+static size_t skip_plain_bytes(const struct import_reader *r, const char *text, size_t i, size_t end) {
+  static const bool matters[UINT8_MAX + 1] = {
+      ['"'] = true, ['\\'] = true, ['\n'] = true, ['{'] = true, ['}'] = true, ['['] = true, [']'] = true};
+  if (r->is_escaped || r->depth == 0) return i;
+  while (i < end && !matters[(uint8_t)text[i]]) i++;
+  return i;
+}
+
 static enum import_found next_value(struct import_reader *r, const struct api_call *call, size_t bytes_max,
                                     size_t *budget) {
   while (*budget > 0) {
@@ -166,10 +175,11 @@ static enum import_found next_value(struct import_reader *r, const struct api_ca
       if (!has_ended(r, call)) return IMPORT_PART;
       return find(r, r->is_in_array ? IMPORT_OPEN_END : IMPORT_END, 0, 0);
     }
-    const size_t first = r->scanned, most = *budget * VALUE_BYTES_PER_UNIT;
+    const size_t first = r->scanned, end = first + smaller_of(rest.n - first, *budget * VALUE_BYTES_PER_UNIT);
     size_t i = first;
     bool is_over = false, is_before = false;
-    for (; i < rest.n && i - first < most && !is_over; i++) is_over = ends_with(r, rest.at[i], &is_before);
+    while (!is_over && (i = skip_plain_bytes(r, rest.at, i, end)) < end)
+      is_over = ends_with(r, rest.at[i++], &is_before);
     budget_spend(budget, (i - first) / VALUE_BYTES_PER_UNIT + 1);
     const size_t n = is_before ? i - 1 : i; /* the value's bytes so far */
     r->scanned = n;

@@ -70,9 +70,10 @@ static bool read_log(struct sequence *s, const struct replica *replica, size_t *
   return true;
 }
 
-enum serial_result serial_ids_find(const struct exchange *x, struct slice collection, uint64_t after,
-                                   uint64_t count, uint64_t *first, size_t *budget, struct error *error) {
-  struct sequence *s = sequence_of(x, collection);
+static enum serial_result find_in_sequence(struct sequence *s, const struct exchange *x, uint64_t after,
+                                           uint64_t count, uint64_t *first, size_t *budget,
+                                           struct error *error) {
+  const struct slice collection = slice_of(s->collection);
   if (!read_log(s, x->replica, budget)) return SERIAL_MORE;
   uint64_t last = store_counter(replica_store(x->replica), collection);
   if (s->logged > last) last = s->logged;
@@ -85,6 +86,11 @@ enum serial_result serial_ids_find(const struct exchange *x, struct slice collec
             "taken. Give new documents ids of your own, or use a new table.",
             (int)collection.n, collection.at, GROUPED(COUNTER_MAX), GROUPED(last));
   return SERIAL_EXHAUSTED;
+}
+
+enum serial_result serial_ids_find(const struct exchange *x, struct slice collection, uint64_t after,
+                                   uint64_t count, uint64_t *first, size_t *budget, struct error *error) {
+  return find_in_sequence(sequence_of(x, collection), x, after, count, first, budget, error);
 }
 
 /* ---- Holding a number ---- */
@@ -126,9 +132,9 @@ enum serial_result serial_id_take(struct serial_id *id, const struct exchange *x
                                   uint64_t after, size_t *budget, struct error *error) {
   uint64_t number;
   serial_id_release(id);
-  const enum serial_result result = serial_ids_find(x, collection, after, 1, &number, budget, error);
-  if (result != SERIAL_FOUND) return result;
   struct sequence *s = sequence_of(x, collection);
+  const enum serial_result result = find_in_sequence(s, x, after, 1, &number, budget, error);
+  if (result != SERIAL_FOUND) return result;
   s->held = number;
   s->holders_n++;
   *id = (struct serial_id){.sequence = s,

@@ -123,6 +123,29 @@ TEST(indexes_make_batches_smaller) {
   client_close(&c);
 }
 
+/* The clients send so many rows in each request, and each batch costs a sync of the disk. */
+TEST(a_thousand_rows_by_key_are_one_batch) {
+  struct client c;
+  struct bytes lines = {0};
+  for (int i = 0; i < 1000; i++) bytes_printf(&lines, "{\"n\":%d,\"text\":\"%060d\"}\n", i, i);
+  client_open(&c, LEADER, API_REDIRECT);
+  ask(&c, "PUT", ITEMS "/indexes/n?unique=true", NULL, NULL);
+  assert_int_equal(c.status, 201);
+
+  int batches = 0;
+  ask_begin(&c, "POST", ITEMS "?by=n&existing=merge", NDJSON, slice_of_bytes(&lines));
+  while (c.next != API_RESPONDED) {
+    const bool was_idle = fake_replica_waiting(c.replica) == 0;
+    assert_true(ask_on(&c));
+    if (was_idle && fake_replica_waiting(c.replica) > 0) batches++;
+  }
+  ask_end(&c);
+  assert_results(&c, 0, 1000, 201, "");
+  assert_int_equal(batches, 1);
+  bytes_close(&lines);
+  client_close(&c);
+}
+
 /* What happens between slices: in the first there is nothing yet. One that leads again has not heard of it.
  */
 static void depose(struct client *c) {
