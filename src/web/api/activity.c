@@ -285,10 +285,14 @@ struct listed_shape *activity_change_list(struct api_call *call, struct slice co
   return usage->list;
 }
 
+static bool is_counted(const struct usage *usage) {
+  return usage->api != NULL && !usage->is_left_to_leader && !usage->is_preflight;
+}
+
 void activity_flush(struct api_call *call) {
   enum { PARSING_UNITS_MAX = 8 * 1024 * 1024 };
   struct usage *usage = &call->usage;
-  if (usage->api == NULL || usage->is_left_to_leader || call->needs_token_check) return;
+  if (!is_counted(usage) || call->needs_token_check) return;
   /* A large body names its collection only when it has been parsed, and that work belongs to the same row. */
   const bool has_body = call->route != NULL && call->route->body_types != NULL;
   if (has_body && usage->collection_bytes == 0 && usage->units < PARSING_UNITS_MAX) return;
@@ -307,7 +311,7 @@ bool activity_end(struct api *api, struct api_call *call, int status, uint64_t a
     usage->collection_bytes = 0;
     if (usage->list != NULL) *usage->list = (struct listed_shape){0};
   }
-  if (usage->api != NULL && !usage->is_left_to_leader) {
+  if (is_counted(usage)) {
     struct activity_counts *counts = charge(call);
     counts->calls++;
     /* A 404 is an ordinary answer. Status 0 means cut off, which is the normal end of a watching request. */

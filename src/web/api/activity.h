@@ -3,6 +3,9 @@
  * A shape is a token's name, a route, a collection, and the fields and operators of a list. It has no values
  * and no ids. A name may still be personal data, so a forget empties the table.
  *
+ * A browser's preflight from an allowed origin is left out. It never has a token, so it would look like
+ * another client.
+ *
  * A request gathers its cost in call->usage. That is added to the table when the request ends, and now and
  * then while a long request runs. Requests hold no pointer to a row, so any row can be evicted at any time.
  *

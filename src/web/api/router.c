@@ -50,6 +50,7 @@ static void cors_write_preflight_headers(const struct exchange *x, struct slice 
   struct bytes headers = {0};
   if (x->call->origin == NULL || http_request_header(request, HTTP_ACCESS_CONTROL_REQUEST_METHOD).at == NULL)
     return;
+  x->call->usage.is_preflight = true;
   bytes_append_slice(&headers, known);
   struct slice requested, name;
   for (size_t i = 0;

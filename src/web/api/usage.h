@@ -26,6 +26,7 @@ struct usage {
 
   const char *refusal;    /* a static text that says why a follower has answered 403, or NULL */
   bool is_left_to_leader; /* the request was forwarded or redirected, so the leader counts it */
+  bool is_preflight;      /* a browser asks whether it may send a request; only that request counts */
 
   /* The rest belongs to api/activity.c. */
   bool has_ended;

@@ -1,5 +1,5 @@
 // The dialogs for imports and changes of many documents, the Schema tab, the table panel, and the editor's links. They
-// are loaded when Data or a collection is opened.
+// are loaded after the first view.
 
 export { UNCOUNTED, wouldCascade } from './bulk/delete_effects.js';
 export { ChangeDialog } from './bulk/change_dialog.js';

@@ -9,27 +9,24 @@ import { CurlLine } from './shared/curl_line.js';
 import { ignoreRepeats } from './shared/dialog.js';
 import { byId, fill } from './shared/dom.js';
 import { showHealth, withHealth } from './frame/health_view.js';
+import { preloadParts, waitForPart } from './frame/late_parts.js';
 import { showNavigation, VIEWS } from './frame/navigation.js';
 import { newTableButton } from './frame/with_dialogs.js';
+import { forgetEveryCollection } from './grid/remembered.js';
 import { here, onMove } from './shared/nodes.js';
-import { hush, tell } from './shared/notices.js';
+import { tell } from './shared/notices.js';
 import { keepUpWithMembers } from './shared/policy.js';
-import { pause } from './shared/request.js';
-import { onRights } from './shared/rights.js';
+import { may, onRights, rights } from './shared/rights.js';
 import { go, hashOf, route, viewOf } from './shared/route.js';
 import { afterSignIn } from './shared/sign_in.js';
-import { onToken } from './shared/token.js';
+import { onForget, onToken } from './shared/token.js';
 import { showKeptUndo } from './shared/undo_notice.js';
 
 const REST_MS = 300; // after the first view
-const PATIENCE_MS = 2500;
-const AGAIN_MS = 1000;
 
 const main = byId('main');
 const line = new CurlLine();
 const clusterView = withHealth(new ClusterView().element);
-/** @type {Promise<typeof import('./documents.js')> | undefined} */
-let loading;
 /** @type {import('./grid/collection_view.js').CollectionView | undefined} */
 let list;
 /** The view that is shown, unless that is the cluster or a collection. @type {View | undefined} */
@@ -38,30 +35,10 @@ let panel;
  * @type {{editor: import('./editor/editor.js').Editor, collection: string, id?: string} | undefined} */
 let opened;
 let current = route();
-
-/** Gets the rest of the page: before anybody needs it, since the node that has it may die. */
-function documents() {
-  loading ??= import('./documents.js');
-  loading.catch(() => (loading = undefined));
-  return loading;
-}
-
-/** Waits for the rest of the page, which only the node that served it has. @param {Route} view
- * @returns {Promise<typeof import('./documents.js') | undefined>} undefined: the user has gone on */
-async function documentsFor(view) {
-  for (let turn = 1; hashOf(route()) === hashOf(view); turn++) {
-    const parts = await Promise.race([documents(), pause(PATIENCE_MS)]).catch(() => undefined);
-    if (parts) {
-      if (turn > 1) hush();
-      return parts;
-    }
-    const open = () => location.assign(`${here().url}/${location.hash}`);
-    if (turn === 1)
-      tell('Cannot load this view: the node that served the console does not answer.', 'Use another node', open);
-    await pause(AGAIN_MS);
-  }
-  return undefined;
-}
+/** What the window could read when its view was made; undefined before a node has told that.
+ * @type {string | undefined} */
+let readable;
+let isOutdated = false; // the view may show what the window cannot read, or hide what it can
 
 function showCurl() {
   const path = list ? list.path() : VIEWS[viewOf(current)].path;
@@ -99,6 +76,7 @@ const isAt = (one, other) => one.collection === other.collection && one.id === o
 /** @param {Route} next @param {typeof import('./documents.js') | undefined} parts */
 function turnTo(next, parts) {
   const view = viewOf(next);
+  isOutdated = false;
   (list ?? panel)?.close();
   list = parts && next.collection !== undefined ? newList(next.collection, parts) : undefined;
   panel = parts && !list && view !== 'cluster' ? new parts.PANELS[view]() : undefined;
@@ -119,16 +97,28 @@ async function show() {
     return opened.editor.window.leave();
   }
   showNavigation();
-  const parts = viewOf(next) === 'cluster' ? undefined : await documentsFor(next);
+  const parts = viewOf(next) === 'cluster' ? undefined : await waitForPart(import('./documents.js'));
+  if (!parts && viewOf(next) !== 'cluster') return undefined;
   if (id !== undefined) await afterSignIn(); // the editor would cover that dialog
   if (hashOf(route()) !== hashOf(next)) return undefined; // meanwhile the user has gone on
   current = next;
-  if (!isShown(next)) turnTo(next, parts);
+  if (isOutdated || !isShown(next)) turnTo(next, parts);
   list?.show(next);
   if (opened && !isAt(next, opened)) opened.editor.window.close();
   if (parts && list && id !== undefined && !opened) edit(new parts.Editor(list.name, id));
   markCollection();
   return showCurl();
+}
+
+/** A collection's view holds rows, names of parents, summaries and refusals. So it is made again if the window may read
+ * other collections than before. Changes that are not saved stay. */
+function followRights() {
+  const before = readable;
+  readable = may('read') ? (rights().collections?.join() ?? '*') : '';
+  if (before === undefined || before === readable || !list) return;
+  isOutdated = true;
+  if (opened && !opened.editor.isDirty && !may('read', opened.collection)) opened.editor.window.close();
+  show();
 }
 
 byId('collection-list').append(newTableButton(), newCollectionForm());
@@ -146,10 +136,12 @@ onMove((lost) => {
 });
 addEventListener('hashchange', show);
 onToken(show);
+onForget(forgetEveryCollection);
 onRights(showNavigation);
+onRights(followRights);
 keepUpWithMembers();
 show();
 watchCluster();
 watchCollections();
 showKeptUndo();
-clusterId().then(() => setTimeout(documents, REST_MS));
+clusterId().then(() => setTimeout(preloadParts, REST_MS));

@@ -43,7 +43,7 @@ export async function open(t, url, options = {}, expected = EXPECTED) {
 }
 
 /** Waits for the rest of the page, which comes after the first view: the node that has it may be killed after that. */
-export const whole = (page) => page.evaluate(() => import('/page/documents.js').then(() => true));
+export const whole = (page) => page.evaluate(() => import('/page/dialogs.js').then(() => true));
 
 export const button = (page, name) => page.getByRole('button', { name, exact: true });
 export const label = (page, text) => page.getByLabel(text, { exact: true });

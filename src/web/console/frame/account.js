@@ -2,17 +2,17 @@
 
 import { onCluster } from '../shared/cluster.js';
 import { button, byId, make, say } from '../shared/dom.js';
-import { here, isHome } from '../shared/nodes.js';
+import { reopen } from '../shared/nodes.js';
 import { rights } from '../shared/rights.js';
 import { signIn } from '../shared/sign_in.js';
-import { keepToken, token } from '../shared/token.js';
+import { forgetToken, token } from '../shared/token.js';
 import { rightsText } from '../shared/written.js';
 
 /** Nothing of what the token could see stays in the window. */
 export function signOut() {
-  keepToken('');
-  if (isHome()) location.reload();
-  else location.assign(`${here().url}/${location.hash}`);
+  history.replaceState(null, '', '#/'); // the address may have an id, or the values of a filter
+  forgetToken();
+  reopen();
 }
 
 /** Returns '' until a node has told the rights. */

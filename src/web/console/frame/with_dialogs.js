@@ -1,14 +1,11 @@
 // Opens the parts of the page that are in dialogs.js, which the browser may still have to load.
 
 import { iconButton } from '../shared/icons.js';
-import { here } from '../shared/nodes.js';
-import { tell } from '../shared/notices.js';
+import { waitForPart } from './late_parts.js';
 import { may, onRights } from '../shared/rights.js';
 
 /** @param {(dialogs: typeof import('../dialogs.js')) => void} open */
-export const withDialogs = (open) =>
-  import('../dialogs.js').then(open, () =>
-    tell(`Cannot load this part: the node that served the console is down. Open ${here().url}/ instead.`));
+export const withDialogs = (open) => waitForPart(import('../dialogs.js')).then((dialogs) => dialogs && open(dialogs));
 
 /** A second click, while the file is still loading, opens no second panel. @param {string} [table] none: a new one */
 export const editTable = (table) =>

@@ -372,8 +372,9 @@ export class CollectionView {
   showTotal() {
     const all = countOf(this.name);
     const matches = this.matches === undefined ? '…' : written(this.matches);
-    const total = all === undefined ? '' : documents(all);
-    say(this.total, this.conditions.length > 0 && !this.tabs.current ? `${matches} of ${total}` : total);
+    const isFiltered = this.conditions.length > 0 && !this.tabs.current;
+    if (all !== undefined) say(this.total, isFiltered ? `${matches} of ${documents(all)}` : documents(all));
+    else say(this.total, this.matches === undefined || this.tabs.current ? '' : documents(this.matches));
     this.showActions();
     this.summary.showLine(); // the console may have moved to another node
   }

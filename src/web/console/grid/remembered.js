@@ -19,6 +19,16 @@ export function forgetAll(collection) {
   for (const parameter of PARAMETERS) remember(collection, parameter);
 }
 
+/** Behind a proxy, other applications may share the storage, so their keys stay. */
+export function forgetEveryCollection() {
+  try {
+    for (const key of Object.keys(localStorage))
+      if (PARAMETERS.some((parameter) => key.startsWith(`${parameter} `))) localStorage.removeItem(key);
+  } catch {
+    // The browser keeps nothing for this page.
+  }
+}
+
 /** Adds the remembered value of a parameter, unless the query has its own.
  * @param {string} collection @param {Pairs} query @param {string} parameter */
 export function withRemembered(collection, query, parameter) {

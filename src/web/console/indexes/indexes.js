@@ -212,6 +212,19 @@ function duplicates(collection, documents, meetsArray) {
   ];
 }
 
+/** Whether an index of that name refuses values that differ only in case, or will after its check.
+ * @param {string} collection @param {string} name */
+async function ignoresCase(collection, name) {
+  try {
+    /** @type {Index} */
+    const index = JSON.parse((await askText(indexPath(collection, name))).text);
+    return (index.check ?? index).unique === 'caseless';
+  } catch (error) {
+    if (hasCode(error, 'index_not_found')) return false;
+    throw error;
+  }
+}
+
 /** @param {string} collection @param {string} [name] of the proposed index, such as "status,created" or "*"
  * @param {() => void} [onMade] */
 export function openNewIndex(collection, name = '', onMade, needsCaselessOrder = false) {
@@ -240,11 +253,18 @@ export function openNewIndex(collection, name = '', onMade, needsCaselessOrder =
     return isUnique() ? `${plain}?unique=${kind.value()}` : plain;
   };
 
-  /** @param {ActionDialog} dialog */
-  const act = async (dialog) => {
+  /** @param {ActionDialog} dialog @param {string} [agreed] the request that may weaken a rule */
+  const act = async (dialog, agreed) => {
     const [title, target] = [titleOf(wanted()), path()];
     // A URL would take dots as a step to the parent.
     if (/^\.*$/.test(wanted())) throw new Error('Type the name of a field, such as price or address.city.');
+    // Fields have only one index, so the new rule would take the place of the stricter one.
+    if (kind.value() === 'true' && target !== agreed && (await ignoresCase(collection, wanted()))) {
+      const agree = () => dialog.submit(() => act(dialog, target));
+      const text = `Nothing was changed: ${title} is unique already, and ignores case. ` +
+        'With the new rule, "Ada" and "ada" could both be stored. ';
+      return dialog.say(make('p', { class: 'warning' }, text, button('Make it case-sensitive', agree, { class: 'link' })));
+    }
     if (isUnique()) dialog.say('Checking the documents for duplicates. The check continues if you close this dialog.');
     for (;;) {
       try {

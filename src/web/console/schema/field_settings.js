@@ -72,6 +72,9 @@ function resolve(root, schema) {
   return { keywords, hasNull };
 }
 
+/** @param {Value} root @param {Value} schema */
+export const keywordsOf = (root, schema) => resolve(root, schema).keywords;
+
 /** @param {Map<string, Value>} keywords */
 function typeOf(keywords) {
   if (INDIRECT.some((name) => keywords.has(name))) return '';

@@ -20,6 +20,7 @@ import { DeclarationUndo } from '../shared/undo_line.js';
 import { written } from '../shared/written.js';
 import { FieldDialog } from './field_dialog.js';
 import { fieldList } from './field_list.js';
+import { convertedTimes, lostWithTable } from './losses.js';
 import { relationDiagram } from './relation_diagram.js';
 import { CHECK, FILL, filledFields, KEEP, reportOf, stepAfter } from './schema_check.js';
 import { withProposed } from './schema_fields.js';
@@ -162,7 +163,8 @@ export class SchemaTab {
     const before = this.declared;
     const now = await declaredOf(this.collection, { signal: this.closing.signal }).catch(() => undefined);
     if (!now || this.isWriting || this.declared !== before) return;
-    if (!this.isDirty || (this.isInPanel && !isSame(now, this.base))) this.take(now);
+    const isDraft = shown(now.text) === this.field.value && now.kind === this.kind; // an earlier tab has declared it
+    if (!this.isDirty || isDraft || (this.isInPanel && !isSame(now, this.base))) this.take(now);
   }
 
   /** Shows a declaration in place of the draft. @param {Declared} declared */
@@ -407,11 +409,20 @@ export class SchemaTab {
     this.offer(this.step, make('p', { class: 'wrong' }, messageOf(error), leaderLink(error), ...more));
   }
 
+  /** @param {import('./schema_check.js').SchemaCheck} check of the draft */
+  lossesOf({ filling = [] }) {
+    const { base, field } = this;
+    const times = convertedTimes(base.kind === 'table' ? base.text : '', field.value, filling);
+    const ended = base.kind === 'table' && this.kind !== 'table' ? lostWithTable(base.text) : [];
+    return [...times.map(({ title, text }) => `${title}: ${text}`), ...ended];
+  }
+
   /** @param {import('./schema_check.js').SchemaCheck} check */
   showCheck(check, mayKeep = true) {
     const next = stepAfter(check, mayKeep);
     const hasRemovals = this.list.querySelector('[data-change=removed]') !== null;
-    this.offer(next, ...reportOf(check, next, hasRemovals));
+    const losses = this.lossesOf(check).map((loss) => make('p', { class: 'warning' }, loss));
+    this.offer(next, ...reportOf(check, next, hasRemovals), ...losses);
     if (check.ignored?.some((path) => path.endsWith('/nullable'))) this.nullableLabel.hidden = false;
     this.showCurl();
   }
@@ -543,6 +554,7 @@ export class SchemaTab {
 
   openRemoval() {
     if (this.isWriting) return;
+    const losses = this.base.kind === 'table' ? lostWithTable(this.base.text) : [];
     new ActionDialog('Remove the schema', 'Remove schema', {
       isDanger: true,
       line: () => curl(here().url + this.path, { method: 'DELETE' }),
@@ -558,6 +570,9 @@ export class SchemaTab {
         announceDeclarations();
         return undo.tell(`Removed the schema of ${this.collection}.`);
       },
-    }).open(make('p', {}, `Without its schema, ${this.collection} takes any document. The documents stay.`));
+    }).open(
+      make('p', {}, `Without its schema, ${this.collection} takes any document. The documents stay.`),
+      ...losses.map((loss) => make('p', { class: 'warning' }, loss)),
+    );
   }
 }

@@ -40,7 +40,8 @@ const send = senderOf();
  * @param {UndoOutlook} outlook @returns {Promise<boolean>} */
 function confirmChanges(table, consequences, outlook) {
   const window = new Dialog(`Save the changes to ${table}?`, 'transfer consequences');
-  const hasLoss = consequences.some(({ isLoss }) => isLoss);
+  const verb = consequences.find((one) => one.verb)?.verb;
+  const hasLoss = verb !== undefined;
   if (hasLoss) outlook.renew();
   return new Promise((resolve) => {
     const agree = () => {
@@ -49,7 +50,7 @@ function confirmChanges(table, consequences, outlook) {
     };
     window.closing.signal.addEventListener('abort', () => resolve(false));
     const back = window.cancelButton('Go back');
-    const proceed = button(hasLoss ? 'Remove and save' : 'Save changes', agree, { class: hasLoss ? 'danger' : 'main' });
+    const proceed = button(hasLoss ? `${verb} and save` : 'Save changes', agree, { class: hasLoss ? 'danger' : 'main' });
     window.open(
       make('ul', {}, ...consequences.map(({ title, text }) =>
         make('li', {}, make('b', {}, title), make('p', {}, text)))),

@@ -7,6 +7,7 @@
 
 import { compact, pointerTo, read } from '../shared/json.js';
 import { counted } from '../shared/written.js';
+import { convertedTimes, lostRules } from './losses.js';
 import { idsOf, NO_TABLE, TableDraft } from './table_draft.js';
 import { finishingStep, mustFinishFirst, planOf, referencePath } from './table_plan.js';
 import { duplicatesAt, refusalsOf, Refused, violationsIn } from './table_refusals.js';
@@ -14,9 +15,9 @@ import { duplicatesAt, refusalsOf, Refused, violationsIn } from './table_refusal
 /** It throws an error with the problem's `status`, `code` and `body`.
  * @typedef {(method: string, path: string, json?: string) => Promise<{text: string, headers: Headers}>} Send */
 /** @typedef {import('./table_draft.js').Row} Row */
-/** @typedef {{title: string, text: string, isLoss?: boolean}} Consequence */
+/** @typedef {import('./losses.js').Consequence} Consequence */
 /** @typedef {{removed_values?: Record<string, number>, moved_values?: Record<string, number>, incomplete?: number,
- *   extended?: true, warnings?: string[]}} TableReport */
+ *   filling?: string[], extended?: true, warnings?: string[]}} TableReport */
 
 const EXAMPLES_MAX = 10;
 const CHANGED =
@@ -79,7 +80,7 @@ function* consequencesOf(draft, plan, report) {
     if (old !== undefined && row.isRemoved) {
       const losses = plan.flatMap((step) => (step.row === row && step.loss) || []);
       const also = losses.length > 0 ? ` Removed with the field: ${losses.join('; ')}.` : '';
-      yield { title: `Remove ${old}`, text: deleted(removed.get(old)) + also, isLoss: true };
+      yield { title: `Remove ${old}`, text: deleted(removed.get(old)) + also, verb: 'Remove' };
       removed.delete(old);
     } else if (old !== undefined && old !== name) {
       const text = `This moves ${counted(moved.get(old) ?? 0, 'value')}, and loses none. Indexes and references ` +
@@ -92,7 +93,16 @@ function* consequencesOf(draft, plan, report) {
     }
   }
   // The schema that the draft began with may remove fields too.
-  for (const [name, count] of removed) yield { title: `Remove ${name}`, text: deleted(count), isLoss: true };
+  for (const [name, count] of removed) yield { title: `Remove ${name}`, text: deleted(count), verb: 'Remove' };
+
+  const oldNameOf = (/** @type {string} */ name) => {
+    const row = draft.fields.find(({ input, interimName }) => name === (interimName || input.name));
+    return row?.stored?.name ?? (row?.input.default ? undefined : name); // a new field is filled with its default
+  };
+  const { isTable, text } = draft.stored;
+  const schema = plan.find(({ kind }) => kind === 'schema')?.json;
+  if (schema) yield* convertedTimes(isTable ? text : '', schema, report.filling ?? [], oldNameOf);
+  yield* lostRules(draft);
 }
 
 export class TableSaving {

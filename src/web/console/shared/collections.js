@@ -36,8 +36,12 @@ export const collectionList = () => ({ known, hasMore, refusal });
 /** @param {number} n */
 export const documents = (n) => counted(n, 'document');
 
-/** How many documents a collection has; undefined before that is known. @param {string} name */
-export const countOf = (name) => known && (known.find((other) => other.name === name)?.count ?? 0);
+/** How many documents a collection has; undefined if that is not known. @param {string} name */
+export function countOf(name) {
+  if (!known || !may('read', name)) return undefined;
+  const isOnLaterPage = hasMore && name > (known.at(-1)?.name ?? '');
+  return known.find((other) => other.name === name)?.count ?? (isOnLaterPage ? undefined : 0);
+}
 
 /** Returns the collection's row of GET /v1/schemas, as last seen. @param {string} name */
 export const listedSchema = (name) => schemas.get(name);

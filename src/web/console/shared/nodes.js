@@ -16,6 +16,12 @@ export const here = () => current;
 /** Whether that is still the one that served the page. */
 export const isHome = () => current.url === home.url;
 
+/** Loads the page again, from the node that is asked now. Back does not return to this one. */
+export function reopen() {
+  if (isHome()) location.reload();
+  else location.replace(`${current.url}/${location.hash}`);
+}
+
 /** Aborts when the node that the page talks to is lost: what waits for its answer has to ask again. */
 export const departure = () => leaving.signal;
 

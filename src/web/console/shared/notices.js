@@ -2,6 +2,7 @@
 // done about it.
 
 import { button, byId, fill, make } from './dom.js';
+import { onForget } from './token.js';
 
 const SHOWN_MS = 6000;
 const place = byId('notice');
@@ -17,6 +18,11 @@ const sizes = new ResizeObserver(makeRoom);
 export function hush() {
   fill(place, ...kept);
 }
+
+onForget(() => {
+  kept = [];
+  hush();
+});
 
 /** @param {string} text @param {string} [action] what can be done @param {() => void} [act]
  * @param {Node} [details] are shown below the text @param {() => void} [onClose] */

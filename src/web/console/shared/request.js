@@ -4,6 +4,7 @@
 
 import { make } from './dom.js';
 import { departure, here, leave } from './nodes.js';
+import { onRights } from './rights.js';
 import { reason, signIn } from './sign_in.js';
 import { onToken, signed, token } from './token.js';
 
@@ -82,13 +83,14 @@ export const mayHaveHappened = (error) =>
 /** @param {number} ms */
 export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** The same between two looks at the cluster, but no longer than until somebody looks at the page again, or signs in.
- * @param {number} ms */
+/** The same between two looks at the cluster, but no longer than until somebody looks at the page again, signs in,
+ * or gets other rights. @param {number} ms */
 export function rest(ms) {
   const end = new AbortController();
   const turn = new Promise((resolve) => {
     document.addEventListener('visibilitychange', resolve, { signal: end.signal });
     onToken(() => resolve(undefined), end.signal);
+    onRights(() => resolve(undefined), end.signal);
   });
   return Promise.race([turn, pause(ms)]).then(() => end.abort());
 }

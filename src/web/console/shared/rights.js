@@ -14,12 +14,14 @@ export const rights = () => current;
 /** @param {string} name */
 export const isSignedInAs = (name) => name !== '' && name !== 'anyone' && rights().name === name;
 
-/** The rights in a node's answer to GET /v1/cluster. A refusal of that request does not tell them. Unless another node
- * has told them, all is offered then, and the node decides.
+/** The rights in a node's answer to GET /v1/cluster. A node refuses that request only if the token may do nothing. A
+ * proxy's refusal tells nothing. Unless a node has told the rights before, all is offered then, and the node decides.
  * @param {any} body @returns {Grant} */
 function rightsIn(body) {
   if (body.code === 'token_needed') return { name: 'anyone', may: 'nothing' };
   if (body.rights) return body.rights;
+  const refused = body.code === 'not_allowed' && /^The token (\S+) may nothing\b/.exec(body.detail);
+  if (refused) return { name: refused[1], may: 'nothing' };
   if (token() && token() === toldFor) return current;
   return { name: token() ? '' : 'anyone', may: 'manage' };
 }

@@ -3,7 +3,7 @@
 import { Dialog } from './dialog.js';
 import { make, say } from './dom.js';
 import { here } from './nodes.js';
-import { keepToken, token } from './token.js';
+import { forgetToken, keepToken, token } from './token.js';
 
 const PATIENCE_MS = 5000;
 const NEEDED =
@@ -64,6 +64,7 @@ function open(why) {
         field.select(); // the next one takes its place
         return say(about, fault);
       }
+      if (token() && token() !== text) forgetToken(); // it has ended, and nobody has signed out
       keepToken(text);
       resolve(true);
       return window.close();

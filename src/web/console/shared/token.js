@@ -31,6 +31,15 @@ export function keepToken(text) {
 /** @param {() => void} listener is called when there is another one @param {AbortSignal} [signal] */
 export const onToken = (listener, signal) => news.addEventListener('token', listener, { signal });
 
+/** Ends the use of the token. The next one may belong to somebody else, so the page forgets what this one has seen. */
+export function forgetToken() {
+  keepToken('');
+  news.dispatchEvent(new Event('forget'));
+}
+
+/** @param {() => void} listener must drop what it remembers of the former token's work */
+export const onForget = (listener) => news.addEventListener('forget', listener);
+
 /** The headers of a request, with the token in them. @param {HeadersInit} [headers] */
 export function signed(headers) {
   const all = new Headers(headers);

@@ -144,7 +144,7 @@ interface Index {
   folding?: 'ascii' | 'unicode';
   arrays?: 'refuse' | 'skip';
   collation?: 'caseless';
-  check?: { documents_left: number };
+  check?: { documents_left: number; unique: true | 'caseless' };
 }
 
 /** As GET /v1/collections/{collection}/search/current has it. */

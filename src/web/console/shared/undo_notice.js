@@ -1,9 +1,11 @@
-// Shows the command that undoes the last change. The tab keeps it through a reload, until the user closes it.
+// Shows the command that undoes the last change. The tab keeps it through a reload, until the user closes it
+// or signs out.
 
 import { clusterId } from './cluster.js';
 import { CurlLine } from './curl_line.js';
 import { make } from './dom.js';
 import { tell } from './notices.js';
+import { onForget } from './token.js';
 
 const KEY = 'coracle undo';
 const HOW = 'Put "sudo" first if it runs as a service, or "docker exec -it CONTAINER" if it runs in a container.';
@@ -25,6 +27,8 @@ function keep(kept) {
     // The notice is still shown.
   }
 }
+
+onForget(() => keep());
 
 /** @returns {{cluster: string, notice: UndoNotice} | null} */
 function readKept() {

@@ -251,7 +251,7 @@ function confirmClosing(made) {
   const text = made && tokenText(made);
   const isKept = make('input', { type: 'checkbox', required: true });
   if (made) keepToken(made.token ?? '');
-  new ActionDialog('Close the cluster', 'Close the cluster', {
+  const window = new ActionDialog('Close the cluster', 'Close the cluster', {
     isDanger: true,
     line: () => lineOf(request),
     act: async (dialog) => {
@@ -261,7 +261,14 @@ function confirmClosing(made) {
       dialog.close();
       tell(`Closed the cluster. You are signed in as ${name}.`);
     },
-  }).open(
+  });
+  window.hasUnsaved = () => made !== undefined && !isKept.checked;
+  window.mayLeave = () => {
+    // A slip on Escape must not lose the token.
+    if (window.hasUnsaved()) window.say(warning('This token is never shown again. Copy it, and tick the box first.'));
+    return !window.hasUnsaved();
+  };
+  window.open(
     make('p', {}, `You are signed in with the token ${name}.${made ? ` ${ONCE}` : ''}`),
     text?.element,
     warning('Programs without a token stop working at once. Give them their tokens first.'),

@@ -10,6 +10,13 @@ import { DAY_S, rightsText, spanOf } from '../shared/written.js';
 
 const EVERY_MS = 2000;
 const SOON_S = 7 * DAY_S;
+/** By what requests without a token may do. With any other right, the cluster is closed.
+ * @type {Record<string, string | undefined>} */
+const OPENINGS = {
+  read: 'Anybody who reaches a node can read documents.',
+  write: 'Anybody who reaches a node can change and delete documents.',
+  manage: 'The cluster is open.',
+};
 
 /** The grant is looked up at the click, since a button outlives changes of its token.
  * @param {string} name @param {(grant: Grant) => void} open */
@@ -83,13 +90,14 @@ export class TokensView {
 
   show() {
     const [anyone, ...others] = knownTokens();
-    const isOpen = anyone.may === 'manage';
+    const opening = OPENINGS[anyone.may];
     const text = `Requests without a token may ${rightsText(anyone)}.`;
     const close = button('Close the cluster', openClosing, { 'data-key': 'anyone' });
     const change = action('Change', 'anyone', openChange, 'Change what requests without a token may do');
-    const state = make('b', { class: isOpen && 'attention' }, `The cluster is ${isOpen ? 'open' : 'closed'}.`);
+    const state = make('b', { class: opening && 'attention' }, opening ?? 'The cluster is closed.');
+    const actions = make('div', { class: 'actions' }, anyone.may !== 'manage' && change, opening && close);
     this.create.hidden = false;
-    refresh(this.anyone, make('p', {}, state, ` ${text}`), isOpen ? close : change);
+    refresh(this.anyone, make('p', {}, state, ` ${text}`), actions);
     refresh(this.list, ...others.map(entry));
     say(this.message, others.length > 0 ? '' : 'There are no tokens yet. Make one for each program and each person.');
   }

@@ -8,18 +8,13 @@ import { button, fill, make } from '../shared/dom.js';
 import { here } from '../shared/nodes.js';
 import { tell } from '../shared/notices.js';
 import { ask, messageOf, pathOf } from '../shared/request.js';
-import { queryText, route, viewOf, withValue } from '../shared/route.js';
+import { queryText, withValue } from '../shared/route.js';
 import { hasMatch } from '../shared/search.js';
 import { sizeOf } from '../shared/written.js';
 
 export const NDJSON = 'application/x-ndjson';
 const CSV = 'text/csv';
 const PROGRESS_MS = 500;
-
-/** Some dialogs are a file of their own, which comes before anybody needs it: the node that has it may die. */
-const prepare = () => void (viewOf(route()) === 'data' && import('../dialogs.js').catch(() => {}));
-addEventListener('hashchange', prepare);
-prepare();
 
 /** @param {string} collection */
 export const openImport = (collection) => withDialogs(({ ImportDialog }) => new ImportDialog(collection).open());
