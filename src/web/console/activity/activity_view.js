@@ -31,7 +31,7 @@ function requestPart({ token, method, route, collection, query }, advice) {
   if (token === null) return make('div', {}, 'Other requests, too rare to be listed');
   const path = route?.replace('{collection}', collection ?? '{collection}');
   const place = collection && path === route && `, on ${collection}`;
-  const purpose = route?.startsWith('/page/') && ", for the console's own files";
+  const purpose = /^\/(page\/|$)/.test(route ?? '') && ", for the console's own files";
   return make(
     'div',
     {},

@@ -1,5 +1,5 @@
-// What a change of a schema takes away without being asked for in so many words: digits and zones of times, and rules
-// that go with a type or with the whole schema. It uses neither the DOM nor the network.
+// What a change of a schema takes away, apart from fields: the digits and zones of times, and the rules that go
+// with a type or with the whole schema. It uses neither the DOM nor the network.
 
 import { read, stepsIn } from '../shared/json.js';
 import { keywordsOf, otherRulesOf, settingsOf } from './field_settings.js';
@@ -8,8 +8,6 @@ import { fieldsOf } from './schema_fields.js';
 /** @typedef {import('./table_draft.js').Row} Row */
 /** @typedef {import('./table_draft.js').TableDraft} TableDraft */
 /** With a `verb`, stored values are lost. @typedef {{title: string, text: string, verb?: string}} Consequence */
-
-const SERIAL_ENDS = 'New documents are no longer numbered 1, 2, 3.';
 
 /** Returns how many digits of a second the times at a path keep, or undefined if it has no times.
  * @param {Value} root @param {string[]} path in a document, with * for the elements of an array */
@@ -74,7 +72,8 @@ function* lostRulesOf(draft, row) {
 
 /** @param {TableDraft} draft @returns {Generator<Consequence>} */
 export function* lostRules(draft) {
-  if (draft.storedIds === 'serial' && draft.ids !== 'serial') yield { title: 'End the serial ids', text: SERIAL_ENDS };
+  if (draft.storedIds === 'serial' && draft.ids !== 'serial')
+    yield { title: 'End the serial ids', text: 'New documents are no longer numbered 1, 2, 3.' };
   for (const row of draft.fields) yield* lostRulesOf(draft, row);
 }
 
@@ -86,7 +85,7 @@ export function lostWithTable(text) {
     .map(({ parent, name }) => [...parent.path, name].join('.')).join(', ');
   const [times, defaults] = [names((one) => one.timestamp), names((one) => one.default)];
   return [
-    names((one) => one.isSerial) && `Serial ids end. ${SERIAL_ENDS} Unless you give an id, they get a generated text.`,
+    names((one) => one.isSerial) && 'Serial ids end: a new document without an id gets a generated text.',
     times && `These times are no longer set: ${times}.`,
     defaults && `These fields no longer get their defaults: ${defaults}.`,
   ].filter(Boolean);

@@ -20,7 +20,7 @@ export const isSignedInAs = (name) => name !== '' && name !== 'anyone' && rights
 function rightsIn(body) {
   if (body.code === 'token_needed') return { name: 'anyone', may: 'nothing' };
   if (body.rights) return body.rights;
-  const refused = body.code === 'not_allowed' && /^The token (\S+) may nothing\b/.exec(body.detail);
+  const refused = body.code === 'not_allowed' && /^The token (\S+) may do nothing;/.exec(body.detail);
   if (refused) return { name: refused[1], may: 'nothing' };
   if (token() && token() === toldFor) return current;
   return { name: token() ? '' : 'anyone', may: 'manage' };

@@ -43,13 +43,14 @@ function entry(grant) {
   const remove = removeButton(`Remove ${name}`, () => openFor(name, openRemoval));
   const actions = [renew, action('Change', name, openChange), remove];
   const end = expires_in ? `expires in ${spanOf(expires_in)}` : 'never expires';
+  const date = make('small', {}, 'made ', make('time', {}, made.slice(0, 10)));
   const isSoon = expires_in !== undefined && expires_in < SOON_S;
   return make(
     'li',
     {},
     make('div', {}, make('code', {}, name), make('small', {}, isSignedInAs(name) && 'signed in here')),
     make('div', {}, `may ${rightsText(grant)}`),
-    make('div', {}, make('span', { class: isSoon && 'attention' }, end), make('small', {}, `made ${made.slice(0, 10)}`)),
+    make('div', {}, make('span', { class: isSoon && 'attention' }, end), date),
     make('div', { class: 'actions' }, ...actions),
     tokens === 2 && renewal,
   );
