@@ -140,7 +140,7 @@ test('the Schema tab says what a draft or a removal loses', OPTIONS, async (t) =
   await press(page, 'Discard');
   await press(page, 'Schema actions');
   await menuItem(page, 'Remove schema').click();
-  await see(dialog(page), 'Serial ids end.');
+  await see(dialog(page), 'Serial ids end: a new document without an id gets a generated text.');
   await see(dialog(page), 'These fields no longer get their defaults: state.');
 });
 

@@ -263,7 +263,8 @@ export function openNewIndex(collection, name = '', onMade, needsCaselessOrder =
       const agree = () => dialog.submit(() => act(dialog, target));
       const text = `Nothing was changed: ${title} is unique already, and ignores case. ` +
         'With the new rule, "Ada" and "ada" could both be stored. ';
-      return dialog.say(make('p', { class: 'warning' }, text, button('Make it case-sensitive', agree, { class: 'link' })));
+      const offer = button('Make it case-sensitive', agree, { class: 'link' });
+      return dialog.say(make('p', { class: 'warning' }, text, offer));
     }
     if (isUnique()) dialog.say('Checking the documents for duplicates. The check continues if you close this dialog.');
     for (;;) {
