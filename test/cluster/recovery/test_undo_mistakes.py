@@ -247,7 +247,8 @@ class Story:
 
     def undo_last_undo(self, since: int, writer: Writer) -> None:
         catch_up(self.leader)
-        rows = [each for each in changes(self.leader, "--since", since, "--limit=1000") if each.get("request") == "undo"]
+        rows = changes(self.leader, "--since", since, "--limit=1000")
+        rows = [each for each in rows if each.get("request") == "undo"]
         if rows:
             self.undo(rows[-1]["last_revision"], "follower", writer)
 
@@ -305,7 +306,8 @@ class Story:
 
     def play_at_random(self, mistakes_n):
         for choose, as_command in self.dice.sample(ALL_MISTAKES, mistakes_n):
-            self.play(choose, as_command, self.dice.choice(TROUBLES), self.dice.random() < 0.5, self.dice.choice(SEQUELS))
+            trouble, sequel = self.dice.choice(TROUBLES), self.dice.choice(SEQUELS)
+            self.play(choose, as_command, trouble, contests=self.dice.random() < 0.5, sequel=sequel)
 
 
 def test_some_mistakes_are_taken_back(make_cluster, fake_node):
@@ -337,7 +339,8 @@ def test_each_patch_is_taken_back_with_each_sequel(make_cluster, fake_node, seed
     story = Story(make_cluster(3).start(), fake_node("p"), seed)
     for choose in (patch_all, add_to_sum, add_to_all_sums):
         for sequel in SEQUELS:
-            story.play(choose, story.dice.random() < 0.5, story.dice.choice(TROUBLES), story.dice.random() < 0.7, sequel)
+            as_command, trouble = story.dice.random() < 0.5, story.dice.choice(TROUBLES)
+            story.play(choose, as_command, trouble, contests=story.dice.random() < 0.7, sequel=sequel)
 
 
 def test_the_mistakes_have_every_command_and_route(make_cluster):
