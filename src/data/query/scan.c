@@ -602,6 +602,23 @@ static enum scan_result examine_batch(struct scan *scan, size_t *budget) {
   return step.is_match ? handle_match(scan, budget) : SCAN_MORE;
 }
 
+/* Searching a text costs far more than finding its sort values, and the word index gives its candidates in no
+ * order. So a candidate is searched only if it could belong to the page. */
+static bool is_outside_page(struct scan *scan, size_t *budget) {
+  const struct query *query = scan->plan.query;
+  const struct store_record *record = scan->report.record;
+  const bool is_full = scan->best.n > 0 && scan->best.n == scan->best.max;
+  if (!is_full && !scan->has_place) return false;
+  /* A count needs every match, and so does the search for one by accident. */
+  if (scan->is_counting || scan->evaluator.checks_ambiguities) return false;
+  if (query_has_derived_key(query) || record->body_bytes > UNSORTED_BYTES_MAX) return false;
+
+  struct place place = {.id = store_record_id(record)};
+  if (query->keys_n > 0) scan_find_values(scan, record, &place, budget);
+  return (is_full && order_compare(query, &place, &best_last(&scan->best)->place) > 0) ||
+         (scan->has_place && order_compare(query, &place, &scan->report.place) <= 0);
+}
+
 enum candidate_state {
   CANDIDATE_NONE,       /* this step has found no new candidate; the stage may have changed */
   CANDIDATE_MATCHES,    /* report.record matches, and none of its fields are needed */
@@ -646,6 +663,7 @@ static inline enum candidate_state take_candidate(struct scan *scan, size_t *bud
       scan->is_reading ? is_known_to_match(&scan->reader, scan->report.record) : scan->search.is_sure;
   if (is_sure && scan->stage == SCAN_COUNTING) return CANDIDATE_MATCHES;
   scan->report.examined++;
+  if (scan->method == &by_words && is_outside_page(scan, budget)) return CANDIDATE_NONE;
   if (is_sure && (scan->keeps_index_order || scan->report.selection->query.keys_n == 0))
     return CANDIDATE_MATCHES;
   if (is_sure)
@@ -670,8 +688,13 @@ static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget
     if (state == CANDIDATE_NONE) return SCAN_MORE;
     if (state == CANDIDATE_MATCHES) return handle_match(scan, budget);
   }
+  const size_t budget_before = *budget;
   const enum evaluation evaluation = evaluator_step(&scan->evaluator, budget);
   scan->is_evaluating = evaluation == EVALUATION_MORE;
+  /* A text that must be folded costs many times a document's price, and the word index would spare most. */
+  const struct source *fallback = scan->report.choice.fallback;
+  if (fallback != NULL && fallback->type == SOURCE_WORDS && budget_before - *budget > scan->candidate_cost)
+    spend_on_walk(scan, budget_before - *budget - scan->candidate_cost);
   if (evaluation == EVALUATION_FAILS && scan->stage == SCAN_SEARCHING) scan->intersects_after--;
   if (evaluation != EVALUATION_HOLDS) return SCAN_MORE;
   if (scan->evaluator.checks_ambiguities && scan->evaluator.ambiguity.condition != NULL) {
