@@ -4,6 +4,8 @@ its leader, or is stopped by Ctrl+C and repeated.
 Method: each seed makes its own tables, one mistake and some later writes. A proxy counts the undo's changes, and
 disturbs it after one of them.
 
+The seeds of `Reshuffle` rename, add and remove fields under few names, and also take the undo back.
+
 CORACLE_DECLARATION_SEEDS chooses the seeds, such as 1..500. The seed's remainder chooses the mistake."""
 
 import json
@@ -14,6 +16,7 @@ import shlex
 import signal
 import sqlite3
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any
 
 import pytest
@@ -24,7 +27,7 @@ from fake_node import FakeNode
 from node import Node
 from process import begin
 from recovery.test_history_command import history
-from related import Database, command, documents_of
+from related import Database, command, documents_of, indexes_of
 from shop import ID, declarations_of, declare_table
 
 FIRST, LAST = map(int, os.environ.get("CORACLE_DECLARATION_SEEDS", "1..7").split(".."))
@@ -194,6 +197,147 @@ class Story:
         assert self.without_stamps(documents_of(self.node)) == self.without_stamps(self.expected)
 
 
+@dataclass(eq=False)
+class Field:
+    rules: dict[str, Any]
+    old_name: str | None = None  # None for a new field
+    names: tuple[str, ...] = ()  # the earlier ones, which the schema still mentions
+    is_declared_again: bool = False
+
+
+class Reshuffle:
+    """One change of several schemas, in which fields take each other's names."""
+
+    NUMBER, WORDS = {"type": "integer", "default": 1}, {"type": ["string", "null"]}
+    OLD = {"price": NUMBER, "stock": NUMBER, "shop": NUMBER, "code": WORDS, "title": WORDS, "seen": SEEN}
+
+    def __init__(self, node: Node, seed: int) -> None:
+        self.node, self.db, self.random = node, Database(node), random.Random(seed)
+        self.table, self.shops = f"goods{seed}", f"stores{seed}"
+        self.fields = {name: Field(rules, name) for name, rules in self.OLD.items()}
+        self.removed: list[str] = []
+        self.values = iter(range(2, 99))  # all differ, and each is the id of a shop
+
+    def value_of(self, field: Field) -> Any:
+        return next(self.values) if field.rules["type"] == "integer" else f"word {next(self.values)}"
+
+    def new_values(self) -> dict[str, Any]:
+        return {name: self.value_of(field) for name, field in self.fields.items() if field.rules != SEEN}
+
+    def declare(self, db: Database) -> str:
+        properties = {name: field.rules | ({"x-renamed-from": field.names} if field.names else {})
+                      for name, field in self.fields.items()}
+        schema = {"properties": properties, "required": list(properties)}
+        schema |= {"x-removed": self.removed} if self.removed else {}
+        print(json.dumps(schema))
+        answer = db.send("PUT", f"{self.table}/schema/current?table=true&existing=fill", schema)
+        assert answer.status in (200, 201), answer.body
+        return answer.header("coracle-change")
+
+    def state(self) -> tuple[dict[str, Any], list[Any]]:
+        documents = {path: each for path, each in documents_of(self.node).items() if path.startswith(self.table + "/")}
+        return documents, [line for line in declarations_of(self.node) if line["collection"] == self.table]
+
+    def build(self) -> None:
+        self.db.load(self.shops, ({"id": n} for n in range(1, 99)))
+        self.declare(self.db)
+        self.db.load(self.table, ({"id": f"g{n}"} | self.new_values() for n in range(4)))
+        for index in ("code?unique=true", "price,stock", "seen"):
+            self.db.put(f"{self.table}/indexes/{index}")
+        self.db.put(f"{self.table}/search/current", {"fields": {"title": 2, "code": 1}})
+        self.db.refer(self.table, "shop", self.shops, "refuse")
+
+    # ---- The mistake ----
+
+    def searched(self) -> dict[str, int]:
+        return (self.db.get(f"{self.table}/search/current") or {"fields": {}})["fields"]
+
+    def remove(self, db: Database, name: str) -> None:
+        db.delete(f"{self.table}/references/{name}")
+        for index in indexes_of(self.node, self.table):
+            if name in index.split(","):
+                assert db.delete(f"{self.table}/indexes/{index}").status == 204
+        if name in (searched := self.searched()):
+            del searched[name]
+            db.send("PUT" if searched else "DELETE", f"{self.table}/search/current",
+                    {"fields": searched} if searched else None)
+        del self.fields[name]
+        self.removed.append(name)
+
+    def take_name(self, name: str, field: Field) -> None:
+        self.removed = [each for each in self.removed if each != name]
+        for each in (*self.fields.values(), field):
+            each.names = tuple(earlier for earlier in each.names if earlier != name)
+        self.fields[name] = field
+
+    def add(self, name: str) -> Field:
+        field = Field(self.random.choice([self.NUMBER, self.WORDS]))
+        is_gone = all(each.old_name != name for each in self.fields.values())
+        if is_gone and self.OLD.get(name) == field.rules:
+            field.old_name, field.is_declared_again = name, True
+        self.take_name(name, field)
+        return field
+
+    def change_schema(self, db: Database) -> str:
+        """One schema touches a field only once, and uses no name that it frees."""
+        free = [name for name in (*self.OLD, "a", "b") if name not in self.fields]
+        self.random.shuffle(free)
+        free.sort(key=lambda name: name in self.OLD)
+        added = []
+        for name in self.random.sample(list(self.fields), self.random.randint(1, 3)):
+            action = self.random.choice(["rename"] * 4 + ["add", "add", "remove"])
+            if action == "remove" and self.fields[name].rules != SEEN and len(self.fields) > 3:
+                self.remove(db, name)
+            elif action == "add" and free:
+                added.append(free.pop())
+                self.add(added[-1])
+            elif free:
+                field = self.fields.pop(name)
+                field.names += (name,)
+                self.take_name(free.pop(), field)
+        number = self.declare(db)
+
+        for name in added:
+            is_text = self.fields[name].rules == self.WORDS
+            if self.random.random() < 0.6:
+                db.put(f"{self.table}/indexes/{name}" + ("?unique=true" if is_text else ""))
+            if self.random.random() < 0.5 and is_text:
+                db.put(f"{self.table}/search/current", {"fields": self.searched() | {name: 3}})
+            elif self.random.random() < 0.4 and not is_text:
+                db.refer(self.table, name, self.shops, "cascade")
+        return number
+
+    def make_mistake(self) -> str:
+        db = self.db.having("Prefer", f"change=mistake-in-{self.table}")
+        numbers = []
+        for _ in range(self.random.randint(2, 5)):
+            numbers.append(self.change_schema(db))
+            if self.random.random() < 0.3:
+                patch = dict([self.random.choice(list(self.new_values().items()))])
+                assert db.send("PATCH", f"{self.table}/g0?timestamps=keep", patch).status == 200
+        return next(number for number in numbers if number)
+
+    # ---- After the mistake ----
+
+    def as_before(self, values: dict[str, Any]) -> dict[str, Any]:
+        return {old: value for name, value in values.items() if name != "id" and (old := self.fields[name].old_name)}
+
+    def write_later(self, expected: dict[str, Any]) -> None:
+        path = f"{self.table}/later"
+        self.db.put(path, self.new_values())
+        defaults = {name: rules.get("default") for name, rules in self.OLD.items()}
+        expected[path] = {"id": "later"} | defaults | self.as_before(self.db.get(path))
+
+        # A new value in a field that was declared again would conflict with the old one.
+        values = [each for each in self.new_values().items() if not self.fields[each[0]].is_declared_again]
+        path, patch = f"{self.table}/g1", dict(self.random.sample(values, min(2, len(values))))
+        patched = self.db.send("PATCH", path, patch).json()
+        stamps = {name: patched[name] for name, field in self.fields.items() if field.rules == SEEN}
+        expected[path] |= self.as_before(patch | stamps)
+        assert self.db.delete(f"{self.table}/g2").status == 204
+        del expected[f"{self.table}/g2"]
+
+
 class Disturber(Proxy):
     """Calls `disturb` once the node has answered so many requests that may change something."""
 
@@ -234,6 +378,44 @@ def test_the_undo_survives_ctrl_c(
             story.check()
         command(node, *words)
         story.check()
+
+
+@pytest.mark.parametrize("first", range(FIRST, LAST + 1, SEEDS_PER_CLUSTER))
+def test_reused_names_go_back_and_forth(
+    make_cluster: Callable[..., Cluster], fake_node: Callable[..., FakeNode], first: int
+) -> None:
+    node, fake = make_cluster(1).start().wait_leader(), fake_node("p")
+    options = ["--data-dir", str(node.data_dir), "--yes", "--delete-later-values"]
+
+    def undo(number: str, requests: int) -> str | None:
+        """Returns the undo's own number, unless Ctrl+C has stopped it after so many requests."""
+        Disturber(fake, node, requests, lambda: process.send_signal(signal.SIGINT))
+        process = begin(node.folder, "undo", number, *options, "--node", fake.address)
+        output = process.communicate(timeout=DEADLINE_S)
+        print(*output)
+        assert process.returncode in (0, 1, -signal.SIGINT)
+        own = re.search(r"This undo has the number (\d+)", output[0])
+        return own[1] if own and process.returncode == 0 else None
+
+    for seed in seeds_from(first):
+        print(f"CORACLE_DECLARATION_SEEDS={seed}..{seed}")
+        story = Reshuffle(node, seed)
+        story.build()
+        expected = story.state()
+        number = story.make_mistake()
+        story.write_later(expected[0])
+        mistaken = story.state()
+
+        # Each undo takes the one before it back. An interrupted one is repeated, and so ends the story.
+        for wanted in (expected, mistaken, expected):
+            own = undo(number, story.random.randint(1, 24))
+            if own is None:
+                print(command(node, "undo", number, *options).stdout)
+            assert story.state() == wanted
+            assert "nothing to write" in command(node, "undo", number, *options).stdout
+            if own is None:
+                break
+            number = own
 
 
 @pytest.mark.long

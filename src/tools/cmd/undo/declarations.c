@@ -25,7 +25,8 @@ static void follow_schema(struct undo_declarations *d, const struct past_change 
     reversal = *ARRAY_PUSH(d->reversals) = undo_reversal_new(change->collection, since, change->previous);
     reversal->number = d->number;
   }
-  if (reversal != NULL) undo_reversal_add(reversal, change->revision, change->record, is_mistake);
+  const struct slice text = change->record != NULL ? store_record_body(change->record) : slice_of("");
+  if (reversal != NULL) undo_reversal_add(reversal, change->revision, text, is_mistake);
 }
 
 /* Gives the declaration that is named like `like` another state, or none. The list stays sorted. */
@@ -93,19 +94,28 @@ static void follow_change(void *argument, const struct past_change *change) {
   if (command_changes_schema(change->command)) follow_schema(d, change, is_mistake);
 }
 
-/* Reversing a rename moves the field's indexes, search and references back, so that needs no step. */
-static void give_old_names(struct declarations *all, const struct undo_reversal *reversal,
-                           uint64_t revision) {
-  const struct interim_schema renaming = {.reversal = reversal,
-                                          .renamed = undo_reversal_at(reversal, revision)->renamed};
-  if (renaming.renamed.n == 0) return;
-  struct bytes text = {0};
-  interim_schema_append(&renaming, &text);
-  struct schema *table = schema_new_extended_table(slice_of_bytes(&text));
-  if (schema_compile(table, &(size_t){SIZE_MAX}) == SCHEMA_VALID)
-    declarations_give_new_names(all, reversal->collection, table);
-  schema_release(table);
-  bytes_close(&text);
+/* Reversing a rename moves the field's indexes, search and references back, so that needs no step. They are
+ * compared under the names that the undo will give them. `schema` is the one under which `all` was read. */
+static void give_old_names(struct declarations *all, struct undo_reversal *reversal,
+                           const struct reversed_schema *schema, const renamed_fields *renames) {
+  /* An unfinished table may still have them under the names that it ends. */
+  if (schema != NULL && schema->is_unfinished && schema->schema != NULL && reversal->has_reused_name)
+    declarations_give_new_names(all, reversal->collection, schema->schema);
+
+  renamed_fields left = {0};
+  for (size_t i = 0; i < renames->n; i++) *ARRAY_PUSH(left) = renames->at[i];
+  while (left.n > 0) {
+    struct interim_schema renaming = {.reversal = reversal, .renamed = undo_reversal_take_round(reversal, &left)};
+    struct bytes text = {0};
+    interim_schema_append(&renaming, &text);
+    struct schema *table = schema_new_extended_table(slice_of_bytes(&text));
+    if (schema_compile(table, &(size_t){SIZE_MAX}) == SCHEMA_VALID)
+      declarations_give_new_names(all, reversal->collection, table);
+    schema_release(table);
+    bytes_close(&text);
+    ARRAY_CLOSE(renaming.renamed);
+  }
+  ARRAY_CLOSE(left);
 }
 
 int undo_declarations_follow(struct undo_declarations *d, struct past *past,
@@ -114,8 +124,18 @@ int undo_declarations_follow(struct undo_declarations *d, struct past *past,
   d->subject = subject;
   const struct past_visitor visitor = {.change = follow_change, .argument = d, .wants_only_settings = true};
   const int error = past_visit_changes(past, subject, d->since, past_newest(past), &visitor, fault);
-  for (size_t i = 0; i < d->reversals.n; i++)
-    give_old_names(&d->after, d->reversals.at[i], d->reversals.at[i]->last_revision);
+  for (size_t i = 0; i < d->reversals.n; i++) {
+    struct undo_reversal *reversal = d->reversals.at[i];
+    undo_reversal_end(reversal);
+    const struct declared *newest = declarations_find_schema(&d->now, reversal->collection);
+    if (newest != NULL) declarations_add_copy(&d->logged, newest);
+
+    const struct reversed_schema *schema = undo_reversal_at(reversal, reversal->last_revision);
+    renamed_fields renames = undo_reversal_list_renames(reversal, schema);
+    give_old_names(&d->after, reversal, schema, &renames);
+    ARRAY_CLOSE(renames);
+  }
+  declarations_sort(&d->logged);
   return error;
 }
 
@@ -154,21 +174,28 @@ static void take_back(struct undo_declarations *d, struct states s) {
   wanted->is_unfinished = wanted->is_unverified = false;
 }
 
+/* A swap of two fields of one type may end with a schema that equals the old one. */
+static bool has_hidden_renames(const struct undo_reversal *reversal) {
+  return reversal->has_reused_name && !reversal->has_begun && reversal->to_rename.n > 0;
+}
+
 static void decide_schema(struct undo_declarations *d, struct undo_reversal *reversal) {
   const struct states s = {declarations_find_schema(&d->before, reversal->collection),
                            declarations_find_schema(&d->after, reversal->collection),
                            declarations_find_schema(&d->now, reversal->collection)};
   const bool is_back = declared_equal(s.now, s.before);
   const bool is_changed = !is_back && !declared_equal(s.now, s.after) && !is_half_done(s, reversal);
-  reversal->is_taken_back = !is_changed && !undo_reversal_has_reused_name(reversal);
+  /* Only the history tells which field has a reused name, so it must have the cluster's schema. */
+  const bool is_unknown = reversal->has_reused_name && !reversal->has_begun &&
+                          !declared_equal(s.now, declarations_find_schema(&d->logged, reversal->collection));
+  reversal->is_taken_back = !is_changed && !is_unknown;
   if (reversal->is_taken_back) {
-    if (!is_back || (s.now != NULL && s.now->is_unfinished)) take_back(d, s);
+    if (!is_back || has_hidden_renames(reversal) || (s.now != NULL && s.now->is_unfinished)) take_back(d, s);
     return;
   }
   const struct declared *named = s.now != NULL ? s.now : s.after != NULL ? s.after : s.before;
   if (!is_changed)
-    keep(d, named,
-         "has given a renamed field's name to another; take back one schema at a time, the newest first");
+    keep(d, named, "is newer than the history that was read; repeat the undo, with a new copy if it reads one");
   else if (reversal->lost.n > 0)
     keep(d, named, "was changed again, so its deleted values stay away; take back the newer change first");
   else if (!declared_equal(s.before, s.after))
@@ -182,7 +209,7 @@ static void decide(struct undo_declarations *d, const struct declared *item) {
                            declarations_find(&d->now, item)};
   const struct undo_reversal *reversal = undo_reversals_find(&d->reversals, slice_of(item->collection));
   const bool keeps_new_names =
-      reversal != NULL && !reversal->is_taken_back && undo_reversal_at(reversal, UINT64_MAX)->renamed.n > 0;
+      reversal != NULL && !reversal->is_taken_back && (reversal->to_rename.n > 0 || reversal->has_reused_name);
   /* An interrupted undo may have left a reference unverified. */
   const bool is_unverified =
       s.now != NULL && s.now->is_unverified && s.before != NULL && !s.before->is_unverified;
@@ -210,8 +237,10 @@ enum outcome undo_declarations_plan(struct undo_declarations *d, struct client *
   d->kept.n = d->plan.steps.n = 0;
 
   for (size_t i = 0; i < d->reversals.n; i++) {
-    give_old_names(&d->now, d->reversals.at[i], UINT64_MAX);
-    decide_schema(d, d->reversals.at[i]);
+    struct undo_reversal *reversal = d->reversals.at[i];
+    const struct reversed_schema *newest = reversal->has_begun ? NULL : undo_reversal_at(reversal, UINT64_MAX);
+    give_old_names(&d->now, reversal, newest, &reversal->to_rename);
+    decide_schema(d, reversal);
   }
   for (size_t i = 0; i < d->before.items.n; i++) decide(d, &d->before.items.at[i]);
   for (size_t i = 0; i < d->after.items.n; i++)
@@ -227,6 +256,13 @@ enum outcome undo_declarations_plan(struct undo_declarations *d, struct client *
   d->plan.cluster = &d->present;
   d->plan.is_quiet = true;
   plan_compare(&d->plan);
+  for (size_t i = 0; i < d->reversals.n; i++) {
+    /* The planner sees no difference then, but the undo will replace the schema. */
+    const struct declared *wanted = declarations_find_schema(&d->wanted, d->reversals.at[i]->collection);
+    const struct declared *present = declarations_find_schema(&d->present, d->reversals.at[i]->collection);
+    if (has_hidden_renames(d->reversals.at[i]) && wanted != NULL && declared_equal(wanted, present))
+      *ARRAY_PUSH(d->plan.steps) = (struct step){STEP_REPLACE, PHASE_STRICT, false, wanted, present};
+  }
   for (size_t i = 0; i < d->plan.steps.n; i++) d->plan.steps.at[i].needs_prune = false;
   return OUTCOME_DONE;
 }
@@ -252,18 +288,23 @@ static void begin_line(const struct undo_reversal *reversal, const char *words, 
 
 static void describe_fields(const struct undo_declarations *d, const struct undo_reversal *reversal,
                             const struct undo_plan *documents, struct bytes *out) {
-  const renamed_fields *renamed = &undo_reversal_at(reversal, UINT64_MAX)->renamed;
+  const renamed_fields *renamed = &reversal->to_rename;
   const bool changes_schema = undo_declarations_change_schema(d, reversal->collection);
   const bool writes = documents == NULL || undo_plan_stores_in(documents, reversal->collection);
   for (size_t i = 0; changes_schema && i < renamed->n; i++) {
-    begin_line(reversal, "rename the field", renamed->at[i].new_name, out);
-    bytes_append_string(out, " back to ");
+    const bool is_new = field_names_have(&reversal->to_remove, renamed->at[i].old_name);
+    begin_line(reversal, is_new ? "rename the new field" : "rename the field", renamed->at[i].new_name, out);
+    bytes_append_string(out, is_new ? " to " : " back to ");
     terminal_show(renamed->at[i].old_name, SIZE_MAX, out);
-    bytes_append_string(out, "\n");
+    bytes_append_string(out, is_new ? ", to free its name\n" : "\n");
   }
   for (size_t i = 0; changes_schema && i < reversal->stored_added.n; i++) {
-    begin_line(reversal, "remove the field", reversal->stored_added.at[i], out);
-    const uint64_t later_n = i < reversal->later_values.n ? reversal->later_values.at[i] : 0;
+    const struct field_place added = reversal->stored_added.at[i];
+    const uint64_t later_n = added.field->later_values_n;
+    struct slice name = added.name;
+    for (size_t k = 0; k < renamed->n; k++)
+      if (slice_equal(renamed->at[k].new_name, added.name)) name = renamed->at[k].old_name;
+    begin_line(reversal, "remove the field", name, out);
     bytes_append_string(out, ", and DELETE its values");
     if (later_n > 0) bytes_printf(out, ", including %s that clients have written since", GROUPED(later_n));
     bytes_append_string(out, "\n");
@@ -282,9 +323,18 @@ static void warn_of_changed_defaults(struct undo_declarations *d, const struct u
   const struct declared *now = declarations_find_schema(&d->present, reversal->collection);
   const struct slice old = properties_of(declarations_find_schema(&d->wanted, reversal->collection));
   if (now == NULL || !now->is_table) return;
+  struct bytes name = {0}, old_quoted = {0};
   struct slice quoted, rules;
   for (struct json_cursor rest = json_open(properties_of(now)); json_next_member(&rest, &quoted, &rules);) {
-    const struct slice old_rules = find_rule(old, quoted), value = field_of(rules, "default");
+    /* The name may belong to another field in the old schema. */
+    name.n = old_quoted.n = 0;
+    json_decode(quoted, &name);
+    const struct field_place *place =
+        reversed_schema_find(undo_reversal_at(reversal, UINT64_MAX), slice_of_bytes(&name));
+    if (place != NULL && place->field->is_new) continue;
+    name_quote(place != NULL ? place->field->old_name : slice_of_bytes(&name), &old_quoted);
+
+    const struct slice old_rules = find_rule(old, slice_of_bytes(&old_quoted)), value = field_of(rules, "default");
     if (old_rules.n == 0 || json_type(value) == JSON_NULL ||
         schemas_are_equal(value, field_of(old_rules, "default")))
       continue;
@@ -292,9 +342,11 @@ static void warn_of_changed_defaults(struct undo_declarations *d, const struct u
                  reversal->collection);
     terminal_show_json(value, &d->warnings);
     bytes_append_string(&d->warnings, " of the field ");
-    terminal_show_json(quoted, &d->warnings);
+    terminal_show_json(slice_of_bytes(&old_quoted), &d->warnings);
     bytes_append_string(&d->warnings, "\n");
   }
+  bytes_close(&name);
+  bytes_close(&old_quoted);
 }
 
 void undo_declarations_describe(struct undo_declarations *d, const struct undo_plan *documents) {
@@ -309,7 +361,7 @@ void undo_declarations_describe(struct undo_declarations *d, const struct undo_p
 }
 
 void undo_declarations_close(struct undo_declarations *d) {
-  struct declarations *const lists[] = {&d->named, &d->before, &d->after, &d->now, &d->wanted, &d->present};
+  struct declarations *const lists[] = {&d->named, &d->before, &d->after, &d->now, &d->logged, &d->wanted, &d->present};
   for (size_t i = 0; i < sizeof lists / sizeof(struct declarations *); i++) declarations_close(lists[i]);
   for (size_t i = 0; i < d->reversals.n; i++) undo_reversal_free(d->reversals.at[i]);
   ARRAY_CLOSE(d->reversals);

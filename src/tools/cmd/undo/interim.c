@@ -5,6 +5,7 @@
  * - A removed field moves from "properties" to "x-removed". The filling then deletes its values.
  * - An unchecked field loses its rules. It need not be present, and neither need an optional one.
  * - A violated field is one in which a stored document breaks the base. It keeps only its default.
+ * - A returning field moves from "x-removed" to "properties", without rules.
  * - A lenient schema is for documents that the base would refuse. It drops nearly all rules. */
 #include "cmd/undo/interim.h"
 
@@ -72,17 +73,30 @@ static const struct renamed_field *find_renamed(const struct interim_schema *s, 
 
 /* ---- "properties" ---- */
 
+/* Appends a field's keywords without "x-renamed-from", and ends its object. */
+static void append_other_keywords(struct slice rules, struct bytes *out) {
+  struct slice keyword, value;
+  for (struct json_cursor rest = open_keywords(rules); json_next_member(&rest, &keyword, &value);)
+    if (!is_keyword(keyword, "\"" RENAMED_KEYWORD "\"")) append_member(keyword, value, out);
+  bytes_append_string(out, "}");
+}
+
+/* The field keeps its rules, except the rename that is being taken back. */
 static void append_renamed_property(const struct renamed_field *field, struct slice rules,
                                     struct bytes *out) {
   append_name(field->old_name, out);
   bytes_append_string(out, ":{\"" RENAMED_KEYWORD "\":");
   name_quote(field->new_name, out);
+  append_other_keywords(rules, out);
+}
 
-  /* The field keeps its rules, except the rename that is being taken back. */
-  struct slice keyword, value;
-  for (struct json_cursor rest = open_keywords(rules); json_next_member(&rest, &keyword, &value);)
-    if (!is_keyword(keyword, "\"" RENAMED_KEYWORD "\"")) append_member(keyword, value, out);
-  bytes_append_string(out, "}");
+static void append_ordinary_property(const struct interim_schema *s, struct slice quoted, struct slice rules,
+                                     struct bytes *out) {
+  /* A name that the field has had may go back to another one now, and so cannot stay an old name. */
+  const bool forgets_names = s->reversal->has_reused_name && !s->base->is_unfinished &&
+                             s->renamed.n + s->returning.n > 0 && json_type(rules) == JSON_OBJECT;
+  append_member(quoted, forgets_names ? slice_of("{") : rules, out);
+  if (forgets_names) append_other_keywords(rules, out);
 }
 
 /* Returns the rules that a field of the base keeps. */
@@ -134,7 +148,7 @@ static void append_properties(const struct interim_schema *s, struct bytes *out)
 
     /* An ordinary field stays, unless it goes to "x-removed". A table cannot have it in both places. */
     if (renamed == NULL) {
-      if (!field_names_have(&s->removed, name)) append_member(quoted, kept_rules(s, name, rules), out);
+      if (!field_names_have(&s->removed, name)) append_ordinary_property(s, quoted, kept_rules(s, name, rules), out);
       continue;
     }
 
@@ -151,6 +165,10 @@ static void append_properties(const struct interim_schema *s, struct bytes *out)
   for (size_t i = 0; i < s->renamed.n; i++)
     if (!is_listed[i]) append_renamed_property(&s->renamed.at[i], slice_of("{}"), out);
   for (size_t i = 0; i < s->violated.n; i++) append_violated_property(s, s->violated.at[i], out);
+  for (size_t i = 0; i < s->returning.n; i++) {
+    append_name(s->returning.at[i], out);
+    bytes_append_string(out, ":{}");
+  }
 
   bytes_append_string(out, "}");
   free(is_listed);
@@ -198,6 +216,7 @@ static void append_removed(const struct interim_schema *s, struct bytes *out) {
     const struct slice name = decode_name(quoted, &text);
     if (field_names_have(&s->removed, name)) continue;  /* it follows below, and must not come twice */
     if (field_names_have(&s->violated, name)) continue; /* it is in "properties" */
+    if (field_names_have(&s->returning, name)) continue; /* likewise */
     if (find_renamed(s, name) != NULL) continue;        /* no name can be both renamed and removed */
     append_name(name, &names);
   }

@@ -20,6 +20,7 @@ struct interim_schema {
   field_names removed;    /* their values are deleted */
   field_names unchecked;  /* these may have any value, or be missing */
   field_names violated;   /* likewise, but they keep their defaults; the base need not list them */
+  field_names returning;  /* the base does not list these; they may have any value, or be missing */
   field_names optional;   /* these may be missing */
 };
 

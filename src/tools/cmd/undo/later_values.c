@@ -53,12 +53,17 @@ static struct slice find_value(const struct undo *undo, const struct store_recor
 
 /* Returns a new field's value. It is empty if there is none, or the table would have given the same. */
 static struct slice own_value(const struct value_count *count, const struct store_record *record,
-                              struct slice name) {
-  const struct slice value = find_value(count->undo, record, name), none = {0};
+                              const struct reversed_field *field) {
+  /* The field has the name that it has had when the record was written. */
+  const struct reversed_schema *schema =
+      record != NULL ? undo_reversal_at(count->reversal, record->revision) : NULL;
+  struct slice value = {0}, none = {0};
+  for (size_t i = 0; schema != NULL && i < schema->places.n; i++)
+    if (schema->places.at[i].field == field) value = find_value(count->undo, record, schema->places.at[i].name);
   if (value.n == 0) return none;
 
   /* The table sets these timestamps by itself. */
-  const struct slice rules = undo_reversal_rules_of(count->reversal, name);
+  const struct slice rules = slice_of_bytes(&field->rules);
   const struct slice timestamp = field_of(rules, "x-timestamp");
   if (slice_is(timestamp, "\"created\"") || slice_is(timestamp, "\"updated\"")) return none;
 
@@ -68,10 +73,10 @@ static struct slice own_value(const struct value_count *count, const struct stor
 
 /* A write that leaves a value as it was does not count, since that may be a value of the mistake. */
 static bool sets_new_field(const struct value_count *count, const struct past_change *change) {
-  const field_names *added = &count->reversal->added;
+  const field_places *added = &count->reversal->stored_added;
   for (size_t i = 0; i < added->n; i++) {
-    const struct slice value = own_value(count, change->record, added->at[i]);
-    if (value.n > 0 && !slice_equal(value, own_value(count, change->previous, added->at[i]))) return true;
+    const struct slice value = own_value(count, change->record, added->at[i].field);
+    if (value.n > 0 && !slice_equal(value, own_value(count, change->previous, added->at[i].field))) return true;
   }
   return false;
 }
@@ -192,14 +197,12 @@ static int count_in_collection(struct undo *undo, struct undo_reversal *reversal
 
   /* A new field that a filling has removed since has no values left, so only the stored ones count. */
   for (size_t i = 0; i < reversal->stored_added.n; i++) {
-    uint64_t values_n = 0;
+    struct reversed_field *field = reversal->stored_added.at[i].field;
     for (size_t k = 0; k < count.documents.n; k++) {
-      const struct slice value =
-          own_value(&count, count.documents.at[k]->newest, reversal->stored_added.at[i]);
-      if (value.n > 0 && count.documents.at[k]->has_new_value) values_n++;
+      const struct slice value = own_value(&count, count.documents.at[k]->newest, field);
+      if (value.n > 0 && count.documents.at[k]->has_new_value) field->later_values_n++;
     }
-    *ARRAY_PUSH(reversal->later_values) = values_n;
-    undo->declarations.later_values_n += values_n;
+    undo->declarations.later_values_n += field->later_values_n;
   }
 
   for (size_t k = 0; k < count.documents.n; k++)

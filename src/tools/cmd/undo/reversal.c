@@ -1,9 +1,11 @@
 #include "cmd/undo/reversal.h"
 
-#include "declare/declarations.h"
+#include "cmd/undo/interim.h"
 #include "schema/extensions.h"
 #include "schema/field_types.h"
 #include "tables/conformance.h"
+
+#include <inttypes.h>
 
 bool field_names_have(const field_names *names, struct slice name) {
   for (size_t i = 0; i < names->n; i++)
@@ -11,35 +13,52 @@ bool field_names_have(const field_names *names, struct slice name) {
   return false;
 }
 
-static void add_name(struct undo_reversal *r, field_names *names, struct slice name) {
-  if (field_names_have(names, name)) return;
+static struct slice copy_name(struct undo_reversal *r, struct slice name) {
   char *text = *ARRAY_PUSH(r->texts) = memory_strndup(name.at, name.n);
-  *ARRAY_PUSH(*names) = (struct slice){text, name.n};
+  return (struct slice){text, name.n};
 }
 
-static void remove_name(field_names *names, struct slice name) {
-  for (size_t i = 0; i < names->n; i++)
-    if (slice_equal(names->at[i], name)) names->at[i] = names->at[--names->n];
+static void add_name(struct undo_reversal *r, field_names *names, struct slice name) {
+  if (!field_names_have(names, name)) *ARRAY_PUSH(*names) = copy_name(r, name);
 }
 
-static struct renamed_field *find_new_name(const renamed_fields *renamed, struct slice name) {
-  for (size_t i = 0; i < renamed->n; i++)
-    if (slice_equal(renamed->at[i].new_name, name)) return &renamed->at[i];
+static struct field_place *find_place(const field_places *places, struct slice name) {
+  for (size_t i = 0; i < places->n; i++)
+    if (slice_equal(places->at[i].name, name)) return &places->at[i];
   return NULL;
 }
 
-static const struct renamed_field *find_old_name(const renamed_fields *renamed, struct slice name) {
-  for (size_t i = 0; i < renamed->n; i++)
-    if (slice_equal(renamed->at[i].old_name, name)) return &renamed->at[i];
-  return NULL;
+/* Returns the field that has had the place, or NULL. */
+static struct reversed_field *remove_place(field_places *places, struct slice name) {
+  struct field_place *place = find_place(places, name);
+  if (place == NULL) return NULL;
+  struct reversed_field *field = place->field;
+  *place = places->at[--places->n];
+  return field;
+}
+
+static bool has_field(const field_places *places, const struct reversed_field *field) {
+  for (size_t i = 0; i < places->n; i++)
+    if (places->at[i].field == field) return true;
+  return false;
+}
+
+static bool has_old_field(const field_places *places, struct slice old_name) {
+  for (size_t i = 0; i < places->n; i++)
+    if (!places->at[i].field->is_new && slice_equal(places->at[i].field->old_name, old_name)) return true;
+  return false;
+}
+
+const struct field_place *reversed_schema_find(const struct reversed_schema *schema, struct slice name) {
+  return find_place(&schema->places, name);
 }
 
 /* ---- The schemas ---- */
 
-static struct schema *compile_if_strict(const struct store_record *record) {
-  if (record == NULL || !stored_schema_is_strict(store_record_body(record))) return NULL;
-  if (!is_json_of_type(json_trim(stored_schema_json(store_record_body(record))), JSON_OBJECT)) return NULL;
-  struct schema *schema = schema_of_stored(store_record_body(record));
+static struct schema *compile_if_strict(struct slice text) {
+  if (text.n == 0 || !stored_schema_is_strict(text)) return NULL;
+  if (!is_json_of_type(json_trim(stored_schema_json(text)), JSON_OBJECT)) return NULL;
+  struct schema *schema = schema_of_stored(text);
   if (schema_compile(schema, &(size_t){SIZE_MAX}) == SCHEMA_VALID) return schema;
   schema_release(schema);
   return NULL;
@@ -49,9 +68,12 @@ static bool lists_field(const struct schema *schema, struct slice name) {
   return schema != NULL && field_type_lists_field(schema, schema_document_type(schema), name);
 }
 
+static unsigned kinds_of_field(const struct schema *schema, struct slice name) {
+  return field_type_of_field(schema, schema_document_type(schema), name)->kinds;
+}
+
 static bool refuses_field(const struct schema *schema, struct slice name) {
-  return schema != NULL && !slice_is(name, "id") &&
-         field_type_of_field(schema, schema_document_type(schema), name)->kinds == 0;
+  return schema != NULL && !slice_is(name, "id") && kinds_of_field(schema, name) == 0;
 }
 
 struct undo_reversal *undo_reversals_find(const undo_reversals *reversals, struct slice collection) {
@@ -65,66 +87,74 @@ struct undo_reversal *undo_reversal_new(struct slice collection, uint64_t since,
   struct undo_reversal *r = memory_zalloc(sizeof *r);
   memcpy(r->collection, collection.at, collection.n);
   r->since = since;
-  r->old = compile_if_strict(old);
+  r->old = old != NULL ? compile_if_strict(store_record_body(old)) : NULL;
   return r;
 }
 
-/* Takes a field that the table `next` removes or renames. Only a rename from a listed field to a new one can
+static struct reversed_field *add_field(struct undo_reversal *r, struct slice name) {
+  struct reversed_field *field = *ARRAY_PUSH(r->fields) = memory_zalloc(sizeof *field);
+  field->old_name = copy_name(r, name);
+  return field;
+}
+
+/* Returns true if a name without a place still belongs to the old schema's field. */
+static bool keeps_old_meaning(const struct undo_reversal *r, struct slice name) {
+  return !refuses_field(r->old, name) && !field_names_have(&r->vacated, name);
+}
+
+/* Takes a field that the table `next` removes or renames. Only a rename from a listed field to a free name can
  * be reversed by moving the values back. After any other, the filling's writes are taken back. */
 static void follow_old_name(struct undo_reversal *r, const struct schema *previous,
                             struct reversed_schema *next, struct old_name old, bool is_mistake) {
-  struct renamed_field *known = find_new_name(&next->renamed, old.name);
-  const bool has_moved_away = find_old_name(&next->renamed, old.name) != NULL;
-  if (known == NULL && (has_moved_away || refuses_field(r->old, old.name))) return;
-  const struct slice first_name = known != NULL ? known->old_name : old.name;
-  assert(known == NULL || next->renamed.n > 0);
-  if (known != NULL) *known = next->renamed.at[--next->renamed.n];
-
-  if (old.is_renamed && lists_field(r->old, first_name) && !lists_field(previous, old.new_name)) {
-    if (!slice_equal(first_name, old.new_name))
-      *ARRAY_PUSH(next->renamed) = (struct renamed_field){first_name, old.new_name};
-  } else if (is_mistake && next->is_unfinished) {
-    add_name(r, &r->lost, first_name);
+  struct reversed_field *field = remove_place(&next->places, old.name);
+  if (field == NULL && !keeps_old_meaning(r, old.name)) return;
+  if (field == NULL) {
+    field = add_field(r, old.name);
+    if (r->old != NULL) add_name(r, &r->vacated, old.name);
   }
+  if (field->is_new && next->is_unfinished) *ARRAY_PUSH(r->leaving) = (struct field_place){old.name, field};
+
+  const bool merges = old.is_renamed && (lists_field(previous, old.new_name) ||
+                                         find_place(&next->places, old.new_name) != NULL);
+  if (old.is_renamed && !merges && (field->is_new || lists_field(r->old, field->old_name)))
+    *ARRAY_PUSH(next->places) = (struct field_place){old.new_name, field};
+  else if (!field->is_new && is_mistake && next->is_unfinished)
+    add_name(r, &r->lost, field->old_name);
 }
 
-static struct bytes *find_added_rules(const struct undo_reversal *r, struct slice name) {
-  size_t i = 0;
-  while (i < r->added.n && !slice_equal(r->added.at[i], name)) i++;
-  assert(i < r->added_rules.n);
-  return &r->added_rules.at[i];
-}
-
-static void note_added_fields(struct undo_reversal *r, const struct reversed_schema *next,
-                              struct slice json) {
-  struct slice quoted, value;
-  if (!is_json_of_type(json, JSON_OBJECT)) return;
-  struct bytes text = {0};
-  for (struct json_cursor rest = json_open(schema_properties(json)); json_next_member(&rest, &quoted, &value);
-       text.n = 0) {
-    json_decode(quoted, &text);
-    const struct slice name = {bytes_text(&text), text.n};
-    if (!refuses_field(r->old, name) || find_new_name(&next->renamed, name) != NULL) continue;
-    add_name(r, &r->added, name);
-    add_name(r, &r->stored_added, name);
-    if (r->added_rules.n < r->added.n) *ARRAY_PUSH(r->added_rules) = (struct bytes){0};
-    struct bytes *rules = find_added_rules(r, name);
-    rules->n = 0;
-    bytes_append_slice(rules, value);
+/* Takes a field in the "properties" of `next`. */
+static void follow_listed_name(struct undo_reversal *r, struct reversed_schema *next, struct slice name,
+                               struct slice rules, bool is_interim) {
+  struct field_place *place = find_place(&next->places, name);
+  if (place == NULL && keeps_old_meaning(r, name)) return;
+  if (place == NULL) {
+    struct reversed_field *field = add_field(r, name);
+    field->is_new = refuses_field(r->old, name) || has_old_field(&next->places, name);
+    field->awaits_type = !field->is_new;
+    place = ARRAY_PUSH(next->places);
+    *place = (struct field_place){field->old_name, field};
   }
-  bytes_close(&text);
+  struct reversed_field *field = place->field;
+
+  /* A removed field that is declared again is the old one, and keeps what clients write into it, unless it
+   * has another type. An interim schema tells no type, since it lets the old values in unchecked. */
+  if (field->awaits_type && !is_interim) {
+    const unsigned kinds = next->schema != NULL ? kinds_of_field(next->schema, name) : 0;
+    field->is_new = (kinds & ~(kinds_of_field(r->old, field->old_name) | KIND_NULL)) != 0;
+    field->awaits_type = false;
+  }
+  if (field->is_new && refuses_field(r->old, name)) add_name(r, &r->added, name);
+  field->rules.n = 0;
+  bytes_append_slice(&field->rules, rules);
 }
 
-void undo_reversal_add(struct undo_reversal *r, uint64_t revision, const struct store_record *record,
-                       bool is_mistake) {
-  const struct stored_schema stored =
-      stored_schema_parse(record != NULL ? store_record_body(record) : slice_of(""));
+void undo_reversal_add(struct undo_reversal *r, uint64_t revision, struct slice text, bool is_mistake) {
+  const struct stored_schema stored = stored_schema_parse(text);
   const struct reversed_schema *last = undo_reversal_at(r, UINT64_MAX);
   const struct schema *previous = last != NULL ? last->schema : r->old;
   struct reversed_schema next = {
-      .revision = revision, .is_unfinished = stored.filling.n > 0, .schema = compile_if_strict(record)};
-  for (size_t i = 0; last != NULL && i < last->renamed.n; i++)
-    *ARRAY_PUSH(next.renamed) = last->renamed.at[i];
+      .revision = revision, .is_unfinished = stored.filling.n > 0, .schema = compile_if_strict(text)};
+  for (size_t i = 0; last != NULL && i < last->places.n; i++) *ARRAY_PUSH(next.places) = last->places.at[i];
   if (is_mistake) r->last_revision = revision;
 
   for (size_t i = 0; next.schema != NULL && i < schema_old_names_count(next.schema); i++) {
@@ -133,27 +163,45 @@ void undo_reversal_add(struct undo_reversal *r, uint64_t revision, const struct 
     /* Tables keep their old names for backups, so only the first mention changes a document. */
     if (previous == NULL || !schema_find_old_name(previous, old.name, &earlier))
       follow_old_name(r, previous, &next, old, is_mistake);
-    if (!next.is_unfinished) remove_name(&r->stored_added, old.name);
+    if (!next.is_unfinished) remove_place(&r->leaving, old.name);
   }
-  if (record != NULL) note_added_fields(r, &next, json_trim(stored.json));
+
+  const struct slice json = json_trim(stored.json);
+  if (text.n > 0 && is_json_of_type(json, JSON_OBJECT)) {
+    const bool is_interim = interim_first_revision(json) != 0;
+    struct bytes name = {0};
+    struct slice quoted, rules;
+    for (struct json_cursor rest = json_open(schema_properties(json)); json_next_member(&rest, &quoted, &rules);
+         name.n = 0) {
+      json_decode(quoted, &name);
+      follow_listed_name(r, &next, (struct slice){bytes_text(&name), name.n}, rules, is_interim);
+    }
+    bytes_close(&name);
+  }
   *ARRAY_PUSH(r->schemas) = next;
 }
 
 void undo_reversal_free(struct undo_reversal *r) {
   for (size_t i = 0; i < r->schemas.n; i++) {
     schema_release(r->schemas.at[i].schema);
-    ARRAY_CLOSE(r->schemas.at[i].renamed);
+    ARRAY_CLOSE(r->schemas.at[i].places);
+  }
+  for (size_t i = 0; i < r->fields.n; i++) {
+    bytes_close(&r->fields.at[i]->rules);
+    free(r->fields.at[i]);
   }
   for (size_t i = 0; i < r->texts.n; i++) free(r->texts.at[i]);
-  for (size_t i = 0; i < r->added_rules.n; i++) bytes_close(&r->added_rules.at[i]);
   schema_release(r->old);
   ARRAY_CLOSE(r->schemas);
+  ARRAY_CLOSE(r->fields);
   ARRAY_CLOSE(r->added);
-  ARRAY_CLOSE(r->added_rules);
-  ARRAY_CLOSE(r->stored_added);
-  ARRAY_CLOSE(r->later_values);
+  ARRAY_CLOSE(r->vacated);
   ARRAY_CLOSE(r->lost);
+  ARRAY_CLOSE(r->leaving);
   ARRAY_CLOSE(r->texts);
+  ARRAY_CLOSE(r->stored_added);
+  ARRAY_CLOSE(r->to_rename);
+  ARRAY_CLOSE(r->to_remove);
   free(r);
 }
 
@@ -162,15 +210,79 @@ const struct reversed_schema *undo_reversal_at(const struct undo_reversal *r, ui
   return end > 0 ? &r->schemas.at[end - 1] : NULL;
 }
 
-struct slice undo_reversal_rules_of(const struct undo_reversal *r, struct slice name) {
-  return slice_of_bytes(find_added_rules(r, name));
+/* ---- The way back ---- */
+
+/* Returns the name under which a field waits while its present one goes to another. A repeated undo chooses
+ * the same, and so finds the field's indexes again. */
+static struct slice spare_name(struct undo_reversal *r, struct slice name) {
+  struct bytes text = {0};
+  bytes_append_slice(&text, name);
+  bytes_printf(&text, "_undo_%" PRIu64, r->last_revision);
+  const struct slice spare = copy_name(r, slice_of_bytes(&text));
+  bytes_close(&text);
+  return spare;
 }
 
-bool undo_reversal_has_reused_name(const struct undo_reversal *r) {
-  const struct reversed_schema *last = undo_reversal_at(r, UINT64_MAX);
-  for (size_t i = 0; i < last->renamed.n; i++)
-    if (lists_field(last->schema, last->renamed.at[i].old_name)) return true;
+static struct slice final_name(struct undo_reversal *r, struct field_place place) {
+  if (!place.field->is_new) return place.field->old_name;
+  return lists_field(r->old, place.name) ? spare_name(r, place.name) : place.name;
+}
+
+renamed_fields undo_reversal_list_renames(struct undo_reversal *r, const struct reversed_schema *schema) {
+  renamed_fields renames = {0};
+  for (size_t i = 0; i < schema->places.n; i++) {
+    const struct renamed_field rename = {final_name(r, schema->places.at[i]), schema->places.at[i].name};
+    if (!slice_equal(rename.old_name, rename.new_name)) *ARRAY_PUSH(renames) = rename;
+  }
+  return renames;
+}
+
+renamed_fields undo_reversal_take_round(struct undo_reversal *r, renamed_fields *left) {
+  renamed_fields round = {0}, later = {0};
+  for (const struct renamed_field *rename = left->at; rename < left->at + left->n; rename++) {
+    bool must_wait = false, is_in_the_way = false;
+    for (const struct renamed_field *other = left->at; other < left->at + left->n; other++) {
+      must_wait |= slice_equal(rename->old_name, other->new_name);
+      is_in_the_way |= slice_equal(other->old_name, rename->new_name);
+    }
+    /* A field that waits for its old name must still free its present one, or a swap would never begin. */
+    struct slice name = rename->old_name;
+    if (must_wait) name = is_in_the_way ? spare_name(r, rename->new_name) : rename->new_name;
+    if (!slice_equal(name, rename->new_name)) *ARRAY_PUSH(round) = (struct renamed_field){name, rename->new_name};
+    if (must_wait) *ARRAY_PUSH(later) = (struct renamed_field){rename->old_name, name};
+  }
+  assert(round.n > 0 || left->n == 0);
+  ARRAY_CLOSE(*left);
+  *left = later;
+  return round;
+}
+
+static bool reuses_name(const struct undo_reversal *r, const struct reversed_schema *schema) {
+  for (size_t i = 0; i < schema->places.n; i++) {
+    const struct field_place place = schema->places.at[i];
+    const bool is_own_name = !place.field->is_new && slice_equal(place.field->old_name, place.name);
+    if (!is_own_name && lists_field(r->old, place.name)) return true;
+  }
   return false;
+}
+
+void undo_reversal_end(struct undo_reversal *r) {
+  const struct reversed_schema *last = undo_reversal_at(r, UINT64_MAX);
+  for (size_t i = 0; i < r->schemas.n; i++) r->has_reused_name |= reuses_name(r, &r->schemas.at[i]);
+  r->to_rename = undo_reversal_list_renames(r, last);
+
+  for (size_t i = 0; i < last->places.n; i++) {
+    if (!last->places.at[i].field->is_new) continue;
+    *ARRAY_PUSH(r->stored_added) = last->places.at[i];
+    add_name(r, &r->to_remove, final_name(r, last->places.at[i]));
+  }
+  /* Some documents still have these names. If the old schema needs one, the undo first finishes the filling. */
+  for (size_t i = 0; i < r->leaving.n; i++) {
+    const struct field_place place = r->leaving.at[i];
+    if (!has_field(&r->stored_added, place.field)) *ARRAY_PUSH(r->stored_added) = place;
+    if (!lists_field(r->old, place.name) && find_place(&last->places, place.name) == NULL)
+      add_name(r, &r->to_remove, place.name);
+  }
 }
 
 /* ---- Documents ---- */
@@ -187,18 +299,17 @@ void undo_reversal_append_document(const struct undo_reversal *r, const struct s
        schema != NULL && json_next_member(&rest, &quoted, &value); text.n = 0) {
     json_decode(quoted, &text);
     const struct slice name = slice_of_bytes(&text);
-    const struct renamed_field *renamed = find_new_name(&schema->renamed, name);
-    const bool is_reused = find_old_name(&schema->renamed, name) != NULL && lists_field(schema->schema, name);
-    const bool goes = renamed == NULL && (is_reused || field_names_have(&r->added, name));
+    const struct field_place *place = find_place(&schema->places, name);
+    const bool goes = place != NULL ? place->field->is_new : field_names_have(&r->added, name);
     const char *end = value.at + value.n;
     assert(end != NULL); /* so `kept_end` is NULL only until a field stays */
     if (goes) {
       bytes_append(out, copied, (size_t)((kept_end != NULL ? kept_end : quoted.at) - copied));
       while (kept_end == NULL && *end != '"' && *end != '}') end++;
       copied = end;
-    } else if (renamed != NULL) {
+    } else if (place != NULL && !slice_equal(place->field->old_name, name)) {
       bytes_append(out, copied, (size_t)(quoted.at - copied));
-      name_quote(renamed->old_name, out);
+      name_quote(place->field->old_name, out);
       copied = quoted.at + quoted.n;
     }
     if (!goes || kept_end != NULL) kept_end = end;

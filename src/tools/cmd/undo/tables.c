@@ -90,6 +90,15 @@ static void add_version(void *argument, struct slice collection, uint64_t revisi
   tables->versions.n++;
 }
 
+/* An undo that counts again has declared schemas since it made its reversals, and they may move names. */
+static void add_logged_version(void *argument, struct slice collection, uint64_t revision, struct slice text) {
+  struct undo_tables *tables = argument;
+  struct undo_reversal *reversal = undo_reversals_find(&tables->reversals, collection);
+  if (reversal != NULL && revision > undo_reversal_at(reversal, UINT64_MAX)->revision)
+    undo_reversal_add(reversal, revision, text, false);
+  add_version(tables, collection, revision, text);
+}
+
 /* The newest undo comes first, since an undo that is taken back takes back nothing. */
 static void mark_taken_back_schemas(struct undo_tables *tables) {
   for (size_t i = tables->versions.n; i-- > 0;) {
@@ -108,7 +117,7 @@ struct undo_tables *undo_tables_new(struct past *past, uint64_t since, const und
   tables->validator = schema_validator_new(seed);
   for (size_t i = 0; i < reversals->n; i++)
     if (reversals->at[i]->is_taken_back) *ARRAY_PUSH(tables->reversals) = reversals->at[i];
-  past_visit_schemas(past, since, (struct past_schema_visitor){add_version, tables});
+  past_visit_schemas(past, since, (struct past_schema_visitor){add_logged_version, tables});
   mark_taken_back_schemas(tables);
   return tables;
 }

@@ -23,7 +23,7 @@ enum { COMPLETED_BYTES_MAX = 4000000 }; /* the most that a node's --max-document
 struct undo_tables;
 
 /* Reads the schemas that were declared or removed after `since`. `seed` is as for json_check(), and is
- * copied. The reversals must outlive the result. */
+ * copied. The reversals must outlive the result, and get the schemas that they lack. */
 struct undo_tables *undo_tables_new(struct past *, uint64_t since, const undo_reversals *,
                                     const uint8_t *seed);
 void undo_tables_free(struct undo_tables *); /* accepts NULL */
