@@ -337,6 +337,10 @@ class Reshuffle:
         assert self.db.delete(f"{self.table}/g2").status == 204
         del expected[f"{self.table}/g2"]
 
+    def check(self, documents: dict[str, Any], declarations: list[Any]) -> None:
+        assert self.state()[1] == declarations
+        assert self.state()[0] == documents
+
 
 class Disturber(Proxy):
     """Calls `disturb` once the node has answered so many requests that may change something."""
@@ -380,6 +384,7 @@ def test_the_undo_survives_ctrl_c(
         story.check()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("first", range(FIRST, LAST + 1, SEEDS_PER_CLUSTER))
 def test_reused_names_go_back_and_forth(
     make_cluster: Callable[..., Cluster], fake_node: Callable[..., FakeNode], first: int
@@ -411,7 +416,7 @@ def test_reused_names_go_back_and_forth(
             own = undo(number, story.random.randint(1, 24))
             if own is None:
                 print(command(node, "undo", number, *options).stdout)
-            assert story.state() == wanted
+            story.check(*wanted)
             assert "nothing to write" in command(node, "undo", number, *options).stdout
             if own is None:
                 break
