@@ -63,7 +63,7 @@ struct schema_request step_schema_request(const struct document_options *options
       .no_extended = sets_extended && !wanted->is_extended && !has_keywords_as_notes(present),
       .formats = wanted->names_formats && wanted->has_formats,
       .no_formats = wanted->names_formats && !wanted->has_formats,
-      .is_undo = wanted->was_stored,
+      .was_stored = wanted->was_stored,
   };
 }
 

@@ -30,6 +30,7 @@ struct undo_tables {
   struct schema_validator *validator;       /* owned */
   undo_reversals reversals;                 /* those that are taken back; not owned */
   ARRAY_OF(struct undo_removed_field) removed_fields;
+  ARRAY_OF(struct undo_cut_version) cut_versions;
   uint8_t seed[JSON_SEED_BYTES];
 };
 
@@ -140,6 +141,8 @@ void undo_tables_free(struct undo_tables *tables) {
   ARRAY_CLOSE(tables->versions);
   ARRAY_CLOSE(tables->reversals);
   ARRAY_CLOSE(tables->removed_fields);
+  for (size_t i = 0; i < tables->cut_versions.n; i++) free(tables->cut_versions.at[i].id);
+  ARRAY_CLOSE(tables->cut_versions);
   free(tables);
 }
 
@@ -361,12 +364,51 @@ bool undo_tables_removed_field_at(const struct undo_tables *tables, size_t numbe
   return true;
 }
 
+/* Like apply_schema(). If that cuts a time, the fields whose values it has changed are added to the JSON object
+ * `cut`, which may be empty. `own` has the document's own fields under the table's names. */
+static void apply_and_find_cuts(const struct undo_tables *tables, struct schema *schema, struct slice own,
+                                struct bytes *text, struct bytes *cut) {
+  struct completed_document completed = {0};
+  if (!complete(tables, schema, TIMESTAMPS_KEEP, slice_of_bytes(text), &completed)) return;
+  struct slice quoted, value;
+  for (struct json_cursor rest = json_open(json_trim(own));
+       completed.cut_times_n > 0 && json_next_member(&rest, &quoted, &value);) {
+    if (slice_equal(value, find_rule(json_trim(slice_of_bytes(&completed.text)), quoted))) continue;
+    if (cut->n > 0 && has_field(slice_of_bytes(cut), quoted)) continue;
+    const bool is_first = cut->n <= strlen("{}");
+    cut->n = is_first ? 0 : cut->n - strlen("}");
+    bytes_printf(cut, "%s%.*s:0}", is_first ? "{" : ",", (int)quoted.n, quoted.at);
+  }
+  bytes_close(text);
+  *text = completed.text;
+}
+
+/* A version is completed several times, mostly in a row, and needs only one note. */
+static void note_cut_version(struct undo_tables *tables, const struct schema_version *table,
+                             const struct store_record *record, struct slice fields) {
+  const struct slice collection = slice_of_bytes(&table->collection), id = store_record_id(record);
+  const size_t n = tables->cut_versions.n;
+  const struct undo_cut_version *last = n > 0 ? &tables->cut_versions.at[n - 1] : NULL;
+  if (last != NULL && slice_equal(last->collection, collection) && slice_is(id, last->id) &&
+      slice_equal(last->fields, fields))
+    return;
+
+  char *texts = memory_zalloc(id.n + 1 + fields.n);
+  memcpy(texts, id.at, id.n);
+  memcpy(texts + id.n + 1, fields.at, fields.n);
+  *ARRAY_PUSH(tables->cut_versions) = (struct undo_cut_version){collection, texts, {texts + id.n + 1, fields.n}};
+}
+
+const struct undo_cut_version *undo_tables_cut_version_at(const struct undo_tables *tables, size_t number) {
+  return number < tables->cut_versions.n ? &tables->cut_versions.at[number] : NULL;
+}
+
 /* Returns the record's body as the tables that were declared after it would have filled it. The caller closes
  * the result. */
 static struct bytes apply_later_schemas(struct undo_tables *tables, const struct store_record *record) {
   const struct slice collection = store_record_collection(record);
   const size_t end = position_after(tables, collection, UINT64_MAX);
-  struct bytes text = copy_body(tables, record), own = {0};
+  struct bytes text = copy_body(tables, record), own = {0}, cut = {0};
   bytes_append_slice(&own, slice_of_bytes(&text));
   for (size_t i = position_after(tables, collection, record->revision); i < end; i++) {
     const struct schema_version *version = &tables->versions.at[i];
@@ -374,11 +416,14 @@ static struct bytes apply_later_schemas(struct undo_tables *tables, const struct
     note_removed_fields(tables, version, slice_of_bytes(&own));
     drop_colliding_defaults(version, slice_of_bytes(&own), &text);
     apply_names(version, &own);
+    if (cut.n > 0) apply_names(version, &cut);
     /* A strict schema fills nothing, but today's converts the times that an undo writes. */
     if (version->kind == SCHEMA_TABLE || (version->kind == SCHEMA_STRICT && i == end - 1))
-      apply_schema(tables, version->schema, &text);
+      apply_and_find_cuts(tables, version->schema, slice_of_bytes(&own), &text, &cut);
   }
+  if (cut.n > 0) note_cut_version(tables, &tables->versions.at[end - 1], record, slice_of_bytes(&cut));
   bytes_close(&own);
+  bytes_close(&cut);
   return text;
 }
 

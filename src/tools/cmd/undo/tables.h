@@ -76,6 +76,15 @@ void undo_tables_number_removed_fields(struct undo_tables *, struct past *);
 /* Returns false after the last of them. */
 bool undo_tables_removed_field_at(const struct undo_tables *, size_t number, struct undo_removed_field *);
 
+/* A version that was completed so far, and in which a later table has cut the last digits of a time. */
+struct undo_cut_version {
+  struct slice collection;
+  char *id;            /* owned by the tables, with the text of `fields` */
+  struct slice fields; /* a JSON object with today's names of the top-level fields that have such a time */
+};
+/* Returns NULL after the last of them. */
+const struct undo_cut_version *undo_tables_cut_version_at(const struct undo_tables *, size_t number);
+
 /* Returns true if today's schema would reject the version. */
 bool undo_tables_reject(const struct undo_tables *, struct slice collection, struct slice body);
 /* Returns the kind of the collection's schema today. */
