@@ -20,7 +20,7 @@ struct schema_request {
   bool dry_run, keep_existing, fill, nullable, strict, no_strict, table, no_table;
   bool extended, no_extended; /* without either, the node decides whether a table is extended */
   bool formats, no_formats;   /* likewise, whether the keywords of schema/formats.h act */
-  bool was_stored;               /* the schema was stored before, so it skips the checks of new declarations */
+  bool was_stored;            /* the schema was stored before, so it skips the checks of new declarations */
   bool was_interrupted;       /* a result: the response may count only the last part of the filling */
 };
 /* Sends the declaration, and waits for its filling. The node's check is in client->reply. The outcome is

@@ -145,9 +145,9 @@ def test_an_unfinished_filling_loses_no_value(goods: Goods, new_name: str) -> No
     before, start = goods.state(), goods.node.view()["applied"]
     goods.declare(goods.db, {"name": TEXT, "old_price": renamed("price"), "stock": NUMBER})
     schema = {"properties": {"name": TEXT, "old_price": NUMBER, new_name: NUMBER}, "x-removed": ["stock"]}
-    line = {"collection": "goods", "strict": True, "table": "unfinished", "extended": True, "formats": True,
+    line = {"collection": "goods", "strict": True, "table": "unfinished", "extended": True,
             "schema": json.dumps(schema)}
-    lines = ({"coracle_backup": 11}, line, {"end": True, "documents": 0})
+    lines = ({"coracle_backup": 10}, line, {"end": True, "documents": 0})
     done = command(goods.node, "restore", "-", "--existing=replace", "--edited", "--yes", status=None,
                    input="".join(json.dumps(each) + "\n" for each in lines))
     assert "unfinished" in goods.node.get("/v1/schemas").json()[0], done

@@ -115,7 +115,7 @@ static void append_schema_declaration(const struct undo *undo, struct slice coll
   append_schema_file(undo, collection, out);
   bytes_append_string(out, kinds[undo_tables_kind(undo->rules.tables, collection)]);
   if (undo_tables_lack_formats(undo->rules.tables, collection)) bytes_append_string(out, " --no-formats");
-  bytes_append_string(out, " --keep-existing");
+  bytes_append_string(out, " --keep-existing --lenient");
   append_subject((struct past_subject){.collection = collection}, out);
   bytes_append_string(out, "\n");
 }

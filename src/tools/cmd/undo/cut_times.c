@@ -13,7 +13,8 @@ static bool has_fields(const struct undo_rules *rules, struct undo_version versi
 }
 
 /* A time that the document has today was cut by the table's filling, and not by the undo. */
-static bool writes_one_of(const struct undo_rules *rules, const struct undo_write *write, struct slice fields) {
+static bool writes_one_of(const struct undo_rules *rules, const struct undo_write *write,
+                          struct slice fields) {
   if (!has_fields(rules, write->wanted)) return false;
   const struct undo_version now =
       has_fields(rules, undo_version_of(write->now)) ? undo_version_of(write->now) : (struct undo_version){0};

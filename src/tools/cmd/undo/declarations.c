@@ -105,7 +105,8 @@ static void give_old_names(struct declarations *all, struct undo_reversal *rever
   renamed_fields left = {0};
   for (size_t i = 0; i < renames->n; i++) *ARRAY_PUSH(left) = renames->at[i];
   while (left.n > 0) {
-    struct interim_schema renaming = {.reversal = reversal, .renamed = undo_reversal_take_round(reversal, &left)};
+    struct interim_schema renaming = {.reversal = reversal,
+                                      .renamed = undo_reversal_take_round(reversal, &left)};
     struct bytes text = {0};
     interim_schema_append(&renaming, &text);
     struct schema *table = schema_new_extended_table(slice_of_bytes(&text));
@@ -195,7 +196,8 @@ static void decide_schema(struct undo_declarations *d, struct undo_reversal *rev
   }
   const struct declared *named = s.now != NULL ? s.now : s.after != NULL ? s.after : s.before;
   if (!is_changed)
-    keep(d, named, "is newer than the history that was read; repeat the undo, with a new copy if it reads one");
+    keep(d, named,
+         "is newer than the history that was read; repeat the undo, with a new copy if it reads one");
   else if (reversal->lost.n > 0)
     keep(d, named, "was changed again, so its deleted values stay away; take back the newer change first");
   else if (!declared_equal(s.before, s.after))
@@ -208,8 +210,8 @@ static void decide(struct undo_declarations *d, const struct declared *item) {
   const struct states s = {declarations_find(&d->before, item), declarations_find(&d->after, item),
                            declarations_find(&d->now, item)};
   const struct undo_reversal *reversal = undo_reversals_find(&d->reversals, slice_of(item->collection));
-  const bool keeps_new_names =
-      reversal != NULL && !reversal->is_taken_back && (reversal->to_rename.n > 0 || reversal->has_reused_name);
+  const bool keeps_new_names = reversal != NULL && !reversal->is_taken_back &&
+                               (reversal->to_rename.n > 0 || reversal->has_reused_name);
   /* An interrupted undo may have left a reference unverified. */
   const bool is_unverified =
       s.now != NULL && s.now->is_unverified && s.before != NULL && !s.before->is_unverified;
@@ -238,7 +240,8 @@ enum outcome undo_declarations_plan(struct undo_declarations *d, struct client *
 
   for (size_t i = 0; i < d->reversals.n; i++) {
     struct undo_reversal *reversal = d->reversals.at[i];
-    const struct reversed_schema *newest = reversal->has_begun ? NULL : undo_reversal_at(reversal, UINT64_MAX);
+    const struct reversed_schema *newest =
+        reversal->has_begun ? NULL : undo_reversal_at(reversal, UINT64_MAX);
     give_old_names(&d->now, reversal, newest, &reversal->to_rename);
     decide_schema(d, reversal);
   }
@@ -334,7 +337,8 @@ static void warn_of_changed_defaults(struct undo_declarations *d, const struct u
     if (place != NULL && place->field->is_new) continue;
     name_quote(place != NULL ? place->field->old_name : slice_of_bytes(&name), &old_quoted);
 
-    const struct slice old_rules = find_rule(old, slice_of_bytes(&old_quoted)), value = field_of(rules, "default");
+    const struct slice old_rules = find_rule(old, slice_of_bytes(&old_quoted)),
+                       value = field_of(rules, "default");
     if (old_rules.n == 0 || json_type(value) == JSON_NULL ||
         schemas_are_equal(value, field_of(old_rules, "default")))
       continue;
@@ -361,7 +365,8 @@ void undo_declarations_describe(struct undo_declarations *d, const struct undo_p
 }
 
 void undo_declarations_close(struct undo_declarations *d) {
-  struct declarations *const lists[] = {&d->named, &d->before, &d->after, &d->now, &d->logged, &d->wanted, &d->present};
+  struct declarations *const lists[] = {&d->named,  &d->before, &d->after,  &d->now,
+                                        &d->logged, &d->wanted, &d->present};
   for (size_t i = 0; i < sizeof lists / sizeof(struct declarations *); i++) declarations_close(lists[i]);
   for (size_t i = 0; i < d->reversals.n; i++) undo_reversal_free(d->reversals.at[i]);
   ARRAY_CLOSE(d->reversals);

@@ -27,7 +27,7 @@ struct undo_declarations {
   const struct past_subject *subject;
   struct declarations named; /* it has only the collections whose declarations the mistake has changed */
   struct declarations before, after, now; /* the last two with the old names of renamed fields */
-  struct declarations logged; /* the newest schemas of the reversals, as the history has them */
+  struct declarations logged;             /* the newest schemas of the reversals, as the history has them */
   undo_reversals reversals;               /* owned */
   bool has_begun;                         /* the replay has read `before` */
   uint64_t missing_revision;              /* the history lacks it, and the undo needs it; or 0 */

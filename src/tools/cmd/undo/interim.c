@@ -148,7 +148,8 @@ static void append_properties(const struct interim_schema *s, struct bytes *out)
 
     /* An ordinary field stays, unless it goes to "x-removed". A table cannot have it in both places. */
     if (renamed == NULL) {
-      if (!field_names_have(&s->removed, name)) append_ordinary_property(s, quoted, kept_rules(s, name, rules), out);
+      if (!field_names_have(&s->removed, name))
+        append_ordinary_property(s, quoted, kept_rules(s, name, rules), out);
       continue;
     }
 
@@ -214,10 +215,10 @@ static void append_removed(const struct interim_schema *s, struct bytes *out) {
   /* The base's removed fields stay removed, because older backups still have them. */
   for (struct json_cursor rest = open_names(s, REMOVED_KEYWORD); json_next_element(&rest, &quoted);) {
     const struct slice name = decode_name(quoted, &text);
-    if (field_names_have(&s->removed, name)) continue;  /* it follows below, and must not come twice */
-    if (field_names_have(&s->violated, name)) continue; /* it is in "properties" */
+    if (field_names_have(&s->removed, name)) continue;   /* it follows below, and must not come twice */
+    if (field_names_have(&s->violated, name)) continue;  /* it is in "properties" */
     if (field_names_have(&s->returning, name)) continue; /* likewise */
-    if (find_renamed(s, name) != NULL) continue;        /* no name can be both renamed and removed */
+    if (find_renamed(s, name) != NULL) continue;         /* no name can be both renamed and removed */
     append_name(name, &names);
   }
   for (size_t i = 0; i < s->removed.n; i++) append_name(s->removed.at[i], &names);

@@ -59,7 +59,8 @@ static struct slice own_value(const struct value_count *count, const struct stor
       record != NULL ? undo_reversal_at(count->reversal, record->revision) : NULL;
   struct slice value = {0}, none = {0};
   for (size_t i = 0; schema != NULL && i < schema->places.n; i++)
-    if (schema->places.at[i].field == field) value = find_value(count->undo, record, schema->places.at[i].name);
+    if (schema->places.at[i].field == field)
+      value = find_value(count->undo, record, schema->places.at[i].name);
   if (value.n == 0) return none;
 
   /* The table sets these timestamps by itself. */
@@ -76,7 +77,8 @@ static bool sets_new_field(const struct value_count *count, const struct past_ch
   const field_places *added = &count->reversal->stored_added;
   for (size_t i = 0; i < added->n; i++) {
     const struct slice value = own_value(count, change->record, added->at[i].field);
-    if (value.n > 0 && !slice_equal(value, own_value(count, change->previous, added->at[i].field))) return true;
+    if (value.n > 0 && !slice_equal(value, own_value(count, change->previous, added->at[i].field)))
+      return true;
   }
   return false;
 }

@@ -35,6 +35,8 @@ static const struct {
     [UNDO_WRITTEN_AGAIN] =
         {"written_again", "These are reverted, though a later write may have set the same value on purpose"},
     [UNDO_KEPT_EXPIRING] = {"kept_expiring", "These stay, since they may be locks; see --include-expiring"},
+    [UNDO_CUT_TIMES] = {"cut_times", "These get old times that the table has cut since. To keep the digits, "
+                                     "first undo that change of the table"},
 };
 
 static const char *const RESULTS[UNDO_RESULTS_N] = {[UNDO_WRITTEN] = "written",

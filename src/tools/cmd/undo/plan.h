@@ -109,6 +109,7 @@ enum undo_list {
   UNDO_KEPT_TRANSACTIONS, /* those of UNDO_KEEP_TRANSACTION */
   UNDO_WRITTEN_AGAIN,     /* they are reverted, but a later write may have set the same value on purpose */
   UNDO_KEPT_EXPIRING,     /* those of UNDO_KEEP_EXPIRING */
+  UNDO_CUT_TIMES,         /* they are written with a time that has lost digits (cut_times.h) */
   UNDO_LISTS_N
 };
 

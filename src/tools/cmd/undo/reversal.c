@@ -102,8 +102,8 @@ static bool keeps_old_meaning(const struct undo_reversal *r, struct slice name) 
   return !refuses_field(r->old, name) && !field_names_have(&r->vacated, name);
 }
 
-/* Takes a field that the table `next` removes or renames. Only a rename from a listed field to a free name can
- * be reversed by moving the values back. After any other, the filling's writes are taken back. */
+/* Takes a field that the table `next` removes or renames. Only a rename from a listed field to a free name
+ * can be reversed by moving the values back. After any other, the filling's writes are taken back. */
 static void follow_old_name(struct undo_reversal *r, const struct schema *previous,
                             struct reversed_schema *next, struct old_name old, bool is_mistake) {
   struct reversed_field *field = remove_place(&next->places, old.name);
@@ -171,8 +171,8 @@ void undo_reversal_add(struct undo_reversal *r, uint64_t revision, struct slice 
     const bool is_interim = interim_first_revision(json) != 0;
     struct bytes name = {0};
     struct slice quoted, rules;
-    for (struct json_cursor rest = json_open(schema_properties(json)); json_next_member(&rest, &quoted, &rules);
-         name.n = 0) {
+    for (struct json_cursor rest = json_open(schema_properties(json));
+         json_next_member(&rest, &quoted, &rules); name.n = 0) {
       json_decode(quoted, &name);
       follow_listed_name(r, &next, (struct slice){bytes_text(&name), name.n}, rules, is_interim);
     }
@@ -248,7 +248,8 @@ renamed_fields undo_reversal_take_round(struct undo_reversal *r, renamed_fields 
     /* A field that waits for its old name must still free its present one, or a swap would never begin. */
     struct slice name = rename->old_name;
     if (must_wait) name = is_in_the_way ? spare_name(r, rename->new_name) : rename->new_name;
-    if (!slice_equal(name, rename->new_name)) *ARRAY_PUSH(round) = (struct renamed_field){name, rename->new_name};
+    if (!slice_equal(name, rename->new_name))
+      *ARRAY_PUSH(round) = (struct renamed_field){name, rename->new_name};
     if (must_wait) *ARRAY_PUSH(later) = (struct renamed_field){rename->old_name, name};
   }
   assert(round.n > 0 || left->n == 0);
@@ -276,7 +277,8 @@ void undo_reversal_end(struct undo_reversal *r) {
     *ARRAY_PUSH(r->stored_added) = last->places.at[i];
     add_name(r, &r->to_remove, final_name(r, last->places.at[i]));
   }
-  /* Some documents still have these names. If the old schema needs one, the undo first finishes the filling. */
+  /* Some documents still have these names. If the old schema needs one, the undo first finishes the filling.
+   */
   for (size_t i = 0; i < r->leaving.n; i++) {
     const struct field_place place = r->leaving.at[i];
     if (!has_field(&r->stored_added, place.field)) *ARRAY_PUSH(r->stored_added) = place;

@@ -6,8 +6,8 @@
  * fillings then differ only in the values that they have deleted or changed, and are taken back like any
  * write (range.h).
  *
- * A name may stand for different fields in different schemas, as after a swap. So each schema has the *places*
- * of its fields, and a version is read by the schema under which it was written. */
+ * A name may stand for different fields in different schemas, as after a swap. So each schema has the
+ * *places* of its fields, and a version is read by the schema under which it was written. */
 #ifndef CORACLE_CMD_UNDO_REVERSAL_H
 #define CORACLE_CMD_UNDO_REVERSAL_H
 
@@ -26,10 +26,10 @@ typedef ARRAY_OF(struct renamed_field) renamed_fields;
 
 /* A field that is new, has been renamed, or has been declared again after its removal. */
 struct reversed_field {
-  struct slice old_name;   /* its name in the old schema, unless it is new */
-  bool is_new;             /* the old schema has no room for its values, so the undo removes it */
-  bool awaits_type;        /* it was declared again, but so far only by interim schemas */
-  struct bytes rules;      /* from the last schema that lists it, since an interrupted undo may drop it; owned */
+  struct slice old_name; /* its name in the old schema, unless it is new */
+  bool is_new;           /* the old schema has no room for its values, so the undo removes it */
+  bool awaits_type;      /* it was declared again, but so far only by interim schemas */
+  struct bytes rules; /* from the last schema that lists it, since an interrupted undo may drop it; owned */
   uint64_t later_values_n; /* that clients have written into a new field, once counted */
 };
 
@@ -81,7 +81,8 @@ struct undo_reversal *undo_reversal_new(struct slice collection, uint64_t since,
                                         const struct store_record *old);
 /* Takes the next schema as it is stored. The text is empty for a removal. */
 void undo_reversal_add(struct undo_reversal *, uint64_t revision, struct slice text, bool is_mistake);
-/* Call this once, after today's schema. The undo's own may still be added, to read the versions under them. */
+/* Call this once, after today's schema. The undo's own may still be added, to read the versions under them.
+ */
 void undo_reversal_end(struct undo_reversal *);
 void undo_reversal_free(struct undo_reversal *);
 

@@ -92,7 +92,8 @@ static void add_version(void *argument, struct slice collection, uint64_t revisi
 }
 
 /* An undo that counts again has declared schemas since it made its reversals, and they may move names. */
-static void add_logged_version(void *argument, struct slice collection, uint64_t revision, struct slice text) {
+static void add_logged_version(void *argument, struct slice collection, uint64_t revision,
+                               struct slice text) {
   struct undo_tables *tables = argument;
   struct undo_reversal *reversal = undo_reversals_find(&tables->reversals, collection);
   if (reversal != NULL && revision > undo_reversal_at(reversal, UINT64_MAX)->revision)
@@ -364,8 +365,8 @@ bool undo_tables_removed_field_at(const struct undo_tables *tables, size_t numbe
   return true;
 }
 
-/* Like apply_schema(). If that cuts a time, the fields whose values it has changed are added to the JSON object
- * `cut`, which may be empty. `own` has the document's own fields under the table's names. */
+/* Like apply_schema(). If that cuts a time, the fields whose values it has changed are added to the JSON
+ * object `cut`, which may be empty. `own` has the document's own fields under the table's names. */
 static void apply_and_find_cuts(const struct undo_tables *tables, struct schema *schema, struct slice own,
                                 struct bytes *text, struct bytes *cut) {
   struct completed_document completed = {0};
@@ -396,7 +397,8 @@ static void note_cut_version(struct undo_tables *tables, const struct schema_ver
   char *texts = memory_zalloc(id.n + 1 + fields.n);
   memcpy(texts, id.at, id.n);
   memcpy(texts + id.n + 1, fields.at, fields.n);
-  *ARRAY_PUSH(tables->cut_versions) = (struct undo_cut_version){collection, texts, {texts + id.n + 1, fields.n}};
+  *ARRAY_PUSH(tables->cut_versions) =
+      (struct undo_cut_version){collection, texts, {texts + id.n + 1, fields.n}};
 }
 
 const struct undo_cut_version *undo_tables_cut_version_at(const struct undo_tables *tables, size_t number) {
