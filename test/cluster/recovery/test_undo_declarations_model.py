@@ -411,8 +411,11 @@ def test_reused_names_go_back_and_forth(
         story.write_later(expected[0])
         mistaken = story.state()
 
-        # Each undo takes the one before it back. An interrupted one is repeated, and so ends the story.
+        # Each undo takes the one before it back, or the last repeats the first. An interrupted one ends the story.
+        first_number = number
         for wanted in (expected, mistaken, expected):
+            if wanted is expected and story.random.random() < 0.5:
+                number = first_number
             own = undo(number, story.random.randint(1, 24))
             if own is None:
                 print(command(node, "undo", number, *options).stdout)

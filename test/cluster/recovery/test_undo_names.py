@@ -144,6 +144,7 @@ def test_an_unfinished_filling_loses_no_value(goods: Goods, new_name: str) -> No
     goods.stock_up()
     before, start = goods.state(), goods.node.view()["applied"]
     goods.declare(goods.db, {"name": TEXT, "old_price": renamed("price"), "stock": NUMBER})
+    goods.declare(goods.db, {"name": TEXT, "old_price": NUMBER, "stock": NUMBER})
     schema = {"properties": {"name": TEXT, "old_price": NUMBER, new_name: NUMBER}, "x-removed": ["stock"]}
     line = {"collection": "goods", "strict": True, "table": "unfinished", "extended": True,
             "schema": json.dumps(schema)}
@@ -210,13 +211,11 @@ def test_the_advice_on_a_removed_name_that_another_field_has_taken(goods: Goods)
     assert goods.state() == before
 
 
-@pytest.mark.long
 def test_the_advice_on_text_ids(goods: Goods) -> None:
     goods.declare(goods.db, {"id": ID, "name": TEXT})
     goods.db.put("goods/1", {"name": "first"})
     number = goods.db.delete("goods/schema/current").header("coracle-change")
     goods.db.put("goods/word", {"name": "second"})
     shown = command(goods.node, "undo", number, "--yes", "--data-dir", goods.node.data_dir, status=None).stdout
-    print(shown)
     goods.paste(shown)
     assert sorted(documents_of(goods.node)) == ["goods/1", "goods/2"]

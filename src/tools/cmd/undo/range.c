@@ -229,7 +229,9 @@ static void follow_reversed_filling(struct undo_range *range, const struct undo_
   /* After its first count, the undo may fill the table itself. The reversal does not know that schema. */
   const bool is_of_later_schema =
       change->origin.kind == ORIGIN_FILL && change->origin.since > reversal->last_revision;
-  const bool is_mistake = table != NULL && table->revision <= reversal->last_revision && !is_of_later_schema;
+  const bool is_mistake =
+      table != NULL &&
+      (table->repeats_loss || (table->revision <= reversal->last_revision && !is_of_later_schema));
   struct undo_document *document = find_document(range, change);
   if ((document == NULL && !is_mistake) || change->previous == NULL) return;
   struct store_record *before = undo_tables_complete(range->rules->tables, change->previous);

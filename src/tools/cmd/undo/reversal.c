@@ -120,11 +120,13 @@ static void follow_old_name(struct undo_reversal *r, const struct schema *previo
     *ARRAY_PUSH(next->places) = (struct field_place){old.new_name, field};
   else if (!field->is_new && is_mistake && next->is_unfinished)
     add_name(r, &r->lost, field->old_name);
+  else if (!field->is_new && next->is_unfinished && next->is_interim)
+    next->repeats_loss |= field_names_have(&r->lost, field->old_name);
 }
 
 /* Takes a field in the "properties" of `next`. */
 static void follow_listed_name(struct undo_reversal *r, struct reversed_schema *next, struct slice name,
-                               struct slice rules, bool is_interim) {
+                               struct slice rules) {
   struct field_place *place = find_place(&next->places, name);
   if (place == NULL && keeps_old_meaning(r, name)) return;
   if (place == NULL) {
@@ -138,7 +140,7 @@ static void follow_listed_name(struct undo_reversal *r, struct reversed_schema *
 
   /* A removed field that is declared again is the old one, and keeps what clients write into it, unless it
    * has another type. An interim schema tells no type, since it lets the old values in unchecked. */
-  if (field->awaits_type && !is_interim) {
+  if (field->awaits_type && !next->is_interim) {
     const unsigned kinds = next->schema != NULL ? kinds_of_field(next->schema, name) : 0;
     field->is_new = (kinds & ~(kinds_of_field(r->old, field->old_name) | KIND_NULL)) != 0;
     field->awaits_type = false;
@@ -156,6 +158,9 @@ void undo_reversal_add(struct undo_reversal *r, uint64_t revision, struct slice 
       .revision = revision, .is_unfinished = stored.filling.n > 0, .schema = compile_if_strict(text)};
   for (size_t i = 0; last != NULL && i < last->places.n; i++) *ARRAY_PUSH(next.places) = last->places.at[i];
   if (is_mistake) r->last_revision = revision;
+  const struct slice json = json_trim(stored.json);
+  const bool has_keywords = text.n > 0 && is_json_of_type(json, JSON_OBJECT);
+  next.is_interim = has_keywords && interim_first_revision(json) != 0;
 
   for (size_t i = 0; next.schema != NULL && i < schema_old_names_count(next.schema); i++) {
     const struct old_name old = schema_old_name_at(next.schema, i);
@@ -166,15 +171,13 @@ void undo_reversal_add(struct undo_reversal *r, uint64_t revision, struct slice 
     if (!next.is_unfinished) remove_place(&r->leaving, old.name);
   }
 
-  const struct slice json = json_trim(stored.json);
-  if (text.n > 0 && is_json_of_type(json, JSON_OBJECT)) {
-    const bool is_interim = interim_first_revision(json) != 0;
+  if (has_keywords) {
     struct bytes name = {0};
     struct slice quoted, rules;
     for (struct json_cursor rest = json_open(schema_properties(json));
          json_next_member(&rest, &quoted, &rules); name.n = 0) {
       json_decode(quoted, &name);
-      follow_listed_name(r, &next, (struct slice){bytes_text(&name), name.n}, rules, is_interim);
+      follow_listed_name(r, &next, (struct slice){bytes_text(&name), name.n}, rules);
     }
     bytes_close(&name);
   }

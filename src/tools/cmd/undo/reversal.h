@@ -41,7 +41,8 @@ typedef ARRAY_OF(struct field_place) field_places;
 
 struct reversed_schema {
   uint64_t revision;
-  bool is_unfinished;
+  bool is_unfinished, is_interim;
+  bool repeats_loss; /* another undo has brought the mistake back, and its filling deletes the values again */
   struct schema *schema; /* a reference to it, compiled; NULL unless it is strict */
   field_places places;   /* a name that is not here means what it has meant in the old schema */
 };

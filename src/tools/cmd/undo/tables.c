@@ -473,8 +473,8 @@ struct store_record *undo_tables_fill_early(const struct undo_tables *tables,
   const struct undo_reversal *reversal = undo_tables_reversal(tables, store_record_collection(previous));
   const struct reversed_schema *table = reversal != NULL ? undo_reversal_at(reversal, revision) : NULL;
   if (table == NULL || table->schema == NULL || !table->is_unfinished ||
-      table->revision > reversal->last_revision || table->revision < previous->revision ||
-      !is_json_object(tables, store_record_body(previous)))
+      (table->revision > reversal->last_revision && !table->repeats_loss) ||
+      table->revision < previous->revision || !is_json_object(tables, store_record_body(previous)))
     return NULL;
   struct completed_document completed = {0};
   if (!complete(tables, table->schema, TIMESTAMPS_KEEP, store_record_body(previous), &completed)) return NULL;

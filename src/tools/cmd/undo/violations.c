@@ -28,7 +28,8 @@ static void append_command_on_text_ids(const struct client *client, const char *
 }
 
 /* Other documents and programs may know such an id, so the undo does not change it, and the user decides. The
- * delete comes before the import, since a unique index would refuse the copies. */
+ * delete comes before the import, since a unique index would refuse the copies. It need not ask,
+ * because it runs only once the export has saved them. */
 static void append_way_to_serial_ids(const struct client *client, const char *collection, uint64_t revision,
                                      struct bytes *out) {
   struct bytes file = {0}, export = {0};
@@ -42,7 +43,7 @@ static void append_way_to_serial_ids(const struct client *client, const char *co
       collection);
   append_command_on_text_ids(client, bytes_text(&export), collection, out);
   bytes_append_string(out, " && ");
-  append_command_on_text_ids(client, "delete", collection, out);
+  append_command_on_text_ids(client, "delete --yes", collection, out);
   bytes_printf(out, " && coracle import %s --collection=%s --skip id", bytes_text(&file), collection);
   append_connection_options(client, NULL, out);
   bytes_append_string(out, "\n");
