@@ -411,12 +411,17 @@ def test_reused_names_go_back_and_forth(
         story.write_later(expected[0])
         mistaken = story.state()
 
-        # Each undo takes the one before it back, or the last repeats the first. An interrupted one ends the story.
+        # Each undo takes the one before it back, or the last repeats the first. An interrupted one may be
+        # taken back too. It is then repeated, and ends the story.
         first_number = number
         for wanted in (expected, mistaken, expected):
             if wanted is expected and story.random.random() < 0.5:
                 number = first_number
+            state, revision = story.state(), node.view()["applied"]
             own = undo(number, story.random.randint(1, 24))
+            if own is None and story.random.random() < 0.5 and story.state() != state:
+                print(command(node, "undo", revision + 1, *options).stdout)
+                story.check(*state)
             if own is None:
                 print(command(node, "undo", number, *options).stdout)
             story.check(*wanted)
