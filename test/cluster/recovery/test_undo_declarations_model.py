@@ -270,14 +270,6 @@ class Reshuffle:
             each.names = tuple(earlier for earlier in each.names if earlier != name)
         self.fields[name] = field
 
-    def add(self, name: str) -> Field:
-        field = Field(self.random.choice([self.NUMBER, self.WORDS]))
-        is_gone = all(each.old_name != name for each in self.fields.values())
-        if is_gone and self.OLD.get(name) == field.rules:
-            field.old_name, field.is_declared_again = name, True
-        self.take_name(name, field)
-        return field
-
     def change_schema(self, db: Database) -> str:
         """One schema touches a field only once, and uses no name that it frees."""
         free = [name for name in (*self.OLD, "a", "b") if name not in self.fields]
@@ -290,7 +282,7 @@ class Reshuffle:
                 self.remove(db, name)
             elif action == "add" and free:
                 added.append(free.pop())
-                self.add(added[-1])
+                self.take_name(added[-1], Field(self.random.choice([self.NUMBER, self.WORDS])))
             elif free:
                 field = self.fields.pop(name)
                 field.names += (name,)
@@ -298,7 +290,9 @@ class Reshuffle:
         number = self.declare(db)
 
         for name in added:
-            is_text = self.fields[name].rules == self.WORDS
+            field, is_text = self.fields[name], self.fields[name].rules == self.WORDS
+            if self.OLD.get(name) == field.rules and all(each.old_name != name for each in self.fields.values()):
+                field.old_name, field.is_declared_again = name, True
             if self.random.random() < 0.6:
                 db.put(f"{self.table}/indexes/{name}" + ("?unique=true" if is_text else ""))
             if self.random.random() < 0.5 and is_text:

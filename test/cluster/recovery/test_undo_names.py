@@ -103,6 +103,19 @@ def test_a_name_goes_back_to_its_old_field(goods: Goods) -> None:
     assert goods.state() == before
 
 
+def test_a_new_field_that_replaces_a_removed_one_stays_new_when_it_returns(goods: Goods) -> None:
+    goods.stock_up()
+    before = goods.state()
+    goods.declare(goods.mistake, {"name": TEXT, "price": NUMBER, "stock_new": NUMBER}, "stock")
+    number = goods.declare(goods.mistake, {"name": TEXT, "price": NUMBER, "stock": renamed("stock_new")})
+    goods.mistake.put("goods/indexes/stock")
+    mistaken = goods.state()
+    goods.undo(number_of_undo(goods.undo(number)))
+    assert goods.state() == mistaken
+    goods.undo(number)
+    assert goods.state() == before
+
+
 def test_a_swap_that_ends_with_the_old_schema(goods: Goods) -> None:
     goods.stock_up()
     before = goods.state()

@@ -87,7 +87,9 @@ struct undo_reversal *undo_reversal_new(struct slice collection, uint64_t since,
   struct undo_reversal *r = memory_zalloc(sizeof *r);
   memcpy(r->collection, collection.at, collection.n);
   r->since = since;
-  r->old = old != NULL ? compile_if_strict(store_record_body(old)) : NULL;
+  if (old == NULL) return r;
+  r->old = compile_if_strict(store_record_body(old));
+  bytes_append_slice(&r->old_json, json_trim(stored_schema_json(store_record_body(old))));
   return r;
 }
 
@@ -124,9 +126,10 @@ static void follow_old_name(struct undo_reversal *r, const struct schema *previo
     next->repeats_loss |= field_names_have(&r->lost, field->old_name);
 }
 
-/* Takes a field in the "properties" of `next`. */
+/* Takes a field in the "properties" of `next`. If that brings the mistake's last schema back, as the undo of
+ * an undo does, `repeated` is that schema, and otherwise NULL. */
 static void follow_listed_name(struct undo_reversal *r, struct reversed_schema *next, struct slice name,
-                               struct slice rules) {
+                               struct slice rules, const struct reversed_schema *repeated) {
   struct field_place *place = find_place(&next->places, name);
   if (place == NULL && keeps_old_meaning(r, name)) return;
   if (place == NULL) {
@@ -143,6 +146,8 @@ static void follow_listed_name(struct undo_reversal *r, struct reversed_schema *
   if (field->awaits_type && !next->is_interim) {
     const unsigned kinds = next->schema != NULL ? kinds_of_field(next->schema, name) : 0;
     field->is_new = (kinds & ~(kinds_of_field(r->old, field->old_name) | KIND_NULL)) != 0;
+    const struct field_place *first = repeated != NULL ? find_place(&repeated->places, name) : NULL;
+    if (first != NULL && first->field->is_new) field->is_new = true;
     field->awaits_type = false;
   }
   if (field->is_new && refuses_field(r->old, name)) add_name(r, &r->added, name);
@@ -157,10 +162,14 @@ void undo_reversal_add(struct undo_reversal *r, uint64_t revision, struct slice 
   struct reversed_schema next = {
       .revision = revision, .is_unfinished = stored.filling.n > 0, .schema = compile_if_strict(text)};
   for (size_t i = 0; last != NULL && i < last->places.n; i++) *ARRAY_PUSH(next.places) = last->places.at[i];
-  if (is_mistake) r->last_revision = revision;
   const struct slice json = json_trim(stored.json);
   const bool has_keywords = text.n > 0 && is_json_of_type(json, JSON_OBJECT);
   next.is_interim = has_keywords && interim_first_revision(json) != 0;
+  if (is_mistake) {
+    r->last_revision = revision;
+    r->last_json.n = 0;
+    bytes_append_slice(&r->last_json, json);
+  }
 
   for (size_t i = 0; next.schema != NULL && i < schema_old_names_count(next.schema); i++) {
     const struct old_name old = schema_old_name_at(next.schema, i);
@@ -172,12 +181,15 @@ void undo_reversal_add(struct undo_reversal *r, uint64_t revision, struct slice 
   }
 
   if (has_keywords) {
+    const bool repeats_mistake = !is_mistake && slice_equal(json, slice_of_bytes(&r->last_json)) &&
+                                 !slice_equal(json, slice_of_bytes(&r->old_json));
+    const struct reversed_schema *repeated = repeats_mistake ? undo_reversal_at(r, r->last_revision) : NULL;
     struct bytes name = {0};
     struct slice quoted, rules;
     for (struct json_cursor rest = json_open(schema_properties(json));
          json_next_member(&rest, &quoted, &rules); name.n = 0) {
       json_decode(quoted, &name);
-      follow_listed_name(r, &next, (struct slice){bytes_text(&name), name.n}, rules);
+      follow_listed_name(r, &next, (struct slice){bytes_text(&name), name.n}, rules, repeated);
     }
     bytes_close(&name);
   }
@@ -195,6 +207,8 @@ void undo_reversal_free(struct undo_reversal *r) {
   }
   for (size_t i = 0; i < r->texts.n; i++) free(r->texts.at[i]);
   schema_release(r->old);
+  bytes_close(&r->old_json);
+  bytes_close(&r->last_json);
   ARRAY_CLOSE(r->schemas);
   ARRAY_CLOSE(r->fields);
   ARRAY_CLOSE(r->added);

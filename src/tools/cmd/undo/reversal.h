@@ -50,10 +50,11 @@ struct reversed_schema {
 /* The names live as long as the reversal. */
 struct undo_reversal {
   char collection[COLLECTION_BYTES_MAX + 1];
-  uint64_t since;         /* the revision before the mistake */
-  uint64_t last_revision; /* of the mistake's last schema */
-  uint64_t number;        /* `coracle undo NUMBER` repeats this undo; 0 if that needs options */
-  struct schema *old;     /* a reference to it, compiled; NULL unless it is strict */
+  uint64_t since;                   /* the revision before the mistake */
+  uint64_t last_revision;           /* of the mistake's last schema */
+  uint64_t number;                  /* `coracle undo NUMBER` repeats this undo; 0 if that needs options */
+  struct schema *old;               /* a reference to it, compiled; NULL unless it is strict */
+  struct bytes old_json, last_json; /* of that schema, and of the mistake's last; empty for none; owned */
   ARRAY_OF(struct reversed_schema) schemas; /* all after `since`, in order; at least one */
   ARRAY_OF(struct reversed_field *) fields; /* owned */
   field_names added;                        /* later schemas have them, and the old one refuses them */
