@@ -334,13 +334,16 @@ def test_a_removed_timestamp_returns(node: Node) -> None:
 
 
 @pytest.mark.long
-def test_swapped_names_are_taken_back_one_at_a_time(node: Node) -> None:
+def test_swapped_names_are_taken_back_together_or_one_at_a_time(node: Node) -> None:
     people = People(node)
     revisions = [people.to]
     for new, old, other in [("c", "name", "phone"), ("name", "phone", "c"), ("phone", "c", "name")]:
         revisions.append(people.declare({new: {"x-renamed-from": old}, other: {}}))
     swapped = people.state()
-    assert "one schema at a time" in people.take_back(revisions[-1], status=CONFLICT) and people.state() == swapped
+    [own] = re.findall(r"This undo has the number (\d+)", people.take_back(revisions[-1]))
+    assert people.state() == people.before
+    people.undo(own)
+    assert people.state() == swapped
     for people.to, until in reversed(list(zip(revisions, revisions[1:]))):
         people.take_back(until)
     assert people.state() == people.before

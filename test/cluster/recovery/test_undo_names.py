@@ -205,10 +205,10 @@ def test_the_advice_declares_a_schema_with_a_void_rule_again(goods: Goods) -> No
     schema = {"properties": {"price": {"type": "integer", "maximum": 5, "maxLength": 3}}}
     assert goods.db.send("PUT", "goods/schema/current?table=true", schema).code == "invalid_schema"
     goods.db.having("Prefer", "handling=lenient").put("goods/schema/current?table=true", schema)
-    declarations = declarations_of(goods.node)
 
     goods.paste(goods.undo(number, status=CONFLICT))
-    assert goods.state() == ({"goods/a": {"id": "a", "price": 9}}, declarations)
+    assert goods.db.get("goods/a")["price"] == 9 and goods.db.get("goods/schema/current") == schema
+    assert goods.node.get("/v1/schemas").json()[0]["table"]
 
 
 def test_the_advice_on_a_removed_name_that_another_field_has_taken(goods: Goods) -> None:

@@ -87,9 +87,7 @@ struct undo_reversal *undo_reversal_new(struct slice collection, uint64_t since,
   struct undo_reversal *r = memory_zalloc(sizeof *r);
   memcpy(r->collection, collection.at, collection.n);
   r->since = since;
-  if (old == NULL) return r;
-  r->old = compile_if_strict(store_record_body(old));
-  bytes_append_slice(&r->old_json, json_trim(stored_schema_json(store_record_body(old))));
+  r->old = old != NULL ? compile_if_strict(store_record_body(old)) : NULL;
   return r;
 }
 
@@ -122,34 +120,40 @@ static void follow_old_name(struct undo_reversal *r, const struct schema *previo
     *ARRAY_PUSH(next->places) = (struct field_place){old.new_name, field};
   else if (!field->is_new && is_mistake && next->is_unfinished)
     add_name(r, &r->lost, field->old_name);
-  else if (!field->is_new && next->is_unfinished && next->is_interim)
+  else if (!field->is_new && next->is_unfinished && next->noted_first != 0)
     next->repeats_loss |= field_names_have(&r->lost, field->old_name);
 }
 
-/* Takes a field in the "properties" of `next`. If that brings the mistake's last schema back, as the undo of
- * an undo does, `repeated` is that schema, and otherwise NULL. */
+/* Returns true if `next` declares a new field under a name that the old schema allows, and that is free. */
+static bool replaces_old_field(const struct undo_reversal *r, const struct reversed_schema *next,
+                               struct slice name, bool is_mistake) {
+  /* A user who declares a removed field again means the same one, unless it has another type. */
+  if (next->noted_first == 0)
+    return next->schema != NULL &&
+           (kinds_of_field(next->schema, name) & ~(kinds_of_field(r->old, name) | KIND_NULL)) != 0;
+
+  /* An undo brings back the field that has had the name before its own mistake. If that was before the old
+   * schema, the field was gone by then. */
+  if (next->noted_first <= r->since) return is_mistake;
+  const struct reversed_schema *before = undo_reversal_at(r, next->noted_first - 1);
+  const struct field_place *place = before != NULL ? find_place(&before->places, name) : NULL;
+  return place != NULL && place->field->is_new;
+}
+
+/* Takes a field in the "properties" of `next`. */
 static void follow_listed_name(struct undo_reversal *r, struct reversed_schema *next, struct slice name,
-                               struct slice rules, const struct reversed_schema *repeated) {
+                               struct slice rules, bool is_mistake) {
   struct field_place *place = find_place(&next->places, name);
   if (place == NULL && keeps_old_meaning(r, name)) return;
   if (place == NULL) {
     struct reversed_field *field = add_field(r, name);
-    field->is_new = refuses_field(r->old, name) || has_old_field(&next->places, name);
-    field->awaits_type = !field->is_new;
+    field->is_new = refuses_field(r->old, name) || has_old_field(&next->places, name) ||
+                    replaces_old_field(r, next, name, is_mistake);
     place = ARRAY_PUSH(next->places);
     *place = (struct field_place){field->old_name, field};
   }
-  struct reversed_field *field = place->field;
 
-  /* A removed field that is declared again is the old one, and keeps what clients write into it, unless it
-   * has another type. An interim schema tells no type, since it lets the old values in unchecked. */
-  if (field->awaits_type && !next->is_interim) {
-    const unsigned kinds = next->schema != NULL ? kinds_of_field(next->schema, name) : 0;
-    field->is_new = (kinds & ~(kinds_of_field(r->old, field->old_name) | KIND_NULL)) != 0;
-    const struct field_place *first = repeated != NULL ? find_place(&repeated->places, name) : NULL;
-    if (first != NULL && first->field->is_new) field->is_new = true;
-    field->awaits_type = false;
-  }
+  struct reversed_field *field = place->field;
   if (field->is_new && refuses_field(r->old, name)) add_name(r, &r->added, name);
   field->rules.n = 0;
   bytes_append_slice(&field->rules, rules);
@@ -164,12 +168,8 @@ void undo_reversal_add(struct undo_reversal *r, uint64_t revision, struct slice 
   for (size_t i = 0; last != NULL && i < last->places.n; i++) *ARRAY_PUSH(next.places) = last->places.at[i];
   const struct slice json = json_trim(stored.json);
   const bool has_keywords = text.n > 0 && is_json_of_type(json, JSON_OBJECT);
-  next.is_interim = has_keywords && interim_first_revision(json) != 0;
-  if (is_mistake) {
-    r->last_revision = revision;
-    r->last_json.n = 0;
-    bytes_append_slice(&r->last_json, json);
-  }
+  next.noted_first = has_keywords ? interim_first_revision(json) : 0;
+  if (is_mistake) r->last_revision = revision;
 
   for (size_t i = 0; next.schema != NULL && i < schema_old_names_count(next.schema); i++) {
     const struct old_name old = schema_old_name_at(next.schema, i);
@@ -181,15 +181,12 @@ void undo_reversal_add(struct undo_reversal *r, uint64_t revision, struct slice 
   }
 
   if (has_keywords) {
-    const bool repeats_mistake = !is_mistake && slice_equal(json, slice_of_bytes(&r->last_json)) &&
-                                 !slice_equal(json, slice_of_bytes(&r->old_json));
-    const struct reversed_schema *repeated = repeats_mistake ? undo_reversal_at(r, r->last_revision) : NULL;
     struct bytes name = {0};
     struct slice quoted, rules;
     for (struct json_cursor rest = json_open(schema_properties(json));
          json_next_member(&rest, &quoted, &rules); name.n = 0) {
       json_decode(quoted, &name);
-      follow_listed_name(r, &next, (struct slice){bytes_text(&name), name.n}, rules, repeated);
+      follow_listed_name(r, &next, (struct slice){bytes_text(&name), name.n}, rules, is_mistake);
     }
     bytes_close(&name);
   }
@@ -207,8 +204,6 @@ void undo_reversal_free(struct undo_reversal *r) {
   }
   for (size_t i = 0; i < r->texts.n; i++) free(r->texts.at[i]);
   schema_release(r->old);
-  bytes_close(&r->old_json);
-  bytes_close(&r->last_json);
   ARRAY_CLOSE(r->schemas);
   ARRAY_CLOSE(r->fields);
   ARRAY_CLOSE(r->added);

@@ -28,7 +28,6 @@ typedef ARRAY_OF(struct renamed_field) renamed_fields;
 struct reversed_field {
   struct slice old_name; /* its name in the old schema, unless it is new */
   bool is_new;           /* the old schema has no room for its values, so the undo removes it */
-  bool awaits_type;      /* it was declared again, but so far only by interim schemas */
   struct bytes rules; /* from the last schema that lists it, since an interrupted undo may drop it; owned */
   uint64_t later_values_n; /* that clients have written into a new field, once counted */
 };
@@ -41,7 +40,8 @@ typedef ARRAY_OF(struct field_place) field_places;
 
 struct reversed_schema {
   uint64_t revision;
-  bool is_unfinished, is_interim;
+  uint64_t noted_first; /* of an interim schema: the first revision that its undo takes back; otherwise 0 */
+  bool is_unfinished;
   bool repeats_loss; /* another undo has brought the mistake back, and its filling deletes the values again */
   struct schema *schema; /* a reference to it, compiled; NULL unless it is strict */
   field_places places;   /* a name that is not here means what it has meant in the old schema */
@@ -50,11 +50,10 @@ struct reversed_schema {
 /* The names live as long as the reversal. */
 struct undo_reversal {
   char collection[COLLECTION_BYTES_MAX + 1];
-  uint64_t since;                   /* the revision before the mistake */
-  uint64_t last_revision;           /* of the mistake's last schema */
-  uint64_t number;                  /* `coracle undo NUMBER` repeats this undo; 0 if that needs options */
-  struct schema *old;               /* a reference to it, compiled; NULL unless it is strict */
-  struct bytes old_json, last_json; /* of that schema, and of the mistake's last; empty for none; owned */
+  uint64_t since;         /* the revision before the mistake */
+  uint64_t last_revision; /* of the mistake's last schema */
+  uint64_t number;        /* `coracle undo NUMBER` repeats this undo; 0 if that needs options */
+  struct schema *old;     /* a reference to it, compiled; NULL unless it is strict */
   ARRAY_OF(struct reversed_schema) schemas; /* all after `since`, in order; at least one */
   ARRAY_OF(struct reversed_field *) fields; /* owned */
   field_names added;                        /* later schemas have them, and the old one refuses them */
