@@ -413,7 +413,8 @@ def test_reused_names_go_back_and_forth(
                 number = first_number
             state, revision = story.state(), node.view()["applied"]
             own = undo(number, story.random.randint(1, 24))
-            if own is None and story.random.random() < 0.5 and story.state() != state:
+            # Values cannot tell what an undo of an undo has done once it was taken back, so it stays in force.
+            if own is None and story.random.random() < 0.5 and number == first_number and story.state() != state:
                 print(command(node, "undo", revision + 1, *options).stdout)
                 story.check(*state)
             if own is None:

@@ -127,6 +127,16 @@ def test_a_swap_that_ends_with_the_old_schema(goods: Goods) -> None:
     assert goods.state() == before
 
 
+def test_a_later_swap_stays(goods: Goods) -> None:
+    goods.stock_up()
+    number = goods.declare(goods.mistake, FIELDS | {"note": TEXT})
+    goods.declare(goods.db, {"name": TEXT, "a": renamed("price"), "b": renamed("stock")}, "note")
+    goods.declare(goods.db, {"name": TEXT, "stock": renamed("a"), "price": renamed("b")})
+    goods.declare(goods.db, FIELDS)
+    swapped = goods.state()
+    assert "was changed again" in goods.undo(number, status=CONFLICT) and goods.state() == swapped
+
+
 def test_an_older_mistake_is_undone_across_reused_names(goods: Goods) -> None:
     goods.stock_up()
     before = goods.state()

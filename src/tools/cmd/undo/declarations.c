@@ -184,14 +184,14 @@ static void decide_schema(struct undo_declarations *d, struct undo_reversal *rev
   const struct states s = {declarations_find_schema(&d->before, reversal->collection),
                            declarations_find_schema(&d->after, reversal->collection),
                            declarations_find_schema(&d->now, reversal->collection)};
-  const bool is_back = declared_equal(s.now, s.before);
+  const bool is_back = declared_equal(s.now, s.before) && !has_hidden_renames(reversal);
   const bool is_changed = !is_back && !declared_equal(s.now, s.after) && !is_half_done(s, reversal);
   /* Only the history tells which field has a reused name, so it must have the cluster's schema. */
   const bool is_unknown = reversal->has_reused_name && !reversal->has_begun &&
                           !declared_equal(s.now, declarations_find_schema(&d->logged, reversal->collection));
   reversal->is_taken_back = !is_changed && !is_unknown;
   if (reversal->is_taken_back) {
-    if (!is_back || has_hidden_renames(reversal) || (s.now != NULL && s.now->is_unfinished)) take_back(d, s);
+    if (!is_back || (s.now != NULL && s.now->is_unfinished)) take_back(d, s);
     return;
   }
   const struct declared *named = s.now != NULL ? s.now : s.after != NULL ? s.after : s.before;

@@ -70,7 +70,7 @@ struct undo_reversal {
 
   uint64_t cut_times_n; /* the times of clients that the old table cuts, once counted */
   bool is_taken_back;   /* otherwise the schema stays, and so do its fillings */
-  bool has_begun;       /* this undo has changed the schema */
+  bool has_begun;       /* this undo has begun to change the schema */
 };
 
 typedef ARRAY_OF(struct undo_reversal *) undo_reversals;
@@ -82,8 +82,7 @@ struct undo_reversal *undo_reversal_new(struct slice collection, uint64_t since,
                                         const struct store_record *old);
 /* Takes the next schema as it is stored. The text is empty for a removal. */
 void undo_reversal_add(struct undo_reversal *, uint64_t revision, struct slice text, bool is_mistake);
-/* Call this once, after today's schema. The undo's own may still be added, to read the versions under them.
- */
+/* Call this once, after today's schema. The undo's own may still be added, to read later versions. */
 void undo_reversal_end(struct undo_reversal *);
 void undo_reversal_free(struct undo_reversal *);
 
