@@ -51,7 +51,7 @@ def printed_undo(node, *mistake):
 
 def paste(node, line):
     """Runs a printed line in a shell, and confirms its delete."""
-    script = 'coracle() { "$PROGRAM" "$@"; }; ' + line.replace("coracle delete", "coracle delete --yes")
+    script = 'coracle() { "$PROGRAM" "$@"; }; ' + line
     environment = clean_environment(node.folder) | {"PROGRAM": os.fspath(BINARY)}
     done = subprocess.run(["sh", "-c", script], cwd=node.folder, env=environment, stdin=subprocess.DEVNULL,
                           capture_output=True, text=True, timeout=DEADLINE_S, check=False)

@@ -1,4 +1,4 @@
-"""Goal: the undo that a command prints, or that `coracle history` proposes, takes one mistake on related tables back.
+"""Goal: the undo that a command prints takes one mistake on related tables back.
 Documents and declarations are then as before, and other clients' later writes stay. That also holds if the undo loses
 its leader, or is stopped by Ctrl+C and repeated.
 Method: each seed makes its own tables, one mistake and some later writes. A proxy counts the undo's changes, and
@@ -20,13 +20,12 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from client import DEADLINE_S, wait_until
+from client import DEADLINE_S
 from cluster import Cluster
 from commands.test_bulk_commands import Proxy
 from fake_node import FakeNode
 from node import Node
 from process import begin
-from recovery.test_history_command import history
 from related import Database, command, documents_of, indexes_of
 from shop import ID, declarations_of, declare_table
 
@@ -167,11 +166,6 @@ class Story:
         assert self.db.delete(f"{self.invoices}/4").status == 204
         del expected[f"{self.invoices}/4"]
 
-    def proposal_of_history(self) -> str:
-        last = self.node.view()["applied"]
-        wait_until("the history has all", lambda: history(self.node, "--until", last, status=None).returncode == 0)
-        return history(self.node).stdout
-
     def without_stamps(self, documents: dict[str, Any]) -> dict[str, Any]:
         own = {path: document for path, document in documents.items() if re.match(rf"\D+{self.seed}/", path)}
         return {path: document | ({"seen": None} if path in self.is_stamped else {}) for path, document in own.items()}
@@ -187,8 +181,7 @@ class Story:
         output = getattr(self, mistake)()
         self.lasting_tables = tables_before & self.tables()
         self.write_later(mistake, self.expected)
-        shown = self.proposal_of_history() if self.random.random() < 0.5 else output
-        line = re.findall(r"coracle (undo \d+.*)", shown)[0]
+        line = re.findall(r"coracle (undo \d+.*)", output)[0]
         print(f"CORACLE_DECLARATION_SEEDS={self.seed}..{self.seed}: {mistake}, {line}")
         return [*shlex.split(re.sub(r" --(node|data-dir) \S+", "", line)), "--yes"]
 

@@ -195,7 +195,7 @@ static void decide_schema(struct undo_declarations *d, struct undo_reversal *rev
     return;
   }
   const struct declared *named = s.now != NULL ? s.now : s.after != NULL ? s.after : s.before;
-  if (!is_changed)
+  if (is_unknown && (!is_changed || declared_equal(s.now, s.before)))
     keep(d, named,
          "is newer than the history that was read; repeat the undo, with a new copy if it reads one");
   else if (reversal->lost.n > 0)
