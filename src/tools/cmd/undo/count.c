@@ -1,6 +1,7 @@
 /* Makes the plan of an undo from the cluster's state and a node's history. Nothing here changes anything. */
 #include "cmd/undo/undo.h"
 
+#include "cmd/undo/cut_times.h"
 #include "cmd/undo/sequence.h"
 #include "filter/query.h"
 #include "requests/references.h"
@@ -219,6 +220,7 @@ static enum outcome plan_documents(struct undo *undo, struct past *past) {
   const enum outcome outcome =
       mistake_compares_states(mistake) ? plan_from_states(undo, past) : plan_from_range(undo, past);
   if (outcome == OUTCOME_DONE) undo_tables_number_removed_fields(undo->rules.tables, past);
+  if (outcome == OUTCOME_DONE) undo_list_cut_times(&undo->plan, &undo->rules);
   return outcome;
 }
 
