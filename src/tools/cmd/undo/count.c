@@ -2,6 +2,7 @@
 #include "cmd/undo/undo.h"
 
 #include "api/proposals.h"
+#include "cmd/undo/cut_times.h"
 #include "cmd/undo/sequence.h"
 #include "filter/query.h"
 #include "requests/references.h"
@@ -221,6 +222,7 @@ static enum outcome plan_documents(struct undo *undo, struct past *past) {
   const enum outcome outcome =
       mistake_compares_states(mistake) ? plan_from_states(undo, past) : plan_from_range(undo, past);
   if (outcome == OUTCOME_DONE) undo_tables_number_removed_fields(undo->rules.tables, past);
+  if (outcome == OUTCOME_DONE) undo_list_cut_times(&undo->plan, &undo->rules);
   return outcome;
 }
 
