@@ -103,7 +103,8 @@ static enum command_type type_in_log(const struct command *c) {
 static bool document_command_is_valid(const struct command *c) {
   if (c->condition > COMMAND_UNCHANGED) return false;
   if (!command_has_revision(c) && c->revision != 0) return false;
-  if (c->deleted.body.n > 0 && (c->type != COMMAND_DELETE || c->condition != COMMAND_IF_REVISION)) return false;
+  if (c->deleted.body.n > 0 && (c->type != COMMAND_DELETE || c->condition != COMMAND_IF_REVISION))
+    return false;
   if (c->type == COMMAND_PUT) {
     if (c->body.n == 0 || c->body.n > UINT32_MAX) return false;
   } else {
@@ -444,6 +445,26 @@ static void read_origin(struct reader *r, struct command_origin *origin) {
   origin->change = get_u64(r);
   origin->since = get_u64(r);
   if (origin->change == 0) r->failed = true;
+}
+
+uint32_t command_tag(const uint8_t *data, size_t bytes, uint64_t index) {
+  /* The tags of change ids are odd, and all others are even. */
+  const uint32_t without_origin = 2, own = (uint32_t)index << 2 | (uint32_t)1 << 31;
+  struct command c = {0};
+  struct reader r = reader_of(data, bytes);
+  if (get_u8(&r) == COMMAND_ORIGIN) read_origin(&r, &c.origin);
+  const enum origin_kind kind = c.origin.kind;
+  if (kind == ORIGIN_FILL || kind == ORIGIN_EXPIRY) return 0;
+  if (c.origin.change != 0) return origin_tag(&c.origin);
+
+  struct command_once once;
+  bool has_once;
+  const bool is_put = kind != ORIGIN_NONE && get_u8(&r) == COMMAND_PUT; /* most entries need no decoding */
+  if (is_put || command_decode(data, bytes, &c, &once, &has_once) != 0) return 0;
+  if (c.type == COMMAND_DROP || command_is_declaration(c.type)) return own;
+  if (kind == ORIGIN_NONE) return c.operations_n > 0 ? without_origin : 0;
+  const bool may_cascade = kind == ORIGIN_WRITE || kind == ORIGIN_CLAIM;
+  return c.operations_n >= (may_cascade ? 2 : BULK_DOCUMENTS_MIN) ? own : 0;
 }
 
 int command_decode(const void *data, size_t bytes, struct command *command, struct command_once *once,

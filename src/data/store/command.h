@@ -301,6 +301,19 @@ enum origin_kind command_origin_kind(const uint8_t *data, size_t bytes);
 /* Likewise returns the type of an encoded declaration, or 0 for any other command. */
 unsigned command_declaration_type(const uint8_t *data, size_t bytes);
 
+/* The history finds the entries of a change by their tag (disk/history.h). These have one:
+ *
+ *   - all with a change id, except for fillings. They share origin_tag();
+ *   - drops, cascades, large transactions and declarations without one. Each has a tag of its own;
+ *   - batches and transactions without an origin, which all share one.
+ *
+ * Two changes may have the same tag by chance. Summaries on disk have these tags: a change of the rule needs
+ * a new kind of summary. */
+uint32_t command_tag(const uint8_t *data, size_t bytes, uint64_t index);
+static inline uint32_t origin_tag(const struct command_origin *origin) {
+  return (uint32_t)origin->change | 1;
+}
+
 static inline bool origin_is_same_change(const struct command_origin *a, const struct command_origin *b) {
   return a->change != 0 && a->change == b->change && slice_equal(a->token, b->token);
 }
@@ -340,8 +353,8 @@ struct command {
    * owned. Otherwise NULL. */
   const uint8_t *shared_key;
   struct slice progress; /* an encoded struct command_progress, not owned; empty if there is none */
-  uint64_t protocol; /* RAISE_PROTOCOL: the cluster's new protocol version */
-  uint64_t counter;  /* RAISE_COUNTER: the least value that the counter has afterwards */
+  uint64_t protocol;     /* RAISE_PROTOCOL: the cluster's new protocol version */
+  uint64_t counter;      /* RAISE_COUNTER: the least value that the counter has afterwards */
   struct {
     uint64_t term, id;
   } mark;                 /* MARK */

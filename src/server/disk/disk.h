@@ -87,6 +87,9 @@ struct snapshot_reader;
 
 enum { LOG_SEGMENT_BYTES = 16 * 1024 * 1024 }; /* unless the options say otherwise */
 
+/* Returns the tag of the command at that index, for the history's summaries (history.h), or 0 for none. */
+typedef uint32_t history_tagger(const uint8_t *command, size_t bytes, uint64_t index);
+
 struct disk_options {
   uint64_t fresh_id;      /* random: the node's id if the directory is empty */
   uint64_t salt_seed;     /* random */
@@ -94,8 +97,9 @@ struct disk_options {
   /* So much of the log before an own snapshot stays for disk_load(), in whole segments, while there is room
    * and until the next start. */
   uint64_t trailing_bytes;
-  uint64_t history_ms;    /* how far back the history reaches at least; 0: it is off, and is deleted */
-  uint64_t history_bytes; /* its bound; 0: a tenth of the disk, up to 4 GiB */
+  uint64_t history_ms;        /* how far back the history reaches at least; 0: it is off, and is deleted */
+  uint64_t history_bytes;     /* its bound; 0: a tenth of the disk, up to 4 GiB */
+  history_tagger *tag_of;     /* runs on the thread that writes; NULL: no summaries are written */
   uint64_t scrub_interval_ms; /* see scrub.h; 0: off */
   bool expects_other_voters;  /* by --expect or --peers */
   uint64_t start_min; /* lowest start number: the wall clock, so that a restored copy counts as newer too */
@@ -280,8 +284,8 @@ size_t history_sample(struct history_sampler *, const struct history_sample *,
 
 /* Reads durable entries back: the one of that index and term, and some that follow it in the same term, until
  * they have `bytes_max`. The last ones may have been truncated since. *loaded is set to their records; it is
- * empty after an error. Where a snapshot has taken their place, it has only the first, if the history has that. CORACLE_EDAMAGED, CORACLE_EIO: nothing
- * was changed, so writing may go on. */
+ * empty after an error. Where a snapshot has taken their place, it has only the first, if the history has
+ * that. CORACLE_EDAMAGED, CORACLE_EIO: nothing was changed, so writing may go on. */
 MUST_CHECK int disk_load(struct disk *, struct coracle_raft_position first, size_t bytes_max,
                          struct bytes *loaded, struct disk_fault *);
 /* Makes entries of those records, on the thread that entries belong to. The caller owns the array, which is

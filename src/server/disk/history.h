@@ -12,6 +12,7 @@
 #ifndef CORACLE_DISK_HISTORY_H
 #define CORACLE_DISK_HISTORY_H
 
+#include "base/array.h"
 #include "disk/format.h"
 
 /* ---- Notes of time ---- */
@@ -43,6 +44,23 @@ struct history_note {
 MUST_CHECK int history_read_notes(const struct files *, struct history_note **notes, size_t *n,
                                   struct disk_fault *);
 
+/* ---- Summaries ---- */
+
+/* A tag is a number that the caller derives from a command; most commands have none. Each segment of the
+ * history has a summary with the tags of its entries, so that a reader finds them without reading it. */
+
+/* Entries from `first` to `last` have the tag. Those in between may have none, or may have been truncated. */
+struct history_tagged {
+  uint64_t first, last;
+  uint32_t tag;
+};
+typedef ARRAY_OF(struct history_tagged) history_tagged_runs;
+
+/* Appends runs that cover all tagged entries, in no order. It reads each segment that lacks a sound summary,
+ * so `tag_of` must be the node's. Errors as history_open(). */
+MUST_CHECK int history_read_tags(const struct files *, history_tagger *tag_of, history_tagged_runs *,
+                                 struct disk_fault *);
+
 /* ---- Revisions ---- */
 
 struct history;
@@ -57,9 +75,11 @@ struct history_contents {
   struct stamp stamp;                 /* of the node */
   const struct history_range *ranges; /* ascending; the next may begin where one ends */
   size_t ranges_n;                    /* 0: nothing can be rebuilt */
-  uint64_t files_n, bytes;            /* in the folder `history` */
-  size_t damaged_n;                   /* files that were read, and are damaged or unreadable */
-  struct disk_fault damage;           /* names the first of them */
+  const uint64_t *bases; /* the indexes of all snapshots, ascending, whether they were checked or not */
+  size_t bases_n;
+  uint64_t files_n, bytes;  /* in the folder `history` */
+  size_t damaged_n;         /* files that were read, and are damaged or unreadable */
+  struct disk_fault damage; /* names the first of them */
 };
 
 /* Reads and checks the files that are needed for the revisions from `from` on; 0: all files. Earlier
@@ -67,6 +87,9 @@ struct history_contents {
  * segment, and of the notes, for a moment. CORACLE_ENOTFOUND: this is no data directory. CORACLE_EDAMAGED,
  * CORACLE_ELIMIT, CORACLE_EIO: its meta files or folders cannot be read. */
 MUST_CHECK int history_open(const struct files *, uint64_t from, struct history **, struct disk_fault *);
+/* The same for the revisions up to `until`. Later ones may be missing too. */
+MUST_CHECK int history_open_part(const struct files *, uint64_t from, uint64_t until, struct history **,
+                                 struct disk_fault *);
 void history_free(struct history *); /* NULL is fine */
 const struct history_contents *history_contents(const struct history *);
 
@@ -76,6 +99,8 @@ const struct history_contents *history_contents(const struct history *);
  * has deleted the file since history_open(), or it cannot be read any more. */
 MUST_CHECK int history_seek(struct history *, uint64_t revision, struct snapshot_reader **image,
                             struct disk_fault *);
+/* Makes history_next() continue after `revision`, and opens no snapshot. CORACLE_ENOTFOUND as above. */
+MUST_CHECK int history_seek_entries(struct history *, uint64_t revision, struct disk_fault *);
 /* Gives the next entry, whose data is borrowed until the next call. entry->index is 0 at the end of the
  * range. CORACLE_EDAMAGED, CORACLE_EIO: as history_seek(). */
 MUST_CHECK int history_next(struct history *, struct log_record *entry, struct disk_fault *);

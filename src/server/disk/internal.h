@@ -204,6 +204,7 @@ struct log_options {
   uint64_t number_min; /* meta's: a segment of this number or a higher one must be there; 0: none need be */
   void (*progress)(void *argument, uint64_t done_bytes, uint64_t all_bytes); /* of reading, or NULL */
   void *progress_argument;
+  history_tagger *tag_of; /* or NULL */
 };
 
 /* The content of a log. */
@@ -236,6 +237,7 @@ struct log_segment {
   uint64_t watched_end;           /* the same, when scrub/look.c last found that frame */
   uint64_t watched_changed_ns;    /* the file's time of change then */
   bool is_overwritten;            /* it has lacked such a frame since */
+  history_tagged_runs tagged;     /* of its entries, for its summary; owned */
 };
 
 /* Where to begin to look for an entry, and for those after it up to the next mark. */
@@ -321,6 +323,8 @@ size_t log_needless(const struct log *, uint64_t index);
 MUST_CHECK int log_remove(struct log *, uint64_t index, size_t kept, struct disk_fault *);
 /* Notes a record of the frame at that offset of the newest segment, so that its entry can be found again. */
 void log_mark(struct log *, const struct log_record *, uint64_t offset);
+/* Likewise notes the record's tag (history/history_summary.c). */
+void log_tag(struct log *, const struct log_record *);
 /* As disk_load(). */
 MUST_CHECK int log_load(const struct log *, struct coracle_raft_position first, size_t bytes_max,
                         struct bytes *loaded, struct disk_fault *);
@@ -423,9 +427,9 @@ MUST_CHECK int snapshot_list(const struct files *, uint64_t **indexes, size_t *n
 MUST_CHECK int snapshot_remove_others(const struct files *, uint64_t index, bool incoming,
                                       struct disk_fault *);
 
-/* ---- history/history_keep.c, history/history_notes.c, history/history_load.c ---- */
+/* ---- history/ ---- */
 
-enum history_kind { HISTORY_SEGMENT, HISTORY_SNAPSHOT, HISTORY_NOTES };
+enum history_kind { HISTORY_SEGMENT, HISTORY_SNAPSHOT, HISTORY_NOTES, HISTORY_SUMMARY };
 extern const char *const history_suffixes[];
 void history_name(enum history_kind, uint64_t number, char name[FILES_NAME_BYTES_MAX]);
 /* The folder that a segment or a snapshot comes from. */
@@ -447,13 +451,15 @@ struct history_file {
   uint64_t number, bytes;
   uint64_t last_index, last_term; /* of the log before a segment; or the index of a file's last note */
   uint64_t chain;                 /* in a segment's header */
+  uint64_t summary_bytes;         /* of a segment's summary; 0: it has none */
+  bool is_summary_checked;        /* this process has written or read that, or has failed to make it */
 };
 
 struct history_keeper {
   /* Of struct history_base, ascending; the last is the node's own. It is empty if the history is off. */
   struct queue bases;
   struct queue segments, notes; /* of struct history_file, ascending */
-  uint64_t bytes, bytes_max;    /* of those three; bytes_max 0: not known yet */
+  uint64_t bytes, bytes_max;    /* of those and the summaries; bytes_max 0: not known yet */
   struct queue garbage;         /* files that are to be deleted */
   uint64_t garbage_bytes;
   enum history_limit limit;
@@ -473,6 +479,7 @@ struct history_keeper {
   uint64_t unsynced_ms; /* for how long there have been unsynced notes */
 
   uint64_t sampled_ms;       /* the monotonic clock at the last disk_maintain_history() */
+  uint64_t sampled_bytes;    /* the log's appended_bytes then */
   struct disk_fault warning; /* for the log; "": none */
   uint64_t quiet_ms;         /* until the next warning */
 };
@@ -509,6 +516,19 @@ void history_discard_file(struct disk *, enum history_kind, uint64_t number);
 /* Deletes, durably, all segments and snapshots that only a base before `index` needs. The node's own snapshot
  * has at least that index. CORACLE_EIO, CORACLE_EFULL: some may be left. */
 MUST_CHECK int history_forget(struct disk *, uint64_t index, struct disk_fault *);
+
+/* Writes the summary of a segment of the log that has just become the history's newest. */
+void history_summarize(struct disk *, const struct log_segment *);
+/* Checks one more summary, and makes it again if it is missing or wrong. That reads a whole segment. */
+void history_mend_summary(struct disk *);
+
+/* These three serve readers, beside which the node may be running. Errors as history_open(). */
+MUST_CHECK int history_read_stamp(const struct files *, struct stamp *, struct disk_fault *);
+/* Lists the segments or the snapshots of the node and of its history, ascending, in a queue of uint64_t. */
+MUST_CHECK int history_list(const struct files *, enum history_kind, struct queue *, struct disk_fault *);
+/* Returns false unless the segment is in one of these places, and has a good header with that stamp. */
+bool history_read_header(const struct files *, const struct stamp *, uint64_t number,
+                         struct segment_header *);
 
 void history_begin_notes(struct disk *);
 void history_end_notes(struct disk *);

@@ -291,6 +291,7 @@ void log_free(struct log *log) {
   bytes_close(&log->frame);
   bytes_close(&log->records);
   queue_close(&log->marks);
+  for (size_t i = 0; i < log->segments_n; i++) ARRAY_CLOSE(log->segments[i].tagged);
   free(log->segments);
   free(log);
 }
@@ -518,8 +519,10 @@ static int append_frame(struct log *log, const void *records, size_t n, struct d
   if (error != 0) return error;
 
   struct log_record record;
-  for (struct reader r = reader_of(records, n); reader_left(&r) > 0 && log_record_get(&r, &record);)
+  for (struct reader r = reader_of(records, n); reader_left(&r) > 0 && log_record_get(&r, &record);) {
     log_mark(log, &record, log->end);
+    log_tag(log, &record);
+  }
   log->end = end;
   log->segments[log->segments_n - 1].end = end;
   log->appended_bytes += bytes;
@@ -594,6 +597,7 @@ int log_remove(struct log *log, uint64_t index, size_t kept, struct disk_fault *
     const int error = io_remove(log->files, name, fault);
     if (error != 0) return error;
   }
+  for (size_t i = 0; i < n; i++) ARRAY_CLOSE(log->segments[i].tagged);
   log->segments_n -= n;
   memmove(log->segments, log->segments + n, log->segments_n * sizeof log->segments[0]);
   for (const struct log_mark *mark;

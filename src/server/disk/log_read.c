@@ -548,6 +548,7 @@ static int replay_record(void *argument, const struct log_record *record, uint64
   const char *wrong = log_place_step(place, record);
   if (wrong != NULL) return damage(r, offset, wrong);
   log_mark(r->log, record, offset);
+  log_tag(r->log, record);
   switch (record->type) {
   case LOG_ENTRY:
     return replay_entry(r, record, offset);

@@ -159,7 +159,8 @@ static int read_log(struct disk *disk, struct disk_found *found, const struct un
                                       .salt_seed = disk->options.salt_seed,
                                       .number_min = disk->meta.segment,
                                       .progress = disk->options.progress,
-                                      .progress_argument = disk->options.progress_argument};
+                                      .progress_argument = disk->options.progress_argument,
+                                      .tag_of = disk->options.history_ms > 0 ? disk->options.tag_of : NULL};
   struct log_found log;
   const int error =
       log_read(disk->files, &options, found->snapshot.index, found->snapshot.term, &disk->log, &log, fault);

@@ -17,6 +17,7 @@
 #include "base/array.h"
 #include "disk/files.h"
 #include "disk/scrub.h"
+#include "node/bulk_change.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -451,6 +452,7 @@ int recovery_open(struct recovery *recovery, const char *data_dir, const struct 
                                  .trailing_bytes = trailing_bytes_of(given->settings.compact_bytes),
                                  .history_ms = given->history_ms,
                                  .history_bytes = given->history_bytes,
+                                 .tag_of = node_command_tag,
                                  .scrub_interval_ms = given->scrub_interval_ms,
                                  .expects_other_voters = expected_voters > 1,
                                  .start_min = shell_wall_ms(),

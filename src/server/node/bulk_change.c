@@ -43,3 +43,7 @@ bool node_is_bulk_change(const struct node *node, const struct coracle_raft_entr
   }
   return false;
 }
+
+uint32_t node_command_tag(const uint8_t *command, size_t bytes, uint64_t index) {
+  return command_tag(command, bytes, index);
+}

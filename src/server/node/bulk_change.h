@@ -12,4 +12,7 @@
  * entry goes to the disk. */
 bool node_is_bulk_change(const struct node *, const struct coracle_raft_entry *);
 
+/* Returns the tag by which the history finds a command (store/command.h). Any thread may call it. */
+uint32_t node_command_tag(const uint8_t *command, size_t bytes, uint64_t index);
+
 #endif

@@ -3,6 +3,7 @@
  *   past.c     the revisions and times that a directory has
  *   replay.c   rebuilds documents from its history
  *   changes.c  tells what a log entry has changed
+ *   tags.c     tells which parts of the history need not be read
  *   origins.c  finds the entries of a request or a token
  *   series.c   guesses which declarations without an origin belong to one command
  *   shapes.c   guesses the request behind an entry that has no origin */
@@ -37,6 +38,9 @@ struct past {
   uint64_t newest;
   struct history *history;    /* owned; NULL if it must be opened again */
   uint64_t history_from;      /* the oldest revision that it was opened for */
+  bool is_part;               /* it need not read the files that come after `newest` */
+  history_tagged_runs tagged; /* by their last revisions; owned */
+  uint64_t tagged_until;      /* they are complete up to this revision */
   struct history_note *notes; /* owned */
   size_t notes_n;
   bool awaits_note; /* the notes must be read again */
@@ -48,6 +52,8 @@ void past_close_files(struct past *);
 MUST_CHECK int past_read_files(struct past *, uint64_t from, struct disk_fault *);
 /* Does history_seek() in past->history, and tries again if the node has deleted a file meanwhile. */
 MUST_CHECK int past_seek(struct past *, uint64_t revision, struct snapshot_reader **, struct disk_fault *);
+/* Makes history_next() in past->history continue after the revision. Returns false if no range has that. */
+bool past_seek_entries(struct past *, uint64_t revision);
 /* Returns the first revision after `revision` at which a range begins, or UINT64_MAX. */
 uint64_t past_next_range(struct past *, uint64_t revision);
 /* Puts the reason and what the directory has instead into the fault, and returns CORACLE_ENOTFOUND. */
@@ -68,6 +74,11 @@ bool entry_writes_next(struct entry_writes *, struct command *write);
 static inline bool outcome_is_written(enum store_outcome outcome) {
   return outcome == STORE_CREATED || outcome == STORE_REPLACED || outcome == STORE_DELETED;
 }
+
+/* ---- tags.c ---- */
+
+/* Returns a revision up to which no entry has the origin's change id. It is at most origin->since. */
+uint64_t tags_find_start(struct past *, const struct command_origin *);
 
 /* ---- origins.c ---- */
 

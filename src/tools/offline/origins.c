@@ -42,13 +42,10 @@ bool subject_splits_transaction(const struct past_subject *subject, struct entry
 void visit_entries(struct past *past, uint64_t since, uint64_t until, entry_visitor *visit, void *argument) {
   struct disk_fault ignored;
   while (since < until) {
-    struct snapshot_reader *image;
     struct log_record entry;
     uint64_t visited = since;
-    if (past_seek(past, since, &image, &ignored) == 0) {
-      snapshot_reader_free(image);
+    if (past_seek_entries(past, since)) {
       while (history_next(past->history, &entry, &ignored) == 0 && entry.index != 0) {
-        if (entry.index <= since) continue;
         visited = entry.index;
         visit(argument, visited, entry_writes_of(&entry));
         if (visited == until) return;
@@ -180,8 +177,8 @@ int past_find_request(struct past *past, uint64_t revision, enum past_extent ext
     visit_entries(past, revision - 1, revision, add_entry, &search);
     return 0;
   }
-  /* The change may have begun under an earlier leader, so `since` cannot shorten the search. */
-  visit_entries(past, 0, past->newest, match_entry, &search);
+  search.visited = tags_find_start(past, &request->origin);
+  visit_entries(past, search.visited, past->newest, match_entry, &search);
   if (search.visited < past->newest) request->may_have_more = true;
   return 0;
 }

@@ -18,7 +18,8 @@ void past_close_files(struct past *past) {
 int past_read_files(struct past *past, uint64_t from, struct disk_fault *fault) {
   if (past->history != NULL && past->history_from <= from) return 0;
   past_close_files(past);
-  const int error = history_open(past->files, from, &past->history, fault);
+  const int error =
+      history_open_part(past->files, from, past->is_part ? past->newest : UINT64_MAX, &past->history, fault);
   if (error != 0) return error;
   /* It has read the whole range that contains `from`. */
   const struct history_contents *contents = history_contents(past->history);
@@ -53,6 +54,7 @@ int past_open(const struct files *files, const struct past_options *options, str
 void past_free(struct past *past) {
   if (past == NULL) return;
   history_free(past->history);
+  ARRAY_CLOSE(past->tagged);
   free(past->notes);
   free(past);
 }
@@ -116,6 +118,12 @@ int past_seek(struct past *past, uint64_t revision, struct snapshot_reader **ima
     past_close_files(past);
   }
   return error;
+}
+
+bool past_seek_entries(struct past *past, uint64_t revision) {
+  struct disk_fault ignored;
+  return past_read_files(past, revision, &ignored) == 0 &&
+         history_seek_entries(past->history, revision, &ignored) == 0;
 }
 
 uint64_t past_next_range(struct past *past, uint64_t revision) {
@@ -192,13 +200,10 @@ bool entry_writes_next(struct entry_writes *writes, struct command *write) {
 static bool is_untouched(struct past *past, const struct past_subject *subject, uint64_t first,
                          uint64_t last) {
   struct disk_fault ignored; /* entries that cannot be read may have written anything */
-  struct snapshot_reader *image;
   struct log_record entry = {.index = first};
-  if (past_seek(past, first, &image, &ignored) != 0) return false;
-  snapshot_reader_free(image);
+  if (!past_seek_entries(past, first)) return false;
   while (entry.index < last) {
     if (history_next(past->history, &entry, &ignored) != 0 || entry.index == 0) return false;
-    if (entry.index <= first) continue;
     struct entry_writes writes = entry_writes_of(&entry);
     for (struct command write; entry_writes_next(&writes, &write);)
       if (subject_is_target(subject, &write)) return false;

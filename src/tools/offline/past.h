@@ -187,6 +187,22 @@ struct past_visitor {
 MUST_CHECK int past_visit_changes(struct past *, const struct past_subject *, uint64_t since, uint64_t until,
                                   const struct past_visitor *, struct disk_fault *);
 
+struct past_part {
+  uint64_t since, until; /* the revision before it, and its last */
+};
+
+/* The parts of the history that have its last changes with a change id, drops, cascades, large transactions
+ * and declarations. Some of these may have been rejected. */
+struct past_parts {
+  ARRAY_OF(struct past_part) all; /* ascending; the caller closes the array */
+  uint64_t complete_after; /* they have each such change that ends after this revision, whole; 0: all */
+};
+/* Finds the parts with that many changes, without reading the rest. */
+void past_find_last_changes(struct past *, size_t changes_n, struct past_parts *);
+/* Does past_visit_changes() for each part. */
+MUST_CHECK int past_visit_parts(struct past *, const struct past_subject *, const struct past_parts *,
+                                const struct past_visitor *, struct disk_fault *);
+
 /* ---- Origins. These functions apply no entry, so they are fast, but count rejected writes too. ---- */
 
 /* Returns the name under which users see the origin's token: PAST_HOST for a command that has proved the

@@ -49,8 +49,10 @@ struct garbage {
   uint64_t bytes;
 };
 
-const char *const history_suffixes[] = {
-    [HISTORY_SEGMENT] = ".log", [HISTORY_SNAPSHOT] = ".snapshot", [HISTORY_NOTES] = ".times"};
+const char *const history_suffixes[] = {[HISTORY_SEGMENT] = ".log",
+                                        [HISTORY_SNAPSHOT] = ".snapshot",
+                                        [HISTORY_NOTES] = ".times",
+                                        [HISTORY_SUMMARY] = ".summary"};
 
 void history_name(enum history_kind kind, uint64_t number, char name[FILES_NAME_BYTES_MAX]) {
   snprintf(name, FILES_NAME_BYTES_MAX, HISTORY_FOLDER "/%016" PRIx64 "%s", number, history_suffixes[kind]);
@@ -132,11 +134,17 @@ static void discard(struct history_keeper *h, enum history_kind kind, uint64_t n
   h->garbage_bytes += bytes;
 }
 
+/* A segment takes its summary with it. */
+static void discard_listed(struct history_keeper *h, enum history_kind kind,
+                           const struct history_file *file) {
+  discard(h, kind, file->number, file->bytes);
+  if (file->summary_bytes > 0) discard(h, HISTORY_SUMMARY, file->number, file->summary_bytes);
+  h->bytes -= file->bytes + file->summary_bytes;
+}
+
 static void discard_oldest(struct history_keeper *h, enum history_kind kind) {
   struct queue *files = kind == HISTORY_SEGMENT ? &h->segments : &h->notes;
-  const struct history_file *oldest = queue_at(files, 0);
-  discard(h, kind, oldest->number, oldest->bytes);
-  h->bytes -= oldest->bytes;
+  discard_listed(h, kind, queue_at(files, 0));
   queue_pop(files);
 }
 
@@ -251,8 +259,7 @@ void history_discard_file(struct disk *disk, enum history_kind kind, uint64_t nu
   size_t i = 0;
   while (((const struct history_file *)queue_at(files, i))->number != number) i++;
   const struct history_file file = *(const struct history_file *)queue_at(files, i);
-  discard(h, kind, number, file.bytes);
-  h->bytes -= file.bytes;
+  discard_listed(h, kind, &file);
   queue_remove(files, i);
   if (kind == HISTORY_SEGMENT) drop_empty_base(disk, file.last_index);
   if (kind == HISTORY_NOTES && number == h->notes_number) history_begin_notes(disk);
@@ -331,7 +338,9 @@ bool disk_maintain_history(struct disk *disk, const struct disk_sample *sample,
                            struct history_measures *measures, struct disk_fault *warning) {
   struct history_keeper *h = &disk->history;
   const uint64_t passed_ms = h->sampled_ms > 0 ? sample->now_ms - h->sampled_ms : 0;
+  const bool is_quiet = passed_ms > 0 && h->sampled_bytes == disk->log->appended_bytes;
   h->sampled_ms = sample->now_ms;
+  h->sampled_bytes = disk->log->appended_bytes;
   const struct disk_space space = disk_get_space(disk);
   if (sample->bytes > 0) {
     h->disk_bytes = sample->bytes;
@@ -353,6 +362,7 @@ bool disk_maintain_history(struct disk *disk, const struct disk_sample *sample,
     const uint64_t margin = history_margin_bytes(sample->bytes);
     while (sample->free_bytes + disk->removed_bytes + h->garbage_bytes < margin)
       if (!drop_base_early(disk, HISTORY_LIMITED_BY_DISK)) break;
+    if (is_quiet && !disk->is_blocked && !disk->scrub.is_halted) history_mend_summary(disk);
     if (base_at(h, 0)->age_ms >= disk->options.history_ms) h->limit = HISTORY_NOT_LIMITED;
     const uint64_t since_ms = base_at(h, 0)->time_ms;
     const bool is_past = since_ms > 0 && since_ms < sample->wall_ms;
@@ -439,9 +449,13 @@ bool history_keep_segment(struct disk *disk, const struct log_segment *segment) 
   }
   const uint64_t bytes = move_in(disk, HISTORY_SEGMENT, segment->number);
   if (bytes == 0) return false;
-  *(struct history_file *)queue_push(&h->segments) =
-      (struct history_file){segment->number, bytes, segment->last_index, segment->last_term, segment->chain};
+  *(struct history_file *)queue_push(&h->segments) = (struct history_file){.number = segment->number,
+                                                                           .bytes = bytes,
+                                                                           .last_index = segment->last_index,
+                                                                           .last_term = segment->last_term,
+                                                                           .chain = segment->chain};
   h->bytes += bytes;
+  history_summarize(disk, segment);
   trim(disk);
   return true;
 }
@@ -465,7 +479,22 @@ static bool load_segment(struct disk *disk, const char *name, uint64_t number, u
   if (number >= own_number(disk, HISTORY_SEGMENT) || !stamp_equal(&header.stamp, &disk->meta.stamp))
     return false;
   *(struct history_file *)queue_push(&disk->history.segments) =
-      (struct history_file){number, bytes, header.last_index, header.last_term, header.chain};
+      (struct history_file){.number = number,
+                            .bytes = bytes,
+                            .last_index = header.last_index,
+                            .last_term = header.last_term,
+                            .chain = header.chain};
+  return true;
+}
+
+/* A summary without its segment is left over: from a crash, or from a release that knows no summaries. */
+static bool load_summary(struct disk *disk, const char *name, uint64_t number, uint64_t bytes) {
+  const size_t n = disk->history.segments.n;
+  struct history_file *segments = queue_at(&disk->history.segments, 0);
+  const size_t at = FIRST_WHERE(i, 0, n, segments[i].number >= number);
+  (void)name;
+  if (at == n || segments[at].number != number) return false;
+  segments[at].summary_bytes = bytes;
   return true;
 }
 
@@ -545,7 +574,7 @@ static int load_files(struct disk *disk, enum history_kind kind,
     char name[FILES_NAME_BYTES_MAX];
     history_name(kind, numbers[i], name);
     const uint64_t bytes = io_size_of(disk->files, name);
-    if (bytes == 0) warn_of_unreadable(disk, name);
+    if (bytes == 0 && kind != HISTORY_SUMMARY) warn_of_unreadable(disk, name);
     if (disk->options.history_ms > 0 && bytes > 0 && load(disk, name, numbers[i], bytes))
       h->bytes += bytes;
     else
@@ -569,6 +598,7 @@ bool history_load(struct disk *disk) {
   h->garbage_bytes = 0;
   bool is_listed = true;
   if (load_files(disk, HISTORY_SEGMENT, load_segment, &fault) != 0) is_listed = false;
+  if (load_files(disk, HISTORY_SUMMARY, load_summary, &fault) != 0) is_listed = false;
   /* The bases are added from the oldest on: the empty store if the log reaches back to it, then the kept
    * snapshots, and then the node's own. */
   const struct history_file *oldest = queue_at(&h->segments, 0);

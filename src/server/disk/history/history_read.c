@@ -21,13 +21,21 @@
 
 struct read_segment {
   uint64_t number;
-  uint64_t last_index; /* of the log before it */
-  uint64_t seed;       /* of its checksums */
-  uint64_t end;        /* offset after its last good frame */
+  uint64_t seed; /* of its checksums */
+  uint64_t end;  /* offset after its last good frame */
 };
 
+/* A frame at which history_next() can begin. */
+struct entry_point {
+  size_t segment; /* in history->segments */
+  uint64_t offset;
+  uint64_t last_index; /* of the log before it */
+};
+
+enum { ENTRY_POINTS_APART_BYTES = 64 * 1024 };
+
 struct run {
-  size_t first_segment;       /* in history->segments */
+  size_t first_point;         /* in history->points */
   uint64_t base, last;        /* it has the entries after `base`, up to `last` */
   uint64_t committed;         /* from `base` to `last` */
   size_t first_term, terms_n; /* in history->terms */
@@ -38,6 +46,8 @@ struct history {
   struct history_contents contents;
   struct queue snapshots; /* of struct coracle_raft_position: the intact ones, descending */
   struct queue segments;  /* of struct read_segment, ascending */
+  struct queue points;    /* of struct entry_point, in the order of the files */
+  struct queue bases;     /* of uint64_t, for the contents */
   struct queue runs;      /* of struct run, ascending */
   struct queue terms;     /* of struct coracle_raft_position: the first entry of each term of each run */
   struct queue ranges;    /* of struct history_range */
@@ -63,9 +73,8 @@ static bool exists(const struct files *files, const char *name) {
   return error != CORACLE_ENOTFOUND;
 }
 
-/* Lists the segments or the snapshots of both places, ascending, each once. */
-static int list_both(const struct files *files, enum history_kind kind, struct queue *all,
-                     struct disk_fault *fault) {
+int history_list(const struct files *files, enum history_kind kind, struct queue *all,
+                 struct disk_fault *fault) {
   uint64_t *own, *kept = NULL;
   size_t own_n, kept_n = 0;
   struct disk_fault ignored;
@@ -106,7 +115,7 @@ static int open_snapshot(const struct history *h, uint64_t index, char name[FILE
 }
 
 /* A running node may write a meta file between two reads, so that they do not fit together. */
-static int read_stamp(const struct files *files, struct stamp *stamp, struct disk_fault *fault) {
+int history_read_stamp(const struct files *files, struct stamp *stamp, struct disk_fault *fault) {
   enum { TRIES = 3 };
   struct meta meta;
   int damaged_n, error = CORACLE_EDAMAGED;
@@ -150,7 +159,7 @@ int history_read_notes(const struct files *files, struct history_note **notes, s
                        struct disk_fault *fault) {
   struct history h = {.files = files};
   struct queue all = QUEUE_OF(struct history_note);
-  const int error = read_stamp(files, &h.contents.stamp, fault);
+  const int error = history_read_stamp(files, &h.contents.stamp, fault);
   if (error == 0) read_notes(&h, &all);
   *notes = queue_at(&all, 0); /* nothing was popped, so this is the allocation */
   *n = all.n;
@@ -158,7 +167,7 @@ int history_read_notes(const struct files *files, struct history_note **notes, s
 }
 
 static void count_files(struct history *h) {
-  for (enum history_kind kind = HISTORY_SEGMENT; kind <= HISTORY_NOTES; kind++) {
+  for (enum history_kind kind = HISTORY_SEGMENT; kind <= HISTORY_SUMMARY; kind++) {
     struct disk_fault ignored;
     uint64_t *numbers;
     size_t n;
@@ -175,11 +184,12 @@ static void count_files(struct history *h) {
 
 /* ---- The first pass ---- */
 
-/* Checks the snapshots from the newest back to the first intact one at or before `from`, and returns its
+/* Checks the snapshots from `until` back to the first intact one at or before `from`, and returns its
  * index; 0: there is none. */
-static uint64_t check_snapshots(struct history *h, const struct queue *indexes, uint64_t from) {
-  for (size_t i = indexes->n; i-- > 0;) {
-    const uint64_t index = *(const uint64_t *)queue_at(indexes, i);
+static uint64_t check_snapshots(struct history *h, uint64_t from, uint64_t until) {
+  for (size_t i = h->bases.n; i-- > 0;) {
+    const uint64_t index = *(const uint64_t *)queue_at(&h->bases, i);
+    if (index > until) continue;
     char name[FILES_NAME_BYTES_MAX];
     struct snapshot_reader *reader = NULL;
     struct disk_fault ignored;
@@ -202,19 +212,24 @@ static uint64_t check_snapshots(struct history *h, const struct queue *indexes, 
   return 0;
 }
 
+bool history_read_header(const struct files *files, const struct stamp *stamp, uint64_t number,
+                         struct segment_header *header) {
+  char name[FILES_NAME_BYTES_MAX];
+  struct disk_fault ignored;
+  bool good = false;
+  log_name(number, name);
+  int error = segment_read_header(files, name, header, &good, &ignored);
+  history_name(HISTORY_SEGMENT, number, name);
+  if (error == CORACLE_ENOTFOUND) error = segment_read_header(files, name, header, &good, &ignored);
+  return error == 0 && good && stamp_equal(&header->stamp, stamp);
+}
+
 /* Returns the place of the first segment that is needed after the snapshot of that index. */
 static size_t find_first_segment(const struct history *h, const struct queue *numbers, uint64_t index) {
   for (size_t i = numbers->n; index > 0 && i-- > 0;) {
     const uint64_t number = *(const uint64_t *)queue_at(numbers, i);
-    char name[FILES_NAME_BYTES_MAX];
     struct segment_header header;
-    struct disk_fault ignored;
-    bool good = false;
-    log_name(number, name);
-    int error = segment_read_header(h->files, name, &header, &good, &ignored);
-    history_name(HISTORY_SEGMENT, number, name);
-    if (error == CORACLE_ENOTFOUND) error = segment_read_header(h->files, name, &header, &good, &ignored);
-    if (error == 0 && good && stamp_equal(&header.stamp, &h->contents.stamp) &&
+    if (history_read_header(h->files, &h->contents.stamp, number, &header) &&
         log_can_begin(header.last_index, header.last_term, index))
       return i;
   }
@@ -236,8 +251,13 @@ static struct run *last_run(const struct history *h) {
   return queue_at(&h->runs, h->runs.n - 1);
 }
 
+static void add_point(struct history *h, uint64_t offset, uint64_t last_index) {
+  *(struct entry_point *)queue_push(&h->points) = (struct entry_point){h->segments.n - 1, offset, last_index};
+}
+
+/* The run begins in the frame of the newest entry point, or behind it. */
 static void begin_run(struct history *h, uint64_t base) {
-  *(struct run *)queue_push(&h->runs) = (struct run){.first_segment = h->segments.n - 1,
+  *(struct run *)queue_push(&h->runs) = (struct run){.first_point = h->points.n - 1,
                                                      .base = base,
                                                      .last = base,
                                                      .committed = base,
@@ -256,8 +276,9 @@ static bool begin_segment(struct scan *scan) {
   struct history *h = scan->history;
   const struct segment_header *header = &scan->segment.header;
   if (!scan->segment.header_good || !stamp_equal(&header->stamp, &h->contents.stamp)) return false;
-  *(struct read_segment *)queue_push(&h->segments) = (struct read_segment){
-      .number = header->number, .last_index = header->last_index, .seed = header->checksum};
+  *(struct read_segment *)queue_push(&h->segments) =
+      (struct read_segment){.number = header->number, .seed = header->checksum};
+  add_point(h, SEGMENT_FRAMES_OFFSET, header->last_index);
   if (scan->chain == 0 || header->chain != scan->chain || header->last_index != last_run(h)->last)
     begin_run(h, header->last_index);
   scan->has_begun = true;
@@ -267,9 +288,11 @@ static bool begin_segment(struct scan *scan) {
 static int scan_record(void *argument, const struct log_record *record, uint64_t offset) {
   struct scan *scan = argument;
   struct history *h = scan->history;
-  (void)offset;
   if (!scan->has_begun && !begin_segment(scan)) return CORACLE_ENOTFOUND;
   struct run *run = last_run(h);
+  const struct entry_point *point = queue_at(&h->points, h->points.n - 1);
+  if (offset >= point->offset + ENTRY_POINTS_APART_BYTES) add_point(h, offset, run->last);
+
   switch (record->type) {
   case LOG_ENTRY:
     if (record->index != run->last + 1) return CORACLE_EDAMAGED;
@@ -300,7 +323,9 @@ static int scan_record(void *argument, const struct log_record *record, uint64_t
   return 0;
 }
 
-static void scan_segments(struct history *h, const struct queue *numbers, size_t first) {
+/* Stops once an entry after `until` is known to be committed: no later record changes those before it.
+ * The record of the next snapshot tells that. */
+static void scan_segments(struct history *h, const struct queue *numbers, size_t first, uint64_t until) {
   struct scan scan = {.history = h};
   const struct segment_visitor visitor = {.record = scan_record, .argument = &scan};
   for (size_t i = first; i < numbers->n; i++) {
@@ -326,6 +351,7 @@ static void scan_segments(struct history *h, const struct queue *numbers, size_t
       segment->end = scan.segment.end;
     }
     scan.chain = scan.has_begun && error == 0 ? scan.segment.chain : 0;
+    if (h->runs.n > 0 && last_run(h)->committed > until) break;
   }
 }
 
@@ -361,27 +387,33 @@ static void add_range(struct history *h, uint64_t index) {
 
 int history_open(const struct files *files, uint64_t from, struct history **opened,
                  struct disk_fault *fault) {
+  return history_open_part(files, from, UINT64_MAX, opened, fault);
+}
+
+int history_open_part(const struct files *files, uint64_t from, uint64_t until, struct history **opened,
+                      struct disk_fault *fault) {
   struct history *h = memory_alloc(sizeof *h);
-  struct queue indexes = QUEUE_OF(uint64_t), numbers = QUEUE_OF(uint64_t),
-               notes = QUEUE_OF(struct history_note);
+  struct queue numbers = QUEUE_OF(uint64_t), notes = QUEUE_OF(struct history_note);
   *h = (struct history){.files = files,
                         .snapshots = QUEUE_OF(struct coracle_raft_position),
                         .segments = QUEUE_OF(struct read_segment),
+                        .points = QUEUE_OF(struct entry_point),
+                        .bases = QUEUE_OF(uint64_t),
                         .runs = QUEUE_OF(struct run),
                         .terms = QUEUE_OF(struct coracle_raft_position),
                         .ranges = QUEUE_OF(struct history_range),
                         .file = -1};
-  int error = read_stamp(files, &h->contents.stamp, fault);
+  int error = history_read_stamp(files, &h->contents.stamp, fault);
   if (error != 0) goto done;
 
   /* The proofs are read before the log, which then has their entries. */
   read_notes(h, &notes);
   const struct coracle_raft_position commit = read_commit(h);
-  error = list_both(files, HISTORY_SNAPSHOT, &indexes, fault);
-  if (error == 0) error = list_both(files, HISTORY_SEGMENT, &numbers, fault);
+  error = history_list(files, HISTORY_SNAPSHOT, &h->bases, fault);
+  if (error == 0) error = history_list(files, HISTORY_SEGMENT, &numbers, fault);
   if (error != 0) goto done;
-  const uint64_t base = check_snapshots(h, &indexes, from);
-  scan_segments(h, &numbers, find_first_segment(h, &numbers, base));
+  const uint64_t base = check_snapshots(h, from, until);
+  scan_segments(h, &numbers, find_first_segment(h, &numbers, base), until);
 
   prove(h, commit.index, commit.term);
   for (size_t i = notes.n; i-- > 0;) {
@@ -397,9 +429,10 @@ int history_open(const struct files *files, uint64_t from, struct history **open
     add_range(h, ((const struct coracle_raft_position *)queue_at(&h->snapshots, i))->index);
   h->contents.ranges = queue_at(&h->ranges, 0);
   h->contents.ranges_n = h->ranges.n;
+  h->contents.bases = queue_at(&h->bases, 0);
+  h->contents.bases_n = h->bases.n;
   count_files(h);
 done:
-  queue_close(&indexes);
   queue_close(&numbers);
   queue_close(&notes);
   if (error == 0)
@@ -428,6 +461,8 @@ void history_free(struct history *h) {
   go_to_segment(h, 0);
   queue_close(&h->snapshots);
   queue_close(&h->segments);
+  queue_close(&h->points);
+  queue_close(&h->bases);
   queue_close(&h->runs);
   queue_close(&h->terms);
   queue_close(&h->ranges);
@@ -435,10 +470,9 @@ void history_free(struct history *h) {
   free(h);
 }
 
-int history_seek(struct history *h, uint64_t revision, struct snapshot_reader **image,
-                 struct disk_fault *fault) {
+/* Chooses the run that leads to the revision, and sets *base to the index of its snapshot. */
+static int choose_run(struct history *h, uint64_t revision, uint64_t *base, struct disk_fault *fault) {
   uint64_t index = 0;
-  *image = NULL;
   for (size_t i = 0; i < h->snapshots.n && index == 0; i++) {
     const struct coracle_raft_position *snapshot = queue_at(&h->snapshots, i);
     if (snapshot->index <= revision) index = snapshot->index;
@@ -452,17 +486,39 @@ int history_seek(struct history *h, uint64_t revision, struct snapshot_reader **
     disk_fault_set(fault, "this node's history lacks revision %" PRIu64, revision);
     return CORACLE_ENOTFOUND;
   }
-  if (index > 0 && open_snapshot(h, index, h->name, image) != 0) return report_lost(h->name, fault);
-  if (h->run == NULL) return 0;
-
-  /* The next entry was appended after the last segment of the run that began without it. */
-  const size_t end = h->run == last_run(h) ? h->segments.n : h->run[1].first_segment;
-  size_t first = h->run->first_segment;
-  for (size_t i = first + 1; i < end; i++)
-    if (((const struct read_segment *)queue_at(&h->segments, i))->last_index <= index) first = i;
-  go_to_segment(h, first);
-  h->next_index = index + 1;
+  *base = index;
   return 0;
+}
+
+/* The next entry was appended after the last entry point of the run at which the log lacked it. */
+static void go_behind(struct history *h, uint64_t index) {
+  if (h->run == NULL) return;
+  const struct entry_point *points = queue_at(&h->points, 0);
+  const size_t end = h->run == last_run(h) ? h->points.n : h->run[1].first_point;
+  size_t at = h->run->first_point;
+  for (size_t i = at + 1; i < end; i++)
+    if (points[i].last_index <= index) at = i;
+  go_to_segment(h, points[at].segment);
+  h->offset = points[at].offset;
+  h->next_index = index + 1;
+}
+
+int history_seek(struct history *h, uint64_t revision, struct snapshot_reader **image,
+                 struct disk_fault *fault) {
+  uint64_t base;
+  *image = NULL;
+  const int error = choose_run(h, revision, &base, fault);
+  if (error != 0) return error;
+  if (base > 0 && open_snapshot(h, base, h->name, image) != 0) return report_lost(h->name, fault);
+  go_behind(h, base);
+  return 0;
+}
+
+int history_seek_entries(struct history *h, uint64_t revision, struct disk_fault *fault) {
+  uint64_t base;
+  const int error = choose_run(h, revision, &base, fault);
+  if (error == 0) go_behind(h, revision);
+  return error;
 }
 
 static int read_frame(struct history *h, struct disk_fault *fault) {
