@@ -449,7 +449,7 @@ static void read_origin(struct reader *r, struct command_origin *origin) {
 
 uint32_t command_tag(const uint8_t *data, size_t bytes, uint64_t index) {
   /* The tags of change ids are odd, and all others are even. */
-  const uint32_t without_origin = 2, own = (uint32_t)index << 2 | (uint32_t)1 << 31;
+  const uint32_t own = (uint32_t)index << 2 | 2;
   struct command c = {0};
   struct reader r = reader_of(data, bytes);
   if (get_u8(&r) == COMMAND_ORIGIN) read_origin(&r, &c.origin);
@@ -462,7 +462,6 @@ uint32_t command_tag(const uint8_t *data, size_t bytes, uint64_t index) {
   const bool is_put = kind != ORIGIN_NONE && get_u8(&r) == COMMAND_PUT; /* most entries need no decoding */
   if (is_put || command_decode(data, bytes, &c, &once, &has_once) != 0) return 0;
   if (c.type == COMMAND_DROP || command_is_declaration(c.type)) return own;
-  if (kind == ORIGIN_NONE) return c.operations_n > 0 ? without_origin : 0;
   const bool may_cascade = kind == ORIGIN_WRITE || kind == ORIGIN_CLAIM;
   return c.operations_n >= (may_cascade ? 2 : BULK_DOCUMENTS_MIN) ? own : 0;
 }

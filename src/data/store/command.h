@@ -304,8 +304,7 @@ unsigned command_declaration_type(const uint8_t *data, size_t bytes);
 /* The history finds the entries of a change by their tag (disk/history.h). These have one:
  *
  *   - all with a change id, except for fillings. They share origin_tag();
- *   - drops, cascades, large transactions and declarations without one. Each has a tag of its own;
- *   - batches and transactions without an origin, which all share one.
+ *   - drops, cascades, large transactions and declarations without one. Each has a tag of its own.
  *
  * Two changes may have the same tag by chance. Summaries on disk have these tags: a change of the rule needs
  * a new kind of summary. */

@@ -36,12 +36,16 @@ struct neighbour_search {
   past_revisions *found;
   uint64_t previous; /* the last revision of the request, or of a declaration beside it */
   uint64_t change;   /* the change id of the last declaration; it may have several entries */
+  bool has_begun; /* no entry before the search can matter any more */
   bool is_ended;
 };
 
 /* Forgets the declarations before the request, or ends the search behind it. */
 static void interrupt(struct neighbour_search *s, uint64_t revision) {
-  if (revision <= s->request->first) s->found->n = 0;
+  if (revision <= s->request->first) {
+ s->found->n = 0;
+ s->has_begun = true;
+}
   if (revision > s->request->last) s->is_ended = true;
 }
 
@@ -92,8 +96,17 @@ static void note_neighbour(void *argument, uint64_t revision, struct entry_write
 void past_find_neighbours(struct past *past, const struct past_request *request, past_revisions *found) {
   const enum origin_kind kind = request->origin.kind;
   if (kind != ORIGIN_DROP && kind != ORIGIN_IMPORT && kind != ORIGIN_RESTORE) return;
-  struct neighbour_search search = {.past = past, .request = request, .found = found};
-  visit_entries(past, 0, past->newest, note_neighbour, &search);
+
+  /* The search begins ever earlier, until it meets a pause or another write before the request. The entry at
+   * its start might be a declaration, so a pause counts from there. */
+  struct neighbour_search search = {0};
+  for (uint64_t span = 1, since = UINT64_MAX; !search.has_begun && since > 0; span *= 4) {
+    since = request->first - smaller_of(request->first, span);
+    search = (struct neighbour_search){.past = past, .request = request, .found = found, .previous = since};
+    found->n = 0;
+    visit_entries(past, since, request->first, note_neighbour, &search);
+  }
+  visit_entries(past, request->first, past->newest, note_neighbour, &search);
 }
 
 /* ---- Any declaration ---- */

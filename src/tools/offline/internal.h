@@ -76,7 +76,8 @@ static inline bool outcome_is_written(enum store_outcome outcome) {
 
 /* ---- tags.c ---- */
 
-/* Returns a revision up to which no entry has the origin's change id. It is at most origin->since. */
+/* Returns a revision up to which no entry has the origin's change id. No such entry has an earlier
+ * `since`. */
 uint64_t tags_find_start(struct past *, const struct command_origin *);
 
 /* ---- origins.c ---- */

@@ -21,6 +21,18 @@ static bool read_tags(struct past *past) {
   return true;
 }
 
+struct start_search {
+  const struct command_origin *origin;
+  uint64_t start;
+};
+
+static void note_since(void *argument, uint64_t revision, struct entry_writes writes) {
+  struct start_search *search = argument;
+  (void)revision;
+  if (origin_is_same_change(&writes.command.origin, search->origin))
+    search->start = smaller_of(search->start, writes.command.origin.since);
+}
+
 /* An origin's `since` alone is too late if the change began under an earlier leader, or if the leader has
  * forgotten its id in between. */
 uint64_t tags_find_start(struct past *past, const struct command_origin *origin) {
@@ -28,7 +40,11 @@ uint64_t tags_find_start(struct past *past, const struct command_origin *origin)
   uint64_t start = origin->since;
   for (size_t i = 0; i < past->tagged.n; i++)
     if (past->tagged.at[i].tag == origin_tag(origin)) start = smaller_of(start, past->tagged.at[i].first - 1);
-  return start;
+
+  /* The earlier entries have an earlier `since` too. The history may lack some of the change after that. */
+  struct start_search search = {origin, start};
+  if (start < origin->since) visit_entries(past, start, origin->since, note_since, &search);
+  return search.start;
 }
 
 /* ---- The last changes ---- */
