@@ -67,6 +67,7 @@ nftables
 btrfs-progs
 e2fsprogs
 strace
+valgrind
 libfaketime
 '
 all='

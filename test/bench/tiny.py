@@ -61,7 +61,7 @@ def settings_of(build: Path) -> dict[str, list[str]]:
         "tables": [f"ARGS={BRIEFLY} --documents 2000"],
         "tls": ["ARGS=--rounds 1 --seconds 1 --connections 4 --streams 100"],
         "turns": ["ARGS=5000 1"],
-        "undo": ["ARGS=--rows 2000 --rounds 1 --documents 2000"],
+        "undo": ["ARGS=--rows 2000 --rounds 1 --history 1 --documents 2000"],
         "unique": [f"ARGS={BRIEFLY} --documents 2000"],
         "validator": ["ARGS=100 10000"],
         "year": ["ARGS=--mib 32 --months 2 --seconds 0.2 --rate 100 --burst 10 --rest 1"],

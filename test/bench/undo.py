@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
 """Measures the time and memory of `coracle undo`, and how much it delays another client.
 
-    python3 test/bench/undo.py BUILD/coracle [--rows 100000] [--rounds 5] [--documents 100000,1000000]
+    python3 test/bench/undo.py BUILD/coracle [--rows 100000] [--rounds 5] [--history 1000] [--documents 100000,1000000]
 
 The first part compares three undos with a restore of the same table, which has --rows orders. Each run has a new single
 node. Its figure is the processor time of the command and the node together. --rounds 0 leaves this part out.
 
-In the second part, three nodes run on this machine, and the command runs beside a follower. For each size of
+The second part undoes the delete of one document, on a node with --history megabytes of older history and on one
+without. That node has had the same writes, and then its folder `history` was deleted. --history 0 leaves this part out.
+
+In the third part, three nodes run on this machine, and the command runs beside a follower. For each size of
 --documents, a collection of documents of 140 bytes is imported. A drop of it is undone, and then a patch of all its
 documents. A dry run comes first, and shows the part that reads the history. One client writes small documents at the
 leader, one after the other: before the mistakes, and during each command. --documents '' leaves this part out.
@@ -17,6 +20,7 @@ import argparse
 import json
 import resource
 import shlex
+import shutil
 import statistics
 import subprocess
 import time
@@ -24,7 +28,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from measure import DEADLINE_S, ClusterMaker, Failure, check_export, import_documents, parser_of, run_benchmark
-from measure import ask, in_turns, run_command, write_documents
+from measure import ask, in_turns, run_command, wait, write_documents
 
 from background import Background
 from lines import wait_settled
@@ -129,6 +133,54 @@ def compare_with_restore(make_cluster: ClusterMaker, rows_n: int, rounds: int) -
         )
 
 
+# ---- After a long history
+
+
+def undo_one_delete(node: Node) -> tuple[float, float]:
+    """Returns the seconds of the command, and its processor seconds. A command's delete has a change id, so the undo
+    must find out where that change begins."""
+    ask(node, "PUT", "/v1/collections/notes/a", {"n": 1})
+    report = output_of(node, "delete", "notes", "--where", "n:eq=1", "--yes", "--output=json", "--node", node.address)
+    wait_idle(node)
+    begin_s, before_s = time.perf_counter(), processor_s_of_commands()
+    output_of(node, *shlex.split(json.loads(report)["undo"])[1:], "--yes", "--data-dir", node.data_dir)
+    spent_s = time.perf_counter() - begin_s, processor_s_of_commands() - before_s
+    ask(node, "GET", "/v1/collections/notes/a")
+    return spent_s
+
+
+def write_history(node: Node, megabytes: int) -> Path:
+    """Replaces a thousand documents again and again, in transactions. Returns the folder of the history."""
+    folder = Path(node.data_dir, "history")
+    puts = [{"method": "put", "path": f"other/d{n}", "body": {"text": "x" * 970}} for n in range(1000)]
+    while sum(file.stat().st_size for file in folder.glob("*.log")) < megabytes * 1e6:
+        ask(node, "POST", "/v1/transactions", {"operations": puts}, {"Prefer": "return=minimal"})
+    wait_idle(node)
+    return folder
+
+
+def compare_histories(make_cluster: ClusterMaker, megabytes: int, rounds: int) -> None:
+    clusters = {name: make_cluster(1).start() for name in ("with", "without")}
+    nodes = {name: cluster.wait_leader() for name, cluster in clusters.items()}
+    write_history(nodes["with"], megabytes)
+    deleted = write_history(nodes["without"], megabytes)
+    shutil.rmtree(deleted)
+    wait("the history starts again", deleted.exists)
+
+    runs: dict[str, list[tuple[float, float]]] = {name: [] for name in nodes}
+    for name in in_turns(list(nodes), rounds):
+        runs[name].append(undo_one_delete(nodes[name]))
+    for cluster in clusters.values():
+        make_cluster.end(cluster)
+
+    with_s, without_s = ([statistics.median(part) for part in zip(*spent)] for spent in runs.values())
+    print(f"the undo of one document, medians of {rounds} rounds")
+    print(f"  {'':34}seconds  processor")
+    print(f"  {f'with {megabytes} MB of older history':34}{with_s[0]:7.3f}{with_s[1]:11.3f}")
+    print(f"  {'without':34}{without_s[0]:7.3f}{without_s[1]:11.3f}")
+    print(f"  {'ratio':34}{with_s[0] / without_s[0]:7.2f}{with_s[1] / without_s[1]:11.2f}", flush=True)
+
+
 # ---- Beside another client
 
 
@@ -185,10 +237,12 @@ def measure_size(make_cluster: ClusterMaker, documents: int) -> None:
 def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
     if options.rounds > 0:
         compare_with_restore(make_cluster, options.rows, options.rounds)
+    if options.history > 0:
+        compare_histories(make_cluster, options.history, max(options.rounds, 1))
     for documents in filter(None, options.documents.split(",")):
         measure_size(make_cluster, int(documents))
 
 
 if __name__ == "__main__":
-    parser = parser_of(__doc__, rows=100000, rounds=5, documents="100000,1000000")
+    parser = parser_of(__doc__, rows=100000, rounds=5, history=1000, documents="100000,1000000")
     run_benchmark(measure, parser.parse_args(), elections=True)

@@ -310,7 +310,7 @@ unsigned command_declaration_type(const uint8_t *data, size_t bytes);
  * a new kind of summary. */
 uint32_t command_tag(const uint8_t *data, size_t bytes, uint64_t index);
 static inline uint32_t origin_tag(const struct command_origin *origin) {
-  return (uint32_t)origin->change | 1;
+  return (uint32_t)(origin->change >> 16) | 1; /* many undos have the same lowest bits */
 }
 
 static inline bool origin_is_same_change(const struct command_origin *a, const struct command_origin *b) {

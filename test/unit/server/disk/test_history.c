@@ -29,6 +29,7 @@ static struct scene {
   struct history_measures measures;
   uint64_t sequence, term, last, now_ms, wall_ms;
   size_t image_bytes;
+  uint64_t tagged_n;         /* calls of tag_of() */
   struct bulk_range bulk;    /* of the next batch */
   uint64_t terms[INDEX_MAX]; /* of the entries as last written */
 } s;
@@ -192,6 +193,8 @@ static const char *ranges(void) {
       assert_true(base >= range->first && base <= revision);
       snapshot_reader_free(image);
       check_entries(history, base, revision == range->first ? range->last : revision);
+      assert_int_equal(history_seek_entries(history, revision, &s.fault), 0);
+      check_entries(history, revision, smaller_of(revision + 1, range->last));
     }
   }
   history_free(history);
@@ -204,6 +207,39 @@ static struct history_contents contents(void) {
   const struct history_contents found = *history_contents(history);
   history_free(history);
   return found;
+}
+
+/* Every third entry has no tag, and the others have one that follows from their bytes. */
+static uint32_t tag_of(const uint8_t *command, size_t bytes, uint64_t index) {
+  s.tagged_n++;
+  return index % 3 == 0 ? 0 : command[bytes - 1] + 1u;
+}
+
+/* Checks the tag of each entry that can be read. Returns how many entries the reader has had to look at. */
+static uint64_t check_tags(void) {
+  history_tagged_runs runs = {0};
+  struct history *history;
+  s.tagged_n = 0;
+  assert_int_equal(history_read_tags(&s.files, tag_of, &runs, &s.fault), 0);
+  assert_int_equal(history_open(&s.files, 0, &history, &s.fault), 0);
+  const struct history_contents *contents = history_contents(history);
+  for (size_t i = 0; i < contents->ranges_n; i++) {
+    for (uint64_t index = contents->ranges[i].first + 1; index <= contents->ranges[i].last; index++) {
+      bool is_found = index % 3 == 0;
+      for (const struct history_tagged *run = runs.at; run < runs.at + runs.n; run++)
+        is_found |=
+            run->first <= index && index <= run->last && run->tag == filling(index, s.terms[index]) + 1u;
+      assert_true(is_found);
+    }
+  }
+  history_free(history);
+  ARRAY_CLOSE(runs);
+  return s.tagged_n;
+}
+
+static void start_with_summaries(void) {
+  s.options.tag_of = tag_of;
+  start();
 }
 
 /* ---- What comes back ---- */
@@ -316,6 +352,130 @@ TEST_WITH(notes_survive_a_power_cut_after_a_few_seconds, begin, end) {
   assert_int_equal(history_read_notes(&s.files, &notes, &n, &s.fault), 0);
   assert_int_equal(n, NOTES + 1); /* the second file repeats one */
   free(notes);
+}
+
+TEST_WITH(a_part_ends_at_the_next_snapshot, begin, end) {
+  struct history *history;
+  rounds(6);
+  assert_int_equal(history_open_part(&s.files, 8, 10, &history, &s.fault), 0);
+  const struct history_contents *contents = history_contents(history);
+  assert_int_equal(contents->ranges_n, 1);
+  assert_int_equal(contents->ranges[0].first, 6);
+  assert_in_range(contents->ranges[0].last, 10, 14);
+  assert_int_equal(history_seek_entries(history, 8, &s.fault), 0);
+  check_entries(history, 8, 10);
+  history_free(history);
+}
+
+/* ---- Summaries ---- */
+
+#define FIRST_SUMMARY "history/0000000000000001.summary"
+
+TEST_WITH(summaries_save_reading_the_history, begin, end) {
+  start_with_summaries();
+  rounds(2);
+  const uint64_t in_log_n = check_tags();
+  append_uncommitted(5);
+  next_term();
+  assert_int_equal(write_step(&(struct coracle_raft_persist){.truncate_from = 14}, false), 0);
+  s.last = 13;
+  rounds(10);
+  assert_in_range(check_tags(), 1, in_log_n + 1);
+  wait_for(0);
+  assert_int_equal(s.measures.bytes, contents().bytes);
+}
+
+TEST_WITH(a_summary_has_the_entries_from_before_a_restart, begin, end) {
+  start_with_summaries();
+  append_uncommitted(3);
+  start();
+  rounds(3);
+  assert_true(fake_files_exists(s.fake, FIRST_SUMMARY));
+  assert_in_range(check_tags(), 1, ROUND);
+}
+
+TEST_WITH(a_damaged_summary_is_not_believed, begin, end) {
+  struct bytes sound = {0};
+  start_with_summaries();
+  rounds(3);
+  const uint64_t usual_n = check_tags();
+  assert_true(fake_files_content(s.fake, FIRST_SUMMARY, &sound));
+  for (size_t at = 0; at < sound.n; at++) {
+    fake_files_flip(s.fake, FIRST_SUMMARY, at, 1);
+    assert_int_equal(check_tags(), usual_n + 2);
+    fake_files_truncate(s.fake, FIRST_SUMMARY, at);
+    assert_int_equal(check_tags(), usual_n + 2);
+    fake_files_put(s.fake, FIRST_SUMMARY, sound.data, sound.n);
+  }
+  assert_int_equal(check_tags(), usual_n);
+  fake_files_put(s.fake, "history/0000000000000002.summary", sound.data, sound.n);
+  assert_int_equal(check_tags(), usual_n + 2);
+  bytes_close(&sound);
+}
+
+/* An old copy of the directory continues the same segment with other entries, under a release that leaves
+ * summaries alone. */
+TEST_WITH(a_summary_of_another_future_is_not_believed, begin, end) {
+  struct bytes stale = {0};
+  start_with_summaries();
+  append_uncommitted(1);
+  struct fake_files *copy = fake_files_copy(s.fake, 2);
+  rounds(3);
+  assert_true(fake_files_content(s.fake, FIRST_SUMMARY, &stale));
+  end(state);
+  s.disk = NULL;
+  s.fake = copy;
+  s.files = *fake_files_table(copy);
+  s.options.tag_of = NULL;
+  start();
+  next_term();
+  rounds(3);
+  fake_files_put(s.fake, FIRST_SUMMARY, stale.data, stale.n);
+  assert_int_equal(check_tags(), s.last);
+  bytes_close(&stale);
+}
+
+TEST_WITH(a_quiet_node_makes_missing_and_damaged_summaries, begin, end) {
+  rounds(4);
+  fake_files_put(s.fake, FIRST_SUMMARY, "damage", 6);
+  start_with_summaries();
+  for (int i = 0; i < ROUND; i++) {
+    append_uncommitted(1);
+    wait_for(1000);
+  }
+  assert_int_equal(check_tags(), s.last);
+
+  for (int i = 0; i < 4 * ROUND; i++) wait_for(1000);
+  assert_in_range(check_tags(), ROUND, ROUND + 2);
+  assert_int_equal(s.measures.bytes, contents().bytes);
+}
+
+static size_t count_summaries(void) {
+  uint64_t *numbers;
+  size_t n;
+  assert_int_equal(suffixed_list(&s.files, HISTORY_FOLDER, ".summary", &numbers, &n, &s.fault), 0);
+  free(numbers);
+  return n;
+}
+
+TEST_WITH(a_summary_goes_with_its_segment, begin, end) {
+  start_with_summaries();
+  wait_for(0);
+  rounds(3);
+  fake_files_take(s.fake, "history/0000000000000002.log");
+  start();
+  assert_int_equal(tidy(), 0);
+  assert_false(fake_files_exists(s.fake, "history/0000000000000002.summary"));
+
+  assert_true(count_summaries() > 0);
+  assert_int_equal(history_forget(s.disk, s.last, &s.fault), 0);
+  assert_int_equal(count_summaries(), 0);
+
+  rounds(3);
+  assert_true(count_summaries() > 0);
+  wait_for(HOUR_MS);
+  assert_int_equal(count_summaries(), 0);
+  assert_int_equal(s.measures.bytes, contents().bytes);
 }
 
 /* ---- Bounds ---- */
@@ -695,6 +855,7 @@ TEST_WITH(no_crash_loses_an_entry, begin, end) {
     end(state);
     begin(state);
     s.options.history_bytes = 5 * SEGMENT_BYTES;
+    start_with_summaries();
     fake_files_crash_after(s.fake, changes);
     for (int i = 0; i < 2 && s.disk != NULL && try_rounds(2) == 0; i++) {
       disk_free(s.disk);
@@ -711,6 +872,7 @@ TEST_WITH(no_crash_loses_an_entry, begin, end) {
       s.files = *fake_files_table(s.fake);
       if (loss != KILL) fake_files_cut_power(s.fake, (enum fake_loss)loss);
       ranges();
+      check_tags();
       s.options.history_bytes = 0;
       start();
       assert_true(s.last >= crashed.last);
