@@ -74,6 +74,51 @@ static void follow_filling(struct undo_range *range, struct undo_document *docum
 
 /* ---- Drops ---- */
 
+/* A drop concerns one collection, and a mistake may have written very many. */
+struct collection {
+  ARRAY_OF(struct undo_document *) documents;
+  ARRAY_OF(size_t) drops; /* their positions in range->drops */
+  char name[];            /* with a NUL */
+};
+
+static uint64_t hash_collection(const struct undo_range *range, struct slice name) {
+  return hash_name(range, (struct undo_name){name, slice_of("")});
+}
+
+static struct collection *find_collection(const struct undo_range *range, struct slice name) {
+  if (range->collections.n == 0) return NULL;
+  HASH_FOR_EACH (struct hash_link, link, &range->collections, hash_collection(range, name))
+    if (slice_is(name, ((struct collection *)link->item)->name)) return link->item;
+  return NULL;
+}
+
+static void collect_new_documents(struct undo_range *range) {
+  for (; range->collected_n < count_documents(range); range->collected_n++) {
+    struct undo_document *document = document_at(range, range->collected_n);
+    const struct slice name = document->name.collection;
+    struct collection *collection = find_collection(range, name);
+    if (collection == NULL) {
+      collection = memory_zalloc(sizeof *collection + name.n + 1);
+      memcpy(collection->name, name.at, name.n);
+      hash_table_link(&range->collections, hash_collection(range, name), collection);
+    }
+    *ARRAY_PUSH(collection->documents) = document;
+  }
+}
+
+static void close_collections(struct undo_range *range) {
+  for (size_t i = 0; i < range->collections.capacity; i++) {
+    const struct hash_link *link = hash_table_at(&range->collections, i, HASH_LAYOUT(struct hash_link));
+    if (link == NULL) continue;
+    struct collection *collection = link->item;
+    ARRAY_CLOSE(collection->documents);
+    ARRAY_CLOSE(collection->drops);
+    free(collection);
+  }
+  hash_table_close(&range->collections);
+  range->collected_n = 0;
+}
+
 static void add_drop_step(const struct undo_range *range, struct drop *drop, struct store_record *stored,
                           enum undo_author author) {
   struct store_record *record = undo_tables_complete(range->rules->tables, stored);
@@ -81,27 +126,23 @@ static void add_drop_step(const struct undo_range *range, struct drop *drop, str
   store_record_unref(record);
 }
 
-static bool is_missing_from(const struct undo_document *document, struct slice collection) {
-  return document->current == NULL && slice_equal(document->name.collection, collection);
-}
-
 /* If the document is missing, counts each later drop of its collection as another client's deletion of it.
  * Without the mistake, that drop would have deleted it, so the undo must not bring it back. A drop that was
  * undone does not count. */
 static void apply_later_drops(struct undo_range *range, struct undo_document *document) {
-  for (size_t i = 0; i < range->drops.n && document->current == NULL; i++) {
-    const struct drop *drop = queue_at(&range->drops, i);
-    if (!drop->is_undone && drop->revision > document->revision &&
-        is_missing_from(document, drop->name.collection))
+  const struct collection *collection = find_collection(range, document->name.collection);
+  for (size_t i = 0; collection != NULL && i < collection->drops.n && document->current == NULL; i++) {
+    const struct drop *drop = queue_at(&range->drops, collection->drops.at[i]);
+    if (!drop->is_undone && drop->revision > document->revision)
       follow_write(range, document, NULL, BY_OTHER, drop->revision);
   }
 }
 
 /* Returns true if a document of the mistake was already missing when its collection was dropped. */
-static bool drop_misses_document(const struct undo_range *range, const struct past_change *drop) {
-  for (size_t i = 0; i < count_documents(range); i++) {
-    const struct undo_document *document = document_at(range, i);
-    if (is_missing_from(document, drop->collection) && document->revision != drop->revision) return true;
+static bool drop_misses_document(const struct collection *collection, const struct past_change *drop) {
+  for (size_t i = 0; i < collection->documents.n; i++) {
+    const struct undo_document *document = collection->documents.at[i];
+    if (document->current == NULL && document->revision != drop->revision) return true;
   }
   return false;
 }
@@ -109,7 +150,11 @@ static bool drop_misses_document(const struct undo_range *range, const struct pa
 /* Remembers a drop that is no part of the mistake, if it would have deleted a document that the undo may
  * restore. */
 static void add_drop(struct undo_range *range, const struct past_change *change) {
-  if (!drop_misses_document(range, change)) return;
+  collect_new_documents(range);
+  struct collection *collection = find_collection(range, change->collection);
+  if (collection == NULL || !drop_misses_document(collection, change)) return;
+  *ARRAY_PUSH(collection->drops) = range->drops.n;
+
   /* One of the dropped documents serves as a sample: if an undo brings it back, the drop counts as undone. */
   assert(range->last_deleted != NULL); /* a drop first reports the deletion of each document */
   struct drop *drop = queue_push(&range->drops);
@@ -129,8 +174,10 @@ static void follow_drop_samples(struct undo_range *range, const struct past_chan
     range->last_deleted = store_record_ref(change->previous);
   }
   /* A sample's writes matter only up to its last undo. */
-  for (size_t i = 0; i < range->drops.n && change->revision <= last_undo_of(range, name); i++) {
-    struct drop *drop = queue_at(&range->drops, i);
+  const struct collection *collection = find_collection(range, name.collection);
+  if (collection == NULL || change->revision > last_undo_of(range, name)) return;
+  for (size_t i = 0; i < collection->drops.n; i++) {
+    struct drop *drop = queue_at(&range->drops, collection->drops.at[i]);
     if (undo_compare_names(&drop->name, &name) == 0)
       add_drop_step(range, drop, change->record, undo_author_of(change));
   }
@@ -524,6 +571,7 @@ void undo_range_close(struct undo_range *range) {
   for (size_t i = 0; i < range->drops.n; i++)
     undo_timeline_close(&((struct drop *)queue_at(&range->drops, i))->timeline);
   queue_close(&range->drops);
+  close_collections(range);
   store_record_unref(range->last_deleted);
   hash_table_close(&range->selection.names);
   free(range->undos.writes);

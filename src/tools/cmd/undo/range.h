@@ -23,11 +23,13 @@ struct undo_range {
   uint64_t fillings_since, fillings_until; /* the revisions of the declarations that are taken back, or 0 */
 
   struct past_visitor visitor;
-  struct past_selection selection;   /* the documents whose versions the replay holds */
-  struct hash_table by_name;         /* links to the documents */
-  struct bytes documents;            /* pointers to them; owned */
-  struct queue transactions;         /* of the mistake, in order */
-  struct queue drops;                /* that have come while a document of the mistake was missing */
+  struct past_selection selection; /* the documents whose versions the replay holds */
+  struct hash_table by_name;       /* links to the documents */
+  struct bytes documents;          /* pointers to them; owned */
+  struct queue transactions;       /* of the mistake, in order */
+  struct queue drops;              /* that have come while a document of the mistake was missing */
+  struct hash_table collections;   /* links to the documents and drops of each; only a later drop fills it */
+  size_t collected_n;              /* so many documents are in there */
   struct store_record *last_deleted; /* a reference, or NULL */
   struct past_undos undos;
   bool knows_undos; /* otherwise an undo may follow any write */
