@@ -36,16 +36,16 @@ struct neighbour_search {
   past_revisions *found;
   uint64_t previous; /* the last revision of the request, or of a declaration beside it */
   uint64_t change;   /* the change id of the last declaration; it may have several entries */
-  bool has_begun; /* no entry before the search can matter any more */
+  bool has_begun;    /* no entry before the search can matter any more */
   bool is_ended;
 };
 
 /* Forgets the declarations before the request, or ends the search behind it. */
 static void interrupt(struct neighbour_search *s, uint64_t revision) {
   if (revision <= s->request->first) {
- s->found->n = 0;
- s->has_begun = true;
-}
+    s->found->n = 0;
+    s->has_begun = true;
+  }
   if (revision > s->request->last) s->is_ended = true;
 }
 
@@ -59,7 +59,7 @@ static bool may_share_command(const struct past_request *request, const struct c
 static void note_neighbour(void *argument, uint64_t revision, struct entry_writes writes) {
   struct neighbour_search *s = argument;
   const struct past_request *request = s->request;
-  const struct slice collections = slice_of_bytes(&request->collections);
+  const struct past_names *collections = &request->collections;
   const struct command *command = &writes.command;
   if (s->is_ended) return;
 
@@ -73,10 +73,10 @@ static void note_neighbour(void *argument, uint64_t revision, struct entry_write
   }
 
   const bool is_declaration =
-      command_is_declaration(command->type) && past_list_has(collections, command->collection);
+      command_is_declaration(command->type) && past_names_have(collections, command->collection);
   if (!is_declaration && revision != request->first) {
     for (struct command write; entry_writes_next(&writes, &write);)
-      if (past_list_has(collections, write.collection)) interrupt(s, revision);
+      if (past_names_have(collections, write.collection)) interrupt(s, revision);
     return;
   }
 

@@ -103,7 +103,7 @@ static void add_writes(struct past_request *request, uint64_t revision, struct e
     if (write.type == COMMAND_PUT && (is_first || past_is_atomic(origin->kind)))
       request->stores_documents = true;
     if (!slice_equal(write.collection, previous) && !collection_is_hidden(write.collection))
-      past_list_add(&request->collections, write.collection);
+      past_names_add(&request->collections, write.collection);
   }
 }
 
@@ -119,7 +119,7 @@ static void add_entry(void *argument, uint64_t revision, struct entry_writes wri
   if (command_is_declaration(command->type)) {
     if (request->first_declaration == 0) request->first_declaration = revision;
     request->last_declaration = revision;
-    past_list_add(&request->collections, command->collection);
+    past_names_add(&request->collections, command->collection);
   }
 
   if (revision <= request->first) {
@@ -176,7 +176,7 @@ int past_find_request(struct past *past, uint64_t revision, struct past_request 
 }
 
 void past_request_close(struct past_request *request) {
-  bytes_close(&request->collections);
+  past_names_close(&request->collections);
   *request = (struct past_request){0};
 }
 
@@ -275,6 +275,7 @@ static void select_entry(void *argument, uint64_t revision, struct entry_writes 
     } else if (is_chosen) {
       add_name(selection, write.collection, SOME_IDS);
       add_name(selection, write.collection, write.id);
+      if (write.type == COMMAND_PUT) selection->has_puts = true;
     }
   }
 }

@@ -151,23 +151,10 @@ void past_read_members(struct past *past, struct coracle_raft_configuration *mem
 
 /* ---- Writes ---- */
 
-bool past_list_has(struct slice list, struct slice name) {
-  for (size_t begin = 0, end = 0; begin < list.n; begin = ++end) {
-    while (end < list.n && list.at[end] != ',') end++;
-    if (slice_equal((struct slice){list.at + begin, end - begin}, name)) return true;
-  }
-  return false;
-}
-
-void past_list_add(struct bytes *list, struct slice name) {
-  if (past_list_has(slice_of_bytes(list), name)) return;
-  bytes_printf(list, "%s%.*s", list->n > 0 ? "," : "", (int)name.n, name.at);
-}
-
 bool past_subject_covers(const struct past_subject *subject, struct slice collection) {
   if (subject == NULL) return true;
   if (subject->collection.n > 0) return slice_equal(subject->collection, collection);
-  return subject->tables.n == 0 || past_list_has(subject->tables, collection);
+  return subject->tables == NULL || past_names_have(subject->tables, collection);
 }
 
 bool subject_is_target(const struct past_subject *subject, const struct command *write) {

@@ -19,6 +19,7 @@
 #include "base/hash_table.h"
 #include "disk/files.h"
 #include "offline/moment.h"
+#include "offline/names.h"
 #include "store/store.h"
 
 struct past;
@@ -60,13 +61,9 @@ uint64_t past_age_ms(const struct past *, uint64_t revision, uint64_t now_wall_m
 struct past_subject {
   struct slice collection; /* past_visit_changes() takes an empty one for all collections and the tokens */
   struct slice id;         /* empty for the whole collection */
-  struct slice tables;     /* without a collection: only those of this list, unless it is empty */
+  const struct past_names *tables; /* without a collection: only these, unless it is NULL */
 };
 
-/* Returns true if a list of names with commas has this one. */
-bool past_list_has(struct slice list, struct slice name);
-/* Appends a name to such a list, unless it is there. */
-void past_list_add(struct bytes *list, struct slice name);
 /* Returns true if the subject has documents of the collection. NULL stands for all. */
 bool past_subject_covers(const struct past_subject *, struct slice collection);
 
@@ -156,6 +153,7 @@ struct past_selection {
   /* All documents of a table count too, if its filling begins in this range of revisions. */
   uint64_t fillings_since, fillings_until;
   uint64_t read_until; /* less than `until` if the history lacks the next entry */
+  bool has_puts;       /* some of the entries store a document */
   uint64_t seed;
   struct hash_table names; /* of 32-bit hashes, so a few other documents pass too; the caller closes it */
 };
@@ -244,11 +242,11 @@ struct past_request {
   uint64_t first, last;                         /* revisions */
   uint64_t first_write;                         /* the first that writes documents, or 0 */
   uint64_t first_declaration, last_declaration; /* of those that have its origin, or 0 */
-  struct bytes collections; /* the names of those that it writes or declares, with commas; owned */
-  bool stores_documents;    /* it does more to documents than to delete them, with the references' actions */
-  bool keeps_timestamps;    /* a write has had timestamps=keep */
-  bool is_whole;            /* the log names all that its command has done; see past_names_whole_change() */
-  bool may_have_more;       /* the history lacks entries or origins where the request may have written too */
+  struct past_names collections;                /* that it writes or declares; owned */
+  bool stores_documents; /* it does more to documents than to delete them, with the references' actions */
+  bool keeps_timestamps; /* a write has had timestamps=keep */
+  bool is_whole;         /* the log names all that its command has done; see past_names_whole_change() */
+  bool may_have_more;    /* the history lacks entries or origins where the request may have written too */
 };
 
 /* Finds the request that wrote a revision. A filling stands for the change of its schema. Fails with

@@ -23,7 +23,7 @@ enum {
 
 void restore_preview_open(struct restore_preview *p, const struct restore_options *options) {
   *p = (struct restore_preview){.options = options, .backup.path = options->file};
-  if (options->declare != NULL) bytes_append_string(&p->declarable, options->declare);
+  if (options->declare != NULL) past_names_add_list(&p->declarable, slice_of(options->declare));
 
   if (options->tables == NULL) return;
   for (struct slice list = slice_of(options->tables), name; query_next_item(&list, &name);)
@@ -46,8 +46,8 @@ static void begin_collection(struct restore_preview *p, struct slice collection)
 
   /* The printed undo has this list in one option, without quotes. A list that is too long for that is not
    * used, so it need not grow further. */
-  const bool has_room = p->collections.n <= RESTORE_NAMES_BYTES_MAX;
-  if (has_room && collection_name_is_valid(collection)) past_list_add(&p->collections, collection);
+  const bool has_room = p->collections.list.n <= RESTORE_NAMES_BYTES_MAX;
+  if (has_room && collection_name_is_valid(collection)) past_names_add(&p->collections, collection);
 }
 
 /* This function and the next three return false if the line is invalid. */
@@ -224,7 +224,7 @@ static bool has_declarations(const struct declarations *all, const char *collect
 static void find_declarable(struct restore_preview *p) {
   for (size_t i = 0; i < p->backup.collections.n; i++) {
     const char *collection = p->backup.collections.at[i];
-    if (!has_declarations(&p->cluster, collection)) past_list_add(&p->declarable, slice_of(collection));
+    if (!has_declarations(&p->cluster, collection)) past_names_add(&p->declarable, slice_of(collection));
   }
 }
 
@@ -275,13 +275,13 @@ static void list_step(struct restore_preview *p, const struct step *step) {
     if (is_replacement(step)) {
       /* keep replaces nothing, not even with --declare. */
       append_step(*step, &p->left_out);
-    } else if (past_list_has(slice_of_bytes(&p->declarable), collection)) {
+    } else if (past_names_have(&p->declarable, collection)) {
       append_step(*step, &p->changes);
     } else {
       /* The collection has other declarations, so this one may have been removed on purpose. A repeat with
        * --declare would add it, and restore.c prints that command. */
       append_step(*step, &p->left_out);
-      past_list_add(&p->incomplete, collection);
+      past_names_add(&p->incomplete, collection);
     }
     break;
   }
@@ -333,11 +333,11 @@ void restore_preview_append_left_out(const struct restore_preview *p, struct byt
 void restore_preview_close(struct restore_preview *p) {
   ARRAY_CLOSE(p->chosen);
   bytes_close(&p->last_collection);
-  bytes_close(&p->collections);
+  past_names_close(&p->collections);
   declarations_close(&p->backup);
   declarations_close(&p->cluster);
   bytes_close(&p->changes);
   bytes_close(&p->left_out);
-  bytes_close(&p->declarable);
-  bytes_close(&p->incomplete);
+  past_names_close(&p->declarable);
+  past_names_close(&p->incomplete);
 }

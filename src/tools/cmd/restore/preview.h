@@ -5,6 +5,7 @@
 
 #include "cmd/restore/restore.h"
 #include "declare/declarations.h"
+#include "offline/names.h"
 #include "transfer/backup.h"
 
 struct chosen_table {
@@ -18,7 +19,7 @@ struct restore_preview {
   ARRAY_OF(struct chosen_table) chosen;
   struct bytes last_collection; /* of the last line; owned */
   bool is_last_chosen;
-  struct bytes collections; /* their names, with commas; owned; incomplete beyond RESTORE_NAMES_BYTES_MAX */
+  struct past_names collections; /* their names; owned; incomplete beyond RESTORE_NAMES_BYTES_MAX */
   struct declarations backup, cluster;
   bool is_malformed; /* a declaration could not be read; the node will say why */
 
@@ -26,10 +27,10 @@ struct restore_preview {
   bool is_known;
   struct bytes changes;  /* a line for each declaration that the restore adds or changes; owned */
   struct bytes left_out; /* likewise for those that --existing keep leaves out; owned */
-  /* Two lists of collections, with commas; owned. */
-  struct bytes
+  /* Two sets of collections; owned. */
+  struct past_names
       declarable; /* --existing keep may add declarations: these have none, or --declare names them */
-  struct bytes incomplete; /* they lack a declaration, which --existing keep leaves out */
+  struct past_names incomplete; /* they lack a declaration, which --existing keep leaves out */
 };
 
 void restore_preview_open(struct restore_preview *, const struct restore_options *);

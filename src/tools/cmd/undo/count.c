@@ -283,7 +283,7 @@ static enum outcome prepare_writes(struct undo *undo) {
 /* A token for some collections would take back only a part of a change. The forecast is a read that needs the
  * permission to write. */
 static enum outcome require_permissions(struct undo *undo) {
-  struct slice rest = slice_of_bytes(&undo->mistake->request.collections), name;
+  struct slice rest = slice_of_bytes(&undo->mistake->request.collections.list), name;
   while (rest.n > 0 && query_next_item(&rest, &name)) {
     if (!past_subject_covers(&undo->mistake->subject, name)) continue;
     struct bytes path = {0};

@@ -174,8 +174,10 @@ static int count_in_collection(struct undo *undo, struct undo_reversal *reversal
       .visitor = {
           .change = follow_change, .argument = &count, .wants_versions = true, .selection = &selection}};
   past_select(past, &selection);
-  const int error =
-      past_visit_changes(past, &subject, selection.since, selection.until, &count.visitor, fault);
+  /* Only a put can set a value. After a drop, say, the replay would be in vain. */
+  const int error = !selection.has_puts ? 0
+                                        : past_visit_changes(past, &subject, selection.since, selection.until,
+                                                             &count.visitor, fault);
 
   /* A new field that a filling has removed since has no values left, so only the stored ones count. */
   for (size_t i = 0; i < reversal->stored_added.n; i++) {

@@ -169,7 +169,10 @@ bool mistake_read(struct mistake *mistake, const struct mistake_options *options
     const bool is_valid = local_node_read_subject(&options->arguments, &mistake->subject, why);
     assert(is_valid);
   }
-  if (options->tables != NULL) mistake->subject.tables = slice_of(options->tables);
+  if (options->tables != NULL) {
+    past_names_add_list(&mistake->tables, slice_of(options->tables));
+    mistake->subject.tables = &mistake->tables;
+  }
   if (!read_moment("--to", options->to, &mistake->to_moment, why) ||
       !read_moment("--until", options->until, &mistake->until_moment, why))
     return false;
@@ -189,6 +192,7 @@ void mistake_close(struct mistake *mistake) {
   if (mistake->filter != NULL) query_close(mistake->filter);
   free(mistake->filter);
   past_request_close(&mistake->request);
+  past_names_close(&mistake->tables);
   ARRAY_CLOSE(mistake->neighbours);
 }
 
@@ -311,7 +315,7 @@ void mistake_append_options(const struct mistake *mistake, bool with_declaration
   if (mistake->only_bulk) bytes_append_string(out, " --only-bulk");
 
   /* With the equals sign, a name that begins with a hyphen is no option. No name needs quotes. */
-  const struct slice tables = mistake->subject.tables;
+  const struct slice tables = slice_of_bytes(&mistake->tables.list);
   if (tables.n > 0) bytes_printf(out, " --tables=%.*s", (int)tables.n, tables.at);
   shell_option_append(out, "token", mistake->token);
   /* Only a filter keeps a number from its declarations, and this one matches every document. */

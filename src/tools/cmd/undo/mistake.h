@@ -44,9 +44,10 @@ struct mistake {
 
   /* These narrow the form. */
   struct past_subject subject;
-  const char *token;    /* NULL selects the writes of all tokens */
-  const char *where;    /* the text of the filter, or NULL */
-  struct query *filter; /* owned; NULL selects all documents */
+  struct past_names tables; /* of the subject; owned */
+  const char *token;        /* NULL selects the writes of all tokens */
+  const char *where;        /* the text of the filter, or NULL */
+  struct query *filter;     /* owned; NULL selects all documents */
   bool only_bulk;
 
   /* mistake_find() settles these for a number. */
@@ -76,7 +77,7 @@ uint64_t mistake_least_revision(const struct mistake *);
 
 /* Returns true if two states of one collection give the plan. Otherwise the undo must follow each write. */
 static inline bool mistake_compares_states(const struct mistake *mistake) {
-  return mistake->form == MISTAKE_STATE && !mistake->has_declarations && mistake->subject.tables.n == 0;
+  return mistake->form == MISTAKE_STATE && !mistake->has_declarations && mistake->subject.tables == NULL;
 }
 
 /* Returns the origin that all its entries have, or NULL if their revisions choose them. */

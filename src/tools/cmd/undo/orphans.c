@@ -17,7 +17,7 @@ struct turn {
 struct orphan_search {
   const struct undo *undo;
   struct reference_set *removed;
-  struct bytes collections; /* of the children, with commas */
+  struct past_names collections; /* of the children */
   struct bytes parent_id;
   ARRAY_OF(struct turn) turns;
 };
@@ -32,7 +32,7 @@ static void find_removed_references(struct orphan_search *search) {
     const struct reference reference = {
         .collection = slice_of(now->collection), .field = slice_of(now->name), .to = slice_of(now->to)};
     reference_set_put(search->removed, &reference);
-    past_list_add(&search->collections, reference.collection);
+    past_names_add(&search->collections, reference.collection);
   }
 }
 
@@ -89,8 +89,8 @@ void undo_find_orphans(struct undo *undo, struct past *past) {
   struct orphan_search search = {.undo = undo, .removed = reference_set_new()};
   find_removed_references(&search);
 
-  if (search.collections.n > 0) {
-    const struct past_subject subject = {.tables = slice_of_bytes(&search.collections)};
+  if (search.collections.list.n > 0) {
+    const struct past_subject subject = {.tables = &search.collections};
     struct past_selection selection = {
         .subject = &subject, .since = undo->mistake->to, .until = past_newest(past)};
     const struct past_visitor visitor = {
@@ -105,6 +105,6 @@ void undo_find_orphans(struct undo *undo, struct past *past) {
   for (size_t i = 0; i < search.turns.n; i++) store_record_unref(search.turns.at[i].child);
   ARRAY_CLOSE(search.turns);
   bytes_close(&search.parent_id);
-  bytes_close(&search.collections);
+  past_names_close(&search.collections);
   reference_set_release(search.removed);
 }

@@ -320,9 +320,9 @@ static void append_heading(const struct undo *undo, struct bytes *out) {
   }
 
   /* Name the documents and the revisions. `to` is the last one before the mistake, and `from` the newest. */
-  if (mistake->subject.collection.n + mistake->subject.tables.n == 0)
+  if (mistake->subject.collection.n + mistake->tables.list.n == 0)
     bytes_append_string(out, "All collections");
-  bytes_append_slice(out, mistake->subject.tables);
+  bytes_append_slice(out, slice_of_bytes(&mistake->tables.list));
   bytes_append_slice(out, mistake->subject.collection);
   if (mistake->subject.id.n > 0) bytes_append_string(out, "/");
   terminal_show(mistake->subject.id, SIZE_MAX, out);

@@ -28,7 +28,8 @@ struct recent_change {
   enum origin_kind kind;
   bool stores_documents; /* one of its entries begins with a put; those behind a delete are a reference's
                             nulls */
-  struct bytes token, collections;
+  struct bytes token;
+  struct past_names collections;
   uint64_t counts[WRITE_KINDS]; /* of documents, by enum past_change_kind */
   uint64_t declarations_n;
   bool has_only_id_index;
@@ -42,7 +43,7 @@ struct recent_changes {
 
 static void close_change(struct recent_change *change) {
   bytes_close(&change->token);
-  bytes_close(&change->collections);
+  past_names_close(&change->collections);
   bytes_close(&change->declaration);
 }
 
@@ -96,7 +97,7 @@ static void add_change(void *all, const struct past_change *change) {
   if (change->revision != line->last && change->kind < PAST_DELETED) line->stores_documents = true;
   line->last = change->revision;
   /* A restore may have thousands of collections, so only the first are kept. */
-  if (line->collections.n <= NAMES_BYTES_KEPT) past_list_add(&line->collections, change->collection);
+  if (line->collections.list.n <= NAMES_BYTES_KEPT) past_names_add(&line->collections, change->collection);
 
   /* A table with serial ids first gets an index on them, but its response names the table's own revision. */
   if (line->has_only_id_index && command_changes_schema(change->command)) {
@@ -118,6 +119,27 @@ static void add_change(void *all, const struct past_change *change) {
   if (change->id.n > 0) bytes_printf(&line->declaration, " %.*s", (int)change->id.n, change->id.at);
   if (details.n > 0) bytes_printf(&line->declaration, ": %s", bytes_text(&details));
   bytes_close(&details);
+}
+
+static void close_changes(struct recent_changes *all) {
+  while (all->n > 0) close_change(&all->at[--all->n]);
+}
+
+/* Replays only the parts of the history that have the last changes. Some of those may turn out to have
+ * changed nothing, and the search then goes further back. On success the fault names damage, or is empty. */
+static int find_changes(struct past *past, struct recent_changes *all, struct disk_fault *fault) {
+  const struct past_visitor visitor = {.change = add_change, .argument = all};
+  for (size_t wanted = CHANGES_SHOWN;; wanted *= 4) {
+    struct past_parts parts;
+    past_find_last_changes(past, wanted, &parts);
+    const int error = past_visit_parts(past, &(struct past_subject){0}, &parts, &visitor, fault);
+    ARRAY_CLOSE(parts.all);
+
+    const bool has_enough =
+        all->n >= CHANGES_SHOWN && all->at[all->n - CHANGES_SHOWN].last > parts.complete_after;
+    if (error != 0 || has_enough || parts.complete_after == 0) return error;
+    close_changes(all);
+  }
 }
 
 /* ---- The list ---- */
@@ -164,7 +186,7 @@ static void print_changes(const struct past *past, const struct recent_changes *
                wall_ms != 0 ? TIME_TEXT(wall_ms) : "just now");
     table_text(&table, line->token.n > 0 ? slice_of_bytes(&line->token) : slice_of("-"), SIZE_MAX);
     table_cell(&table, "%s", request_name(line) != NULL ? request_name(line) : "-");
-    table_text(&table, slice_of_bytes(&line->collections), NAMES_COLUMNS);
+    table_text(&table, slice_of_bytes(&line->collections.list), NAMES_COLUMNS);
     effect.n = 0;
     append_effect(line, &effect);
     table_text(&table, slice_of_bytes(&effect), SIZE_MAX);
@@ -201,7 +223,7 @@ static void append_json_change(const struct past *past, const struct recent_chan
   if (request_name(line) != NULL) field_text(out, "request", request_name(line));
 
   field_open_nested(out, "collections", "[");
-  struct slice rest = slice_of_bytes(&line->collections), name;
+  struct slice rest = slice_of_bytes(&line->collections.list), name;
   for (const char *comma = ""; rest.n > 0 && query_next_item(&rest, &name); comma = ",") {
     bytes_append_string(out, comma);
     json_append_string(out, name);
@@ -236,9 +258,7 @@ enum outcome undo_list_recent(struct client *client, const struct local_node_opt
   }
 
   struct recent_changes all = {0};
-  const struct past_visitor visitor = {.change = add_change, .argument = &all};
-  const int error = past_visit_changes(node.past, &(struct past_subject){0}, past_oldest(node.past),
-                                       past_newest(node.past), &visitor, &fault);
+  const int error = find_changes(node.past, &all, &fault);
   if (error != 0) {
     client_fail(client, "the last changes cannot be listed: %s", fault.text);
   } else {
@@ -249,7 +269,7 @@ enum outcome undo_list_recent(struct client *client, const struct local_node_opt
       print_text(&node, local, client->options, &all);
   }
 
-  for (size_t i = 0; i < all.n; i++) close_change(&all.at[i]);
+  close_changes(&all);
   local_node_close(&node);
   return error == 0 ? OUTCOME_DONE : OUTCOME_FAILED;
 }

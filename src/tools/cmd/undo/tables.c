@@ -339,7 +339,7 @@ void undo_tables_number_removed_fields(struct undo_tables *tables, struct past *
     struct disk_fault ignored;
     if (past_find_request(past, removal, &request, &ignored) == 0 && request.is_whole &&
         !request.may_have_more && request.first == removal && request.last == table->revision &&
-        request.first_write == 0 && slice_equal(slice_of_bytes(&request.collections), field->collection))
+        request.first_write == 0 && slice_equal(slice_of_bytes(&request.collections.list), field->collection))
       field->number = removal;
     past_request_close(&request);
   }

@@ -473,6 +473,7 @@ TEST_WITH(a_summary_goes_with_its_segment, begin, end) {
 
   rounds(3);
   assert_true(count_summaries() > 0);
+  wait_for(0);
   wait_for(HOUR_MS);
   assert_int_equal(count_summaries(), 0);
   assert_int_equal(s.measures.bytes, contents().bytes);
