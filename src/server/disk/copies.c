@@ -39,8 +39,7 @@ static int check_file(void *argument, const char *name) {
   const struct search *s = argument;
   struct bytes path = {0};
   if (strspn(name, "0123456789abcdef") != NUMBER_DIGITS ||
-      strstr(name, history_suffixes[HISTORY_NOTES]) != NULL ||
-      strstr(name, history_suffixes[HISTORY_SUMMARY]) != NULL)
+      strstr(name, history_suffixes[HISTORY_NOTES]) != NULL)
     return 0;
   bytes_printf(&path, "%s/%s", s->folder, name);
   const bool is_old = !is_after_forget(s, bytes_text(&path));

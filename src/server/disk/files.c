@@ -2,9 +2,9 @@
  * which say what went wrong. */
 #include "disk/internal.h"
 
-#include "base/printable.h"
 #include "base/array.h"
 #include "base/memory.h"
+#include "base/printable.h"
 
 #include <assert.h>
 #include <dirent.h>
@@ -443,6 +443,7 @@ int io_remove(const struct files *files, const char *name, struct disk_fault *fa
 /* ---- Folders whose files have numbers for names ---- */
 
 struct list_parameters {
+  const char *prefix;              /* before the digits */
   const char *folder, *other, *is; /* as numbered_list() has them */
   const char *suffix;              /* after the digits */
   uint64_t *numbers;               /* owned */
@@ -473,8 +474,11 @@ void numbered_name(const char *folder, uint64_t number, char name[FILES_NAME_BYT
 
 static int list_entry(void *argument, const char *name) {
   struct list_parameters *listing = argument;
-  const bool has_digits = strspn(name, "0123456789abcdef") == 16 && strcmp(name + 16, listing->suffix) == 0;
-  const uint64_t number = has_digits ? strtoull(name, NULL, 16) : 0;
+  const size_t prefix_n = strlen(listing->prefix);
+  const char *digits = strncmp(name, listing->prefix, prefix_n) == 0 ? name + prefix_n : "";
+  const bool has_digits =
+      strspn(digits, "0123456789abcdef") == 16 && strcmp(digits + 16, listing->suffix) == 0;
+  const uint64_t number = has_digits ? strtoull(digits, NULL, 16) : 0;
   if (number != 0) {
     *ARRAY_APPEND(listing->numbers, listing->n, listing->capacity) = number;
     return 0;
@@ -507,13 +511,21 @@ static int list_numbers(const struct files *files, struct list_parameters listin
 int numbered_list(const struct files *files, const char *folder, const char *other, const char *is,
                   uint64_t **numbers, size_t *n, struct disk_fault *fault) {
   const struct list_parameters listing = {
-      .folder = folder, .other = other, .is = is, .suffix = "", .fault = fault};
+      .folder = folder, .other = other, .is = is, .prefix = "", .suffix = "", .fault = fault};
   return list_numbers(files, listing, numbers, n);
 }
 
 int suffixed_list(const struct files *files, const char *folder, const char *suffix, uint64_t **numbers,
                   size_t *n, struct disk_fault *fault) {
-  const struct list_parameters listing = {.folder = folder, .other = "", .suffix = suffix, .fault = fault};
+  const struct list_parameters listing = {
+      .folder = folder, .other = "", .prefix = "", .suffix = suffix, .fault = fault};
+  return list_numbers(files, listing, numbers, n);
+}
+
+int prefixed_list(const struct files *files, const char *folder, const char *prefix, uint64_t **numbers,
+                  size_t *n, struct disk_fault *fault) {
+  const struct list_parameters listing = {
+      .folder = folder, .other = "", .prefix = prefix, .suffix = "", .fault = fault};
   return list_numbers(files, listing, numbers, n);
 }
 

@@ -83,6 +83,9 @@ MUST_CHECK int numbered_list(const struct files *, const char *folder, const cha
 /* The same for numbers that are followed by `suffix`. All other names are passed over. */
 MUST_CHECK int suffixed_list(const struct files *, const char *folder, const char *suffix, uint64_t **numbers,
                              size_t *n, struct disk_fault *);
+/* The same for numbers that follow `prefix`. */
+MUST_CHECK int prefixed_list(const struct files *, const char *folder, const char *prefix, uint64_t **numbers,
+                             size_t *n, struct disk_fault *);
 
 /* Appends the path of each hidden file in the data directory that may be a deleted file or a copy of one,
  * with commas between. A folder that cannot be listed is named itself. */
@@ -432,6 +435,9 @@ MUST_CHECK int snapshot_remove_others(const struct files *, uint64_t index, bool
 enum history_kind { HISTORY_SEGMENT, HISTORY_SNAPSHOT, HISTORY_NOTES, HISTORY_SUMMARY };
 extern const char *const history_suffixes[];
 void history_name(enum history_kind, uint64_t number, char name[FILES_NAME_BYTES_MAX]);
+/* Lists the numbers of that kind of file in the folder `history`, as suffixed_list() does. */
+MUST_CHECK int history_list_kept(const struct files *, enum history_kind, uint64_t **numbers, size_t *n,
+                                 struct disk_fault *);
 /* The folder that a segment or a snapshot comes from. */
 static inline const char *history_source(enum history_kind kind) {
   return kind == HISTORY_SEGMENT ? LOG_FOLDER : SNAPSHOT_FOLDER;

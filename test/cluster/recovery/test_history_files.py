@@ -27,8 +27,8 @@ def write(node, megabytes):
     return int(answer.header("etag").strip('"'))
 
 
-def kept(node, suffix="*"):
-    return sorted((node.data_dir / "history").glob(f"*.{suffix}"))
+def kept(node, suffix=None):
+    return sorted((node.data_dir / "history").glob(f"*.{suffix}" if suffix else "*"))
 
 
 def wait_history(node, what, condition):

@@ -45,14 +45,14 @@ def catch_up(node: Node) -> int:
 # ---- Older history
 
 
-def kept(node: Node, suffix: str) -> list[Path]:
-    return sorted(Path(node.data_dir, "history").glob(f"*.{suffix}"))
+def kept(node: Node, pattern: str) -> list[Path]:
+    return sorted(Path(node.data_dir, "history").glob(pattern))
 
 
 def add_segments(node: Node, n: int) -> None:
     """Replaces another collection's document until the history has that many more segments."""
-    wanted = len(kept(node, "summary")) + n
-    while len(kept(node, "summary")) < wanted:
+    wanted = len(kept(node, "*.log")) + n
+    while len(kept(node, "*.log")) < wanted:
         ask(node, "PUT", "collections/other/a", {"text": "x" * 500_000}, {"Prefer": "return=minimal"})
 
 
@@ -122,7 +122,7 @@ def test_summaries_change_no_result(make_cluster: Maker) -> None:
     copy = node.folder / "copy"
     assert node.stop() == 0
     shutil.copytree(node.data_dir, copy)
-    for summary in kept(node, "summary"):
+    for summary in kept(node, "summary-*"):
         summary.unlink()
     node.start().wait_ready()
 
@@ -134,7 +134,7 @@ def test_summaries_change_no_result(make_cluster: Maker) -> None:
     plan, listed = sound = results()
     assert "notes/a" in plan and "notes/b" in plan
     assert [(line["number"], line["created"]) for line in json.loads(listed)["changes"]] == [(first, 2)]
-    summaries = sorted(copy.glob("history/*.summary"))
+    summaries = sorted(copy.glob("history/summary-*"))
     summaries[0].write_bytes(summaries[1].read_bytes())
     assert results() == sound
     summaries[0].write_bytes(b"")
@@ -143,7 +143,7 @@ def test_summaries_change_no_result(make_cluster: Maker) -> None:
         summary.unlink()
     assert results() == sound
 
-    wait_until("the summaries are back", lambda: len(kept(node, "summary")) == len(kept(node, "log")))
+    wait_until("the summaries are back", lambda: len(kept(node, "summary-*")) == len(kept(node, "*.log")))
 
 
 # ---- Many collections

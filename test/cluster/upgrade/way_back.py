@@ -3,11 +3,14 @@ rolling_upgrade.py has the ordinary snapshots, logs and histories."""
 
 import process
 import pytest
+from client import wait_until
 from documents import documents, wait_same
 from last_release import OLD_BINARY, restart_as, start_old_cluster, token_names
 from old_data.make import declare_features, use_every_feature
 from process import BINARY, run
 from recovery.test_forget import erase_address, forget, grep, write_address
+from recovery.test_undo_cost import OPTIONS as COMPACTS_OFTEN
+from recovery.test_undo_cost import add_segments, kept
 from related import command
 from storage.test_lost_entries import lose_paid_order
 from storage.test_scrub import SCRUBS, flip, newest, take_snapshot, wait_repaired, zero
@@ -66,6 +69,24 @@ def test_a_directory_after_a_forget(cluster):
 
     restart_as(cluster, node, OLD_BINARY)
     assert documents(node) == expected and grep(node) == []
+
+
+def test_a_history_with_summaries(cluster):
+    """The last release neither takes them for damage, nor for a copy of forgotten documents."""
+    (node,) = cluster.nodes
+    node.options = [*node.options, *COMPACTS_OFTEN]
+    restart_as(cluster, node, BINARY)
+    write_address(node)
+    add_segments(node, 1)
+    erase_address(node)
+
+    restart_as(cluster, node, OLD_BINARY)
+    assert kept(node, "summary-*")
+    forget(node, "--yes")
+    assert grep(node) == [] and not kept(node, "*.log")
+
+    restart_as(cluster, node, BINARY)
+    wait_until("the summaries are gone too", lambda: not kept(node, "summary-*"))
 
 
 @pytest.mark.elections

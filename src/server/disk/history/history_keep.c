@@ -52,10 +52,21 @@ struct garbage {
 const char *const history_suffixes[] = {[HISTORY_SEGMENT] = ".log",
                                         [HISTORY_SNAPSHOT] = ".snapshot",
                                         [HISTORY_NOTES] = ".times",
-                                        [HISTORY_SUMMARY] = ".summary"};
+                                        [HISTORY_SUMMARY] = ""};
+
+/* A forget takes a file whose name begins with a number for one with documents (copies.c), also in the
+ * releases that know no summaries. */
+#define SUMMARY_PREFIX "summary-"
 
 void history_name(enum history_kind kind, uint64_t number, char name[FILES_NAME_BYTES_MAX]) {
-  snprintf(name, FILES_NAME_BYTES_MAX, HISTORY_FOLDER "/%016" PRIx64 "%s", number, history_suffixes[kind]);
+  snprintf(name, FILES_NAME_BYTES_MAX, HISTORY_FOLDER "/%s%016" PRIx64 "%s",
+           kind == HISTORY_SUMMARY ? SUMMARY_PREFIX : "", number, history_suffixes[kind]);
+}
+
+int history_list_kept(const struct files *files, enum history_kind kind, uint64_t **numbers, size_t *n,
+                      struct disk_fault *fault) {
+  if (kind == HISTORY_SUMMARY) return prefixed_list(files, HISTORY_FOLDER, SUMMARY_PREFIX, numbers, n, fault);
+  return suffixed_list(files, HISTORY_FOLDER, history_suffixes[kind], numbers, n, fault);
 }
 
 void history_init(struct disk *disk) {
@@ -569,7 +580,7 @@ static int load_files(struct disk *disk, enum history_kind kind,
   struct history_keeper *h = &disk->history;
   uint64_t *numbers;
   size_t n;
-  const int error = suffixed_list(disk->files, HISTORY_FOLDER, history_suffixes[kind], &numbers, &n, fault);
+  const int error = history_list_kept(disk->files, kind, &numbers, &n, fault);
   for (size_t i = 0; i < n; i++) {
     char name[FILES_NAME_BYTES_MAX];
     history_name(kind, numbers[i], name);

@@ -80,7 +80,7 @@ int history_list(const struct files *files, enum history_kind kind, struct queue
   struct disk_fault ignored;
   const int error = suffixed_list(files, history_source(kind), "", &own, &own_n, fault);
   if (error != 0) return error;
-  (void)!suffixed_list(files, HISTORY_FOLDER, history_suffixes[kind], &kept, &kept_n, &ignored);
+  (void)!history_list_kept(files, kind, &kept, &kept_n, &ignored);
   for (size_t i = 0, k = 0; i < own_n || k < kept_n;) {
     const uint64_t number = smaller_of(i < own_n ? own[i] : UINT64_MAX, k < kept_n ? kept[k] : UINT64_MAX);
     if (i < own_n && own[i] == number) i++;
@@ -145,8 +145,7 @@ static void read_notes(struct history *h, struct queue *notes) {
   struct disk_fault ignored;
   uint64_t *numbers;
   size_t n;
-  if (suffixed_list(h->files, HISTORY_FOLDER, history_suffixes[HISTORY_NOTES], &numbers, &n, &ignored) != 0)
-    note_damage(h, HISTORY_FOLDER);
+  if (history_list_kept(h->files, HISTORY_NOTES, &numbers, &n, &ignored) != 0) note_damage(h, HISTORY_FOLDER);
   for (size_t i = 0; i < n; i++) {
     char name[FILES_NAME_BYTES_MAX];
     history_name(HISTORY_NOTES, numbers[i], name);
@@ -171,7 +170,7 @@ static void count_files(struct history *h) {
     struct disk_fault ignored;
     uint64_t *numbers;
     size_t n;
-    if (suffixed_list(h->files, HISTORY_FOLDER, history_suffixes[kind], &numbers, &n, &ignored) != 0) return;
+    if (history_list_kept(h->files, kind, &numbers, &n, &ignored) != 0) return;
     for (size_t i = 0; i < n; i++) {
       char name[FILES_NAME_BYTES_MAX];
       history_name(kind, numbers[i], name);

@@ -369,7 +369,7 @@ TEST_WITH(a_part_ends_at_the_next_snapshot, begin, end) {
 
 /* ---- Summaries ---- */
 
-#define FIRST_SUMMARY "history/0000000000000001.summary"
+#define FIRST_SUMMARY "history/summary-0000000000000001"
 
 TEST_WITH(summaries_save_reading_the_history, begin, end) {
   start_with_summaries();
@@ -408,7 +408,7 @@ TEST_WITH(a_damaged_summary_is_not_believed, begin, end) {
     fake_files_put(s.fake, FIRST_SUMMARY, sound.data, sound.n);
   }
   assert_int_equal(check_tags(), usual_n);
-  fake_files_put(s.fake, "history/0000000000000002.summary", sound.data, sound.n);
+  fake_files_put(s.fake, "history/summary-0000000000000002", sound.data, sound.n);
   assert_int_equal(check_tags(), usual_n + 2);
   bytes_close(&sound);
 }
@@ -453,7 +453,7 @@ TEST_WITH(a_quiet_node_makes_missing_and_damaged_summaries, begin, end) {
 static size_t count_summaries(void) {
   uint64_t *numbers;
   size_t n;
-  assert_int_equal(suffixed_list(&s.files, HISTORY_FOLDER, ".summary", &numbers, &n, &s.fault), 0);
+  assert_int_equal(history_list_kept(&s.files, HISTORY_SUMMARY, &numbers, &n, &s.fault), 0);
   free(numbers);
   return n;
 }
@@ -465,7 +465,7 @@ TEST_WITH(a_summary_goes_with_its_segment, begin, end) {
   fake_files_take(s.fake, "history/0000000000000002.log");
   start();
   assert_int_equal(tidy(), 0);
-  assert_false(fake_files_exists(s.fake, "history/0000000000000002.summary"));
+  assert_false(fake_files_exists(s.fake, "history/summary-0000000000000002"));
 
   assert_true(count_summaries() > 0);
   assert_int_equal(history_forget(s.disk, s.last, &s.fault), 0);
@@ -476,6 +476,7 @@ TEST_WITH(a_summary_goes_with_its_segment, begin, end) {
   wait_for(0);
   wait_for(HOUR_MS);
   assert_int_equal(count_summaries(), 0);
+  wait_for(0);
   assert_int_equal(s.measures.bytes, contents().bytes);
 }
 
