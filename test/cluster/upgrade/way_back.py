@@ -71,7 +71,7 @@ def test_a_directory_after_a_forget(cluster):
     assert documents(node) == expected and grep(node) == []
 
 
-def test_a_history_with_summaries(cluster):
+def test_a_history_with_summaries(cluster, monkeypatch):
     """The last release neither takes them for damage, nor for a copy of forgotten documents."""
     (node,) = cluster.nodes
     node.options = [*node.options, *COMPACTS_OFTEN]
@@ -82,7 +82,9 @@ def test_a_history_with_summaries(cluster):
 
     restart_as(cluster, node, OLD_BINARY)
     assert kept(node, "summary-*")
-    forget(node, "--yes")
+    with monkeypatch.context() as old_commands:
+        old_commands.setattr(process, "BINARY", OLD_BINARY)
+        forget(node, "--yes")
     assert grep(node) == [] and not kept(node, "*.log")
 
     restart_as(cluster, node, BINARY)
