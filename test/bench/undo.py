@@ -28,13 +28,14 @@ from collections.abc import Callable
 from pathlib import Path
 
 from measure import DEADLINE_S, ClusterMaker, Failure, check_export, import_documents, parser_of, run_benchmark
-from measure import ask, in_turns, run_command, wait, write_documents
+from measure import ask, in_turns, run_command, write_documents
 
 from background import Background
 from lines import wait_settled
 from node import Node
 
 QUIET_S = 2.0
+HISTORY_ROUNDS = 5
 MISTAKES = {"drop": ("DELETE", "", None), "patch": ("PATCH", "?id:exists=true&limit=all", '{"generation":2}')}
 
 ORDER = {
@@ -159,22 +160,24 @@ def write_history(node: Node, megabytes: int) -> Path:
     return folder
 
 
-def compare_histories(make_cluster: ClusterMaker, megabytes: int, rounds: int) -> None:
+def compare_histories(make_cluster: ClusterMaker, megabytes: int) -> None:
     clusters = {name: make_cluster(1).start() for name in ("with", "without")}
     nodes = {name: cluster.wait_leader() for name, cluster in clusters.items()}
-    write_history(nodes["with"], megabytes)
-    deleted = write_history(nodes["without"], megabytes)
-    shutil.rmtree(deleted)
-    wait("the history starts again", deleted.exists)
+    for name, node in nodes.items():
+        folder = write_history(node, megabytes)
+        node.stop()
+        if name == "without":
+            shutil.rmtree(folder)
+        node.start().wait_ready()
 
     runs: dict[str, list[tuple[float, float]]] = {name: [] for name in nodes}
-    for name in in_turns(list(nodes), rounds):
+    for name in in_turns(list(nodes), HISTORY_ROUNDS):
         runs[name].append(undo_one_delete(nodes[name]))
     for cluster in clusters.values():
         make_cluster.end(cluster)
 
     with_s, without_s = ([statistics.median(part) for part in zip(*spent)] for spent in runs.values())
-    print(f"the undo of one document, medians of {rounds} rounds")
+    print(f"the undo of one document, medians of {HISTORY_ROUNDS} rounds")
     print(f"  {'':34}seconds  processor")
     print(f"  {f'with {megabytes} MB of older history':34}{with_s[0]:7.3f}{with_s[1]:11.3f}")
     print(f"  {'without':34}{without_s[0]:7.3f}{without_s[1]:11.3f}")
@@ -238,7 +241,7 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
     if options.rounds > 0:
         compare_with_restore(make_cluster, options.rows, options.rounds)
     if options.history > 0:
-        compare_histories(make_cluster, options.history, max(options.rounds, 1))
+        compare_histories(make_cluster, options.history)
     for documents in filter(None, options.documents.split(",")):
         measure_size(make_cluster, int(documents))
 
