@@ -1,5 +1,7 @@
 #include "json/flat_merge.h"
 
+#include "json/same_fields.h"
+
 enum { FIELDS_MAX = 64 };
 
 struct given_field {
@@ -39,7 +41,7 @@ enum json_flat_merge json_merge_flat(struct slice document, struct slice patch, 
     matched_n++;
 
     const bool is_null = new.at[0] == 'n';
-    if (slice_equal(value, new) && (!is_null || keeps_nulls)) continue;
+    if (json_is_same_value(value, new) && (!is_null || keeps_nulls)) continue;
     if (is_null || is_container(new) || is_container(value)) return JSON_NOT_FLAT;
     replacements[replaced_n++] = (struct replacement){value, new};
   }
@@ -58,6 +60,11 @@ enum json_flat_merge json_merge_flat(struct slice document, struct slice patch, 
 }
 
 bool json_merge_is_document(struct slice patch) {
-  return memchr(patch.at + 1, '{', patch.n - 1) == NULL &&
-         memmem(patch.at, patch.n, "null", strlen("null")) == NULL;
+  const char *end = patch.at + patch.n;
+  if (memchr(patch.at + 1, '{', patch.n - 1) != NULL) return false;
+
+  /* For a short text, memmem() takes longer to prepare than to search. The u is the rarest letter of null. */
+  for (const char *u = patch.at + 1; (u = memchr(u, 'u', (size_t)(end - u))) != NULL; u++)
+    if (end - u > 2 && memcmp(u - 1, "null", strlen("null")) == 0) return false;
+  return true;
 }
