@@ -2,8 +2,8 @@
  * revision, in slices.
  *
  * The columns are those of ?fields=. Without it, a first pass over the documents collects the names of their
- * fields. The response begins after that pass, so too many columns are still an error with a status. The
- * fields of a joined document are columns such as product.name.
+ * fields, which follow those that a table declares. The response begins after that pass, so too many columns
+ * are still an error with a status. The fields of a joined document are columns such as product.name.
  *
  * Strings, arrays and objects are in quotes; numbers and booleans are not. An apostrophe goes before a value
  * that a spreadsheet would run as a formula or take digits from, and before a field's name that looks like a
@@ -19,6 +19,7 @@
 #include "reads/search_wait.h"
 #include "reads/serial_order.h"
 #include "reads/shapes.h"
+#include "store/stored_schema.h"
 #include "transfer/bulk.h"
 #include "transfer/joined_row.h"
 
@@ -189,6 +190,20 @@ static struct column *column_of(struct csv_export *e, struct slice name, size_t 
   bytes_close(&decoded);
   bytes_close(&plain);
   return column;
+}
+
+/* A table's columns have the order of its fields, whichever fields the first documents have. */
+static void add_declared_columns(struct csv_export *e, const struct store_record *schema) {
+  if (schema == NULL) return;
+  const struct stored_schema stored = stored_schema_parse(store_record_body(schema));
+  struct slice properties, name, rules;
+  if (stored.kind != SCHEMA_TABLE || json_type(stored.json) != JSON_OBJECT) return;
+  if (!json_member(stored.json, "properties", &properties) || json_type(properties) != JSON_OBJECT) return;
+
+  size_t budget = SIZE_MAX; /* the limit of columns bounds the work */
+  column_of(e, slice_of("\"id\""), &budget);
+  for (struct json_cursor fields = json_open(properties); json_next_member(&fields, &name, &rules);)
+    if (column_of(e, name, &budget) == NULL) return;
 }
 
 /* Names a column as ?fields= would: address.city. If an import would not find the path in that, as with
@@ -467,6 +482,7 @@ enum api_action csv_export(struct exchange *x, const struct selection *s) {
   else
     e->stage = CSV_COLLECTS;
   for (size_t i = 0; i < s->query.fields.n; i++) add_field(e, &s->query.fields.paths[i]);
+  if (s->query.fields.n == 0) add_declared_columns(e, store_schema(replica_store(x->replica), x->collection));
 
   struct scan_goal goal = serial_order_export_goal(s);
   if (is_sorted) goal.first = smaller_of(goal.first, SELECTION_SORTED_MAX + 1);

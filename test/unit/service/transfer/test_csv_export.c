@@ -56,6 +56,18 @@ TEST(every_field_gets_a_column) {
   }
 }
 
+TEST(a_table_gives_the_order_of_the_columns) {
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  ask(&c, "PUT", ITEMS "/schema/current?table=true", JSON,
+      "{\"properties\":{\"n\\u0061me\":{},\"id\":{\"type\":\"string\"},\"note\":{},\"price\":{}}}");
+  assert_csv(&c, "", "\"id\",\"name\",\"note\",\"price\"\r\n");
+  put(&c, "a", "{\"price\":3,\"name\":\"oar\",\"id\":\"a\"}");
+  assert_csv(&c, "", "\"id\",\"name\",\"note\",\"price\"\r\n\"a\",\"oar\",,3\r\n");
+  assert_csv(&c, "?fields=price", "\"price\"\r\n3\r\n");
+  client_close(&c);
+}
+
 TEST(the_parameters_of_lists_choose_rows_and_columns) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
