@@ -86,6 +86,20 @@ export async function runLine(place, variables = {}, name = 'The same request wi
   return execFileSync('sh', ['-c', `${line} --silent --show-error`], options);
 }
 
+/** The page's next successful request with this method takes effect, but a proxy answers it with this status.
+ *  page.route() would get only the first attempt, which a node refuses if it lacks the leader's stamp. */
+export const loseResponse = (page, method, status = 502) =>
+  page.evaluate((lost) => {
+    const { fetch } = window;
+    window.fetch = async (url, request) => {
+      const response = await fetch(url, request);
+      if (request.method !== lost.method || !response.ok || url.includes('dry_run')) return response;
+      window.fetch = fetch;
+      await response.text();
+      return new Response('The proxy has failed.', { status: lost.status });
+    };
+  }, { method, status });
+
 /** Imports documentOf(1) to documentOf(count). */
 export async function fillWith(node, collection, count, documentOf) {
   const body = Array.from({ length: count }, (_, i) => `${JSON.stringify(documentOf(i + 1))}\n`).join('');

@@ -72,7 +72,7 @@ test('two pages change the same document', { timeout: LIMIT_MS }, async (t) => {
   await put('sail', { price: 1 });
   await press(other, 'Show it');
   await press(other, 'take theirs');
-  assert.deepEqual(JSON.parse(await editor(other).inputValue()), { id: 'sail', price: 1 });
+  assert.deepEqual(JSON.parse(await editor(other).inputValue()), { id: 'sail', mine: true, price: 1 });
   await ask(cluster.leader, 'DELETE', `${ITEMS}/sail`);
   await press(other, 'Show it');
   await other.getByText('Somebody has deleted this document').waitFor();

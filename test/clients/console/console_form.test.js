@@ -70,7 +70,7 @@ test('a new document has the required fields and the defaults', () => {
   };
   const place = z.object({ city: z.string(), zip: z.int().nullable() });
   const trip = z.object({ from: place, to: place.optional(), by: z.enum(['oar', 'sail']), n: z.int().default(2) });
-  assert.deepEqual(template(z.toJSONSchema(trip, { reused: 'ref' })), { from: { city: '', zip: null }, n: 2 });
+  assert.deepEqual(template(z.toJSONSchema(trip, { reused: 'ref' })), { from: { zip: null }, n: 2 });
   const chosen = { at: z.iso.datetime(), mail: z.email(), n: z.int(), on: z.boolean(), any: z.any() };
   const tagged = z.object({ ...chosen, kind: z.literal('boat'), tags: z.array(z.string()) });
   assert.deepEqual(template(z.toJSONSchema(tagged)), { kind: 'boat', tags: [] });

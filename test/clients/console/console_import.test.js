@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { JsonFile } from '../../../src/web/console/transfer/json_file.js';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
-import { LIMIT_MS, open, pick, press, type } from './browser.js';
+import { LIMIT_MS, loseResponse, open, pick, press, type } from './browser.js';
 
 const cluster = withCluster();
 const CASES = JSON.parse(readFileSync(new URL('../../csv/cases.json', import.meta.url), 'utf8'));
@@ -201,11 +201,7 @@ test('a file is read by the schema, also for a merge and after a lost response',
   await choose(page, 'visits.csv', 'id;at;zip\na;01.07.2026 12:00:00,1234;80331\n');
   await press(dialog, 'the times are in Europe/Berlin');
   await dialog.getByText('digits beyond milliseconds are cut from 1 time').waitFor();
-  const loseResponse = async (route) => {
-    await route.fetch();
-    await route.abort();
-  };
-  await page.route('**/v1/collections/visits?summary=true', loseResponse, { times: 1 });
+  await loseResponse(page, 'POST');
   await press(dialog, 'Import');
   await page.getByText('Done. 1 document read: 1 new.').waitFor();
 

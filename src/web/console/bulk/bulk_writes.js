@@ -1,7 +1,9 @@
-// The two ways to change or delete many documents.
+// The two ways to change or delete many documents. Both reach only documents that were counted for the user, and that
+// still match.
 //
-// A change by filter is one request, and is fast. But if it is interrupted, nobody knows which documents it has
-// reached, and it may even continue. So the console uses it only for edits that do no harm when they are repeated.
+// A change by filter takes thousands of ids in one request, and is fast. But if it is interrupted, nobody knows which
+// documents it has reached, and it may even continue. So the console uses it only for edits that do no harm when they
+// are repeated.
 //
 // Chosen rows, and edits such as an increment, go in transactions. Each write is conditional on a revision, and each
 // transaction has an idempotency key. So every document is changed once, whichever node dies. The matches of a ranked
@@ -25,7 +27,6 @@ import { here } from '../shared/nodes.js';
 import { ask, askText, newKey, pathOf, Problem, write } from '../shared/request.js';
 import { queryText, valueOf } from '../shared/route.js';
 import { isOnlyForLists } from '../shared/search.js';
-import { lastRevision, revisionBefore } from '../shared/undo_line.js';
 import { written } from '../shared/written.js';
 
 /** @typedef {import('../shared/declarations.js').Reference} Reference */
@@ -34,15 +35,16 @@ const OPERATIONS_MAX = 128; // of a transaction
 const CHECKS_MAX = 1000; // of a transaction
 const LISTED_MAX = 1000; // documents of a page
 const GUARDED_MAX = 2000; // documents of a guarded read, whose filter may name their ids
+const FILTER_IDS_MAX = 10000; // of a change by filter
+const FILTER_IDS_LENGTH_MAX = 250000; // their characters, which fit a filter's 1 MiB in any script
 const TRIES_MAX = 8; // for a document that others keep changing
 const PATCHES_LENGTH_MAX = 30000; // in one curl command, whose body must fit into an argument
 const TOO_LARGE = ['cascade_too_large', 'store_full', 'busy']; // a node that is short of memory may still take parts
 
-/** The transactions here are only batches, so an undo need not keep them whole. @param {string} changeId */
-const preferences = (changeId) => ({ Prefer: `return=minimal, change=${changeId}, change-kind=batch` });
+/** The transactions here are only batches, so an undo need not keep them whole. */
+const PREFERENCES = { Prefer: 'return=minimal, change-kind=batch' };
 
-/** The limit is the count that the user has seen, so that no more documents are changed.
- * @param {string} collection @param {Pairs} filters @param {number} limit @param {Edit} edit */
+/** @param {string} collection @param {Pairs} filters @param {number | 'all'} limit @param {Edit} edit */
 function requestByFilter(collection, filters, limit, { json, seconds, needs, isInParts }) {
   /** @type {Pairs} */
   const query = [...filters, ['limit', String(limit)]];
@@ -52,19 +54,33 @@ function requestByFilter(collection, filters, limit, { json, seconds, needs, isI
   return { path: pathOf(collection) + queryText(query), method: json ? 'PATCH' : 'DELETE' };
 }
 
-/** @param {string} collection @param {Pairs} filters @param {number} limit @param {Edit} edit */
+/** A line has no room for the ids. Its limit is the count that the user has seen.
+ * @param {string} collection @param {Pairs} filters @param {number} limit @param {Edit} edit */
 export function curlByFilter(collection, filters, limit, edit) {
   const { path, method } = requestByFilter(collection, filters, limit, edit);
   return curl(here().url + path, { method, json: edit.json });
 }
 
-/** Sends the change once. @param {string} collection @param {Pairs} filters @param {number} limit @param {Edit} edit
- * @param {string} changeId @param {number} [fieldsSince] @returns {Promise<{changed: number, headers: Headers}>} */
-export async function changeByFilter(collection, filters, limit, edit, changeId, fieldsSince) {
-  const { path, method } = requestByFilter(collection, filters, limit, edit);
-  const headers = { ...preferences(changeId), ...(edit.json && { 'Content-Type': 'application/json' }) };
-  const response = await ask(path, { method, body: edit.json, headers, isOnce: true, fieldsSince });
+/** Sends a change by filter once. @param {string} collection @param {Pairs} filters @param {string[]} ids as JSON
+ * @param {Edit} edit @param {{change: WholeChange, fieldsSince?: number}} request
+ * @returns {Promise<{changed: number, headers: Headers}>} */
+async function changeByFilter(collection, filters, ids, edit, request) {
+  const { path, method } = requestByFilter(collection, [...filters, ['filter', 'body']], 'all', edit);
+  const body = `{"filter":{"id":{"in":[${ids.join()}]}}${edit.json ? `,"patch":${edit.json}` : ''}}`;
+  const headers = { ...PREFERENCES, 'Content-Type': 'application/json' };
+  const response = await ask(path, { ...request, method, body, headers, isOnce: true });
   return { changed: (await response.json()).changed, headers: response.headers };
+}
+
+/** @param {Row} row */
+const jsonIdOf = ({ members }) => members.get('id')?.source ?? '';
+
+/** Returns the ids of all matches at one moment, as JSON. A million rows would take far more memory.
+ * @param {string} collection @param {Pairs} filters @param {Asking} request */
+export async function matchingIds(collection, filters, request) {
+  const headers = { Accept: 'application/x-ndjson' };
+  const { text } = await askList(collection, [...filters, ['fields', 'id']], { ...request, headers });
+  return text.split('\n').flatMap((line) => (line ? line.slice(line.indexOf(':') + 1, -1).trim() : []));
 }
 
 /** @param {Row[]} rows @param {Edit} edit */
@@ -162,18 +178,52 @@ function isOnlyNulled(row, now, { references, columns }, deleted) {
   });
 }
 
+/** Changes documents by filter. After an error, step() repeats the request that has failed. */
+export class FilterRequests {
+  /** @param {string} collection @param {{filters: Pairs, fieldsSince?: number}} target
+   * @param {string[]} ids of the counted documents @param {WholeChange} change */
+  constructor(collection, { filters, fieldsSince }, ids, change) {
+    this.collection = collection;
+    this.filters = filters;
+    this.ids = ids;
+    this.request = { change, fieldsSince };
+    /** The number of ids whose requests have succeeded. */
+    this.sent = 0;
+    this.changed = 0;
+  }
+
+  get isDone() {
+    return this.sent === this.ids.length;
+  }
+
+  /** @param {Edit} edit */
+  async step(edit) {
+    const { collection, filters, request } = this;
+    let length = 0;
+    const ids = this.ids
+      .slice(this.sent, this.sent + FILTER_IDS_MAX)
+      .filter((id) => (length += id.length + 1) <= FILTER_IDS_LENGTH_MAX);
+    // A node checks only the documents of one request, and would refuse a later one after the first has written.
+    const isFirstOfSeveral = this.sent === 0 && ids.length < this.ids.length;
+    if (isFirstOfSeveral) await checkAsChange(collection, filters, edit, request.fieldsSince);
+    const { changed } = await changeByFilter(collection, filters, ids, edit, request);
+    this.changed += changed;
+    this.sent += ids.length;
+  }
+}
+
 /** Changes documents in transactions. After an error, step() continues where it has stopped. */
 export class Transactions {
-  /** @param {string} collection @param {Target} target @param {number} limit @param {Edit} edit
-   * @param {string} changeId */
-  constructor(collection, { rows = [], filters, fieldsSince }, limit, edit, changeId) {
-    this.changeId = changeId;
+  /** @param {string} collection @param {Target} target @param {string[]} ids of the counted matches of its filters
+   * @param {Edit} edit @param {WholeChange} change */
+  constructor(collection, { rows = [], filters, fieldsSince }, ids, edit, change) {
+    this.change = change;
     this.fieldsSince = fieldsSince;
-    this.headers = preferences(changeId);
     this.collection = collection;
     /** @type {Pairs | undefined} */
     this.filters = filters && edit.needs ? [...filters, [`${edit.needs}:exists`, 'true']] : filters;
-    this.limit = limit;
+    this.counted = new Set(ids);
+    this.total = filters ? ids.length : rows.length;
     this.edit = edit;
     this.queue = concerned(rows, edit);
     /** The id after which the list continues; undefined at its end. @type {string | undefined} */
@@ -208,7 +258,7 @@ export class Transactions {
 
   get isDone() {
     const hasMore = this.queue.length > 0 || this.contested.length > 0 || this.after !== undefined;
-    return !hasMore || this.isHalted || this.changed >= this.limit;
+    return !hasMore || this.isHalted || this.changed >= this.total;
   }
 
   async step() {
@@ -220,7 +270,7 @@ export class Transactions {
     if (this.filters && isOnlyForLists(this.filters)) return this.queueAll(this.filters);
     if (this.filters && !this.after) await checkAsChange(this.collection, this.filters, this.edit, this.fieldsSince);
     const { rows, next } = await this.list(this.after ? [['after', this.after]] : []);
-    this.queue = rows;
+    this.queue = rows.filter((row) => this.counted.has(jsonIdOf(row)));
     this.after = next ? rows.at(-1)?.id : undefined;
     return undefined;
   }
@@ -232,7 +282,8 @@ export class Transactions {
       const { references } = (this.declarations ??= await declarationsOf(this.collection));
       this.hasWholeRows = references.some((reference) => reference.on_delete === 'null');
     }
-    const rows = await allMatches(this.collection, filters, this.fieldsSince, this.hasWholeRows);
+    const matches = await allMatches(this.collection, filters, this.fieldsSince, this.hasWholeRows);
+    const rows = matches.filter((row) => this.counted.has(jsonIdOf(row)));
     await checkAsChange(this.collection, filters, this.edit, this.fieldsSince, rows);
     this.queue = rows;
     this.after = undefined;
@@ -267,13 +318,13 @@ export class Transactions {
 
   async commit() {
     if (this.edit.mayCascade) await this.prepareCascade();
-    const n = Math.min(this.size, this.queue.length, this.limit - this.changed);
+    const n = Math.min(this.size, this.queue.length);
     const checked = this.edit.mayTakeOwnRows ? this.queue.slice(n) : [];
     const json = transactionOf(this.collection, this.queue.slice(0, n), this.edit, checked);
     // If the answer was lost, the same transaction is sent again with the same key.
     if (this.sent.json !== json) this.sent = { json, key: newKey() };
     try {
-      const request = { ...this.sent, headers: this.headers, fieldsSince: this.fieldsSince };
+      const request = { ...this.sent, headers: PREFERENCES, change: this.change, fieldsSince: this.fieldsSince };
       const { headers } = await write('POST', '/v1/transactions', request);
       this.isUnsure = false;
       this.last = Number(headers.get('ETag')?.replace(/\D/g, ''));
@@ -293,14 +344,18 @@ export class Transactions {
   /** Deletes the next document, whose cascade fits no transaction. After an error, the same request finishes it. */
   async deleteInParts() {
     this.isUnsure = true;
-    const filters = [filterFor(this.queue.slice(0, 1))];
-    const { headers } = await changeByFilter(this.collection, filters, 1, this.edit, this.changeId).catch((error) => {
-      if (error instanceof Problem) this.before ??= revisionBefore(error.headers);
+    const { collection, edit, change } = this;
+    const noteRevisions = (/** @type {Headers} */ headers) => {
+      this.before ??= Number(headers.get('Coracle-Revision-Before')) || undefined;
+      this.last = Number(headers.get('Coracle-Revision')) || this.last;
+    };
+    const ids = [jsonIdOf(this.queue[0])];
+    const { headers } = await changeByFilter(collection, [], ids, edit, { change }).catch((error) => {
+      if (error instanceof Problem) noteRevisions(error.headers);
       throw error;
     });
     this.isUnsure = false;
-    this.before ??= revisionBefore(headers);
-    this.last = lastRevision(headers);
+    noteRevisions(headers);
     this.finish(1);
   }
 

@@ -1,5 +1,6 @@
 // The dialog that changes or deletes the chosen rows, or all documents that match. It shows their count first. Its
-// filters are fixed when it opens, so the count, the curl line and the request always have the same ones.
+// filters are fixed when it opens, so the count, the curl line and the request always have the same ones. It keeps the
+// ids that it has counted, and changes no other document.
 // A delete also says what references take with it.
 
 import { Naming } from '../relations/names.js';
@@ -8,12 +9,13 @@ import { CurlLine } from '../shared/curl_line.js';
 import { Dialog } from '../shared/dialog.js';
 import { button, fill, make, say, set } from '../shared/dom.js';
 import { count } from '../shared/list.js';
-import { hasCode, leaderLink, mayHaveHappened, messageOf, newKey, Problem } from '../shared/request.js';
+import { tell } from '../shared/notices.js';
+import { hasCode, leaderLink, mayHaveHappened, messageOf, Problem } from '../shared/request.js';
 import { isOnlyForLists } from '../shared/search.js';
-import { lastRevision, revisionBefore, tellUndo } from '../shared/undo_line.js';
+import { Undo } from '../shared/undo_line.js';
 import { UndoOutlook } from '../shared/undo_outlook.js';
 import { written } from '../shared/written.js';
-import { changeByFilter, curlByFilter, curlForRows, Transactions } from './bulk_writes.js';
+import { curlByFilter, curlForRows, FilterRequests, matchingIds, Transactions } from './bulk_writes.js';
 import { DeleteEffects } from './delete_effects.js';
 import { PatchForm } from './patch_form.js';
 
@@ -43,18 +45,13 @@ export class ChangeDialog {
     this.outlook = new UndoOutlook(this.collection, this.form ? 'patch' : 'delete');
     /** The count that the user sees. */
     this.count = target.rows?.length;
-    /** By requests by filter; after an interruption it is a lower bound. */
-    this.changed = 0;
+    /** The ids of the matches in that count, as JSON. @type {string[]} */
+    this.ids = [];
     /** The number of matches beyond that count. */
     this.excess = 0;
-    /** The revision before the first write. @type {number | undefined} */
-    this.before = undefined;
-    /** That of the last write, if it is known. @type {number | undefined} */
-    this.last = undefined;
-    /** All requests of this dialog pass it, so that one undo takes them back. */
-    this.changeId = newKey();
-    /** The revision before a write that is surely one of ours. @type {number | undefined} */
-    this.beforeOwn = undefined;
+    this.undo = new Undo(this.collection, this.outlook);
+    /** @type {FilterRequests | undefined} */
+    this.requests = undefined;
     /** @type {Transactions | undefined} */
     this.transactions = undefined;
     this.hasRecounted = this.hasBegun = this.isInterrupted = this.isBusy = this.shallStop = false;
@@ -88,8 +85,9 @@ export class ChangeDialog {
     // A browser can close a busy dialog by force. The work then stops, and act() reports it.
     signal.addEventListener('abort', () => (this.isBusy ? (this.shallStop = true) : this.end()));
     this.preview();
-    const counting = target.filters ? this.recount() : Promise.resolve();
-    counting.then(() => this.countEffects(), (error) => say(this.state, messageOf(error)));
+    /** Resolves when the first count is shown. */
+    this.counting = target.filters ? this.recount() : Promise.resolve();
+    this.counting.then(() => this.countEffects(), (error) => say(this.state, messageOf(error)));
   }
 
   /** The API takes no change without a filter. @returns {Pairs} */
@@ -103,18 +101,39 @@ export class ChangeDialog {
     return this.form?.read() ?? { isRepeatable: true, words: '', mayCascade, mayTakeOwnRows, isInParts };
   }
 
-  /** Whether one request by filter makes the change, and not a series of transactions. */
+  /** Whether requests by filter make the change, and not a series of transactions. */
   isByFilter() {
     return !this.target.rows && this.edit().isRepeatable && !isOnlyForLists(this.filters);
   }
 
-  /** Returns the revision at which the matches were counted. */
+  get asking() {
+    return { signal: this.window.closing.signal, fieldsSince: this.target.fieldsSince };
+  }
+
   async recount() {
-    const request = { signal: this.window.closing.signal, fieldsSince: this.target.fieldsSince };
-    const { total, revision } = await count(this.collection, this.filters, request);
-    this.count = total;
+    this.ids = await matchingIds(this.collection, this.filters, this.asking);
+    this.count = this.ids.length;
+    this.requests = undefined;
     this.show();
-    return revision;
+  }
+
+  /** Returns whether the user has agreed to the count. If not, it shows the current one.
+   * @param {number | undefined} seen the count at the click */
+  async agreesToCount(seen) {
+    await this.counting.catch(() => {}); // it must not replace the ids later
+    const { total } = await count(this.collection, this.filters, this.asking);
+    // The count of a busy collection never stands still, so the dialog asks only once.
+    if (seen && total > 0 && (total === seen || this.hasRecounted)) {
+      this.excess = Math.max(0, total - seen);
+      return true;
+    }
+    await this.recount();
+    this.hasRecounted ||= seen !== undefined;
+    const now = this.count ?? 0;
+    if (now === 0) say(this.state, 'No document matches.');
+    else if (seen === undefined) say(this.state, 'Check the count, and confirm.');
+    else say(this.state, `The count has changed from ${written(seen)} to ${written(now)}. Confirm again.`);
+    return false;
   }
 
   async countEffects() {
@@ -141,7 +160,7 @@ export class ChangeDialog {
 
   /** Says what the form would do. */
   preview() {
-    this.transactions = undefined;
+    this.transactions = this.requests = undefined;
     this.show();
     try {
       say(this.state, this.edit().words);
@@ -213,25 +232,9 @@ export class ChangeDialog {
     this.submit.focus();
     if (this.form) this.form.element.inert = true;
     await this.outlook.ready;
-    if (this.transactions || this.target.rows) return this.runTransactions(edit, this.count ?? 0);
-    const revision = await this.recount();
-    if (!this.count) return say(this.state, 'No document matches.');
-    if (seen === undefined) return say(this.state, 'Check the count, and confirm.');
-    // The count of a busy collection never stands still, so the dialog asks only once.
-    if (seen !== this.count && (!this.hasRecounted || seen === 0)) {
-      this.hasRecounted = true;
-      return say(this.state, `The count has changed from ${written(seen)} to ${written(this.count)}. Confirm again.`);
-    }
-    this.excess = Math.max(0, this.count - seen);
-    this.count = seen;
-    if (this.isByFilter()) return this.runByFilter(edit, seen, revision);
-    return this.runTransactions(edit, seen);
-  }
-
-  /** @param {number | undefined} before the revision before a request's first write, if it is known */
-  noteFirstWrite(before) {
-    this.before ??= before;
-    this.beforeOwn ??= before;
+    const isSettled = this.transactions || this.isInterrupted || this.target.rows;
+    if (!isSettled && !(await this.agreesToCount(seen))) return undefined;
+    return this.isByFilter() ? this.runByFilter(edit) : this.runTransactions(edit);
   }
 
   begin() {
@@ -239,60 +242,71 @@ export class ChangeDialog {
     this.hasBegun = true;
   }
 
-  /** @param {Edit} edit @param {number} limit @param {number} revision at which the matches were counted */
-  async runByFilter(edit, limit, revision) {
+  /** @param {Edit} edit */
+  async runByFilter(edit) {
+    const { collection, filters, ids, undo, target: { fieldsSince } } = this;
+    const isContinued = this.isInterrupted;
     this.begin();
-    say(this.state, `Waiting until ${documents(limit)} are ${this.done}…`);
+    const job = (this.requests ??= new FilterRequests(collection, { filters, fieldsSince }, ids, undo.change));
+    const before = job.changed;
     try {
-      const { collection, filters, changeId, target } = this;
-      const { changed, headers } = await changeByFilter(collection, filters, limit, edit, changeId, target.fieldsSince);
-      this.noteFirstWrite(revisionBefore(headers));
-      this.last = lastRevision(headers);
-      this.outcome = `${this.verb}d ${documents(changed)}${this.isInterrupted ? ' after the interruption' : ''}.`;
-      this.window.close();
+      while (!job.isDone) {
+        say(this.state, `Waiting until ${documents(ids.length - job.sent)} are ${this.done}…`);
+        this.window.closing.signal.throwIfAborted();
+        await job.step(edit);
+      }
     } catch (error) {
-      const problem = error instanceof Problem ? error : new Problem(0, '');
-      const { changed = 0, id, problem: cause } = problem.body;
-      const isUnknown = mayHaveHappened(problem);
-      const reason = (id === undefined ? '' : `The document ${id}: `) + (cause?.detail ?? messageOf(problem));
-      // A delete in parts may have deleted only children so far.
-      const hasWritten = changed > 0 || (edit.isInParts && revisionBefore(problem.headers));
-      if (!isUnknown && !hasWritten) throw id === undefined ? problem : new Error(`Nothing was changed. ${reason}`);
-      this.noteFirstWrite(revisionBefore(problem.headers));
-      this.before ??= revision;
-      this.changed += changed;
-      this.isInterrupted = true;
-      this.outcome = `The request was interrupted. Some documents may be ${this.done}.`;
-      const news = isUnknown ? 'The request was interrupted, because a node was lost.' : reason;
-      say(this.state, `${news} Some documents may be ${this.done}.`);
-      say(this.state, `${news} ${await this.adviceAfter(problem, edit, limit)}`);
+      return this.explainFailure(error, job, edit);
     }
+    // A cascade may take a match along, and a removal skips documents that lack the field.
+    const mayLeaveOut = isContinued || this.effects.mayCascade || edit.needs;
+    const lost = mayLeaveOut ? 0 : ids.length - job.changed;
+    this.outcome = `${this.verb}d ${documents(job.changed - before)}${isContinued ? ' after the interruption' : ''}.`;
+    if (lost > 0) this.outcome += ` Of the ${written(ids.length)} counted, ${written(lost)} no longer matched.`;
+    return this.window.close();
+  }
+
+  /** @param {unknown} error of a request by filter @param {FilterRequests} job @param {Edit} edit */
+  async explainFailure(error, job, edit) {
+    const problem = error instanceof Problem ? error : new Problem(0, '');
+    const { changed = 0, id, problem: cause } = problem.body;
+    const isUnknown = mayHaveHappened(problem);
+    const reason = (id === undefined ? '' : `The document ${id}: `) + (cause?.detail ?? messageOf(problem));
+    job.changed += changed;
+    // A delete in parts may have deleted only children so far.
+    const hasWritten = job.changed > 0 || (edit.isInParts && this.undo.hasChanged);
+    if (!isUnknown && !hasWritten) throw id === undefined ? problem : new Error(`Nothing was changed. ${reason}`);
+    this.isInterrupted = true;
+    this.outcome = `The request was interrupted. Some documents may be ${this.done}.`;
+    const news = isUnknown ? 'The request was interrupted, because a node was lost.' : reason;
+    say(this.state, `${news} Some documents may be ${this.done}.`);
+    say(this.state, `${news} ${await this.adviceAfter(problem, job, edit)}`);
   }
 
   /** Says how far an interrupted change has come, and what to do next.
-   * @param {Problem} problem @param {Edit} edit @param {number} total */
-  async adviceAfter(problem, edit, total) {
-    if (LOST_FIELD.includes(problem.body.problem?.code))
-      return `${this.verb}d at least ${written(this.changed)} of ${documents(total)}. ${START_AGAIN}`;
-    const progress = await this.progressOf(edit, total).catch(() => 'The cluster cannot count the rest yet.');
+   * @param {Problem} problem @param {FilterRequests} job @param {Edit} edit */
+  async adviceAfter(problem, { changed, ids }, { json, pending }) {
+    const atLeast = `${this.verb}d at least ${written(changed)} of ${documents(ids.length)}.`;
+    if (LOST_FIELD.includes(problem.body.problem?.code ?? problem.code)) return `${atLeast} ${START_AGAIN}`;
     const advice = mayHaveHappened(problem) ? 'It is safe to continue.' : 'Correct that, and continue.';
-    return `${progress} ${this.count === 0 ? '' : advice}`;
+    if (json && !pending) return `${atLeast} ${advice}`;
+
+    const filters = pending ? [...this.filters, pending] : this.filters;
+    const matches = await matchingIds(this.collection, filters, this.asking).catch(() => undefined);
+    if (!matches) return `The cluster cannot count the rest yet. ${advice}`;
+    const waiting = new Set(matches);
+    const rest = ids.filter((id) => waiting.has(id)).length;
+    const progress = `${written(ids.length - rest)} of ${documents(ids.length)} are ${this.done}`;
+    return `${progress}, and ${written(rest)} remain. ${advice}`;
   }
 
-  /** Finds out how far an interrupted change has come. @param {Edit} edit @param {number} total */
-  async progressOf({ json, pending }, total) {
-    await this.recount();
-    if (json && !pending) return `At least ${written(this.changed)} of ${documents(total)} are changed.`;
-    const rest = pending ? (await count(this.collection, [...this.filters, pending], {})).total : (this.count ?? 0);
-    return `${written(Math.max(0, total - rest))} of ${documents(total)} are ${this.done}, and ${written(rest)} remain.`;
-  }
-
-  /** @param {Edit} edit @param {number} limit */
-  async runTransactions(edit, limit) {
+  /** @param {Edit} edit */
+  async runTransactions(edit) {
     this.begin();
-    const job = (this.transactions ??= new Transactions(this.collection, this.target, limit, edit, this.changeId));
+    const { collection, target, ids, undo } = this;
+    const job = (this.transactions ??= new Transactions(collection, target, ids, edit, undo.change));
     job.edit = edit; // the user may have allowed parts since an interruption
-    const progress = () => `${this.verb}d ${written(job.changed)} of ${documents(job.limit)}.`;
+    const progress = () => `${this.verb}d ${written(job.changed)} of ${documents(job.total)}.`;
     /** @type {unknown} */
     let error;
     this.shallStop = this.stop.hidden = false;
@@ -302,11 +316,9 @@ export class ChangeDialog {
     }
     this.stop.hidden = true;
     this.submit.focus();
-    this.noteFirstWrite(job.before);
-    this.last = job.isUnsure ? undefined : job.last;
     this.isInterrupted ||= job.changed > 0 || job.isUnsure;
     const sentences = [
-      job.changed === job.limit ? `${this.verb}d ${documents(job.changed)}.` : progress(),
+      job.changed === job.total ? `${this.verb}d ${documents(job.changed)}.` : progress(),
       job.isUnsure && 'One more transaction may have taken effect.',
       job.conflicts.length > 0 && `Left out, because they have changed meanwhile: ${named(job.conflicts)}.`,
       job.isHalted && 'The other chosen rows stay too, since a cascade might take those along. Check them all again.',
@@ -322,18 +334,12 @@ export class ChangeDialog {
 
   end() {
     if (!this.hasBegun) return;
-    const { collection, outcome, before, beforeOwn, last, target, outlook } = this;
-    const expires = target.expires || this.form?.action.value === 'expire';
     const more = this.excess > 0 ? ` ${written(this.excess)} more had begun to match.` : '';
-    const id = target.rows?.length === 1 ? target.rows[0].id : undefined;
-    const change = { collection, id, before, beforeOwn, last, onlyMissing: !this.form, expires, outlook };
-    if (outcome) tellUndo(outcome + more, { ...change, mayCascade: this.effects.mayCascade && this.mayHaveWritten });
+    const hasWritten = this.isInterrupted || Boolean(this.requests?.changed);
+    if (hasWritten) this.undo.show(this.outcome + more, { mayCascade: this.effects.mayCascade });
+    else if (this.outcome) tell(this.outcome + more);
     reloadCounts();
     this.tellListener();
-  }
-
-  get mayHaveWritten() {
-    return this.before !== undefined || this.isInterrupted;
   }
 
   tellListener() {

@@ -12,7 +12,7 @@ import { here } from '../shared/nodes.js';
 import { hasCode, pathOf, write } from '../shared/request.js';
 import { may } from '../shared/rights.js';
 import { hashOf } from '../shared/route.js';
-import { revisionBefore, tellUndo } from '../shared/undo_line.js';
+import { Undo } from '../shared/undo_line.js';
 import { UndoOutlook } from '../shared/undo_outlook.js';
 import { withDialogs } from '../frame/with_dialogs.js';
 
@@ -38,7 +38,7 @@ function dropRefusal(name, obstacles, dialog) {
   });
   const deleteAll = () => {
     dialog.close();
-    withDialogs(({ ChangeDialog }) => new ChangeDialog(new Fields(name), 'delete', { filters: [], expires: false }));
+    withDialogs(({ ChangeDialog }) => new ChangeDialog(new Fields(name), 'delete', { filters: [] }));
   };
   const canDelete = obstacles.every((one) => one.on_delete !== 'refuse' && may('write', one.collection));
   const offer = canDelete ? [', or ', button('let the references do that', deleteAll, { class: 'link' })] : [];
@@ -59,6 +59,7 @@ export function openDrop(collection, count) {
   const scope = make('div', {}, `${count === undefined ? 'All documents' : documents(count)} will be deleted. ${kept}`);
   const question = make('label', {}, `Type the ${noun} name to confirm`, name);
   const outlook = new UndoOutlook(collection, 'drop');
+  const undo = new Undo(collection, outlook);
   const showObstacles = async () => {
     const obstacles = await obstaclesOf(collection, dialog.closing.signal).catch(() => []); // the node still decides
     if (obstacles.length === 0) return;
@@ -72,12 +73,12 @@ export function openDrop(collection, count) {
     act: async () => {
       if (name.value !== collection) throw new Error(`The name does not match. Type ${collection} to confirm.`);
       await outlook.ready;
-      const { headers } = await write('DELETE', pathOf(collection)).catch((error) => {
+      await write('DELETE', pathOf(collection), { change: undo.change }).catch((error) => {
         if (hasCode(error, 'still_referenced')) showObstacles();
         throw error;
       });
       dialog.close();
-      tellUndo(`Emptied ${collection}.`, { collection, beforeOwn: revisionBefore(headers), outlook });
+      undo.show(`Emptied ${collection}.`);
       await load();
     },
   });

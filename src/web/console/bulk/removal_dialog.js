@@ -16,7 +16,7 @@ import { count } from '../shared/list.js';
 import { here } from '../shared/nodes.js';
 import { askText, hasCode, messageOf, pathOf, write } from '../shared/request.js';
 import { go, hashOf, route } from '../shared/route.js';
-import { DeclarationUndo } from '../shared/undo_line.js';
+import { Undo } from '../shared/undo_line.js';
 import { UndoOutlook } from '../shared/undo_outlook.js';
 
 const HIDDEN_LIST = 'A proxy hides /v1/references, so it is unknown whether other collections refer to this one.';
@@ -57,7 +57,7 @@ export class RemovalDialog {
     this.collection = collection;
     this.noun = listedSchema(collection)?.table ? 'table' : 'collection';
     this.outlook = new UndoOutlook(collection, 'drop');
-    this.undo = new DeclarationUndo(collection, this.outlook);
+    this.undo = new Undo(collection, this.outlook);
     /** The requests that are left. @type {RemovalStep[]} */
     this.steps = [];
     this.isDeleted = false;
@@ -138,9 +138,7 @@ export class RemovalDialog {
     if (!(await this.look())) return;
     const { steps } = this;
     try {
-      await undo.record(async () => {
-        for (const step of steps) await this.send(step);
-      });
+      for (const step of steps) await this.send(step);
     } catch (error) {
       if (!undo.hasChanged) throw error;
       const advice = `The ${this.noun} may be partly deleted. Try again to delete the rest, or cancel to get the undo.`;

@@ -20,6 +20,7 @@ const FIELDS_MAX = 200;
 const GUESSED_LENGTH_MAX = 50000;
 const NO_NUMBER = 'Enter a number, such as 12 or 1234.50.';
 const NO_TIME = 'Complete this date or time, or clear all its parts.';
+const TOGETHER = 'This field is a part of the same unique index.';
 const NO_PARENT = 'Choose a document from the list, or press Escape.';
 /** A date, a time, or both, also in forms that are no standard. */
 const ANY_TIME = /^(\d{4}[-/]\d\d([-/]\d\d)?($|[T ]\d)|\d\d?[./]\d\d?[./]\d{4}($|,? \d)|\d{8}T\d|\d\d:\d\d[\d:.Z+-]*$)/;
@@ -167,10 +168,11 @@ export class DocumentForm {
     return !this.referenceAt(steps) && !this.sample.some((one) => ANY_TIME.test(partAt(one, steps)?.text ?? ''));
   }
 
-  /** Returns the JSON for an empty input; undefined removes the field. @param {string[]} steps @param {Rules} rules */
+  /** Returns the JSON for an empty input; undefined removes the field. A node then refuses a field that its schema
+   * requires, whereas it would take "". @param {string[]} steps @param {Rules} rules */
   emptyOf(steps, { isNullable, isRequired, mayBeEmpty }) {
     if (isNullable) return 'null';
-    return isRequired && mayBeEmpty && this.isText(steps) ? '""' : undefined;
+    return this.origin === 'sample' && isRequired && mayBeEmpty && this.isText(steps) ? '""' : undefined;
   }
 
   /** @param {string[]} steps */
@@ -492,6 +494,14 @@ export class DocumentForm {
     if (!shown) return;
     say(shown.error, text);
     set(shown.input, { 'aria-invalid': text !== '' });
+  }
+
+  /** Marks the fields of one refusal, and no others. The first gets its text.
+   * @param {string[]} pointers @param {string} objection */
+  showErrors(pointers, objection) {
+    const [first, ...others] = pointers;
+    for (const pointer of this.inputs.keys()) this.showError(pointer, others.includes(pointer) ? TOGETHER : undefined);
+    this.showError(first, objection);
   }
 
   /** Says at a field why the document is not saved. @param {string} pointer @param {string} objection */

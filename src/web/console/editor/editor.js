@@ -12,20 +12,20 @@ import { onChange } from '../shared/feed.js';
 import { Fields, stepsOf } from '../shared/fields.js';
 import { compact, inLines, inLongLines, partAt, pointerTo, read, withField } from '../shared/json.js';
 import { JsonField } from '../shared/json_field.js';
-import { count, filterFor, rowOf } from '../shared/list.js';
+import { filterFor, rowOf } from '../shared/list.js';
 import { here } from '../shared/nodes.js';
 import { tell } from '../shared/notices.js';
-import { changeNumber, hasCode, leaderLink, messageOf, pathOf, Problem } from '../shared/request.js';
+import { hasCode, leaderLink, messageOf, pathOf, Problem } from '../shared/request.js';
 import { may, onRights } from '../shared/rights.js';
 import { go } from '../shared/route.js';
 import { remove, restore, revision, stored } from '../shared/stored.js';
 import { TheirVersion } from '../shared/their_version.js';
 import { token } from '../shared/token.js';
-import { tellUndo } from '../shared/undo_line.js';
+import { Undo } from '../shared/undo_line.js';
 import { UndoOutlook } from '../shared/undo_outlook.js';
 import { withDialogs } from '../frame/with_dialogs.js';
 import { formFor, uniqueFields } from './document_form.js';
-import { conflictsOf, editsOf, withEdits, withLineBreaks } from './edits.js';
+import { agreeAt, conflictsOf, editsOf, withEdits, withLineBreaks, withTheirs } from './edits.js';
 import { Saver } from './saving.js';
 
 const NEW = '{\n  \n}';
@@ -38,6 +38,9 @@ const CONFLICTS_NAMED_MAX = 5;
 const AT_FIELD = new Map([
   ['schema_violated', "Not saved: the document does not fit the collection's schema."],
   ['reference_missing', 'Not saved: a field refers to a document that does not exist.'],
+  ['not_unique', 'Not saved: another document has the same value in a unique field.'],
+  ['array_in_path', 'Not saved: a unique field has an array.'],
+  ['too_many_values', 'Not saved: a unique field has too many values.'],
 ]);
 
 /** @typedef {import('../shared/declarations.js').Reference} Reference */
@@ -54,6 +57,14 @@ function inField(text) {
 /** @param {number} ms */
 const timeText = (ms) => new Date(ms).toLocaleString('en-GB');
 
+/** Returns the JSON pointers of the fields that a refusal is about. @param {any} body of a problem
+ * @returns {string[]} */
+function refusedFields({ reference, index, path }) {
+  if (reference) return [pointerTo(stepsOf(reference.field))];
+  if (index) return index.split(',').map((/** @type {string} */ one) => pointerTo(stepsOf(one)).replace(/\/\*.*/, ''));
+  return path === undefined ? [] : [path];
+}
+
 /** A bare number would read as a count: "Deleted 30." @param {string} id */
 const inNotice = (id) => (/^\d+$/.test(id) ? `document ${id}` : id);
 
@@ -66,6 +77,8 @@ export class Editor {
     /** What the text in the field was made of. @type {Stored | undefined} */
     this.base = undefined;
     this.opened = NEW;
+    /** The fields in which the user has yet to choose between two values. @type {string[][]} */
+    this.conflicts = [];
     /** The document in its own bytes. It is saved like this as long as the field has the text `shown`. */
     this.exact = { json: '{}', shown: NEW };
     /** The field that the form has set last, and the document before that.
@@ -227,11 +240,11 @@ export class Editor {
     return formFor(this, opened).catch(() => undefined);
   }
 
-  /** A table's new document is typed into the form, which has all its fields. */
+  /** With a schema, a new document is typed into the form, which has all its fields. */
   firstFocus() {
     const { form } = this;
     if (form && matchMedia('(width < 48rem)').matches) return form.element; // it is above the JSON
-    if (form?.origin !== 'table' || this.base) return this.field.text;
+    if (!form || form.origin === 'sample' || this.base) return this.field.text;
     const inputs = Array.from(form.inputs.values(), ({ input }) => input);
     return inputs.find((input) => input.dataset.key !== '/id' || input.ariaRequired === 'true') ?? this.field.text;
   }
@@ -309,6 +322,7 @@ export class Editor {
   /** @param {Stored} seen @param {string} json that version, perhaps with the user's edits */
   show(seen, json = seen.text) {
     this.base = seen;
+    this.conflicts = [];
     this.opened = this.showText(seen.text);
     if (json !== seen.text) this.showText(json);
     this.theirs.hide();
@@ -371,7 +385,8 @@ export class Editor {
     } catch (error) {
       if (error instanceof Problem && AT_FIELD.has(error.code)) return this.showViolation(error, json);
       if (!hasCode(error, 'document_exists')) throw error;
-      return this.say('Not created: another document has this id. Choose a different "id", or leave it out.');
+      this.say('Not created: another document has this id. Choose a different "id", or leave it out.');
+      return void this.markFields(['/id'], 'Another document has this id.', json);
     }
   }
 
@@ -386,12 +401,19 @@ export class Editor {
 
   /** @param {Problem} problem @param {string} json the text that the node has rejected */
   showViolation({ body, code, message }, json) {
-    const path = body.reference ? pointerTo(stepsOf(body.reference.field)) : body.path;
-    if (path === undefined || json !== this.json()) return this.say(message);
-    this.say(AT_FIELD.get(code));
-    this.field.showRefusal(path, message);
+    this.say(this.markFields(refusedFields(body), message, json) ? AT_FIELD.get(code) : message);
+  }
+
+  /** Shows a refusal at its fields, unless the text has changed since. Returns whether it has shown it.
+   * @param {string[]} pointers @param {string} message @param {string} json the text that the node has rejected */
+  markFields(pointers, message, json) {
+    const [first] = pointers;
+    if (first === undefined || json !== this.json()) return false;
+    this.field.showRefusal(first, message);
+    this.form?.showErrors(pointers, message);
     const isTyped = this.field.value !== this.exact.shown;
-    return isTyped ? this.form?.showError(path, message) : this.form?.showRefusal(path, message);
+    if (!isTyped) this.form?.showRefusal(first, message);
+    return true;
   }
 
   /** @param {string} news */
@@ -407,17 +429,26 @@ export class Editor {
     const json = this.isDirty ? this.checkedJson() : theirs.text;
     if (json === undefined) return this.say('Somebody else has changed this document. Correct your mistake first.');
     const [before, mine, now] = [this.base && read(this.base.text), read(json), read(theirs.text)];
-    const conflicts = this.isDirty ? conflictsOf(before, mine, now) : [];
+    // A second write of somebody else settles no conflict with the first.
+    const open = [...this.conflicts.filter((steps) => !agreeAt(mine, now, steps)), ...conflictsOf(before, mine, now)];
+    const conflicts = this.isDirty ? [...new Map(open.map((steps) => [pointerTo(steps), steps])).values()] : [];
     this.show(theirs, this.isDirty ? withEdits(before, mine, now) : json);
     if (conflicts.length === 0)
       return outcome ? this.say(outcome, 'Somebody else has changed this document.') : undefined;
+    this.conflicts = conflicts;
     this.save.textContent = 'Save mine';
     this.theirs.show(`Theirs, ${revision(theirs)}`, inField(theirs.text));
     const names = conflicts.slice(0, CONFLICTS_NAMED_MAX).map((steps) => steps.join('.') || 'this document');
     if (conflicts.length > names.length) names.push('…');
-    const take = button('take theirs', () => this.show(theirs), { class: 'link' });
+    const take = button('take theirs', () => this.takeTheirs(theirs), { class: 'link' });
     const text = `Somebody else has also changed ${names.join(', ')}. Save your version, or `;
-    return this.say(outcome, text, take, '.');
+    return this.say(outcome, text, take, conflicts[0].length > 0 ? '. Your other changes stay either way.' : '.');
+  }
+
+  /** Ends the conflicts with the values of the stored version. @param {Stored} theirs */
+  takeTheirs(theirs) {
+    const json = this.checkedJson();
+    if (json !== undefined) this.show(theirs, withTheirs(json, read(theirs.text), this.conflicts));
   }
 
   /** Says whether the document would expire if it were created again. */
@@ -426,6 +457,7 @@ export class Editor {
     const hasExpired = expires !== undefined && expires < Date.now() + ROUNDING_MS;
     this.saver.expires = hasExpired ? undefined : expires;
     this.base = undefined;
+    this.conflicts = [];
     this.showChildren();
     this.theirs.hide();
     fill(this.news);
@@ -466,11 +498,9 @@ export class Editor {
     const { id = '', collection } = this;
     const outlook = new UndoOutlook(collection, 'delete');
     await outlook.update({ count: 1 });
-    // The document's own revision may be older than the history.
-    const before = (await count(collection, [], {})).revision;
-    let number;
+    const undo = new Undo(collection, outlook);
     try {
-      number = changeNumber((await remove(collection, id, isForced ? undefined : base)).headers);
+      await remove(collection, id, isForced ? undefined : base, undo.change);
     } catch (error) {
       if (!(error instanceof Problem && error.status === 412)) throw error;
       return this.offerForcedDelete(await stored(collection, id));
@@ -482,9 +512,8 @@ export class Editor {
         () => tell(`Restored ${inNotice(id)}.`),
         (error) => tell(error.message),
       );
-    const change = { collection, id, number, before, onlyMissing: true, outlook, mayCascade };
     // The button could bring back only the version that was shown, and no children.
-    return tellUndo(`Deleted ${inNotice(id)}.`, change, isForced || mayCascade ? '' : 'Undo', back);
+    return undo.show(`Deleted ${inNotice(id)}.`, { action: isForced || mayCascade ? '' : 'Undo', act: back, mayCascade });
   }
 
   /** @param {Stored | undefined} theirs the version that has kept the document from being deleted */
@@ -499,7 +528,7 @@ export class Editor {
    * first, and shows the command that undoes it. @param {Stored} base @param {boolean} isForced */
   deleteParent(base, isForced) {
     const row = rowOf(read(base.text), Number(base.etag.replace(/\D/g, '')));
-    const target = isForced ? { filters: [filterFor([row])], expires: false } : { rows: [row], expires: false };
+    const target = isForced ? { filters: [filterFor([row])] } : { rows: [row] };
     const end = () => this.act(async () => {
       const now = await stored(this.collection, row.id);
       if (!now) this.window.close();

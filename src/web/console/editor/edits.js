@@ -1,7 +1,7 @@
 // What the user has edited in a document, field by field. Objects are compared by their fields. An array counts as one
 // field, because a position may name another element after somebody else's write. Values stay JSON text.
 
-import { compact, pointerTo } from '../shared/json.js';
+import { compact, partAt, pointerTo, read, withField } from '../shared/json.js';
 
 /** A JSON patch cannot test that a field is missing. But an increment by 0 sets only a missing field to its "from", and
  * that can be tested. Any number will do that no document has by chance. */
@@ -33,6 +33,21 @@ export function conflictsOf(before, mine, theirs, steps = []) {
   if (!old || !my || !their) return [steps];
   return namesIn(my, old).flatMap((key) => conflictsOf(old.get(key), my.get(key), their.get(key), [...steps, key]));
 }
+
+/** Returns the text of `mine` with the values that `theirs` has in these fields.
+ * @param {string} mine @param {Value} theirs @param {string[][]} paths */
+export function withTheirs(mine, theirs, paths) {
+  return paths.reduce((text, path) => {
+    // The user may have removed or replaced the field's object since. It then comes back whole.
+    let steps = path;
+    while (steps.length > 0 && !partAt(read(text), steps.slice(0, -1))?.members) steps = steps.slice(0, -1);
+    return steps.length === 0 ? theirs.source : withField(text, steps, partAt(theirs, steps)?.source);
+  }, mine);
+}
+
+/** Whether two documents have the same value in a field. @param {Value} one @param {Value} other
+ * @param {string[]} steps */
+export const agreeAt = (one, other, steps) => Boolean(isSame(partAt(one, steps), partAt(other, steps)));
 
 /** Returns an object's text around each value, and before its closing brace. @param {Value} object */
 function layoutOf({ members, source, start = 0 }) {

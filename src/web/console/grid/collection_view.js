@@ -425,10 +425,9 @@ export class CollectionView {
   /** @param {'change' | 'delete'} action @param {boolean} isForAll */
   openChange(action, isForAll) {
     const rows = [...this.selection.chosen.values()];
-    const expires = (isForAll ? (this.page?.rows ?? []) : rows).some((row) => row.expires);
     const clauses = sentencesOf(this.route.query, this.loaded, this.fields);
     const selected = isForAll ? { filters: this.conditions, clauses } : { rows };
-    const target = { ...selected, expires, fieldsSince: this.page?.revision };
+    const target = { ...selected, fieldsSince: this.page?.revision };
     withDialogs(({ ChangeDialog }) => new ChangeDialog(this.fields, action, target, {
       begin: () => isForAll && this.loading.abort(), // a million change events would keep the page busy
       end: (skipped, rest) => {

@@ -1,7 +1,7 @@
 // Filters as the API writes them, FIELD:OPERATOR=VALUE, and as people read them.
 
-import { NAME_OPERATORS, nameFilters, PARENT_OPERATORS, withFilters } from '../relations/name_filters.js';
-import { askReads, documentsIn, readPath } from '../relations/names.js';
+import { hasNamedParent, NAME_OPERATORS, PARENT_OPERATORS } from '../relations/name_filters.js';
+import { askReads, documentsIn, lettersOf, nounsOf, readPath } from '../relations/names.js';
 import { itemsOf, labelOf, looksLikeJson, pathTo, stepsOf, unquoted } from '../shared/fields.js';
 import { sample } from '../shared/list.js';
 import { may } from '../shared/rights.js';
@@ -54,6 +54,14 @@ const FOR_NAMES = { eq: 'named', ne: 'notNamed', contains: 'nameContains' };
 /** The operators that can be typed into the search box. @type {Record<string, string>} */
 const SIGNS = { '=': 'eq', '==': 'eq', '!=': 'ne', '<': 'lt', '<=': 'lte', '>': 'gt', '>=': 'gte', '~': 'contains' };
 
+/** Returns the references that a word such as "customer" means: customer_id, or else those that lead to customers.
+ * @param {string} word @param {import('../shared/fields.js').Fields} fields */
+function referencesCalled(word, fields) {
+  const [letters, paths] = [lettersOf(word), fields.referencePaths()];
+  const byField = paths.filter((path) => [letters, `${letters}id`].includes(lettersOf(labelOf(path))));
+  return byField.length > 0 ? byField : paths.filter((path) => nounsOf(fields.parentOf(path) ?? '').includes(letters));
+}
+
 /** Reads a text such as "price >= 5". It is a condition only if it begins with a known field.
  * @param {string} text @param {import('../shared/fields.js').Fields} fields @returns {Condition | undefined} */
 export function typedCondition(text, fields) {
@@ -61,9 +69,7 @@ export function typedCondition(text, fields) {
   if (!value || !SIGNS[sign]) return undefined;
   const exact = fields.pathFor(name.trim());
   const alike = [...fields.known.keys()].filter((path) => labelOf(path).toLowerCase() === exact.toLowerCase());
-  // The heading of a reference also shows the parents' collection.
-  const byParent = fields.referencePaths().filter((one) => fields.parentOf(one)?.toLowerCase() === exact.toLowerCase());
-  const candidates = alike.length > 0 ? alike : byParent;
+  const candidates = alike.length > 0 ? alike : referencesCalled(exact, fields);
   const path = fields.known.has(exact) ? exact : candidates.length === 1 && candidates[0];
   return path ? { path, operator: SIGNS[sign], value, isAlternative: false } : undefined;
 }
@@ -85,6 +91,9 @@ export function mistakeInValue(condition, fields) {
   if (takesField(operator)) return fields.known.has(fields.pathFor(value)) ? undefined : `There is no field ${value}.`;
   const hasNames = showsNames(path, fields);
   if (NAME_OPERATORS.has(operator) || (hasNames && Object.hasOwn(FOR_NAMES, operator))) return undefined;
+  // No value equals an object.
+  const inner = fields.hasOnly(path, 'object') && fields.plainPaths().find((one) => one.startsWith(`${path}.`));
+  if (inner && value !== 'null') return `${labelOf(path)} is an object. Name one of its fields, such as ${inner}.`;
   const inTime = mistakeInTime(condition, fields.known.get(path));
   if (inTime) return inTime;
   if (QUOTED.test(value) || looksLikeJson(value)) return undefined;
@@ -138,6 +147,7 @@ export async function fitted(condition, fields) {
 }
 
 /** Turns "artist is Abba" into "artist is named Abba", unless the value is meant as an id. An id wins where both fit.
+ * If no parent has exactly that name, "customer is Ada" looks for it as a part, and so finds Ada Lund.
  * @param {Condition} condition @param {import('../shared/fields.js').Fields} fields @returns {Promise<Condition>} */
 export async function fittedToNames(condition, fields) {
   const { path, operator, value } = condition;
@@ -145,18 +155,24 @@ export async function fittedToNames(condition, fields) {
   const text = unquoted(value);
   const isPart = operator === 'contains';
   const byName = { ...condition, operator: FOR_NAMES[operator], value: isPart ? value : text };
-  if (fields.hasOnly(path, 'number') && (isPart || !looksLikeJson(value))) return byName;
+  const byPart = { ...condition, operator: 'nameContains' };
+  const isNoId = fields.hasOnly(path, 'number') && (isPart || !looksLikeJson(value));
+  if (isNoId && operator !== 'eq') return byName;
 
-  const finds = async (/** @type {Pairs} */ filters) => (await sample(fields.collection, filters)).length > 0;
   const isId = async () =>
     !isPart && (await askReads([{ path: readPath(fields.parentOf(path) ?? '', text), fields: 'id' }]))
       .flatMap(documentsIn).length > 0;
-  const isStored = () => finds([[`${path}:${isPart ? 'contains' : 'eq'}`, value]]);
-  const isName = async () =>
-    finds(withFilters([], await nameFilters([{ ...byName, operator: isPart ? 'nameContains' : 'named' }], fields)));
+  const isStored = async () =>
+    (await sample(fields.collection, [[`${path}:${isPart ? 'contains' : 'eq'}`, value]])).length > 0;
   // A node refuses a text that cannot be an id, and the parents may have no names.
-  const [hasId, hasValue, hasName] = await Promise.all([isId, isStored, isName].map((ask) => ask().catch(() => false)));
-  return hasName && !hasId && !hasValue ? byName : condition;
+  const no = () => false;
+  if (!isNoId && (await Promise.all([isId().catch(no), isStored().catch(no)])).includes(true)) return condition;
+  if (await hasNamedParent(byName, fields).catch(no)) return byName;
+
+  // A number that is no id means no part of a name, and quotes ask for exactly this text.
+  const mayBePart = operator === 'eq' && !looksLikeJson(value) && !QUOTED.test(value);
+  if (mayBePart && (await hasNamedParent(byPart, fields).catch(no))) return byPart;
+  return isNoId ? byName : condition;
 }
 
 /** @param {string} operator */

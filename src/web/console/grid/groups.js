@@ -45,17 +45,19 @@ export function groupsQuery(fields, filters, grouping) {
   ];
 }
 
-/** Numbers stay text, so that no digit is lost. @param {string} text @returns {Group[]} */
-const groupsOf = (text) =>
-  (read(text, 3).items ?? []).map(({ members }) => {
+/** Numbers stay text, so that no digit is lost. @param {string} json @returns {Group[]} */
+const groupsOf = (json) =>
+  (read(json, 3).items ?? []).map(({ members }) => {
     const only = (/** @type {string} */ name) => [...(members?.get(name)?.members?.values() ?? [])][0];
-    return { value: only('group'), count: Number(members?.get('count')?.source), sum: only('sum')?.source };
+    const size = Number(members?.get('count')?.source);
+    const text = only('max')?.kind === 'string' ? only('max') : undefined;
+    return { value: only('group'), count: size, sum: only('sum')?.source, text };
   });
 
 /** @param {string} collection @param {Pairs} query @param {AbortSignal} signal */
 export async function loadGroups(collection, query, signal) {
-  const { text, total = 0 } = await askList(collection, query, { signal, isQuiet: true });
-  return { groups: groupsOf(text), total };
+  const { text, total = 0, revision } = await askList(collection, query, { signal, isQuiet: true });
+  return { groups: groupsOf(text), total, revision };
 }
 
 /** Gives the groups of a reference the names of their parents. Parents with one name are told apart by their ids. If
@@ -75,9 +77,13 @@ export async function withNames(parent, groups) {
 }
 
 /** Returns the count and the sum of all matches. An array's groups overlap, so they cannot be added up.
+ * A sum ignores strings. They come after all numbers, so the maximum tells whether there are any.
  * @param {string} collection @param {Pairs} filters @param {string} sum @param {AbortSignal} signal */
-export const loadTotal = async (collection, filters, sum, signal) =>
-  (await loadGroups(collection, [...ofDocuments(filters), ['sum', itemOf(sum)]], signal)).groups[0];
+export async function loadTotal(collection, filters, sum, signal) {
+  /** @type {Pairs} */
+  const query = [...ofDocuments(filters), ['sum', itemOf(sum)], ['max', itemOf(sum)]];
+  return (await loadGroups(collection, query, signal)).groups[0];
+}
 
 /** No filter selects the group of empty objects. @param {Group} group */
 export const canFilter = ({ value }) => !value?.members;

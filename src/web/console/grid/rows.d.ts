@@ -109,8 +109,6 @@ interface Target {
   filters?: Pairs;
   /** Those filters in words: all must match. */
   clauses?: string[];
-  /** Some documents of the list have a time to live. */
-  expires: boolean;
   /** The revision of the list that the user has seen. Its fields are the ones that the user means. */
   fieldsSince?: number;
 }
@@ -154,6 +152,8 @@ interface Group {
   name?: string;
   /** An exact decimal. */
   sum?: string;
+  /** One of the strings that the sum leaves out. Only the total has it. */
+  text?: Value;
 }
 
 /** The parameter `sort`, and the joins that it names. */

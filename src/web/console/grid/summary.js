@@ -3,9 +3,12 @@
 import { mayRead } from '../relations/names.js';
 import { fieldsOfParents } from '../relations/parent_fields.js';
 import { tableOf, timelineOf } from './chart.js';
+import { clusterId } from '../shared/cluster.js';
+import { textOf } from '../shared/columns.js';
 import { curl } from '../shared/curl.js';
 import { CurlLine } from '../shared/curl_line.js';
 import { fill, make, renew, say, set } from '../shared/dom.js';
+import { follow } from '../shared/feed.js';
 import { itemOf, labelOf } from '../shared/fields.js';
 import { filtersFor, groupingOf, groupItem, groupsQuery, loadGroups, loadTotal, withNames } from './groups.js';
 import { iconButton } from '../shared/icons.js';
@@ -42,12 +45,15 @@ export class Summary {
      * @type {{choices: {path: string, field: Field}[], declared?: string}} */
     this.parents = { choices: [] };
     this.loading = new AbortController();
+    /** Ends the wait for a change of the parents. */
+    this.following = new AbortController();
     this.refresher = new Refresher((signal) => this.load(signal));
     const choose = () => this.go(this.by.value, this.sum.value);
     this.by = make('select', { id: 'summary-by', onchange: choose });
     this.sum = make('select', { id: 'summary-sum', onchange: choose });
     this.state = make('p', { role: 'status' });
     this.outdated = make('p', { hidden: true }, 'Documents have changed since.');
+    this.warning = make('p', { class: 'warning', role: 'alert', hidden: true });
     this.table = make('div', { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The groups' });
     this.timeline = make('div');
     this.charts = make('div', { class: 'charts', hidden: true }, this.timeline, this.table);
@@ -59,7 +65,7 @@ export class Summary {
     const choices = [labelled('Group by', this.by), labelled('Sum of', this.sum)];
     const head = make('div', { class: 'actions' }, ...choices, this.state, this.outdated);
     const about = { class: 'card summary', 'aria-label': 'Summary', hidden: true };
-    this.element = make('section', about, head, this.charts, this.line.element);
+    this.element = make('section', about, head, this.warning, this.charts, this.line.element);
   }
 
   /** @param {string} group @param {string} sum */
@@ -133,6 +139,7 @@ export class Summary {
     this.loading.abort();
     this.loading = new AbortController();
     this.drawn = '';
+    this.warning.hidden = true;
     set(this.charts, { 'aria-busy': true });
     this.refresh();
   }
@@ -158,8 +165,9 @@ export class Summary {
     const grouping = /** @type {Grouping} */ (groupingOf(this.query));
     this.showLine();
     this.outdated.hidden = true;
+    this.following.abort();
     try {
-      const [{ groups, total }, all] = await Promise.all([
+      const [{ groups, total, revision }, all] = await Promise.all([
         this.loadNamed(grouping, signal),
         grouping.sum ? loadTotal(collection, filters, grouping.sum, signal) : undefined,
       ]);
@@ -167,25 +175,41 @@ export class Summary {
       const hint = `The bars show the ${grouping.sum ? 'sum' : 'count'}. Click one to filter.`;
       say(this.state, groups.length === 0 ? '' : total > groups.length ? `${part} ${hint}` : hint);
       if (this.drawn !== JSON.stringify([groups, all])) this.draw(groups, grouping, all);
+      this.followParents(grouping, revision, signal);
     } catch (error) {
       if (signal.aborted) return;
       say(this.state, messageOf(error));
-      this.charts.hidden = true;
+      this.charts.hidden = this.warning.hidden = true;
       this.drawn = '';
       if (!(error instanceof Problem && error.status >= 400 && error.status < 500)) this.refresh();
     }
+  }
+
+  /** The list hears only of its own documents, but the groups may be fields or names of their parents.
+   * @param {Grouping} grouping @param {number} revision of the groups @param {AbortSignal} loading */
+  async followParents({ path }, revision, loading) {
+    const parent = this.fields.parentOf(path) ?? this.fields.throughReference(path)?.parent;
+    this.following = new AbortController();
+    const signal = AbortSignal.any([loading, this.following.signal]);
+    if (parent === undefined || !(await mayRead(parent))) return;
+    // The first change is enough, since the next load follows again.
+    const take = () => {
+      this.outdate();
+      return false;
+    };
+    await follow([['collection', parent]], `${await clusterId()}-${revision}`, signal, take, false);
   }
 
   /** @param {Grouping} grouping @param {AbortSignal} signal */
   async loadNamed(grouping, signal) {
     const { fields } = this;
     const query = groupsQuery(fields, this.filters, grouping);
-    const { groups, total } = await loadGroups(fields.collection, query, signal);
+    const loaded = await loadGroups(fields.collection, query, signal);
     const parent = fields.parentOf(grouping.path);
-    if (parent === undefined || grouping.characters > 0) return { groups, total };
-    const named = (await mayRead(parent)) ? await withNames(parent, groups) : groups;
+    if (parent === undefined || grouping.characters > 0) return loaded;
+    const groups = (await mayRead(parent)) ? await withNames(parent, loaded.groups) : loaded.groups;
     signal.throwIfAborted();
-    return { groups: named, total };
+    return { ...loaded, groups };
   }
 
   /** @param {Group[]} groups @param {Grouping} grouping @param {Group | undefined} all */
@@ -193,6 +217,10 @@ export class Summary {
     const choose = (/** @type {Group} */ group) => this.filterBy(group, groups, grouping);
     this.drawn = JSON.stringify([groups, all]);
     this.charts.hidden = groups.length === 0;
+    this.warning.hidden = !all?.text;
+    const example = all?.text && textOf(all.text);
+    const field = labelOf(grouping.sum ?? '');
+    say(this.warning, example ? `The sums leave out the values of ${field} that are text, such as “${example}”.` : '');
     set(this.charts, { 'aria-busy': undefined });
     fill(this.timeline, timelineOf(groups, grouping, choose));
     renew(this.table, tableOf(groups, grouping, all, choose));

@@ -13,7 +13,7 @@ import { may, onRights, rights } from '../shared/rights.js';
 import { hashOf, route } from '../shared/route.js';
 import { searchOf, searchPath } from '../shared/search.js';
 import { openSearchDeclaration, openSearchRemoval } from './search_dialogs.js';
-import { DeclarationUndo } from '../shared/undo_line.js';
+import { Undo } from '../shared/undo_line.js';
 import { counted, sizeOf } from '../shared/written.js';
 
 const EVERY_MS = 1000;
@@ -162,8 +162,8 @@ function openRemoval({ collection, member, unique }) {
     isDanger: true,
     line: () => curl(here().url + path, { method: 'DELETE' }),
     act: async (dialog) => {
-      const undo = new DeclarationUndo(collection);
-      await undo.record(() => write('DELETE', path, { change: undo.change })).catch((error) => {
+      const undo = new Undo(collection);
+      await write('DELETE', path, { change: undo.change }).catch((error) => {
         if (!hasCode(error, 'index_not_found')) throw error; // the response to an earlier try may have been lost
       });
       dialog.close();

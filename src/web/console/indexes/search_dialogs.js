@@ -8,7 +8,7 @@ import { here } from '../shared/nodes.js';
 import { tell } from '../shared/notices.js';
 import { ask, hasCode } from '../shared/request.js';
 import { searchPath } from '../shared/search.js';
-import { DeclarationUndo } from '../shared/undo_line.js';
+import { Undo } from '../shared/undo_line.js';
 
 const FIELDS_MAX = 16;
 const WEIGHT_MAX = 100;
@@ -68,9 +68,9 @@ export function openSearchDeclaration(collection, search) {
     act: async (dialog) => {
       const repeated = fields.value().find(([name], n, all) => all.findIndex(([other]) => other === name) < n);
       if (repeated) throw new Error(`The field ${repeated[0]} is named twice. Empty one of the two.`);
-      const undo = new DeclarationUndo(collection);
+      const undo = new Undo(collection);
       const request = { method: 'PUT', body: json(), headers: { 'Content-Type': 'application/json' } };
-      await undo.record(() => ask(path, { ...request, change: undo.change }));
+      await ask(path, { ...request, change: undo.change });
       dialog.close();
       if (search) undo.tell('Changed the ranked search.');
       else tell('Made the ranked search.');
@@ -85,8 +85,8 @@ export function openSearchRemoval(collection) {
     isDanger: true,
     line: () => curl(here().url + path, { method: 'DELETE' }),
     act: async (dialog) => {
-      const undo = new DeclarationUndo(collection);
-      await undo.record(() => ask(path, { method: 'DELETE', change: undo.change })).catch((error) => {
+      const undo = new Undo(collection);
+      await ask(path, { method: 'DELETE', change: undo.change }).catch((error) => {
         if (!hasCode(error, 'search_not_found')) throw error; // the response to an earlier try may have been lost
       });
       dialog.close();

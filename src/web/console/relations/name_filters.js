@@ -4,7 +4,7 @@
 
 import { declarationsOf } from '../shared/declarations.js';
 import { labelOf, looksLikeJson, pathTo, unquoted } from '../shared/fields.js';
-import { count } from '../shared/list.js';
+import { count, sample } from '../shared/list.js';
 import { Problem } from '../shared/request.js';
 import { currentNaming, mayRead } from './names.js';
 
@@ -94,10 +94,9 @@ function parentFilterOf({ path, operator, value }, fields) {
   return has(`{"${operator === 'parentEq' ? 'eq' : 'prefix'}":${operand}}`);
 }
 
-/** Returns the filter for one condition on a name.
- * @param {Condition} condition @param {Fields} fields of the children @param {AbortSignal} [signal]
- * @returns {Promise<object>} */
-async function filterOf({ path, operator, value }, fields, signal) {
+/** Returns the filter for the parents that a condition on a name is about.
+ * @param {Condition} condition @param {Fields} fields of the children @param {AbortSignal} [signal] */
+async function parentsOf({ path, operator, value }, fields, signal) {
   const parent = fields.parentOf(path);
   if (parent === undefined) throw refusal(`${labelOf(path)} is no reference, so it has no name. Remove that filter.`);
   if (!(await mayRead(parent))) throw refusal(`You may not read ${parent}. Filter ${labelOf(path)} by an id.`);
@@ -111,8 +110,21 @@ async function filterOf({ path, operator, value }, fields, signal) {
     const test = isWhole ? equalling(names, value, columns) : containing(names, value);
     return n === 0 ? test : { $and: [lacking(choices.slice(0, n).flat()), test] };
   });
-  const has = { $has: { one: parent, by: path, filter: joined('$or', ways) } };
-  return operator === 'notNamed' ? { $not: has } : has;
+  return { parent, filter: joined('$or', ways) };
+}
+
+/** Whether any parent has the name, with or without children. @param {Condition} condition @param {Fields} fields */
+export async function hasNamedParent(condition, fields) {
+  const { parent, filter } = await parentsOf(condition, fields);
+  return (await sample(parent, [['filter', JSON.stringify(filter)], ['fields', 'id']])).length > 0;
+}
+
+/** Returns the filter for one condition on a name.
+ * @param {Condition} condition @param {Fields} fields of the children @param {AbortSignal} [signal] */
+async function filterOf(condition, fields, signal) {
+  const { parent, filter } = await parentsOf(condition, fields, signal);
+  const has = { $has: { one: parent, by: condition.path, filter } };
+  return condition.operator === 'notNamed' ? { $not: has } : has;
 }
 
 /** Returns the filters as JSON, all of which must match: one for each condition, and one for the alternatives.

@@ -52,11 +52,16 @@ export function idIn(value) {
 /** @param {string} name */
 export const lettersOf = (name) => name.toLowerCase().replace(/[-_. ]/g, '');
 
+/** Returns the letters of a collection's name, and of its possible singulars. @param {string} collection */
+export function nounsOf(collection) {
+  const plural = lettersOf(collection);
+  return [plural, plural.replace(/s$/, ''), plural.replace(/es$/, ''), plural.replace(/ies$/, 'y')];
+}
+
 /** Returns the sets of fields that can make a name, the best first. A person's title is a job, so it follows the names.
  * @param {string} collection */
 function usualNames(collection) {
-  const plural = lettersOf(collection);
-  const nouns = [plural, plural.replace(/s$/, ''), plural.replace(/es$/, ''), plural.replace(/ies$/, 'y')];
+  const nouns = nounsOf(collection);
   return [
     ['name'],
     ['displayname'],

@@ -16,7 +16,7 @@ import { tell } from '../shared/notices.js';
 import { askText, hasCode, leaderLink, mayHaveHappened, messageOf, Problem, rest, write } from '../shared/request.js';
 import { may, onRights } from '../shared/rights.js';
 import { TheirVersion } from '../shared/their_version.js';
-import { DeclarationUndo } from '../shared/undo_line.js';
+import { Undo } from '../shared/undo_line.js';
 import { written } from '../shared/written.js';
 import { FieldDialog } from './field_dialog.js';
 import { fieldList } from './field_list.js';
@@ -484,10 +484,10 @@ export class SchemaTab {
     const { step, kind, collection } = this;
     const text = this.checkedJson();
     if (text === undefined || (await this.isOutdated({ text, kind }))) return;
-    const undo = new DeclarationUndo(collection);
+    const undo = new Undo(collection);
     const replaces = Boolean(this.declared?.text);
     try {
-      await undo.record(() => this.put(this.pathFor(step), text, step === FILL, undo.change));
+      await this.put(this.pathFor(step), text, step === FILL, undo.change);
     } catch (error) {
       // An interrupted filling has declared the draft. Only the filling is left to do.
       if (this.declared?.filling && isSame(this.declared, { text, kind })) this.endDraft();
@@ -548,8 +548,8 @@ export class SchemaTab {
       line: () => curl(here().url + this.path, { method: 'DELETE' }),
       act: async (dialog) => {
         if (await this.isOutdated({ text: '' })) return dialog.close();
-        const undo = new DeclarationUndo(this.collection);
-        await undo.record(() => write('DELETE', this.path, { change: undo.change })).catch((error) => {
+        const undo = new Undo(this.collection);
+        await write('DELETE', this.path, { change: undo.change }).catch((error) => {
           if (!hasCode(error, 'schema_not_found')) throw error; // the response to an earlier try may have been lost
         });
         dialog.close();

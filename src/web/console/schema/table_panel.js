@@ -11,7 +11,7 @@ import { tell } from '../shared/notices.js';
 import { askText, leaderLink, messageOf, newKey } from '../shared/request.js';
 import { may, rights } from '../shared/rights.js';
 import { go } from '../shared/route.js';
-import { DeclarationUndo } from '../shared/undo_line.js';
+import { Undo } from '../shared/undo_line.js';
 import { UndoOutlook } from '../shared/undo_outlook.js';
 import { counted } from '../shared/written.js';
 import { captioned, FieldRow, selectOf } from './field_row.js';
@@ -74,7 +74,7 @@ export class TablePanel {
     this.failure = undefined;
     this.outlook = new UndoOutlook(draft.name, 'patch');
     /** A new table has no earlier state to go back to. */
-    this.undo = this.creates ? undefined : new DeclarationUndo(draft.name, this.outlook);
+    this.undo = this.creates ? undefined : new Undo(draft.name, this.outlook);
     this.saving = new TableSaving(senderOf(this.undo?.change ?? { id: newKey() }), draft);
     /** @type {Map<Row, FieldRow>} */
     this.views = new Map();
@@ -321,7 +321,6 @@ export class TablePanel {
       refusals = cause instanceof Refused ? cause.refusals : [{ text: messageOf(cause), cause }];
     }
     const wasStoring = this.isStoring;
-    if (wasStoring) await this.undo?.end();
     this.enter('editing');
     this.isSaved = isSaved;
     this.failure = refusals[0]?.text;
@@ -344,7 +343,6 @@ export class TablePanel {
     fill(this.state);
     if (consequences.length > 0 && !(await confirmChanges(this.draft.name, consequences, this.outlook))) return false;
     this.enter('storing', 'Saving…');
-    await this.undo?.begin();
     return true;
   }
 

@@ -60,8 +60,9 @@ async function inTurn(work) {
  * @param {string} since a position
  * @param {AbortSignal} signal
  * @param {(change: Change) => boolean | void} take
+ * @param {boolean} [mayStream] false leaves the streams to others
  */
-export async function follow(query, since, signal, take) {
+export async function follow(query, since, signal, take, mayStream = true) {
   let position = since;
   let isOver = false;
   const fieldsSince = Number(since.split('-')[1]);
@@ -112,7 +113,7 @@ export async function follow(query, since, signal, take) {
 
   while (!signal.aborted && !isOver) {
     await shown();
-    await inTurn(pass);
+    await (mayStream ? inTurn(pass) : pass(false));
     if (!signal.aborted && !isOver && !document.hidden) await pause(AGAIN_MS);
   }
 }

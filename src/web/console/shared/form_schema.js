@@ -69,7 +69,7 @@ export class Rules {
     this.defaultsToNow = keywords.get('x-timestamp')?.text === 'default';
   }
 
-  /** Whether an empty input can stand for "". That is no date, address or other string with a format. */
+  /** Whether "" fits. It is no date, address or other string with a format. */
   get mayBeEmpty() {
     return this.type === 'string' && !this.format && !this.choices;
   }
@@ -83,16 +83,16 @@ export class Rules {
    * @returns {string} */
   blank() {
     if (this.isNullable) return 'null';
+    if (this.mayBeEmpty) return '""';
     if (this.type !== 'object') return this.template() ?? 'null';
     const common = [...this.fields()].filter(([, rules]) => rules.isRequired);
     return `{${common.map(([name, rules]) => `${JSON.stringify(name)}:${rules.blank()}`).join(',')}}`;
   }
 
   /** Returns an empty value to begin with. An object gets the fields that are required or have a default.
-   * @returns {string | undefined} undefined if the user has to choose: 0 or "admin" would be stored unnoticed */
+   * @returns {string | undefined} undefined if the user has to choose: "", 0 or "admin" would be stored unnoticed */
   template(level = 0, budget = { fields: TEMPLATE_FIELDS_MAX }) {
     if (this.choices) return this.choices.length === 1 ? compact(this.choices[0]) : undefined;
-    if (this.mayBeEmpty) return '""';
     if (this.type === 'array') return '[]';
     if (!this.properties && this.type !== 'object') return undefined;
     const fields = [];

@@ -117,13 +117,16 @@ function nextHeaders(request, attemptId) {
   return headers;
 }
 
-/** Returns the number that `coracle undo` takes. A replay names none. @param {Headers} headers */
-export const changeNumber = (headers) => Number(headers.get('Coracle-Change')) || undefined;
+/** Notes the number that `coracle undo` takes. A change that has stopped halfway has one too.
+ * @param {Asking} request @param {Response} response */
+function noteChange({ change }, { headers }) {
+  const number = Number(headers.get('Coracle-Change'));
+  if (change && number && !change.number) Object.assign(change, { number, time: new Date() });
+}
 
-/** @param {Asking} request @param {Response} response a success, which is returned */
-function noteChange({ change }, response) {
-  if (change) change.number ??= changeNumber(response.headers);
-  return response;
+/** @param {Asking} request @param {Problem} problem of one of its attempts */
+function noteLoss({ change, method = 'GET' }, problem) {
+  if (change && method !== 'GET' && mayHaveHappened(problem)) change.isUnsure = true;
 }
 
 /** @param {string} path @param {Asking} request */
@@ -160,7 +163,8 @@ export async function ask(path, request = {}) {
       const headers = nextHeaders(request, attemptId);
       const response = await fetch(node.url + path, { cache: 'no-store', ...request, headers, signal });
       if (isOtherPage(response, path)) throw new Error('A proxy has redirected the request');
-      if (response.ok) return noteChange(request, response);
+      noteChange(request, response);
+      if (response.ok) return response;
       problem = await problemOf(response);
       if (isOfProxy(problem)) throw new Error('A proxy could not reach the node');
       if (problem.code === 'token_needed') {
@@ -175,6 +179,7 @@ export async function ask(path, request = {}) {
       problem = new Problem(0, 'No node of the cluster answers. The console keeps trying to reconnect.');
       leave(node);
     }
+    noteLoss(request, problem);
     if (givesUp(request, problem, until)) throw withDoubt(problem, earlier);
     earlier.push(problem);
     await prepareRetry(problem, here() === node);

@@ -30,9 +30,10 @@ export const lifetime = (seen) =>
 /** The revision, as people say it. @param {Stored} document */
 export const revision = ({ etag }) => `revision ${etag.replaceAll('"', '')}`;
 
-/** @param {string} collection @param {string} id @param {Stored | undefined} seen undefined: whatever it is now */
-export const remove = (collection, id, seen) =>
-  write('DELETE', pathOf(collection, id), { headers: seen && unchanged(seen) });
+/** @param {string} collection @param {string} id @param {Stored | undefined} seen undefined: whatever it is now
+ * @param {WholeChange} change */
+export const remove = (collection, id, seen, change) =>
+  write('DELETE', pathOf(collection, id), { headers: seen && unchanged(seen), change });
 
 /** Puts back what was deleted, unless somebody has made another one. @param {string} collection @param {string} id
  * @param {Stored} seen @param {boolean} keepsTimestamps of a table */

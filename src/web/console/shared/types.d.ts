@@ -30,6 +30,10 @@ interface WholeChange {
   id: string;
   /** The first revision that a response has named in Coracle-Change. */
   number?: number;
+  /** When that response came. */
+  time?: Date;
+  /** A response was lost, so a request may have written without naming a number. */
+  isUnsure?: boolean;
 }
 
 /** Of what this token may not do, or nobody without one. */
@@ -272,6 +276,8 @@ interface Progress {
   created: number;
   replaced: number;
   unchanged: number;
+  /** An earlier run has stored them. */
+  skipped: number;
   failed: number;
   faults: string[];
 }
@@ -283,4 +289,8 @@ interface Item {
   source: string;
   /** Why the node would not store this row of a CSV file. */
   refused?: string;
+  /** The id that the console has given it, as JSON. */
+  newId?: string;
+  /** An attempt whose response was lost may have stored it. */
+  isUnsure?: boolean;
 }

@@ -11,6 +11,7 @@ const HOW = 'Put "sudo" first if it runs as a service, or "docker exec -it CONTA
 /**
  * @typedef {object} UndoNotice
  * @property {string} text what has happened
+ * @property {string} about where and when
  * @property {string} command
  * @property {string | false} [warning] follows the instructions
  * @property {string} risk why the undo may be impossible, or ''
@@ -38,12 +39,12 @@ function readKept() {
 /** @param {UndoNotice} notice
  * @param {{note?: Node, action?: string, act?: () => void}} [extras] which a reload does not keep */
 export function showUndo(notice, { note, action, act } = {}) {
-  const { text, command, warning, risk } = notice;
+  const { text, about, command, warning, risk } = notice;
   const line = new CurlLine('The command that undoes it');
   line.show(command);
   const hint = make('p', {}, `To undo it, run this on the host of a node. ${HOW}`, warning);
   const caution = risk !== '' && make('p', {}, make('b', {}, risk));
-  const details = make('div', { class: 'undo' }, note, hint, line.element, caution);
+  const details = make('div', { class: 'undo' }, make('p', {}, about), note, hint, line.element, caution);
   tell(text, action, act, details, () => keep());
   clusterId().then((cluster) => keep({ cluster, notice }));
 }

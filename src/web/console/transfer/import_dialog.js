@@ -6,6 +6,7 @@ import { CurlLine } from '../shared/curl_line.js';
 import { Dialog } from '../shared/dialog.js';
 import { button, fill, make } from '../shared/dom.js';
 import { Reading } from './import_reading.js';
+import { ImportedRows } from './imported_rows.js';
 import { Importer } from './importer.js';
 import { here } from '../shared/nodes.js';
 import { tell } from '../shared/notices.js';
@@ -44,6 +45,13 @@ export class ImportDialog {
     const ways = Object.entries(EXISTING).map(([value, text]) => make('option', { value }, text));
     this.existing = make('select', { onchange: () => this.chooseExisting() }, ...ways);
     this.existingLabel = make('span');
+    /** What is stored of the file already. */
+    this.imported = new ImportedRows('');
+    this.recalling = ImportedRows.recall(collection).then((rows) => (this.imported = rows ?? this.imported));
+    /** The last run, if it has left rows. @type {Importer | undefined} */
+    this.unfinished = undefined;
+    this.skips = make('input', { type: 'checkbox', checked: true, onchange: () => this.chooseSkipping() });
+    this.skipsLabel = make('label', { class: 'check', hidden: true });
     this.state = make('p', { class: 'about', role: 'status' });
     this.bar = make('progress', { 'aria-label': 'Progress', max: 1, hidden: true });
     this.faults = make('ul', { class: 'faults', tabindex: 0, 'aria-label': 'Rejected documents', hidden: true });
@@ -52,7 +60,9 @@ export class ImportDialog {
     this.download = button('Download rejected documents', () => this.saveRefused(), { hidden: true });
     this.line = new CurlLine();
     this.name = ''; // of the file
+    this.isReady = false; // it is read, and raises no question
     this.reading = new Reading(collection, (isReady) => {
+      this.isReady = isReady;
       this.start.disabled = !isReady;
       this.showLine();
     }, (share) => this.showShare(share)); // prettier-ignore
@@ -90,9 +100,16 @@ export class ImportDialog {
       this.bar,
       this.state,
       this.faults,
+      this.skipsLabel,
       make('footer', { class: 'actions' }, this.start, this.cancel, this.download),
       this.line.element,
     );
+  }
+
+  /** A finished import can be repeated only without skipping. */
+  chooseSkipping() {
+    if (!this.skips.checked && this.isReady) this.start.disabled = false;
+    this.showLine();
   }
 
   chooseExisting() {
@@ -102,6 +119,7 @@ export class ImportDialog {
 
   type() {
     clearTimeout(this.timer);
+    this.isReady = false;
     this.start.disabled = true;
     this.timer = setTimeout(() => {
       this.file.value = '';
@@ -110,13 +128,31 @@ export class ImportDialog {
   }
 
   /** @param {File | undefined} file */
-  take(file) {
+  async take(file) {
+    await this.recalling;
     if (this.running) return;
-    this.name = file?.name ?? '';
+    // The same name, or pasted text again, is most likely a correction.
+    this.name = file?.name ?? this.imported.name;
+    if (this.name !== this.imported.name) this.startAfresh();
+    this.showImported();
     this.text.placeholder = file ? '' : EXAMPLE; // it could be taken for the file's content
     this.faults.hidden = this.download.hidden = true;
     fill(this.state);
     this.reading.take(file);
+  }
+
+  startAfresh() {
+    this.imported = new ImportedRows(this.name);
+    this.unfinished = undefined;
+  }
+
+  showImported() {
+    const { length } = this.imported.hashes;
+    this.skips.checked = true;
+    this.skipsLabel.hidden = length === 0;
+    const text = `Skip the ${documents(length)} that you have just imported from this ${this.name ? 'file' : 'text'}`;
+    fill(this.skipsLabel, this.skips, text);
+    this.showLine();
   }
 
   /** @param {number} share of the file that was read */
@@ -139,6 +175,7 @@ export class ImportDialog {
         ? [source.path(Object.fromEntries(query)), 'text/csv', ['--data-binary', quote(`@${this.name || 'sheet.csv'}`)]]
         : [pathOf(this.collection) + queryText(query), jsonType, ['-T', 'documents.ndjson']];
     this.line.show(curl(here().url + path, { method: 'POST', headers: { 'Content-Type': type }, options }));
+    this.line.element.hidden = this.skips.checked && !this.skipsLabel.hidden; // it would store those rows again
   }
 
   async run() {
@@ -147,28 +184,43 @@ export class ImportDialog {
     const running = new AbortController();
     const existing = /** @type {Existing} */ (this.existing.value);
     const [conversion, { by }] = [this.reading.conversion(), this.reading.options];
-    const importer = new Importer(this.collection, existing, conversion, by, (progress) => this.report(progress));
+    if (!this.skips.checked) this.startAfresh();
+    const onProgress = (/** @type {Progress} */ progress) => this.report(progress);
+    const importer = new Importer(this.collection, existing, conversion, by, this.imported, onProgress);
+    if (this.unfinished) importer.continueFrom(this.unfinished);
     this.running = running;
     this.importer = importer;
     this.setRunning(true);
     const { signal: closing } = this.window.closing;
     const error = await importer.take(source, declared, running.signal, closing).catch((thrown) => thrown);
     const why = error ? messageOf(error) : '';
-    const { created, replaced, failed } = importer.progress;
     const wasStopped = running.signal.aborted;
-    if (closing.aborted) tell(`The import was stopped after storing ${documents(created + replaced)}.`);
-    else this.report(importer.progress, `${wasStopped ? 'Stopped.' : why || 'Done.'} `);
+    this.report(importer.progress, `${wasStopped ? 'Stopped.' : why || 'Done.'} `);
+    this.tellUndo(importer, !wasStopped && !why);
+    this.showImported();
     for (const warning of importer.warnings) this.state.append(make('br'), warning);
     this.state.append(leaderLink(error) ?? '');
-    this.start.disabled = !wasStopped && !why && failed === 0; // twice would be one time too many
+    const isFinished = !wasStopped && !why && importer.progress.failed === 0;
+    this.start.disabled = isFinished;
+    this.unfinished = isFinished ? undefined : importer;
+    this.imported.keep(this.collection, isFinished);
     this.running = undefined;
     this.setRunning(false);
     load();
   }
 
+  /** @param {Importer} importer @param {boolean} isComplete it has read the whole file */
+  tellUndo({ totals: { created, replaced }, existing, undo }, isComplete) {
+    const changed = `${written(created)} new, ${written(replaced)} ${existing === 'merge' ? 'merged' : 'replaced'}`;
+    const stored = documents(created + replaced) + (replaced > 0 ? ` (${changed})` : '');
+    const text = isComplete ? `Imported ${stored}.` : `The import was stopped after storing ${stored}.`;
+    if (created + replaced > 0 || undo.change.isUnsure) undo.show(text);
+    else if (this.window.closing.signal.aborted) tell(text);
+  }
+
   /** @param {boolean} isRunning */
   setRunning(isRunning) {
-    for (const field of [this.file, this.text, this.existing]) field.disabled = isRunning;
+    for (const field of [this.file, this.text, this.existing, this.skips]) field.disabled = isRunning;
     this.reading.element.inert = this.start.hidden = isRunning;
     this.cancel.hidden = this.bar.hidden = !isRunning;
     if (isRunning) this.cancel.focus();
@@ -176,11 +228,12 @@ export class ImportDialog {
   }
 
   /** @param {Progress} progress @param {string} [before] */
-  report({ share, read: count, created, replaced, unchanged, failed, faults }, before = '') {
+  report({ share, read: count, created, replaced, unchanged, skipped, failed, faults }, before = '') {
     const parts = [
       `${written(created)} new`,
       replaced > 0 && `${written(replaced)} ${this.importer?.existing === 'merge' ? 'merged' : 'replaced'}`,
       unchanged > 0 && `${written(unchanged)} unchanged`,
+      skipped > 0 && `${written(skipped)} skipped`,
       failed > 0 && `${written(failed)} rejected`,
     ];
     this.bar.value = share;

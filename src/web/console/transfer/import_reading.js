@@ -20,6 +20,15 @@ const NO_OR_YES = [['', 'no'], ['true', 'yes']]; // prettier-ignore
 const NEAR_KEYS = [['', 'reject'], ['allow']]; // prettier-ignore
 const DATE_ORDERS = [['dmy', 'day/month/year'], ['mdy', 'month/day/year']]; // prettier-ignore
 const UNIX_UNITS = [['', 'detect'], ['seconds'], ['milliseconds']]; // prettier-ignore
+/** The options that are lists, with their labels. Each answer adds to its list. */
+const LISTS = new Map([
+  ['rename', 'Renamed columns'],
+  ['skip', 'Columns to leave out'],
+  ['text', 'Columns of text'],
+  ['numbers', 'Columns of numbers'],
+  ['times', 'Columns of times'],
+  ['missing', 'Words for no number'],
+]);
 const ID_NAME = /^(?:_?id|key|sku|ean|gtin|isbn|code|slug|uuid|guid|nr|no|number|nummer)\.?$/i;
 const ID_ENDING = /(?:_id|Id|ID|[-_ ](?:[Nn]r|[Nn]o|[Cc]ode|[Kk]ey))\.?$/;
 const ID_VALUE = /^(?:"[^]+"|\d+|\{\s*"\$oid"[^]+)$/;
@@ -85,6 +94,8 @@ export class Reading {
     this.source = undefined;
     /** @type {ReadingOptions} */
     this.options = {};
+    /** The chosen id. The options lack it while the file is read. @type {string | undefined} */
+    this.id = undefined;
     /** Of the members. @type {string[]} */
     this.names = [];
     this.declared = NO_DECLARATIONS;
@@ -108,6 +119,7 @@ export class Reading {
   async take(file) {
     this.source = undefined;
     this.options = {};
+    this.id = undefined;
     this.names = [];
     this.element.replaceChildren();
     this.onRead(1);
@@ -128,39 +140,49 @@ export class Reading {
     if (this.source instanceof CsvFile || this.declared.isSerial) this.look({});
   }
 
+  /** Reads the file, and chooses its id unless the user has. Returns why it cannot be imported yet.
+   * @param {Source} source @param {ReadingOptions} chosen @param {AbortSignal} signal */
+  async read(source, chosen, signal) {
+    const { id } = this;
+    const open = () => source.open(this.options, LOOKED_AT, signal, this.onRead);
+    let questions = await open();
+    signal.throwIfAborted();
+    if (questions.length === 0 && this.options.id === undefined) {
+      const rows = rowsOf(source);
+      this.names = [...new Set(rows.flatMap(({ members }) => [...members.keys()]))];
+      const isThere = id === '' || (id !== undefined && this.names.includes(id));
+      this.options.id = isThere ? id : proposeId(this.names, rows, this.declared);
+      if (this.options.id !== (this.names.includes('id') ? 'id' : '')) questions = await open();
+    }
+    if (questions.length > 0) return questions;
+
+    // The answer to a question may have chosen the id before the names were known.
+    if (chosen.id !== undefined && this.names.length === 0) {
+      const others = rowsOf(source).flatMap(({ members }) => [...members.keys()].filter((name) => name !== 'id'));
+      this.names = [...new Set([chosen.id, ...others])].filter((name) => name !== '');
+    }
+    if (source.items.length === 0) throw new Error('The input contains no documents.');
+    return [];
+  }
+
   /** Reads the file with what was chosen now. @param {ReadingOptions} chosen */
   async look(chosen) {
     const signal = this.restart();
     const { source } = this;
     if (!source) return;
-    const { id } = this.options;
-    const open = () => source.open(this.options, LOOKED_AT, signal, this.onRead);
+    this.id = this.options.id ?? this.id;
     const existing = this.existing === 'fail' ? undefined : this.existing;
     this.options = { ...this.options, id: undefined, existing, ...chosen };
     this.onRead(0);
     /** @type {Question[]} */
     let questions;
     try {
-      questions = await open();
-      signal.throwIfAborted();
-      if (questions.length === 0 && this.options.id === undefined) {
-        const rows = rowsOf(source);
-        this.names = [...new Set(rows.flatMap(({ members }) => [...members.keys()]))];
-        const isThere = id === '' || (id !== undefined && this.names.includes(id));
-        this.options.id = isThere ? id : proposeId(this.names, rows, this.declared);
-        if (this.options.id !== (this.names.includes('id') ? 'id' : '')) questions = await open();
-      }
-      // The answer to a question may have chosen the id before the names were known.
-      if (questions.length === 0 && chosen.id !== undefined && this.names.length === 0) {
-        const others = rowsOf(source).flatMap(({ members }) => [...members.keys()].filter((name) => name !== 'id'));
-        this.names = [...new Set([chosen.id, ...others])].filter((name) => name !== '');
-      }
-      if (questions.length === 0 && source.items.length === 0) throw new Error('The input contains no documents.');
+      questions = await this.read(source, chosen, signal);
     } catch (error) {
       questions = [{ detail: error instanceof Error ? error.message : String(error), choices: [] }];
     }
     if (signal.aborted) return;
-    this.options.id ??= id;
+    this.options.id ??= this.id;
     if (questions.length > 0) this.ask(questions);
     else this.show(rowsOf(source));
     this.onRead(1);
@@ -178,7 +200,10 @@ export class Reading {
   ask(questions) {
     const [first] = questions;
     if (asksForEncoding(first)) this.renew(make('p', { role: 'alert' }, first.detail), this.encodingList());
-    else this.renew(this.options.encoding && this.encodingList(), ...this.partsOf(questions), this.ways());
+    else {
+      const encodings = this.options.encoding && this.encodingList();
+      this.renew(encodings, ...this.partsOf(questions), this.lists(), this.ways());
+    }
   }
 
   encodingList() {
@@ -195,11 +220,18 @@ export class Reading {
     return [...new Set([...telling, ...rows])].slice(0, SHOWN);
   }
 
+  /** A choice may be older than the last answer, so a list keeps all its items.
+   * @param {string} parameter @param {string} value */
+  answer(parameter, value) {
+    const before = LISTS.has(parameter) && this.options[parameter];
+    this.look({ [parameter]: before ? [...new Set(`${before},${value}`.split(','))].join() : value });
+  }
+
   /** @param {Choice} choice */
   offer({ label, parameter, value }) {
-    if (value !== undefined) return button(label, () => this.look({ [parameter]: value }));
+    if (value !== undefined) return button(label, () => this.answer(parameter, value));
     const input = make('input', { autocomplete: 'off', spellcheck: 'false' });
-    input.addEventListener('change', () => this.look({ [parameter]: input.value.trim() || undefined }));
+    input.addEventListener('change', () => input.value.trim() && this.answer(parameter, input.value.trim()));
     return make('label', {}, `${label} (${parameter})`, input);
   }
 
@@ -213,7 +245,8 @@ export class Reading {
 
   /** @param {Row[]} rows */
   show(rows) {
-    const columns = columnsOf(rows);
+    const present = this.declared.columns.filter(({ name }) => rows.some(({ members }) => members.has(name)));
+    const columns = columnsOf(rows, undefined, present);
     const hasRest = rows.some((row) => restOf(row, columns) > 0);
     const isNew = (/** @type {Row} */ { members }) => !members.has('id');
     const lines = this.shownOf(rows).map((row) =>
@@ -236,7 +269,6 @@ export class Reading {
     const optional = this.source instanceof CsvFile ? this.source.optionalQuestions : [];
     const signed = report.columns?.filter((column) => column.has_signs) ?? [];
     const noted = report.columns?.filter(({ name, note }) => note && name !== this.options.id) ?? [];
-    const before = this.options.numbers ? `${this.options.numbers},` : '';
     this.renew(
       this.options.encoding && this.encodingList(),
       this.keys.length > 0 && this.keyChoice(),
@@ -248,8 +280,9 @@ export class Reading {
         make('p', { class: 'about' }, 'Without an answer, only the rows that already fit the schema are stored.'),
       ...noted.map(({ name, note }) => make('p', { class: 'about' }, `${name}: ${note}.`)),
       ...signed.map(({ name }) =>
-        this.offer({ label: `Store ${name} as numbers, without units or symbols`, parameter: 'numbers', value: before + name }),
+        this.offer({ label: `Store ${name} as numbers, without units or symbols`, parameter: 'numbers', value: name }),
       ),
+      this.lists(),
       this.ways(),
     );
   }
@@ -293,6 +326,12 @@ export class Reading {
     const input = make('input', { type, min: type === 'number' && 1, value, 'data-key': name });
     input.addEventListener('change', () => this.look({ [name]: input.value || undefined }));
     return make('label', {}, label, input);
+  }
+
+  /** The answers so far about single columns, to be corrected. */
+  lists() {
+    const fields = [...LISTS].flatMap(([name, label]) => (this.options[name] ? this.field(label, name, 'text') : []));
+    return fields.length > 0 && make('div', { class: 'ways lists' }, ...fields);
   }
 
   timeOptions() {

@@ -3,9 +3,10 @@
 
 import { Mistake } from '../shared/json.js';
 import { here } from '../shared/nodes.js';
-import { ask, hasCode, isRefusal, newKey, pathOf, pause } from '../shared/request.js';
+import { ask, hasCode, isRefusal, mayHaveHappened, pathOf, pause } from '../shared/request.js';
 import { queryText, withValue } from '../shared/route.js';
 import { stored } from '../shared/stored.js';
+import { Undo } from '../shared/undo_line.js';
 import { IdCopies } from './id_copies.js';
 import { ImportKey } from './import_key.js';
 import { NewIds } from './new_ids.js';
@@ -21,8 +22,12 @@ const OUTCOME_UNKNOWN = 504;
 
 export class Importer {
   /** @param {string} collection @param {Existing} existing @param {Pairs} conversion parameters of each request
-   * @param {string | undefined} by the key @param {(progress: Progress) => void} onProgress */
-  constructor(collection, existing, conversion, by, onProgress) {
+   * @param {string | undefined} by the key
+   * @param {import('./imported_rows.js').ImportedRows} imported by earlier runs; it gets the rows of this one too
+   * @param {(progress: Progress) => void} onProgress */
+  constructor(collection, existing, conversion, by, imported, onProgress) {
+    this.imported = imported;
+    this.isSkipped = imported.newTest();
     this.collection = collection;
     this.by = by;
     this.key = by ? new ImportKey(collection, by, conversion) : undefined;
@@ -32,16 +37,29 @@ export class Importer {
     this.warnings = [];
     this.onProgress = onProgress;
     /** It makes all batches one change for `coracle undo`. */
-    this.changeId = newKey();
+    this.undo = new Undo(collection);
+    this.earlierTotals = { created: 0, replaced: 0 };
     /** The revision of the preview's schema, or else of the first response. */
     this.fieldsSince = 0;
     /** @type {Progress} */
-    this.progress = { share: 0, read: 0, created: 0, replaced: 0, unchanged: 0, failed: 0, faults: [] };
+    this.progress = { share: 0, read: 0, created: 0, replaced: 0, unchanged: 0, skipped: 0, failed: 0, faults: [] };
     /** The refused ones, as a file that can be corrected and imported again. @type {BlobPart[]} */
     this.refused = [];
     this.ids = new NewIds();
     this.idCopies = new IdCopies(collection);
     this.orphans = new Orphans();
+  }
+
+  /** Makes this run a part of an earlier one's change, so that one undo takes back both. @param {Importer} earlier */
+  continueFrom({ undo, totals }) {
+    this.undo = undo;
+    this.earlierTotals = totals;
+  }
+
+  /** What the whole change has stored. */
+  get totals() {
+    const { progress, earlierTotals: earlier } = this;
+    return { created: earlier.created + progress.created, replaced: earlier.replaced + progress.replaced };
   }
 
   get path() {
@@ -57,7 +75,7 @@ export class Importer {
     this.source = source;
     this.idCopies.field = source.idCopyField;
     this.fieldsSince = revision;
-    if (isSerial && !this.key) await this.ids.reserve(this.collection, source, cancel);
+    if (isSerial && !this.key) await this.ids.reserve(this.collection, source, this.imported.newTest(), cancel);
     try {
       const documents = source.documents(cancel, (share) => (progress.share = share));
       await this.sendAll(documents, (item) => this.prepare(item, closing), cancel, closing);
@@ -103,16 +121,18 @@ export class Importer {
     }
   }
 
-  /** Gives it its id, or checks its key. False: it is refused. @param {Item} item @param {AbortSignal} signal */
+  /** Gives it its id, or checks its key. False: it is not to be sent.
+   * @param {Item} item @param {AbortSignal} signal */
   prepare(item, signal) {
     this.progress.read++;
+    if (this.isSkipped(item)) return this.skip(item, signal);
     if (item.refused) {
       this.fail(item, item.refused);
       return false;
     }
     try {
-      const text = this.source?.documentOf(item) ?? item.text;
-      item.text = this.key ? text : this.ids.complete(text);
+      item.text = this.source?.documentOf(item) ?? item.text;
+      if (!this.key) this.ids.complete(item, () => this.imported.takeUnsureId(item));
       const repeated = this.key?.findRepeated(item, signal);
       return !repeated || repeated.then((earlier) => this.refuseRepeated(item, earlier));
     } catch (error) {
@@ -122,6 +142,15 @@ export class Importer {
       );
       return false;
     }
+  }
+
+  /** A later row with the same key must be refused, as it was in the earlier run.
+   * @param {Item} item @param {AbortSignal} signal */
+  skip(item, signal) {
+    this.progress.skipped++;
+    if (!this.key || item.refused) return false;
+    item.text = this.source?.documentOf(item) ?? item.text;
+    return this.key.findRepeated(item, signal)?.then(() => false) ?? false;
   }
 
   /** Returns true if the key is new after all. @param {Item} item @param {number | undefined} earlier */
@@ -134,6 +163,7 @@ export class Importer {
   fail(item, why) {
     const { progress, source } = this;
     progress.failed++;
+    if (item.isUnsure) this.imported.addUnsure(item);
     if (progress.faults.length < FAULTS_MAX) progress.faults.push(`${source?.unit} ${item.number}: ${why}`);
     if (this.refused.length === 0) this.refused.push(source?.refusalHead() ?? '');
     this.refused.push(source?.refusal(item.source, why) ?? '');
@@ -143,34 +173,46 @@ export class Importer {
   /** @param {Item[]} items @param {AbortSignal} cancel @param {AbortSignal} closing */
   async send(items, cancel, closing) {
     let rest = items;
-    let wasLost = false; // an answer
-    for (let turn = 1; rest.length > 0; turn++) {
-      const node = here();
-      const answers = await this.post(rest, closing).catch((error) => {
-        const isFinal = turn === TRIES || isRefusal(error) || hasCode(error, 'invalid_parameter');
-        if (closing.aborted || cancel.aborted || isFinal) throw error;
-        return undefined;
-      });
-      wasLost ||= !answers || here() !== node || answers.some(({ status }) => status === OUTCOME_UNKNOWN);
-      if (answers) rest = await this.note(rest, answers, turn === TRIES || cancel.aborted, wasLost);
-      if (rest.length > 0) await pause(PAUSE_MS);
+    try {
+      for (let turn = 1; rest.length > 0; turn++) {
+        const node = here();
+        const answers = await this.post(rest, closing).catch((error) => {
+          const isFinal = turn === TRIES || isRefusal(error) || hasCode(error, 'invalid_parameter');
+          if (closing.aborted || cancel.aborted || isFinal) throw error;
+          return undefined;
+        });
+        if (!answers || here() !== node || answers.some(({ status }) => status === OUTCOME_UNKNOWN)) {
+          this.undo.change.isUnsure = true;
+          for (const item of rest) item.isUnsure = true;
+        }
+        if (answers) rest = await this.note(rest, answers, turn === TRIES || cancel.aborted);
+        if (rest.length > 0) await pause(PAUSE_MS);
+      }
+    } catch (error) {
+      if (mayHaveHappened(error)) this.undo.change.isUnsure = true;
+      for (const item of rest) this.imported.addUnsure(item);
+      throw error;
     }
   }
 
   /** @param {Item[]} items @param {AbortSignal} signal @returns {Promise<any[]>} */
   async post(items, signal) {
     if (this.existing === 'merge') await this.idCopies.removeFromStored(items, signal);
-    const headers = { 'Content-Type': 'application/x-ndjson', Prefer: `return=minimal, change=${this.changeId}` };
+    const { change } = this.undo;
+    // A response that begins with a rejected line names no number. The revision of any stored document is one too.
+    const headers = { 'Content-Type': 'application/x-ndjson', ...(change.number && { Prefer: 'return=minimal' }) };
     const body = new Blob([items.map(({ text }) => text).join('\n')]); // which takes less time than a text
-    const request = { method: 'POST', headers, body, signal, attemptId: this.changeId, fieldsSince: this.fieldsSince };
-    const response = await ask(this.path, request);
+    const request = { method: 'POST', headers, body, signal, change, attemptId: change.id };
+    const response = await ask(this.path, { ...request, fieldsSince: this.fieldsSince });
     this.fieldsSince ||= Number(response.headers.get('Coracle-Revision'));
     const answers = (await response.text())
       .trim()
       .split('\n')
       .map((line) => JSON.parse(line));
     if (!answers.at(-1)?.summary) throw new Error('The node\'s response to the import was cut off');
-    return answers;
+    const written = answers.find(({ revision, unchanged }) => revision && !unchanged);
+    if (written && !change.number) Object.assign(change, { number: written.revision, time: new Date() });
+    return answers.filter(({ status, summary }) => summary || status >= 300);
   }
 
   /** @param {Item} item @param {string} id
@@ -180,25 +222,29 @@ export class Importer {
   }
 
   /** Counts what became of the documents. @param {Item[]} items @param {any[]} answers @param {boolean} isEnd
-   * @param {boolean} wasLost they may have come in before, with a request whose answer was lost
    * @returns {Promise<Item[]>} those that the cluster could not take now */
-  async note(items, answers, isEnd, wasLost) {
+  async note(items, answers, isEnd) {
     const { created, replaced, unchanged = 0, warnings = [] } = answers.pop().summary;
     if (this.warnings.length === 0) this.warnings = warnings;
     this.progress.created += created;
     this.progress.replaced += replaced;
     this.progress.unchanged += unchanged;
     const again = [];
+    const done = new Set(items);
     for (const answer of answers) {
       const { line, status, code, id, equal } = answer;
       const item = items[line - 1];
+      done.delete(item);
       const detail = this.idCopies.detailOf(item, answer);
       const exists = code === 'document_exists' && !this.key;
       if ((status === 503 || status === OUTCOME_UNKNOWN) && !isEnd) again.push(item);
       else if (!isEnd && this.idCopies.removeFromRefused(item, answer)) again.push(item);
-      else if (exists && wasLost && (await this.isStored(item, id, equal))) this.progress.created++;
-      else if (!this.orphans.keep(item, answer)) this.fail(item, exists ? `${id} exists already` : detail);
+      else if (exists && item.isUnsure && (await this.isStored(item, id, equal))) {
+        this.progress.created++;
+        done.add(item);
+      } else if (!this.orphans.keep(item, answer)) this.fail(item, exists ? `${id} exists already` : detail);
     }
+    for (const item of done) this.imported.add(item);
     return again;
   }
 }

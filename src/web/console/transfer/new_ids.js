@@ -24,12 +24,14 @@ export class NewIds {
   }
 
   /** Reads the whole file first, since the numbers must be greater than any id that it gives.
-   * @param {string} collection a serial table @param {Source} source @param {AbortSignal} signal */
-  async reserve(collection, source, signal) {
+   * @param {string} collection a serial table @param {Source} source
+   * @param {(item: Item) => boolean} isSkipped @param {AbortSignal} signal */
+  async reserve(collection, source, isSkipped, signal) {
     let count = 0;
     let greatest = 0;
     for await (const items of source.documents(signal, () => {})) {
       for (const item of items) {
+        if (isSkipped(item)) continue;
         try {
           const id = givenId(source.documentOf(item)) ?? null;
           if (id === null) count++;
@@ -44,13 +46,20 @@ export class NewIds {
     this.next = (await response.json()).first;
   }
 
-  /** Returns the document with an id. @param {string} text @throws {import('../shared/json.js').Mistake} */
-  complete(text) {
+  /** Gives the document an id if it lacks one. @param {Item} item
+   * @param {() => string | undefined} formerId returns the id that an earlier run has given it
+   * @throws {import('../shared/json.js').Mistake} */
+  complete(item, formerId) {
+    const { text } = item;
     const given = givenId(text);
-    if (given === null && this.next !== undefined) return withField(text, ['id'], String(this.next++));
-    if (given !== undefined) return text;
-    const id = this.next === undefined ? `"${ulid()}"` : this.next++;
+    const isMissing = given === undefined || (given === null && this.next !== undefined);
+    if (!isMissing) return;
+
+    const former = formerId();
+    const id = former ?? (this.next === undefined ? `"${ulid()}"` : String(this.next++));
     const rest = text.slice(text.indexOf('{') + 1);
-    return `{"id":${id}${/^\s*\}/.test(rest) ? '' : ','}${rest}`;
+    item.text = given === null ? withField(text, ['id'], id) : `{"id":${id}${/^\s*\}/.test(rest) ? '' : ','}${rest}`;
+    item.newId = id;
+    item.isUnsure = former !== undefined;
   }
 }

@@ -1,0 +1,99 @@
+// The rows that earlier runs of an import have stored, so that the next run sends only the rest. A row without an id
+// would otherwise be stored twice.
+//
+// A row is known by a hash of its text in the file. So it is still known after other rows were corrected, and takes
+// only eight bytes. Equal rows are counted, since a file may well have two.
+
+import { stored } from '../shared/stored.js';
+
+/** By collection. The user may have to close the dialog to mend what has failed. @type {Map<string, ImportedRows>} */
+const unfinished = new Map();
+
+/** Returns 53 bits, which a Number holds. @param {Item} item */
+function hashOf({ source }) {
+  let [high, low] = [source.length, 1];
+  for (let at = 0; at < source.length; at++) {
+    const unit = source.charCodeAt(at);
+    high = Math.imul(high ^ unit, 0x9e3779b1);
+    high ^= high >>> 15;
+    low = Math.imul(low ^ unit, 0x85ebca6b);
+    low ^= low >>> 13;
+  }
+  return (high >>> 11) * 2 ** 32 + (low >>> 0);
+}
+
+/** Returns the first position whose number is not less. @param {Float64Array} sorted @param {number} wanted */
+function positionOf(sorted, wanted) {
+  let [from, to] = [0, sorted.length];
+  while (from < to) {
+    const middle = (from + to) >>> 1;
+    if (sorted[middle] < wanted) from = middle + 1;
+    else to = middle;
+  }
+  return from;
+}
+
+export class ImportedRows {
+  /** @param {string} name of the file; '' for pasted text */
+  constructor(name) {
+    this.name = name;
+    /** The new id of a row that may be stored, as JSON. @type {string | undefined} */
+    this.someId = undefined;
+    /** @type {number[]} */
+    this.hashes = [];
+    /** The new ids of rows whose response was lost, as JSON, by hash. @type {Map<number, string[]>} */
+    this.unsure = new Map();
+  }
+
+  /** Keeps the rows for the collection's next dialog if some are left. Rows with ids of their own need no such help.
+   * @param {string} collection @param {boolean} isFinished */
+  keep(collection, isFinished) {
+    if (isFinished || this.someId === undefined) unfinished.delete(collection);
+    else unfinished.set(collection, this);
+  }
+
+  /** Returns the rows of the collection's unfinished import, unless they were deleted or undone since.
+   * @param {string} collection */
+  static async recall(collection) {
+    const rows = unfinished.get(collection);
+    if (!rows?.someId) return undefined;
+    const isThere = await stored(collection, String(JSON.parse(rows.someId))).catch(() => true);
+    return isThere ? rows : undefined;
+  }
+
+  /** @param {Item} item is stored */
+  add(item) {
+    this.hashes.push(hashOf(item));
+    this.someId = item.newId ?? this.someId;
+  }
+
+  /** @param {Item} item may be stored */
+  addUnsure(item) {
+    if (item.newId === undefined) return; // its own id or key keeps it from being stored twice
+    this.someId ??= item.newId;
+    const hash = hashOf(item);
+    const ids = this.unsure.get(hash) ?? [];
+    ids.push(item.newId);
+    this.unsure.set(hash, ids);
+  }
+
+  /** Returns the id under which a row may be stored. It must be sent with that again. @param {Item} item */
+  takeUnsureId(item) {
+    return this.unsure.size > 0 ? this.unsure.get(hashOf(item))?.shift() : undefined;
+  }
+
+  /** Returns a test for one pass over the file: whether the next row was stored before that pass began.
+   * @returns {(item: Item) => boolean} */
+  newTest() {
+    if (this.hashes.length === 0) return () => false;
+    const sorted = Float64Array.from(this.hashes).sort();
+    const found = new Uint32Array(sorted.length + 1); // how often, at the first position of each hash
+    return (item) => {
+      const hash = hashOf(item);
+      const first = positionOf(sorted, hash);
+      if (sorted[first + found[first]] !== hash) return false;
+      found[first]++;
+      return true;
+    };
+  }
+}
