@@ -78,7 +78,7 @@ test('two pages change the same document', { timeout: LIMIT_MS }, async (t) => {
   await other.getByText('Somebody has deleted this document').waitFor();
   await press(other, 'Save mine');
   await other.getByRole('dialog').waitFor({ state: 'detached' });
-  assert.equal(await stored(`${ITEMS}/sail`), '{"id":"sail","price":1}');
+  assert.equal(await stored(`${ITEMS}/sail`), '{"id":"sail","mine":true,"price":1}');
 });
 
 test('a document that has not arrived has no changes to lose', { timeout: LIMIT_MS }, async (t) => {

@@ -232,7 +232,8 @@ test('no time is stored as "", which is before every date', { timeout: LIMIT_MS 
   const properties = { name: { type: 'string' }, ends: { type: 'string' } };
   await send('PUT', 'coupons/schema/current', { properties, required: ['name', 'ends'] });
   await press(page, 'New');
-  await press(page.getByRole('dialog').filter({ has: label(page, 'ends') }), 'Create');
+  await input(page, 'name').fill('summer');
+  await press(page, 'Create');
   await page.locator('.form [data-key="/ends"][aria-invalid]').waitFor();
 });
 

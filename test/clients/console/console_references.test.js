@@ -269,7 +269,7 @@ test('a delete is announced although a proxy hides the references', OPTIONS, asy
   await hide(/dry_run/, 403);
   await remove(1);
   await press(page, 'Delete it anyway');
-  await see(page, 'It also restores all that references have deleted');
+  await see(page, 'The undo also restores all that references have deleted');
   await undo(page);
 });
 

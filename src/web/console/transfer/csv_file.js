@@ -63,11 +63,11 @@ export class CsvFile {
 
   /** @param {ReadingOptions} options @param {number} count @param {AbortSignal} signal */
   async open(options, count, signal) {
+    this.options = options;
     if (this.file.size > BYTES_MAX)
       throw new Error(`The console imports CSV files up to ${BYTES_MAX >> 20} MiB. Use “coracle import” instead.`);
     // A browser reports a file that has changed like a lost node, unless the file is read here first.
     this.file = new Blob([await this.file.arrayBuffer()]);
-    this.options = options;
     const [first, ...lines] = (await (await this.dryRun(count, signal)).text()).trimEnd().split('\n');
     /** @type {{table: CsvReport, questions: Question[], optional_questions?: Question[]}} */
     const { table: report, questions, optional_questions: optional = [] } = JSON.parse(first);
