@@ -32,7 +32,7 @@ test('New survives a taken id, a duplicate and a reload', { timeout: LIMIT_MS },
   await (await question).dismiss();
 
   await press(page, 'Create');
-  await page.getByRole('dialog').getByText(/unique/).waitFor();
+  await see(dialog(page), /unique index email/);
   await send('DELETE', 'users/old');
   await press(page, 'Create');
   await see(page, 'Created nora.');
@@ -40,7 +40,7 @@ test('New survives a taken id, a duplicate and a reload', { timeout: LIMIT_MS },
   assert.equal(await asksBeforeLeaving(page), false);
 });
 
-test('an increment by a doubtful filter is refused before its first transaction', { timeout: LIMIT_MS }, async (t) => {
+test('a change by a doubtful filter is refused before its first write', { timeout: LIMIT_MS }, async (t) => {
   const tickets = [{ id: 'a', status: 'done', n: 0 }, { id: 'b', status: 'open', n: 0 }];
   for (const ticket of tickets) await send('PUT', `tickets/${ticket.id}`, ticket);
   const page = await open(t, `${cluster.leader.url}/#/c/tickets?stauts:ne=open`);
@@ -49,6 +49,10 @@ test('an increment by a doubtful filter is refused before its first transaction'
   await label(dialog(page), 'Field').fill('n');
   await label(dialog(page), 'Value').fill('1');
   await press(page, 'Change 2 documents');
+  await see(page, /Did you mean status instead of stauts/);
+  await press(page, 'Cancel');
+  await pick(page, 'Delete all 2');
+  await press(page, 'Delete 2 documents');
   await see(page, /Did you mean status instead of stauts/);
   assert.deepEqual(await read('tickets'), tickets);
 });
