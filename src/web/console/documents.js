@@ -5,7 +5,6 @@ import { BackupsView } from './backups/backups_view.js';
 import { DataOverview } from './grid/data_view.js';
 import { TokensView } from './tokens/tokens_view.js';
 
-export { openDrop } from './bulk/drop_dialog.js';
 export { CollectionView } from './grid/collection_view.js';
 export { Editor } from './editor/editor.js';
 export { openExport, openImport } from './transfer/transfer.js';

@@ -3,7 +3,7 @@
 import { showAccount } from './frame/account.js';
 import { clusterId, watchCluster } from './shared/cluster.js';
 import { ClusterView } from './cluster/cluster_view.js';
-import { countOf, markCollection, newCollectionForm, watchCollections } from './shared/collections.js';
+import { markCollection, newCollectionForm, watchCollections } from './shared/collections.js';
 import { curl } from './shared/curl.js';
 import { CurlLine } from './shared/curl_line.js';
 import { ignoreRepeats } from './shared/dialog.js';
@@ -47,12 +47,11 @@ function showCurl() {
 }
 
 /** @param {string} name @param {typeof import('./documents.js')} parts */
-function newList(name, { CollectionView, Editor, openDrop, openExport, openImport }) {
+function newList(name, { CollectionView, Editor, openExport, openImport }) {
   return new CollectionView(name, {
     create: () => edit(new Editor(name, undefined)),
     import: () => openImport(name),
     export: () => list && openExport(name, list.exported()),
-    drop: () => openDrop(name, countOf(name)),
     showCurl,
   });
 }

@@ -43,7 +43,7 @@ const NO_NUMBER = 'No document matches. The search finds ids and text. For a num
 const isPaused = ({ query, id }) => valueOf(query, 'tab') !== undefined && id === undefined;
 
 export class CollectionView {
-  /** @param {string} name @param {Record<'create' | 'import' | 'export' | 'drop' | 'showCurl', () => void>} acts */
+  /** @param {string} name @param {Record<'create' | 'import' | 'export' | 'showCurl', () => void>} acts */
   constructor(name, acts) {
     this.name = name;
     this.acts = acts;
@@ -416,9 +416,10 @@ export class CollectionView {
   /** @returns {import('../shared/menu.js').MenuItem[]} */
   itemsForWhole() {
     const noun = listedSchema(this.name)?.table ? 'table' : 'collection';
+    const drop = () => withDialogs(({ openDrop }) => openDrop(this.name, countOf(this.name)));
     const remove = () => withDialogs(({ RemovalDialog }) => new RemovalDialog(this.name));
     return [
-      { key: 'drop', icon: 'erase', text: `Empty ${noun}`, act: this.acts.drop, isDanger: true },
+      { key: 'drop', icon: 'erase', text: `Empty ${noun}`, act: drop, isDanger: true },
       { key: 'remove', icon: 'trash', text: `Delete ${noun}`, act: remove, isDanger: true },
     ];
   }
