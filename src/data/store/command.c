@@ -475,6 +475,25 @@ static void read_notes(struct reader *r, struct command *c) {
   }
 }
 
+uint32_t command_tag(const uint8_t *data, size_t bytes, uint64_t index) {
+  /* The tags of change ids are odd, and all others are even. */
+  const uint32_t own = (uint32_t)index << 2 | 2;
+  struct command c = {0};
+  struct reader r = reader_of(data, bytes);
+  if (get_u8(&r) == COMMAND_ORIGIN) read_origin(&r, &c.origin);
+  const enum origin_kind kind = c.origin.kind;
+  if (kind == ORIGIN_FILL || kind == ORIGIN_EXPIRY) return 0;
+  if (c.origin.change != 0) return origin_tag(&c.origin);
+
+  struct command_once once;
+  bool has_once;
+  const bool is_put = kind != ORIGIN_NONE && get_u8(&r) == COMMAND_PUT; /* most entries need no decoding */
+  if (is_put || command_decode(data, bytes, &c, &once, &has_once) != 0) return 0;
+  if (c.type == COMMAND_DROP || command_is_declaration(c.type)) return own;
+  const bool may_cascade = kind == ORIGIN_WRITE || kind == ORIGIN_CLAIM;
+  return c.operations_n >= (may_cascade ? 2 : BULK_DOCUMENTS_MIN) ? own : 0;
+}
+
 int command_decode(const void *data, size_t bytes, struct command *command, struct command_once *once,
                    bool *has_once) {
   struct reader r = reader_of(data, bytes);

@@ -42,13 +42,10 @@ bool subject_splits_transaction(const struct past_subject *subject, struct entry
 void visit_entries(struct past *past, uint64_t since, uint64_t until, entry_visitor *visit, void *argument) {
   struct disk_fault ignored;
   while (since < until) {
-    struct snapshot_reader *image;
     struct log_record entry;
     uint64_t visited = since;
-    if (past_seek(past, since, &image, &ignored) == 0) {
-      snapshot_reader_free(image);
+    if (past_seek_entries(past, since)) {
       while (history_next(past->history, &entry, &ignored) == 0 && entry.index != 0) {
-        if (entry.index <= since) continue;
         visited = entry.index;
         visit(argument, visited, entry_writes_of(&entry));
         if (visited == until) return;
@@ -106,7 +103,7 @@ static void add_writes(struct past_request *request, uint64_t revision, struct e
     if (write.type == COMMAND_PUT && (is_first || past_is_atomic(origin->kind)))
       request->stores_documents = true;
     if (!slice_equal(write.collection, previous) && !collection_is_hidden(write.collection))
-      past_list_add(&request->collections, write.collection);
+      past_names_add(&request->collections, write.collection);
   }
 }
 
@@ -122,7 +119,7 @@ static void add_entry(void *argument, uint64_t revision, struct entry_writes wri
   if (command_is_declaration(command->type)) {
     if (request->first_declaration == 0) request->first_declaration = revision;
     request->last_declaration = revision;
-    past_list_add(&request->collections, command->collection);
+    past_names_add(&request->collections, command->collection);
   }
 
   if (revision <= request->first) {
@@ -172,14 +169,14 @@ int past_find_request(struct past *past, uint64_t revision, struct past_request 
     visit_entries(past, revision - 1, revision, add_entry, &search);
     return 0;
   }
-  /* The change may have begun under an earlier leader, so `since` cannot shorten the search. */
-  visit_entries(past, 0, past->newest, match_entry, &search);
+  search.visited = tags_find_start(past, &request->origin);
+  visit_entries(past, search.visited, past->newest, match_entry, &search);
   if (search.visited < past->newest) request->may_have_more = true;
   return 0;
 }
 
 void past_request_close(struct past_request *request) {
-  bytes_close(&request->collections);
+  past_names_close(&request->collections);
   *request = (struct past_request){0};
 }
 
@@ -278,6 +275,7 @@ static void select_entry(void *argument, uint64_t revision, struct entry_writes 
     } else if (is_chosen) {
       add_name(selection, write.collection, SOME_IDS);
       add_name(selection, write.collection, write.id);
+      if (write.type == COMMAND_PUT) selection->has_puts = true;
     }
   }
 }

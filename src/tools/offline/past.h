@@ -19,6 +19,7 @@
 #include "base/hash_table.h"
 #include "disk/files.h"
 #include "offline/moment.h"
+#include "offline/names.h"
 #include "store/store.h"
 
 struct past;
@@ -60,13 +61,9 @@ uint64_t past_age_ms(const struct past *, uint64_t revision, uint64_t now_wall_m
 struct past_subject {
   struct slice collection; /* past_visit_changes() takes an empty one for all collections and the tokens */
   struct slice id;         /* empty for the whole collection */
-  struct slice tables;     /* without a collection: only those of this list, unless it is empty */
+  const struct past_names *tables; /* without a collection: only these, unless it is NULL */
 };
 
-/* Returns true if a list of names with commas has this one. */
-bool past_list_has(struct slice list, struct slice name);
-/* Appends a name to such a list, unless it is there. */
-void past_list_add(struct bytes *list, struct slice name);
 /* Returns true if the subject has documents of the collection. NULL stands for all. */
 bool past_subject_covers(const struct past_subject *, struct slice collection);
 
@@ -157,6 +154,7 @@ struct past_selection {
   /* All documents of a table count too, if its filling begins in this range of revisions. */
   uint64_t fillings_since, fillings_until;
   uint64_t read_until; /* less than `until` if the history lacks the next entry */
+  bool has_puts;       /* some of the entries store a document */
   uint64_t seed;
   struct hash_table names; /* of 32-bit hashes, so a few other documents pass too; the caller closes it */
 };
@@ -185,6 +183,22 @@ struct past_visitor {
  * first damage, and is otherwise empty. */
 MUST_CHECK int past_visit_changes(struct past *, const struct past_subject *, uint64_t since, uint64_t until,
                                   const struct past_visitor *, struct disk_fault *);
+
+struct past_part {
+  uint64_t since, until; /* the revision before it, and its last */
+};
+
+/* The parts of the history that have its last changes with a change id, drops, cascades, large transactions
+ * and declarations. Some of these may have been rejected. */
+struct past_parts {
+  ARRAY_OF(struct past_part) all; /* ascending; the caller closes the array */
+  uint64_t complete_after; /* they have each such change that ends after this revision, whole; 0: all */
+};
+/* Finds the parts with that many changes, without reading the rest. */
+void past_find_last_changes(struct past *, size_t changes_n, struct past_parts *);
+/* Does past_visit_changes() for each part. */
+MUST_CHECK int past_visit_parts(struct past *, const struct past_subject *, const struct past_parts *,
+                                const struct past_visitor *, struct disk_fault *);
 
 /* ---- Origins. These functions apply no entry, so they are fast, but count rejected writes too. ---- */
 
@@ -229,11 +243,11 @@ struct past_request {
   uint64_t first, last;                         /* revisions */
   uint64_t first_write;                         /* the first that writes documents, or 0 */
   uint64_t first_declaration, last_declaration; /* of those that have its origin, or 0 */
-  struct bytes collections; /* the names of those that it writes or declares, with commas; owned */
-  bool stores_documents;    /* it does more to documents than to delete them, with the references' actions */
-  bool keeps_timestamps;    /* a write has had timestamps=keep */
-  bool is_whole;            /* the log names all that its command has done; see past_names_whole_change() */
-  bool may_have_more;       /* the history lacks entries or origins where the request may have written too */
+  struct past_names collections;                /* that it writes or declares; owned */
+  bool stores_documents; /* it does more to documents than to delete them, with the references' actions */
+  bool keeps_timestamps; /* a write has had timestamps=keep */
+  bool is_whole;         /* the log names all that its command has done; see past_names_whole_change() */
+  bool may_have_more;    /* the history lacks entries or origins where the request may have written too */
 };
 
 /* Finds the request that wrote a revision. A filling stands for the change of its schema. Fails with
