@@ -101,7 +101,7 @@ static void put_origin_and_notes(struct bytes *b, struct fuzz_input *in) {
   put_u8(b, 0);
   if (how / 2 % 2 == 0) {
     put_u8(b, COMMAND_UNDOES);
-    for (int i = 0; i < 3; i++) put_u64(b, fuzz_byte(in));
+    for (int i = 0; i < 4; i++) put_u64(b, fuzz_byte(in));
   }
   put_u8(b, COMMAND_NOTES);
   put_u32(b, how / 4);

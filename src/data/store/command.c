@@ -20,7 +20,7 @@ enum {
   REVISION_COMMAND_BYTES = 1 + 8,
   ORIGIN_FIXED_BYTES = 1 + 1 + 1,
   CHANGE_BYTES = 8 + 8,
-  UNDOES_BYTES = 1 + 3 * 8,
+  UNDOES_BYTES = 1 + 4 * 8,
   NOTES_FIXED_BYTES = 1 + 4,
   PROGRESS_FIXED_BYTES = 1 + 4,
   DELETED_FIXED_BYTES = 8,
@@ -286,6 +286,7 @@ static uint8_t *write_origin(uint8_t *out, const struct command *c) {
   if (origin->undone.until != 0) {
     out = write_uint(write_uint(out, COMMAND_UNDOES, 1), origin->undone.since, 8);
     out = write_uint(write_uint(out, origin->undone.until, 8), origin->undone.choice, 8);
+    out = write_uint(out, origin->undone.counted, 8);
   }
   if (c->notes.n == 0) return out;
   return write_slice(write_uint(write_uint(out, COMMAND_NOTES, 1), c->notes.n, 4), c->notes);
@@ -465,6 +466,7 @@ static void read_notes(struct reader *r, struct command *c) {
     c->origin.undone.since = get_u64(r);
     c->origin.undone.until = get_u64(r);
     c->origin.undone.choice = get_u64(r);
+    c->origin.undone.counted = get_u64(r);
     if (c->origin.undone.until == 0) r->failed = true;
     read_type(r, c);
   }

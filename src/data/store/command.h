@@ -145,8 +145,8 @@
  * store ignores both. COMMAND_UNDOES is only for an undo, and has its struct undone_writes:
  *
  *   0       1      enum command_type
- *   1       24     since, until and choice, 8 bytes each; until is not 0
- *   25      rest   the command
+ *   1       32     since, until, choice and counted, 8 bytes each; until is not 0
+ *   33      rest   the command
  *
  * COMMAND_NOTES names the fields that the entry's patches have set or incremented:
  *
@@ -299,10 +299,11 @@ enum {
   BULK_DOCUMENTS_MIN = 25, /* the history and the leader's log treat a change of so many documents as large */
 };
 
-/* The writes that an undo takes back. It sends these numbers as Prefer: undoes=SINCE.UNTIL.CHOICE. */
+/* The writes that an undo takes back. It sends these numbers as Prefer: undoes=SINCE.UNTIL.CHOICE.COUNTED. */
 struct undone_writes {
   uint64_t since, until; /* the revision before the first, and that of the last; all zero if not known */
   uint64_t choice;       /* which writes of these revisions; see cmd/undo/earlier_undos.h */
+  uint64_t counted;      /* it has judged all writes up to this revision */
 };
 
 /* The origin says which request has written an entry. Applying the entry ignores it. */

@@ -6,6 +6,8 @@ Method: one real node. CORACLE_SUM_SEEDS chooses the seeds of the last test, suc
 import json
 import os
 from decimal import Decimal
+from hashlib import blake2b
+from itertools import count
 from random import Random
 
 import pytest
@@ -171,6 +173,20 @@ def test_patches_after_the_count_stay_too(node: Node) -> None:
         assert values(node, "status") == {"paid": "paid", "set": "sent", "sum": "sent"}
         assert values(node, "n") == {"paid": 2, "set": 50, "sum": 3}
         assert listed(node, mistake, status=CONFLICT) == {"later_writes": ["paid", "set"]}
+
+
+def test_a_repeat_brings_back_what_an_interrupted_undo_has_overwritten(node: Node) -> None:
+    """Method: the test sends the patch of an undo that has counted before the payment, and has then stopped."""
+    write(node, "PUT", "items/a", {"status": "sent"})
+    mistake = write(node, "PATCH", "items/a", PAID)
+    write(node, "PATCH", "items/a", PAID)
+    hashes = ((name, blake2b(name.encode(), digest_size=16).digest()) for name in map(str, count()))
+    marked = next(name for name, digest in hashes if digest[:2] == bytes(2))
+    prefer = f"change={marked}, change-kind=undo, undoes={mistake - 1}.{mistake}.1.{mistake}"
+    assert Database(node, {"Prefer": prefer}).send("PATCH", "items/a", {"status": "sent"}).status == 200
+    for _ in range(2):
+        assert listed(node, mistake, status=CONFLICT) == {"later_writes": ["a"]}
+        assert values(node, "status") == {"a": "paid"}
 
 
 def test_inspect_shows_the_notes(node: Node) -> None:

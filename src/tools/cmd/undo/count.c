@@ -279,6 +279,8 @@ static enum outcome prepare_writes(struct undo *undo) {
   undo->target.patches_busy_documents =
       (undo->mistake->form != MISTAKE_STATE || undo->mistake->has_declarations) && !is_from_copy(undo);
   undo->target.undone = undone_writes_of(undo->mistake);
+  /* With --revert-repeated, no later undo must bring a repeated field back. */
+  undo->target.undone.counted = undo->rules.revert_repeated ? UINT64_MAX : undo->from;
   undo->target.seed = undo->rules.seed;
   return OUTCOME_DONE;
 }

@@ -267,8 +267,8 @@ static struct slice choose_repeated(struct later_patch *patch, const struct fiel
   return field->new;
 }
 
-/* Returns what the patch has done to the field. The notes say nothing about a value that an undo has put in the
- * place of the patch's own (timeline.h). */
+/* Returns what the patch has done to the field. The notes say nothing about a value that an undo has put in
+ * the place of the patch's own (timeline.h). */
 static enum field_use use_of_field(const struct later_patch *patch, const struct field_versions *field,
                                    struct noted_field *increment) {
   const enum field_use use = named_fields_find(&patch->named, field->pointer, increment);
@@ -507,7 +507,7 @@ void undo_document_follow(const struct undo_rules *rules, struct undo_document *
   if (intent != NULL) step.intent = *intent;
   complete_wanted(rules, document);
 
-  /* The running undo has patched a version that it had not seen, and now looks at the writes in between. Its
+  /* This undo, or an earlier run of it, has patched a version that it had not seen. Its
    * patch is skipped like the mistake, so the plan corrects it if it has overwritten one of them. The rest of
    * the document's transaction is written already. */
   if (step.intent.is_own) {

@@ -31,7 +31,7 @@ struct undo_document {
   uint8_t writes_n; /* it stops at 2 */
   bool has_later_write;
   bool may_lose_write;  /* a later write may have set a value on purpose that the undo takes back */
-  bool is_patched;      /* the running undo has sent it a patch */
+  bool is_patched;      /* it has had a patch that is_own */
   bool is_only_filled;  /* the mistake's only writes of it are fillings */
   bool has_lost_values; /* such a filling has deleted values, which no later write can have meant */
   bool is_id_reused;    /* a client has created it again with other content */

@@ -21,7 +21,7 @@ static uint64_t choice_of(const struct mistake *mistake) {
 }
 
 struct undone_writes undone_writes_of(const struct mistake *mistake) {
-  return (struct undone_writes){mistake->to, mistake->until, choice_of(mistake)};
+  return (struct undone_writes){mistake->to, mistake->until, .choice = choice_of(mistake)};
 }
 
 static bool is_one_change(struct undone_writes writes) {
@@ -68,7 +68,7 @@ enum undo_relation earlier_undos_follow(struct earlier_undos *undos, const struc
     known->own.until = revision;
     return known->relation;
   }
-  const struct earlier_undo undo = {.own = {revision - 1, revision, origin->change},
+  const struct earlier_undo undo = {.own = {revision - 1, revision, .choice = origin->change},
                                     .undone = origin->undone,
                                     .relation =
                                         is_mistake ? RELATION_WITHIN : relation_of(undos, origin->undone),

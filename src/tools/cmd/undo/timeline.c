@@ -37,6 +37,11 @@ struct undo_intent undo_intent_of(struct earlier_undos *undos, const struct past
   intent.is_own = origin->change == undos->own_change && change->notes.at != NULL;
   intent.relation =
       earlier_undos_follow(undos, origin, change->revision, is_mistake, has_mark(origin->change));
+
+  /* An earlier run may have stopped before it could count again. */
+  if (intent.relation == RELATION_WITHIN && has_mark(origin->change) && change->notes.at != NULL &&
+      change->previous != NULL && change->previous->revision > origin->undone.counted)
+    intent.is_own = true;
   return intent;
 }
 

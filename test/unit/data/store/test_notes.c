@@ -110,14 +110,15 @@ static int decode(const void *data, size_t n, struct command *command) {
 TEST(the_prefixes_have_one_spelling) {
   const struct command drop = {.type = COMMAND_DROP,
                                .collection = slice_of("c"),
-                               .origin = {.kind = ORIGIN_UNDO, .undone = {3, 4, 5}},
+                               .origin = {.kind = ORIGIN_UNDO, .undone = {3, 4, 5, 6}},
                                .notes = slice_of("n")};
   uint8_t out[100];
   const size_t n = command_size(&drop);
   struct command back;
   command_encode(&drop, out);
   assert_golden(out, n,
-                "12 0b 00 1f 0300000000000000 0400000000000000 0500000000000000 20 01000000 6e 05 63 ");
+                "12 0b 00 1f 0300000000000000 0400000000000000 0500000000000000 0600000000000000 "
+                "20 01000000 6e 05 63 ");
   assert_int_equal(decode(out, n, &back), 0);
   assert_true(slice_is(back.notes, "n"));
   assert_memory_equal(&back.origin.undone, &drop.origin.undone, sizeof drop.origin.undone);

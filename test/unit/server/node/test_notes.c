@@ -14,7 +14,7 @@ TEST(a_cluster_with_the_last_release_logs_no_notes) {
     struct client client;
     client_open(&client, w, world_leader(w));
     client_ask_if(&client, "PATCH", "/v1/collections/c/a", "{\"n\":1}",
-                  "Prefer: change=x, change-kind=undo, undoes=3.4.5\r\n");
+                  "Prefer: change=x, change-kind=undo, undoes=3.4.5.6\r\n");
     WORLD_UNTIL(w, client_answers(&client) > 0, 20000);
 
     const struct replica *replica = world_node(w, world_leader(w))->replica;
