@@ -489,7 +489,9 @@ uint32_t command_tag(const uint8_t *data, size_t bytes, uint64_t index) {
 
   struct command_once once;
   bool has_once;
-  const bool is_put = kind != ORIGIN_NONE && get_u8(&r) == COMMAND_PUT; /* most entries need no decoding */
+  c.type = get_u8(&r);
+  read_notes(&r, &c);
+  const bool is_put = kind != ORIGIN_NONE && c.type == COMMAND_PUT; /* most entries need no decoding */
   if (is_put || command_decode(data, bytes, &c, &once, &has_once) != 0) return 0;
   if (c.type == COMMAND_DROP || command_is_declaration(c.type)) return own;
   const bool may_cascade = kind == ORIGIN_WRITE || kind == ORIGIN_CLAIM;
