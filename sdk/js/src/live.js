@@ -14,10 +14,11 @@ import {
   localOptionsOf, refused,
 } from './options.js';
 import { listQuery } from './queries.js';
+import { SortedDocuments } from './sorted_documents.js';
 import { startTask } from './task.js';
 import { environment, pause } from './time.js';
 import { Watch } from './watch.js';
-import { readWindow, sortIds } from './window.js';
+import { readWindow } from './window.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -43,6 +44,34 @@ function windowQuery(source, filter, { window, fields, q, search }) {
   return { ...wanted, parameters: { ...wanted.parameters, fields: fields && `${fields},id`, with: 'revision' } };
 }
 
+/** Like SortedDocuments, for a window, which is read as a whole and has the node's order. */
+class WindowDocuments {
+  /** @type {unknown[]} */
+  #documents = [];
+  /** @type {Map<string, number>} */
+  #revisions = new Map();
+
+  /** @param {string} id */
+  has(id) {
+    return this.#revisions.has(id);
+  }
+
+  /** Returns whether the documents have changed. @param {any[]} rows of the whole window */
+  apply(rows) {
+    const revisions = new Map(rows.map(({ document, revision }) => [String(document.id), revision]));
+    const old = this.#revisions;
+    if (revisions.size === old.size && [...revisions].every(([id, revision]) => old.get(id) === revision)) return false;
+    this.#documents = rows.map(({ document }) => document);
+    this.#revisions = revisions;
+    return true;
+  }
+
+  /** @returns {[any[], Map<string, number>]} */
+  shown() {
+    return [[...this.#documents], new Map(this.#revisions)];
+  }
+}
+
 /** @param {Coracle} db @param {{name: string}} source @param {unknown} filter
  *  @param {Parameters<api.Collection<any>['live']>[1]} show
  *  @param {api.LiveOptions<any>} [given] */
@@ -59,7 +88,7 @@ export function live(db, source, filter, show, given) {
   const fetchChanges = changesOf(db, { ...matches, parameters: { ...words, fields } });
   const json = selection.rest && stringify(selection.rest);
   const filters = [query({ ...words, filter: json }, selection.conditions).slice(1)].filter(Boolean);
-  const [documents, revisions] = [new Map(), new Map()];
+  const documents = windowed ? new WindowDocuments() : new SortedDocuments();
   const retrySeconds = Math.min(db.retrySeconds, 2); // onError hears soon that the list may be old
   const matchesAll = Object.keys(selection.whole).length === 0 && !words.q;
   let since = '0';
@@ -92,7 +121,7 @@ export function live(db, source, filter, show, given) {
       // Only the node knows which document moves up when one leaves the window, so the window is read again.
       const rows = await readWindow(db, { ...windowed, fieldsSince }, { retrySeconds, signal });
       reviveChanges(source, rows);
-      return replaceWindow(rows, documents, revisions);
+      return documents.apply(rows);
     }
     if (to === since || isEarlier(to, since)) return false;
     // A node that is cut off reports no changes, and no error either.
@@ -102,7 +131,7 @@ export function live(db, source, filter, show, given) {
     const body = await fetchChanges({ since, wait_ms: 0 }, { attemptSeconds, retrySeconds, signal, lane: 'slow' });
     since = body.position;
     reviveChanges(source, body.changes);
-    return applyChanges(body.changes, documents, revisions);
+    return documents.apply(body.changes);
   }
 
   return startTask(db, { onError, signal: stop }, async (signal) => {
@@ -121,8 +150,7 @@ export function live(db, source, filter, show, given) {
         if (notice && (await catchUp(notice, signal))) isShown = false;
         if (!isShown && !isEarlier(since, earliest)) {
           isShown = true;
-          const ids = windowed ? [...documents.keys()] : sortIds([...documents.keys()]);
-          show(ids.map((id) => documents.get(id)), new Map(revisions));
+          show(...documents.shown());
         }
         watch ??= new Watch(db, collection, filters);
         /** @type {string | undefined} */
@@ -150,30 +178,3 @@ function isEarlier(a = '', b = '') {
 
 /** @param {string | undefined} a @param {string} b */
 const laterOf = (a, b) => (isEarlier(b, a) ? a : b);
-
-/** Returns whether the documents have changed.
- *  @param {any[]} rows @param {Map<string, unknown>} documents @param {Map<string, number>} revisions */
-function replaceWindow(rows, documents, revisions) {
-  const changes = rows.map((row) => ({ ...row, id: String(row.document.id) }));
-  const isSame = changes.length === revisions.size && changes.every((row) => revisions.get(row.id) === row.revision);
-  return !isSame && applyChanges([{ reset: true }, ...changes], documents, revisions);
-}
-
-/** Returns whether the documents have changed.
- *  @param {any[]} changes @param {Map<string, unknown>} documents @param {Map<string, number>} revisions */
-function applyChanges(changes, documents, revisions) {
-  let hasChanged = false;
-  for (const { id, document, revision, reset, dropped } of changes) {
-    hasChanged ||= Boolean(reset || dropped || document || documents.has(id));
-    if (document) {
-      documents.set(id, document);
-      revisions.set(id, revision);
-    } else {
-      for (const map of [documents, revisions]) {
-        if (reset || dropped) map.clear();
-        else map.delete(id);
-      }
-    }
-  }
-  return hasChanged;
-}

@@ -28,6 +28,7 @@ import { newId, nextTask } from './time.js';
 import { Turn } from './turns.js';
 import { withUnknownFields } from './unknown.js';
 import { UPSERT, parseUpsert } from './upsert_key.js';
+import { KeyLookup } from './upsert_lookup.js';
 import { filterOfDocument, filterOfWrite } from './where.js';
 import { Writes } from './writes.js';
 
@@ -39,14 +40,18 @@ import { Writes } from './writes.js';
 /** @import { Kind } from './options.js' */
 /** @import { Changes } from './predictions.js' */
 /** @import { Query } from './queries.js' */
-/** @import { UpsertKey } from './upsert_key.js' */
+/** @import { ParsedUpsert } from './upsert_key.js' */
+/** @import { Match } from './upsert_lookup.js' */
 /** @import { Overlay } from './writes.js' */
-/** @import { Foldings } from './upsert_key.js' */
 
 /** @typedef {{name: string, deletes: boolean, work: Promise<number>, given: {isUsed: boolean}}} RunningChange */
 /** The moment of a call: its number, how many writes it follows, and the changes by filter that were still reading.
  *  With `followsAll`, it also follows what earlier calls have written since.
  *  @typedef {{called: number, length: number, changes: RunningChange[], followsAll?: boolean}} Moment */
+/** @typedef {ParsedUpsert & {collection: unknown}} UpsertCall */
+/** Upserts of one collection that share their requests. `inserts` are the inserts that were called before the last one.
+ *  @typedef {{lookup: KeyLookup, calls: UpsertCall[], inserts?: Promise<unknown>,
+ *             results: Promise<Promise<any>[]>}} UpsertGroup */
 
 /** @type {Kind} */
 const HELD_LOCK = { takes: 'the lock that lock() passes to its function', test: (lock) => Boolean(lock?.lose) };
@@ -115,6 +120,15 @@ function changesFields({ method, body }, fields) {
   return fields.split(',').some(isChanged);
 }
 
+/** Returns a copy of a new document, with the model's defaults. It has an id only if the program or the model gives one.
+ *  @param {unknown} collection @param {unknown} document */
+function bodyOfNew(collection, document) {
+  const filled = fillForAdd(collection, document);
+  const body = copyAsJson(documentOf(filled));
+  body.id ??= filled.id ?? undefined;
+  return body;
+}
+
 /** A node cannot show a transaction's writes in a join, a computed field or $has.
  *  @param {WriteStep[]} steps to the read's collections */
 function requireNoWrites([step]) {
@@ -176,8 +190,11 @@ export class Transaction {
   #timestamps;
   /** By the names of their collections. @type {Map<string, NewIds> | undefined} */
   #newIds;
-  /** The last upsert, which the next one waits for. @type {Promise<unknown> | undefined} */
+  /** Resolves when all upserts so far have succeeded. @type {Promise<unknown> | undefined} */
   #upserting;
+  /** For each collection, its last group of upserts, until that looks for its keys.
+   *  @type {Map<string, UpsertGroup> | undefined} */
+  #openUpserts;
   /** Resolves when all inserts so far have ended. @type {Promise<unknown> | undefined} */
   #inserting;
   /** The number of writes to documents that already had one. */
@@ -407,14 +424,12 @@ export class Transaction {
 
   /** @type {api.Transaction['add']} */
   add(collection, draft, options) {
-    const document = fillForAdd(collection, draft);
-    const body = copyAsJson(documentOf(document));
-    const given = body.id ?? /** @type {any} */ (document).id ?? undefined;
-    if (given === undefined && hasSerialModel(collection)) {
+    const body = bodyOfNew(collection, draft);
+    if (body.id === undefined && hasSerialModel(collection)) {
       const remedy = 'Use await tx.insert(collection, document).';
       throw new TypeError(`tx.add() returns at once, so it cannot get a serial id of "${nameOf(collection)}". ${remedy}`);
     }
-    const id = (body.id = check('The id', ID, given ?? checkGeneratedId(collection, newId())));
+    const id = (body.id = check('The id', ID, body.id ?? checkGeneratedId(collection, newId())));
     this.#append('post', collection, '', body, options);
     return id;
   }
@@ -423,16 +438,20 @@ export class Transaction {
   insert(collection, document, options) {
     const addAndRead = async () => {
       const checked = { ...checkOptions(TX_CALLS.insert, options) };
-      const filled = fillForAdd(collection, document);
-      const [name, body] = [nameOf(collection), copyAsJson(documentOf(filled))];
-      const given = body.id ?? filled.id;
-      body.id = check('The id', ID, given ?? checkGeneratedId(collection, await this.#newIdsOf(name).next()));
-      this.#append('post', name, '', body, checked);
-      return this.get(collection, body.id);
+      const body = bodyOfNew(collection, document);
+      body.id ??= checkGeneratedId(collection, await this.#newIdsOf(nameOf(collection)).next());
+      return this.#addAndGet(collection, body, checked);
     };
     const work = addAndRead();
     this.#inserting = Promise.allSettled([this.#inserting, work]);
     return this.#snapshot.dependOn(work);
+  }
+
+  /** @param {unknown} collection @param {{id: api.Id}} body @param {api.PatchOptions} [options] */
+  #addAndGet(collection, body, options) {
+    check('The id', ID, body.id);
+    this.#append('post', nameOf(collection), '', body, options);
+    return this.get(collection, body.id);
   }
 
   /** The reservations are no reads, so transactions that insert do not conflict. @param {string} name */
@@ -457,58 +476,97 @@ export class Transaction {
     }
   }
 
-  /** An upsert waits for the earlier upserts and inserts, since one of them may add the document with its key.
-   *  @param {unknown} collection @param {ReturnType<typeof parseUpsert>} parsed */
-  upsertParsed(collection, { key, document, update, patch, needsDocument }) {
+  /** An upsert waits for the earlier upserts and inserts, since one of them may add the document with its key. Upserts
+   *  that wait together form a group, which shares its requests. @param {unknown} collection
+   *  @param {ParsedUpsert} parsed */
+  upsertParsed(collection, parsed) {
     const name = nameOf(collection);
+    let group = this.#openUpserts?.get(name);
+    while (!group?.lookup.add(parsed.key)) group = this.#openGroup(name);
+    group.inserts = this.#inserting;
+    const position = group.calls.push({ collection, ...parsed }) - 1;
+    return this.#snapshot.dependOn(group.results.then((results) => results[position]));
+  }
+
+  /** @param {string} name */
+  #openGroup(name) {
+    const open = (this.#openUpserts ??= new Map());
     const findAndWrite = async () => {
-      const stored = await this.#findByKey(name, key);
-      if (!stored) {
-        if (key.hasId && typeof document.id === 'string') document.id = await this.#storedId(name, document.id);
-        const created = await this.insert(collection, document);
-        key.checkCreated(created);
-        return created;
+      // Further calls may join during the wait, and bring further inserts.
+      for (let awaited; awaited !== group.inserts; ) await (awaited = group.inserts);
+      if (open.get(name) === group) open.delete(name);
+      const list = (/** @type {object} */ whole, /** @type {number} */ limit) =>
+        this.#list({ name, selection: { conditions: [], rest: whole, whole }, parameters: { count: false }, limit });
+      const matches = await group.lookup.find(list, (key) => key.foldings(this.#db, name, this.#signal));
+      return this.#writeUpserts(name, group.calls, matches);
+    };
+    /** @type {UpsertGroup} */
+    const group = { lookup: new KeyLookup(name), calls: [], results: Promise.resolve(this.#upserting).then(findAndWrite) };
+    open.set(name, group);
+    this.#upserting = group.results.then((results) => Promise.all(results));
+    this.#upserting.catch(() => {}); // The calls report their errors.
+    return group;
+  }
+
+  /** Writes in the order of the calls, and returns their results. Each read begins right after its write, so it shows
+   *  no later one, and all reads wait together. @param {string} name @param {UpsertCall[]} calls
+   *  @param {Match[]} matches of their keys */
+  async #writeUpserts(name, calls, matches) {
+    const bodies = await this.#newDocumentsOf(name, calls, matches);
+    const firstStep = this.#writes.steps.length;
+    /** @type {Promise<string | number>[]} */
+    const newIds = [];
+    /** @type {Promise<any>[]} */
+    const results = [];
+    for (const [i, { collection, key, update, patch, needsDocument }] of calls.entries()) {
+      const [match, body] = [matches[i], bodies[i]];
+      if (body) {
+        // A given id moves the counter, so a reservation serves only the documents before the next given id.
+        for (let next = i; !newIds[next] && next < calls.length && bodies[next]?.id === undefined; next++) {
+          if (bodies[next]) (newIds[next] = this.#newIdsOf(name).next()).catch(() => {});
+        }
+        match.id = body.id ??= checkGeneratedId(collection, await newIds[i]);
+        results[i] = this.#addAndGet(collection, body).then((created) => (key.checkCreated(created), created));
+      } else {
+        const id = /** @type {api.Id} */ (match.id);
+        const path = `${segment(name)}/${segment(id)}`;
+        const own = this.#written.get(path);
+        const readOwn = () => this.#getOverlaid(name, path, `${id}`, []);
+        // The look-up has shown the writes before this group.
+        const isCurrent = !own || own.index < firstStep;
+        let document = isCurrent ? copyAsJson(match.stored) : undefined;
+        if (patch) {
+          const needsBase = needsDocument && replacesObjectsInArray(collection, patch);
+          const whole = needsBase ? withUnknownInArrays(collection, document ?? (await readOwn()), patch) : patch;
+          const step = this.#appendPatch(collection, id, update, { patch: whole, needsDocument });
+          document = own ? undefined : this.#writes.preview(step, document);
+        }
+        results[i] = Promise.resolve(document ?? readOwn()).then((each) => reviveDocument(collection, each));
       }
-      if (!patch) return reviveDocument(collection, stored);
-      const path = `${segment(name)}/${segment(stored.id)}`;
-      const wasWritten = this.#written.has(path);
-      const whole = needsDocument ? withUnknownInArrays(collection, stored, patch) : patch;
-      const step = this.#appendPatch(collection, stored.id, update, { patch: whole, needsDocument });
-      const patched = wasWritten
-        ? this.#getOverlaid(name, path, `${stored.id}`, [])
-        : this.#writes.preview(step, stored);
-      return reviveDocument(collection, await patched);
-    };
-    const work = Promise.all([this.#upserting, this.#inserting]).then(findAndWrite);
-    this.#upserting = work;
-    return this.#snapshot.dependOn(work);
+      results[i].catch(() => {}); // Its call gets it only after the last write.
+    }
+    return results;
   }
 
-  /** Like put(), an upsert takes "7" for the id 7 if the schema asks for a number.
-   *  @param {string} name @param {string} id */
-  async #storedId(name, id) {
-    await this.#snapshot.loadKinds([segment(name)]);
-    return this.#snapshot.storedId(`${segment(name)}/${segment(id)}`, { id });
-  }
+  /** Returns a document for the first call of each key that has none.
+   *  @param {string} name @param {UpsertCall[]} calls @param {Match[]} matches */
+  async #newDocumentsOf(name, calls, matches) {
+    const added = new Set();
+    const adding = calls.map((call, i) => !matches[i].stored && !added.has(matches[i]) && added.add(matches[i]) && call);
 
-  /** A caseless index allows no other spelling beside an exact match, so only a miss needs to know the indexes.
-   *  @param {string} name @param {UpsertKey} key */
-  async #findByKey(name, key) {
-    const list = async (/** @type {Foldings} */ foldings) => {
-      // Other spellings may come before the one that an ascii index means.
-      const limit = [...foldings.values()].includes('ascii') ? Infinity : 2;
-      const found = await this.#list({ name, selection: key.selection(foldings), parameters: { count: false }, limit });
-      return found.filter((document) => key.isKeyOf(document, foldings));
-    };
-    let matches = await list(new Map());
-    const foldings = matches.length > 0 ? new Map() : await key.foldings(this.#db, name, this.#signal);
-    if (foldings.size > 0) matches = await list(foldings);
-    if (matches.length < 2) return matches[0];
-    const ids = matches.map(({ id }) => id);
-    const detail =
-      `The key of upsert() matches several documents of "${name}", such as "${ids[0]}" and "${ids[1]}". ` +
-      `Remove the duplicates, and declare a unique index on ${key.names.join()}.`;
-    throw new Conflict({ code: 'ambiguous_key', status: 409, detail, ids });
+    // Like put(), an upsert takes "7" for the id 7 if the schema asks for a number.
+    const idOf = (/** @type {UpsertCall | false} */ call) => (call && call.key.hasId ? call.document.id : undefined);
+    const isNumberText = (/** @type {unknown} */ id) => typeof id === 'string' && idValue(id) !== id;
+    const example = adding.map(idOf).find(isNumberText);
+    if (example) await this.#snapshot.loadKinds([segment(name)]);
+    const takesNumbers =
+      example && (await this.#snapshot.storedId(`${segment(name)}/${example}`, { id: example })) !== example;
+
+    return adding.map((call) => {
+      if (!call) return undefined;
+      const { collection, document } = call;
+      return bodyOfNew(collection, takesNumbers && isNumberText(idOf(call)) ? { ...document, id: idValue(document.id) } : document);
+    });
   }
 
   /** @type {api.Transaction['put']} */

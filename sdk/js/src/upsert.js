@@ -6,6 +6,8 @@
 //
 // After a conflict, that transaction checks only which document has the key, so that patches cannot starve it. Only the
 // response then tells the result.
+//
+// In both forms, calls that start together share a transaction. If that fails or has a conflict, each runs alone.
 
 import { sendCommit } from './commit.js';
 import { hasDottedName } from './dotted.js';
@@ -13,18 +15,24 @@ import { unknownOutcome } from './doubt.js';
 import { copyAsJson, documentOf, segment } from './encode.js';
 import { CoracleError } from './errors.js';
 import { errorOfProblem, throwAsSingleWrite } from './failures.js';
+import { stringify } from './json.js';
 import { fillForAdd, hasModelWithRules, reviveDocument } from './model.js';
 import { ID, checkOptions } from './options.js';
 import { getsFittingId } from './serial.js';
 import { now } from './time.js';
+import { Together } from './together.js';
 import { runTransaction } from './transaction.js';
 import { UPSERT, parseUpsert } from './upsert_key.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
 /** @import { Transaction } from './transaction.js' */
+/** @import { ParsedUpsert } from './upsert_key.js' */
 
 /** @typedef {{name: string, path: string}} Target */
+/** @typedef {{collection: Target, parsed: ParsedUpsert, operation?: ReturnType<typeof upsertOperation>}} Upsert */
+/** Returns the result or error of each call.
+ *  @typedef {(db: Coracle, calls: Upsert[], signal?: AbortSignal) => Promise<any[]>} SendUpserts */
 
 const MISSING_INDEX_MS = 60_000;
 const MISSING_INDEXES_MAX = 1000;
@@ -47,7 +55,7 @@ function noteMissingIndex(db, index) {
 const unknownResult = ({ name }) => unknownOutcome(`upsert() has written to "${name}", but cannot read the result back.`);
 
 /** Returns the new document with the model's defaults. Returns nothing if it has a mistake, which counts only if no
- *  document has the key. @param {Target} collection @param {ReturnType<typeof parseUpsert>} parsed */
+ *  document has the key. @param {Target} collection @param {ParsedUpsert} parsed */
 function filledDocument(collection, { key, document }) {
   try {
     const filled = fillForAdd(collection, document);
@@ -61,7 +69,7 @@ function filledDocument(collection, { key, document }) {
 }
 
 /** Returns the operation upsert, or nothing if the call needs the stored document.
- *  @param {Target} collection @param {ReturnType<typeof parseUpsert>} parsed */
+ *  @param {Target} collection @param {ParsedUpsert} parsed */
 function upsertOperation(collection, parsed) {
   const { key, update, patch } = parsed;
   // Only the stored document tells a dotted name from a path.
@@ -82,55 +90,94 @@ function throwUnlessRefusal(error) {
   if (!ofWrite && !isRequestRefused) throw error;
 }
 
-/** Returns the stored document. Returns nothing if the upsert needs a transaction; no copy of the operation can take
- *  effect then. @param {Coracle} db @param {Target} collection @param {ReturnType<typeof parseUpsert>} parsed
- *  @param {AbortSignal} [signal] */
-async function upsertAtNode(db, collection, parsed, signal) {
-  const index = `${collection.name}/${parsed.key.names}`;
-  if (now() < (missingIndexes.get(db)?.get(index) ?? 0)) return undefined;
-  const operation = upsertOperation(collection, parsed);
-  if (!operation || (operation.create.id === null && !getsFittingId(db, collection))) return undefined;
+/** @param {Upsert} call */
+const indexOfUpsert = ({ collection, parsed }) => `${collection.name}/${parsed.key.shape}`;
 
+/** Tells whether the result does not depend on the stored version. @param {ParsedUpsert} parsed */
+const isBlind = ({ patch, needsDocument }) => Boolean(patch) && !needsDocument;
+
+/** Sends the operations. A call gets nothing if it needs a transaction; no copy of its operation can take effect then.
+ *  @type {SendUpserts} */
+async function upsertAtNode(db, calls, signal) {
+  const operations = calls.flatMap(({ operation }) => operation ?? []);
   /** @type {api.Reply | undefined} */
   let reply;
   try {
-    const refusal = await sendCommit(db, [operation], false, { signal }, undefined, (received) => (reply = received));
-    if (refusal) noteMissingIndex(db, index);
+    const refusal = await sendCommit(db, operations, false, { signal }, undefined, (received) => (reply = received));
+    if (refusal) noteMissingIndex(db, indexOfUpsert(calls[0]));
   } catch (error) {
+    if (calls.length > 1) throw error;
     throwUnlessRefusal(error);
   }
-  if (!reply) return undefined;
+  return calls.map(({ collection }, i) => {
+    if (!reply) return undefined;
+    const stored = reply.body?.results?.[i]?.body;
+    return stored ? reviveDocument(collection, stored) : unknownResult(collection);
+  });
+}
 
-  const stored = reply.body?.results?.[0]?.body;
-  if (!stored) throw unknownResult(collection);
-  return reviveDocument(collection, stored);
+/** @type {SendUpserts} */
+async function upsertInTransaction(db, calls, signal) {
+  /** @type {api.Reply | undefined} */
+  let reply;
+  let runs = 0;
+  let hasCheckedOnlyIds = false;
+  const checksOnlyIds = () => (hasCheckedOnlyIds = runs++ > 0 && isBlind(calls[0].parsed));
+  const upsert = (/** @type {Transaction} */ tx) => {
+    // One busy document would hold up all the calls.
+    if (runs > 1 && calls.length > 1) throw new Error('The shared transaction has had a conflict.');
+    return Promise.all(calls.map(({ collection, parsed }) => tx.upsertParsed(collection, parsed)));
+  };
+  const commit = (/** @type {Transaction} */ tx) => tx.commit((received) => (reply = received));
+  // A combined write would not tell each call's own result.
+  const options = { signal, checksOnlyIds, combineWrites: false };
+  const expected = await runTransaction(db, upsert, options, commit).catch(throwAsSingleWrite);
+
+  const written = new Map();
+  for (const { body } of reply?.body?.results ?? []) if (body) written.set(`${body.id}`, body);
+  return calls.map(({ collection }, i) => {
+    const stored = written.get(`${expected[i].id}`);
+    written.delete(`${expected[i].id}`); // Two callers must not share one document.
+    if (stored) return reviveDocument(collection, stored);
+    // The commit has checked the read, so the stored document differs from the expected one at most in its timestamps.
+    return hasCheckedOnlyIds ? unknownResult(collection) : expected[i];
+  });
+}
+
+/** Any field may ignore case. @param {Upsert} call */
+const shareOfUpsert = ({ parsed: { key, document, patch }, operation }) => ({
+  subject: key.signature(new Map(key.names.map((name) => [name, 'unicode']))),
+  text: stringify(operation ?? [document, patch ?? null]),
+});
+
+/** The groups that calls may still join, by their clients and signals, and then by what else they must agree in.
+ *  @type {WeakMap<Coracle, Map<unknown, Map<string, Together<Upsert, any>>>>} */
+const openGroups = new WeakMap();
+
+/** @param {SendUpserts} send @param {Coracle} db @param {Upsert} call @param {AbortSignal} [signal] */
+function shareUpsert(send, db, call, signal) {
+  const bySignal = openGroups.get(db) ?? new Map();
+  // A function may choose the token by its caller, such as with an AsyncLocalStorage.
+  const scope = typeof db.token === 'function' ? call : signal;
+  const groups = bySignal.get(scope) ?? new Map();
+  openGroups.set(db, bySignal.set(scope, groups));
+
+  const name = `${Boolean(call.operation)}/${indexOfUpsert(call)}`;
+  const close = () => groups.delete(name) && groups.size === 0 && bySignal.delete(scope);
+  if (!groups.has(name)) groups.set(name, new Together(shareOfUpsert, (calls) => send(db, calls, signal), close));
+  return groups.get(name).add(call);
 }
 
 /** @param {Coracle} db @param {Target} collection @param {unknown} key @param {any} given */
 export async function upsertAlone(db, collection, key, given) {
   const { signal, ...options } = checkOptions(UPSERT, given);
   const parsed = parseUpsert(collection, key, options); // The program may change its objects once the call has begun.
-  const isBlind = Boolean(parsed.patch) && !parsed.needsDocument;
-  if (isBlind) {
-    const document = await upsertAtNode(db, collection, parsed, signal);
+  const call = { collection, parsed };
+  const mayHaveIndex = now() >= (missingIndexes.get(db)?.get(indexOfUpsert(call)) ?? 0);
+  const operation = isBlind(parsed) && mayHaveIndex && upsertOperation(collection, parsed);
+  if (operation && (operation.create.id !== null || getsFittingId(db, collection))) {
+    const document = await shareUpsert(upsertAtNode, db, { collection, parsed, operation }, signal);
     if (document) return document;
   }
-
-  /** @type {api.Reply | undefined} */
-  let reply;
-  let hasRun = false;
-  let hasCheckedOnlyIds = false;
-  const checksOnlyIds = () => {
-    hasCheckedOnlyIds = hasRun && isBlind;
-    hasRun = true;
-    return hasCheckedOnlyIds;
-  };
-  const upsert = (/** @type {Transaction} */ tx) => tx.upsertParsed(collection, parsed);
-  const commit = (/** @type {Transaction} */ tx) => tx.commit((received) => (reply = received));
-  const expected = await runTransaction(db, upsert, { signal, checksOnlyIds }, commit).catch(throwAsSingleWrite);
-  const stored = reply?.body?.results?.[0]?.body;
-  if (stored) return reviveDocument(collection, stored);
-  if (hasCheckedOnlyIds) throw unknownResult(collection);
-  // The commit has checked the read, so the stored document differs from the expected one at most in its timestamps.
-  return expected;
+  return shareUpsert(upsertInTransaction, db, call, signal);
 }

@@ -3,16 +3,15 @@
 // A write that lost the key would make each repetition of the upsert add another document. So it is refused.
 
 import { copyAsJson, newDocumentOf, operationsOfMerge, stepsOfPath } from './encode.js';
-import { keyOfField } from './filter.js';
 import { ExactNumber } from './json.js';
 import { encodeModelPatch, normalizedAt } from './model_patch.js';
 import { ANY, ID, check, describeValue, isPlainObject, optionsOf } from './options.js';
 import { childOf, isEqual, setField } from './patch.js';
 import { isDate } from './realms.js';
 import { readUnlessHidden } from './schema_kinds.js';
+import { isTimeText } from './zod.js';
 
 /** @import { Coracle } from './client.js' */
-/** @import { Selection } from './filter.js' */
 /** @import { Kind } from './options.js' */
 
 /** `value` is in its JSON form. @typedef {{name: string, steps: string[], value: any}} KeyField */
@@ -23,6 +22,11 @@ export const UPSERT = optionsOf('upsert()', { create: ANY, update: ANY }, 'Put t
 const UPDATE_WITHOUT_CREATE =
   'upsert() has update but no create, so a new document would not get the values of update. ' +
   'Put them into create too, or pass create: {} if the key is all that it needs.';
+/** @type {Foldings} */
+export const NO_FOLDINGS = new Map();
+// A node may know more letters than this JavaScript does, and toUpperCase() does not show these three foldings.
+const HAS_UNKNOWN_CASE = /[\p{Cn}\u1fd3\u1fe3\ufb05]/u;
+const DECIMAL_PARTS = /^(-?)(\d+)\.?(\d*)(?:e(.+))?$/i;
 const BEGINS_AS_TIME = /^\d{4}-\d\d-\d\d[t ]\d\d:/i;
 /** @type {Kind} */
 const KEY = {
@@ -61,6 +65,33 @@ const hasCase = ({ value }) => typeof value === 'string' && /[a-z\x80-\uffff]/i.
 /** @param {unknown} value */
 const foldAscii = (value) => `${value}`.replace(/[A-Z]/g, (letter) => letter.toLowerCase());
 
+/** Unicode's simple folding keeps each letter one letter, and tells the Turkish ı from i. @param {string} letter */
+function foldLetter(letter) {
+  const isOneLetter = (/** @type {string} */ text) => text.length === letter.length;
+  const upper = letter.toUpperCase();
+  const lower = (isOneLetter(upper) && letter !== 'ı' ? upper : letter).toLowerCase();
+  return isOneLetter(lower) ? lower : letter;
+}
+
+/** Returns one text for all spellings of a number. @param {unknown} number */
+function formOfNumber(number) {
+  const [, sign, whole, fraction, exponent = 0] = DECIMAL_PARTS.exec(`${number}`) ?? [];
+  const digits = (whole + fraction).replace(/^0+/, '');
+  const significant = digits.replace(/0+$/, '');
+  const power = Number(exponent) - fraction.length + digits.length - significant.length;
+  return significant ? `${sign}${significant}e${power}` : '0';
+}
+
+/** Values that a node may take for equal have the same form. Of those, only two times may yet differ.
+ *  @param {unknown} value @param {'ascii' | 'unicode'} [folding] */
+function formOfValue(value, folding) {
+  if (typeof value === 'number' || typeof value === 'bigint' || value instanceof ExactNumber) return formOfNumber(value);
+  if (typeof value !== 'string') return typeof value === 'boolean' ? `${value}` : '';
+  if (isTime(value)) return `@${Date.parse(value)}`;
+  if (folding === 'unicode') return JSON.stringify(value.replace(/[^\0-@[-\x7f]/gu, foldLetter));
+  return JSON.stringify(folding ? foldAscii(value) : value);
+}
+
 /** @param {[string, unknown]} entry @returns {KeyField} */
 function keyFieldOf([name, value]) {
   const steps = stepsOfPath(name);
@@ -90,23 +121,60 @@ export class UpsertKey {
     return Object.fromEntries(this.#fields.map(({ name, value }) => [name, value]));
   }
 
-  /** Unlike a program's filter, this one takes no number as text.
-   *  @param {Foldings} foldings @returns {Selection} */
-  selection(foldings) {
-    const conditionOf = (/** @type {KeyField} */ field) => {
-      const { name, value } = field;
-      if (foldings.has(name)) return { eqCaseless: value };
-      return { eq: isIdField(field) ? `${value}` : value };
-    };
-    const whole = Object.fromEntries(this.#fields.map((field) => [keyOfField(field.name), conditionOf(field)]));
-    return { conditions: [], rest: whole, whole };
+  /** Is equal for keys with the same fields in the same order. */
+  get shape() {
+    return JSON.stringify(this.names);
   }
 
-  /** The filter ignores case in every alphabet, so it also finds documents that an `ascii` index tells from the key.
-   *  @param {unknown} document one that selection() has found @param {Foldings} foldings */
+  get hasCase() {
+    return this.#fields.some(hasCase);
+  }
+
+  /** Tells whether the signature is sure to agree with a node's comparison. */
+  get isComparable() {
+    return this.#fields.every(({ value }) => (isTime(value) ? isTimeText(value) : !HAS_UNKNOWN_CASE.test(value)));
+  }
+
+  /** @returns {string[]} */
+  times() {
+    return this.#fields.map(({ value }) => value).filter(isTime);
+  }
+
+  /** Returns what each field must equal. Unlike a program's filter, this takes no number as text.
+   *  @param {Foldings} foldings */
+  conditions(foldings) {
+    return this.#fields.map((field) => ({
+      value: isIdField(field) ? `${field.value}` : field.value,
+      isCaseless: foldings.has(field.name) && hasCase(field),
+    }));
+  }
+
+  /** Returns a text that is the same for equal keys of one shape. @param {Foldings} foldings */
+  signature(foldings) {
+    return this.#signatureWith(({ value }) => value, foldings);
+  }
+
+  /** Returns the signature of the document's own key of this shape. @param {unknown} document
+   *  @param {Foldings} foldings */
+  signatureOf(document, foldings) {
+    return this.#signatureWith(({ steps }) => valueAt(document, steps), foldings);
+  }
+
+  /** @param {(field: KeyField) => unknown} valueOf @param {Foldings} foldings */
+  #signatureWith(valueOf, foldings) {
+    const formOfField = (/** @type {KeyField} */ field) =>
+      formOfValue(isIdField(field) ? `${valueOf(field)}` : valueOf(field), foldings.get(field.name));
+    return this.#fields.map(formOfField).join();
+  }
+
+  /** A filter finds more than the key means: it looks into arrays, and it ignores case in every alphabet, which an
+   *  `ascii` index does not. @param {unknown} document one that the conditions have found @param {Foldings} foldings */
   isKeyOf(document, foldings) {
-    const inAscii = this.#fields.filter(({ name }) => foldings.get(name) === 'ascii');
-    return inAscii.every(({ steps, value }) => foldAscii(valueAt(document, steps)) === foldAscii(value));
+    return this.#fields.every((field) => {
+      const stored = valueAt(document, field.steps);
+      const isInAscii = foldings.get(field.name) === 'ascii' && hasCase(field);
+      return isInAscii ? foldAscii(stored) === foldAscii(field.value) : stored !== undefined;
+    });
   }
 
   /** Returns the fields that ignore case: those of each caseless unique index that has only fields of the
@@ -116,14 +184,13 @@ export class UpsertKey {
   async foldings(db, collection, signal) {
     /** @type {Foldings} */
     const foldings = new Map();
-    if (!this.#fields.some(hasCase)) return foldings;
     const rows = await readUnlessHidden(db, collection, 'GET', '/v1/indexes', { signal });
     const ownField = (/** @type {string} */ name) =>
       this.#fields.find(({ steps }) => isSamePath(steps, stepsOfPath(name)));
     for (const index of Array.isArray(rows) ? rows : []) {
       if (index?.collection !== collection || index.unique !== 'caseless') continue;
       const fields = index.fields.map(ownField);
-      for (const { name } of fields.includes(undefined) ? [] : fields.filter(hasCase))
+      for (const { name } of fields.includes(undefined) ? [] : fields)
         if (foldings.get(name) !== 'unicode') foldings.set(name, index.folding ?? 'ascii');
     }
     return foldings;
@@ -179,6 +246,8 @@ export class UpsertKey {
     }
   }
 }
+
+/** @typedef {ReturnType<typeof parseUpsert>} ParsedUpsert */
 
 /** Checks the arguments of an upsert. Returns its key, its new document, and its update as given and as it is sent.
  *  @param {unknown} collection @param {unknown} givenKey

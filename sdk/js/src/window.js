@@ -172,16 +172,13 @@ function rowOrder(keys, isCaseless) {
   };
 }
 
-/** @param {string} a @param {string} b */
-function compareIds(a, b) {
+/** Compares as a node does. @param {string} a @param {string} b */
+export function compareIds(a, b) {
   let at = 0;
   while (at < a.length && a[at] === b[at]) at++;
   // UTF-8 has the order of the code points.
   return (a.codePointAt(at) ?? -1) - (b.codePointAt(at) ?? -1);
 }
-
-/** Sorts as a node does. The order of UTF-16 is faster, and differs only at surrogates. @param {string[]} ids */
-export const sortIds = (ids) => ids.sort(ids.some((id) => /[\ud800-\udfff]/.test(id)) ? compareIds : undefined);
 
 /** @param {any} value */
 function rankOf(value) {
