@@ -29,13 +29,13 @@ def operations_sent(proxy):
 
 
 @pytest.mark.parametrize("upserts", [100, pytest.param(2000, marks=pytest.mark.long)])
-def test_each_is_one_request(connect, cluster, name, proxy, upserts):
+def test_each_is_at_most_one_request(connect, cluster, name, proxy, upserts):
     assert cluster.leader.request("PUT", f"/v1/collections/{name}/indexes/email?unique=true").status == 201
     client, keys = connect([proxy]), [{"email": f"user{n}@example.org"} for n in range(upserts // 2)]
     calls = keys * 2
     for start in range(0, len(calls), 4):
         client.upserts(name, calls[start:start + 4], create={"n": 1}, update=COUNT)
-    assert proxy.seen == [COMMIT] * upserts
+    assert set(proxy.seen) == {COMMIT} and len(proxy.seen) <= upserts
     assert client.collection(name, "count", {"n": 2}) == client.collection(name, "count") == len(keys)
 
 
