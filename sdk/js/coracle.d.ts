@@ -335,7 +335,8 @@ export interface Collection<T, Read = T> {
   /** The changes of matching documents, without end. The first batch comes at once, even if it has only a position. */
   changes(filter?: Filter<T>, options?: ChangesOptions<T>): AsyncGenerator<Changes<Stored<Read>>, void>;
   /** Calls `show` with all matching documents in the order of their ids, or with a window, now and after each change. A
-   *  web page may have many live lists, which share one long poll, and pause while the page is hidden. */
+   *  web page may have many live lists, which share one long poll, and pause while the page is hidden. For
+   *  `structuredClone` or `postMessage`, copy the revisions with `new Map(revisions)`. */
   live(
     filter: Filter<T>,
     show: (documents: Stored<Read>[], revisions: Map<string, number>) => void,
@@ -1157,7 +1158,8 @@ export interface Transaction {
     options?: { expiresIn?: number },
   ): Promise<Stored<Read>>;
   /** Like a collection's `upsert`, but the result is that of `insert` or `get`. It waits for earlier upserts and
-   *  inserts. Patching a document twice needs `combineWrites`. If it fails, the whole transaction fails. */
+   *  inserts, and calls that start together share their requests. Patching a document twice needs `combineWrites`. If
+   *  it fails, the whole transaction fails, and so may the upserts that have started with it. */
   upsert<D, N, const K extends KeyLike<K, ModelKey<D>>>(
     to: ModelTarget<D, N>,
     key: OnlyKey<K, ModelKey<Given<D>>>,

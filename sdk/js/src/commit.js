@@ -7,6 +7,7 @@
 import { MINIMAL } from './cluster.js';
 import { query } from './encode.js';
 import { Unavailable, hasCode } from './errors.js';
+import { stringify } from './json.js';
 import { newKey } from './request.js';
 import { backoffMs, now, pause } from './time.js';
 
@@ -15,7 +16,8 @@ import { backoffMs, now, pause } from './time.js';
 /** @import { CoracleError } from './errors.js' */
 /** @import { Options } from './request.js' */
 
-/** @typedef {{method: string, path: string}} Step */
+/** If the operations are encoded already, each has its JSON in `text`.
+ *  @typedef {{method: string, path: string, text?: string}} Step */
 
 // The headers of a commit, by what its response has.
 const WITHOUT_DOCUMENTS = { plain: MINIMAL, folded: { Prefer: `${MINIMAL.Prefer}, folded` } };
@@ -33,6 +35,10 @@ function closingOperations(write) {
   return [...checks, { method: 'delete', path }];
 }
 
+/** @param {Step[]} operations */
+const bodyOfCommit = (operations) =>
+  operations[0].text ? `{"operations":[${operations.map(({ text }) => text).join()}]}` : stringify({ operations });
+
 /** Returns the leader's refusal if it needs another form, and no copy of the request can ever take effect.
  *  @param {Coracle} db @param {Step[]} operations of which the first is a write @param {boolean} isFolded
  *  @param {Options} options @param {'keep'} [timestamps]
@@ -42,8 +48,7 @@ export async function sendCommit(db, operations, isFolded, options, timestamps, 
   const { plain, folded } = receive ? WITH_DOCUMENTS : WITHOUT_DOCUMENTS;
   const headers = { 'Idempotency-Key': newKey(), ...(isFolded ? folded : plain) };
   const path = `/v1/transactions${query({ timestamps })}`;
-  const send = (/** @type {Step[]} */ some) =>
-    db.request('POST', path, { body: { operations: some }, headers, ...options });
+  const send = (/** @type {Step[]} */ some) => db.request('POST', path, { encoded: bodyOfCommit(some), headers, ...options });
   let refusal;
   try {
     const reply = await send(operations);

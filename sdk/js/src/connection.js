@@ -14,6 +14,15 @@ import { environment, loadBuiltin, nextTask, now, startTimer, stopTimer, stopwat
 const IDLE_MS = 4000; // servers and proxies close later, so no request meets their close
 const BATCH_CALLS = 32; // so many leave at once, and the node works on them while the program makes more
 
+/** Returns the bytes as a Latin-1 string. Buffer.from() would count them a second time. @param {string} text */
+function encodeUtf8(text) {
+  const { Buffer } = environment;
+  const length = Buffer.byteLength(text);
+  if (length === text.length) return text;
+  const buffer = Buffer.allocUnsafe(length);
+  return buffer.latin1Slice(0, buffer.write(text));
+}
+
 /** One attempt of a request. */
 export class Call {
   isSettled = false;
@@ -180,8 +189,7 @@ export class Connection {
     }
     if (prefer) head += `Prefer: ${prefer}\r\n`;
     if (body === undefined) return isWrite ? `${head}Content-Length: 0\r\n\r\n` : `${head}\r\n`;
-    const { Buffer } = environment;
-    const bytes = Buffer.byteLength(body) === body.length ? body : Buffer.from(body).latin1Slice();
+    const bytes = encodeUtf8(body);
     return `${head}Content-Length: ${bytes.length}\r\n\r\n${bytes}`;
   }
 

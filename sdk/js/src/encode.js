@@ -65,7 +65,7 @@ export function query(parameters, filters) {
 
 /** @param {string} path with dots, or a JSON pointer */
 export function stepsOfPath(path) {
-  if (!path.startsWith('/')) return path.split('.');
+  if (!path.startsWith('/')) return path.includes('.') ? path.split('.') : [path]; // split() is slow
   return path.slice(1).split('/').map((step) => step.replaceAll('~1', '/').replaceAll('~0', '~'));
 }
 

@@ -1,5 +1,6 @@
 // JSON that keeps all digits.
 
+import { isoTextOf } from './iso_times.js';
 import { shareClass } from './realms.js';
 import { newId } from './time.js';
 
@@ -99,7 +100,7 @@ export function parse(text) {
   return marked.length === text.length ? plain : restoreNumbers(JSON.parse(marked), mark);
 }
 
-/** Returns whether JSON.stringify() needs no help with the value. The depth ends the search in a circle.
+/** Returns whether the value has only what JSON has. The depth ends the search in a circle.
  *  @param {any} value @param {number} depth @returns {boolean} */
 function isPlainData(value, depth) {
   if (typeof value === 'string' || typeof value === 'boolean' || value === null) return true;
@@ -111,8 +112,7 @@ function isPlainData(value, depth) {
     }
     return !('toJSON' in value);
   }
-  const prototype = Object.getPrototypeOf(value);
-  if (prototype !== Object.prototype) return prototype === Date.prototype && !Number.isNaN(value.getTime());
+  if (Object.getPrototypeOf(value) !== Object.prototype) return false;
   for (const field in value) {
     if (value[field] !== undefined && !isPlainData(value[field], depth - 1)) return false;
   }
@@ -120,8 +120,11 @@ function isPlainData(value, depth) {
 }
 
 /** Returns nothing unless the value is a valid Date, whose JSON is the usual one. @param {any} value */
-const textOfDate = (value) =>
-  (value.toJSON === Date.prototype.toJSON && value instanceof Date && value.toJSON()) || undefined;
+function textOfDate(value) {
+  const { toJSON, toISOString } = Date.prototype;
+  const isUsual = value.toJSON === toJSON && value.toISOString === toISOString && value instanceof Date;
+  return (isUsual && isoTextOf(value)) || undefined;
+}
 
 /** Returns what parse() would make of the value's JSON, or undefined unless that is obvious.
  *  @param {any} value @param {number} depth ends the search in a circle @returns {any} */
@@ -183,6 +186,9 @@ function valueLoss(holder, field, value) {
 /** Throws a TypeError for a value that JSON cannot hold. @param {unknown} whole @returns {string} */
 export function stringify(whole) {
   if (isPlainData(whole, 64)) return JSON.stringify(whole);
+  // A copy with its times as texts costs less than JSON.stringify() spends on the Dates.
+  const plain = copyOfPlainData(whole);
+  if (plain !== undefined) return JSON.stringify(plain);
   const mark = numberMark();
   const text = JSON.stringify(whole, function replace(field, value) {
     if (typeof value === 'bigint' || value instanceof ExactNumber) return mark + value.toString();

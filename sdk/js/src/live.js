@@ -116,7 +116,7 @@ export function live(db, source, filter, show, given) {
   }
 
   /** Returns whether the documents have changed. @param {Notice} notice @param {AbortSignal} signal */
-  async function catchUp({ from, to }, signal) {
+  async function catchUp({ from, to, changes }, signal) {
     if (windowed) {
       // Only the node knows which document moves up when one leaves the window, so the window is read again.
       const rows = await readWindow(db, { ...windowed, fieldsSince }, { retrySeconds, signal });
@@ -128,7 +128,10 @@ export function live(db, source, filter, show, given) {
     if (!to) await findCurrentNode(db, collection, { retrySeconds, signal, lane: 'slow' });
     if (from && isEarlier(since, from)) since = from;
     const attemptSeconds = db.attemptSeconds + (since === '0' ? 60 : 5);
-    const body = await fetchChanges({ since, wait_ms: 0 }, { attemptSeconds, retrySeconds, signal, lane: 'slow' });
+    const body =
+      changes && to && from === since
+        ? { changes, position: to }
+        : await fetchChanges({ since, wait_ms: 0 }, { attemptSeconds, retrySeconds, signal, lane: 'slow' });
     since = body.position;
     reviveChanges(source, body.changes);
     return documents.apply(body.changes);
@@ -153,6 +156,7 @@ export function live(db, source, filter, show, given) {
           show(...documents.shown());
         }
         watch ??= new Watch(db, collection, filters);
+        watch.takesChanges = !windowed && !fields;
         /** @type {string | undefined} */
         const to = isShown ? notice?.to : laterOf(notice?.to, earliest);
         if (isEarlier(since, to)) {

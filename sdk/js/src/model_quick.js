@@ -1,7 +1,7 @@
 // Recognizes the usual value of a plain model, several times faster than model_check.js, which keeps track of where it
 // is. A test here says true only if that check would pass and change nothing. False means that the check must run.
 
-import { innerOf, oncePerSchema, rulesOf } from './zod.js';
+import { innerOf, isTimeText, oncePerSchema, rulesOf } from './zod.js';
 
 /** @import { Zod } from './zod.js' */
 
@@ -58,7 +58,7 @@ function hasForm(form, value) {
     case 'integer': return Number.isSafeInteger(value);
     case 'number': return Number.isFinite(value);
     case 'boolean': return typeof value === 'boolean';
-    case 'date': return value instanceof Date && !Number.isNaN(value.getTime());
+    case 'date': return value instanceof Date ? !Number.isNaN(value.getTime()) : isTimeText(value);
     case 'object': return typeof value === 'object' && hasFields(form, value);
     case 'array': return hasElements(form.parts[0], value);
     case 'enum': return Boolean(form.values?.has(value));

@@ -6,6 +6,7 @@ import { environment } from './time.js';
 /** @import { Received } from './request.js' */
 
 const HEAD_BYTES_MAX = 256 * 1024;
+const TRANSCODED_BYTES_MIN = 4096;
 const STATUS_LINE = /^HTTP\/1\.[01] [1-5]\d\d[ \r]/;
 
 /** The reading half of Headers. It searches the response's head only for the fields that somebody asks for. */
@@ -78,7 +79,12 @@ class ResponseHeaders {
 function decodeUtf8(bytes) {
   const { Buffer } = environment;
   const isAscii = Buffer.byteLength(bytes) === bytes.length;
-  return isAscii ? bytes : Buffer.from(bytes, 'latin1').toString();
+  if (isAscii) return bytes;
+  const buffer = Buffer.from(bytes, 'latin1');
+  // The way through UTF-16 is much faster for a long text, but refuses bytes that are no UTF-8.
+  const builtin = bytes.length >= TRANSCODED_BYTES_MIN && environment.process.getBuiltinModule?.('node:buffer');
+  const mayTranscode = builtin && builtin.transcode && builtin.isUtf8(buffer);
+  return mayTranscode ? builtin.transcode(buffer, 'utf8', 'utf16le').toString('utf16le') : buffer.toString();
 }
 
 export class ResponseReader {

@@ -37,18 +37,32 @@ function randomWord() {
   return /** @type {number} */ (randomWords.pop());
 }
 
-let lastId = 0n;
+const ID_PART = 2 ** 40;
+const ID_CODES = Array.from('0123456789ABCDEFGHJKMNPQRSTVWXYZ', (digit) => digit.charCodeAt(0));
+/** The time and the two random halves of the last ULID. Numbers are several times faster than one bigint. */
+const lastId = { time: 0, high: 0, low: 0 };
 
-/** Returns a ULID that is greater than the one before. */
+/** @param {number[]} codes @param {number} part @param {number} digits */
+function appendIdDigits(codes, part, digits) {
+  for (let unit = 32 ** (digits - 1); unit >= 1; unit /= 32) codes.push(ID_CODES[(part / unit) & 31]);
+}
+
+/** Returns a ULID that is greater than the one before, by 64 random bits. */
 export function newId() {
-  const time = BigInt(Date.now()) << 80n;
-  lastId = (time > lastId ? time : lastId) + (BigInt(randomWord()) << 32n) + BigInt(randomWord()) + 1n;
-  const digits = lastId.toString(32).padStart(26, '0');
+  const time = Date.now();
+  if (time > lastId.time) Object.assign(lastId, { time, high: 0, low: 0 });
+  const word = randomWord();
+  const low = lastId.low + (word & 0xff) * 2 ** 32 + randomWord() + 1;
+  const high = lastId.high + (word >>> 8) + Number(low >= ID_PART);
+  lastId.time += Number(high >= ID_PART);
+  lastId.high = high >= ID_PART ? high - ID_PART : high;
+  lastId.low = low >= ID_PART ? low - ID_PART : low;
+
+  /** @type {number[]} */
   const codes = [];
-  for (let i = 0; i < digits.length; i++) {
-    const code = digits.charCodeAt(i); // of 0 to 9, or of a to v
-    codes.push(code < 97 ? code : 'ABCDEFGHJKMNPQRSTVWXYZ'.charCodeAt(code - 97));
-  }
+  appendIdDigits(codes, lastId.time, 10);
+  appendIdDigits(codes, lastId.high, 8);
+  appendIdDigits(codes, lastId.low, 8);
   return String.fromCharCode(...codes);
 }
 

@@ -22,7 +22,7 @@ import { getsFittingId } from './serial.js';
 import { now } from './time.js';
 import { Together } from './together.js';
 import { runTransaction } from './transaction.js';
-import { UPSERT, parseUpsert } from './upsert_key.js';
+import { NO_FOLDINGS, UPSERT, parseUpsert } from './upsert_key.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -59,7 +59,7 @@ const unknownResult = ({ name }) => unknownOutcome(`upsert() has written to "${n
 function filledDocument(collection, { key, document }) {
   try {
     const filled = fillForAdd(collection, document);
-    const body = copyAsJson(documentOf(filled));
+    const body = filled === document ? { ...document } : copyAsJson(documentOf(filled));
     if (hasModelWithRules(collection)) key.checkCreated(body); // The model may have changed the key.
     body.id ??= null; // The node puts its id there, which is where a transaction stores it too.
     return body.id === null || ID.test(body.id) ? body : undefined;
@@ -68,16 +68,18 @@ function filledDocument(collection, { key, document }) {
   }
 }
 
-/** Returns the operation upsert, or nothing if the call needs the stored document.
- *  @param {Target} collection @param {ParsedUpsert} parsed */
-function upsertOperation(collection, parsed) {
+/** Returns the operation upsert, or nothing if the call needs the stored document or a reserved id.
+ *  @param {Coracle} db @param {Target} collection @param {ParsedUpsert} parsed */
+function upsertOperation(db, collection, parsed) {
   const { key, update, patch } = parsed;
   // Only the stored document tells a dotted name from a path.
   if (hasDottedName(update, patch)) return undefined;
   // Beside other fields, a node takes 7 and "7" for two ids.
   if (key.hasId && key.names.length > 1) return undefined;
   const create = filledDocument(collection, parsed);
-  return create && { method: 'upsert', path: segment(collection.name), key: key.values, create, update: patch };
+  if (!create || (create.id === null && !getsFittingId(db, collection))) return undefined;
+  const [method, path] = ['upsert', segment(collection.name)];
+  return { method, path, text: stringify({ method, path, key: key.values, create, update: patch }) };
 }
 
 /** Returns if the operation was refused for good, and a transaction is to find the error. A failed test is thrown at
@@ -144,10 +146,10 @@ async function upsertInTransaction(db, calls, signal) {
   });
 }
 
-/** Any field may ignore case. @param {Upsert} call */
+/** @param {Upsert} call */
 const shareOfUpsert = ({ parsed: { key, document, patch }, operation }) => ({
-  subject: key.signature(new Map(key.names.map((name) => [name, 'unicode']))),
-  text: stringify(operation ?? [document, patch ?? null]),
+  subject: key.signature(NO_FOLDINGS).toLowerCase(), // An index may ignore case.
+  text: operation?.text ?? stringify([document, patch ?? null]),
 });
 
 /** The groups that calls may still join, by their clients and signals, and then by what else they must agree in.
@@ -174,8 +176,8 @@ export async function upsertAlone(db, collection, key, given) {
   const parsed = parseUpsert(collection, key, options); // The program may change its objects once the call has begun.
   const call = { collection, parsed };
   const mayHaveIndex = now() >= (missingIndexes.get(db)?.get(indexOfUpsert(call)) ?? 0);
-  const operation = isBlind(parsed) && mayHaveIndex && upsertOperation(collection, parsed);
-  if (operation && (operation.create.id !== null || getsFittingId(db, collection))) {
+  const operation = isBlind(parsed) && mayHaveIndex && upsertOperation(db, collection, parsed);
+  if (operation) {
     const document = await shareUpsert(upsertAtNode, db, { collection, parsed, operation }, signal);
     if (document) return document;
   }

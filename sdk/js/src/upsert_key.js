@@ -101,11 +101,14 @@ function keyFieldOf([name, value]) {
 }
 
 export class UpsertKey {
+  /** Is equal for keys with the same fields in the same order. */
+  shape;
   #fields;
 
   /** @param {any} key */
   constructor(key) {
     this.#fields = Object.entries(check('The key of upsert()', KEY, key)).map(keyFieldOf);
+    this.shape = JSON.stringify(this.names);
   }
 
   get names() {
@@ -119,11 +122,6 @@ export class UpsertKey {
   /** The key as the operation upsert takes it. */
   get values() {
     return Object.fromEntries(this.#fields.map(({ name, value }) => [name, value]));
-  }
-
-  /** Is equal for keys with the same fields in the same order. */
-  get shape() {
-    return JSON.stringify(this.names);
   }
 
   get hasCase() {

@@ -1,7 +1,7 @@
 // One long poll tells all live lists, workers and waiting locks of a client when to look again.
 //
 // The poll carries only ids. Each reader fetches what it needs by itself, so readers may have different filters, and
-// one reader's errors stay its own.
+// one reader's errors stay its own. Only a live list that has the poll to itself gets its documents with it.
 //
 // A live list fetches its changes if it holds one of the changed documents. For the other lists, one POST /v1/reads
 // asks whether those documents match their filters. If over 100 documents change at once, all lists of the collection
@@ -16,7 +16,8 @@ import { onAbort, pause, startTimer, stopTimer } from './time.js';
 
 /** Something may have changed up to the position `to`, but nothing did until `from`. Without `to`, the poll has failed.
  *  `ids` has the changed documents if they are known and few, each with false if it is gone or cannot match.
- *  @typedef {{from?: string, to?: string, ids?: Map<string, boolean>}} Notice */
+ *  `changes` are those of the feed between the two positions, with the reader's filters and whole documents.
+ *  @typedef {{from?: string, to?: string, ids?: Map<string, boolean>, changes?: any[]}} Notice */
 
 const POLL_SECONDS = 5;
 const NOTICE_IDS_MAX = 100;
@@ -31,6 +32,8 @@ export class Watch {
   #notice;
   /** Is set while next() waits. @type {(() => void) | undefined} */
   wake;
+  /** The reader can use the field `changes` of a notice. */
+  takesChanges = false;
   #poll;
 
   /** Make a watch only after a request for the collection has succeeded, since a bad one makes the shared poll fail.
@@ -72,11 +75,12 @@ export class Watch {
   }
 
   /** @param {Notice} notice */
-  notify({ from, to, ids }) {
+  notify({ from, to, ids, changes }) {
     const earlier = this.#notice;
     const all = earlier ? earlier.ids && ids && new Map([...earlier.ids, ...ids]) : ids;
     const isFew = all && all.size <= NOTICE_IDS_MAX;
-    this.#notice = { from: earlier ? earlier.from : from, to, ids: isFew ? all : undefined };
+    this.#notice = { from, to, ids: isFew ? all : undefined, changes };
+    if (earlier) Object.assign(this.#notice, { from: earlier.from, changes: undefined });
     this.wake?.();
   }
 
@@ -146,8 +150,9 @@ class Poll {
       const isUniform = collections.length === 1 && all.every(({ filters }) => `${filters}` === `${all[0].filters}`);
       const controller = new AbortController();
       this.#request = { collections, filters: isUniform ? all[0].filters : [], controller };
+      const sole = all.length === 1 && all[0].takesChanges ? all[0] : undefined;
       try {
-        isQuiet = await this.#ask(collections, this.#request.filters, isQuiet, controller.signal);
+        isQuiet = await this.#ask(collections, this.#request.filters, sole, isQuiet, controller.signal);
       } catch {
         // Each reader now looks for itself, and so learns whether the error concerns it.
         await pause(250, controller.signal);
@@ -161,13 +166,15 @@ class Poll {
   }
 
   /** Returns whether the node has kept quiet for the whole time.
-   *  @param {string[]} collections @param {string[]} filters @param {boolean} wasQuiet @param {AbortSignal} signal */
-  async #ask(collections, filters, wasQuiet, signal) {
+   *  @param {string[]} collections @param {string[]} filters
+   *  @param {Watch | undefined} sole gets the documents @param {boolean} wasQuiet @param {AbortSignal} signal */
+  async #ask(collections, filters, sole, wasQuiet, signal) {
     const from = this.#position;
     const once = { retrySeconds: 0, callerRepeats: true, signal };
     // A node that is cut off reports no changes, and no error either.
     if (wasQuiet) await findCurrentNode(this.#db, collections[0], { ...once, lane: 'poll' });
-    const parameters = { collection: collections, since: from, fields: 'id', wait_ms: from ? POLL_SECONDS * 1000 : 0 };
+    const fields = sole ? undefined : 'id';
+    const parameters = { collection: collections, since: from, fields, wait_ms: from ? POLL_SECONDS * 1000 : 0 };
     const headers = new FieldsSince(from && filters.length > 0 ? Number(from.split('-')[1]) : 0).headers();
     const options = { ...once, headers, attemptSeconds: this.#db.attemptSeconds + POLL_SECONDS };
     const { body } = await this.#db.request('GET', `/v1/changes${query(parameters, filters)}`, options);
@@ -181,8 +188,9 @@ class Poll {
     const concernsAll = !from || body.changes.some((/** @type {any} */ { reset }) => reset);
     for (const watch of this.#all()) {
       const ids = changed.get(watch.collection); // a dropped collection has no id
+      const changes = watch === sole ? body.changes : undefined;
       if (concernsAll || ids?.has(undefined)) watch.notify({ from, to: body.position });
-      else if (ids && (!watch.id || ids.has(watch.id))) watch.notify({ from, to: body.position, ids });
+      else if (ids && (!watch.id || ids.has(watch.id))) watch.notify({ from, to: body.position, ids, changes });
     }
     return Boolean(from) && body.changes.length === 0;
   }

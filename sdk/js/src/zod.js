@@ -1,6 +1,7 @@
 // Walks a value along a schema of zod 4. The client does not import zod: it reads the definitions in `_zod`, which
 // zod offers to libraries. Nothing here validates, so a value that does not fit stays as it is; see model_check.js.
 
+import { dateOfStoredTime } from './iso_times.js';
 import { ExactNumber } from './json.js';
 import { isPlainObject } from './options.js';
 import { dateOfText } from './microseconds.js';
@@ -195,7 +196,7 @@ export function withDefaults(schema, given) {
 }
 
 /** @param {any} value */
-const reviveDate = (value) => (isTimeText(value) ? dateOfText(value) : value);
+const reviveDate = (value) => dateOfStoredTime(value) ?? (isTimeText(value) ? dateOfText(value) : value);
 /** @param {any} value */
 const reviveBigint = (value) => (Number.isInteger(value) ? BigInt(value) : value);
 /** A node adds decimals exactly, so a sum may have more digits than a number holds. That is rounded. But a large

@@ -61,3 +61,26 @@ test('a live list of some fields outlasts the leader', async (t) => {
   await cluster.tell('start', lost.name);
   await check([...lists, watch(t, [lost])], 'after the return');
 });
+
+test('a list that has the poll to itself gets its changes with it, until another list joins', async (t) => {
+  const db = new Coracle(cluster.nodes.map((node) => node.url));
+  const request = t.mock.method(db, 'request');
+  const countFetches = () => request.mock.calls.filter(({ arguments: [, path] }) => /since=.*wait_ms=0/.test(path)).length;
+  const [notes, shows, shown] = [db.collection('notes'), new EventEmitter(), {}];
+  const follow = (kind) => t.after(notes.live({ kind }, (all) => shows.emit('show', (shown[kind] = all))).stop);
+  const expect = async (kind, expected) => {
+    const signal = AbortSignal.timeout(DEADLINE_MS);
+    while (`${shown[kind]?.map(({ id, n }) => id + n)}` !== expected) await once(shows, 'show', { signal });
+  };
+
+  follow('a');
+  for (const n of [0, 1, 2]) await Promise.all([notes.put('x', { kind: 'a', n }), expect('a', `x${n}`)]);
+  const fetches = countFetches();
+  for (const n of [3, 4, 5]) await Promise.all([notes.put('x', { kind: 'a', n }), expect('a', `x${n}`)]);
+  await Promise.all([notes.put('x', { kind: 'b', n: 6 }), expect('a', '')]);
+  assert.equal(countFetches(), fetches);
+
+  follow('b');
+  await expect('b', 'x6');
+  await Promise.all([notes.put('x', { kind: 'a', n: 7 }), expect('a', 'x7'), expect('b', '')]);
+});
