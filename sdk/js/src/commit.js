@@ -48,7 +48,8 @@ export async function sendCommit(db, operations, isFolded, options, timestamps, 
   const { plain, folded } = receive ? WITH_DOCUMENTS : WITHOUT_DOCUMENTS;
   const headers = { 'Idempotency-Key': newKey(), ...(isFolded ? folded : plain) };
   const path = `/v1/transactions${query({ timestamps })}`;
-  const send = (/** @type {Step[]} */ some) => db.request('POST', path, { encoded: bodyOfCommit(some), headers, ...options });
+  const send = (/** @type {Step[]} */ some) =>
+    db.request('POST', path, { encoded: bodyOfCommit(some), headers, ...options });
   let refusal;
   try {
     const reply = await send(operations);

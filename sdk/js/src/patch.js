@@ -10,7 +10,8 @@ const DIGITS_MAX = 1000;
 const POINTER = /^(\/([^/~]|~[01])*)*$/;
 
 /** @param {unknown} value */
-const isNumber = (value) => typeof value === 'number' || typeof value === 'bigint' || value instanceof ExactNumber;
+export const isNumber = (value) =>
+  typeof value === 'number' || typeof value === 'bigint' || value instanceof ExactNumber;
 
 /** An assignment to "__proto__" would not make a field. @param {object} object @param {string} field
  *  @param {unknown} value */

@@ -40,7 +40,10 @@ export class Together {
   }
 
   #sendAll() {
-    if (this.#waiting.length === 1) return this.#sendBatch(this.#waiting);
+    if (this.#waiting.length === 1) {
+      this.#sendBatch(this.#waiting);
+      return;
+    }
 
     // The second call of each subject goes into the second round, and so on. All rounds leave at once.
     /** @type {{call: C, resolve: (result: R | Promise<R>) => void, text: string}[][]} */
@@ -54,7 +57,6 @@ export class Together {
       (rounds[round] ??= []).push({ call, resolve, text });
     }
     for (const round of rounds) for (const batch of batchesOf(round, SHARES_OF_REQUEST)) this.#sendBatch(batch);
-    return undefined;
   }
 
   /** One call's mistake fails the whole request. Each call is then sent alone, and so gets its own outcome.

@@ -120,7 +120,7 @@ function changesFields({ method, body }, fields) {
   return fields.split(',').some(isChanged);
 }
 
-/** Returns a copy of a new document, with the model's defaults. It has an id only if the program or the model gives one.
+/** Returns a copy of a new document, with the model's defaults. Its id is undefined if neither gives one.
  *  @param {unknown} collection @param {unknown} document */
 function bodyOfNew(collection, document) {
   const filled = fillForAdd(collection, document);
@@ -202,6 +202,8 @@ export class Transaction {
   #calls = 0;
   /** The paths of the written documents and of their collections, each with a write. @type {Map<string, WriteStep>} */
   #written = new Map();
+  /** All writes of each document, by its path. @type {Map<string, WriteStep[]>} */
+  #stepsOfPaths = new Map();
   /** By their paths, the deletes that no later write has replaced. @type {Map<string, WriteStep>} */
   #deletes = new Map();
   /** The error to throw if the operation at an index fails. @type {Map<number, () => unknown>} */
@@ -280,7 +282,7 @@ export class Transaction {
 
   /** @param {string} name @param {string} path @param {string} id @param {string[]} deleted @param {object} [part] */
   async #getOverlaid(name, path, id, deleted, part) {
-    const steps = (await this.#stepsBefore(this.#now(), [name])).filter((step) => step.path === path);
+    const steps = await this.#stepsBefore(this.#now(), [name], path);
     const read = async (/** @type {Overlay | undefined} */ overlay) => {
       const own = overlay?.[0];
       // Only the node knows whether it would store such an id as a number.
@@ -406,11 +408,13 @@ export class Transaction {
     );
   }
 
-  /** Returns the writes that a read of these collections shows. @param {Moment} moment @param {string[]} names */
-  async #stepsBefore({ called, length, changes, followsAll }, names) {
+  /** Returns the writes that a read of these collections shows. @param {Moment} moment @param {string[]} names
+   *  @param {string} [only] the path of the one document that it reads */
+  async #stepsBefore({ called, length, changes, followsAll }, names, only) {
     if (changes.length > 0) await nextTask(); // By then the program has awaited the changes, if it ever does.
     const [isLate, collections] = [followsAll || (await this.#missedChange(changes, names)), names.map(segment)];
-    const earlier = this.#writes.steps.filter((step) => (isLate ? step.called < called : step.index < length));
+    const steps = only ? (this.#stepsOfPaths.get(only) ?? []) : this.#writes.steps;
+    const earlier = steps.filter((step) => (isLate ? step.called < called : step.index < length));
     return earlier.filter(({ path }) => collections.includes(collectionOfPath(path)));
   }
 
@@ -491,6 +495,7 @@ export class Transaction {
   /** @param {string} name */
   #openGroup(name) {
     const open = (this.#openUpserts ??= new Map());
+    /** @returns {Promise<Promise<any>[]>} */
     const findAndWrite = async () => {
       // Further calls may join during the wait, and bring further inserts.
       for (let awaited; awaited !== group.inserts; ) await (awaited = group.inserts);
@@ -500,10 +505,11 @@ export class Transaction {
       const matches = await group.lookup.find(list, (key) => key.foldings(this.#db, name, this.#signal));
       return this.#writeUpserts(name, group.calls, matches);
     };
+    const results = Promise.resolve(this.#upserting).then(findAndWrite);
     /** @type {UpsertGroup} */
-    const group = { lookup: new KeyLookup(name), calls: [], results: Promise.resolve(this.#upserting).then(findAndWrite) };
+    const group = { lookup: new KeyLookup(name), calls: [], results };
     open.set(name, group);
-    this.#upserting = group.results.then((results) => Promise.all(results));
+    this.#upserting = results.then((each) => Promise.all(each));
     this.#upserting.catch(() => {}); // The calls report their errors.
     return group;
   }
@@ -521,20 +527,20 @@ export class Transaction {
     for (const [i, { collection, key, update, patch, needsDocument }] of calls.entries()) {
       const [match, body] = [matches[i], bodies[i]];
       if (body) {
-        // A given id moves the counter, so a reservation serves only the documents before the next given id.
-        for (let next = i; !newIds[next] && next < calls.length && bodies[next]?.id === undefined; next++) {
-          if (bodies[next]) (newIds[next] = this.#newIdsOf(name).next()).catch(() => {});
-        }
-        match.id = body.id ??= checkGeneratedId(collection, await newIds[i]);
-        results[i] = this.#addAndGet(collection, body).then((created) => (key.checkCreated(created), created));
+        if (body.id === undefined && !newIds[i]) this.#reserveRun(name, bodies, i, newIds);
+        body.id ??= checkGeneratedId(collection, await newIds[i]);
+        match.id = body.id;
+        results[i] = this.#addAndGet(collection, body).then((created) => {
+          key.checkCreated(created);
+          return created;
+        });
       } else {
         const id = /** @type {api.Id} */ (match.id);
         const path = `${segment(name)}/${segment(id)}`;
         const own = this.#written.get(path);
         const readOwn = () => this.#getOverlaid(name, path, `${id}`, []);
-        // The look-up has shown the writes before this group.
-        const isCurrent = !own || own.index < firstStep;
-        let document = isCurrent ? copyAsJson(match.stored) : undefined;
+        // The look-up has shown only the writes before this group.
+        let document = own && own.index >= firstStep ? undefined : copyAsJson(match.stored);
         if (patch) {
           const needsBase = needsDocument && replacesObjectsInArray(collection, patch);
           const whole = needsBase ? withUnknownInArrays(collection, document ?? (await readOwn()), patch) : patch;
@@ -548,24 +554,40 @@ export class Transaction {
     return results;
   }
 
+  /** A given id moves the table's counter, so one reservation serves the new documents up to the next given id.
+   *  @param {string} name @param {({id?: api.Id} | undefined)[]} bodies @param {number} start
+   *  @param {Promise<string | number>[]} newIds gets their ids, at the same positions */
+  #reserveRun(name, bodies, start, newIds) {
+    const ids = this.#newIdsOf(name);
+    for (let i = start; i < bodies.length && bodies[i]?.id === undefined; i++) {
+      if (!bodies[i]) continue;
+      newIds[i] = ids.next();
+      newIds[i].catch(() => {}); // The first one throws for all.
+    }
+  }
+
   /** Returns a document for the first call of each key that has none.
    *  @param {string} name @param {UpsertCall[]} calls @param {Match[]} matches */
   async #newDocumentsOf(name, calls, matches) {
     const added = new Set();
-    const adding = calls.map((call, i) => !matches[i].stored && !added.has(matches[i]) && added.add(matches[i]) && call);
+    const adding = calls.map((call, i) => {
+      if (matches[i].stored || added.has(matches[i])) return undefined;
+      added.add(matches[i]);
+      return call;
+    });
 
     // Like put(), an upsert takes "7" for the id 7 if the schema asks for a number.
-    const idOf = (/** @type {UpsertCall | false} */ call) => (call && call.key.hasId ? call.document.id : undefined);
-    const isNumberText = (/** @type {unknown} */ id) => typeof id === 'string' && idValue(id) !== id;
-    const example = adding.map(idOf).find(isNumberText);
-    if (example) await this.#snapshot.loadKinds([segment(name)]);
-    const takesNumbers =
-      example && (await this.#snapshot.storedId(`${segment(name)}/${example}`, { id: example })) !== example;
+    const hasNumberText = (/** @type {UpsertCall | undefined} */ call) =>
+      call?.key.hasId && typeof call.document.id === 'string' && idValue(call.document.id) !== call.document.id;
+    const id = adding.find(hasNumberText)?.document.id;
+    if (id) await this.#snapshot.loadKinds([segment(name)]);
+    const takesNumbers = id && (await this.#snapshot.storedId(`${segment(name)}/${id}`, { id })) !== id;
 
     return adding.map((call) => {
       if (!call) return undefined;
       const { collection, document } = call;
-      return bodyOfNew(collection, takesNumbers && isNumberText(idOf(call)) ? { ...document, id: idValue(document.id) } : document);
+      const isRetyped = takesNumbers && hasNumberText(call);
+      return bodyOfNew(collection, isRetyped ? { ...document, id: idValue(document.id) } : document);
     });
   }
 
@@ -731,7 +753,13 @@ export class Transaction {
     steps.push(step);
     // A deleted document has no fields left that a put could lose.
     if (this.#combines && method === 'delete') this.#isPartial.delete(decodeURIComponent(step.path));
-    if (this.#written.has(step.path)) this.#repeats++;
+    const earlier = this.#stepsOfPaths.get(step.path);
+    if (earlier) {
+      earlier.push(step);
+      this.#repeats++;
+    } else {
+      this.#stepsOfPaths.set(step.path, [step]);
+    }
     this.#written.set(step.path, step).set(name, step);
     if (method === 'delete') this.#deletes.set(step.path, step);
     else this.#deletes.delete(step.path);

@@ -6,7 +6,7 @@ import { copyAsJson, newDocumentOf, operationsOfMerge, stepsOfPath } from './enc
 import { ExactNumber } from './json.js';
 import { encodeModelPatch, normalizedAt } from './model_patch.js';
 import { ANY, ID, check, describeValue, isPlainObject, optionsOf } from './options.js';
-import { childOf, isEqual, setField } from './patch.js';
+import { childOf, isEqual, isNumber, setField } from './patch.js';
 import { isDate } from './realms.js';
 import { readUnlessHidden } from './schema_kinds.js';
 import { isTimeText } from './zod.js';
@@ -85,7 +85,7 @@ function formOfNumber(number) {
 /** Values that a node may take for equal have the same form. Of those, only two times may yet differ.
  *  @param {unknown} value @param {'ascii' | 'unicode'} [folding] */
 function formOfValue(value, folding) {
-  if (typeof value === 'number' || typeof value === 'bigint' || value instanceof ExactNumber) return formOfNumber(value);
+  if (isNumber(value)) return formOfNumber(value);
   if (typeof value !== 'string') return typeof value === 'boolean' ? `${value}` : '';
   if (isTime(value)) return `@${Date.parse(value)}`;
   if (folding === 'unicode') return JSON.stringify(value.replace(/[^\0-@[-\x7f]/gu, foldLetter));

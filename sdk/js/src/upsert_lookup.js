@@ -20,20 +20,26 @@ import { NO_FOLDINGS } from './upsert_key.js';
 const KEYS_OF_FILTER = { count: 999, characters: 64 * 1024 };
 const CONDITIONS_MAX = 255; // of a filter, beside its $or
 
+/** @param {unknown[]} values @param {boolean} isCaseless */
+function conditionOfValues(values, isCaseless) {
+  if (values.length === 1) return isCaseless ? { eqCaseless: values[0] } : { eq: values[0] };
+  return isCaseless ? { inCaseless: values } : { in: values };
+}
+
 /** Returns filters that together find exactly these keys. Keys that differ only in one field share a list of its
  *  values, which is the form that a caseless index serves.
  *  @param {UpsertKey[]} keys different ones @param {Foldings} foldings @returns {KeyFilter[]} */
 function filtersOfKeys(keys, foldings) {
-  const { names } = keys[0];
+  const fields = keys[0].names.map(keyOfField);
   const rows = keys.map((key) => key.conditions(foldings));
-  const variety = names.map((_, i) => new Set(rows.map((row) => `${row[i].value}`)).size);
+  const variety = fields.map((_, i) => new Set(rows.map((row) => `${row[i].value}`)).size);
   const listed = variety.indexOf(Math.max(...variety));
 
   /** @type {Map<string, {isCaseless: boolean, others: object, values: {value: unknown, text: string}[]}>} */
   const lists = new Map();
   for (const row of rows) {
     const { value, isCaseless } = row[listed];
-    const entries = row.map((each, i) => [keyOfField(names[i]), { [each.isCaseless ? 'eqCaseless' : 'eq']: each.value }]);
+    const entries = row.map((each, i) => [fields[i], conditionOfValues([each.value], each.isCaseless)]);
     const others = Object.fromEntries(entries.filter((_, i) => i !== listed));
     const name = stringify([isCaseless, others]);
     if (!lists.has(name)) lists.set(name, { isCaseless, others, values: [] });
@@ -42,24 +48,20 @@ function filtersOfKeys(keys, foldings) {
 
   const filters = [...lists.values()].flatMap(({ isCaseless, others, values }) =>
     Array.from(batchesOf(values, KEYS_OF_FILTER), (some) => {
-      const [operator, operand] = some.length === 1 ? ['eq', some[0].value] : ['in', some.map(({ value }) => value)];
-      const filter = { ...others, [keyOfField(names[listed])]: { [operator + (isCaseless ? 'Caseless' : '')]: operand } };
+      const filter = { ...others, [fields[listed]]: conditionOfValues(some.map(({ value }) => value), isCaseless) };
       return { filter, size: some.length, text: stringify(filter) };
     }),
   );
   if (foldings.size > 0) return filters; // A caseless index serves no $or.
 
   // Each filter counts as a read, and a transaction has few of those.
-  const count = Math.floor(CONDITIONS_MAX / (names.length + 1));
+  const count = Math.floor(CONDITIONS_MAX / (fields.length + 1));
   return Array.from(batchesOf(filters, { ...KEYS_OF_FILTER, count }), (some) => ({
     filter: some.length === 1 ? some[0].filter : { $or: some.map(({ filter }) => filter) },
     size: some.reduce((sum, { size }) => sum + size, 0),
     text: '',
   }));
 }
-
-/** @param {UpsertKey[]} keys @param {Foldings} foldings */
-const keysBySignature = (keys, foldings) => new Map(keys.map((key) => [key.signature(foldings), key]));
 
 /** The keys of one collection that share a look-up. They have the same fields. */
 export class KeyLookup {
@@ -114,7 +116,7 @@ export class KeyLookup {
   /** Returns the documents by the signatures of their keys. @param {UpsertKey[]} keys @param {Foldings} foldings
    *  @param {(filter: object, limit: number) => Promise<any[]>} list */
   async #documentsOf(keys, foldings, list) {
-    const wanted = keysBySignature(keys, foldings);
+    const wanted = new Map(keys.map((key) => [key.signature(foldings), key]));
     const [key, [onlySignature]] = [keys[0], wanted.keys()];
     /** @type {Map<string, any>} */
     const found = new Map();
