@@ -1,5 +1,6 @@
 // The option `buckets` of groups(). Nodes have no time zones, so the client turns days and months into edges.
 
+import { DAY_MS } from './iso_times.js';
 import { ExactNumber, stringify } from './json.js';
 import { TEXT, check, isPlainObject } from './options.js';
 import { isDate } from './realms.js';
@@ -10,7 +11,6 @@ import { isDate } from './realms.js';
 /** The names of the periods into which a field is divided, by their edges.
  *  @typedef {{field: string, names: Map<string | number, string>}} PeriodNames */
 
-const DAY_MS = 86_400_000;
 const PERIODS_MAX = 3999;
 const PERIOD_NAME_LENGTHS = { day: 10, week: 10, month: 7, year: 4 };
 

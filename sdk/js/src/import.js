@@ -469,6 +469,29 @@ async function findIds(db, collection, target, key, documents) {
   return lines.map(({ refusal, result }) => refusal ?? result);
 }
 
+/** @param {Coracle} db @param {Collection} collection @param {Import} target
+ *  @param {Iterable<unknown>} documents */
+async function linesOfDocuments(db, collection, target, documents) {
+  const { key, options: { existing } } = target;
+  // A model treats a new document and a stored one differently. A generator may reuse its document, so each is copied.
+  const dependsOnStored = existing === 'merge' || (existing === 'replace' && hasModelWithRules(collection));
+  const findsFirst = key && modelOf(collection) && (dependsOnStored || needsOwnNumbers(collection));
+  const rows = findsFirst ? Array.from(documents, (given) => ({ ...newDocumentOf(given) })) : documents;
+  const found = findsFirst ? await findIds(db, collection, target, key, rows) : [];
+  return Array.from(rows, (given, index) => lineOf(collection, given, index, existing, key, found[index]));
+}
+
+/** Throws unless all lines are stored. @param {ImportLine[]} lines */
+function idsOfStored(lines) {
+  const failed = lines.filter((line) => !isStored(line));
+  if (failed.length === 0) return lines.map(({ id }) => id);
+  const { id, index, result } = failed[0];
+  const first = id === undefined ? `has the index ${index}` : `is "${id}"`;
+  const detail = `Of ${lines.length} documents, ${failed.length} are not stored. The first ${first}:`;
+  const problem = { code: 'import_incomplete', detail, problem: result };
+  throw withProgress(result.status === 409 ? new Conflict(problem) : new CoracleError(problem), lines);
+}
+
 /** @param {Coracle} db @param {Collection} collection @param {any} documents @param {api.AddAllOptions} [options] */
 export async function importDocuments(db, collection, documents, options) {
   const checked = checkOptions(ADD_ALL, options);
@@ -485,12 +508,7 @@ export async function importDocuments(db, collection, documents, options) {
   const sent = isPlain ? await sendPlainRows(db, target, documents) : undefined;
   if (sent && sent.ids.length === documents.length) return sent.ids;
 
-  // A model treats a new document and a stored one differently. A generator may reuse its document, so each is copied.
-  const dependsOnStored = existing === 'merge' || (existing === 'replace' && hasModelWithRules(collection));
-  const findsFirst = key && modelOf(collection) && (dependsOnStored || needsOwnNumbers(collection));
-  const rows = findsFirst ? Array.from(documents, (given) => ({ ...newDocumentOf(given) })) : documents;
-  const found = findsFirst ? await findIds(db, collection, target, key, rows) : [];
-  const lines = Array.from(rows, (given, index) => lineOf(collection, given, index, existing, key, found[index]));
+  const lines = await linesOfDocuments(db, collection, target, documents);
   await checkAgainstStored(db, collection, lines, checked);
   if (lines.some(({ result }) => result)) throw withProgress(refusalOf(lines), lines);
   if (sent) {
@@ -503,11 +521,5 @@ export async function importDocuments(db, collection, documents, options) {
   } catch (error) {
     throw error instanceof CoracleError ? withProgress(error, lines) : error;
   }
-  const failed = lines.filter((line) => !isStored(line));
-  if (failed.length === 0) return lines.map(({ id }) => id);
-  const { id, index, result } = failed[0];
-  const first = id === undefined ? `has the index ${index}` : `is "${id}"`;
-  const detail = `Of ${lines.length} documents, ${failed.length} are not stored. The first ${first}:`;
-  const problem = { code: 'import_incomplete', detail, problem: result };
-  throw withProgress(result.status === 409 ? new Conflict(problem) : new CoracleError(problem), lines);
+  return idsOfStored(lines);
 }

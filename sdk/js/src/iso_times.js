@@ -1,7 +1,7 @@
 // Converts between Dates and the form in which a table stores times: 2026-03-01T09:00:00.000Z. Documents have many
 // times, and this is several times faster than toJSON() and new Date(text), which know all forms.
 
-const DAY_MS = 86_400_000;
+export const DAY_MS = 86_400_000;
 const STORED_TIME = /^[1-9]\d{3}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01])T(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d\.\d{3}Z$/;
 const [ZERO, DASH, LETTER_T, COLON, POINT, LETTER_Z] = Array.from('0-T:.Z', (character) => character.charCodeAt(0));
 
