@@ -469,8 +469,7 @@ async function findIds(db, collection, target, key, documents) {
   return lines.map(({ refusal, result }) => refusal ?? result);
 }
 
-/** @param {Coracle} db @param {Collection} collection @param {Import} target
- *  @param {Iterable<unknown>} documents */
+/** @param {Coracle} db @param {Collection} collection @param {Import} target @param {any} documents */
 async function linesOfDocuments(db, collection, target, documents) {
   const { key, options: { existing } } = target;
   // A model treats a new document and a stored one differently. A generator may reuse its document, so each is copied.

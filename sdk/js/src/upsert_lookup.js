@@ -10,10 +10,11 @@ import { keyOfField } from './filter.js';
 import { stringify } from './json.js';
 import { NO_FOLDINGS } from './upsert_key.js';
 
+/** @import * as api from '../coracle.js' */
 /** @import { Foldings, UpsertKey } from './upsert_key.js' */
 
 /** What a key has found. Equal keys without a document share one, in which the first notes the `id` that it adds.
- *  @typedef {{stored?: any, id?: import('../coracle.js').Id}} Match */
+ *  @typedef {{stored?: any, id?: api.Id}} Match */
 /** A filter, and the number of keys that it has. @typedef {{filter: object, size: number, text: string}} KeyFilter */
 
 // One more document than keys still fits into a page, and a request holds several filters.
