@@ -43,7 +43,7 @@ export async function open(t, url, options = {}, expected = EXPECTED) {
 }
 
 /** Waits for the rest of the page, which comes after the first view: the node that has it may be killed after that. */
-export const whole = (page) => page.evaluate(() => import('/page/documents.js').then(() => true));
+export const whole = (page) => page.evaluate(() => import('/page/dialogs.js').then(() => true));
 
 export const button = (page, name) => page.getByRole('button', { name, exact: true });
 export const label = (page, text) => page.getByLabel(text, { exact: true });
@@ -85,6 +85,20 @@ export async function runLine(place, variables = {}, name = 'The same request wi
   const options = { encoding: 'utf8', timeout: LIMIT_MS, env: { ...process.env, ...variables } };
   return execFileSync('sh', ['-c', `${line} --silent --show-error`], options);
 }
+
+/** The page's next successful request with this method takes effect, but a proxy answers it with this status.
+ *  page.route() would get only the first attempt, which a node refuses if it lacks the leader's stamp. */
+export const loseResponse = (page, method, status = 502) =>
+  page.evaluate((lost) => {
+    const { fetch } = window;
+    window.fetch = async (url, request) => {
+      const response = await fetch(url, request);
+      if (request.method !== lost.method || !response.ok || url.includes('dry_run')) return response;
+      window.fetch = fetch;
+      await response.text();
+      return new Response('The proxy has failed.', { status: lost.status });
+    };
+  }, { method, status });
 
 /** Imports documentOf(1) to documentOf(count). */
 export async function fillWith(node, collection, count, documentOf) {

@@ -11,7 +11,7 @@ import { tell } from '../shared/notices.js';
 import { askText, leaderLink, messageOf, newKey } from '../shared/request.js';
 import { may, rights } from '../shared/rights.js';
 import { go } from '../shared/route.js';
-import { DeclarationUndo } from '../shared/undo_line.js';
+import { Undo } from '../shared/undo_line.js';
 import { UndoOutlook } from '../shared/undo_outlook.js';
 import { counted } from '../shared/written.js';
 import { captioned, FieldRow, selectOf } from './field_row.js';
@@ -40,7 +40,8 @@ const send = senderOf();
  * @param {UndoOutlook} outlook @returns {Promise<boolean>} */
 function confirmChanges(table, consequences, outlook) {
   const window = new Dialog(`Save the changes to ${table}?`, 'transfer consequences');
-  const hasLoss = consequences.some(({ isLoss }) => isLoss);
+  const verb = consequences.find((one) => one.verb)?.verb;
+  const hasLoss = verb !== undefined;
   if (hasLoss) outlook.renew();
   return new Promise((resolve) => {
     const agree = () => {
@@ -49,7 +50,7 @@ function confirmChanges(table, consequences, outlook) {
     };
     window.closing.signal.addEventListener('abort', () => resolve(false));
     const back = window.cancelButton('Go back');
-    const proceed = button(hasLoss ? 'Remove and save' : 'Save changes', agree, { class: hasLoss ? 'danger' : 'main' });
+    const proceed = button(hasLoss ? `${verb} and save` : 'Save changes', agree, { class: hasLoss ? 'danger' : 'main' });
     window.open(
       make('ul', {}, ...consequences.map(({ title, text }) =>
         make('li', {}, make('b', {}, title), make('p', {}, text)))),
@@ -74,7 +75,7 @@ export class TablePanel {
     this.failure = undefined;
     this.outlook = new UndoOutlook(draft.name, 'patch');
     /** A new table has no earlier state to go back to. */
-    this.undo = this.creates ? undefined : new DeclarationUndo(draft.name, this.outlook);
+    this.undo = this.creates ? undefined : new Undo(draft.name, this.outlook);
     this.saving = new TableSaving(senderOf(this.undo?.change ?? { id: newKey() }), draft);
     /** @type {Map<Row, FieldRow>} */
     this.views = new Map();
@@ -321,7 +322,6 @@ export class TablePanel {
       refusals = cause instanceof Refused ? cause.refusals : [{ text: messageOf(cause), cause }];
     }
     const wasStoring = this.isStoring;
-    if (wasStoring) await this.undo?.end();
     this.enter('editing');
     this.isSaved = isSaved;
     this.failure = refusals[0]?.text;
@@ -344,7 +344,6 @@ export class TablePanel {
     fill(this.state);
     if (consequences.length > 0 && !(await confirmChanges(this.draft.name, consequences, this.outlook))) return false;
     this.enter('storing', 'Saving…');
-    await this.undo?.begin();
     return true;
   }
 

@@ -4,6 +4,7 @@
 
 import { make } from './dom.js';
 import { departure, here, leave } from './nodes.js';
+import { onRights } from './rights.js';
 import { reason, signIn } from './sign_in.js';
 import { onToken, signed, token } from './token.js';
 
@@ -82,13 +83,14 @@ export const mayHaveHappened = (error) =>
 /** @param {number} ms */
 export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** The same between two looks at the cluster, but no longer than until somebody looks at the page again, or signs in.
- * @param {number} ms */
+/** The same between two looks at the cluster, but no longer than until somebody looks at the page again, signs in,
+ * or gets other rights. @param {number} ms */
 export function rest(ms) {
   const end = new AbortController();
   const turn = new Promise((resolve) => {
     document.addEventListener('visibilitychange', resolve, { signal: end.signal });
     onToken(() => resolve(undefined), end.signal);
+    onRights(() => resolve(undefined), end.signal);
   });
   return Promise.race([turn, pause(ms)]).then(() => end.abort());
 }
@@ -117,13 +119,16 @@ function nextHeaders(request, attemptId) {
   return headers;
 }
 
-/** Returns the number that `coracle undo` takes. A replay names none. @param {Headers} headers */
-export const changeNumber = (headers) => Number(headers.get('Coracle-Change')) || undefined;
+/** Notes the number that `coracle undo` takes. A change that has stopped halfway has one too.
+ * @param {Asking} request @param {Response} response */
+function noteChange({ change }, { headers }) {
+  const number = Number(headers.get('Coracle-Change'));
+  if (change && number && !change.number) Object.assign(change, { number, time: new Date() });
+}
 
-/** @param {Asking} request @param {Response} response a success, which is returned */
-function noteChange({ change }, response) {
-  if (change) change.number ??= changeNumber(response.headers);
-  return response;
+/** @param {Asking} request @param {Problem} problem of one of its attempts */
+function noteLoss({ change, method = 'GET' }, problem) {
+  if (change && method !== 'GET' && mayHaveHappened(problem)) change.isUnsure = true;
 }
 
 /** @param {string} path @param {Asking} request */
@@ -160,7 +165,8 @@ export async function ask(path, request = {}) {
       const headers = nextHeaders(request, attemptId);
       const response = await fetch(node.url + path, { cache: 'no-store', ...request, headers, signal });
       if (isOtherPage(response, path)) throw new Error('A proxy has redirected the request');
-      if (response.ok) return noteChange(request, response);
+      noteChange(request, response);
+      if (response.ok) return response;
       problem = await problemOf(response);
       if (isOfProxy(problem)) throw new Error('A proxy could not reach the node');
       if (problem.code === 'token_needed') {
@@ -175,6 +181,7 @@ export async function ask(path, request = {}) {
       problem = new Problem(0, 'No node of the cluster answers. The console keeps trying to reconnect.');
       leave(node);
     }
+    noteLoss(request, problem);
     if (givesUp(request, problem, until)) throw withDoubt(problem, earlier);
     earlier.push(problem);
     await prepareRetry(problem, here() === node);

@@ -1,9 +1,11 @@
-// Shows the command that undoes the last change. The tab keeps it through a reload, until the user closes it.
+// Shows the command that undoes the last change. The tab keeps it through a reload, until the user closes it
+// or signs out.
 
 import { clusterId } from './cluster.js';
 import { CurlLine } from './curl_line.js';
 import { make } from './dom.js';
 import { tell } from './notices.js';
+import { onForget } from './token.js';
 
 const KEY = 'coracle undo';
 const HOW = 'Put "sudo" first if it runs as a service, or "docker exec -it CONTAINER" if it runs in a container.';
@@ -11,6 +13,7 @@ const HOW = 'Put "sudo" first if it runs as a service, or "docker exec -it CONTA
 /**
  * @typedef {object} UndoNotice
  * @property {string} text what has happened
+ * @property {string} about where and when
  * @property {string} command
  * @property {string | false} [warning] follows the instructions
  * @property {string} risk why the undo may be impossible, or ''
@@ -26,6 +29,8 @@ function keep(kept) {
   }
 }
 
+onForget(() => keep());
+
 /** @returns {{cluster: string, notice: UndoNotice} | null} */
 function readKept() {
   try {
@@ -38,12 +43,12 @@ function readKept() {
 /** @param {UndoNotice} notice
  * @param {{note?: Node, action?: string, act?: () => void}} [extras] which a reload does not keep */
 export function showUndo(notice, { note, action, act } = {}) {
-  const { text, command, warning, risk } = notice;
+  const { text, about, command, warning, risk } = notice;
   const line = new CurlLine('The command that undoes it');
   line.show(command);
   const hint = make('p', {}, `To undo it, run this on the host of a node. ${HOW}`, warning);
   const caution = risk !== '' && make('p', {}, make('b', {}, risk));
-  const details = make('div', { class: 'undo' }, note, hint, line.element, caution);
+  const details = make('div', { class: 'undo' }, make('p', {}, about), note, hint, line.element, caution);
   tell(text, action, act, details, () => keep());
   clusterId().then((cluster) => keep({ cluster, notice }));
 }
