@@ -48,7 +48,7 @@ test('a call that selects documents refuses the options of other libraries', asy
     [() => items.delete('a', { dryRun: true }), /"dryRun"/],
     [() => items.get('a', { fields: ['name'] }), /get\(\).*"fields"/],
     [() => db.transaction((tx) => tx.get(items, 'a', { select: ['name'] })), /tx\.get\(\).*"select".*onlyFields/],
-    [() => items.groups({}, { by: 'n', having: { count: 1 } }), /"having"/],
+    [() => items.groups({}, { by: 'n', _count: true }), /"_count"/],
     [() => items.page({}, { startAfter: 'a' }), /"startAfter"/],
     [() => items.count({}, { math: true }), /"math".*match/],
     [() => items.page({}, { limti: 1 }), /"limti".*limit/],
