@@ -1,4 +1,4 @@
-"""Goal: upserts that start together each take effect once, and get their own results, whether or not they share a request.
+"""Goal: upserts that start together each take effect once, and get their own results, also if they share a request.
 Method: a proxy loses the response to their commit, or lets a rival write before it."""
 
 import pytest
