@@ -17,7 +17,8 @@ def test_a_lost_response_repeats_no_upsert(connect, cluster, name, proxy, has_in
     client.upserts(name, KEYS[:3], create={"n": 1}, update=COUNT)
     proxy.once(COMMIT, "lose")
     results = client.upserts(name, KEYS, create={"n": 1}, update=COUNT)
-    assert [(each["email"], each["n"]) for each in results] == [(key["email"], 2 - n // 3) for n, key in enumerate(KEYS)]
+    assert [{"email": each["email"]} for each in results] == KEYS
+    assert [each["n"] for each in results] == [2, 2, 2, 1, 1, 1]
     assert sorted(results, key=lambda each: each["id"]) == stored(cluster, name)
 
 
