@@ -10,6 +10,7 @@ SOURCE is the project's folder, BUILD a folder in which everything is built. The
 - A module of service/ uses only those that come before it in SERVICE_MODULES.
 - The files of a module in ORDERED_MODULES do not call each other in a circle.
 - The folders of cmd/, and the files beside them, do not call or include each other in a circle.
+- Neither do the files of cmd/undo/, of which only mistake.c reads the options that choose a mistake.
 - A third-party library is used only by the modules that LIBRARIES names for it.
 - Only the modules in SYSTEM_MODULES use files, or the C library's calendar, which reads the host's zone.
 - Every source file is built, with asserts. No file names a path on one person's machine.
@@ -42,6 +43,7 @@ LAYERS = ["base", "data", "cluster", "web", "service", "server", "tools"]  # fro
 SERVICE_MODULES = ["tables", "reads", "references", "writes", "declarations", "transfer", "endpoints"]  # likewise
 ORDERED_MODULES = {"api"}  # the files of these modules call each other in one direction only
 COMMANDS = Path("src/tools/cmd")
+UNDO = COMMANDS / "undo"
 
 # The modules that may include a library's header.
 LIBRARIES = {
@@ -234,26 +236,35 @@ def check_file_order(calls: Calls) -> Violations:
 
 
 def part_of_commands(file: Path) -> str:
-    """Returns the folder of a file that is relative to cmd/. A file beside the folders is one part with its header."""
+    """Returns the first folder of a relative path. A file without one is one part with its header."""
     return f"{file.parts[0]}/" if len(file.parts) > 1 else file.stem
 
 
-def check_command_order(source: Path, calls: Calls) -> Violations:
-    """Reports one circle among the parts of cmd/. Includes count too, since a type or a macro leaves no call."""
+def check_order(source: Path, calls: Calls, folder: Path) -> Violations:
+    """Reports one circle among the parts of a folder of cmd/, or of cmd/ itself. Includes count too, since a type or a
+    macro leaves no call."""
+    name = folder.relative_to(COMMANDS.parent)
     links: Links = {}
-    for path in files_of(source / COMMANDS):
-        file = path.relative_to(source / COMMANDS)
-        for header in re.findall(r'^\s*#\s*include\s*"cmd/([^"]+)"', path.read_text(), re.MULTILINE):
+    for path in files_of(source / folder):
+        file = path.relative_to(source / folder)
+        for header in re.findall(rf'^\s*#\s*include\s*"{name}/([^"]+)"', path.read_text(), re.MULTILINE):
             links[part_of_commands(file), part_of_commands(Path(header))] = f"{file} includes {header}"
 
-    for caller, name, owner in calls:
-        if caller.is_relative_to(COMMANDS) and owner.is_relative_to(COMMANDS):
-            user, used = caller.relative_to(COMMANDS), owner.relative_to(COMMANDS)
-            links[part_of_commands(user), part_of_commands(used)] = f"{user} calls {name}() of {used}"
+    for caller, symbol, owner in calls:
+        if caller.is_relative_to(folder) and owner.is_relative_to(folder):
+            user, used = caller.relative_to(folder), owner.relative_to(folder)
+            links[part_of_commands(user), part_of_commands(used)] = f"{user} calls {symbol}() of {used}"
 
     circle = find_circle(links)
     if circle:
-        yield f"cmd/ has a circle: {circle}"
+        yield f"{name}/ has a circle: {circle}"
+
+
+def check_mistake_options(source: Path) -> Violations:
+    """The table of options may name their places, as offsetof() and its macros do."""
+    for path in files_of(source / UNDO):
+        if path.stem != "mistake" and re.search(r"(->|\.)mistake\.\w|struct mistake_options \*", path.read_text()):
+            yield f"{path.relative_to(source)} reads an option that chooses the mistake; ask struct mistake instead"
 
 
 def check_calls(calls: Calls, uses: Uses) -> Violations:
@@ -322,7 +333,9 @@ def check(source: Path, build: Path) -> Violations:
     calls = sorted((file, name, owners[name]) for file, name in used if name in owners)
     yield from check_calls(calls, uses)
     yield from check_file_order(calls)
-    yield from check_command_order(source, calls)
+    yield from check_order(source, calls, COMMANDS)
+    yield from check_order(source, calls, UNDO)
+    yield from check_mistake_options(source)
     yield from check_all_is_built(source, build)
     yield from check_lengths(source)
     yield from check_scan_reports(source)

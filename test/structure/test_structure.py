@@ -141,8 +141,9 @@ class Structure(unittest.TestCase):
         write_call("undo/", "a", "b")
         write_call("import/", "b", "c")
         write_call("", "c", "missing")
-        write_call("undo/", "x", "y")  # the files of one folder may call each other
-        write_call("undo/", "y", "x")
+        write_call("undo/", "x", "missing")
+        write_call("import/", "y", "z")  # the files of one folder may call each other
+        write_call("import/", "z", "y")
         self.expect()
         write_call("", "c", "x")  # no function is recursive, but undo/ now depends on itself
         self.expect("cmd/ has a circle: c.c calls x() of undo/x.c, import/b.c calls c() of c.c, undo/a.c calls b() of import/b.c")
@@ -153,6 +154,17 @@ class Structure(unittest.TestCase):
         self.expect()
         self.write("src/tools/cmd/import/c.h", '#include "cmd/undo/a.h"\n')
         self.expect("cmd/ has a circle: import/c.h includes undo/a.h, undo/a.h includes import/b.h")
+
+    def test_files_of_undo_that_use_each_other_in_a_circle(self):
+        self.write("src/tools/cmd/undo/a.h", '#include "cmd/undo/b.h"\n')
+        self.write("src/tools/cmd/undo/b.c", '#include "cmd/undo/a.h"\n')
+        self.write("src/tools/cmd/undo/b.h", "")
+        self.expect("cmd/undo/ has a circle: a.h includes b.h, b.c includes a.h")
+
+    def test_a_second_reader_of_the_options_of_a_mistake(self):
+        for name in ("mistake", "plan"):
+            self.write(f"src/tools/cmd/undo/{name}.h", "#define TO(options) options->mistake.to\n")
+        self.expect("src/tools/cmd/undo/plan.h reads an option that chooses the mistake; ask struct mistake instead")
 
     def test_a_library_of_the_commands_that_includes_a_command(self):
         libraries = ("declare", "loader", "requests")

@@ -22,7 +22,8 @@ static uint64_t add_to_hash(uint64_t hash, struct slice text) {
 static bool is_cascade(struct entry_writes writes) {
   const enum origin_kind kind = writes.command.origin.kind;
   struct command first, write;
-  if (past_is_undo(kind) || !entry_writes_next(&writes, &first) || first.type != COMMAND_DELETE) return false;
+  if (origin_is_undo(kind) || !entry_writes_next(&writes, &first) || first.type != COMMAND_DELETE)
+    return false;
   if (kind == ORIGIN_WRITE || kind == ORIGIN_CLAIM) return true;
   while (entry_writes_next(&writes, &write))
     if (!slice_equal(write.collection, first.collection)) return true;
@@ -188,7 +189,7 @@ static uint64_t hash_name(struct slice collection, struct slice id) {
 
 static void note_undo(void *argument, uint64_t revision, struct entry_writes writes) {
   struct past_undos *undos = argument;
-  if (!past_is_undo(writes.command.origin.kind)) return;
+  if (!origin_is_undo(writes.command.origin.kind)) return;
   for (struct command write; entry_writes_next(&writes, &write);)
     *ARRAY_APPEND(undos->writes, undos->n, undos->capacity) =
         (struct past_undo_write){hash_name(write.collection, write.id), revision};

@@ -212,10 +212,6 @@ static inline bool past_is_atomic(enum origin_kind kind) {
   return kind == ORIGIN_TRANSACTION || kind == ORIGIN_UNDO_TRANSACTION;
 }
 
-static inline bool past_is_undo(enum origin_kind kind) {
-  return kind == ORIGIN_UNDO || kind == ORIGIN_UNDO_TRANSACTION;
-}
-
 /* The writes that undos have made. */
 struct past_undos {
   struct past_undo_write {

@@ -110,7 +110,7 @@ static bool is_later_write(const struct undo *undo, const struct past_change *ch
 
   /* The mistake may be an undo that has brought the field back. The values that it restored belong to the
    * mistake then, even if the undo keeps its writes. */
-  if (past_is_undo(change->origin.kind) && change->revision <= undo->declarations.until) return false;
+  if (origin_is_undo(change->origin.kind) && change->revision <= undo->declarations.until) return false;
   return !mistake_has_write(undo->mistake, change);
 }
 

@@ -270,7 +270,7 @@ static enum outcome find_change(struct mistake *mistake, struct past *past, stru
 
   /* Deleted documents come back as they were, but the undo of a patch is a new version. The undo of an undo
    * that has put a table back does not make one either. */
-  const bool is_undo_of_table = past_is_undo(request->origin.kind) && request->first_declaration != 0;
+  const bool is_undo_of_table = origin_is_undo(request->origin.kind) && request->first_declaration != 0;
   if (!request->stores_documents || request->keeps_timestamps || is_undo_of_table)
     mistake->keeps_timestamps = true;
   return OUTCOME_DONE;

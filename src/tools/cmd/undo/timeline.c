@@ -24,7 +24,7 @@ void undo_make_change_id(bool is_marked, char text[RETRY_KEY_BYTES]) {
 enum undo_author undo_author_of(const struct past_change *change) {
   const enum origin_kind kind = change->origin.kind;
   if (change->kind == PAST_EXPIRED) return BY_EXPIRY;
-  if (past_is_undo(kind)) return has_mark(change->origin.change) ? BY_MARKED_UNDO : BY_UNDO;
+  if (origin_is_undo(kind)) return has_mark(change->origin.change) ? BY_MARKED_UNDO : BY_UNDO;
   return kind == ORIGIN_IMPORT || kind == ORIGIN_RESTORE ? BY_LOAD : BY_OTHER;
 }
 
