@@ -8,7 +8,7 @@ from __future__ import annotations
 import inspect
 import math
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from decimal import Decimal
 from enum import Enum
@@ -150,3 +150,9 @@ def _query(filters: Sequence[str] = (), /, **parameters: object) -> str:
         if value is not None:
             pairs.append(f"{name}={quote(value if isinstance(value, str) else _stringify(value), safe='')}")
     return "?" + "&".join(pairs) if pairs else ""
+
+
+def _rows_of(call: str, rows: object) -> Iterable[object]:
+    if not isinstance(rows, Iterable) or isinstance(rows, (str, bytes, Mapping, Awaitable)):
+        raise _wrong(f"The argument of {call}()", rows, "a list or another iterable of documents")
+    return rows

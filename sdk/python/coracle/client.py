@@ -23,7 +23,7 @@ from .runtime import _Tasks, _Threads
 from .signatures import _AsyncReadTogether, _Later, _ReadTogether
 from .sockets import _Sockets
 from .transaction import AsyncTransaction, Transaction, _run_transaction, _Transaction
-from .upsert import _upsert_alone
+from .upsert import _LoneUpserts
 
 _Q = TypeVar("_Q", bound=_Queue[Any])
 _Shape = TypeVar("_Shape", bound=Mapping[str, Any])
@@ -67,9 +67,10 @@ class _Client(_Cluster, Generic[_L, _Q]):
     ) -> Any:
         return await _run_transaction(self, lambda: self._transaction_class(self, combine_writes, timestamps), function)
 
-    async def _upsert(self, collection: object, key: object, create: object, update: object) -> Any:
+    @property
+    def _upserts(self) -> _LoneUpserts:
         """A collection cannot begin a transaction itself, since transactions depend on collections."""
-        return await _upsert_alone(self, lambda: self._transaction_class(self), collection, key, create, update)
+        return _LoneUpserts(self, lambda: self._transaction_class(self))
 
     @_block
     async def _transaction_block(self, combine_writes: bool | None, timestamps: Timestamps) -> AsyncIterator[Any]:

@@ -7,6 +7,9 @@ import random
 import time
 from collections.abc import Callable
 
+_ID_DIGITS = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
+_ID_DIGIT_PAIRS = [first + second for first in _ID_DIGITS for second in _ID_DIGITS]
+
 _last_id = 0
 
 
@@ -15,7 +18,7 @@ def _new_id() -> str:
     global _last_id
     number = max(time.time_ns() // 1_000_000 << 80, _last_id) + int.from_bytes(os.urandom(8), "big") + 1
     _last_id = number
-    return "".join("0123456789ABCDEFGHJKMNPQRSTVWXYZ"[number >> shift & 31] for shift in range(125, -1, -5))
+    return "".join([_ID_DIGIT_PAIRS[number >> shift & 1023] for shift in range(120, -1, -10)])
 
 
 def _stopwatch() -> Callable[[], float]:

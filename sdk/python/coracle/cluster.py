@@ -93,6 +93,7 @@ class _Cluster:
         self.attempt_seconds = _timeout("attempt_seconds", math.inf if attempt_seconds is None else attempt_seconds)
         self._polls: list[Any] = []  # The long polls that readers share; watch.py keeps them.
         self._questions: dict[object, Any] = {}  # concerns.py keeps the unsent request of each event loop here.
+        self._upsert_groups: dict[object, Any] = {}  # upsert.py keeps the upserts that begin together here.
         self._contention: WeakValueDictionary[object, Any] = WeakValueDictionary()  # turns.py keeps its lines here.
         self._written_at: dict[str, float] = {}  # turns.py notes the latest commits here, by their paths.
         self._histories: dict[object, Any] = {}  # predictions.py notes here what transactions have changed.

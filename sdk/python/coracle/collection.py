@@ -29,7 +29,7 @@ from .imports import _import
 from .joins import Compute, Join
 from .lists import Changes, _DistinctPages, _find_current_node, _follow, _Pages
 from .live import Window, _live, _live_window, _window_query
-from .loading import _load_document
+from .loading import _load_document, _load_patched
 from .matches import _changes_query, _collection_path, _fetch_reads, _send_bulk_change, _send_change
 from .messages import Reply
 from .microseconds import _exact_times, _exact_times_in_bulk, _exact_times_in_loop
@@ -84,15 +84,7 @@ class _Collection(_Named[T]):
         return cast(T, _load_document(self._model, document))
 
     def _load_patched(self, document: Document) -> T:
-        """A patch that reads nothing may meet a document that was unreadable before. The model's own error would mean
-        that nothing was written."""
-        try:
-            return self._load(document)
-        except (TypeError, ValueError) as error:
-            raise ValueError(
-                f'The patch was stored, so do not repeat it. But the model cannot read "{document["id"]}". Correct '
-                f"that document with the collection without its model. The cause is: {error}"
-            ) from error
+        return cast(T, _load_patched(self._model, document))
 
     # ---- One document
 
@@ -303,8 +295,22 @@ class _Collection(_Named[T]):
         `create`. Pass `create={}` if the key is all that it needs.
 
         With a model, `create` is an instance, or a dict that gets the model's defaults. Name fields as they are stored,
-        so by their aliases. If the model cannot read the result, nothing is written."""
-        return cast(T, await cast("_Client[Any, Any]", self._db)._upsert(self, key, create, update))
+        so by their aliases. The model checks the write as it does for add() and patch().
+
+        In AsyncCoracle, upserts that begin together share their requests. Each has its own result or error."""
+        return cast(T, await cast("_Client[Any, Any]", self._db)._upserts.one(self, key, create, update))
+
+    @_call
+    @_exact_times_in_bulk
+    async def upsert_all(
+        self, rows: Iterable[T | Mapping[str, Any]], *, by: str | Sequence[str], update: Patch | None = None
+    ) -> builtins.list[T]:
+        """Like upsert() for each row, but with shared requests. A row is the `create` of its upsert, and has its key in
+        the fields `by`. Returns the stored documents in the order of the rows.
+
+        It is not atomic. If some upserts fail, the others take effect, and the call raises upsert_incomplete. Its
+        `problem` has the `documents`, with None for each failed row, and the `failures` with `index` and `error`."""
+        return await cast("_Client[Any, Any]", self._db)._upserts.all(self, rows, by, update)
 
     @_call
     @_exact_times

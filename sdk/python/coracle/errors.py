@@ -27,7 +27,8 @@ class Violation(TypedDict):
 
 class CoracleError(Exception):
     """`code` is a code of the API, or one of the client's: unavailable, unexpected_response, import_incomplete,
-    model_refused, result_too_large, ambiguous_key, transaction_conflict, lock_held, lock_lost or job_lost."""
+    upsert_incomplete, model_refused, result_too_large, ambiguous_key, transaction_conflict, lock_held, lock_lost or
+    job_lost."""
 
     def __init__(self, problem: Document) -> None:
         super().__init__(problem)

@@ -34,13 +34,18 @@ def _rough_form(value: object) -> object:
     return value.casefold()
 
 
+def _names_of_key(by: object) -> Sequence[str]:
+    names = by.split(",") if isinstance(by, str) else by
+    if not isinstance(names, Sequence) or not names or not all(isinstance(name, str) and name for name in names):
+        raise _wrong("by", by, "a field's name, or a list of names")
+    return names
+
+
 class _ImportKey:
     """Lines are known by their numbers."""
 
     def __init__(self, db: _Cluster, model: Any, by: object) -> None:
-        names = by.split(",") if isinstance(by, str) else by
-        if not isinstance(names, Sequence) or not names or not all(isinstance(name, str) and name for name in names):
-            raise _wrong("by", by, "a field's name, or a list of names")
+        names = _names_of_key(by)
         self.parameter, self._db, self._paths = ",".join(names), db, [_steps(name) for name in names]
         if model:
             _require_stored_names(model, self._paths)

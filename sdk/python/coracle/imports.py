@@ -9,10 +9,10 @@ from __future__ import annotations
 import functools
 import itertools
 import time
-from collections.abc import Awaitable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple, cast
 
-from .arguments import _name, _query, _segment, _wrong
+from .arguments import _name, _query, _rows_of, _segment
 from .attempts import _new_attempt_id
 from .clock import _backoff_seconds, _new_id
 from .cluster import _Cluster
@@ -60,8 +60,7 @@ class _Dependent(NamedTuple):
 async def _import(
     db: _Cluster, collection: str, rules: _FieldRules, documents: object, options: Document
 ) -> list[str | int]:
-    if not isinstance(documents, Iterable) or isinstance(documents, (str, bytes, Mapping, Awaitable)):
-        raise _wrong("The argument of add_all()", documents, "a list or another iterable of documents")
+    documents = _rows_of("add_all", documents)
     job, of_sqlmodel = _Import(db, collection, rules, options), {}
     if isinstance(documents, (list, tuple)):
         documents = documents[await job.send_plain_rows(documents):]

@@ -29,6 +29,11 @@ _CONSTRAINTS = (
     "now_op", "tz_constraint", "str_min_length", "str_max_length",
 )
 _NORMALIZATIONS = ("strip_whitespace", "to_lower", "to_upper")
+# pydantic's dump with Python's values has these kinds in the form that the client encodes.
+_DIRECT_KINDS = (
+    "model", "model-fields", "definitions", "definition-ref", "default", "nullable", "list", "str", "int", "float",
+    "bool", "datetime",
+)
 _TEMPORAL_KINDS = ("datetime", "date", "time", "timedelta")
 
 
@@ -62,6 +67,7 @@ class _Layout:
         self.traits: set[_Trait] = set()
         self.sql_table: type | None = None  # its class, if that is a table of SQLModel
         self.is_text_duration = False  # It is stored as text such as "PT9S", which does not sort by its length.
+        self.is_direct = True  # Apart from its parts, it needs nothing of pydantic's JSON.
         self._children: dict[object, _Layout] = {}
 
     def add_validator(self, is_raw: bool) -> None:
@@ -118,6 +124,12 @@ class _Layout:
     def reads_own_values(self) -> bool:
         """Tells whether it reads a dump with Python's times and numbers just as it reads that dump's JSON."""
         return not (self.is_ambiguous or self.alters_values or self.sql_table or self.kind == "dataclass")
+
+    @functools.cached_property
+    def dumps_directly(self) -> bool:
+        """Takes a model of pydantic 2. Tells whether its dump with Python's values is the whole document."""
+        are_direct = all(each.is_direct and each.extra != "allow" and not each.sql_table for each in self._reach(True))
+        return are_direct and self.is_plain and not self.is_ambiguous
 
     @functools.cached_property
     def has_text_durations(self) -> bool:
@@ -357,6 +369,7 @@ class _CoreSchema:
         if "serialization" in schema or is_encoded or is_scaled:
             layout.traits.add("serializer")
         forms = config.get("ser_json_temporal", "iso8601"), config.get("ser_json_timedelta", "iso8601")
+        layout.is_direct = kind in _DIRECT_KINDS and forms[0] == "iso8601" and "polymorphic_serialization" not in config
         layout.is_text_duration = kind == "timedelta" and set(forms) == {"iso8601"} and "serialization" not in schema
 
     def _definition(self, ref: str) -> _Layout:

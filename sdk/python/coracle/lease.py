@@ -33,9 +33,24 @@ class _Lease(Generic[_E]):
         return not self.lost.is_set()
 
     def _keep_renewing(self, name: str) -> None:
-        """The time is watched apart, since no timeout limits all that a renewal may wait for."""
-        for run in (self._keep, self._watch_time):
-            self._db._runtime.spawn(run(), f"coracle {name}")
+        """Most locks are released at once, so their threads or tasks never start. The time is watched apart, since no
+        timeout limits all that a renewal may wait for."""
+        def start() -> None:
+            for run in (self._keep, self._watch_time):
+                self._db._runtime.spawn(run(), f"coracle {name}")
+
+        def start_if_held() -> None:
+            try:
+                if self.held:
+                    start()
+            except RuntimeError as error:  # No thread can start, so the holder must stop.
+                self._renewal_error = error
+                self.lost.set()
+
+        if self._on_lost:  # Without a thread, nothing could call it. So the take must fail then.
+            start()
+        else:
+            self._db._runtime.call_soon(start_if_held)
 
     async def _wait_for_age(self, part: float) -> bool:
         """Returns whether it is held. Wakes up once a second, to notice that the machine has slept."""

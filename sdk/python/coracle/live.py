@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import bisect
 from collections.abc import AsyncIterator, Container, Mapping
 from typing import Any, TypedDict
 
@@ -15,6 +16,8 @@ from .matches import _fetch_changes
 from .queries import Collation, _order, _Query
 from .watch import _POLL_SECONDS, _Notice, _Watch
 from .windows import _read_window
+
+_CHANGES_IN_PLACE_MAX = 500  # Each may shift a whole list. For more, one sort is cheaper.
 
 
 class Window(TypedDict, total=False):
@@ -84,8 +87,55 @@ async def _live_window(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
             watch.close()
 
 
+class _LiveDocuments:
+    """Keeps the documents in the order of their ids, so that one change needs no sort."""
+
+    def __init__(self, query: _Query) -> None:
+        self._load = query.load
+        self.by_id: dict[str, Any] = {}
+        self._ids: list[str] = []
+        self._sorted: list[Any] | None = []  # It has the documents of those ids, or is None until the next sort.
+
+    def apply(self, changes: list[Document]) -> bool:
+        """Returns whether the documents have changed."""
+        if len(changes) > _CHANGES_IN_PLACE_MAX:
+            self._sorted = None
+        has_changed = False
+        for change in changes:
+            if "document" in change:
+                self._put(change["id"], self._load(change["document"]) if self._load else change["document"])
+            elif "id" not in change:  # a reset, or a drop
+                self.by_id, self._sorted = {}, None
+            elif change["id"] in self.by_id:
+                self._remove(change["id"])
+            else:
+                continue
+            has_changed = True
+        return has_changed
+
+    def _put(self, id: str, document: object) -> None:
+        if self._sorted is not None:
+            at = bisect.bisect_left(self._ids, id)
+            end = at + (id in self.by_id)
+            self._ids[at:end], self._sorted[at:end] = [id], [document]
+        self.by_id[id] = document
+
+    def _remove(self, id: str) -> None:
+        if self._sorted is not None:
+            at = bisect.bisect_left(self._ids, id)
+            del self._ids[at], self._sorted[at]
+        del self.by_id[id]
+
+    def in_order(self) -> list[Any]:
+        """Returns a list that the caller may keep and change."""
+        if self._sorted is None:
+            self._ids = sorted(self.by_id)
+            self._sorted = [self.by_id[id] for id in self._ids]
+        return self._sorted.copy()
+
+
 async def _live(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
-    documents: dict[str, Any] = {}
+    documents = _LiveDocuments(query)
     since, is_shown, fields_since = "0", True, _FieldsSince()
     earliest = ""  # A document that was passed over may match until this position, so no earlier state is shown.
     notice: _Notice | None = _Notice()
@@ -108,11 +158,11 @@ async def _live(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
                     notice = _Notice()
                     continue
                 since = news["position"]
-                if _apply_changes(query, news["changes"], documents):
+                if documents.apply(news["changes"]):
                     is_shown = False
                 if not is_shown and not _is_earlier(since, earliest):
                     is_shown = True
-                    yield [documents[id] for id in sorted(documents)]
+                    yield documents.in_order()
             watch = watch or _watch_matches(db, query)
             if notice and _is_earlier(since, notice.end):  # This node lags behind the one that has answered the poll.
                 await db._runtime.sleep(0.05)
@@ -120,7 +170,7 @@ async def _live(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
                 notice = _Notice(end=earliest)
                 await db._runtime.sleep(0.05)
             elif notice := await watch.next(_POLL_SECONDS):
-                if position := await _pass_over(db, query, fields_since, watch, notice, documents):
+                if position := await _pass_over(db, query, fields_since, watch, notice, documents.by_id):
                     if notice.end and _is_earlier(since, notice.end):
                         since = notice.end
                     earliest, notice = earliest if _is_earlier(position, earliest) else position, None
@@ -134,17 +184,3 @@ def _is_earlier(first: str | None, second: str | None) -> bool:
     cluster, _, revision = (first or "").partition("-")
     other_cluster, _, other_revision = (second or "").partition("-")
     return cluster == other_cluster and int(revision or 0) < int(other_revision or 0)
-
-
-def _apply_changes(query: _Query, changes: list[Document], documents: dict[str, Any]) -> bool:
-    """Returns whether the documents have changed."""
-    has_changed = False
-    for change in changes:
-        if "document" in change:
-            documents[change["id"]] = query.load(change["document"]) if query.load else change["document"]
-        elif "id" not in change:  # a reset, or a drop
-            documents.clear()
-        elif documents.pop(change["id"], None) is None:
-            continue
-        has_changed = True
-    return has_changed

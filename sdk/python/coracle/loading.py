@@ -55,6 +55,18 @@ def _load_document(model: Any, document: Any, is_partial: bool = False) -> Any:
     return _load_pydantic(model, document, is_partial=is_partial)
 
 
+def _load_patched(model: Any, document: Document) -> Any:
+    """A patch that reads nothing may meet a document that was unreadable before. The model's own error would mean that
+    nothing was written."""
+    try:
+        return _load_document(model, document)
+    except (TypeError, ValueError) as error:
+        raise ValueError(
+            f'The patch was stored, so do not repeat it. But the model cannot read "{document["id"]}". Correct '
+            f"that document with the collection without its model. The cause is: {error}"
+        ) from error
+
+
 def _load_pydantic(model: Any, value: Any, is_partial: bool = False) -> Any:
     if not hasattr(model, "model_validate"):
         return model.parse_obj(value)

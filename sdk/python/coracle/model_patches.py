@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import functools
 from collections.abc import Callable, Container
 from typing import Any
 
@@ -17,7 +18,7 @@ from .layouts import _ABSENT
 from .model_writes import _GivenDocument, _StoredDocument
 from .names import _require_known_fields, _require_stored_names, _value_paths
 from .patch_values import _decimals_in, _fits_any_document, _has_constant_defaults, _with_nulls, _with_stored_forms
-from .patches import _EncodedPatch, _may_remove_fields, _require_patch
+from .patches import _EncodedPatch, _may_remove_fields, _operations_of_merge, _require_patch
 from .places import _attempt
 from .preview import _apply_patch
 from .values import _parse_exactly, _stringify
@@ -43,11 +44,22 @@ class _CollectionPatch(_EncodedPatch):
         self._changes = _dump_in_patch(db, model, changes, is_table)
         super().__init__(self._changes)
 
+    @functools.cached_property
+    def operations(self) -> list[Document]:
+        """Those of the JSON patch with the same effect, as a node would get them."""
+        body = _parse_exactly(_stringify(self.body, self._db._time_format).encode())
+        operations = body if isinstance(body, list) else _operations_of_merge(body)[0]
+        return [each for each in operations if isinstance(each, dict)]
+
+    @functools.cached_property
+    def _keeps_readable(self) -> bool:
+        return self._rules.is_plain and _fits_any_document(self._db, self._rules.model, self._changes)
+
     def needs_read(self, created_id: object = None) -> bool:
         """Tells whether the model must check the result. `created_id` is given if the patch may create its document."""
         if self._rules.model is None:
             return False
-        if not self._rules.is_plain or not _fits_any_document(self._db, self._rules.model, self._changes):
+        if not self._keeps_readable:
             return True
         if created_id is None:
             return False

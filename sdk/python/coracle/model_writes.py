@@ -60,7 +60,7 @@ class _GivenDocument:
 
     def __init__(self, db: _Cluster, rules: _FieldRules, document: object, id: object = None) -> None:
         self._db, self._rules, self._model = db, rules, rules.model
-        self._document, self._is_instance = document, type(document) is self._model
+        self._document, self.is_instance = document, type(document) is self._model
         self.completed: Document = {}  # The table's defaults, if the model needs them to read the document.
         self._excluded: Document = {}  # The values that the program has given to fields which no dump has.
         self._unset_columns: list[str] = []  # SQLModel's excluded columns, if the program has given them no value
@@ -71,10 +71,10 @@ class _GivenDocument:
             return
 
         layout = _layout_of(self._model)
-        checks = self._is_instance and (layout.is_ambiguous or not rules.is_plain)
+        checks = self.is_instance and (layout.is_ambiguous or not rules.is_plain)
         self.fields, self._misreads = _dump_document(db, document, id, checks)
         self._facts = _facts_of(document, _THROUGH_JSON[db._time_format]) if self._misreads else {}
-        if not self._is_instance:
+        if not self.is_instance:
             _require_stored_names(self._model, _value_paths(self.fields))
             # The id is needed before the other defaults, which body() adds.
             place = _places_of_fields(self._model).get("id")
@@ -89,7 +89,7 @@ class _GivenDocument:
         if layout.sql_table and "unstored input" in layout.deep_traits:  # A copy from model_dump() lacks these columns.
             self._unset_columns = [
                 field.stored for field in layout.own_fields if field.is_excluded
-                and (_is_unset(document, field.name) if self._is_instance else field.stored not in self.fields)
+                and (_is_unset(document, field.name) if self.is_instance else field.stored not in self.fields)
             ]
         if rules.masked and "serializer" in layout.deep_traits:
             self._serialized = _serialized_values(rules, document, self.fields)
@@ -102,7 +102,7 @@ class _GivenDocument:
         if checks_extra and _layout_of(self._model).forbids_extra:
             return True
         stored = _StoredDocument(self._db, self._rules, id)
-        return not self._is_instance and _attempt(stored.read, self.fields) is _ABSENT
+        return not self.is_instance and _attempt(stored.read, self.fields) is _ABSENT
 
     async def ask_table(self, collection: str, id: object, checks_extra: bool = True) -> None:
         if not self.needs_table(id, checks_extra):
@@ -118,7 +118,7 @@ class _GivenDocument:
         if self._model is None:
             return self.fields
         layout = _layout_of(self._model)
-        if self._is_instance and self._rules.is_plain and stored is None and layout.reads_own_values:
+        if self.is_instance and self._rules.is_plain and stored is None and layout.reads_own_values:
             with suppress(TypeError, ValueError):  # pydantic takes times and numbers as they are, which saves the JSON.
                 found = _load_document(self._model, {"id": _GENERATED_ID if id is None else _name(id), **self.fields})
                 if _has_same_values(self._document, found):

@@ -19,7 +19,7 @@ from typing import Any, NamedTuple, NoReturn
 from .errors import _is_from_signal
 from .layouts import _ABSENT, _as_input, _Layout, _layout_of
 from .loading import _load_pydantic, _load_value
-from .models import _dump_model, _is_model, _key_text, _Path, _pydantic_dumps, _with_own_forms
+from .models import _dump_model, _is_model, _key_text, _may_omit_fields, _Path, _pydantic_dumps, _with_own_forms
 from .sqlmodels import _excluded_columns, _load_columns, _read_sql_table
 
 _Facts = dict[_Path, Any]  # Each value within an instance, in a form that can be compared. It is empty after an error.
@@ -183,6 +183,11 @@ def _best_form(instance: Any, through_json: _ThroughJson, checks: bool, is_docum
     number that is only rounded does not count, and neither does a value that is read as its text."""
     model: Any = type(instance)
     layout = _layout_of(model)
+    if not checks and hasattr(model, "model_dump") and layout.dumps_directly and not _may_omit_fields(model):
+        # A program may have assigned a value of another type. Before 2.7, pydantic cannot refuse that.
+        with suppress(TypeError, ValueError):
+            return instance.model_dump(by_alias=True, round_trip=True, warnings="error"), []
+
     if layout.sql_table:
         _load_columns(instance)
     dumped, native = _pydantic_dumps(instance)

@@ -4,6 +4,7 @@ asyncio is imported where it is used, since programs with the blocking client sh
 
 from __future__ import annotations
 
+import os
 import sys
 import threading
 import time
@@ -17,6 +18,7 @@ if TYPE_CHECKING:
     import asyncio
 
 _CLEANUP_SECONDS = 0.5
+_SOON_SECONDS = 0.05
 
 _E = TypeVar("_E", bound=Union[threading.Event, "asyncio.Event"])
 
@@ -34,6 +36,9 @@ class _Runtime(Protocol[_E]):
     def spawn(self, coroutine: Coroutine[Any, Any, None], name: str) -> Callable[[], object]:
         """Runs the coroutine in the background, where it does not keep the program from ending. Returns a function
         that cancels it, unless it is a thread."""
+
+    def call_soon(self, function: Callable[[], object]) -> None:
+        """Calls the function in the background, within _SOON_SECONDS. It must neither block nor raise."""
 
     async def run_all(self, coroutines: Sequence[Coroutine[Any, Any, None]]) -> None:
         """Runs the coroutines side by side, and returns when all have ended."""
@@ -62,7 +67,34 @@ class _ThreadMutex:
         self._lock.release()
 
 
+class _DelayedCalls:
+    """One thread makes all the calls that are added while it sleeps, and then ends."""
+
+    def __init__(self) -> None:
+        self._functions: list[Callable[[], object]] | None = []  # It is None once the thread has taken them.
+        self._lock, self._pid = threading.Lock(), os.getpid()
+        threading.Thread(target=self._call_all, name="coracle timer", daemon=True).start()
+
+    def add(self, function: Callable[[], object]) -> bool:
+        """Returns False if it is too late. A forked child lacks the thread."""
+        if self._pid != os.getpid():
+            return False
+        with self._lock:
+            if self._functions is not None:
+                self._functions.append(function)
+            return self._functions is not None
+
+    def _call_all(self) -> None:
+        time.sleep(_SOON_SECONDS)
+        with self._lock:
+            functions, self._functions = self._functions, None
+        for function in functions or ():
+            function()
+
+
 class _Threads:
+    _delayed: _DelayedCalls | None = None
+
     def new_event(self) -> threading.Event:
         return threading.Event()
 
@@ -78,6 +110,10 @@ class _Threads:
     def spawn(self, coroutine: Coroutine[Any, Any, None], name: str) -> Callable[[], object]:
         threading.Thread(target=_run, args=[coroutine], name=name, daemon=True).start()
         return lambda: None
+
+    def call_soon(self, function: Callable[[], object]) -> None:
+        while not (self._delayed and self._delayed.add(function)):
+            self._delayed = _DelayedCalls()
 
     async def run_all(self, coroutines: Sequence[Coroutine[Any, Any, None]]) -> None:
         threads = [threading.Thread(target=_run, args=[each], name="coracle", daemon=True) for each in coroutines[1:]]
@@ -135,6 +171,11 @@ class _Tasks:
 
     def spawn(self, coroutine: Coroutine[Any, Any, None], name: str) -> Callable[[], object]:
         return self._start(coroutine, name).cancel
+
+    def call_soon(self, function: Callable[[], object]) -> None:
+        import asyncio
+
+        asyncio.get_running_loop().call_later(_SOON_SECONDS, function)
 
     def _start(self, coroutine: Coroutine[Any, Any, None], name: str) -> asyncio.Task[None]:
         import asyncio

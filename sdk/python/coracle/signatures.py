@@ -3,7 +3,7 @@ types of both clients' methods from one definition, but cannot carry overloads a
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Mapping
+from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Mapping, Sequence
 from typing import Any, Literal, Protocol, TypeVar, overload
 
 from .arguments import Fields, Id
@@ -493,6 +493,54 @@ class _AsyncTransactionUpsert(Protocol):
     def __call__(
         self, collection: Id, key: Key, *, create: _Storable | None = None, update: Patch | None = None
     ) -> _Later[Document]: ...
+
+
+class _TransactionInsertAll(Protocol):
+    @overload
+    def __call__(
+        self, collection: _Named[T], documents: Iterable[_Storable], *, expires_in: int | None = None
+    ) -> list[T]: ...
+
+    @overload
+    def __call__(
+        self, collection: Id, documents: Iterable[_Storable], *, expires_in: int | None = None
+    ) -> list[Document]: ...
+
+
+class _AsyncTransactionInsertAll(Protocol):
+    @overload
+    def __call__(
+        self, collection: _Named[T], documents: Iterable[_Storable], *, expires_in: int | None = None
+    ) -> _Later[list[T]]: ...
+
+    @overload
+    def __call__(
+        self, collection: Id, documents: Iterable[_Storable], *, expires_in: int | None = None
+    ) -> _Later[list[Document]]: ...
+
+
+class _TransactionUpsertAll(Protocol):
+    @overload
+    def __call__(
+        self, collection: _Named[T], rows: Iterable[_Storable], *, by: str | Sequence[str], update: Patch | None = None
+    ) -> list[T]: ...
+
+    @overload
+    def __call__(
+        self, collection: Id, rows: Iterable[_Storable], *, by: str | Sequence[str], update: Patch | None = None
+    ) -> list[Document]: ...
+
+
+class _AsyncTransactionUpsertAll(Protocol):
+    @overload
+    def __call__(
+        self, collection: _Named[T], rows: Iterable[_Storable], *, by: str | Sequence[str], update: Patch | None = None
+    ) -> _Later[list[T]]: ...
+
+    @overload
+    def __call__(
+        self, collection: Id, rows: Iterable[_Storable], *, by: str | Sequence[str], update: Patch | None = None
+    ) -> _Later[list[Document]]: ...
 
 
 class _ReadTogether(Protocol):

@@ -13,7 +13,7 @@ from __future__ import annotations
 import copy
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from typing import NamedTuple
 from urllib.parse import unquote
@@ -127,6 +127,21 @@ class _Snapshot:
             return reader.outcome
         assert reader.outcome is not None
         raise reader.outcome
+
+    async def read_own_documents(self, entries: list[Document]) -> dict[str, Document]:
+        """Takes entries with ordered writes. Returns, by their paths, those of their documents that lists can show."""
+        caller = self._db._runtime.caller()
+        readers = [_Reader({"path": each["path"], "overlay": [each]}, caller, is_exact=True) for each in entries]
+        with ExitStack() as stack:
+            for reader in readers:
+                stack.enter_context(self._waiting(reader))
+            async with self._mutex:
+                for reader in readers:
+                    while reader.reads_own_document():
+                        await self._serve_own_documents(reader)
+                    if isinstance(reader.outcome, Exception):
+                        raise reader.outcome
+        return {each.read["path"]: each.outcome["document"] for each in readers if isinstance(each.outcome, dict)}
 
     @contextmanager
     def _waiting(self, reader: _Reader) -> Iterator[_Reader]:

@@ -5,13 +5,13 @@ from __future__ import annotations
 import builtins
 import copy
 import functools
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Literal, Optional, TypeVar, cast
 from urllib.parse import unquote
 
 from .arguments import (
-    Expiry, Fields, Id, Timestamps, _collection_name, _count, _fields, _flag, _function, _name, _segment,
+    Expiry, Fields, Id, Timestamps, _collection_name, _count, _fields, _flag, _function, _name, _rows_of, _segment,
     _timestamps_option, _write_options,
 )
 from .buckets import Buckets
@@ -27,14 +27,15 @@ from .errors import _MISMATCH, Conflict, CoracleError, Document, _is_from_signal
 from .field_rules import _FieldRules, _rules_of
 from .filters import Filter
 from .ids import _get_by_ids
+from .import_keys import _names_of_key
 from .joins import Compute, Join, _joined_collections, _Joining
 from .lists import _Pages
 from .matches import _LONG_PAGE_MAX
 from .messages import Reply
 from .microseconds import _CutTimes, _exact_times, _exact_times_in_write, _require_right_cuts, _TimeTarget
-from .model_patches import _checked_patch, _CollectionPatch, _encode_patch, _prepare_patch, _table_additions
+from .model_patches import _checked_patch, _CollectionPatch, _encode_patch, _table_additions
 from .model_writes import _GivenDocument
-from .models import _Storable
+from .models import _dump_model, _Storable
 from .partial import _PartialElements
 from .patch_values import _decimals_in
 from .patches import Patch, _EncodedPatch, _pointer
@@ -46,13 +47,15 @@ from .queries import (
 from .serial_ids import _id_type, _Insert, _lacks_id, _refuse_undeclared_serial, _reserve_for
 from .signatures import (
     _AsyncTransactionFirst, _AsyncTransactionGet, _AsyncTransactionGetMany, _AsyncTransactionInsert,
-    _AsyncTransactionList, _AsyncTransactionUpsert, _TransactionFirst, _TransactionGet, _TransactionGetMany,
-    _TransactionInsert, _TransactionList, _TransactionUpsert,
+    _AsyncTransactionInsertAll, _AsyncTransactionList, _AsyncTransactionUpsert, _AsyncTransactionUpsertAll,
+    _TransactionFirst, _TransactionGet, _TransactionGetMany, _TransactionInsert, _TransactionInsertAll,
+    _TransactionList, _TransactionUpsert, _TransactionUpsertAll,
 )
 from .snapshot import _Snapshot
 from .sqlmodels import _give_sql_id
+from .transaction_upserts import _WaitingUpserts
 from .turns import _Turn
-from .upsert_keys import Key, _UpsertKey, _require_create
+from .upsert_keys import Key, _Upsert, _upsert_of_call, _upsert_of_row
 from .values import _stringify
 from .where import _filter_of_document, _filter_of_write
 from .writes import _Writes
@@ -68,6 +71,8 @@ _ONE_WRITE = (
     "combine_writes, or sum the quantities first. If they must differ, as in a transfer, refuse the request."
 )
 _ChangeMethod = TypeVar("_ChangeMethod", bound=Callable[..., Any])
+# A function that collects one write, and its document if that is new.
+_NumberedWrite = tuple[Optional[_GivenDocument], Callable[[], None]]
 
 
 def _required(change: _ChangeMethod) -> _ChangeMethod:
@@ -114,13 +119,14 @@ class _Transaction:
         self._operations = self._writes.texts
         self._combines = db._combines_writes if combine_writes is None else _flag("combine_writes", combine_writes)
         self._repeats = 0  # The number of writes to documents that already had one.
+        self._rewritten: set[tuple[str, str]] = set()  # The collections and ids of those documents.
         self._is_combined = False
         self._targets: dict[str, dict[str, int]] = {}  # The index of each document's last write, by collection and id.
         self._deletes: dict[str, dict[str, int]] = {}  # Those of these writes that are deletes.
         self._is_partial: dict[tuple[str, str], bool] = {}  # Whether a document was read only with only_fields.
         self._partial_elements = _PartialElements()
         self._unfinished_changes = 0
-        self._change_mutex, self._upsert_mutex = db._runtime.new_mutex(), db._runtime.new_mutex()
+        self._change_mutex, self._upserts = db._runtime.new_mutex(), _WaitingUpserts(db)
         self._inserts: list[_Insert] = []  # They wait for the mutex, in the order of their calls.
         self._receive: Callable[[Reply], None] | None = None  # It gets the commit's response, with the documents.
         self._locks: dict[int, _Lock[Any]] = {}  # The operation at each index tests that lock.
@@ -385,35 +391,76 @@ class _Transaction:
     async def insert(self, collection: _Source, document: _Storable, *, expires_in: int | None = None) -> Any:
         """Like add(), but returns the document with its id and a table's defaults. The commit sets the timestamps
         anew. A serial id is reserved at once, so a run that fails or is repeated leaves a gap."""
-        try:
-            given = _GivenDocument(self._db, _rules_of(collection), document)
-            id = await self._add_numbered(collection, given, expires_in)
-        finally:
-            self._unfinished_changes -= 1
-        _give_sql_id(document, id)
-        return _load(collection, await self._get(_collection_name(collection), _name(id), {}))
+        return (await self._insert(collection, [document], expires_in))[0]
 
-    async def _add_numbered(
-        self, collection: _Source, given: _GivenDocument, expires_in: int | None = None
-    ) -> str | int:
-        """Inserts that begin together share a reservation, and are numbered in the order of their calls."""
+    @_call
+    @_exact_times_in_write
+    @_required
+    async def insert_all(
+        self, collection: _Source, documents: Iterable[_Storable], *, expires_in: int | None = None
+    ) -> builtins.list[Any]:
+        """Like insert() for each document, but with shared requests. Returns the documents in their order. If it fails
+        after its first write, the whole transaction fails."""
+        return await self._insert(collection, documents, expires_in)
+
+    async def _insert(self, collection: _Source, documents: object, expires_in: int | None) -> builtins.list[Any]:
+        def write(document: object, given: _GivenDocument) -> None:
+            id = self._add_numbered(collection, given, expires_in)
+            ids.append(_name(id))
+            _give_sql_id(document, id)
+
+        ids: builtins.list[str] = []
+        writes: builtins.list[_NumberedWrite] = []
+        try:
+            name, rules = _collection_name(collection), _rules_of(collection)
+            for document in _rows_of("insert_all", documents):
+                given = _GivenDocument(self._db, rules, document)
+                if rules.model is None and not isinstance(documents, (builtins.list, tuple)):
+                    given.fields = _dump_model(given.fields)  # A generator may reuse the parts of its document.
+                writes.append((given, functools.partial(write, document, given)))
+            await self._write_in_order(name, writes)
+        finally:
+            if len(ids) in (0, len(writes)):
+                self._unfinished_changes -= 1
+
+        replayed = await self._replay_together(name, ids)
+        return [_load(collection, replayed.get(id) or await self._get(name, id, {})) for id in ids]
+
+    async def _write_in_order(self, name: str, writes: builtins.list[_NumberedWrite]) -> None:
+        """Gives each new document its serial id, if it needs one, and calls its function. Inserts that begin together
+        share a reservation, and are numbered in the order of their calls."""
         self._snapshot.require_open()
-        name, rules = _collection_name(collection), _rules_of(collection)
-        self._inserts.append(insert := _Insert(name, _lacks_id(given.fields), self._db._runtime.new_event()))
+        ended = self._db._runtime.new_event()
+        inserts = {given: _Insert(name, _lacks_id(given.fields), ended) for given, _ in writes if given}
+        self._inserts += inserts.values()
         try:
             if isinstance(self._db, _Awaiting) and any(each.lacks_id for each in self._inserts):
                 await self._db._runtime.sleep(0)  # The other tasks of a gather() add their inserts now.
             async with self._change_mutex:
-                if insert.lacks_id and not insert.has_asked:
-                    await _reserve_for(self._db, insert, self._inserts.copy(), self._writes.created_ids(name))
-                if insert.number:
-                    given.fields["id"] = insert.number
-                elif insert.lacks_id:
-                    _refuse_undeclared_serial(name, rules.model)
-                return self._add(collection, given, expires_in)
+                for given, write in writes:
+                    if given and (insert := inserts[given]).lacks_id:
+                        if not insert.has_asked:
+                            await _reserve_for(self._db, insert, self._inserts.copy(), self._writes.created_ids(name))
+                        if insert.number:
+                            given.fields["id"] = insert.number
+                    write()
         finally:
-            self._inserts.remove(insert)
-            insert.ended.set()
+            for insert in inserts.values():
+                self._inserts.remove(insert)
+            ended.set()
+
+    def _add_numbered(self, collection: _Source, given: _GivenDocument, expires_in: int | None = None) -> str | int:
+        """For the functions of _write_in_order()."""
+        if _lacks_id(given.fields):
+            _refuse_undeclared_serial(_collection_name(collection), _rules_of(collection).model)
+        return self._add(collection, given, expires_in)
+
+    async def _replay_together(self, name: str, ids: builtins.list[str]) -> dict[str, Document]:
+        """Returns those of these written documents that one read can show. Each of the others needs its own call."""
+        if len(ids) < 2:
+            return {}
+        await self._check_model_writes()
+        return await self._writes.replay_together(name, set(ids))
 
     @_call
     @_exact_times_in_write
@@ -422,28 +469,26 @@ class _Transaction:
         self, collection: _Source, key: Key, *, create: _Storable | None = None, update: Patch | None = None
     ) -> Any:
         """Like a collection's upsert(), but the result is that of insert() or get(). It waits for earlier upserts and
-        inserts. Patching a document twice needs combine_writes. If it fails, the whole transaction fails."""
-        name, rules = _collection_name(collection), _rules_of(collection)
-        upsert_key = _UpsertKey(self._db, rules, key)
-        if update is not None:
-            _require_create(create)
-        async with self._upsert_mutex:  # Otherwise two upserts with one key could both find nothing.
-            new = upsert_key.new_document(create)
-            if update is not None:
-                upsert_key.check_patch((await _prepare_patch(self._db, collection, update)).body)
-            await self._wait_for_inserts(name)
-            document = await self._find_by_key(name, upsert_key)
-            if document is None:
-                if upsert_key.id is not None and isinstance(new.fields["id"], str):  # As in put(), "7" may become 7.
-                    await self._snapshot.load_kinds({name})
-                    new.fields["id"] = await self._writes.stored_id(name, new.fields["id"])
-                document = await self._get(name, _name(await self._add_numbered(collection, new)), {})
-                upsert_key.check_created(document)
-            elif update is not None:
-                document = await self._patch_and_get(collection, document, update)
-            result = _load(collection, document)
-            self._unfinished_changes -= 1
-        return result
+        inserts, and those that begin together share their requests. Patching a document twice needs combine_writes. If
+        it fails, the whole transaction fails."""
+        return (await self._upsert([_upsert_of_call(self._db, collection, key, create, update)]))[0]
+
+    @_call
+    @_exact_times_in_write
+    @_required
+    async def upsert_all(
+        self, collection: _Source, rows: Iterable[_Storable], *, by: str | Sequence[str], update: Patch | None = None
+    ) -> builtins.list[Any]:
+        """Like upsert() for each row, but with shared requests. A row is the `create` of its upsert, and has its key in
+        the fields `by`. Returns the documents in the order of the rows."""
+        names, given = _names_of_key(by), _rows_of("upsert_all", rows)
+        return await self._upsert([_upsert_of_row(self._db, collection, row, names, update) for row in given])
+
+    async def _upsert(self, upserts: builtins.list[_Upsert]) -> builtins.list[Any]:
+        await self._upserts.run(self, upserts)
+        results = [each.result() for each in upserts]
+        self._unfinished_changes -= 1
+        return results
 
     async def _wait_for_inserts(self, name: str) -> None:
         """An insert that still waits for its id is not among the writes, so no read would show it."""
@@ -454,32 +499,10 @@ class _Transaction:
             if insert.collection == name:
                 await runtime.resolve(insert.ended.wait())
 
-    async def _find_by_key(self, name: str, key: _UpsertKey) -> Any:
-        """A caseless index allows no other spelling beside an exact match, so only a miss needs to know the indexes."""
-        async def find(foldings: dict[str, str]) -> builtins.list[Document]:
-            # Other spellings may come before the one that an ascii index means.
-            limit = None if "ascii" in foldings.values() else 2
-            query = _Query(name, key.selection(foldings), {"count": False}, limit=limit)
-            return [each for each in (await self._list(name, query, {})).documents if key.is_key_of(each, foldings)]
-
-        matches = await find({})
-        if not matches and (foldings := await key.foldings(name)):
-            matches = await find(foldings)
-        if len(matches) < 2:
-            return next(iter(matches), None)
-        ids = [each["id"] for each in matches]
-        detail = (
-            f'The key of upsert() matches several documents of "{name}", such as "{ids[0]}" and "{ids[1]}". '
-            f"Remove the duplicates, and declare a unique index on {','.join(key.names)}."
-        )
-        raise Conflict({"code": "ambiguous_key", "status": 409, "detail": detail, "ids": ids})
-
-    async def _patch_and_get(self, collection: _Source, found: Document, changes: Patch) -> Any:
-        name, id = _collection_name(collection), _name(found["id"])
-        was_written = id in self._targets.get(name, {})
-        self.patch(collection, id, changes)
+    async def _get_patched(self, name: str, id: str, found: Document) -> Any:
+        """Takes the document as it was read before its last write, a patch."""
         await self._check_model_writes()
-        if was_written:
+        if (name, id) in self._rewritten:
             return await self._get_overlaid(name, id, {}, [])
         return await self._writes.preview(self._writes.step(self._targets[name][id]), found)
 
@@ -511,6 +534,12 @@ class _Transaction:
     ) -> None:
         patch, options = _encode_patch(self._db, collection, changes), _write_options(expires_in, renew, create)
         options |= _filter_of_write(self._db, _model_of(collection), where)
+        self._patch(collection, id, changes, patch, options, if_revision)
+
+    def _patch(
+        self, collection: _Source, id: Id, changes: Patch, patch: _CollectionPatch, options: Document,
+        if_revision: int | None = None,
+    ) -> None:
         needs_read = patch.needs_read(id if "create" in options else None)
         self._append("patch", collection, id, if_revision, body=patch.body, **options)
         if needs_read:
@@ -634,7 +663,9 @@ class _Transaction:
         self._operations.append(_stringify(_operation(method, name, id, *conditions, **fields), self._db._time_format))
         ids = self._targets.setdefault(name, {})
         with suppress(TypeError):  # add() leaves other ids, such as a date, to the node. get() cannot name them.
-            self._repeats += (key := _name(id)) in ids
+            if (key := _name(id)) in ids:
+                self._repeats += 1
+                self._rewritten.add((name, key))
             ids[key] = len(self._operations) - 1
             if method == "delete":
                 self._deletes.setdefault(name, {})[key] = ids[key]
@@ -693,7 +724,7 @@ class _Transaction:
         if self._unfinished_changes:
             raise TypeError(
                 "delete_all() or patch_all() has failed or was not awaited, so nothing is committed. "
-                "The same holds for upsert(), and insert() must be awaited too."
+                "The same holds for upsert(), upsert_all() and insert_all(), and insert() must be awaited too."
             )
         assert not self._model_writes
         for collection, id, patch, where in self._unchecked:
@@ -749,19 +780,23 @@ class Transaction(_Transaction, _Blocking):
     get_many: _TransactionGetMany  # type: ignore[assignment]
     first: _TransactionFirst  # type: ignore[assignment]
     insert: _TransactionInsert  # type: ignore[assignment]
+    insert_all: _TransactionInsertAll  # type: ignore[assignment]
     list: _TransactionList  # type: ignore[assignment]
     upsert: _TransactionUpsert  # type: ignore[assignment]
+    upsert_all: _TransactionUpsertAll  # type: ignore[assignment]
 
 
 class AsyncTransaction(_Transaction, _Awaiting):
-    """A Transaction whose reads are awaited. Of its writes, only insert, upsert, patch_all and delete_all are."""
+    """A Transaction whose reads are awaited. Of its writes, only insert, upsert and those that end in _all are."""
 
     get: _AsyncTransactionGet  # type: ignore[assignment]
     get_many: _AsyncTransactionGetMany  # type: ignore[assignment]
     first: _AsyncTransactionFirst  # type: ignore[assignment]
     insert: _AsyncTransactionInsert  # type: ignore[assignment]
+    insert_all: _AsyncTransactionInsertAll  # type: ignore[assignment]
     list: _AsyncTransactionList  # type: ignore[assignment]
     upsert: _AsyncTransactionUpsert  # type: ignore[assignment]
+    upsert_all: _AsyncTransactionUpsertAll  # type: ignore[assignment]
 
 
 async def _run_transaction(db: _Cluster, begin: Callable[[], _Transaction], function: Callable[[Any], object]) -> Any:

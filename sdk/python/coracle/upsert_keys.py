@@ -5,21 +5,25 @@ A write that lost the key would make each repetition of the upsert add another d
 from __future__ import annotations
 
 import re
-from collections.abc import Container, Mapping, Sequence
+from collections import Counter
+from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from datetime import date, datetime, timedelta
 from decimal import Decimal
 from enum import Enum
 from typing import Any, NamedTuple
 
 from .arguments import _name, _wrong
+from .calls import _R
 from .cluster import _Cluster
-from .errors import Document
-from .field_rules import _FieldRules
+from .errors import Document, Unavailable, _is_from_signal
+from .field_rules import _FieldRules, _rules_of
 from .filters import _key_of_field, _Selection
+from .import_keys import _rough_form
 from .loading import _has_id_alias
+from .model_patches import _CollectionPatch
 from .model_writes import _GivenDocument
 from .names import _require_stored_names, _Steps, _steps
-from .patches import _operations_of_merge
 from .preview import _is_equal
 from .schema_kinds import _read_unless_hidden
 from .values import _is_uuid, _parse_exactly, _stringify
@@ -28,6 +32,8 @@ Key = Mapping[str, Any]
 
 _begins_as_time = re.compile(r"\d{4}-\d\d-\d\d[Tt ]\d\d:", re.ASCII).match
 _find_letter = re.compile(r"[A-Za-z\x80-\U0010ffff]").search
+_FILTER_CONDITIONS_MAX = 250  # A node takes 256.
+_KEYS_PER_LIST = 1000
 _KEY_VALUES = 'a string, a number, a boolean or a time. Name a nested field by its path, such as "address.city"'
 
 
@@ -43,6 +49,23 @@ class _KeyField(NamedTuple):
     def has_case(self) -> bool:
         return isinstance(self.value, str) and bool(_find_letter(self.value)) and not _begins_as_time(self.value)
 
+    def form(self, value: object, is_caseless: bool) -> Hashable:
+        """Returns what two values of this field share if a node may take them for equal."""
+        if self.steps == ("id",) and not is_caseless:
+            return str(value)
+        if isinstance(value, str):
+            return _rough_form(value) if is_caseless or _begins_as_time(value) else value
+        if isinstance(value, (list, dict)):
+            return None
+        return (value,) if isinstance(value, bool) else Decimal(repr(value)) if isinstance(value, float) else value
+
+    def condition(self, caseless: Container[str]) -> tuple[str, Any]:
+        """Returns the end of the operator's name, and its value. Unlike a program's filter, it takes no number as
+        text."""
+        if self.name in caseless and self.has_case():
+            return "Caseless", self.value
+        return "", str(self.value) if self.steps == ("id",) else self.value
+
     def is_changed_at(self, pointer: object, operation: Document) -> bool:
         if not isinstance(pointer, str) or operation.get("op") == "test":
             return False
@@ -55,6 +78,8 @@ class _KeyField(NamedTuple):
 
 def _as_json(db: _Cluster, value: object) -> Any:
     """Returns a copy of the value, as a node would get it."""
+    if type(value) is str and value.isascii():
+        return value
     return _parse_exactly(_stringify(value, db._time_format).encode())
 
 
@@ -88,17 +113,17 @@ class _UpsertKey:
     def __init__(self, db: _Cluster, rules: _FieldRules, key: object) -> None:
         if not isinstance(key, Mapping) or not key:
             raise _wrong("The key of upsert()", key, 'a dict with at least one field, such as {"email": email}')
-        self._db, self._rules = db, rules
-        self._fields = [self._field(name, value) for name, value in key.items()]
-        self.names = [field.name for field in self._fields]
-        self.values = {field.name: field.value for field in self._fields}
-        self.id = next((field.value for field in self._fields if field.steps == ("id",)), None)
-        _require_stored_names(rules.model, [field.steps for field in self._fields])
+        self._db, self.rules = db, rules
+        self.fields = [self._field(name, value) for name, value in key.items()]
+        self.names = [field.name for field in self.fields]
+        self.values = {field.name: field.value for field in self.fields}
+        self.id = next((field.value for field in self.fields if field.steps == ("id",)), None)
+        _require_stored_names(rules.model, [field.steps for field in self.fields])
 
     def _field(self, name: object, given: object) -> _KeyField:
         if not isinstance(name, str):
             raise _wrong("A field of the key", name, "a string")
-        name = "id" if name == "_id" and self._rules.model and _has_id_alias(self._rules.model) else str.__str__(name)
+        name = "id" if name == "_id" and self.rules.model and _has_id_alias(self.rules.model) else str.__str__(name)
         steps, what = _steps(name), f'The value of "{name}" in the key of upsert()'
         value = given.value if isinstance(given, Enum) else given
         if "*" in steps:
@@ -109,15 +134,21 @@ class _UpsertKey:
             raise _wrong(what, value, _KEY_VALUES)
         return _KeyField(name, steps, _as_json(self._db, value))
 
-    def selection(self, caseless: Container[str]) -> _Selection:
-        """Unlike a program's filter, this one takes no number as text. The fields in `caseless` ignore case."""
-        def condition(field: _KeyField) -> Document:
-            if field.name in caseless:
-                return {"eqCaseless": field.value}
-            return {"eq": str(field.value) if field.steps == ("id",) else field.value}
+    def has_case(self) -> bool:
+        return any(field.has_case() for field in self.fields)
 
-        whole = {_key_of_field(field.name): condition(field) for field in self._fields}
-        return _Selection([], whole, whole)
+    def may_be_derived(self) -> bool:
+        return any(self.rules.is_derived(field.steps) for field in self.fields)
+
+    def spelling(self) -> str:
+        return repr(self.values)
+
+    def form(self, caseless: Container[str], document: Document | None = None) -> Hashable:
+        """Keys with different forms are different. With `document`, it is the form of that document's key."""
+        return tuple([
+            field.form(_nested_value(document, field.steps) if document else field.value, field.name in caseless)
+            for field in self.fields
+        ])
 
     def is_key_of(self, document: Document, foldings: Mapping[str, str]) -> bool:
         """The filter ignores case in every alphabet, so it also finds documents that an ascii index tells from the
@@ -125,33 +156,23 @@ class _UpsertKey:
         def fold(value: object) -> bytes:
             return str(value).encode(errors="surrogatepass").lower()
 
-        in_ascii = (field for field in self._fields if foldings.get(field.name) == "ascii")
+        in_ascii = (field for field in self.fields if foldings.get(field.name) == "ascii" and field.has_case())
         return all(fold(_nested_value(document, field.steps)) == fold(field.value) for field in in_ascii)
-
-    async def foldings(self, collection: str) -> dict[str, str]:
-        """Returns "ascii" or "unicode" for the fields of each caseless unique index that has only fields of the key.
-        The answer is not kept, since an outdated one could choose another user's document. If a proxy hides the
-        indexes, there are none, and the commit refuses another spelling as not unique."""
-        foldings: dict[str, str] = {}
-        if not any(field.has_case() for field in self._fields):
-            return foldings
-        rows = await _read_unless_hidden(self._db, collection, "GET", "/v1/indexes")
-        own = {field.steps: field for field in self._fields}
-        for index in rows if isinstance(rows, list) else ():
-            if isinstance(index, dict) and (index.get("collection"), index.get("unique")) == (collection, "caseless"):
-                indexed = set(map(_steps, index["fields"]))
-                for field in (own[steps] for steps in indexed if indexed <= own.keys()):
-                    if field.has_case() and foldings.get(field.name) != "unicode":
-                        foldings[field.name] = index.get("folding", "ascii")
-        return foldings
 
     def new_document(self, create: object) -> _GivenDocument:
         """Returns `create` with the key. A None among its fields is no value."""
         if isinstance(create, Mapping) and self.id is not None and create.get("id") is None:
             create = {**create, "id": self.id}  # Otherwise the model's factory would give it another.
-        given = _GivenDocument(self._db, self._rules, {} if create is None else create, self.id)
+        return self.added_to(_GivenDocument(self._db, self.rules, {} if create is None else create, self.id))
+
+    def added_to(self, given: _GivenDocument) -> _GivenDocument:
+        # The dump of an instance is a copy already, and its model checks it fastest as it is.
+        values = (_as_json(self._db, _nested_value(given.fields, field.steps)) for field in self.fields)
+        if given.is_instance and all(map(_KeyField.is_value, self.fields, values)):
+            return given
+
         given.fields = document = _as_json(self._db, given.fields)
-        for field in self._fields:
+        for field in self.fields:
             holder: Any = document
             for depth, step in enumerate(field.steps, 1):
                 if isinstance(holder, dict) and holder.get(step) is None:
@@ -162,20 +183,18 @@ class _UpsertKey:
                 raise TypeError(f'The option create of upsert() contradicts the key\'s "{field.name}". {advice}')
         return given
 
-    def check_patch(self, body: object) -> None:
+    def check_patch(self, patch: _CollectionPatch) -> None:
         """Refuses a patch that may change a field of the key."""
-        patch = _as_json(self._db, body)
-        operations = patch if isinstance(patch, list) else _operations_of_merge(patch)[0]
-        for operation in (each for each in operations if isinstance(each, dict)):
+        for operation in patch.operations:
             pointers = [operation.get("path"), operation.get("from") if operation.get("op") == "move" else None]
-            for field in self._fields:
+            for field in self.fields:
                 if any(field.is_changed_at(pointer, operation) for pointer in pointers):
                     advice = "Leave that field out, or use patch()."
                     raise TypeError(f'The option update of upsert() would change the key\'s "{field.name}". {advice}')
 
     def check_created(self, created: Document) -> None:
         """A table converts times and sets its timestamps, and a model may derive a field."""
-        for field in self._fields:
+        for field in self.fields:
             stored = _nested_value(created, field.steps)
             is_rounded = isinstance(stored, float) and isinstance(field.value, Decimal) and stored == float(field.value)
             if not (field.is_value(stored) or is_rounded or _is_same_time(field.value, stored)):
@@ -183,3 +202,123 @@ class _UpsertKey:
                     f'The new document would have {stored!r:.60} in the key\'s "{field.name}". Choose a field that '
                     "neither the table nor the model sets, or give the key that value."
                 )
+
+
+async def _find_foldings(db: _Cluster, collection: str, keys: Sequence[_UpsertKey]) -> dict[str, str]:
+    """Takes keys with the same fields. Returns "ascii" or "unicode" for the fields of each caseless unique index that
+    has only fields of these keys. The answer is not kept, since an outdated one could choose another user's document.
+    If a proxy hides the indexes, there are none, and the commit refuses another spelling as not unique."""
+    foldings: dict[str, str] = {}
+    with_case = {field.name for key in keys for field in key.fields if field.has_case()}
+    if not with_case:
+        return foldings
+    rows = await _read_unless_hidden(db, collection, "GET", "/v1/indexes")
+    own = {field.steps: field.name for field in keys[0].fields}
+    for index in rows if isinstance(rows, list) else ():
+        if isinstance(index, dict) and (index.get("collection"), index.get("unique")) == (collection, "caseless"):
+            indexed = set(map(_steps, index["fields"]))
+            for name in (own[steps] for steps in indexed if indexed <= own.keys()):
+                if name in with_case and foldings.get(name) != "unicode":
+                    foldings[name] = index.get("folding", "ascii")
+    return foldings
+
+
+class _Upsert:
+    """One upsert, with the result or the error that it ends with."""
+
+    def __init__(self, collection: Any, key: _UpsertKey, new: _GivenDocument, update: Any) -> None:
+        self.collection, self.key, self.new, self.update = collection, key, new, update
+        self.id = ""  # of its document, once a transaction knows that
+        self.has_ended = False
+        self.value: Any = None
+        self.error: Exception | None = None
+        self.on_abandon: Callable[[], object] | None = None
+
+    def succeed(self, value: object) -> None:
+        self.has_ended, self.value = True, value
+
+    def fail(self, error: Exception) -> None:
+        """An upsert that has ended stays as it is."""
+        if not self.has_ended:
+            self.has_ended, self.error = True, error
+
+    def abandon(self) -> None:
+        """Its caller waits no longer. If it has not ended, nobody may begin to work on it."""
+        if not self.has_ended:
+            self.fail(RuntimeError("An upsert of the transaction was interrupted, so nothing is committed."))
+            if self.on_abandon:
+                self.on_abandon()
+
+    @contextmanager
+    def own_errors(self) -> Iterator[None]:
+        """An error of the block fails only this upsert, unless the others would meet it too."""
+        try:
+            yield
+        except Exception as error:
+            if isinstance(error, Unavailable) or _is_from_signal(error):
+                raise
+            self.fail(error)
+
+    def result(self) -> Any:
+        assert self.has_ended
+        if self.error:
+            raise self.error
+        return self.value
+
+
+def _upsert_of_call(db: _Cluster, collection: object, given_key: object, create: object, update: object) -> _Upsert:
+    key = _UpsertKey(db, _rules_of(collection), given_key)
+    if update is not None:
+        _require_create(create)
+    return _Upsert(collection, key, key.new_document(create), update)
+
+
+def _upsert_of_row(db: _Cluster, collection: object, row: object, by: Sequence[str], update: object) -> _Upsert:
+    """The row has its key in the fields `by`."""
+    given = _GivenDocument(db, _rules_of(collection), row)
+    values = {name: _nested_value(given.fields, _steps(name)) for name in by}
+    for name in (name for name in by if values[name] is None):
+        _require_stored_names(_rules_of(collection).model, [_steps(name)])
+        raise TypeError(f'A row of upsert_all() has no "{name}". Each row needs all fields of `by`.')
+    key = _UpsertKey(db, _rules_of(collection), values)
+    return _Upsert(collection, key, key.added_to(given), update)
+
+
+def _in_rounds(items: Iterable[_R], form: Callable[[_R], Hashable]) -> list[list[_R]]:
+    """The first round has the first item of each form, the second round the second, and so on."""
+    rounds: list[list[_R]] = []
+    counts: Counter[Hashable] = Counter()
+    for item in items:
+        number = counts[own := form(item)]
+        counts[own] = number + 1
+        if number == len(rounds):
+            rounds.append([])
+        rounds[number].append(item)
+    return rounds
+
+
+def _key_selections(upserts: list[_Upsert], caseless: Container[str]) -> Iterator[tuple[list[_Upsert], _Selection]]:
+    """Takes keys with the same fields. Yields as many upserts as fit into one filter, with the filter that selects
+    their documents. Keys that differ only in their last field share an alternative."""
+    def selection() -> _Selection:
+        filters = [
+            {**first, last: {f"in{kind}": values} if len(values) > 1 else {f"eq{kind}": values[0]}}
+            for (_, kind), (first, values) in alternatives.items()
+        ]
+        whole = filters[0] if len(filters) == 1 else {"$or": filters}
+        return _Selection([], whole, whole)
+
+    if not upserts:
+        return
+    *names, last = map(_key_of_field, upserts[0].key.names)
+    alternatives: dict[tuple[str, str], tuple[Document, list[Any]]] = {}
+    part: list[_Upsert] = []
+    for upsert in upserts:
+        if len(part) == _KEYS_PER_LIST or (part and (len(alternatives) + 1) * (len(names) + 2) > _FILTER_CONDITIONS_MAX):
+            yield part, selection()
+            alternatives, part = {}, []
+        *conditions, (kind, value) = (field.condition(caseless) for field in upsert.key.fields)
+        first = {name: {f"eq{each[0]}": each[1]} for name, each in zip(names, conditions)}
+        alternatives.setdefault((repr(conditions), kind), (first, []))[1].append(value)
+        part.append(upsert)
+    yield part, selection()

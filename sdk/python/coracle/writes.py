@@ -242,6 +242,22 @@ class _Writes:
             return _apply_patch(base, body, self._db._parse)
         return {"id": body["id"] if "id" in body else await self.stored_id(step.collection, step.id), **body}
 
+    async def replay_together(self, collection: str, ids: Container[str]) -> dict[str, Document]:
+        """Returns those of these written documents that a node must replay, and can show in a shared read. The others
+        are left to their own reads, which then give their own errors."""
+        await self._snapshot.load_kinds({collection})
+        await self._find_hidden_table(collection)
+        await self.use_table_bodies()
+        documents = _by_document(step for step in self.steps() if step.collection == collection and step.id in ids)
+        await self._read_bases(own[0] for own in documents if len(own) > 1 and own[0].write["method"] == "patch")
+
+        replayed = [
+            own for own in documents
+            if self._needs_order(own) and not _follow_conditions(own, self._bases.get(own[0].path)).failure
+        ]
+        shown = await self._snapshot.read_own_documents([_ordered_entry(own) for own in replayed])
+        return {own[0].id: shown[own[0].path] for own in replayed if own[0].path in shown}
+
     async def stored_id(self, collection: str, id: str) -> object:
         """A schema may make a number of the id in a path."""
         if (collection in self._kinds.with_schema or self._kinds.of(collection)) and _is_integer_id(id):
