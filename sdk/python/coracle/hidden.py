@@ -28,11 +28,15 @@ def _hidden_paths(layout: _Layout, value: Any, path: _Path = ()) -> Iterator[_Pa
     if not layout.deep_fields:
         return
     if isinstance(value, list):
+        elements = layout.child("*")
         for index, inner in enumerate(value):
-            yield from _hidden_paths(layout.child("*"), inner, (*path, index))
+            if not (isinstance(inner, dict) and inner.keys() <= elements.shown_leaves):
+                yield from _hidden_paths(elements, inner, (*path, index))
     elif isinstance(value, dict):
         stores_excluded = layout.sql_table and not path
         for name, inner in value.items():
+            if name in layout.shown_leaves:
+                continue
             fields = layout.named(name)
             if all(each.is_excluded for each in fields) and (not stores_excluded if fields else layout.hides(name)):
                 if path or name != "id":

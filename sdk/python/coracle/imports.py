@@ -39,6 +39,7 @@ from .values import _Encoded, _parse_exactly, _stringify
 _BATCH_LINES_MAX, _BATCH_CHARACTERS_MAX = 1000, 512 * 1024
 _BATCH_BY_KEY_CHARACTERS_MAX = 2048 * 1024
 _FOUND_LINES_MAX = 10_000
+_BLIND_LINES_MAX = 50
 
 
 class _Line(NamedTuple):
@@ -166,8 +167,8 @@ class _Import:
 
         body = given.fields if is_dependent else _without_unset_timestamps(type(document), given.body(provisional))
         # With a key, the node makes the id, unless the model may derive a value from it.
-        line = _encode_line(db, number, body, makes_id=not self._key or bool(rules.derived and not is_dependent))
-        self._append(line if has_id or line.id is None else line._replace(is_given_id=False), body)
+        makes_id = not self._key or bool(rules.derived and not is_dependent)
+        self._append(line := _encode_line(db, number, body, makes_id, is_given_id=has_id), body)
         if is_dependent:
             dependent = _Dependent(number, given, _Merge(document, given.fields) if merges_instance else None)
             if not self._key:
@@ -293,6 +294,9 @@ class _Import:
     async def run(self) -> list[str | int]:
         try:
             await self._prepare_dependents()
+            # A serial table would refuse the first batch for its ids, which costs more than asking.
+            if sum(line.has_new_id for line in self._lines) > _BLIND_LINES_MAX:
+                await self._db._schema_kinds.load(self._db, {self._collection})
             if self._collection in self._db._schema_kinds.serial:
                 await self._give_numbers()
             replaced = {each.number for dependents in self._dependents.values() for each in dependents[:-1]}
@@ -321,17 +325,23 @@ class _Import:
         lines = sorted({*taken, *(line for line in open_lines if isinstance(line.id, str))})
         if not lines:
             return True
-        first = await _reserve_ids(self._db, self._collection, len(lines), (line.id for line in self._lines))
+        ids = (line.id for line in self._lines if not line.has_new_id)
+        first = await _reserve_ids(self._db, self._collection, len(lines), ids)
         if first is None:
             return False
         for id, line in enumerate(lines, first):
-            if given := self._unnumbered.get(line.number):
-                body = _without_unset_timestamps(self._rules.model, {**given.body(id), "id": id})
-            else:
-                body = {**_parse_exactly(line.text.encode()), "id": id}
-            self._lines[line.number] = _encode_line(self._db, line.number, body)._replace(is_given_id=False)
+            self._lines[line.number] = self._numbered(line, id)
             self._in_doubt.discard(line.number)
         return True
+
+    def _numbered(self, line: _Line, id: int) -> _Line:
+        if given := self._unnumbered.get(line.number):
+            body = _without_unset_timestamps(self._rules.model, {**given.body(id), "id": id})
+        elif line.has_new_id and line.text.endswith(end := f'"{line.id}"}}\n'):  # Mostly, the new id is the last field.
+            return _Line(line.number, id, f"{line.text[:-len(end)]}{id}}}\n", False, False)
+        else:
+            body = {**_parse_exactly(line.text.encode()), "id": id}
+        return _encode_line(self._db, line.number, body, is_given_id=False)
 
     def _needs_number(self, line: _Line, result: Document) -> bool:
         """Another client may have given its document an id that was reserved here."""
@@ -488,10 +498,14 @@ def _needs_retry(result: Document) -> bool:
     return result["status"] in (503, 504) or result.get("code") in ("not_leader", "write_conflict")
 
 
-def _encode_line(db: _Cluster, number: int, document: Mapping[str, Any], makes_id: bool = True) -> _Line:
-    if has_new_id := makes_id and document.get("id") is None:
-        document = {**document, "id": _new_id()}
+def _encode_line(
+    db: _Cluster, number: int, document: Mapping[str, Any], makes_id: bool = True, is_given_id: bool = True
+) -> _Line:
+    id = document.get("id")
+    if has_new_id := makes_id and id is None:
+        document = {**document, "id": (id := _new_id())}
     text = _stringify(document, db._time_format) + "\n"
     text.encode()  # A lone surrogate must fail before the first batch is sent.
-    id = document.get("id")
-    return _Line(number, id if id is None or type(id) is int else _name(id, "The id of a document"), text, has_new_id)
+    if not (id is None or has_new_id or type(id) is int):
+        id = _name(id, "The id of a document")
+    return _Line(number, id, text, has_new_id, is_given_id or id is None)

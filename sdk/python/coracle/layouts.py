@@ -127,9 +127,17 @@ class _Layout:
 
     @functools.cached_property
     def dumps_directly(self) -> bool:
-        """Takes a model of pydantic 2. Tells whether its dump with Python's values is the whole document."""
+        """Tells whether it is a plain model of pydantic 2 whose dump with Python's values is the whole document. Its
+        instances share nothing with the documents that they are read from."""
         are_direct = all(each.is_direct and each.extra != "allow" and not each.sql_table for each in self._reach(True))
-        return are_direct and self.is_plain and not self.is_ambiguous
+        is_model = any(each.kind == "model-fields" for each in self.choices)
+        return is_model and are_direct and self.is_plain and not self.is_ambiguous
+
+    @functools.cached_property
+    def shown_leaves(self) -> set[str]:
+        """The stored names of the fields that an instance shows, and that have no fields of their own."""
+        names = {field.stored for field in self.own_fields if not field.is_excluded}
+        return {name for name in names if not self.child(name).deep_fields}
 
     @functools.cached_property
     def has_text_durations(self) -> bool:
@@ -343,6 +351,8 @@ class _CoreSchema:
             layout.extra = schema.get("extra_behavior") or config.get("extra_fields_behavior") or "ignore"
             if any(field.get("serialization_exclude") or field.get("init_only") for field in fields.values()):
                 layout.traits.add("unstored input")
+            if any(field.get("serialization_exclude_if") for field in fields.values()):
+                layout.is_direct = False
         elif kind in ("dict", "arguments") or "items_schema" in schema:
             layout.elements = _Layout(self._inner(schema, config, "values_schema", "items_schema", "arguments_schema"))
         elif kind != "json":  # Its value is stored as text.

@@ -25,7 +25,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from typing import Any, cast
 
-from .arguments import _name
+from .arguments import _name, _rows_of
 from .clock import _new_id
 from .cluster import _Cluster
 from .derived import _with_computed, _with_derived
@@ -46,7 +46,7 @@ from .places import _altered_paths, _attempt, _places_of_fields, _with_declared_
 from .preview import _is_equal
 from .queries import _document_path
 from .replays import _completed_document
-from .round_trips import _dump_and_misreads, _facts_of, _raise_misread
+from .round_trips import _direct_dump, _dump_and_misreads, _facts_of, _raise_misread
 from .sqlmodels import _read_sql_table, _validate_sql_table
 from .timestamps import _fields_with_default_now, _stored_timestamps
 from .values import _THROUGH_JSON, _stringify
@@ -121,7 +121,7 @@ class _GivenDocument:
         if self.is_instance and self._rules.is_plain and stored is None and layout.reads_own_values:
             with suppress(TypeError, ValueError):  # pydantic takes times and numbers as they are, which saves the JSON.
                 found = _load_document(self._model, {"id": _GENERATED_ID if id is None else _name(id), **self.fields})
-                if _has_same_values(self._document, found):
+                if _has_same_values(self._document, self.fields, found):
                     return self.fields
 
         fields = self.fields
@@ -155,6 +155,15 @@ class _GivenDocument:
         old = _StoredDocument(self._db, self._rules, id, stored, self.completed)
         fields = old.merged(merge)
         return self.written_over(old, fields, fields)
+
+
+def _given_rows(db: _Cluster, rules: _FieldRules, call: str, rows: object) -> Iterator[tuple[object, _GivenDocument]]:
+    """For a call that takes all rows before it encodes them. A generator may reuse the parts of its row."""
+    for row in _rows_of(call, rows):
+        given = _GivenDocument(db, rules, row)
+        if rules.model is None and not isinstance(rows, (list, tuple)):
+            given.fields = copy.deepcopy(given.fields)
+        yield row, given
 
 
 class _StoredDocument:
@@ -206,7 +215,8 @@ class _StoredDocument:
 
     def instance(self) -> Any:
         """Returns the instance that the function of update() may change, or raises the model's error."""
-        instance = _load_document(self._model, self._db._parse(_stringify(self._stored).encode()))
+        own = self._stored if self._layout.dumps_directly else self._db._parse(_stringify(self._stored).encode())
+        instance = _load_document(self._model, own)
         self._before = self._state_of(instance)
         return instance
 
@@ -332,7 +342,7 @@ class _StoredDocument:
         found = self._read_or_explain(document)
         document = _with_computed(self._layout, document, old, found)
         compares = self._layout.alters_values or self._layout.is_ambiguous
-        if type(instance) is self._model and not compares and _has_same_values(instance, found):
+        if type(instance) is self._model and not compares and _has_same_values(instance, given, found):
             return document
 
         # A default that is not stored would be missing for filters, or differ from read to read.
@@ -493,8 +503,12 @@ def _is_spelt_alike(document: Document, dump: Document) -> bool:
     return repr([*document.values()]) == repr([*map(dump.get, document)])
 
 
-def _has_same_values(instance: object, found: object) -> bool:
-    """A quick test for an instance and its read. pydantic lets a program assign a value of any type."""
+def _has_same_values(instance: object, fields: Document, found: object) -> bool:
+    """A quick test for an instance with these fields, and its read. pydantic lets a program assign a value of any
+    type. It compares nested instances slowly, so dumps are compared where they are cheap."""
+    if _layout_of(type(found)).dumps_directly and (dump := _attempt(_direct_dump, found)) is not _ABSENT:
+        if {**dump, "id": None} == {**fields, "id": None}:
+            return True
     one, other = getattr(instance, "__dict__", {}), getattr(found, "__dict__", {})
     return _attempt(lambda: {**one, "id": None} == {**other, "id": None}) is True
 

@@ -14,7 +14,7 @@ from .defaults import _DeclaredField
 from .errors import _is_from_signal
 from .layouts import _ABSENT, _known_hints, _Layout, _layout_of, _value_at
 from .loading import _ARRAYS, _UNIONS, _load_value, _resolve
-from .models import _is_model, _key_text, _Path
+from .models import _SCALARS, _is_model, _key_text, _Path
 from .patches import _field_name
 from .preview import _is_equal
 from .unread import _described_fields
@@ -32,6 +32,8 @@ class _TypedPlace(NamedTuple):
 
     def types(self) -> list[Any]:
         """Returns the members of a union, or the only type, without their annotations."""
+        if type(self.hint) is type and self.hint in _SCALARS:
+            return [self.hint]
         try:
             hint = _resolve(self.hint)
             return [_resolve(each) for each in get_args(hint)] if get_origin(hint) in _UNIONS else [hint]
@@ -40,6 +42,8 @@ class _TypedPlace(NamedTuple):
 
     def only_type(self) -> Any:
         """Returns the type beside None, or Any if there are several."""
+        if isinstance(self.hint, type) and self.hint is self.owner:  # the top of a document
+            return self.hint
         types = [each for each in self.types() if each is not type(None)]  # noqa: E721
         return types[0] if len(types) == 1 else Any
 
@@ -47,7 +51,8 @@ class _TypedPlace(NamedTuple):
         return any(each in (Any, object, type(None)) for each in self.types())
 
     def child(self, step: object) -> _TypedPlace:
-        return self._child_type(step)._replace(steps=(*self.steps, _field_name(_key_text(step))))
+        owner, hint, field, _ = self._child_type(step)
+        return _TypedPlace(owner, hint, field, (*self.steps, _field_name(_key_text(step))))
 
     def _child_type(self, step: object) -> _TypedPlace:
         hint = self.only_type()

@@ -19,7 +19,7 @@ from typing import Any, NamedTuple, NoReturn
 from .errors import _is_from_signal
 from .layouts import _ABSENT, _as_input, _Layout, _layout_of
 from .loading import _load_pydantic, _load_value
-from .models import _dump_model, _is_model, _key_text, _may_omit_fields, _Path, _pydantic_dumps, _with_own_forms
+from .models import _dump_model, _is_model, _key_text, _Path, _pydantic_dumps, _with_own_forms
 from .sqlmodels import _excluded_columns, _load_columns, _read_sql_table
 
 _Facts = dict[_Path, Any]  # Each value within an instance, in a form that can be compared. It is empty after an error.
@@ -178,15 +178,20 @@ def _is_serialized(written: Any, value: Any) -> bool:
     return not (_is_iso_text(written, value) or written == str(value) or written == value)
 
 
+def _direct_dump(instance: Any) -> Any:
+    """For a layout that dumps directly. It raises if a program has assigned a value of another type, and always before
+    pydantic 2.7."""
+    return instance.model_dump(by_alias=True, round_trip=True, warnings="error")
+
+
 def _best_form(instance: Any, through_json: _ThroughJson, checks: bool, is_document: bool) -> tuple[Any, list[_Path]]:
     """Returns the form in which to store a model of pydantic, and the paths that still read back wrong. A time or a
     number that is only rounded does not count, and neither does a value that is read as its text."""
     model: Any = type(instance)
     layout = _layout_of(model)
-    if not checks and hasattr(model, "model_dump") and layout.dumps_directly and not _may_omit_fields(model):
-        # A program may have assigned a value of another type. Before 2.7, pydantic cannot refuse that.
+    if layout.dumps_directly and not checks:
         with suppress(TypeError, ValueError):
-            return instance.model_dump(by_alias=True, round_trip=True, warnings="error"), []
+            return _direct_dump(instance), []
 
     if layout.sql_table:
         _load_columns(instance)

@@ -18,18 +18,20 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from .arguments import _collection_name, _rows_of, _segment
+from .arguments import _collection_name, _segment
 from .calls import _Awaiting, _run
 from .cluster import _Cluster
 from .commit import _send_commit
 from .errors import (
     Conflict, CoracleError, Document, Unavailable, _error_of_problem, _is_final, _is_from_signal, _unavailable,
 )
+from .field_rules import _rules_of
 from .import_keys import _names_of_key
 from .loading import _load_patched
 from .messages import Reply
 from .microseconds import _knowing_digits, _TimeTarget
 from .model_patches import _CollectionPatch, _prepare_patch
+from .model_writes import _given_rows, _GivenDocument
 from .queries import _document_path, _load
 from .runtime import _running_loop
 from .serial_ids import _provisional_id
@@ -114,15 +116,16 @@ class _LoneUpserts:
         return upsert.result()
 
     async def all(self, collection: object, rows: object, by: object, update: object) -> list[Any]:
-        async def add(row: object) -> None:
+        async def add(row: _GivenDocument) -> None:
             upsert = _upsert_of_row(db, collection, row, names, update)
             upserts[upsert] = await _upsert_operation(db, upsert, patch)
 
-        db, names, given = self._db, _names_of_key(by), _rows_of("upsert_all", rows)
+        db, names = self._db, _names_of_key(by)
         if patch := None if update is None else await _prepare_patch(db, collection, update):
             _stringify(patch.body, db._time_format)  # A time may make the call begin again, which needs all rows.
         upserts: _Batch = {}
-        for row in given:  # A mistake in any row raises before the first is sent.
+        # A mistake in any row raises before the first is sent.
+        for _, row in _given_rows(db, _rules_of(collection), "upsert_all", rows):
             await _knowing_digits(db, functools.partial(add, row))
 
         try:
@@ -228,7 +231,7 @@ class _LoneUpserts:
         except CoracleError as error:
             if len(batch) > 1 and (_is_final(error) or _is_refusal_of_request(error)):
                 raise _BatchRefused from error
-            # A failed test is an ordinary result, such as "sold out". For other refusals, a transaction gives the error.
+            # A failed test is an ordinary result, such as "sold out". For other refusals, a transaction has the error.
             of_write = error.problem.get("problem") if error.code == "transaction_failed" else None
             if of_write and of_write.get("code") in ("patch_test_failed", "increment_out_of_range"):
                 raise _error_of_problem(of_write) from None
@@ -275,7 +278,9 @@ class _LoneUpserts:
                 raise
 
         def function(tx: _Transaction) -> object:
-            return upsert(tx) if isinstance(tx, _Awaiting) else _run(upsert(tx))
+            if isinstance(tx, _Awaiting):
+                return upsert(tx)
+            return _run(upsert(tx))
 
         try:
             await _run_transaction(self._db, self._begin, function)

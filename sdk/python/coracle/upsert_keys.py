@@ -44,7 +44,9 @@ class _KeyField(NamedTuple):
 
     def is_value(self, value: object) -> bool:
         """The ids 7 and "7" name one document."""
-        return str(self.value) == str(value) if self.steps == ("id",) else _is_equal(self.value, value)
+        if self.steps == ("id",) or (type(value) is str and type(self.value) is str):
+            return str(self.value) == str(value)
+        return _is_equal(self.value, value)
 
     def has_case(self) -> bool:
         return isinstance(self.value, str) and bool(_find_letter(self.value)) and not _begins_as_time(self.value)
@@ -166,9 +168,8 @@ class _UpsertKey:
         return self.added_to(_GivenDocument(self._db, self.rules, {} if create is None else create, self.id))
 
     def added_to(self, given: _GivenDocument) -> _GivenDocument:
-        # The dump of an instance is a copy already, and its model checks it fastest as it is.
         values = (_as_json(self._db, _nested_value(given.fields, field.steps)) for field in self.fields)
-        if given.is_instance and all(map(_KeyField.is_value, self.fields, values)):
+        if all(value is not None and field.is_value(value) for field, value in zip(self.fields, values)):
             return given
 
         given.fields = document = _as_json(self._db, given.fields)
@@ -273,10 +274,13 @@ def _upsert_of_call(db: _Cluster, collection: object, given_key: object, create:
     return _Upsert(collection, key, key.new_document(create), update)
 
 
-def _upsert_of_row(db: _Cluster, collection: object, row: object, by: Sequence[str], update: object) -> _Upsert:
+def _upsert_of_row(
+    db: _Cluster, collection: object, given: _GivenDocument, by: Sequence[str], update: object
+) -> _Upsert:
     """The row has its key in the fields `by`."""
-    given = _GivenDocument(db, _rules_of(collection), row)
     values = {name: _nested_value(given.fields, _steps(name)) for name in by}
+    if None in values.values():  # The path may lead through an instance or a tuple.
+        values = {name: _nested_value(_as_json(db, given.fields), _steps(name)) for name in by}
     for name in (name for name in by if values[name] is None):
         _require_stored_names(_rules_of(collection).model, [_steps(name)])
         raise TypeError(f'A row of upsert_all() has no "{name}". Each row needs all fields of `by`.')
@@ -305,7 +309,7 @@ def _key_selections(upserts: list[_Upsert], caseless: Container[str]) -> Iterato
             {**first, last: {f"in{kind}": values} if len(values) > 1 else {f"eq{kind}": values[0]}}
             for (_, kind), (first, values) in alternatives.items()
         ]
-        whole = filters[0] if len(filters) == 1 else {"$or": filters}
+        whole: Document = filters[0] if len(filters) == 1 else {"$or": filters}
         return _Selection([], whole, whole)
 
     if not upserts:
@@ -314,7 +318,8 @@ def _key_selections(upserts: list[_Upsert], caseless: Container[str]) -> Iterato
     alternatives: dict[tuple[str, str], tuple[Document, list[Any]]] = {}
     part: list[_Upsert] = []
     for upsert in upserts:
-        if len(part) == _KEYS_PER_LIST or (part and (len(alternatives) + 1) * (len(names) + 2) > _FILTER_CONDITIONS_MAX):
+        is_full = len(part) == _KEYS_PER_LIST or (len(alternatives) + 1) * (len(names) + 2) > _FILTER_CONDITIONS_MAX
+        if part and is_full:
             yield part, selection()
             alternatives, part = {}, []
         *conditions, (kind, value) = (field.condition(caseless) for field in upsert.key.fields)

@@ -77,18 +77,17 @@ _MARK = _new_id()  # json.dumps() sees a Decimal as a string that begins with th
 
 
 def _utc_text(time: datetime, is_exact: bool) -> str:
-    unit = "microseconds" if is_exact else "milliseconds"
-    return time.astimezone(timezone.utc).isoformat(timespec=unit).replace("+00:00", "Z")
+    return time.astimezone(timezone.utc).isoformat("T", "microseconds" if is_exact else "milliseconds")[:-6] + "Z"
 
 
 def _encode_other(time_format: _TimeFormat, value: Any) -> object:
-    if isinstance(value, Decimal) and value.is_finite():
-        return f"{_MARK}{value}"
     if isinstance(value, datetime) and value.utcoffset() is not None:
         # Times are compared as text, so each moment must have one spelling.
         if time_format == "isoformat":
             return value.astimezone(timezone.utc).isoformat()
-        return _utc_text(value, is_exact=bool(value.microsecond % 1000 and _target_paths()))
+        return _utc_text(value, value.microsecond % 1000 != 0 and bool(_target_paths()))
+    if isinstance(value, Decimal) and value.is_finite():
+        return f"{_MARK}{value}"
     if isinstance(value, date):
         return value.isoformat()
     if isinstance(value, Mapping):

@@ -64,7 +64,7 @@ def test_pydantic_in_a_table(cluster, client, run, name, plain):
     assert list(plain.list()) == before
 
 
-def test_with_a_unique_index_nothing_is_written_that_the_model_cannot_read(cluster, client, run, name):
+def test_with_a_unique_index_the_model_checks_as_in_a_patch(cluster, client, run, name):
     """Goal: the operation upsert, which the index would allow, does not take the place of the model's check."""
     class Stock(BaseModel):
         email: str
@@ -80,10 +80,17 @@ def test_with_a_unique_index_nothing_is_written_that_the_model_cannot_read(clust
     run(documents.index("email", unique=True))
     run(documents.add({**ADA, "visits": 0, "name": ["no text"]}))
 
-    for collection, update in ((stock, {"visits": increment(-1)}), (stock, {"visits": -1}), (users, {"visits": 1})):
+    for collection, update in ((stock, {"visits": increment(-1)}), (stock, {"visits": -1}), (users, {"visits": "x"})):
         with pytest.raises(ValueError, match="visits|name"):
             run(collection.upsert(ADA, create={"name": "Ada"}, update=update))
-    assert run(documents.first(ADA))["visits"] == 0
+    with pytest.raises(ValueError, match="name"):
+        run(users.upsert({"email": "bob@example.org"}, create={}, update={"visits": 1}))
+    assert run(documents.count()) == run(documents.count({"visits": 0})) == 1
+
+    # A plain model reads nothing first, so it cannot know that the document was unreadable before.
+    with pytest.raises(ValueError, match="The patch was stored"):
+        run(users.upsert(ADA, create={"name": "Ada"}, update={"visits": 1}))
+    assert run(documents.first(ADA))["visits"] == 1
 
 
 def test_the_text_of_a_serial_id(cluster, client, run, name):

@@ -155,6 +155,10 @@ db.collection("users", User)  # type: ignore
 print(users.upsert({"name": "Ada"}).nmae)  # type: ignore
 print(db.transaction(lambda tx: tx.upsert(users, {"name": "Ada"})).nmae)  # type: ignore
 users.upsert({"name": "Ada"}, {"age": 3})  # type: ignore
+print(users.upsert_all([{"name": "Ada"}], by="name")[0].nmae)  # type: ignore
+print(db.transaction(lambda tx: tx.upsert_all(users, [{"name": "Ada"}], by=["name"]))[0].nmae)  # type: ignore
+print(db.transaction(lambda tx: tx.insert_all(users, [{"name": "Ada"}]))[0].nmae)  # type: ignore
+users.upsert_all([{"name": "Ada"}])  # type: ignore
 
 
 async def main() -> None:
@@ -173,6 +177,7 @@ async def main() -> None:
         ticket = await later.upsert({"subject": "Help"}, create=ticket, update={"replies": increment()})
         async with db.transaction() as tx:
             ticket = await tx.upsert(later, {"subject": "Help"}, create={"replies": 0})
+            [ticket] = await tx.upsert_all(later, await tx.insert_all(later, [ticket]), by="subject")
         page, total = await db.read(lambda view: (view.page(later), view.count(later)))
 
         await later.add({"subjcet": "Help"})  # type: ignore
