@@ -15,10 +15,23 @@ from .models import _SCALARS, _is_model
 from .patches import _REMOVAL, _has_change
 from .places import _declared_field
 from .round_trips import _checked_dump, _dump_and_misreads, _fields_of, _Misread
-from .sqlmodels import _is_sql_table, _refuse_relationships
+from .sqlmodels import _refuse_relationships
 from .timestamps import _fields_with_default_now
-from .unread import _give_default_id
+from .unread import _give_default_id, _require_whole
 from .values import _THROUGH_JSON, _Change
+
+
+def _direct_dump(instance: Any) -> Document | None:
+    """Returns None unless its class dumps directly, and all values have their declared types. A program may assign
+    others. pydantic can tell that since 2.7."""
+    if not _layout_of(type(instance)).dumps_directly:
+        return None
+    _require_whole(instance)
+    try:
+        fields: Document = instance.model_dump(by_alias=True, round_trip=True, warnings="error")
+    except (TypeError, ValueError):
+        return None
+    return fields
 
 
 def _dump_document(db: _Cluster, document: object, id: object, checks: bool) -> tuple[Document, list[_Misread]]:
@@ -26,14 +39,14 @@ def _dump_document(db: _Cluster, document: object, id: object, checks: bool) -> 
     that the client's own forms would change."""
     _give_default_id(document)
     cls = type(document)
-    fields: object = None
     misreads: list[_Misread] = []
-    if isinstance(document, (dict, Mapping)) or _is_model(cls):
+    fields: object = None if checks else _direct_dump(document)
+    if fields is None and (isinstance(document, (dict, Mapping)) or _is_model(cls)):
         fields, misreads = _dump_and_misreads(document, _THROUGH_JSON[db._time_format], checks, is_document=True)
     if not isinstance(fields, dict):
         advice = ". add_all() stores several" if cls is list else ""
         raise _wrong("The document", document, f"a dict, or an instance of a dataclass or a pydantic model{advice}")
-    if _is_sql_table(cls):
+    if _layout_of(cls).sql_table:
         _refuse_relationships(document)
 
     for name in _fields_with_default_now(cls):  # A table would store their null.

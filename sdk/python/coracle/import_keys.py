@@ -5,9 +5,9 @@ group, and a group stays in one batch."""
 
 from __future__ import annotations
 
-import datetime
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from datetime import datetime
 from typing import Any
 
 from .arguments import _wrong
@@ -27,7 +27,7 @@ def _rough_form(value: object) -> object:
     if value[4:5] == "-" and (found := _match_key_time(value)):
         day, clock, fraction, zone = found.groups("")
         try:
-            moment = datetime.datetime.fromisoformat(f"{day}T{clock}{'+00:00' if zone in 'Zz' else zone}")
+            moment = datetime.fromisoformat(f"{day}T{clock}{'+00:00' if zone in 'Zz' else zone}")
         except ValueError:
             return value
         return moment, fraction.ljust(3, "0")[:3]

@@ -29,7 +29,7 @@ from .arguments import _name, _rows_of
 from .clock import _new_id
 from .cluster import _Cluster
 from .derived import _with_computed, _with_derived
-from .dumps import _dump_document
+from .dumps import _direct_dump, _dump_document
 from .errors import Document, _is_from_signal
 from .field_rules import _FieldRules, _rule_path
 from .hidden import _hidden_paths, _HiddenValues, _InstanceState, _leaves
@@ -46,7 +46,7 @@ from .places import _altered_paths, _attempt, _places_of_fields, _with_declared_
 from .preview import _is_equal
 from .queries import _document_path
 from .replays import _completed_document
-from .round_trips import _direct_dump, _dump_and_misreads, _facts_of, _raise_misread
+from .round_trips import _dump_and_misreads, _facts_of, _raise_misread
 from .sqlmodels import _read_sql_table, _validate_sql_table
 from .timestamps import _fields_with_default_now, _stored_timestamps
 from .values import _THROUGH_JSON, _stringify
@@ -101,8 +101,9 @@ class _GivenDocument:
             return False
         if checks_extra and _layout_of(self._model).forbids_extra:
             return True
-        stored = _StoredDocument(self._db, self._rules, id)
-        return not self.is_instance and _attempt(stored.read, self.fields) is _ABSENT
+        if self.is_instance:
+            return False
+        return _attempt(_StoredDocument(self._db, self._rules, id).read, self.fields) is _ABSENT
 
     async def ask_table(self, collection: str, id: object, checks_extra: bool = True) -> None:
         if not self.needs_table(id, checks_extra):
@@ -195,6 +196,8 @@ class _StoredDocument:
         return _validate_sql_table(self._model, value) if unfit and not (unfit == ["id"] and self._stored) else instance
 
     def _dump(self, instance: object) -> Any:
+        if (fields := _direct_dump(instance)) is not None:
+            return fields
         return _dump_and_misreads(instance, _THROUGH_JSON[self._db._time_format], is_document=True)[0]
 
     def _json(self, value: Any) -> Any:
@@ -506,9 +509,8 @@ def _is_spelt_alike(document: Document, dump: Document) -> bool:
 def _has_same_values(instance: object, fields: Document, found: object) -> bool:
     """A quick test for an instance with these fields, and its read. pydantic lets a program assign a value of any
     type. It compares nested instances slowly, so dumps are compared where they are cheap."""
-    if _layout_of(type(found)).dumps_directly and (dump := _attempt(_direct_dump, found)) is not _ABSENT:
-        if {**dump, "id": None} == {**fields, "id": None}:
-            return True
+    if (dump := _direct_dump(found)) is not None and {**dump, "id": None} == {**fields, "id": None}:
+        return True
     one, other = getattr(instance, "__dict__", {}), getattr(found, "__dict__", {})
     return _attempt(lambda: {**one, "id": None} == {**other, "id": None}) is True
 

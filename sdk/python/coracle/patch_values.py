@@ -95,7 +95,8 @@ def _with_stored_forms(model: Any, changes: object, decimal_form: Callable[[_Pat
 
 def _decimals_in(model: Any, changes: object) -> list[_PatchDecimal]:
     decimals: list[_PatchDecimal] = []
-    _with_stored_forms(model, changes, lambda decimal, _: decimals.append(decimal))
+    if not _layout_of(model).dumps_directly:  # Such a model has no Decimals.
+        _with_stored_forms(model, changes, lambda decimal, _: decimals.append(decimal))
     return decimals
 
 

@@ -178,21 +178,11 @@ def _is_serialized(written: Any, value: Any) -> bool:
     return not (_is_iso_text(written, value) or written == str(value) or written == value)
 
 
-def _direct_dump(instance: Any) -> Any:
-    """For a layout that dumps directly. It raises if a program has assigned a value of another type, and always before
-    pydantic 2.7."""
-    return instance.model_dump(by_alias=True, round_trip=True, warnings="error")
-
-
 def _best_form(instance: Any, through_json: _ThroughJson, checks: bool, is_document: bool) -> tuple[Any, list[_Path]]:
     """Returns the form in which to store a model of pydantic, and the paths that still read back wrong. A time or a
     number that is only rounded does not count, and neither does a value that is read as its text."""
     model: Any = type(instance)
     layout = _layout_of(model)
-    if layout.dumps_directly and not checks:
-        with suppress(TypeError, ValueError):
-            return _direct_dump(instance), []
-
     if layout.sql_table:
         _load_columns(instance)
     dumped, native = _pydantic_dumps(instance)
