@@ -25,7 +25,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from typing import Any, cast
 
-from .arguments import _name, _rows_of
+from .arguments import _name
 from .clock import _new_id
 from .cluster import _Cluster
 from .derived import _with_computed, _with_derived
@@ -158,13 +158,12 @@ class _GivenDocument:
         return self.written_over(old, fields, fields)
 
 
-def _given_rows(db: _Cluster, rules: _FieldRules, call: str, rows: object) -> Iterator[tuple[object, _GivenDocument]]:
+def _given_row(db: _Cluster, rules: _FieldRules, row: object, rows: object) -> _GivenDocument:
     """For a call that takes all rows before it encodes them. A generator may reuse the parts of its row."""
-    for row in _rows_of(call, rows):
-        given = _GivenDocument(db, rules, row)
-        if rules.model is None and not isinstance(rows, (list, tuple)):
-            given.fields = copy.deepcopy(given.fields)
-        yield row, given
+    given = _GivenDocument(db, rules, row)
+    if rules.model is None and not isinstance(rows, (list, tuple)):
+        given.fields = copy.deepcopy(given.fields)
+    return given
 
 
 class _StoredDocument:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Literal, Optional, TypeVar, cast
 from urllib.parse import unquote
 
 from .arguments import (
-    Expiry, Fields, Id, Timestamps, _collection_name, _count, _fields, _flag, _function, _name, _segment,
+    Expiry, Fields, Id, Timestamps, _collection_name, _count, _fields, _flag, _function, _name, _rows_of, _segment,
     _timestamps_option, _write_options,
 )
 from .buckets import Buckets
@@ -34,7 +34,7 @@ from .matches import _LONG_PAGE_MAX
 from .messages import Reply
 from .microseconds import _CutTimes, _exact_times, _exact_times_in_write, _require_right_cuts, _TimeTarget
 from .model_patches import _checked_patch, _CollectionPatch, _encode_patch, _table_additions
-from .model_writes import _given_rows, _GivenDocument
+from .model_writes import _given_row, _GivenDocument
 from .models import _Storable
 from .partial import _PartialElements
 from .patch_values import _decimals_in
@@ -413,7 +413,8 @@ class _Transaction:
         writes: builtins.list[_NumberedWrite] = []
         try:
             name, rules = _collection_name(collection), _rules_of(collection)
-            for document, given in _given_rows(self._db, rules, "insert_all", documents):
+            for document in _rows_of("insert_all", documents):
+                given = _given_row(self._db, rules, document, documents)
                 writes.append((given, functools.partial(write, document, given)))
             await self._write_in_order(name, writes)
         finally:
@@ -478,8 +479,9 @@ class _Transaction:
     ) -> builtins.list[Any]:
         """Like upsert() for each row, but with shared requests. A row is the `create` of its upsert, and has its key in
         the fields `by`. Returns the documents in the order of the rows."""
-        names, given = _names_of_key(by), _given_rows(self._db, _rules_of(collection), "upsert_all", rows)
-        return await self._upsert([_upsert_of_row(self._db, collection, row, names, update) for _, row in given])
+        names, rules = _names_of_key(by), _rules_of(collection)
+        given = (_given_row(self._db, rules, row, rows) for row in _rows_of("upsert_all", rows))
+        return await self._upsert([_upsert_of_row(self._db, collection, row, names, update) for row in given])
 
     async def _upsert(self, upserts: builtins.list[_Upsert]) -> builtins.list[Any]:
         await self._upserts.run(self, upserts)

@@ -18,7 +18,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from .arguments import _collection_name, _segment
+from .arguments import _collection_name, _rows_of, _segment
 from .calls import _Awaiting, _run
 from .cluster import _Cluster
 from .commit import _send_commit
@@ -31,7 +31,7 @@ from .loading import _load_patched
 from .messages import Reply
 from .microseconds import _knowing_digits, _TimeTarget
 from .model_patches import _CollectionPatch, _prepare_patch
-from .model_writes import _given_rows, _GivenDocument
+from .model_writes import _given_row
 from .queries import _document_path, _load
 from .runtime import _running_loop
 from .serial_ids import _provisional_id
@@ -116,16 +116,15 @@ class _LoneUpserts:
         return upsert.result()
 
     async def all(self, collection: object, rows: object, by: object, update: object) -> list[Any]:
-        async def add(row: _GivenDocument) -> None:
-            upsert = _upsert_of_row(db, collection, row, names, update)
+        async def add(row: object) -> None:
+            upsert = _upsert_of_row(db, collection, _given_row(db, _rules_of(collection), row, rows), names, update)
             upserts[upsert] = await _upsert_operation(db, upsert, patch)
 
         db, names = self._db, _names_of_key(by)
         if patch := None if update is None else await _prepare_patch(db, collection, update):
             _stringify(patch.body, db._time_format)  # A time may make the call begin again, which needs all rows.
         upserts: _Batch = {}
-        # A mistake in any row raises before the first is sent.
-        for _, row in _given_rows(db, _rules_of(collection), "upsert_all", rows):
+        for row in _rows_of("upsert_all", rows):  # A mistake in any row raises before the first is sent.
             await _knowing_digits(db, functools.partial(add, row))
 
         try:

@@ -293,7 +293,8 @@ def _in_rounds(items: Iterable[_R], form: Callable[[_R], Hashable]) -> list[list
     rounds: list[list[_R]] = []
     counts: Counter[Hashable] = Counter()
     for item in items:
-        number = counts[own := form(item)]
+        own = form(item)
+        number = counts[own]
         counts[own] = number + 1
         if number == len(rounds):
             rounds.append([])

@@ -13,7 +13,7 @@ from pydantic import BaseModel, Field, validator
 from test_model_faults import db, plain  # noqa: F401
 from test_python_tables import client, run  # noqa: F401
 
-from coracle import AsyncCoracle, CreatedAt, Serial, increment
+from coracle import AsyncCoracle, CoracleError, CreatedAt, Serial, increment
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -117,8 +117,8 @@ def test_a_dataclass(db, name, plain):
     assert second == visits.get("b") == Visit(NOON, "home", ["new"], "b")
 
 
-def test_add_all_refuses_a_key(plain):
-    with pytest.raises(TypeError, match='"by"'):
+def test_add_all_refuses_a_key_without_an_index(plain):
+    with pytest.raises(CoracleError, match="unique index"):
         plain.add_all([ADA], by="email", existing="merge")
     assert plain.count() == 0
 

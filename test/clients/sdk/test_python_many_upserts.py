@@ -293,6 +293,16 @@ def test_a_lost_response_repeats_no_upsert(plain, proxy):
     assert [each["n"] for each in plain.list(sort="id")] == [2, 1]
 
 
+@pytest.mark.parametrize("by", ["code", "id"])
+def test_the_replay_of_a_full_batch_has_all_results(plain, proxy, by):
+    rows = [{"id": n + 1, "code": f"c{n}"} for n in range(200)]
+    declare(plain).add_all(rows[::2])
+    proxy.once(COMMIT, lambda: plain.patch_all({"id": {"gt": 0}}, {"n": 9}))
+    with Coracle(proxy.url) as losing:
+        assert [each["n"] for each in losing[plain.name].upsert_all(rows, by=by, update=COUNT)] == [1, 0] * 100
+    assert plain.count({"n": 9}) == 200
+
+
 def test_large_documents_split_their_batch(plain):
     rows = [{"code": f"c{n}"} for n in range(8)]
     declare(plain, is_table=False).add_all([row | {"text": "x" * 900_000} for row in rows])
