@@ -306,11 +306,11 @@ def _key_selections(upserts: list[_Upsert], caseless: Container[str]) -> Iterato
     """Takes keys with the same fields. Yields as many upserts as fit into one filter, with the filter that selects
     their documents. Keys that differ only in their last field share an alternative."""
     def selection() -> _Selection:
-        filters = [
+        filters: list[Document] = [
             {**first, last: {f"in{kind}": values} if len(values) > 1 else {f"eq{kind}": values[0]}}
             for (_, kind), (first, values) in alternatives.items()
         ]
-        whole: Document = filters[0] if len(filters) == 1 else {"$or": filters}
+        whole = filters[0] if len(filters) == 1 else {"$or": filters}
         return _Selection([], whole, whole)
 
     if not upserts:
