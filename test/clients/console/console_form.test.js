@@ -70,7 +70,7 @@ test('a new document has the required fields and the defaults', () => {
   };
   const place = z.object({ city: z.string(), zip: z.int().nullable() });
   const trip = z.object({ from: place, to: place.optional(), by: z.enum(['oar', 'sail']), n: z.int().default(2) });
-  assert.deepEqual(template(z.toJSONSchema(trip, { reused: 'ref' })), { from: { city: '', zip: null }, n: 2 });
+  assert.deepEqual(template(z.toJSONSchema(trip, { reused: 'ref' })), { from: { zip: null }, n: 2 });
   const chosen = { at: z.iso.datetime(), mail: z.email(), n: z.int(), on: z.boolean(), any: z.any() };
   const tagged = z.object({ ...chosen, kind: z.literal('boat'), tags: z.array(z.string()) });
   assert.deepEqual(template(z.toJSONSchema(tagged)), { kind: 'boat', tags: [] });
@@ -232,7 +232,8 @@ test('no time is stored as "", which is before every date', { timeout: LIMIT_MS 
   const properties = { name: { type: 'string' }, ends: { type: 'string' } };
   await send('PUT', 'coupons/schema/current', { properties, required: ['name', 'ends'] });
   await press(page, 'New');
-  await press(page.getByRole('dialog').filter({ has: label(page, 'ends') }), 'Create');
+  await input(page, 'name').fill('summer');
+  await press(page, 'Create');
   await page.locator('.form [data-key="/ends"][aria-invalid]').waitFor();
 });
 

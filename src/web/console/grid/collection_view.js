@@ -43,7 +43,7 @@ const NO_NUMBER = 'No document matches. The search finds ids and text. For a num
 const isPaused = ({ query, id }) => valueOf(query, 'tab') !== undefined && id === undefined;
 
 export class CollectionView {
-  /** @param {string} name @param {Record<'create' | 'import' | 'export' | 'drop' | 'showCurl', () => void>} acts */
+  /** @param {string} name @param {Record<'create' | 'import' | 'export' | 'showCurl', () => void>} acts */
   constructor(name, acts) {
     this.name = name;
     this.acts = acts;
@@ -416,9 +416,10 @@ export class CollectionView {
   /** @returns {import('../shared/menu.js').MenuItem[]} */
   itemsForWhole() {
     const noun = listedSchema(this.name)?.table ? 'table' : 'collection';
+    const drop = () => withDialogs(({ openDrop }) => openDrop(this.name, countOf(this.name)));
     const remove = () => withDialogs(({ RemovalDialog }) => new RemovalDialog(this.name));
     return [
-      { key: 'drop', icon: 'erase', text: `Empty ${noun}`, act: this.acts.drop, isDanger: true },
+      { key: 'drop', icon: 'erase', text: `Empty ${noun}`, act: drop, isDanger: true },
       { key: 'remove', icon: 'trash', text: `Delete ${noun}`, act: remove, isDanger: true },
     ];
   }
@@ -426,10 +427,9 @@ export class CollectionView {
   /** @param {'change' | 'delete'} action @param {boolean} isForAll */
   openChange(action, isForAll) {
     const rows = [...this.selection.chosen.values()];
-    const expires = (isForAll ? (this.page?.rows ?? []) : rows).some((row) => row.expires);
     const clauses = sentencesOf(this.route.query, this.loaded, this.fields);
     const selected = isForAll ? { filters: this.conditions, clauses } : { rows };
-    const target = { ...selected, expires, fieldsSince: this.page?.revision };
+    const target = { ...selected, fieldsSince: this.page?.revision };
     withDialogs(({ ChangeDialog }) => new ChangeDialog(this.fields, action, target, {
       begin: () => isForAll && this.loading.abort(), // a million change events would keep the page busy
       end: (skipped, rest) => {
