@@ -9,7 +9,7 @@ from typing import Any, Generic, TypeVar, overload
 
 from .arguments import Fields, Id, Timestamps, _function, _name, _positive, _seconds
 from .calls import _R, _Awaiting, _block, _Blocking, _call
-from .cluster import _Cluster, _repeated_by_caller
+from .cluster import _Cluster, _private_options
 from .collection import AsyncCollection, Collection
 from .errors import Document
 from .jobs import AsyncQueue, Queue, _Queue
@@ -135,12 +135,13 @@ class Coracle(_Client[Lock, Queue], _Blocking):
             return self._send(*values, **options)
         return self._call_request(*values, **options)
 
-    async def _call_request(self, *values: Any, caller_repeats: bool = False, **options: Any) -> Reply:
-        earlier = _repeated_by_caller.set(values[:2] if caller_repeats else ())
+    async def _call_request(self, *values: Any, **options: Any) -> Reply:
+        private = {name: options.pop(name) for name in ("caller_repeats", "may_be_hidden") if name in options}
+        earlier = _private_options.set((values[:2], private))
         try:
             return self.request(*values, **options)
         finally:
-            _repeated_by_caller.reset(earlier)
+            _private_options.reset(earlier)
 
     def __enter__(self) -> Coracle:
         return self

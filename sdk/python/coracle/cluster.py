@@ -38,8 +38,8 @@ _WARNING = re.compile(r"\n(?i:coracle-warning):([^\r]*)")
 # A new stamp is no failure, so a call is repeated at once for it, even without retries. This limits how often.
 _NEW_STAMPS_MAX = 3
 
-# A program's replacement of request() takes no private option. So this has the method and path for `caller_repeats`.
-_repeated_by_caller: ContextVar[tuple[str, ...]] = ContextVar("coracle", default=())
+# A program's replacement of request() takes no private option. So this has them, with their method and path.
+_private_options: ContextVar[tuple[tuple[str, ...], dict[str, Any]]] = ContextVar("coracle", default=((), {}))
 
 
 class _Transport(Protocol):
@@ -117,11 +117,12 @@ class _Cluster:
         may have taken effect: with an idempotency key, without one, or never."""
         if retry not in ("key", "plain", "never"):
             raise _wrong("retry", retry, '"key", "plain" or "never"')
+        call, private = _private_options.get()
         return await self._send(
             method, path, body, headers=dict(headers or {}), retry=retry,
             retry_seconds=None if retry_seconds is None else _seconds("retry_seconds", retry_seconds),
             attempt_seconds=_timeout("attempt_seconds", attempt_seconds) if attempt_seconds else None,
-            caller_repeats=_repeated_by_caller.get() == (method, path),
+            **(private if call == (method, path) else {}),
         )
 
     def _send(

@@ -81,6 +81,9 @@ def _utc_text(time: datetime, is_exact: bool) -> str:
 
 
 def _encode_other(time_format: _TimeFormat, value: Any) -> object:
+    if type(value) is datetime and time_format == "javascript" and not value.microsecond % 1000:
+        if (text := value.isoformat("T", "milliseconds"))[23:] == "+00:00":  # A time that was read needs no conversion.
+            return text[:23] + "Z"
     if isinstance(value, datetime) and value.utcoffset() is not None:
         # Times are compared as text, so each moment must have one spelling.
         if time_format == "isoformat":

@@ -110,11 +110,12 @@ def test_a_client_whose_request_is_replaced_leaves_a_silent_node(cluster, proxy,
 
 
 def test_the_batches_of_an_import_share_a_change_id(db, name):
-    preferences, request = [], db.request
-    db.request = lambda *values, **named: preferences.append(named["headers"]["Prefer"]) or request(*values, **named)
+    calls, request = [], db.request
+    db.request = lambda *values, **named: calls.append((values[:2], named)) or request(*values, **named)
     for count in (1001, 1):
         db[name].add_all(count * [{}])
-    changes = [each.split(", ")[0] for each in preferences]
+    assert calls[0] == (("GET", "/v1/schemas"), {})  # A replacement gets no private option.
+    changes = [named["headers"]["Prefer"].split(", ")[0] for _, named in calls[1:]]
     assert changes[0] == changes[1] != changes[2] and changes[0].startswith("change=")
 
 

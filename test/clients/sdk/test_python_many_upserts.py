@@ -227,11 +227,14 @@ def test_upsert_all_shares_requests(client, run, plain, proxy, model, unique):
 
 @pytest.mark.parametrize("update", [COUNT, None])
 def test_upserts_that_begin_together_share_requests(plain, proxy, update):
+    async def upsert_together(db):
+        items = db.collection(plain.name, model=Item)
+        await items.delete((await items.add(Item(code="first"))).id)  # The client learns the collection's kind.
+        return await asyncio.gather(*(items.upsert({"code": code}, create={}, update=update) for code in codes))
+
     declare(plain)
     codes = [f"c{n % 90}" for n in range(100)]
-    results = gathered(proxy.url, lambda db: (
-        db.collection(plain.name, model=Item).upsert({"code": code}, create={}, update=update) for code in codes
-    ))
+    [results] = gathered(proxy.url, lambda db: [upsert_together(db)])
     assert [each.code for each in results] == codes and plain.count() == 90
     assert sum(each.n for each in results) == plain.count({"n": 1}) == (10 if update else 0)
     assert not update or proxy.seen.count(COMMIT) == 2
