@@ -28,6 +28,7 @@ import { newId, nextTask } from './time.js';
 import { Turn } from './turns.js';
 import { withUnknownFields } from './unknown.js';
 import { UPSERT, parseUpsert } from './upsert_key.js';
+import { KeyLookup } from './upsert_lookup.js';
 import { filterOfDocument, filterOfWrite } from './where.js';
 import { Writes } from './writes.js';
 
@@ -39,14 +40,18 @@ import { Writes } from './writes.js';
 /** @import { Kind } from './options.js' */
 /** @import { Changes } from './predictions.js' */
 /** @import { Query } from './queries.js' */
-/** @import { UpsertKey } from './upsert_key.js' */
+/** @import { ParsedUpsert } from './upsert_key.js' */
+/** @import { Match } from './upsert_lookup.js' */
 /** @import { Overlay } from './writes.js' */
-/** @import { Foldings } from './upsert_key.js' */
 
 /** @typedef {{name: string, deletes: boolean, work: Promise<number>, given: {isUsed: boolean}}} RunningChange */
 /** The moment of a call: its number, how many writes it follows, and the changes by filter that were still reading.
  *  With `followsAll`, it also follows what earlier calls have written since.
  *  @typedef {{called: number, length: number, changes: RunningChange[], followsAll?: boolean}} Moment */
+/** @typedef {ParsedUpsert & {collection: unknown}} UpsertCall */
+/** Upserts of one collection that share their requests. `inserts` are the inserts that were called before the last one.
+ *  @typedef {{lookup: KeyLookup, calls: UpsertCall[], inserts?: Promise<unknown>,
+ *             results: Promise<Promise<any>[]>}} UpsertGroup */
 
 /** @type {Kind} */
 const HELD_LOCK = { takes: 'the lock that lock() passes to its function', test: (lock) => Boolean(lock?.lose) };
@@ -115,6 +120,15 @@ function changesFields({ method, body }, fields) {
   return fields.split(',').some(isChanged);
 }
 
+/** Returns a copy of a new document, with the model's defaults. Its id is undefined if neither gives one.
+ *  @param {unknown} collection @param {unknown} document */
+function bodyOfNew(collection, document) {
+  const filled = fillForAdd(collection, document);
+  const body = copyAsJson(documentOf(filled));
+  body.id ??= filled.id ?? undefined;
+  return body;
+}
+
 /** A node cannot show a transaction's writes in a join, a computed field or $has.
  *  @param {WriteStep[]} steps to the read's collections */
 function requireNoWrites([step]) {
@@ -176,8 +190,11 @@ export class Transaction {
   #timestamps;
   /** By the names of their collections. @type {Map<string, NewIds> | undefined} */
   #newIds;
-  /** The last upsert, which the next one waits for. @type {Promise<unknown> | undefined} */
+  /** Resolves when all upserts so far have succeeded. @type {Promise<unknown> | undefined} */
   #upserting;
+  /** For each collection, its last group of upserts, until that looks for its keys.
+   *  @type {Map<string, UpsertGroup> | undefined} */
+  #openUpserts;
   /** Resolves when all inserts so far have ended. @type {Promise<unknown> | undefined} */
   #inserting;
   /** The number of writes to documents that already had one. */
@@ -185,6 +202,8 @@ export class Transaction {
   #calls = 0;
   /** The paths of the written documents and of their collections, each with a write. @type {Map<string, WriteStep>} */
   #written = new Map();
+  /** All writes of each document, by its path. @type {Map<string, WriteStep[]>} */
+  #stepsOfPaths = new Map();
   /** By their paths, the deletes that no later write has replaced. @type {Map<string, WriteStep>} */
   #deletes = new Map();
   /** The error to throw if the operation at an index fails. @type {Map<number, () => unknown>} */
@@ -263,7 +282,7 @@ export class Transaction {
 
   /** @param {string} name @param {string} path @param {string} id @param {string[]} deleted @param {object} [part] */
   async #getOverlaid(name, path, id, deleted, part) {
-    const steps = (await this.#stepsBefore(this.#now(), [name])).filter((step) => step.path === path);
+    const steps = await this.#stepsBefore(this.#now(), [name], path);
     const read = async (/** @type {Overlay | undefined} */ overlay) => {
       const own = overlay?.[0];
       // Only the node knows whether it would store such an id as a number.
@@ -389,11 +408,13 @@ export class Transaction {
     );
   }
 
-  /** Returns the writes that a read of these collections shows. @param {Moment} moment @param {string[]} names */
-  async #stepsBefore({ called, length, changes, followsAll }, names) {
+  /** Returns the writes that a read of these collections shows. @param {Moment} moment @param {string[]} names
+   *  @param {string} [only] the path of the one document that it reads */
+  async #stepsBefore({ called, length, changes, followsAll }, names, only) {
     if (changes.length > 0) await nextTask(); // By then the program has awaited the changes, if it ever does.
     const [isLate, collections] = [followsAll || (await this.#missedChange(changes, names)), names.map(segment)];
-    const earlier = this.#writes.steps.filter((step) => (isLate ? step.called < called : step.index < length));
+    const steps = only ? (this.#stepsOfPaths.get(only) ?? []) : this.#writes.steps;
+    const earlier = steps.filter((step) => (isLate ? step.called < called : step.index < length));
     return earlier.filter(({ path }) => collections.includes(collectionOfPath(path)));
   }
 
@@ -407,14 +428,12 @@ export class Transaction {
 
   /** @type {api.Transaction['add']} */
   add(collection, draft, options) {
-    const document = fillForAdd(collection, draft);
-    const body = copyAsJson(documentOf(document));
-    const given = body.id ?? /** @type {any} */ (document).id ?? undefined;
-    if (given === undefined && hasSerialModel(collection)) {
+    const body = bodyOfNew(collection, draft);
+    if (body.id === undefined && hasSerialModel(collection)) {
       const remedy = 'Use await tx.insert(collection, document).';
       throw new TypeError(`tx.add() returns at once, so it cannot get a serial id of "${nameOf(collection)}". ${remedy}`);
     }
-    const id = (body.id = check('The id', ID, given ?? checkGeneratedId(collection, newId())));
+    const id = (body.id = check('The id', ID, body.id ?? checkGeneratedId(collection, newId())));
     this.#append('post', collection, '', body, options);
     return id;
   }
@@ -423,16 +442,20 @@ export class Transaction {
   insert(collection, document, options) {
     const addAndRead = async () => {
       const checked = { ...checkOptions(TX_CALLS.insert, options) };
-      const filled = fillForAdd(collection, document);
-      const [name, body] = [nameOf(collection), copyAsJson(documentOf(filled))];
-      const given = body.id ?? filled.id;
-      body.id = check('The id', ID, given ?? checkGeneratedId(collection, await this.#newIdsOf(name).next()));
-      this.#append('post', name, '', body, checked);
-      return this.get(collection, body.id);
+      const body = bodyOfNew(collection, document);
+      body.id ??= checkGeneratedId(collection, await this.#newIdsOf(nameOf(collection)).next());
+      return this.#addAndGet(collection, body, checked);
     };
     const work = addAndRead();
     this.#inserting = Promise.allSettled([this.#inserting, work]);
     return this.#snapshot.dependOn(work);
+  }
+
+  /** @param {unknown} collection @param {{id: api.Id}} body @param {api.PatchOptions} [options] */
+  #addAndGet(collection, body, options) {
+    check('The id', ID, body.id);
+    this.#append('post', nameOf(collection), '', body, options);
+    return this.get(collection, body.id);
   }
 
   /** The reservations are no reads, so transactions that insert do not conflict. @param {string} name */
@@ -457,58 +480,115 @@ export class Transaction {
     }
   }
 
-  /** An upsert waits for the earlier upserts and inserts, since one of them may add the document with its key.
-   *  @param {unknown} collection @param {ReturnType<typeof parseUpsert>} parsed */
-  upsertParsed(collection, { key, document, update, patch, needsDocument }) {
+  /** An upsert waits for the earlier upserts and inserts, since one of them may add the document with its key. Upserts
+   *  that wait together form a group, which shares its requests. @param {unknown} collection
+   *  @param {ParsedUpsert} parsed */
+  upsertParsed(collection, parsed) {
     const name = nameOf(collection);
+    let group = this.#openUpserts?.get(name);
+    while (!group?.lookup.add(parsed.key)) group = this.#openGroup(name);
+    group.inserts = this.#inserting;
+    const position = group.calls.push({ collection, ...parsed }) - 1;
+    return this.#snapshot.dependOn(group.results.then((results) => results[position]));
+  }
+
+  /** @param {string} name */
+  #openGroup(name) {
+    const open = (this.#openUpserts ??= new Map());
+    /** @returns {Promise<Promise<any>[]>} */
     const findAndWrite = async () => {
-      const stored = await this.#findByKey(name, key);
-      if (!stored) {
-        if (key.hasId && typeof document.id === 'string') document.id = await this.#storedId(name, document.id);
-        const created = await this.insert(collection, document);
-        key.checkCreated(created);
-        return created;
+      // Further calls may join during the wait, and bring further inserts.
+      for (let awaited; awaited !== group.inserts; ) await (awaited = group.inserts);
+      if (open.get(name) === group) open.delete(name);
+      const list = (/** @type {object} */ whole, /** @type {number} */ limit) =>
+        this.#list({ name, selection: { conditions: [], rest: whole, whole }, parameters: { count: false }, limit });
+      const matches = await group.lookup.find(list, (key) => key.foldings(this.#db, name, this.#signal));
+      return this.#writeUpserts(name, group.calls, matches);
+    };
+    const results = Promise.resolve(this.#upserting).then(findAndWrite);
+    /** @type {UpsertGroup} */
+    const group = { lookup: new KeyLookup(name), calls: [], results };
+    open.set(name, group);
+    this.#upserting = results.then((each) => Promise.all(each));
+    this.#upserting.catch(() => {}); // The calls report their errors.
+    return group;
+  }
+
+  /** Writes in the order of the calls, and returns their results. Each read begins right after its write, so it shows
+   *  no later one, and all reads wait together. @param {string} name @param {UpsertCall[]} calls
+   *  @param {Match[]} matches of their keys */
+  async #writeUpserts(name, calls, matches) {
+    const bodies = await this.#newDocumentsOf(name, calls, matches);
+    const firstStep = this.#writes.steps.length;
+    /** @type {Promise<string | number>[]} */
+    const newIds = [];
+    /** @type {Promise<any>[]} */
+    const results = [];
+    for (const [i, { collection, key, update, patch, needsDocument }] of calls.entries()) {
+      const [match, body] = [matches[i], bodies[i]];
+      if (body) {
+        if (body.id === undefined && !newIds[i]) this.#reserveRun(name, bodies, i, newIds);
+        body.id ??= checkGeneratedId(collection, await newIds[i]);
+        match.id = body.id;
+        results[i] = this.#addAndGet(collection, body).then((created) => {
+          key.checkCreated(created);
+          return created;
+        });
+      } else {
+        const id = /** @type {api.Id} */ (match.id);
+        const path = `${segment(name)}/${segment(id)}`;
+        const own = this.#written.get(path);
+        const readOwn = () => this.#getOverlaid(name, path, `${id}`, []);
+        // The look-up has shown only the writes before this group.
+        let document = own && own.index >= firstStep ? undefined : copyAsJson(match.stored);
+        if (patch) {
+          const needsBase = needsDocument && replacesObjectsInArray(collection, patch);
+          const whole = needsBase ? withUnknownInArrays(collection, document ?? (await readOwn()), patch) : patch;
+          const step = this.#appendPatch(collection, id, update, { patch: whole, needsDocument });
+          document = own ? undefined : this.#writes.preview(step, document);
+        }
+        results[i] = Promise.resolve(document ?? readOwn()).then((each) => reviveDocument(collection, each));
       }
-      if (!patch) return reviveDocument(collection, stored);
-      const path = `${segment(name)}/${segment(stored.id)}`;
-      const wasWritten = this.#written.has(path);
-      const whole = needsDocument ? withUnknownInArrays(collection, stored, patch) : patch;
-      const step = this.#appendPatch(collection, stored.id, update, { patch: whole, needsDocument });
-      const patched = wasWritten
-        ? this.#getOverlaid(name, path, `${stored.id}`, [])
-        : this.#writes.preview(step, stored);
-      return reviveDocument(collection, await patched);
-    };
-    const work = Promise.all([this.#upserting, this.#inserting]).then(findAndWrite);
-    this.#upserting = work;
-    return this.#snapshot.dependOn(work);
+      results[i].catch(() => {}); // Its call gets it only after the last write.
+    }
+    return results;
   }
 
-  /** Like put(), an upsert takes "7" for the id 7 if the schema asks for a number.
-   *  @param {string} name @param {string} id */
-  async #storedId(name, id) {
-    await this.#snapshot.loadKinds([segment(name)]);
-    return this.#snapshot.storedId(`${segment(name)}/${segment(id)}`, { id });
+  /** A given id moves the table's counter, so one reservation serves the new documents up to the next given id.
+   *  @param {string} name @param {({id?: api.Id} | undefined)[]} bodies @param {number} start
+   *  @param {Promise<string | number>[]} newIds gets their ids, at the same positions */
+  #reserveRun(name, bodies, start, newIds) {
+    const ids = this.#newIdsOf(name);
+    for (let i = start; i < bodies.length && bodies[i]?.id === undefined; i++) {
+      if (!bodies[i]) continue;
+      newIds[i] = ids.next();
+      newIds[i].catch(() => {}); // The first one throws for all.
+    }
   }
 
-  /** A caseless index allows no other spelling beside an exact match, so only a miss needs to know the indexes.
-   *  @param {string} name @param {UpsertKey} key */
-  async #findByKey(name, key) {
-    const list = async (/** @type {Foldings} */ foldings) => {
-      // Other spellings may come before the one that an ascii index means.
-      const limit = [...foldings.values()].includes('ascii') ? Infinity : 2;
-      const found = await this.#list({ name, selection: key.selection(foldings), parameters: { count: false }, limit });
-      return found.filter((document) => key.isKeyOf(document, foldings));
-    };
-    let matches = await list(new Map());
-    const foldings = matches.length > 0 ? new Map() : await key.foldings(this.#db, name, this.#signal);
-    if (foldings.size > 0) matches = await list(foldings);
-    if (matches.length < 2) return matches[0];
-    const ids = matches.map(({ id }) => id);
-    const detail =
-      `The key of upsert() matches several documents of "${name}", such as "${ids[0]}" and "${ids[1]}". ` +
-      `Remove the duplicates, and declare a unique index on ${key.names.join()}.`;
-    throw new Conflict({ code: 'ambiguous_key', status: 409, detail, ids });
+  /** Returns a document for the first call of each key that has none.
+   *  @param {string} name @param {UpsertCall[]} calls @param {Match[]} matches */
+  async #newDocumentsOf(name, calls, matches) {
+    const added = new Set();
+    const adding = calls.map((call, i) => {
+      if (matches[i].stored || added.has(matches[i])) return undefined;
+      added.add(matches[i]);
+      return call;
+    });
+
+    // Like put(), an upsert takes "7" for the id 7 if the schema asks for a number.
+    const hasNumberText = (/** @type {UpsertCall | undefined} */ call) =>
+      call?.key.hasId && typeof call.document.id === 'string' && idValue(call.document.id) !== call.document.id;
+    const id = adding.find(hasNumberText)?.document.id;
+    if (id) await this.#snapshot.loadKinds([segment(name)]);
+    const takesNumbers = id && (await this.#snapshot.storedId(`${segment(name)}/${id}`, { id })) !== id;
+
+    return adding.map((call) => {
+      if (!call) return undefined;
+      const { collection, document } = call;
+      const isRetyped = takesNumbers && hasNumberText(call);
+      return bodyOfNew(collection, isRetyped ? { ...document, id: idValue(document.id) } : document);
+    });
   }
 
   /** @type {api.Transaction['put']} */
@@ -673,7 +753,13 @@ export class Transaction {
     steps.push(step);
     // A deleted document has no fields left that a put could lose.
     if (this.#combines && method === 'delete') this.#isPartial.delete(decodeURIComponent(step.path));
-    if (this.#written.has(step.path)) this.#repeats++;
+    const earlier = this.#stepsOfPaths.get(step.path);
+    if (earlier) {
+      earlier.push(step);
+      this.#repeats++;
+    } else {
+      this.#stepsOfPaths.set(step.path, [step]);
+    }
     this.#written.set(step.path, step).set(name, step);
     if (method === 'delete') this.#deletes.set(step.path, step);
     else this.#deletes.delete(step.path);
