@@ -5,9 +5,9 @@ group, and a group stays in one batch."""
 
 from __future__ import annotations
 
-import datetime
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from datetime import datetime
 from typing import Any
 
 from .arguments import _wrong
@@ -27,20 +27,25 @@ def _rough_form(value: object) -> object:
     if value[4:5] == "-" and (found := _match_key_time(value)):
         day, clock, fraction, zone = found.groups("")
         try:
-            moment = datetime.datetime.fromisoformat(f"{day}T{clock}{'+00:00' if zone in 'Zz' else zone}")
+            moment = datetime.fromisoformat(f"{day}T{clock}{'+00:00' if zone in 'Zz' else zone}")
         except ValueError:
             return value
         return moment, fraction.ljust(3, "0")[:3]
     return value.casefold()
 
 
+def _names_of_key(by: object) -> Sequence[str]:
+    names = by.split(",") if isinstance(by, str) else by
+    if not isinstance(names, Sequence) or not names or not all(isinstance(name, str) and name for name in names):
+        raise _wrong("by", by, "a field's name, or a list of names")
+    return names
+
+
 class _ImportKey:
     """Lines are known by their numbers."""
 
     def __init__(self, db: _Cluster, model: Any, by: object) -> None:
-        names = by.split(",") if isinstance(by, str) else by
-        if not isinstance(names, Sequence) or not names or not all(isinstance(name, str) and name for name in names):
-            raise _wrong("by", by, "a field's name, or a list of names")
+        names = _names_of_key(by)
         self.parameter, self._db, self._paths = ",".join(names), db, [_steps(name) for name in names]
         if model:
             _require_stored_names(model, self._paths)

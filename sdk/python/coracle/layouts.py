@@ -29,6 +29,11 @@ _CONSTRAINTS = (
     "now_op", "tz_constraint", "str_min_length", "str_max_length",
 )
 _NORMALIZATIONS = ("strip_whitespace", "to_lower", "to_upper")
+# pydantic's dump with Python's values has these kinds in the form that the client encodes.
+_DIRECT_KINDS = (
+    "model", "model-fields", "definitions", "definition-ref", "default", "nullable", "list", "str", "int", "float",
+    "bool", "datetime",
+)
 _TEMPORAL_KINDS = ("datetime", "date", "time", "timedelta")
 
 
@@ -62,6 +67,7 @@ class _Layout:
         self.traits: set[_Trait] = set()
         self.sql_table: type | None = None  # its class, if that is a table of SQLModel
         self.is_text_duration = False  # It is stored as text such as "PT9S", which does not sort by its length.
+        self.is_direct = True  # Apart from its parts, it needs nothing of pydantic's JSON.
         self._children: dict[object, _Layout] = {}
 
     def add_validator(self, is_raw: bool) -> None:
@@ -118,6 +124,20 @@ class _Layout:
     def reads_own_values(self) -> bool:
         """Tells whether it reads a dump with Python's times and numbers just as it reads that dump's JSON."""
         return not (self.is_ambiguous or self.alters_values or self.sql_table or self.kind == "dataclass")
+
+    @functools.cached_property
+    def dumps_directly(self) -> bool:
+        """Tells whether it is a plain model of pydantic 2 whose dump with Python's values is the whole document. Its
+        instances share nothing with the documents that they are read from."""
+        are_direct = all(each.is_direct and each.extra != "allow" and not each.sql_table for each in self._reach(True))
+        is_model = any(each.kind == "model-fields" for each in self.choices)
+        return is_model and are_direct and self.is_plain and not self.is_ambiguous
+
+    @functools.cached_property
+    def shown_leaves(self) -> set[str]:
+        """The stored names of the fields that an instance shows, and that have no fields of their own."""
+        names = {field.stored for field in self.own_fields if not field.is_excluded}
+        return {name for name in names if not self.child(name).deep_fields}
 
     @functools.cached_property
     def has_text_durations(self) -> bool:
@@ -331,6 +351,8 @@ class _CoreSchema:
             layout.extra = schema.get("extra_behavior") or config.get("extra_fields_behavior") or "ignore"
             if any(field.get("serialization_exclude") or field.get("init_only") for field in fields.values()):
                 layout.traits.add("unstored input")
+            if any(field.get("serialization_exclude_if") for field in fields.values()):
+                layout.is_direct = False
         elif kind in ("dict", "arguments") or "items_schema" in schema:
             layout.elements = _Layout(self._inner(schema, config, "values_schema", "items_schema", "arguments_schema"))
         elif kind != "json":  # Its value is stored as text.
@@ -357,6 +379,7 @@ class _CoreSchema:
         if "serialization" in schema or is_encoded or is_scaled:
             layout.traits.add("serializer")
         forms = config.get("ser_json_temporal", "iso8601"), config.get("ser_json_timedelta", "iso8601")
+        layout.is_direct = kind in _DIRECT_KINDS and forms[0] == "iso8601" and "polymorphic_serialization" not in config
         layout.is_text_duration = kind == "timedelta" and set(forms) == {"iso8601"} and "serialization" not in schema
 
     def _definition(self, ref: str) -> _Layout:

@@ -29,7 +29,7 @@ from .arguments import _name
 from .clock import _new_id
 from .cluster import _Cluster
 from .derived import _with_computed, _with_derived
-from .dumps import _dump_document
+from .dumps import _direct_dump, _dump_document
 from .errors import Document, _is_from_signal
 from .field_rules import _FieldRules, _rule_path
 from .hidden import _hidden_paths, _HiddenValues, _InstanceState, _leaves
@@ -60,7 +60,7 @@ class _GivenDocument:
 
     def __init__(self, db: _Cluster, rules: _FieldRules, document: object, id: object = None) -> None:
         self._db, self._rules, self._model = db, rules, rules.model
-        self._document, self._is_instance = document, type(document) is self._model
+        self._document, self.is_instance = document, type(document) is self._model
         self.completed: Document = {}  # The table's defaults, if the model needs them to read the document.
         self._excluded: Document = {}  # The values that the program has given to fields which no dump has.
         self._unset_columns: list[str] = []  # SQLModel's excluded columns, if the program has given them no value
@@ -71,10 +71,10 @@ class _GivenDocument:
             return
 
         layout = _layout_of(self._model)
-        checks = self._is_instance and (layout.is_ambiguous or not rules.is_plain)
+        checks = self.is_instance and (layout.is_ambiguous or not rules.is_plain)
         self.fields, self._misreads = _dump_document(db, document, id, checks)
         self._facts = _facts_of(document, _THROUGH_JSON[db._time_format]) if self._misreads else {}
-        if not self._is_instance:
+        if not self.is_instance:
             _require_stored_names(self._model, _value_paths(self.fields))
             # The id is needed before the other defaults, which body() adds.
             place = _places_of_fields(self._model).get("id")
@@ -89,7 +89,7 @@ class _GivenDocument:
         if layout.sql_table and "unstored input" in layout.deep_traits:  # A copy from model_dump() lacks these columns.
             self._unset_columns = [
                 field.stored for field in layout.own_fields if field.is_excluded
-                and (_is_unset(document, field.name) if self._is_instance else field.stored not in self.fields)
+                and (_is_unset(document, field.name) if self.is_instance else field.stored not in self.fields)
             ]
         if rules.masked and "serializer" in layout.deep_traits:
             self._serialized = _serialized_values(rules, document, self.fields)
@@ -101,8 +101,9 @@ class _GivenDocument:
             return False
         if checks_extra and _layout_of(self._model).forbids_extra:
             return True
-        stored = _StoredDocument(self._db, self._rules, id)
-        return not self._is_instance and _attempt(stored.read, self.fields) is _ABSENT
+        if self.is_instance:
+            return False
+        return _attempt(_StoredDocument(self._db, self._rules, id).read, self.fields) is _ABSENT
 
     async def ask_table(self, collection: str, id: object, checks_extra: bool = True) -> None:
         if not self.needs_table(id, checks_extra):
@@ -118,10 +119,10 @@ class _GivenDocument:
         if self._model is None:
             return self.fields
         layout = _layout_of(self._model)
-        if self._is_instance and self._rules.is_plain and stored is None and layout.reads_own_values:
+        if self.is_instance and self._rules.is_plain and stored is None and layout.reads_own_values:
             with suppress(TypeError, ValueError):  # pydantic takes times and numbers as they are, which saves the JSON.
                 found = _load_document(self._model, {"id": _GENERATED_ID if id is None else _name(id), **self.fields})
-                if _has_same_values(self._document, found):
+                if _has_same_values(self._document, self.fields, found):
                     return self.fields
 
         fields = self.fields
@@ -157,6 +158,14 @@ class _GivenDocument:
         return self.written_over(old, fields, fields)
 
 
+def _given_row(db: _Cluster, rules: _FieldRules, row: object, rows: object) -> _GivenDocument:
+    """For a call that takes all rows before it encodes them. A generator may reuse the parts of its row."""
+    given = _GivenDocument(db, rules, row)
+    if rules.model is None and not isinstance(rows, (list, tuple)):
+        given.fields = copy.deepcopy(given.fields)
+    return given
+
+
 class _StoredDocument:
     """`stored` is None if the write creates the document. `id` is None if the cluster will generate that. `completed`
     has the fields that a table will add, if the model needs to know them."""
@@ -186,6 +195,8 @@ class _StoredDocument:
         return _validate_sql_table(self._model, value) if unfit and not (unfit == ["id"] and self._stored) else instance
 
     def _dump(self, instance: object) -> Any:
+        if (fields := _direct_dump(instance)) is not None:
+            return fields
         return _dump_and_misreads(instance, _THROUGH_JSON[self._db._time_format], is_document=True)[0]
 
     def _json(self, value: Any) -> Any:
@@ -206,7 +217,8 @@ class _StoredDocument:
 
     def instance(self) -> Any:
         """Returns the instance that the function of update() may change, or raises the model's error."""
-        instance = _load_document(self._model, self._db._parse(_stringify(self._stored).encode()))
+        own = self._stored if self._layout.dumps_directly else self._db._parse(_stringify(self._stored).encode())
+        instance = _load_document(self._model, own)
         self._before = self._state_of(instance)
         return instance
 
@@ -332,7 +344,7 @@ class _StoredDocument:
         found = self._read_or_explain(document)
         document = _with_computed(self._layout, document, old, found)
         compares = self._layout.alters_values or self._layout.is_ambiguous
-        if type(instance) is self._model and not compares and _has_same_values(instance, found):
+        if type(instance) is self._model and not compares and _has_same_values(instance, given, found):
             return document
 
         # A default that is not stored would be missing for filters, or differ from read to read.
@@ -493,8 +505,11 @@ def _is_spelt_alike(document: Document, dump: Document) -> bool:
     return repr([*document.values()]) == repr([*map(dump.get, document)])
 
 
-def _has_same_values(instance: object, found: object) -> bool:
-    """A quick test for an instance and its read. pydantic lets a program assign a value of any type."""
+def _has_same_values(instance: object, fields: Document, found: object) -> bool:
+    """A quick test for an instance with these fields, and its read. pydantic lets a program assign a value of any
+    type. It compares nested instances slowly, so dumps are compared where they are cheap."""
+    if (dump := _direct_dump(found)) is not None and {**dump, "id": None} == {**fields, "id": None}:
+        return True
     one, other = getattr(instance, "__dict__", {}), getattr(found, "__dict__", {})
     return _attempt(lambda: {**one, "id": None} == {**other, "id": None}) is True
 
