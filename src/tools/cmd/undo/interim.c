@@ -23,10 +23,6 @@ bool is_interim_schema(const struct declared *schema, const struct undo_reversal
   return number_of(keyword_of(schema, INTERIM_KEYWORD), "last") == reversal->last_revision;
 }
 
-uint64_t interim_first_revision(struct slice json) {
-  return number_of(field_of(json, INTERIM_KEYWORD), "first");
-}
-
 struct slice properties_of(const struct declared *schema) {
   return schema_properties(schema != NULL ? slice_of_bytes(&schema->json) : slice_of("{}"));
 }

@@ -27,8 +27,6 @@ struct interim_schema {
 void interim_schema_append(const struct interim_schema *, struct bytes *out);
 /* Returns true if the schema is an interim one for that mistake. It may be NULL. */
 bool is_interim_schema(const struct declared *, const struct undo_reversal *);
-/* Returns the first revision in the note of an interim schema, or 0 for any other valid JSON. */
-uint64_t interim_first_revision(struct slice json);
 /* Returns the schema's "properties", or an empty object. It may be NULL. */
 struct slice properties_of(const struct declared *);
 

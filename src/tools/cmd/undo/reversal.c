@@ -1,11 +1,16 @@
 #include "cmd/undo/reversal.h"
 
-#include "cmd/undo/interim.h"
+#include "client/reply.h"
+#include "declare/declarations.h"
 #include "schema/extensions.h"
 #include "schema/field_types.h"
 #include "tables/conformance.h"
 
 #include <inttypes.h>
+
+uint64_t interim_first_revision(struct slice json) {
+  return number_of(field_of(json, INTERIM_KEYWORD), "first");
+}
 
 bool field_names_have(const field_names *names, struct slice name) {
   for (size_t i = 0; i < names->n; i++)

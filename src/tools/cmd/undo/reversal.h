@@ -100,4 +100,7 @@ renamed_fields undo_reversal_take_round(struct undo_reversal *, renamed_fields *
 void undo_reversal_append_document(const struct undo_reversal *, const struct store_record *,
                                    struct bytes *out);
 
+/* Returns the first revision in the note of an interim schema (interim.h), or 0 for any other valid JSON. */
+uint64_t interim_first_revision(struct slice json);
+
 #endif
