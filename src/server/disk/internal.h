@@ -326,8 +326,10 @@ size_t log_needless(const struct log *, uint64_t index);
 MUST_CHECK int log_remove(struct log *, uint64_t index, size_t kept, struct disk_fault *);
 /* Notes a record of the frame at that offset of the newest segment, so that its entry can be found again. */
 void log_mark(struct log *, const struct log_record *, uint64_t offset);
-/* Likewise notes the record's tag (history/history_summary.c). */
+/* Likewise notes the record's tag. */
 void log_tag(struct log *, const struct log_record *);
+/* Adds the record's tag to the runs, if it has one. */
+void log_add_tag(history_tagger *, const struct log_record *, history_tagged_runs *);
 /* As disk_load(). */
 MUST_CHECK int log_load(const struct log *, struct coracle_raft_position first, size_t bytes_max,
                         struct bytes *loaded, struct disk_fault *);

@@ -21,24 +21,6 @@ static const char stamp_summary[4] = {'C', 'R', 'C', 'U'};
 
 /* ---- Gathering tags ---- */
 
-/* Truncated entries keep their tags, so the indexes of a segment may fall. */
-static void add_entry(history_tagger *tag_of, const struct log_record *record, history_tagged_runs *runs) {
-  if (record->type != LOG_ENTRY || record->entry_type != CORACLE_RAFT_COMMAND) return;
-  const uint32_t tag = tag_of((const uint8_t *)record->data.at, record->data.n, record->index);
-  if (tag == 0) return;
-
-  struct history_tagged *run = runs->n > 0 ? &runs->at[runs->n - 1] : NULL;
-  if (run != NULL && run->tag == tag && record->index > run->last && record->index - run->first <= UINT32_MAX)
-    run->last = record->index;
-  else
-    *ARRAY_PUSH(*runs) = (struct history_tagged){.first = record->index, .last = record->index, .tag = tag};
-}
-
-void log_tag(struct log *log, const struct log_record *record) {
-  if (log->options.tag_of != NULL)
-    add_entry(log->options.tag_of, record, &log->segments[log->segments_n - 1].tagged);
-}
-
 struct gathering {
   history_tagger *tag_of;
   history_tagged_runs *runs;
@@ -47,7 +29,7 @@ struct gathering {
 static int gather_record(void *argument, const struct log_record *record, uint64_t offset) {
   const struct gathering *gathering = argument;
   (void)offset;
-  add_entry(gathering->tag_of, record, gathering->runs);
+  log_add_tag(gathering->tag_of, record, gathering->runs);
   return 0;
 }
 
