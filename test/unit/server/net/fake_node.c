@@ -545,6 +545,13 @@ bool node_is_bulk_change(const struct node *node, const struct coracle_raft_entr
   return false;
 }
 
+uint32_t node_command_tag(const uint8_t *command, size_t bytes, uint64_t index) {
+  (void)command;
+  (void)bytes;
+  (void)index;
+  return 0;
+}
+
 void node_set_repair_state(struct node *node, const struct repair_state *state) {
   (void)node;
   (void)state;
