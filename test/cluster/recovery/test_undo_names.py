@@ -4,6 +4,7 @@ Method: one real node, and a table for each case. test_undo_declarations_model.p
 
 import json
 import os
+import random
 import re
 import shutil
 import subprocess
@@ -24,6 +25,7 @@ from shop import ID, declarations_of
 NUMBER, TEXT = {"type": "integer", "default": 0}, {"type": ["string", "null"]}
 TIME = {"type": "string", "format": "date-time"}
 EXACT, MOMENT = TIME | {"x-digits": 6}, "2026-03-01T09:00:00.123456Z"
+PLAIN = {"type": "number"}
 FIELDS = {"name": TEXT, "price": NUMBER, "stock": NUMBER}
 
 
@@ -135,6 +137,78 @@ def test_a_later_swap_stays(goods: Goods) -> None:
     goods.declare(goods.db, FIELDS)
     swapped = goods.state()
     assert "was changed again" in goods.undo(number, status=CONFLICT) and goods.state() == swapped
+
+
+def test_a_rename_is_undone_after_the_removal_of_its_field(goods: Goods) -> None:
+    goods.declare(goods.db, {"b": PLAIN, "c": PLAIN})
+    goods.db.put("goods/1", {"b": 1, "c": 2})
+    before = goods.state()
+    rename = goods.declare(goods.db, {"t": renamed("b", PLAIN), "c": PLAIN})
+    goods.undo(goods.declare(goods.db, {"c": PLAIN}, "t"))
+    assert "DELETE" not in goods.undo(rename) and goods.state() == before
+
+
+def test_a_default_that_was_taken_back_does_not_return(goods: Goods) -> None:
+    goods.declare(goods.db, {"c": PLAIN})
+    goods.db.load("goods", ({"id": "1", "c": 1}, {"id": "2"}))
+    before = goods.state()
+    removal = goods.declare(goods.db, {}, "c")
+    goods.undo(goods.declare(goods.db, {"c": PLAIN | {"default": 7}}))
+    goods.undo(removal)
+    assert goods.state() == before
+
+
+def test_a_rename_is_undone_after_a_change_that_has_emptied_its_field(goods: Goods) -> None:
+    goods.declare(goods.db, {"b": PLAIN})
+    goods.db.load("goods", ({"id": "1", "b": 1}, {"id": "2"}))
+    before = goods.state()
+    rename = goods.declare(goods.db, {"t": renamed("b", PLAIN)})
+    goods.declare(goods.mistake, {}, "t")
+    goods.undo(goods.declare(goods.mistake, {"t": PLAIN | {"default": 7}}))
+    goods.undo(rename)
+    assert goods.state() == before
+
+
+def change_fields(goods: Goods, db: Database, fields: dict[str, Any], chance: random.Random) -> str:
+    """Makes one change of the table and of `fields`, and returns its number. Few names exist, so they are reused."""
+    free = [name for name in "abcd" if name not in fields]
+    kinds = ["remove"] * bool(fields) + ["add"] * bool(free) + ["rename"] * bool(fields and free)
+    kind = chance.choice(kinds * 2 + ["swap"] * (len(fields) > 1))
+
+    def rename(names: dict[str, str]) -> str:
+        print("rename", names)
+        fields.update({new: fields.pop(old) for old, new in names.items()})
+        return goods.declare(db, fields | {new: renamed(old, fields[new]) for old, new in names.items()})
+
+    if kind == "swap":
+        first, second = chance.sample(sorted(fields), 2)
+        rename({first: "x", second: "y"})
+        return rename({"x": second, "y": first})
+    if kind == "rename":
+        return rename({chance.choice(sorted(fields)): chance.choice(free)})
+
+    name = chance.choice(free if kind == "add" else sorted(fields))
+    print(kind, name)
+    if kind == "add":
+        fields[name] = PLAIN | {"default": chance.randrange(100, 200)}
+        return goods.declare(db, fields)
+    del fields[name]
+    return goods.declare(db, fields, name)
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_a_chain_of_changes_is_undone_newest_first(goods: Goods, seed: int) -> None:
+    chance, fields = random.Random(seed), dict.fromkeys("abc", PLAIN)
+    goods.declare(goods.db, fields)
+    goods.db.load("goods", ({"id": "all", "a": 1, "b": 2, "c": 3}, {"id": "one", "b": 4}, {"id": "none"}))
+
+    chain = []
+    for step in range(chance.randint(2, 4)):
+        before = goods.state()
+        chain.append((change_fields(goods, goods.db.having("Prefer", f"change=step-{step}"), fields, chance), before))
+    for number, before in reversed(chain):
+        goods.undo(number)
+        assert goods.state() == before
 
 
 def test_an_older_mistake_is_undone_across_reused_names(goods: Goods) -> None:

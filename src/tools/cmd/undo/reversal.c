@@ -107,6 +107,11 @@ static bool keeps_old_meaning(const struct undo_reversal *r, struct slice name) 
   return !refuses_field(r->old, name) && !field_names_have(&r->vacated, name);
 }
 
+/* Returns true if the schema belongs to an undo whose mistake has added the field. */
+static bool takes_back_declaration(const struct reversed_schema *schema, const struct reversed_field *field) {
+  return schema->noted_first != 0 && field->declared >= schema->noted_first;
+}
+
 /* Takes a field that the table `next` removes or renames. Only a rename from a listed field to a free name
  * can be reversed by moving the values back. After any other, the filling's writes are taken back. */
 static void follow_old_name(struct undo_reversal *r, const struct schema *previous,
@@ -117,6 +122,10 @@ static void follow_old_name(struct undo_reversal *r, const struct schema *previo
     field = add_field(r, old.name);
     if (r->old != NULL) add_name(r, &r->vacated, old.name);
   }
+
+  /* A user has declared a removed field again, and an undo takes that back. Its values are no loss. */
+  if (!old.is_renamed && !field->is_new && takes_back_declaration(next, field))
+    field->is_new = field->is_withdrawn = true;
   if (field->is_new && next->is_unfinished) *ARRAY_PUSH(r->leaving) = (struct field_place){old.name, field};
 
   const bool merges = old.is_renamed && (lists_field(previous, old.new_name) ||
@@ -139,21 +148,56 @@ static bool replaces_old_field(const struct undo_reversal *r, const struct rever
 
   /* An undo brings back the field that has had the name before its own mistake. If that was before the old
    * schema, the field was gone by then. */
-  if (next->noted_first <= r->since) return is_mistake;
-  const struct reversed_schema *before = undo_reversal_at(r, next->noted_first - 1);
+  return next->noted_first <= r->since && is_mistake;
+}
+
+/* If `next` belongs to an undo, returns the field that has had the name before that undo's mistake, and has
+ * been removed since. Otherwise returns NULL. */
+static struct reversed_field *find_returning_field(const struct undo_reversal *r,
+                                                   const struct reversed_schema *next, struct slice name) {
+  const struct reversed_schema *before =
+      next->noted_first > r->since ? undo_reversal_at(r, next->noted_first - 1) : NULL;
   const struct field_place *place = before != NULL ? find_place(&before->places, name) : NULL;
-  return place != NULL && place->field->is_new;
+  if (place == NULL || has_field(&next->places, place->field)) return NULL;
+  return place->field->is_new || !has_old_field(&next->places, place->field->old_name) ? place->field : NULL;
+}
+
+static void replace_field(field_places *places, const struct reversed_field *old,
+                          struct reversed_field *new) {
+  for (size_t i = 0; i < places->n; i++)
+    if (places->at[i].field == old) places->at[i].field = new;
+}
+
+/* Takes a name that an undo lists, and gives it back to the field that the undo's mistake has removed. */
+static void follow_returning_field(struct undo_reversal *r, struct reversed_schema *next, struct slice name) {
+  struct reversed_field *field = find_returning_field(r, next, name);
+  if (field == NULL) return;
+
+  const struct field_place *place = find_place(&next->places, name);
+  if (place == NULL) {
+    *ARRAY_PUSH(next->places) = (struct field_place){copy_name(r, name), field};
+    if (field->is_withdrawn) field->is_new = field->is_withdrawn = false;
+    return;
+  }
+
+  /* That mistake has also declared the name again. Its undo keeps the values, so both are one field. */
+  const struct reversed_field *twin = place->field;
+  if (!takes_back_declaration(next, twin) || !slice_equal(twin->old_name, name)) return;
+  for (size_t i = 0; i < r->schemas.n; i++) replace_field(&r->schemas.at[i].places, twin, field);
+  replace_field(&next->places, twin, field);
 }
 
 /* Takes a field in the "properties" of `next`. */
 static void follow_listed_name(struct undo_reversal *r, struct reversed_schema *next, struct slice name,
                                struct slice rules, bool is_mistake) {
+  follow_returning_field(r, next, name);
   struct field_place *place = find_place(&next->places, name);
   if (place == NULL && keeps_old_meaning(r, name)) return;
   if (place == NULL) {
     struct reversed_field *field = add_field(r, name);
     field->is_new = refuses_field(r->old, name) || has_old_field(&next->places, name) ||
                     replaces_old_field(r, next, name, is_mistake);
+    if (next->noted_first == 0) field->declared = next->revision;
     place = ARRAY_PUSH(next->places);
     *place = (struct field_place){field->old_name, field};
   }

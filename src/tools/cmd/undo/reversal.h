@@ -7,7 +7,10 @@
  * write (range.h).
  *
  * A name may stand for different fields in different schemas, as after a swap. So each schema has the
- * *places* of its fields, and a version is read by the schema under which it was written. */
+ * *places* of its fields, and a version is read by the schema under which it was written.
+ *
+ * Schemas that another undo has taken back do not count. A field that it brings back is the one from before
+ * its mistake, and a field that it removes has never been one of the old schema. */
 #ifndef CORACLE_CMD_UNDO_REVERSAL_H
 #define CORACLE_CMD_UNDO_REVERSAL_H
 
@@ -28,6 +31,8 @@ typedef ARRAY_OF(struct renamed_field) renamed_fields;
 struct reversed_field {
   struct slice old_name; /* its name in the old schema, unless it is new */
   bool is_new;           /* the old schema has no room for its values, so the undo removes it */
+  bool is_withdrawn;     /* it is new only because another undo has taken its declaration back */
+  uint64_t declared;     /* the revision at which a user has added it, or 0 */
   struct bytes rules; /* from the last schema that lists it, since an interrupted undo may drop it; owned */
   uint64_t later_values_n; /* that clients have written into a new field, once counted */
 };
