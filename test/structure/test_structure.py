@@ -27,7 +27,7 @@ class Structure(unittest.TestCase):
         self.addCleanup(folder.cleanup)
         self.source = pathlib.Path(folder.name).resolve() / "tree"
         self.build = self.source / "build"
-        for name in ("include/coracle", "src", "test/unit", "cmake", "build/include/coracle", "system"):
+        for name in ("include/coracle", "src/tools/cmd/undo", "test/unit", "cmake", "build/include/coracle", "system"):
             (self.source / name).mkdir(parents=True)
         for library in structure.LIBRARIES:
             self.write(f"system/{library}", "")

@@ -70,12 +70,9 @@ def ask(node: Node, *words: str) -> Terminal:
 
 
 def paste_undo(node: Node, output: str, **variables: str) -> None:
-    """Runs the output's undo as on the node's host, where the data directory is in its usual place."""
+    """Runs the output's undo as on the node's host, which has a data directory of its own."""
     (line,) = re.findall(r"coracle undo [^\r\n]*", output)
-    usual = node.folder / ".local/share/coracle"
-    if not usual.exists():
-        usual.mkdir(parents=True)
-        (usual / node.name).symlink_to(node.data_dir)
+    if not (node.folder / "coracle").exists():
         (node.folder / "coracle").symlink_to(Path(BINARY).resolve())
     environment = clean_environment(node.folder) | {"PATH": str(node.folder)} | variables
     subprocess.run(f"{line} --yes", shell=True, env=environment, timeout=DEADLINE_S, check=True)

@@ -16,8 +16,8 @@ import process
 import pytest
 from client import DEADLINE_S, wait_until
 from cluster import Maker
-from commands.test_bulk_commands import paste_undo
 from commands.test_import_into_tables import INTEGER, MOMENT, SERIAL, TEXT, TIME, Table, as_json, server
+from recovery.test_history_command import numbers
 
 __all__ = ["server"]
 WRITE = b"&existing="
@@ -195,8 +195,7 @@ def test_a_limited_token_and_the_undo(table: Keyed) -> None:
     reader = table.run("token", "add", "reader", "--may=read", "--collections", table.name, *secret).stdout.strip()
     table.upsert("no,price\n2,11\n3,31\n", "no", "--dry-run", CORACLE_TOKEN=reader, status=0)
     table.upsert("no,price\n2,11\n3,31\n", "no", CORACLE_TOKEN=token, status=0)
-    changes = process.run(table.folder, "history", table.name, "--data-dir", table.node.data_dir, "--output=text")
-    paste_undo(table.node, changes.stdout + changes.stderr, CORACLE_NODE=table.node.address)
+    table.run("undo", numbers(table.node, table.name)[-1], "--yes", CORACLE_TOKEN=token, status=0)
     assert table.documents() == before
 
 

@@ -5,7 +5,7 @@ import json
 import pytest
 from client import DEADLINE_S
 from fake_node import ok, problem
-from process import begin, run
+from process import begin, free_port, run
 from terminal import Terminal
 
 USAGE, MISSING = 2, 3
@@ -210,7 +210,7 @@ def test_a_hint_that_fails_changes_nothing(coracle, fake_node):
 
 def test_history_and_undo_name_the_next_step(coracle, tmp_path, node):
     assert coracle("undo", "users", "a b", status=USAGE).stderr.endswith("run: coracle history users 'a b'\n")
-    under_sudo = run(tmp_path, "undo", "users", "--to", 1, "--node", node, SUDO_USER="ada", status=1)
+    under_sudo = run(tmp_path, "history", "users", "--node", f"127.0.0.1:{free_port()}", SUDO_USER="ada", status=1)
     assert "run this without sudo" in under_sudo.stderr
 
 

@@ -90,7 +90,6 @@ def measure_all_forms(node: Node) -> dict[str, int]:
     return {name: bytes_read(node, *words) for name, words in forms.items()}
 
 
-@pytest.mark.long
 def test_no_form_reads_the_older_history(make_cluster: Maker) -> None:
     """The list also shows the first changes, so it reads the segments around them, but not those in between."""
     node = make_cluster(1, OPTIONS).start().wait_leader()

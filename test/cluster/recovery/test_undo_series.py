@@ -89,11 +89,12 @@ def test_a_deadline_survives_several_undos(node):
 def test_each_document_that_is_left_has_its_line(node):
     fill(node, {"counter": 5} | {f"d{number}": "x" for number in range(25)})
     before = revision_before(node, "PATCH", ITEMS + "?id:exists=true&limit=all", '{"n":6}')
-    ok(node.request("PATCH", ITEMS + "/counter", '[{"op":"increment","path":"/n","value":-1}]'))
+    ok(node.put("counter", '{"n":5}'))
     ok(node.request("PUT", ITEMS + "/schema/current", '{"properties":{"n":{"type":"integer"}}}'))
     text = run(node.folder, *words(node, before + 1, "--yes", "--diff"), status=4).stdout
     assert "  items/counter: another write has set the field n back since\n" in text
     assert len(re.findall(r"(?m)^  items/d\d+: ", text)) == 25, text
+    assert len(undo(node, before + 1, status=4)["failures"]) == 25
 
     locked = ok(node.request("PUT", ITEMS + "/lock?expires_in=1000", "{}")).revision
     text = run(node.folder, *words(node, locked, "--yes"), status=4).stdout

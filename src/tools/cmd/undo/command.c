@@ -327,7 +327,7 @@ static enum outcome take_back(struct undo *undo) {
   struct bytes why = {0};
   undo->rules = options->rules;
   undo->target = (struct undo_target){.request_bytes_max = UINT64_MAX, .timeout_ms = options->timeout_ms};
-  undo->report.failures_max = options->diff ? SIZE_MAX : UNDO_FAILURES_MAX;
+  undo->report.failures_max = lists_all_documents(options) ? SIZE_MAX : UNDO_FAILURES_MAX;
   randombytes_buf(undo->rules.seed, sizeof undo->rules.seed);
 
   enum outcome outcome = OUTCOME_INVALID;

@@ -131,7 +131,7 @@ static void append_reason(const struct undo *undo, struct undo_name name, const 
 }
 
 static size_t count_shown(const struct undo *undo, const struct undo_notes *notes) {
-  return undo->options->diff ? notes->n : smaller_of(notes->n, UNDO_FAILURES_MAX);
+  return lists_all_documents(undo->options) ? notes->n : smaller_of(notes->n, UNDO_FAILURES_MAX);
 }
 
 /* Appends a list of documents that the user should look at, with their reasons. Without --diff, it shows only
@@ -217,7 +217,8 @@ static void append_removed_fields(const struct undo *undo, struct bytes *out) {
 }
 
 static size_t count_shown_orphans(const struct undo *undo) {
-  return undo->options->diff ? undo->orphans.n : smaller_of(undo->orphans.n, UNDO_FAILURES_MAX);
+  return lists_all_documents(undo->options) ? undo->orphans.n
+                                            : smaller_of(undo->orphans.n, UNDO_FAILURES_MAX);
 }
 
 static void append_orphans(const struct undo *undo, struct bytes *out) {
@@ -512,7 +513,9 @@ void undo_print_json(const struct undo *undo) {
   field_u64(&out, "from", undo->from);
   field_open_nested(&out, "plan", "{");
   const uint64_t *counts = undo->is_recounted ? undo->first_counts : undo->plan.counts;
-  for (size_t i = 0; i < UNDO_ACTIONS_N; i++) field_u64(&out, ACTIONS[i].field, counts[i]);
+  /* Only the last count knows the writes that came while the undo ran. */
+  for (size_t i = 0; i < UNDO_ACTIONS_N; i++)
+    field_u64(&out, ACTIONS[i].field, i == UNDO_KEEP_LATER ? undo->plan.counts[i] : counts[i]);
   bytes_append_string(&out, "}");
   field_open_nested(&out, "result", "{");
   for (size_t i = 0; i < UNDO_RESULTS_N; i++) field_u64(&out, RESULTS[i], undo->report.counts[i]);
