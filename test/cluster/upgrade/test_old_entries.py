@@ -34,7 +34,7 @@ def test_an_old_import_is_undone_by_its_period_and_not_by_its_number(node):
     """The log does not say whether other entries belong to the same request."""
     before = documents(node)
     revision = int(before["imported", "second-0"][1].strip('"'))
-    refusal = run(node.folder, *words(node, revision, "--yes"), status=1).stderr
+    refusal = run(node.folder, *words(node, revision, "--yes"), status=2).stderr
     assert "--to" in refusal and documents(node) == before
 
     last = int(before["imported", "second-19"][1].strip('"'))
