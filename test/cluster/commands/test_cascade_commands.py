@@ -159,7 +159,7 @@ def test_an_undo_brings_back_a_cascade_that_is_larger_than_a_request(node: Node)
     before = documents_of(node)
     command(node, "delete", "walls", "1")
     revision = revision_of(node)
-    assert f"coracle undo {revision} " in command(node, "history", "--data-dir", node.data_dir).stdout
+    assert json.loads(command(node, "history", "--json").stdout)["changes"][-1]["number"] == revision
     assert undo(node, "walls", "--to", revision - 1, "--dry-run")["splits_transactions"]
     send(node, "PATCH", "alerts/a", 200, {"seen": True})
     before["alerts/a"]["seen"] = True

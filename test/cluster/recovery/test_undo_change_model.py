@@ -190,7 +190,7 @@ class Story:
         """Returns the documents in which a write has overtaken the mistake, and those that only got a note."""
         overtaken, noted = set(), set()
         for _ in range(self.random.randint(0, 4)):
-            overtaken |= self.transfer("bank", "m", self.random) & wrong
+            self.transfer("bank", "m", self.random)  # It only increments, so it overtakes nothing.
         items = sorted(path for path in wrong if not path.startswith(self.accounts))
         for path in self.random.sample(items, min(len(items), self.random.choice([0, 1, 5]))):
             if path in before and path in after and self.random.random() < 0.5:
@@ -224,7 +224,11 @@ class Story:
             wrong = {path for path in {*before, *after} if "/m" in path and before.get(path) != after.get(path)}
             overtaken, noted = self.write_later(before, after, wrong)
             left = overtaken.union(*(group & wrong for group in self.groups if group & overtaken))
-            expected = self.read() | {path: before.get(path) for path in wrong - left}
+            latest = self.read()
+            expected = latest | {path: before.get(path) for path in wrong - left}
+            for path in (path for path in wrong - left if path.startswith(self.accounts)):
+                excess = after[path]["balance"] - before[path]["balance"]
+                expected[path] = latest[path] | {"balance": latest[path]["balance"] - excess}
             expected |= {path: before[path] | {"note": "later"} for path in noted}
             options = self.find_options(since)
             report = self.undo(options, 4 if left else 0)
@@ -235,7 +239,7 @@ class Story:
         now, busy = self.read(), f"{self.accounts}/o"
         assert [p for p in {*now, *expected} if now.get(p) != expected.get(p) and not p.startswith(busy)] == []
         assert sum(document.get("balance", 0) for document in now.values()) == 2 * ACCOUNTS * BALANCE
-        assert named("changes") == wrong - left and named("written_again") == noted
+        assert named("changes") == wrong - left and not named("written_again")
         assert named("later_writes") == overtaken and named("kept_transactions") == left - overtaken
         assert not (report["failures"] or report["splits_transactions"] or report["may_miss_writes"])
         assert self.undo(options, 4 if left else 0)["changes"] == []

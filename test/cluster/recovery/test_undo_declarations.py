@@ -310,7 +310,7 @@ def test_a_first_table_loses_its_defaults_and_converted_times(node: Node, first_
 def test_an_import_has_only_its_own_declarations(node: Node) -> None:
     people = People(node, None)
     people.db.put("people/indexes/name")
-    assert "declarations" not in people.undo(people.to, "--dry-run")
+    assert "declarations" not in json.loads(people.undo(people.to, "--dry-run", "--json"))
 
     people.db.put("people/p3", {})
     people.mark()

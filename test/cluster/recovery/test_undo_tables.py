@@ -280,7 +280,8 @@ def test_keep_timestamps_brings_the_same_bytes_back(node: Node, form: int) -> No
     write(node, "PUT", "/c", "{}")
     before = node.get(ITEMS).body
     arguments = both_forms(write(node, "DELETE", ""))[form]
-    assert "--keep-timestamps" in run(node.folder, *words(node, *arguments, "--dry-run"), status=0).stdout
+    shown = run(node.folder, *words(node, *arguments, "--dry-run"), status=0).stdout
+    assert ("--keep-timestamps" in shown) == ("--to" in arguments)  # the number of a drop implies it
 
     arguments += ("--keep-timestamps",)
     assert "updated" not in run(node.folder, *words(node, *arguments, "--yes", "--where=id:eq=a"), status=0).stdout
