@@ -6,13 +6,16 @@ import os
 import re
 import shlex
 import subprocess
+from collections.abc import Callable
 from itertools import count
 
 import pytest
 from background import Background
 from client import DEADLINE_S
+from cluster import Cluster
 from commands.test_bulk_commands import Proxy
 from commands.test_table_commands import CONFLICT
+from node import Node
 from process import BINARY, clean_environment
 from recovery.test_undo import ask_at_terminal, undo, words
 from related import Database, command, documents_of, indexes_of
@@ -313,13 +316,84 @@ def test_an_undo_names_the_values_that_stay_lost(node, mistake, history):
 
     way_back = words(node, "visits", "v7", "--to", to, "--yes")
     (field,) = json.loads(command(node, *way_back, "--dry-run", "--output=json").stdout)["removed_fields"]
-    shown = command(node, *way_back).stdout
+    shown = command(node, *way_back, status=CONFLICT).stdout
     (advice,) = printed_undos(shown)
     assert "The field remarks of visits" in shown and field["undo"] in shown
     assert is_short(advice) == (history == "same schema")
+    command(node, *way_back, "--skip-lost-values", status=CONFLICT)
     assert db.get("visits/v7") == good | {"remarks": ""}
 
     command(node, *advice, "--yes")
     assert indexes_of(node, "guests") == ["name"]
     assert "remarks" not in command(node, *way_back).stdout
     assert db.get("visits/v7") == good
+
+
+def remove_and_declare_again(node: Node, mistake: dict[str, int | None] | None, has_other: bool) -> list[str]:
+    """Patches or deletes r/1, and then removes its field b for a while. Returns the undo of that mistake."""
+    number = {"type": "number"}
+    declare_table(node, "r", {"a": number, "b": number})
+    for name in ("1", "2") if has_other else ("1",):
+        write(node, "PUT", f"r/{name}", {"a": 1, "b": 2})
+    change = write(node, "DELETE" if mistake is None else "PATCH", "r/1", mistake)
+    declare_table(node, "r", {"a": number}, **{"x-removed": ["b"]})
+    declare_table(node, "r", {"a": number, "b": number})
+    return words(node, change, "--yes")
+
+
+@pytest.mark.parametrize("mistake", [None, {"b": None}, {"a": 9, "b": 7}], ids=["delete", "null", "patch"])
+@pytest.mark.parametrize("has_other", [False, True], ids=["alone", "beside another"])
+@pytest.mark.parametrize("skips_first", [False, True], ids=["at once", "after skipping"])
+def test_the_advice_brings_lost_values_back(node: Node, mistake: dict[str, int | None] | None, has_other: bool,
+                                            skips_first: bool) -> None:
+    way_back = remove_and_declare_again(node, mistake, has_other)
+    declarations = declarations_of(node)
+    if skips_first:
+        assert not printed_undos(command(node, *way_back, "--skip-lost-values", status=CONFLICT).stdout)
+        assert documents_of(node)["r/1"] == {"id": "1", "a": 1}
+
+    documents = documents_of(node)
+    refused = command(node, *way_back, status=CONFLICT)
+    assert documents_of(node) == documents
+    assert ("--skip-lost-values" in refused.stderr) == (not skips_first and mistake != {"b": None})
+
+    for advice in printed_undos(refused.stdout):
+        command(node, *advice, "--yes")
+    assert "There is nothing to write" in command(node, *advice, "--yes").stdout
+    assert "stay lost" not in command(node, *way_back).stdout
+    assert [(each["a"], each["b"]) for each in documents_of(node).values()] == [(1, 2)] * (1 + has_other)
+    assert declarations_of(node) == declarations
+
+
+def test_a_terminal_asks_before_values_stay_lost(node: Node) -> None:
+    number = remove_and_declare_again(node, None, False)[-2]
+    terminal = ask_at_terminal(node, number)
+    assert confirm(terminal) == CONFLICT
+    assert documents_of(node) == {"r/1": {"id": "1", "a": 1}}
+
+
+def test_a_removed_field_does_not_stop_the_undo_of_another(node: Node) -> None:
+    assert "stay lost" not in command(node, *remove_and_declare_again(node, {"a": 9}, False)).stdout
+    assert documents_of(node) == {"r/1": {"id": "1", "a": 1}}
+
+
+def test_an_undo_says_that_spare_names_need_space(make_cluster: Callable[..., Cluster]) -> None:
+    node = make_cluster(1).start().wait_leader()
+    db, number = Database(node), {"type": "number"}
+    declare_table(node, "r", {"a": number, "b": number})
+    db.load("r", ({"id": str(n), "a": 1, "b": 2} for n in range(300)))
+    documents, to = documents_of(node), node.view()["applied"]
+    for old, new, other in ("a", "c", "b"), ("b", "a", "c"), ("c", "b", "a"):
+        declare_table(node, "r", {new: number | {"x-renamed-from": old}, other: number})
+    way_back = ["--declarations", "--to", to, "--until", node.view()["applied"], "--yes"]
+    size = node.metric("coracle_documents_bytes")
+
+    node.stop()
+    node.start("--max-data-bytes", str(int(size * 1.04)))
+    stopped = command(node, *words(node, *way_back), status=1)
+    assert re.search(r"longer name [ab]_undo_\d+", stopped.stderr) and "raise the limit" in stopped.stderr
+
+    node.stop()
+    node.start("--max-data-bytes", str(int(size * 2)))
+    command(node, *printed_undos(stopped.stdout)[0])
+    assert documents_of(node) == documents

@@ -75,6 +75,7 @@ static void append_second_undo(const struct undo *undo, bool with_declarations, 
   if (adds_defaults && !undo->rules.keep_defaults) bytes_append_string(out, " --keep-defaults");
   if (with_declarations && undo->declarations.later_values_n > 0)
     bytes_append_string(out, " --delete-later-values");
+  if (leaves_values_lost(undo)) bytes_append_string(out, " --skip-lost-values");
   undo_append_place(undo, out);
   if (undo->options->yes) bytes_append_string(out, " --yes");
   append_subject(undo->mistake->subject, out);

@@ -59,6 +59,11 @@ static const struct option OPTIONS[] = {
                 "values since. Otherwise nothing is changed then.",
     },
     {
+        UNDO_FLAG("skip-lost-values", skip_lost_values),
+        .help = "With --yes: write documents without the old values of a field that was removed and declared "
+                "again. Otherwise nothing is changed then.",
+    },
+    {
         UNDO_FLAG("revert-repeated", rules.revert_repeated),
         .help = "Also take back a field that a later patch has set to the same, mistaken value.",
     },
@@ -242,6 +247,7 @@ static bool plan_leaves_part_of_mistake(const struct undo *undo) {
   const uint64_t left_n =
       counts[UNDO_KEEP_LATER] + counts[UNDO_KEEP_TRANSACTION] + counts[UNDO_KEEP_EXPIRING];
   if (undo->mistake->has_declarations && undo->declarations.kept.n > 0) return true;
+  if (leaves_values_lost(undo)) return true;
   return undo->mistake->form != MISTAKE_STATE && (left_n > 0 || may_miss_writes(undo));
 }
 
@@ -254,6 +260,16 @@ static enum outcome refuse_to_delete_values(struct undo *undo) {
               "To accept that, add --delete-later-values",
               deletes ? "delete" : "", deletes && cuts ? " or " : "", cuts ? "cut" : "", GROUPED(n),
               n == 1 ? "" : "s", cuts ? "since" : "into new fields");
+  return OUTCOME_CONFLICT;
+}
+
+/* A repeat would find the mistake taken back, and add no value. So the user must choose before the first
+ * write. */
+static enum outcome refuse_to_skip_values(struct undo *undo) {
+  client_fail(
+      &undo->client,
+      "nothing was changed, because the old values of a removed field would stay lost. First take back "
+      "its removal as the plan says, or add --skip-lost-values to do without them");
   return OUTCOME_CONFLICT;
 }
 
@@ -276,6 +292,8 @@ static enum outcome confirm_and_write(struct undo *undo) {
   if (will_write && undo->declarations.later_values_n > 0 && undo->options->yes &&
       !undo->options->delete_later_values)
     outcome = refuse_to_delete_values(undo);
+  else if (will_write && leaves_values_lost(undo) && undo->options->yes && !undo->options->skip_lost_values)
+    outcome = refuse_to_skip_values(undo);
   else if (will_write)
     outcome = write_and_report(undo, &text);
   else if (has_changes)

@@ -198,7 +198,7 @@ static void decide_schema(struct undo_declarations *d, struct undo_reversal *rev
   if (is_unknown && (!is_changed || declared_equal(s.now, s.before)))
     keep(d, named,
          "is newer than the history that was read; repeat the undo, with a new copy if it reads one");
-  else if (reversal->lost.n > 0)
+  else if (reversal->lost.n > 0 || (declared_equal(s.before, s.after) && removal_lacks_note(reversal)))
     keep(d, named, "was changed again, so its deleted values stay away; take back the newer change first");
   else if (!declared_equal(s.before, s.after))
     keep(d, named, "was changed again");
@@ -275,6 +275,12 @@ bool undo_declarations_change_schema(const struct undo_declarations *d, const ch
          declarations_find_schema(&d->present, collection) != NULL;
 }
 
+bool undo_declarations_need_note(const struct undo_declarations *d) {
+  for (size_t i = 0; i < d->reversals.n; i++)
+    if (d->reversals.at[i]->is_taken_back && removal_lacks_note(d->reversals.at[i])) return true;
+  return false;
+}
+
 bool undo_plan_stores_in(const struct undo_plan *plan, const char *collection) {
   const struct slice name = slice_of(collection);
   size_t at = FIRST_WHERE(i, 0, plan->writes_n, slice_compare(plan->writes[i].name.collection, name) >= 0);
@@ -319,6 +325,10 @@ static void describe_fields(const struct undo_declarations *d, const struct undo
     begin_line(reversal, "bring back the values of", reversal->lost.at[i], out);
     bytes_append_string(out, "\n");
   }
+  if (!changes_schema && !writes && removal_lacks_note(reversal))
+    bytes_printf(out,
+                 "  %s: take back the removal of fields, so that other undos can bring their values back\n",
+                 reversal->collection);
 }
 
 /* The history cannot tell a default from the same value in a client's request, so those values stay. */

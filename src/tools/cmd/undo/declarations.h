@@ -53,6 +53,9 @@ void undo_declarations_close(struct undo_declarations *);
 
 /* Returns true if the undo has yet to change the collection's schema. */
 bool undo_declarations_change_schema(const struct undo_declarations *, const char *collection);
+/* Returns true if the undo must leave an interim schema's note on a removal, even if it changes nothing else.
+ */
+bool undo_declarations_need_note(const struct undo_declarations *);
 /* Returns true if a write of the plan stores a document in the collection. */
 bool undo_plan_stores_in(const struct undo_plan *, const char *collection);
 

@@ -11,6 +11,7 @@
 
 #include "schema/extensions.h"
 #include "schema/field_summary.h"
+#include "schema/field_types.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -258,4 +259,23 @@ void interim_schema_append(const struct interim_schema *s, struct bytes *out) {
   /* A strict schema refuses the fields that it does not list, unless it says otherwise. */
   if (s->is_lenient) bytes_append_string(out, ",\"additionalProperties\":true");
   bytes_append_string(out, "}");
+}
+
+bool removal_lacks_note(const struct undo_reversal *reversal) {
+  /* The newest undo comes first, since an undo that is taken back takes back nothing. */
+  uint64_t taken_back_first = UINT64_MAX;
+  for (size_t i = reversal->schemas.n; reversal->old != NULL && i-- > 0;) {
+    const struct reversed_schema *table = &reversal->schemas.at[i];
+    if (table->revision >= taken_back_first) continue;
+    if (table->noted_first != 0) taken_back_first = table->noted_first;
+    if (table->revision > reversal->last_revision || table->revision >= taken_back_first) continue;
+
+    for (size_t k = 0; table->schema != NULL && k < schema_old_names_count(table->schema); k++) {
+      const struct old_name old = schema_old_name_at(table->schema, k);
+      if (!old.is_renamed &&
+          field_type_lists_field(reversal->old, schema_document_type(reversal->old), old.name))
+        return true;
+    }
+  }
+  return false;
 }

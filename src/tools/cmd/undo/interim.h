@@ -27,6 +27,9 @@ struct interim_schema {
 void interim_schema_append(const struct interim_schema *, struct bytes *out);
 /* Returns true if the schema is an interim one for that mistake. It may be NULL. */
 bool is_interim_schema(const struct declared *, const struct undo_reversal *);
+/* Returns true if the mistake has removed a field of the old schema, and no note takes that back yet. Until
+ * one does, the undos of earlier changes cannot bring the field's values back. */
+bool removal_lacks_note(const struct undo_reversal *);
 /* Returns the schema's "properties", or an empty object. It may be NULL. */
 struct slice properties_of(const struct declared *);
 

@@ -200,17 +200,42 @@ static void append_undo_of_removal(const struct undo *undo, const struct undo_re
   undo_append_place(undo, out);
 }
 
+/* Returns the number of an undo that has taken the mistake back after the field's removal, and still stands;
+ * or 0. It has written the documents without the values, so a repeat would find nothing to do. */
+static uint64_t find_undo_without_values(const struct undo *undo, const struct undo_removed_field *field) {
+  const struct earlier_undos *undos = &undo->range.earlier_undos;
+  for (size_t i = undos->all.n; i-- > 0;) {
+    const struct earlier_undo *other = &undos->all.at[i];
+    if (other->is_mistake || other->relation != RELATION_WITHIN) continue;
+    const bool names_mistake = other->undone.since < undo->mistake->until;
+    return names_mistake && other->own.since > field->since ? other->own.until : 0;
+  }
+  return 0;
+}
+
 /* The old values of such a field count as deleted, so the plan shows no change for them. */
 static void append_removed_fields(const struct undo *undo, struct bytes *out) {
   struct undo_removed_field field;
   for (size_t i = 0; undo_tables_removed_field_at(undo->rules.tables, i, &field); i++) {
     bytes_append_string(out, "The field ");
     terminal_show(field.name, SIZE_MAX, out);
-    bytes_printf(
-        out,
-        " of %.*s was removed and declared again since, so its old values stay lost. To bring them back "
-        "in all documents, run this first, and then repeat the undo:\n  ",
-        (int)field.collection.n, field.collection.at);
+    bytes_printf(out, " of %.*s was removed and declared again since, so its old values stay lost.",
+                 (int)field.collection.n, field.collection.at);
+    /* The advice would come too late, since this undo writes anyway. */
+    if (undo->options->skip_lost_values) {
+      bytes_append_string(out, "\n");
+      continue;
+    }
+
+    const uint64_t earlier = find_undo_without_values(undo, &field);
+    bytes_printf(out,
+                 " To bring them back in all documents, stop here, run %s, and then repeat the undo:\n  ",
+                 earlier != 0 ? "these commands" : "this command");
+    if (earlier != 0) {
+      bytes_printf(out, "coracle undo %" PRIu64, earlier);
+      undo_append_place(undo, out);
+      bytes_append_string(out, "\n  ");
+    }
     append_undo_of_removal(undo, &field, out);
     bytes_append_string(out, "\n");
   }
@@ -443,6 +468,8 @@ static void append_json_removed_fields(const struct undo *undo, struct bytes *ou
     field_string(out, "collection", field.collection);
     field_string(out, "field", field.name);
     field_string(out, "undo", slice_of_bytes(&command));
+    const uint64_t earlier = find_undo_without_values(undo, &field);
+    if (earlier != 0) field_u64(out, "earlier_undo", earlier);
     bytes_append_string(out, "}");
   }
   bytes_append_string(out, "]");

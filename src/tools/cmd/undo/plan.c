@@ -184,6 +184,8 @@ static void plan_versions(struct undo_plan *plan, struct store_record *then, str
   bytes_close(&adapted);
 
   const enum undo_action action = undo_choose_action(&write, rules, clock_ms);
+  if (undo_action_writes(action) || action == UNDO_UNCHANGED)
+    undo_tables_note_lost_values(tables, then, NULL);
   undo_plan_add(plan, write, action);
   keep_version(plan, wanted, then, action);
   keep_version(plan, current, now, action);

@@ -258,6 +258,10 @@ static void follow_mistake(struct undo_range *range, struct undo_document *docum
   if (past_is_atomic(change->origin.kind) && change->operations_n > 1 && !range->rules->split_transactions)
     join_transaction(range, document, change->revision);
 
+  /* A document that the mistake has created has no old values. */
+  if (document->is_selected && document->wanted.body.at != NULL)
+    undo_tables_note_lost_values(range->rules->tables, change->previous, change->record);
+
   /* The mistake may itself be an undo. */
   const bool is_undo = is_by_undo(undo_author_of(change));
   if (is_undo) range->takes_back_undo = true;

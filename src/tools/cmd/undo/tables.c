@@ -290,12 +290,13 @@ static bool lists_field(const struct schema_version *version, struct slice name)
          field_type_lists_field(version->schema, schema_document_type(version->schema), name);
 }
 
-static bool has_value(struct slice object, struct slice name) {
+/* Returns an empty slice if the field is missing or null. */
+static struct slice value_of(struct slice object, struct slice name) {
   struct bytes quoted = {0};
   name_quote(name, &quoted);
   const struct slice value = find_rule(json_trim(object), slice_of_bytes(&quoted));
   bytes_close(&quoted);
-  return value.n > 0 && json_type(value) != JSON_NULL;
+  return value.n > 0 && json_type(value) != JSON_NULL ? value : (struct slice){0};
 }
 
 static bool knows_removed_field(const struct undo_tables *tables, struct slice collection,
@@ -308,9 +309,9 @@ static bool knows_removed_field(const struct undo_tables *tables, struct slice c
 }
 
 /* Notes the values that a table removes from a document, if today's schema has their field again. A user who
- * goes back to before the removal expects them. */
+ * goes back to before the removal expects them, unless the mistake has left them as they were in `next`. */
 static void note_removed_fields(struct undo_tables *tables, const struct schema_version *table,
-                                struct slice document) {
+                                struct slice document, struct slice next) {
   if (table->kind != SCHEMA_TABLE || schema_compile(table->schema, &(size_t){SIZE_MAX}) != SCHEMA_VALID)
     return;
   const struct slice collection = slice_of_bytes(&table->collection);
@@ -318,7 +319,9 @@ static void note_removed_fields(struct undo_tables *tables, const struct schema_
     const struct old_name old = schema_old_name_at(table->schema, i);
     const struct schema_version *newest = newest_version(tables, collection);
     if (old.is_renamed || !lists_field(newest, old.name)) continue;
-    if (knows_removed_field(tables, collection, old.name) || !has_value(document, old.name)) continue;
+    const struct slice value = value_of(document, old.name), next_value = value_of(next, old.name);
+    if (value.n == 0 || (next_value.n > 0 && fields_are_equal(value, next_value))) continue;
+    if (knows_removed_field(tables, collection, old.name)) continue;
 
     /* The field is back once the filling of its new table has ended. */
     const struct schema_version *again = table;
@@ -326,6 +329,31 @@ static void note_removed_fields(struct undo_tables *tables, const struct schema_
     *ARRAY_PUSH(tables->removed_fields) =
         (struct undo_removed_field){collection, old.name, table->revision - 1, again->revision, 0};
   }
+}
+
+void undo_tables_note_lost_values(struct undo_tables *tables, const struct store_record *old,
+                                  const struct store_record *next) {
+  if (tables == NULL || old == NULL) return;
+  const struct slice collection = store_record_collection(old), none = slice_of("{}");
+  const size_t first = position_after(tables, collection, old->revision);
+  const size_t end = position_after(tables, collection, UINT64_MAX);
+  if (first == end || !is_json_object(tables, store_record_body(old))) return;
+  if (next != NULL && !is_json_object(tables, store_record_body(next))) next = NULL;
+
+  /* Both versions follow the renames, so that they have a field's name at its removal. */
+  struct bytes old_text = copy_body(tables, old);
+  struct bytes next_text = next != NULL ? copy_body(tables, next) : (struct bytes){0};
+  for (const struct schema_version *table = &tables->versions.at[first]; table < tables->versions.at + end;
+       table++) {
+    if (old->revision < table->taken_back_first) continue;
+    const bool has_next = next != NULL && next->revision < table->revision;
+    note_removed_fields(tables, table, slice_of_bytes(&old_text),
+                        has_next ? slice_of_bytes(&next_text) : none);
+    apply_names(table, &old_text);
+    if (has_next) apply_names(table, &next_text);
+  }
+  bytes_close(&old_text);
+  bytes_close(&next_text);
 }
 
 /* The undo of a number leaves a schema that was changed again, unless it is the old one once more. */
@@ -415,7 +443,6 @@ static struct bytes apply_later_schemas(struct undo_tables *tables, const struct
   for (size_t i = position_after(tables, collection, record->revision); i < end; i++) {
     const struct schema_version *version = &tables->versions.at[i];
     if (record->revision < version->taken_back_first) continue;
-    note_removed_fields(tables, version, slice_of_bytes(&own));
     drop_colliding_defaults(version, slice_of_bytes(&own), &text);
     apply_names(version, &own);
     if (cut.n > 0) apply_names(version, &cut);

@@ -64,13 +64,17 @@ bool undo_tables_adapt(struct undo_tables *, struct store_record *stored, struct
  * passed json_check(), and the tables may be NULL. The caller closes the result. */
 struct bytes undo_tables_add_new_names(const struct undo_tables *, const struct store_record *);
 
-/* A field that a table has removed, and that today's schema has again. A version that was completed so far
- * had a value in it, and has lost that. */
+/* A field that a table has removed, and that today's schema has again. The undo would bring one of its values
+ * back, but the removal deletes that. */
 struct undo_removed_field {
   struct slice collection, name; /* they live as long as the tables */
   uint64_t since, until;         /* the revision before the removal, and the one of the field's return */
   uint64_t number;               /* the undo of this number does the same as that of those revisions; or 0 */
 };
+/* Takes a stored version that the undo goes back to. `next` is the mistake's version after it, or NULL; a
+ * value that it has too is none of the undo's concern. The tables and `old` may be NULL. */
+void undo_tables_note_lost_values(struct undo_tables *, const struct store_record *old,
+                                  const struct store_record *next);
 /* Sets the numbers of the fields that are known so far. */
 void undo_tables_number_removed_fields(struct undo_tables *, struct past *);
 /* Returns false after the last of them. */
