@@ -21,6 +21,7 @@ from recovery.test_undo import ask_at_terminal, undo, words
 from related import Database, command, documents_of, indexes_of
 from shop import declarations_of, declare_table
 from shop_mistakes import is_short, printed_undos
+from storage.test_scrub import metric
 
 VIEW = [{"op": "increment", "path": "/views", "value": 1, "from": 0}]
 ORDER = {
@@ -301,7 +302,7 @@ def test_orders_keep_coming_while_their_table_returns(node):
 
 
 @pytest.mark.parametrize("mistake", ["PATCH", "DELETE"])
-@pytest.mark.parametrize("history", ["same schema", "other schema", "larger change"])
+@pytest.mark.parametrize("history", ["same schema", "other schema", "later schema", "larger change"])
 def test_an_undo_names_the_values_that_stay_lost(node, mistake, history):
     """Goal: the advice is a number only if that brings the values back, and does nothing else."""
     fields, db = {"room": {"type": "integer"}, "remarks": {"type": "string", "default": ""}}, Database(node)
@@ -312,6 +313,8 @@ def test_an_undo_names_the_values_that_stay_lost(node, mistake, history):
     job.put("visits/schema/current?table=true&extended=auto&existing=fill", removal)
     (job if history == "larger change" else db).put("guests/indexes/name")
     declare_table(node, "visits", fields, **({"title": "Visits"} if history == "other schema" else {}))
+    if history == "later schema":
+        declare_table(node, "visits", fields, title="Visits")
     write(node, mistake, "visits/v7", {"room": 9} if mistake == "PATCH" else None)
 
     way_back = words(node, "visits", "v7", "--to", to, "--yes")
@@ -386,14 +389,18 @@ def test_an_undo_says_that_spare_names_need_space(make_cluster: Callable[..., Cl
     for old, new, other in ("a", "c", "b"), ("b", "a", "c"), ("c", "b", "a"):
         declare_table(node, "r", {new: number | {"x-renamed-from": old}, other: number})
     way_back = ["--declarations", "--to", to, "--until", node.view()["applied"], "--yes"]
-    size = node.metric("coracle_documents_bytes")
+    size = metric(node, "coracle_documents_bytes")
 
-    node.stop()
-    node.start("--max-data-bytes", str(int(size * 1.04)))
+    def restart(share: float) -> None:
+        node.stop()
+        node.options.append(f"--max-data-bytes={int(size / share)}")
+        node.start().wait_ready()
+        node.options.pop()
+
+    restart(0.96)
     stopped = command(node, *words(node, *way_back), status=1)
     assert re.search(r"longer name [ab]_undo_\d+", stopped.stderr) and "raise the limit" in stopped.stderr
 
-    node.stop()
-    node.start("--max-data-bytes", str(int(size * 2)))
+    restart(0.5)
     command(node, *printed_undos(stopped.stdout)[0])
     assert documents_of(node) == documents

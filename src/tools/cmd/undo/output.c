@@ -238,6 +238,8 @@ static void append_removed_fields(const struct undo *undo, struct bytes *out) {
     }
     append_undo_of_removal(undo, &field, out);
     bytes_append_string(out, "\n");
+    if (field.number == 0)
+      bytes_append_string(out, "That also takes back the table's other declarations of those revisions.\n");
   }
 }
 

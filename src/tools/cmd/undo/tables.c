@@ -369,7 +369,11 @@ static bool has_old_schema_again(const struct undo_tables *tables, const struct 
 void undo_tables_number_removed_fields(struct undo_tables *tables, struct past *past) {
   for (size_t i = 0; i < tables->removed_fields.n; i++) {
     struct undo_removed_field *field = &tables->removed_fields.at[i];
-    if (!has_old_schema_again(tables, field)) continue;
+    if (!has_old_schema_again(tables, field)) {
+      /* A schema cannot be taken back past a later one that stays. */
+      field->until = newest_version(tables, field->collection)->revision;
+      continue;
+    }
 
     /* The number would also take back all else that the same command has done. */
     const uint64_t removal = field->since + 1;

@@ -68,7 +68,7 @@ struct bytes undo_tables_add_new_names(const struct undo_tables *, const struct 
  * back, but the removal deletes that. */
 struct undo_removed_field {
   struct slice collection, name; /* they live as long as the tables */
-  uint64_t since, until;         /* the revision before the removal, and the one of the field's return */
+  uint64_t since, until;         /* the revision before the removal, and the last one to take back with it */
   uint64_t number;               /* the undo of this number does the same as that of those revisions; or 0 */
 };
 /* Takes a stored version that the undo goes back to. `next` is the mistake's version after it, or NULL; a
