@@ -70,7 +70,7 @@ def test_values_return_to_a_field_that_was_declared_again(node: Node) -> None:
     people.declare({"name": TEXT}, removed="phone")
     people.declare(PERSON, required=["phone"])
     emptied = people.state()
-    left = json.loads(people.undo("people", "--to", people.to, "--output=json"))["left_declarations"]
+    left = json.loads(people.undo("people", "--to", people.to, "--output=json", status=CONFLICT))["left_declarations"]
     assert left == ["people: bring back the values of phone"] and people.state() == emptied
     assert "dry run" in people.undo("people", "--to", people.to, "--declarations", "--dry-run")
     assert people.state() == emptied
