@@ -185,9 +185,10 @@ static void note_match(struct near_keys *keys, struct key_form *entry, const str
   for (size_t i = 0; i < keys->fields_n; i++) {
     const enum json_type type = json_type(values[i]);
     keys->matched_kinds[i] |= 1U << type;
-    /* The masks show the compiler that the bits fit. */
-    if (type == JSON_STRING) entry->as_text = (entry->as_text | 1U << i) & 0xfU;
-    if (type == JSON_NUMBER) entry->as_number = (entry->as_number | 1U << i) & 0xfU;
+    /* The mask shows the compiler that the bits fit. */
+    if (type == JSON_STRING) entry->as_text = (entry->as_text | 1U << i) & ((1U << CSV_KEY_FIELDS_MAX) - 1);
+    if (type == JSON_NUMBER)
+      entry->as_number = (entry->as_number | 1U << i) & ((1U << CSV_KEY_FIELDS_MAX) - 1);
   }
 }
 

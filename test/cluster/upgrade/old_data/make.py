@@ -378,7 +378,7 @@ def use_bulk_commands(node: Node, part: str) -> dict[str, object]:
 
     rows = '{"mail": "jo@example.org", "rank": "captain"}\n{"mail": "new@example.org"}\n'
     command(node, "import", "-", f"--collection={merged}", "--by=mail", "--existing=merge", input=rows)
-    merge = ["--change", str(node.view()["applied"])]
+    merge = [str(node.view()["applied"])]
 
     drop = undo_words_of(command(node, "drop", dropped, "--declarations", "--yes").stdout)
 
@@ -390,7 +390,7 @@ def use_bulk_commands(node: Node, part: str) -> dict[str, object]:
     revision = node.view()["applied"] + 1
     assert db.delete(f"{positions}?mile:gte=0&limit=all").json()["changed"] == POSITIONS
     assert node.view()["applied"] == revision
-    delete = ["--change", str(revision)]
+    delete = [str(revision)]
     return {"part": part, "merge": merge, "drop": drop, "delete": delete}
 
 
