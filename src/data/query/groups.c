@@ -363,6 +363,7 @@ static void end_field(struct groups *g) {
 
 /* Of equal values, such as 1 and 1.0, the least text wins, so the order of the documents does not matter. */
 static void keep_extreme(const struct group_column *column, union group_total *total, struct slice value) {
+  if (value.at == NULL) return;
   const struct slice extreme = total_extreme(column, total);
   const int difference = order_compare_values(value, extreme, column_types[column->kind].descends);
   if (difference > 0 || (difference == 0 && slice_compare(value, extreme) >= 0)) return;

@@ -274,6 +274,7 @@ static bool tests_for_null(const struct condition *c) {
 }
 
 static void note_rest_path(struct derived *d, size_t path, size_t field) {
+  assert(field < NO_FIELD);
   d->rest_paths |= bit_at(path);
   d->field_of_path[path] = (uint8_t)field;
   d->as_text |= bit_at(field);

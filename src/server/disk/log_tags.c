@@ -2,14 +2,17 @@
 #include "disk/internal.h"
 
 /* Truncated entries keep their tags, so the indexes of a segment may fall. */
+static bool continues(const struct history_tagged *run, uint32_t tag, uint64_t index) {
+  return run->tag == tag && index > run->last && index - run->first <= UINT32_MAX;
+}
+
 void log_add_tag(history_tagger *tag_of, const struct log_record *record, history_tagged_runs *runs) {
   if (record->type != LOG_ENTRY || record->entry_type != CORACLE_RAFT_COMMAND) return;
   const uint32_t tag = tag_of((const uint8_t *)record->data.at, record->data.n, record->index);
   if (tag == 0) return;
 
-  struct history_tagged *run = runs->n > 0 ? &runs->at[runs->n - 1] : NULL;
-  if (run != NULL && run->tag == tag && record->index > run->last && record->index - run->first <= UINT32_MAX)
-    run->last = record->index;
+  if (runs->n > 0 && continues(&runs->at[runs->n - 1], tag, record->index))
+    runs->at[runs->n - 1].last = record->index;
   else
     *ARRAY_PUSH(*runs) = (struct history_tagged){.first = record->index, .last = record->index, .tag = tag};
 }

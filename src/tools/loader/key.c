@@ -118,7 +118,7 @@ void import_key_replace_values(const struct import_key *key, struct slice docume
 
 bool import_key_take(struct import_key *key, struct slice document, uint64_t line, struct digest *digest,
                      struct bytes *why) {
-  struct slice values[INDEX_FIELDS_MAX];
+  struct slice values[INDEX_FIELDS_MAX] = {0};
   import_key_find_values(key, document, values);
   for (size_t i = 0; i < key->paths.n; i++) {
     if (import_key_value_is_usable(values[i])) continue;

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from client import DEADLINE_S, wait_until
+from client import DEADLINE_S
 from cluster import Cluster
 from commands.test_table_commands import CONFLICT, FAILED, ITEMS, UNAVAILABLE, USAGE, command, set_schema
 from fake_node import FakeNode

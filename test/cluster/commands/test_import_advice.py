@@ -131,7 +131,8 @@ def test_advice_on_top_of_the_same_option(table: Keyed, form: str, rows: list[Js
 
 
 @pytest.mark.parametrize("form", ["csv", "ndjson"])
-@pytest.mark.parametrize(("name", "given"), [("id", ""), ("ID", "--id=ID"), ("old", "--rename=old=id"), ("old", "--id=old")])
+@pytest.mark.parametrize(("name", "given"), [("id", ""), ("ID", "--id=ID"), ("old", "--rename=old=id"),
+                                             ("old", "--id=old")])
 def test_advice_to_ignore_the_ids(table: Keyed, form: str, name: str, given: str) -> None:
     command = save(products(table), form, [{name: 9, "no": 2, "price": 11}]) + " --existing=merge --by=no"
     replaces = given.startswith("--id")

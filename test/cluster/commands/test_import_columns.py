@@ -91,7 +91,8 @@ def test_a_field_of_several_types(table: Keyed) -> None:
 def test_each_id_keeps_its_type(table: Keyed, existing: str) -> None:
     fill(table, {"id": 1}, {"id": "2"}, {"id": 3})
     assert load(table, "id,v\n1,a\n2,b\n4,c\n5x,d\n", f"existing={existing}") == ""
-    assert has(table, {"id": 1, "v": "a"}, {"id": "2", "v": "b"}, {"id": 3}, {"id": 4, "v": "c"}, {"id": "5x", "v": "d"})
+    assert has(table, {"id": 1, "v": "a"}, {"id": "2", "v": "b"}, {"id": 3}, {"id": 4, "v": "c"},
+               {"id": "5x", "v": "d"})
 
 
 @pytest.mark.parametrize("text, options", [('{"id":"1","v":1}\n{"v":2,"id":2}\n', []),
@@ -183,7 +184,8 @@ def test_a_field_of_a_serial_table_as_id_is_a_doubt(server: Any, tmp_path: Path,
     assert has(table, {"id": 1, "no": 2, "v": 9}, {"id": 2, "no": 3, "v": 9})
 
 
-@pytest.mark.parametrize("stored, text, option", [({"ID": "a"}, "ID,v\na,9\n", []), ({"no": 2}, "no,v\n2,9\n", ["--id=no"]),
+@pytest.mark.parametrize("stored, text, option", [({"ID": "a"}, "ID,v\na,9\n", []),
+                                                  ({"no": 2}, "no,v\n2,9\n", ["--id=no"]),
                                                   ({"no": 2}, '{"no":2,"v":9}\n', ["--id=no"])])
 def test_a_terminal_asks_for_the_key(server: Any, tmp_path: Path, stored: Json, text: str, option: list[str]) -> None:
     table = Keyed(server, tmp_path)
@@ -201,7 +203,8 @@ def test_a_terminal_asks_for_the_key(server: Any, tmp_path: Path, stored: Json, 
 @pytest.mark.parametrize("existing", ["fail", "merge"])
 def test_words_nest_and_abbreviations_do_not(table: Keyed, existing: str) -> None:
     flat = ["Art.-Nr.", "No.", "Preis inkl. MwSt", "a..b", "1.x", "/a/b", "x.$y"]
-    text = f"id,address.city,{','.join(flat)},address.geo.lat,Größe.Höhe_2\na,Kiel,{'x,' * len(flat)}54.3,1\nb,,{',' * len(flat)},\n"
+    text = (f"id,address.city,{','.join(flat)},address.geo.lat,Größe.Höhe_2\n"
+            f"a,Kiel,{'x,' * len(flat)}54.3,1\nb,,{',' * len(flat)},\n")
     if existing == "merge":
         fill(table, {"id": "a"})
     assert load(table, text, f"existing={existing}") == ""
@@ -250,7 +253,8 @@ def test_an_export_comes_back_equal(table: Keyed, fields: str) -> None:
 @pytest.mark.parametrize("index, column, stored", [
     ("contact.email", "contact.email", {"contact": {"email": "7"}}), ("%2FArt.Nr", "Art.Nr", {"Art.Nr": "7"}),
     ("contact.e%20mail", "contact.e mail", {"contact": {"e mail": "7"}})])
-def test_the_index_decides_the_field_of_a_key(server: Any, tmp_path: Path, index: str, column: str, stored: Json) -> None:
+def test_the_index_decides_the_field_of_a_key(server: Any, tmp_path: Path, index: str, column: str,
+                                              stored: Json) -> None:
     table = Keyed(server, tmp_path).index(index)
     for v in (1, 2):
         assert load(table, f"id,{column},v\na,7,{v}\n", f"by={column}", "existing=merge", f"text={column}") == ""

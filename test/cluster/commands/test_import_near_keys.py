@@ -265,7 +265,8 @@ def test_a_limited_token_reads_the_stored_keys(table: Keyed) -> None:
     assert "nearly matches" in table.upsert("sku,v\n7,1\n", "sku", CORACLE_TOKEN=token, status=1).stderr
 
 
-@pytest.mark.parametrize("stored, cell, wanted", [("80331", "80333", "80333"), ("yes", "true", "true"), (True, "1", True)])
+@pytest.mark.parametrize("stored, cell, wanted", [("80331", "80333", "80333"), ("yes", "true", "true"),
+                                                  (True, "1", True)])
 def test_a_rare_field_keeps_its_type(table: Keyed, stored: Any, cell: str, wanted: Any) -> None:
     """Method: only the last of many documents has the field. The file changes it, and then adds a document."""
     stock(table).upsert(as_json([{"sku": f"k{n}"} for n in range(200)] + [{"sku": "A", "new v": stored}]), "sku")

@@ -219,8 +219,7 @@ def test_the_rows_of_an_import_by_a_key_are_independent(node):
     mistake = db.send("GET", "goods/g0").header("etag").strip('"')
     write(node, "PATCH", "goods/g7", {"price": 12})
 
-    assert undo(node, mistake, status=CONFLICT) == {"revert": 39, "delete": 1, "keep_later": 1,
-                                                                "written": 40}
+    assert undo(node, mistake, status=CONFLICT) == {"revert": 39, "delete": 1, "keep_later": 1, "written": 40}
     assert (db.count("goods"), db.count("goods", "price:eq=10"), db.get("goods/g7")["price"]) == (40, 39, 12)
 
 

@@ -13,10 +13,10 @@ import pytest
 from client import DEADLINE_S, wait_until
 from cluster import Cluster
 from commands.test_bulk_commands import DENIED, Proxy
-from commands.test_table_commands import CONFLICT, FAILED, USAGE
+from commands.test_table_commands import CONFLICT, USAGE
 from fake_node import FakeNode
 from node import Node
-from process import begin, run
+from process import begin
 from recovery.test_history_command import changes, history, numbers
 from related import Database, command, documents_of
 from shop import declarations_of, declare_table, new_token

@@ -2,7 +2,6 @@
 Method: real requests and commands; the stored documents are compared afterwards."""
 
 import json
-import re
 import shlex
 import subprocess
 from collections.abc import Callable
@@ -15,7 +14,7 @@ from cluster import Cluster
 from lines import import_lines
 from node import Node
 from process import BINARY, clean_environment, run
-from recovery.test_history_command import changes, history
+from recovery.test_history_command import changes
 from recovery.test_undo import ITEMS, fill, ok, seconds_left, undo, words
 from recovery.test_undo_change import add_token
 

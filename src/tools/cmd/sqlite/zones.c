@@ -61,13 +61,17 @@ const char *zones_open(struct zones *zones, const char *list) {
 }
 
 const char *zones_open_again(struct zones *zones, const char *list) {
-  const struct zone common = zones->common;
+  struct zone common = zones->common;
   zones->common = (struct zone){0};
   zones_close(zones);
   const char *unknown = zones_open(zones, list);
+  if (unknown != NULL) {
+    zone_close(&common); /* the new common zone stays, since `unknown` may be its name */
+    return unknown;
+  }
   zone_close(&zones->common);
   zones->common = common;
-  return unknown;
+  return NULL;
 }
 
 void zones_close(struct zones *zones) {

@@ -420,11 +420,12 @@ static void apply_and_find_cuts(const struct undo_tables *tables, struct schema 
 static void note_cut_version(struct undo_tables *tables, const struct schema_version *table,
                              const struct store_record *record, struct slice fields) {
   const struct slice collection = slice_of_bytes(&table->collection), id = store_record_id(record);
-  const size_t n = tables->cut_versions.n;
-  const struct undo_cut_version *last = n > 0 ? &tables->cut_versions.at[n - 1] : NULL;
-  if (last != NULL && slice_equal(last->collection, collection) && slice_is(id, last->id) &&
-      slice_equal(last->fields, fields))
-    return;
+  if (tables->cut_versions.n > 0) {
+    const struct undo_cut_version *last = &tables->cut_versions.at[tables->cut_versions.n - 1];
+    if (slice_equal(last->collection, collection) && slice_is(id, last->id) &&
+        slice_equal(last->fields, fields))
+      return;
+  }
 
   char *texts = memory_zalloc(id.n + 1 + fields.n);
   memcpy(texts, id.at, id.n);
