@@ -2,6 +2,7 @@
  * clear meaning. */
 #include "relation/derived.h"
 
+#include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
 
