@@ -163,6 +163,7 @@ static bool follow(struct derived *d, struct json_path whole, size_t rest_n, str
 static bool follow_to_value(struct derived *d, struct json_path whole, size_t rest_n, struct target *t,
                             struct bytes *fault) {
   if (!follow(d, whole, rest_n, t, fault)) return false;
+  assert(t->field < NO_FIELD);
   return !is_whole_document(&d->fields[t->field]) ||
          refuse(whole, fault, "is a whole document. Name one of its fields, such as its id.");
 }
