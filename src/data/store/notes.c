@@ -137,6 +137,8 @@ static void add_operation(struct notes_record *record, struct slice operation) {
 }
 
 void notes_add_patch(struct notes_record *record, struct slice patch, size_t *budget) {
+  /* The work must not grow with the square of a patch's depth. So a large patch gets no record if it needs
+   * more than a few passes. */
   enum { PASSES_MAX = 4, SMALL_BYTES = 64 * 1024, READ_PER_UNIT = 4 };
   const size_t bytes_max = PASSES_MAX * patch.n + SMALL_BYTES;
   size_t unread_bytes = bytes_max;

@@ -272,11 +272,37 @@ static void add_cell(struct table *table, struct slice text, bool may_be_several
   table_text(table, text, SIZE_MAX);
 }
 
+static void add_table_row(struct table *table, const struct listing *listing, const struct row *row,
+                          bool with_collection) {
+  if (row_number(row) != 0)
+    table_cell(table, "%" PRIu64, row_number(row));
+  else
+    table_cell(table, "-");
+
+  /* A node that was away knows only when it has learned of the change. */
+  bool was_away;
+  const uint64_t wall_ms = past_time_of(listing->past, row->first, &was_away);
+  table_cell(table, "%s%s", wall_ms != 0 && was_away ? "by " : "", wall_ms != 0 ? TIME_TEXT(wall_ms) : "-");
+  if (row->first == row->last)
+    table_cell(table, "%" PRIu64, row->first);
+  else
+    table_cell(table, "%" PRIu64 "-%" PRIu64, row->first, row->last);
+
+  /* A row that sums up writes may have several tokens and requests. An expiry has no token. */
+  add_cell(table, slice_of_bytes(&row->token), row->is_sum && row->request != ORIGIN_EXPIRY);
+  add_cell(table, slice_of(row->request != ORIGIN_NONE ? origin_kind_name(row->request) : ""), row->is_sum);
+  if (with_collection) add_cell(table, slice_of_bytes(&row->collection), row->kind <= ROW_BULK);
+
+  struct bytes change = {0};
+  append_change(listing, row, &change);
+  table_text(table, slice_of_bytes(&change), SIZE_MAX);
+  bytes_close(&change);
+}
+
 static void append_text(const struct local_node *node, const struct history_options *options,
                         const struct listing *listing, struct bytes *out) {
   const bool is_of_all = listing->subject.collection.n == 0;
   struct table table = {.columns = 6 + is_of_all, .right = is_of_all ? "1110000" : "111000"};
-  struct bytes change = {0};
   bytes_append_string(out, "From the history in ");
   terminal_show(slice_of(node->path), SIZE_MAX, out);
   bytes_printf(out, "%s:\n\n", node->owner.in_use ? "" : ", whose node is not running");
@@ -284,29 +310,8 @@ static void append_text(const struct local_node *node, const struct history_opti
   table_cell(&table, "TOKEN"), table_cell(&table, "REQUEST");
   if (is_of_all) table_cell(&table, "COLLECTION");
   table_cell(&table, "CHANGE");
-  for (const struct row *row = listing->rows; row < listing->rows + listing->n; row++) {
-    bool was_away;
-    const uint64_t wall_ms = past_time_of(listing->past, row->first, &was_away);
-    if (row_number(row) != 0)
-      table_cell(&table, "%" PRIu64, row_number(row));
-    else
-      table_cell(&table, "-");
-    table_cell(&table, "%s%s", wall_ms != 0 && was_away ? "by " : "",
-               wall_ms != 0 ? TIME_TEXT(wall_ms) : "-");
-    if (row->first == row->last)
-      table_cell(&table, "%" PRIu64, row->first);
-    else
-      table_cell(&table, "%" PRIu64 "-%" PRIu64, row->first, row->last);
-    add_cell(&table, slice_of_bytes(&row->token), row->is_sum && row->request != ORIGIN_EXPIRY);
-    add_cell(&table, slice_of(row->request != ORIGIN_NONE ? origin_kind_name(row->request) : ""),
-             row->is_sum);
-    if (is_of_all) add_cell(&table, slice_of_bytes(&row->collection), row->kind <= ROW_BULK);
-    change.n = 0;
-    append_change(listing, row, &change);
-    table_text(&table, slice_of_bytes(&change), SIZE_MAX);
-  }
+  for (size_t i = 0; i < listing->n; i++) add_table_row(&table, listing, &listing->rows[i], is_of_all);
   table_end(&table, out);
-  bytes_close(&change);
 
   if (listing->omitted > 0)
     bytes_printf(out, "\nOlder changes are left out. To see them, pass --until %" PRIu64 ".\n",

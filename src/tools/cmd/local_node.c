@@ -42,6 +42,8 @@ static void consider_directory(struct search *search, const char *path) {
   bytes_append_string(&search->paths, search->paths.n > 0 ? ", " : "");
   printable_append(&search->paths, path);
 
+  /* The directory of a running node has the newest history, so it wins. Among equals the least path wins, so
+   * that the order of a folder does not matter. Equals of different clusters leave the choice to the user. */
   const bool is_better = best->path == NULL || owner.in_use > best->owner.in_use;
   const bool is_as_good = !is_better && owner.in_use == best->owner.in_use;
   if (is_better) search->is_unclear = false;
@@ -107,12 +109,16 @@ static void ask_nodes(struct search *search, const struct client *callers) {
 
 static int find_directory(struct local_node *node, const struct client *client, const uint8_t *cluster,
                           struct disk_fault *fault) {
+  /* The default folders come first. A node with its own --data-dir is not there, so the nodes are asked next.
+   */
   struct search search = {.cluster = cluster, .best = node};
   char *own_folder = files_default_path("XDG_DATA_HOME", "/.local/share", "");
   if (own_folder != NULL) search_folder(&search, own_folder);
   const bool needs_root = search_folder(&search, SERVICE_FOLDER) == -EACCES;
   if (!has_running_node(&search)) ask_nodes(&search, client);
 
+  /* The wrong user is a likely cause of a failure: sudo has another home, and a service's folder needs root.
+   */
   const char *remedy = "run this on a node's host";
   if (getenv("SUDO_USER") != NULL)
     remedy = "if you started the nodes yourself, run this without sudo. Otherwise run it on a node's host";

@@ -135,6 +135,12 @@ static int apply_setting(const struct change_reporter *reporter, struct store *s
   return error;
 }
 
+static enum past_change_kind kind_of_write(enum store_outcome outcome, bool expires) {
+  if (outcome == STORE_CREATED) return PAST_CREATED;
+  if (outcome == STORE_REPLACED) return PAST_REPLACED;
+  return expires ? PAST_EXPIRED : PAST_DELETED;
+}
+
 int changes_apply(const struct change_reporter *reporter, struct store *store, const struct log_record *entry,
                   bool reports, struct disk_fault *fault) {
   const struct past_subject *subject = reporter->subject;
@@ -151,6 +157,8 @@ int changes_apply(const struct change_reporter *reporter, struct store *store, c
                                .is_drop = command->type == COMMAND_DROP,
                                .collection = command->collection,
                                .store = store};
+
+  /* A drop and a setting name no documents, so each is reported in its own way. */
   if (reports && command->type == COMMAND_DROP && subject_is_target(subject, command))
     return apply_drop(reporter, store, entry, change, fault);
   change.setting = describe_setting(store, command);
@@ -158,6 +166,8 @@ int changes_apply(const struct change_reporter *reporter, struct store *store, c
       past_subject_covers(subject, command->collection))
     return apply_setting(reporter, store, entry, command, change, fault);
 
+  /* The entry replaces the previous versions, so they are kept before it is applied. Without an origin, only
+   * those versions tell an expiry from a deletion. */
   _Static_assert(COMMAND_CASCADE_MAX >= COMMAND_BATCH_MAX, "no entry has more writes");
   struct store_record *previous[COMMAND_CASCADE_MAX];
   struct entry_writes writes = all;
@@ -174,6 +184,7 @@ int changes_apply(const struct change_reporter *reporter, struct store *store, c
   const int error = state_apply(store, entry, &result, fault);
   const bool is_new = error == 0 && !result.replayed, has_operations = command->operations_n > 0;
 
+  /* A repeated request writes nothing, and neither does a transaction that has failed. */
   const bool took_effect = reports && is_new && (!has_operations || result.outcome == STORE_DONE);
   struct slice notes = command->notes;
   writes = all;
@@ -181,10 +192,7 @@ int changes_apply(const struct change_reporter *reporter, struct store *store, c
     const struct store_operation done =
         has_operations ? result.operations[i] : (struct store_operation){result.outcome, result.record};
     if (!outcome_is_written(done.outcome) || !subject_is_target(subject, &write)) continue;
-    change.kind = done.outcome == STORE_CREATED    ? PAST_CREATED
-                  : done.outcome == STORE_REPLACED ? PAST_REPLACED
-                  : expires                        ? PAST_EXPIRED
-                                                   : PAST_DELETED;
+    change.kind = kind_of_write(done.outcome, expires);
     if (change.kind == PAST_EXPIRED && !has_origin)
       change = (struct past_change){
           .kind = PAST_EXPIRED, .revision = entry->index, .documents = 1, .store = store};

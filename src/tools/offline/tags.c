@@ -54,8 +54,9 @@ struct chosen_tag {
 };
 #define CHOSEN_TAG HASH_LAYOUT(struct chosen_tag)
 
+/* The factor is 2^64 divided by the golden ratio. It is odd, so no two tags get the same hash. */
 static uint64_t hash_of(uint32_t tag) {
-  return tag * UINT64_C(0x9e3779b97f4a7c15); /* no two tags get the same */
+  return tag * UINT64_C(0x9e3779b97f4a7c15);
 }
 
 static int compare_starts(const void *one, const void *other) {

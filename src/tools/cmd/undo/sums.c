@@ -24,7 +24,7 @@ static void narrow(struct bytes *limit, struct slice other, int sign) {
 }
 
 void undo_sums_add(struct undo_sums **owner, struct slice pointer, struct slice min, struct slice max) {
-  enum { SUM_BYTES = 400 };
+  enum { SUM_BYTES = 400 }; /* an estimate for a sum, its buffers and its operation */
   if (*owner == NULL) *owner = memory_zalloc(sizeof **owner);
   struct undo_sums *sums = *owner;
   const size_t at = position_of(sums, pointer);

@@ -44,7 +44,8 @@ enum undo_author undo_author_of(const struct past_change *);
 /* Makes the text for an undo's header Prefer: change=ID. A mark takes about 65,000 hashes. */
 void undo_make_change_id(bool is_marked, char text[RETRY_KEY_BYTES]);
 
-/* What the log says about a write, beside its result. All zero is a write that may have set any field. */
+/* An intent says who made a write, and which fields it named. If all its members are zero, the write may have
+ * set any field. */
 struct undo_intent {
   struct slice notes; /* the fields of its patch (store/notes.h); `at` is NULL if it has no notes */
   uint64_t change;    /* its change id, or 0 */
