@@ -198,9 +198,9 @@ def test_the_data_directory_is_found_through_any_node(make_cluster):
     """Method: the node that the command names keeps no history, so it stands for one on another host."""
     cluster = make_cluster(2)
     cluster.nodes[0].options.append("--history=off")
-    cluster.start().wait_formed()
+    leader, _ = cluster.start().wait_formed()
     blind, keeper = cluster.nodes
-    db = Database(blind)
+    db = Database(leader)
     db.put("notes/a", {})
     number = number_of(db.delete("notes/a"))
     undo(blind, number)
