@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/text_decoder.h"
 #include "base/utf8.h"
+#include "json/unicode.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -200,12 +201,14 @@ static size_t check_character(const char *at, const char *end, struct cause *cau
 /* ---- Names of members ----
  *
  * The checker keeps the names of all open objects. When an object ends, a search looks for a name that it has
- * twice: a few names are compared with each other, many are put into a hash table. Both go in slices, and
- * memory is taken a little at a time. */
+ * twice. A few short names are compared with each other at once. All others are put into a hash table, which
+ * goes in slices, and takes its memory a little at a time. */
 
 enum {
   NAMES_CHUNK = 512, /* names */
-  NAMES_FEW = 8,     /* so many are compared with each other */
+  NAMES_FEW = 48,    /* so many are compared with each other */
+  NAME_SHORT = 64,   /* bytes of such a name */
+  SLOTS_MIN = 32,
   NAMES_PUT = 16,    /* into the table, in one step */
   SLOTS_CLEARED = 4096,
   NUMBER_BITS = 17, /* of a slot */
@@ -228,7 +231,6 @@ struct names {
   /* The search in the object that has ended. */
   uint32_t first, all; /* number of its first name; how many names it has */
   uint32_t next;       /* the name, counted from `first`, that is compared with those before it */
-  uint32_t other;      /* of a few: the name that it is compared with next */
   bool compares;       /* `pair` is being compared */
   struct pair pair;
 
@@ -262,14 +264,31 @@ static void push_name(struct names *names, struct slice name, bool escaped) {
       (struct name){(uint32_t)(name.at + 1 - names->text), (name.n - 2) & INT32_MAX, escaped};
 }
 
+/* Returns true if the names from number `first` on are few and short, have no escapes, and all differ. */
+static bool are_few_and_different(const struct names *names, uint32_t first, size_t *units) {
+  if (names->n - first > NAMES_FEW || names->n > NAMES_CHUNK) return false;
+  const struct name *begin = &names->few[first], *end = &names->few[names->n];
+  uint64_t marks = 0;
+  for (const struct name *name = begin; name < end; name++) {
+    if (name->escaped || name->n > NAME_SHORT) return false;
+    /* Equal names have equal marks, so a name with a new mark needs no comparison. */
+    const uint8_t *text = (const uint8_t *)names->text + name->at;
+    const uint64_t mark = UINT64_C(1) << (text[0] + 5U * text[(int)name->n - 1] + 11U * name->n) % 64;
+    for (const struct name *other = begin; (marks & mark) != 0 && other < name; other++, ++*units)
+      if (other->n == name->n && memcmp(names->text + other->at, text, name->n) == 0) return false;
+    marks |= mark;
+  }
+  *units += names->n - first;
+  return true;
+}
+
 /* Begins the search among all names from number `first` on. */
 static void begin_search(struct names *names, uint32_t first) {
   names->first = first;
   names->all = names->n - first;
-  names->next = names->other = 0;
+  names->next = 0;
   names->compares = false;
-  if (names->all <= NAMES_FEW) return;
-  names->slots_n = 4 * NAMES_FEW;
+  names->slots_n = SLOTS_MIN;
   while (names->slots_n < 2 * names->all) names->slots_n *= 2;
   if (names->slots_n > names->slots_max) {
     free(names->slots);
@@ -296,17 +315,6 @@ enum pairing {
   PAIRING_FOUND, /* two names that may be the same; they are compared next */
   PAIRING_DONE,
 };
-
-static enum pairing pair_few(struct names *names, size_t *units) {
-  while (names->next < names->all) {
-    while (names->other < names->next)
-      if (begin_comparing(names, names->next, names->other++)) return PAIRING_FOUND;
-    *units += 1;
-    names->next++;
-    names->other = 0;
-  }
-  return PAIRING_DONE;
-}
 
 /* Hashes a block of the next name. True: the hash is complete, and names->slot and names->mark are set. */
 static bool hash_next(struct names *names, size_t *units) {
@@ -450,6 +458,13 @@ static enum step check_string(struct json_checker *c) {
   while (at < limit) {
     at = scan_plain(at, limit);
     if (at == limit || *at == '"') break;
+    const bool begins_run = (uint8_t)*at >= 0x80 && (uint8_t)*at < 0xf0 && at - c->begin >= 2;
+    const char *behind = begins_run ? pass_unicode(at, limit) : at;
+    if (behind > at) {
+      units += (size_t)(behind - at) / 8;
+      at = behind;
+      continue;
+    }
     const size_t n = check_character(at, c->end, &cause);
     if (n == 0) break;
     escaped |= *at == '\\';
@@ -515,7 +530,7 @@ static enum step check_word(struct json_checker *c, const char *word, size_t n) 
 }
 
 /* Checks a value, or as much of it as a step may take. */
-static inline enum step begin_value(struct json_checker *c) {
+static inline __attribute__((always_inline)) enum step begin_value(struct json_checker *c) {
   if (c->at == c->end)
     return c->depth > 0 ? fail_value(c) : fail_at(c, c->at, JSON_EMPTY, "the text contains no JSON value");
   switch (*c->at) {
@@ -540,7 +555,7 @@ static inline enum step begin_value(struct json_checker *c) {
   return is_digit_next(c) ? begin_number(c) : fail_value(c);
 }
 
-static enum step begin_name(struct json_checker *c) {
+static inline enum step begin_name(struct json_checker *c) {
   const uint32_t members = c->names.n - c->open[c->depth - 1].first_name;
   if (!is_next(c, '"')) return fail(c, cause_of_no_name(c->at, c->end, members == 0));
   if (members == JSON_MEMBERS_MAX && c->checks_names)
@@ -561,7 +576,7 @@ static enum step search_names(struct json_checker *c) {
       }
       names->compares = false;
     }
-    switch (names->all > NAMES_FEW ? pair_many(names, &c->units) : pair_few(names, &c->units)) {
+    switch (pair_many(names, &c->units)) {
     case PAIRING_MORE:
       return STEP_NAMES;
     case PAIRING_FOUND:
@@ -576,7 +591,8 @@ static enum step search_names(struct json_checker *c) {
 static enum step close_container(struct json_checker *c) {
   const uint32_t first_name = c->open[--c->depth].first_name;
   c->at++;
-  if (c->names.n - first_name > 1 && c->checks_names) {
+  if (c->names.n - first_name > 1 && c->checks_names &&
+      !are_few_and_different(&c->names, first_name, &c->units)) {
     begin_search(&c->names, first_name);
     return search_names(c);
   }
@@ -606,11 +622,11 @@ static enum step take_step(struct json_checker *c) {
     if (c->at == limit && limit != c->end) return c->step;
   }
   switch (c->step) {
-  case STEP_VALUE:
-    return begin_value(c);
   case STEP_FIRST:
     if (is_next(c, c->open[c->depth - 1].is_object ? '}' : ']')) return close_container(c);
-    return c->open[c->depth - 1].is_object ? begin_name(c) : begin_value(c);
+    return c->open[c->depth - 1].is_object ? STEP_MEMBER : STEP_VALUE;
+  case STEP_VALUE:
+    return begin_value(c);
   case STEP_MEMBER:
     return begin_name(c);
   case STEP_COLON:
@@ -679,6 +695,12 @@ enum json_checking json_checker_step(struct json_checker *c, size_t *budget, str
   while (c->step < STEP_RIGHT && c->units < *budget) {
     c->units += STEP_UNITS;
     c->step = take_step(c);
+    /* A compact member takes one step, with its name, value and comma. */
+    if (c->step == STEP_COLON && is_next(c, ':')) {
+      c->at++;
+      c->units += 2 * STEP_UNITS;
+      c->step = may_be_white_next(c) ? STEP_VALUE : begin_value(c);
+    }
     if (c->step == STEP_AFTER && !may_be_white_next(c)) c->step = end_value(c);
   }
   budget_spend(budget, c->units);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/random.h"
+#include "base/utf8.h"
 #include "json_judge.h"
 #include "unit.h"
 #include "json/text.h"
@@ -369,6 +370,23 @@ TEST(a_name_is_found_again) {
   }
 }
 
+/* Short names without escapes are compared without a table, up to a certain number. */
+TEST(a_plain_name_is_found_again) {
+  for (size_t members = 2; members < 70; members++) {
+    for (size_t first = 0; first < members - 1; first++) {
+      struct bytes text = {0};
+      for (size_t i = 0; i < members - 1; i++) bytes_printf(&text, "%c\"a%zua\":0", i == 0 ? '{' : ',', i);
+      const size_t at = text.n + 1;
+      bytes_printf(&text, ",\"a%zua\":0}", first);
+      assert_wrong(slice_of_bytes(&text), JSON_NAME_TWICE, at);
+      text.data[at + 1] = 'b';
+      assert_right(slice_of_bytes(&text));
+      bytes_close(&text);
+    }
+  }
+  assert_wrong(slice_of("{\"\":0,\"\":1}"), JSON_NAME_TWICE, 6);
+}
+
 /* ---- At random, with a judge ---- */
 
 static void write_value(struct random *random, struct bytes *out, int levels) {
@@ -530,6 +548,41 @@ TEST(each_byte_of_a_string_is_seen) {
 }
 
 /* `expected` is the value of "id"; NULL: none is found. In slices it is found at the same place. */
+/* Compares the check of a string with that of one character at a time. */
+static void assert_like_single_characters(struct slice text) {
+  struct json_error error;
+  size_t at = 1;
+  for (bool is_valid = true; at < text.n - 1;) {
+    const size_t n = utf8_take(text.at + at, text.n - at, &is_valid);
+    if (!is_valid) break;
+    at += n;
+  }
+  assert_int_equal(json_check(text, seed, &error), at == text.n - 1);
+  if (at == text.n - 1) return;
+  assert_int_equal(error.fault, JSON_UTF8);
+  assert_int_equal(error.offset, at);
+}
+
+/* Text beyond ASCII is passed sixteen bytes at a time. The bytes at the edges of UTF-8's ranges come in all
+ * combinations of four, at each place of a block. */
+TEST(each_character_beyond_ascii_is_seen) {
+  static const uint8_t edges[] = {'a',  0x80, 0x8f, 0x90, 0x9f, 0xa0, 0xbf, 0xc0, 0xc1,
+                                  0xc2, 0xdf, 0xe0, 0xe1, 0xed, 0xef, 0xf0, 0xf4, 0xf5};
+  const size_t n = sizeof edges;
+  for (size_t at = 4; at < 4 + 16; at++) {
+    for (size_t i = 0; i < n * n * n * n; i++) {
+      char text[] = "\"a\xc3\xa9!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!\"";
+      for (size_t k = 0, rest = i; k < 4; k++, rest /= n) text[at + k] = (char)edges[rest % n];
+      assert_like_single_characters((struct slice){text, sizeof text - 1});
+    }
+    char text[] = "\"a\xc3\xa9!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!!\"";
+    for (const char *special = "\"\\\x1f"; *special != '\0'; special++) {
+      text[at] = *special;
+      assert_wrong(slice_of(text), JSON_SYNTAX, at + (*special == '"'));
+    }
+  }
+}
+
 static void assert_id(const char *json, const char *expected) {
   const struct slice text = slice_of(json);
   struct json_error error, plain;
