@@ -25,7 +25,7 @@ const struct field_type *schema_document_type(const struct schema *s) {
   return &s->field_types.at[FIELD_TYPE_DOCUMENT];
 }
 
-static uint32_t edge_of_field(const struct schema *s, const struct field_type *of, struct slice name) {
+uint32_t edge_of_field(const struct schema *s, const struct field_type *of, struct slice name) {
   for (uint32_t low = 0, high = of->n_fields; low < high;) {
     const uint32_t middle = (low + high) / 2;
     const int order = field_names_compare(field_name_at(s, of, middle), name);
@@ -42,15 +42,20 @@ bool field_type_lists_field(const struct schema *s, const struct field_type *of,
   return edge_of_field(s, of, name) < of->n_fields;
 }
 
-static struct type_edge find_edge(const struct schema *s, const struct field_type *of, struct slice name) {
-  if (of == &s->field_types.at[FIELD_TYPE_DOCUMENT] && slice_is(name, "id"))
-    return (struct type_edge){.field_type = FIELD_TYPE_ID};
-  const uint32_t edge = edge_of_field(s, of, name);
+/* `edge` is the result of edge_of_field(). */
+static inline struct type_edge read_edge(const struct schema *s, const struct field_type *of,
+                                         struct slice name, uint32_t edge) {
+  const struct type_edge found = s->edges.at[of->first_edge + edge];
+  if (of != &s->field_types.at[FIELD_TYPE_DOCUMENT]) return found;
+  if (slice_is(name, "id")) return (struct type_edge){.field_type = FIELD_TYPE_ID, .next = found.next};
   /* Even a table that allows other fields refuses its old names. */
-  if (edge >= of->n_fields && of == &s->field_types.at[FIELD_TYPE_DOCUMENT] &&
-      schema_find_old_name(s, name, &(struct old_name){0}))
+  if (edge >= of->n_fields && schema_find_old_name(s, name, &(struct old_name){0}))
     return (struct type_edge){.field_type = FIELD_TYPE_NOTHING};
-  return s->edges.at[of->first_edge + edge];
+  return found;
+}
+
+static struct type_edge find_edge(const struct schema *s, const struct field_type *of, struct slice name) {
+  return read_edge(s, of, name, edge_of_field(s, of, name));
 }
 
 bool schema_has_times(const struct schema *s) {
@@ -252,7 +257,13 @@ void type_walk_arrive(struct type_walk *walk, const struct schema *s, const stru
   struct type_level *level = &walk->levels[walk->depth - 1];
   if (tape_type(tape, level->container) == JSON_OBJECT) {
     *work += VALUE_UNITS + smaller_of(tape_size(tape, walk->token), SCHEMA_BYTES_MAX) / 8;
-    level->edge = find_edge(s, level->field_type, tape_text(tape, walk->token++));
+    /* Fields mostly come in the schema's order, which spares the search. */
+    const struct field_type *object = level->field_type;
+    const struct slice name = tape_text(tape, walk->token++);
+    const bool is_expected =
+        object->n_fields > 0 && slice_equal(field_name_at(s, object, level->index), name);
+    level->edge = read_edge(s, object, name, is_expected ? level->index : edge_of_field(s, object, name));
+    level->index = level->edge.next;
     walk->field_type = &s->field_types.at[level->edge.field_type];
   } else {
     walk->field_type = field_type_of_element(s, level->field_type, level->index++);
@@ -260,11 +271,14 @@ void type_walk_arrive(struct type_walk *walk, const struct schema *s, const stru
 }
 
 void type_walk_advance(struct type_walk *walk, const struct schema *s, const struct tape *tape, bool enters) {
-  if (!enters || walk->field_type == &s->field_types.at[FIELD_TYPE_FREE])
+  const struct field_type *type = walk->field_type;
+  if (!enters || type == &s->field_types.at[FIELD_TYPE_FREE]) {
     walk->token = tape_next(tape, walk->token);
-  else
-    walk->levels[walk->depth++] =
-        (struct type_level){.field_type = walk->field_type, .container = walk->token++};
+    return;
+  }
+  const uint32_t index = tape_type(tape, walk->token) == JSON_OBJECT ? type->first_listed : 0;
+  walk->levels[walk->depth++] =
+      (struct type_level){.field_type = type, .container = walk->token++, .index = index};
 }
 
 bool type_walk_step(struct type_walk *walk, const struct schema *s, const struct tape *tape, uint64_t *work) {

@@ -36,6 +36,7 @@ struct field_type {
   unsigned kinds; /* none if the schema does not allow the path; at most one kind of string */
   /* Its edges lead to the named fields, the leading elements, and then those of enum last_edge. */
   uint32_t first_edge, n_fields, n_leading;
+  uint32_t first_listed;                 /* The schema lists this field first. It counts from `first_edge`. */
   uint32_t first_automatic, n_automatic; /* only in a table */
   /* The rest is 0 unless the schema is a table, or comes from schema_for_filters(). */
   unsigned listed_types; /* Bit 1 << json_type: `enum` and `const` list all values of that type. */

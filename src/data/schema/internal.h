@@ -147,7 +147,8 @@ struct type_edge {
   uint16_t name;       /* the token of a field's name, or 0 */
   uint16_t field_type; /* The edge leads here. */
   uint16_t automatic;  /* 1 + its index among the automatic fields of its object, or 0 */
-  bool is_nullable;
+  uint16_t next : 15;  /* The schema lists this field next. It counts from the first edge of the object. */
+  bool is_nullable : 1;
 };
 
 #define TIMESTAMP_KEYWORD "x-timestamp"
@@ -309,6 +310,8 @@ static inline unsigned types_of_kinds(unsigned kinds) {
 /* Compares a constant of the schema with a value. Neither is an array or an object. */
 int constant_compare(const struct tape *, uint32_t constant, enum json_type, struct slice text,
                      bool ignores_case);
+/* Returns the edge of a field, counted from the first edge of its object. */
+uint32_t edge_of_field(const struct schema *, const struct field_type *, struct slice name);
 const struct field_type *field_type_of_other_fields(const struct schema *, const struct field_type *);
 
 /* The schema's nodes and rules must be complete. A step returns SCHEMA_INVALID if the field types exceed
@@ -326,8 +329,8 @@ struct type_walk {
   bool checks_only_removals; /* of a merge patch */
   struct type_level {
     const struct field_type *field_type;
-    uint32_t container, index;
-    struct type_edge edge; /* to the current field; all zero in an array */
+    uint32_t container, index; /* of the next element, or of the edge of the likely next field */
+    struct type_edge edge;     /* to the current field; all zero in an array */
   } levels[JSON_DEPTH_MAX];
 };
 

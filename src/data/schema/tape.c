@@ -35,6 +35,18 @@ static inline const char *read_number(struct tape *tape, struct token *token, co
   return at;
 }
 
+/* Counts the bytes that do not continue a character of UTF-8, eight at a time. */
+static uint32_t count_characters(const char *at, const char *end) {
+  uint64_t characters = (uint64_t)(end - at), eight;
+  for (; (size_t)(end - at) >= sizeof eight; at += sizeof eight) {
+    memcpy(&eight, at, sizeof eight);
+    const uint64_t continuing = (eight & ~(eight << 1) & SCAN_HIGHS) >> 7;
+    characters -= continuing * SCAN_ONES >> 56; /* the highest byte gets the sum of all */
+  }
+  for (; at < end; at++) characters -= ((uint8_t)*at & 0xc0) == 0x80;
+  return (uint32_t)characters;
+}
+
 /* A string stays in the text until its first escape. */
 static const char *read_string(struct tape *tape, struct token *token, const char *at, const char *stop,
                                size_t *units) {
@@ -56,12 +68,11 @@ static const char *read_string(struct tape *tape, struct token *token, const cha
       at = rest.at;
       continue;
     }
-    const char *from = at, *end = scan_unescaped(at, stop);
-    uint32_t characters = 0;
-    for (; at < end; at++) characters += ((uint8_t)*at & 0xc0) != 0x80;
-    if (token->is_decoded) bytes_append(&tape->decoded, from, (size_t)(end - from));
-    token->characters += characters;
-    token->size += (uint32_t)(end - from);
+    const char *end = scan_unescaped(at, stop);
+    if (token->is_decoded) bytes_append(&tape->decoded, at, (size_t)(end - at));
+    token->characters += count_characters(at, end);
+    token->size += (uint32_t)(end - at);
+    at = end;
   }
   tape->is_in_text = at >= stop;
   return tape->is_in_text ? at : at + 1;

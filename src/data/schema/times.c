@@ -7,7 +7,7 @@
 #include <ctype.h>
 
 enum part { YEAR, MONTH, DAY, HOUR, MINUTE, SECOND, FRACTION, PARTS };
-enum { HOUR_MINUTES = 60, DAY_MINUTES = 24 * HOUR_MINUTES };
+enum { HOUR_MINUTES = 60, DAY_MINUTES = 24 * HOUR_MINUTES, SHORTEST_MONTH_DAYS = 28 };
 
 static const struct {
   int digits, min, max;
@@ -58,6 +58,32 @@ bool time_begins_stored(struct slice text, size_t time_bytes) {
     if (!take_digit(&text, &digit)) return false;
   take(&text, parts[FRACTION].after);
   return text.n == 0;
+}
+
+static bool are_digits(const char *at, size_t n) {
+  bool all = true;
+#pragma GCC unroll 6
+  for (size_t i = 0; i < n; i++) all &= (unsigned)(at[i] - '0') <= 9;
+  return all;
+}
+
+/* Each time of each written document comes here. Its parts have fixed places, so the compiler unrolls all. */
+bool time_is_stored_as(struct slice text, size_t time_bytes) {
+  int time[PARTS] = {0};
+  if (text.n != time_bytes) return false;
+  const char *at = text.at;
+#pragma GCC unroll 6
+  for (enum part part = YEAR; part < FRACTION; part++) {
+    const int digits = parts[part].digits;
+    if (!are_digits(at, (size_t)digits) || at[digits] != parts[part].after) return false;
+#pragma GCC unroll 4
+    for (int i = 0; i < digits; i++) time[part] = 10 * time[part] + at[i] - '0';
+    if (time[part] < parts[part].min || time[part] > parts[part].max) return false;
+    at += digits + 1;
+  }
+  const int digits = digits_of(FRACTION, time_bytes);
+  if (!are_digits(at, (size_t)digits) || at[digits] != parts[FRACTION].after) return false;
+  return time[DAY] <= SHORTEST_MONTH_DAYS || time[DAY] <= highest(time, DAY);
 }
 
 /* In a pattern, '?' stands for an unknown character. */

@@ -24,9 +24,7 @@ static inline const char *time_example(size_t time_bytes) {
  * month, a date, an hour and so on. */
 bool time_begins_stored(struct slice, size_t time_bytes);
 
-static inline bool time_is_stored_as(struct slice text, size_t time_bytes) {
-  return text.n == time_bytes && time_begins_stored(text, time_bytes);
-}
+bool time_is_stored_as(struct slice, size_t time_bytes);
 
 static inline bool time_is_stored(struct slice text) {
   return time_is_stored_as(text, TIME_BYTES);

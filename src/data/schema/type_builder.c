@@ -13,6 +13,8 @@
  * `enum` and `const`. */
 #include "schema/placement.h"
 
+#include <assert.h>
+
 enum {
   /* These limit the memory, the recursion, one step and all steps. */
   PARTS_MAX = 128 * 1024,
@@ -596,6 +598,18 @@ static int compare_edges(const void *a, const void *b, void *tape) {
                              tape_text(tape, ((const struct type_edge *)b)->name));
 }
 
+_Static_assert(SCHEMA_BYTES_MAX / 2 - 1 <= INT16_MAX, "a token fits into type_edge.next");
+
+/* Gives each sorted edge the one that the schema lists next. Until then, `next` is the token of that name. */
+static void link_edges(struct schema *s, struct field_type *field_type, uint32_t first_name) {
+  struct type_edge *edges = &s->edges.at[field_type->first_edge];
+  field_type->first_listed = edge_of_field(s, field_type, tape_text(&s->tape, first_name));
+  for (uint32_t i = 0; i < field_type->n_fields; i++) {
+    edges[i].next = edge_of_field(s, field_type, tape_text(&s->tape, edges[i].next)) & INT16_MAX;
+    assert(edges[i].next < field_type->n_fields);
+  }
+}
+
 static void add_edges(struct type_builder *b) {
   struct schema *s = b->schema;
   struct field_type *field_type = &s->field_types.at[b->field_type];
@@ -605,6 +619,8 @@ static void add_edges(struct type_builder *b) {
   const uint32_t n = s->edges.n - field_type->first_edge;
   if (n > 0) {
     struct type_edge *edges = &s->edges.at[field_type->first_edge];
+    const uint32_t first_name = edges[0].name;
+    for (uint32_t i = 0; i < n; i++) edges[i].next = edges[(i + 1) % n].name % (INT16_MAX + 1U);
     qsort_r(edges, n, sizeof *edges, compare_edges, &s->tape);
     for (uint32_t i = 0; i < n; i++) {
       if (i == 0 || compare_edges(&edges[i - 1], &edges[i], &s->tape) != 0)
@@ -612,6 +628,7 @@ static void add_edges(struct type_builder *b) {
       /* One alternative is enough. A null that another refuses gets an error, but a lost one would not. */
       if (edges[i].is_nullable) edges[field_type->n_fields - 1].is_nullable = true;
     }
+    link_edges(s, field_type, first_name);
   }
   s->edges.n = field_type->first_edge + field_type->n_fields;
   for (uint32_t i = 0; i < field_type->n_leading + LAST_EDGES; i++)

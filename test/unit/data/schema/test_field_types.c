@@ -114,6 +114,23 @@ TEST(times_convert_as_the_c_library_says) {
       fail_msg("%s", wrong[i]);
 }
 
+TEST(a_stored_time_is_read_alike_whole_and_part_by_part) {
+  static const char *const times[] = {"2024-02-29T23:59:59.999Z", "2100-02-28T00:00:00.000Z",
+                                      "0000-12-31T10:10:10.000001Z", "2026-04-30T20:50:00.123456Z"};
+  for (size_t t = 0; t < sizeof times / sizeof *times; t++) {
+    const size_t n = strlen(times[t]);
+    for (size_t at = 0; at < n; at++) {
+      for (int byte = 0; byte <= UINT8_MAX; byte++) {
+        char text[MICROSECOND_TIME_BYTES];
+        memcpy(text, times[t], n);
+        text[at] = (char)byte;
+        const struct slice time = {text, n};
+        assert_int_equal(time_is_stored_as(time, n), time_begins_stored(time, n));
+      }
+    }
+  }
+}
+
 /* Repeats the part, in which # is its number, as often as a schema has room. */
 static void fill(struct bytes *text, const char *before, const char *part, const char *after) {
   bytes_append_string(text, before);

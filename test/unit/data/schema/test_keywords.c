@@ -121,6 +121,7 @@ TEST(values_are_compared_by_their_meaning) {
   expect("{'uniqueItems':true}", repeated(repeated("['", "a", 3000, "','"), "\\u0061", 3000, "']"),
          "uniqueItems");
   expect("{'uniqueItems':true}", repeated(repeated("['b", "a", 3000, "','c"), "a", 3000, "']"), VALID);
+  expect("{'minLength':12,'maxLength':12}", "'größe→ж😀abéé'", VALID);
   expect("{'minLength':3,'maxLength':3}", "'\\ud83d\\ude00\xf0\x9f\x98\x80\\u0000'", VALID);
 }
 
