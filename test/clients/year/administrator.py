@@ -2,6 +2,7 @@
 does only what the manual says."""
 
 import collections
+import functools
 import json
 import random
 import re
@@ -25,7 +26,7 @@ FAULTS = {"dead leader": 4, "dead leader and command": 3, "dead cluster": 2, "fr
 # A fault comes after up to so many changes of progress().
 CHANGES_MAX = {
     "import": 12, "merge": 1, "restore": 6, "undo": 3, "declarations": 2, "delete": 1, "backup": 0, "forget": 0,
-    "export": 0, "patch": 1, "schema": 1, "drop": 3, "index": 0, "reference": 0,
+    "export": 0, "patch": 1, "schema": 1, "drop": 3, "index": 0, "reference": 0, "sync": 1, "patchAll": 1,
 }
 BAD_DISK_SHARE = 0.1  # of the faults, which come just after some damage
 
@@ -84,7 +85,7 @@ class Administrator:
         size = 8 * sum(each["count"] for each in counts) // self.documents
         return size, first_article.get("cents"), first_article.get("unit"), declared
 
-    def strike(self, leader: Node, kind: str, command: subprocess.Popen[str]) -> None:
+    def strike(self, leader: Node, kind: str, command: subprocess.Popen[str], may_kill: bool) -> None:
         """Takes the leader away in one of several ways, and waits until the cluster is whole again."""
         (fault,) = self.dice.choices([*FAULTS], [*FAULTS.values()])
         self.counts[fault] += 1
@@ -97,7 +98,7 @@ class Administrator:
             self.cluster.wait_leader([node for node in self.cluster.nodes if node is not leader])
             leader.resume()
         else:
-            if fault == "dead leader and command":
+            if fault == "dead leader and command" and may_kill:
                 command.kill()
             victims = self.cluster.nodes if fault == "dead cluster" else [leader]
             kill_together(victims)
@@ -107,25 +108,32 @@ class Administrator:
             self.disks.wait_repaired()
         self.cluster.wait_formed()
 
-    def attempt(self, *words: Any) -> tuple[int, str]:
-        """Strikes during a command, and returns its exit status and output."""
-        print("$ coracle", *words)
-        leader, kind = self.cluster.wait_leader(), "merge" if "--by" in words else words[0]
+    def strike_during(self, kind: str, start: Callable[[], subprocess.Popen[str]], may_kill: bool) -> tuple[int, str]:
+        """Starts a program, and strikes while it runs. Returns its exit status and output."""
+        leader = self.cluster.wait_leader()
         seen, changes_left = self.progress(leader), self.dice.randint(0, CHANGES_MAX[kind])
-        self.counts["undos by number under fire"] += kind == "undo" and has_number(words)
-        with begin(self.cluster.folder, *self.connected(words)) as command:
+        with start() as command:
             try:
                 while changes_left and command.poll() is None:
                     time.sleep(0.002)
                     previous, seen = seen, self.progress(leader)
                     changes_left -= previous != seen
                 time.sleep(0.03 * self.dice.random() ** 3)
-                self.strike(leader, kind, command)
-                output = "".join(command.communicate(timeout=DEADLINE_S))
+                self.strike(leader, kind, command, may_kill)
+                output = "".join(part or "" for part in command.communicate(timeout=DEADLINE_S))
             finally:
                 command.kill()
-        print(f"{output}exit status {command.returncode}")
         return command.returncode, output
+
+    def attempt(self, *words: Any) -> tuple[int, str]:
+        """Strikes during a command, and returns its exit status and output."""
+        print("$ coracle", *words)
+        kind = "merge" if "--by" in words else words[0]
+        self.counts["undos by number under fire"] += kind == "undo" and has_number(words)
+        start = functools.partial(begin, self.cluster.folder, *self.connected(words))
+        status, output = self.strike_during(kind, start, may_kill=True)
+        print(f"{output}exit status {status}")
+        return status, output
 
     def under_fire(self, *words: Any, again_with: Sequence[str] = (), accepted: Sequence[int] = (0,)) -> str:
         """Returns the command's output. After an interruption, one repetition must do."""
@@ -177,7 +185,7 @@ class Administrator:
         finally:
             status, _ = terminal.end(answer)
             print("$ coracle", *undo.words, f"\n{terminal.text}")
-        assert status == 0 and "it was written again since" in terminal.text, terminal.text
+        assert status == 0 and re.search(r"Written: ([\d,]+) of \1\.", terminal.text), terminal.text
 
     def undo_bulk_changes(self, undo: Undo, may_conflict: bool) -> None:
         """Without a printed undo, the history names the changes. The newest is undone first."""

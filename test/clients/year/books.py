@@ -120,6 +120,10 @@ class Books:
     def column(self, query: str) -> list[Any]:
         return [row[0] for row in self.sql.execute(query)]
 
+    def has(self, table: str, key: Any, where: Row) -> bool:
+        condition = " AND ".join(f"{name} = ?" for name in (KEYS[table], *where))
+        return bool(self.sql.execute(f"SELECT 1 FROM {table} WHERE {condition}", [key, *where.values()]).fetchall())
+
     def insert(self, table: str, row: Row) -> Any:
         marks = ", ".join("?" * len(row))
         return self.sql.execute(f"INSERT INTO {table} ({', '.join(row)}) VALUES ({marks})", [*row.values()]).lastrowid

@@ -11,6 +11,7 @@ import random
 import sqlite3
 import subprocess
 import sys
+import tempfile
 import threading
 from collections.abc import Callable
 from pathlib import Path
@@ -34,7 +35,7 @@ class Step(NamedTuple):
     table: str
     id: Any = None
     values: Row = {}  # a new row, a patch, a filter, or the key of an upsert
-    options: Row = {}  # of a list; an upsert has "create", and the field "counter" that it increments
+    options: Row = {}  # of the call; an upsert has "create", and the field "counter" that it increments
     sql: str = ""  # the same query for SQLite
 
 
@@ -85,6 +86,20 @@ def without_orders(by: str) -> Step:
         WHERE shop_id = {HIGH_STREET} AND NOT EXISTS (SELECT * FROM orders WHERE {by} = c.id) ORDER BY id""")
 
 
+def demand(product: str, by: str) -> Step:
+    """Reports a product's lines by the status of their orders, with a sum over fields of both tables."""
+    options = {
+        "join": {"ticket": {"one": "orders", "by": "order_id"}}, "by": "ticket.status", "sum": "weight",
+        "compute": {"weight": {"times": ["quantity", f"ticket.{by}"]}}, "having": {"count": {"gt": 1}},
+        "sort": "ticket.status",
+    }
+    return Step("groups", "lines", values={"product": product}, options=options, sql=f"""
+        SELECT json_object('group', json_object('ticket.status', status), 'count', count(*),
+            'sum', json_object('weight', sum(quantity * {by})))
+        FROM lines JOIN orders ON id = order_id WHERE product = '{product}'
+        GROUP BY status HAVING count(*) > 1 ORDER BY status""")
+
+
 def upsert(table: str, key: Row, counter: str, **create: Any) -> Step:
     """The counter in the result tells the order of several calls with the same key."""
     return Step("upsert", table, values=key, options={"create": create | {counter: 1}, "counter": counter})
@@ -124,6 +139,7 @@ class Business:
         self.is_migrating = False
         self.lacks_index = False  # of the articles' suppliers and numbers
         self.wrong_unit = ""  # that a mistaken patch gives to the articles, until its undo has ended
+        self.price_rise = 0  # in cents, while a bulk update adds it to the articles
         self.is_suspended: Callable[[Task], bool] = lambda task: False
         self.in_round = threading.Lock()
         self.month = 0
@@ -132,15 +148,24 @@ class Business:
         self.counts: collections.Counter[str] = collections.Counter()
         self.network = Network(cluster, random.Random(dice.random()), self.counts)
 
+    def start_clerk(self, command: list[str], stdin: Any) -> subprocess.Popen[str]:
+        variables = {"PYTHONPATH": str(HERE.parents[2] / "sdk/python"), "CORACLE_TOKEN": ""}
+        return subprocess.Popen(
+            command, cwd=HERE, text=True, env=os.environ | variables,
+            stdin=stdin, stdout=subprocess.PIPE, preexec_fn=die_with_parent,
+        )
+
     def open(self) -> None:
         commands = [[*program, *(node.url for node in self.dice.sample(self.cluster.nodes, 3))] for program in CLERKS]
         commands.append([sys.executable, "-B", "http_clerk.py", *self.network.addresses])
-        variables = {"PYTHONPATH": str(HERE.parents[2] / "sdk/python"), "CORACLE_TOKEN": ""}
-        for command in commands:
-            self.clerks.append(subprocess.Popen(
-                command, cwd=HERE, text=True, env=os.environ | variables,
-                stdin=subprocess.PIPE, stdout=subprocess.PIPE, preexec_fn=die_with_parent,
-            ))
+        self.clerks = [self.start_clerk(command, subprocess.PIPE) for command in commands]
+
+    def start_bulk_call(self, program: list[str], step: Step) -> subprocess.Popen[str]:
+        """A further clerk makes this one call beside the rounds, prints its outcome, and ends."""
+        with tempfile.TemporaryFile("w+") as task:
+            print(json.dumps([step._asdict()]), file=task)
+            task.seek(0)
+            return self.start_clerk([*program, *(node.url for node in self.cluster.nodes)], task)
 
     def close(self) -> None:
         while self.clerks:
@@ -153,6 +178,9 @@ class Business:
         with self.in_round:
             self.is_suspended = is_suspended
 
+    def are_articles_changing(self) -> bool:
+        return bool(self.price_list or self.wrong_unit or self.price_rise)
+
     def draw_upserts(self, order: int, product: str) -> list[Task]:
         """Each call has a spelling of its own where the index ignores case."""
         dice, by = self.dice, self.customer_field
@@ -162,14 +190,14 @@ class Business:
             upsert("customers", {"email": spelling}, "visits", shop_id=HIGH_STREET)
             for spelling in (email, email.upper(), email.title())
         ]
-        # The undo of a wrong patch must meet documents that are written all the time.
-        popular_n = 2 if self.wrong_unit else self.articles_n
+        # A bulk update and its undo must meet documents that are written all the time.
+        popular_n = 2 if self.wrong_unit or self.price_rise else self.articles_n
         keys = article(dice.choice([dice.randrange(popular_n), self.articles_n + dice.randrange(15)]))
         code, pair = {"code": keys["code"]}, {"supplier": keys["supplier"], "number": keys["number"]}
         wishes = [upsert("articles", code, "wanted", **pair), upsert("articles", pair, "wanted", **code)]
         line = upsert("lines", {"order_id": order, "product": product}, "quantity")
         order_of_visitor = Step("insert", "orders", values={by: NEW, "number": -20_000 - self.counts["rounds"]})
-        if self.price_list or self.wrong_unit:
+        if self.are_articles_changing():
             return [[wish] for wish in wishes] + [[wishes[0], line], [visits[0], wishes[1]]]
         return dice.choice([
             [[visit] for visit in visits] + [[visit, order_of_visitor] for visit in visits],
@@ -205,7 +233,10 @@ class Business:
         ]
         move = [owner(order, by), Step("patch", "orders", order, {by: other})]
         invite = [Step("insert", "customers", values={"shop_id": HIGH_STREET, "email": email, "invited_by": customer})]
+        pack = Step("patch", "orders", order, {"status": "packed"}, {"where": {by: customer, "status": "open"}})
+        cancel = Step("delete", "orders", order, options={"where": {by: dice.choice([customer, other])}})
         tasks = [
+            [pack], [demand(product, by), pack], [cancel], [demand(product, by)],
             sale, sale, sale, first_sale, move, invite,
             [Step("insert", "lines", values={"order_id": order, "product": product})],
             [waiting_for(product, by), Step("patch", "orders", order, {"status": "sent"})],
@@ -216,7 +247,7 @@ class Business:
         if dice.random() < 0.25:  # or the shop would soon be empty
             tasks += [[Step("delete", "customers", customer)], [*move, Step("delete", "customers", customer)]] * 2
         upserts = self.draw_upserts(order, product)
-        tasks = dice.choice([upserts if self.price_list or self.wrong_unit else tasks, tasks + upserts * 2, upserts])
+        tasks = dice.choice([upserts if self.are_articles_changing() else tasks, tasks + upserts * 2, upserts])
         tasks = [task for task in tasks if not self.is_suspended(task)] or [first_sale, move]
         return [*dice.choices(tasks, k=len(CLERKS)), dice.choice([*filter(needs_no_client, tasks)] or [invite])]
 
@@ -240,7 +271,9 @@ class Business:
             if self.lacks_index and language == "HTTP" and outcome.get("code") == "unique_index_needed":
                 continue
             assert "results" in outcome or outcome["code"] in REFUSALS, (language, outcome, task)
+            self.counts["writes with where"] += any("where" in step.options for step in task)
             for step, result in zip(task, outcome.get("results", [])):
+                self.counts["reports"] += step.call == "groups"
                 if step.call == "insert":
                     assert (step.table, result) not in self.books.used_ids, f"{step.table}/{result} came twice"
                     self.books.used_ids.add((step.table, result))
@@ -295,6 +328,8 @@ class Business:
         found, expected = ({name: each[name] for name in each.keys() - TIMESTAMPS} for each in (result, row))
         if self.wrong_unit and found.get("unit") == self.wrong_unit:
             expected["unit"] = self.wrong_unit
+        if expected.get("cents") is not None and found.get("cents") == expected["cents"] + self.price_rise:
+            expected["cents"] += self.price_rise
         return row if self.agrees(found, expected) else None
 
     def replay(self, task: Task, outcome: Outcome) -> bool:
@@ -303,7 +338,8 @@ class Business:
         try:
             for step, result, status in zip(task, outcome.get("results", unknown), outcome.get("statuses", unknown)):
                 row = {name: first_id if value == NEW else value for name, value in step.values.items()}
-                if step.call == "list":
+                where = step.options.get("where", {})
+                if step.call in ("list", "groups"):
                     expected = [json.loads(found) for found in books.column(step.sql)]
                     if result is not None and not self.agrees(result, expected):
                         return False
@@ -315,9 +351,12 @@ class Business:
                         return False
                     first_id = first_id or stored["id"]
                 elif step.call == "delete":
-                    if not books.delete(step.table, step.id) and len(task) > 1:
+                    is_deleted = books.has(step.table, step.id, where) and books.delete(step.table, step.id)
+                    if not is_deleted and len(task) > 1:
                         raise sqlite3.IntegrityError("a transaction cannot delete a missing row")
-                elif not books.update(step.table, step.id, row):
+                    if where and result is not None and result != is_deleted:
+                        return False
+                elif not (books.has(step.table, step.id, where) and books.update(step.table, step.id, row)):
                     raise sqlite3.IntegrityError("the patched row is missing")
         except sqlite3.IntegrityError:
             books.sql.execute("ROLLBACK TO attempt")

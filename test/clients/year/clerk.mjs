@@ -14,7 +14,8 @@ async function inTransaction(tx, steps) {
     const row = JSON.parse(JSON.stringify(values), (_, value) => (value === '$new' ? firstId : value));
     let result = null;
     if (call === 'list') result = await tx.list(table, values, options);
-    else if (call === 'patch') tx.patch(table, id, row);
+    else if (call === 'groups') result = await tx.groups(table, values, options);
+    else if (call === 'patch') tx.patch(table, id, row, options);
     else if (call === 'delete') tx.delete(table, id);
     else if (call === 'upsert') {
       result = await tx.upsert(table, row, upsertOptions(options));
@@ -29,11 +30,15 @@ async function inTransaction(tx, steps) {
 }
 
 async function alone({ call, table, id, values, options }) {
-  if (call === 'list') return db.collection(table).list(values, options).toArray();
-  if (call === 'insert') return (await db.collection(table).add(values)).id;
-  if (call === 'upsert') return db.collection(table).upsert(values, upsertOptions(options));
-  await db.collection(table).delete(id);
-  return null;
+  const collection = db.collection(table);
+  if (call === 'list') return collection.list(values, options).toArray();
+  if (call === 'groups') return collection.groups(values, options);
+  if (call === 'insert') return (await collection.add(values)).id;
+  if (call === 'upsert') return collection.upsert(values, upsertOptions(options));
+  if (call === 'patch') return (await collection.patch(id, values, options)).id;
+  if (call === 'patchAll') return collection.patchAll(values, { [options.counter]: increment(options.by) });
+  if (call === 'sync') return (await collection.addAll(values.rows, options)).length;
+  return collection.delete(id, options);
 }
 
 for await (const line of createInterface({ input: process.stdin })) {

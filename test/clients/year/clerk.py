@@ -20,8 +20,10 @@ def in_transaction(tx: Any, steps: list[dict[str, Any]]) -> list[Any]:
         result = None
         if step["call"] == "list":
             result = tx.list(step["table"], step["values"], **step["options"])
+        elif step["call"] == "groups":
+            result = tx.groups(step["table"], step["values"], **step["options"])
         elif step["call"] == "patch":
-            tx.patch(step["table"], step["id"], row)
+            tx.patch(step["table"], step["id"], row, **step["options"])
         elif step["call"] == "upsert":
             result = tx.upsert(step["table"], row, **upsert_options(step))
             first_id = first_id or result["id"]
@@ -35,14 +37,22 @@ def in_transaction(tx: Any, steps: list[dict[str, Any]]) -> list[Any]:
 
 
 def alone(step: dict[str, Any]) -> Any:
-    if step["call"] == "list":
-        return list(db[step["table"]].list(step["values"], **step["options"]))
-    if step["call"] == "insert":
-        return db[step["table"]].add(step["values"])["id"]
-    if step["call"] == "upsert":
-        return db[step["table"]].upsert(step["values"], **upsert_options(step))
-    db[step["table"]].delete(step["id"])
-    return None
+    call, table, values, options = step["call"], db[step["table"]], step["values"], step["options"]
+    if call == "list":
+        return list(table.list(values, **options))
+    if call == "groups":
+        return table.groups(values, **options)
+    if call == "insert":
+        return table.add(values)["id"]
+    if call == "upsert":
+        return table.upsert(values, **upsert_options(step))
+    if call == "patch":
+        return table.patch(step["id"], values, **options)["id"]
+    if call == "patchAll":
+        return table.patch_all(values, {options["counter"]: increment(options["by"])})
+    if call == "sync":
+        return len(table.add_all(values["rows"], **options))
+    return table.delete(step["id"], **options)
 
 
 for line in sys.stdin:

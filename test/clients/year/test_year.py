@@ -22,8 +22,8 @@ from typing import Any, NamedTuple
 import pytest
 from administrator import Administrator, Undo, has_number
 from background import Background
-from books import KEYS, KIOSK, TIMESTAMPS, WHOLESALE, Books, article
-from business import LANGUAGES, Business
+from books import KEYS, KIOSK, TIMESTAMPS, WHOLESALE, Books, Row, article
+from business import CLERKS, LANGUAGES, Business, Step
 from client import wait_until
 from cluster import Maker
 from comparison import compare
@@ -40,12 +40,12 @@ SURPRISES = int(os.environ.get("CORACLE_YEAR_SURPRISES", "1"))
 REFERENCES = 7
 DAILY_EVENTS = [
     *(f"upserts in {language} {way}" for language in sorted({*LANGUAGES}) for way in ("alone", "transactions")),
-    "upserts that shared their key", "replays of lost responses",
+    "upserts that shared their key", "replays of lost responses", "reports", "writes with where",
 ]
 EVENTS = [
-    *DAILY_EVENTS, *MISTAKES, "merges", "faults during merge", "upserts during a merge",
-    "damaged running nodes", "damaged stopped nodes", "flipped bytes", "deleted files", "repairs by the scrub",
-    "refused starts", "stops during repairs", "undos by number beside writers", "exported rows",
+    *DAILY_EVENTS, *MISTAKES, "merges", "faults during merge", "upserts during a merge", "faults during sync",
+    "faults during patchAll", "damaged running nodes", "damaged stopped nodes", "flipped bytes", "deleted files",
+    "repairs by the scrub", "refused starts", "stops during repairs", "undos by number beside writers", "exported rows",
 ]
 
 
@@ -149,8 +149,9 @@ class Year:
         self.business = Business(self.books, self.cluster, random.Random(self.dice.random()))
         self.admin = Administrator(self.cluster, self.dice, len(self.books.rows()))
         self.awaits_undo = False
-        kinds = [self.merge_prices, self.damage_running_node, self.damage_stopped_node, self.stop_during_repair]
-        kinds += [self.patch_and_undo]
+        kinds = [self.damage_running_node, self.damage_stopped_node, self.stop_during_repair]
+        kinds += [self.patch_and_undo, self.raise_prices]
+        kinds += [functools.partial(self.merge_prices, kind) for kind in ("merge", "sync")]
         kinds += [functools.partial(self.make_and_undo, kind) for kind in MISTAKES]
         self.surprises: list[tuple[int, Callable[[], None]]] = [
             (self.dice.randint(1, 12), kind) for kind in self.dice.sample(kinds * SURPRISES, len(kinds) * SURPRISES)
@@ -218,22 +219,51 @@ class Year:
         while not all(self.counts()[event] for event in events):
             yield
 
-    def merge_prices(self) -> None:
-        """The list has old and new articles, and the clerks upsert both kinds meanwhile."""
-        business, file = self.business, self.folder / "prices.csv"
-        for _ in self.until_counted("faults during merge", "upserts during a merge"):
+    def call_under_fire(self, step: Step) -> Any:
+        """Returns the result of a client's call. The client must get over the fault by itself."""
+        start = functools.partial(self.business.start_bulk_call, self.dice.choice(CLERKS), step)
+        status, output = self.admin.strike_during(step.call, start, may_kill=False)
+        assert status == 0 and "results" in json.loads(output), output
+        return json.loads(output)["results"][0]
+
+    def raise_prices(self) -> None:
+        """Each price rises once, also if the bulk update continues under another leader."""
+        business, rise = self.business, 7
+        step = Step("patchAll", "articles", values={"cents": {"gte": 0}}, options={"counter": "cents", "by": rise})
+        for _ in self.until_counted("faults during patchAll"):
+            business.price_rise = rise
+            with self.serving():
+                changed = self.call_under_fire(step)
+            business.price_rise = 0
+            update = self.books.sql.execute(f"UPDATE articles SET cents = cents + {rise} WHERE cents >= 0")
+            assert changed == update.rowcount
+            self.audit(self.dice.choice(self.cluster.nodes))
+
+    def import_prices(self, prices: list[Row], key: str) -> None:
+        file = self.folder / "prices.csv"
+        with open(file, "w", newline="", encoding="utf-8") as text:
+            writer = csv.DictWriter(text, [*prices[0]])
+            writer.writeheader()
+            writer.writerows(prices)
+        self.admin.under_fire("import", file, "--collection=articles", "--by", key, "--existing=merge", "--yes")
+
+    def sync_prices(self, prices: list[Row], key: str) -> None:
+        options = {"by": key.split(","), "existing": "merge"}
+        assert self.call_under_fire(Step("sync", "articles", values={"rows": prices}, options=options)) == len(prices)
+
+    def merge_prices(self, kind: str) -> None:
+        """A command merges a list of prices, or a client syncs it. The list has old and new articles, and the clerks
+        upsert both kinds meanwhile."""
+        business, store = self.business, self.import_prices if kind == "merge" else self.sync_prices
+        for _ in self.until_counted(f"faults during {kind}", "upserts during a merge"):
             self.admin.counts["merges"] += 1
             articles_n = business.articles_n + ORDERS // 10
             numbers = [0, *self.dice.sample(range(1, articles_n), articles_n * 9 // 10)]  # progress() watches the first
             prices = [article(number) | {"cents": 10**6 * self.admin.counts["merges"] + number} for number in numbers]
-            with open(file, "w", newline="", encoding="utf-8") as text:
-                writer = csv.DictWriter(text, [*prices[0]])
-                writer.writeheader()
-                writer.writerows(prices)
             business.price_list = {price["code"]: price for price in prices}
             key = self.dice.choice(["code", "number,supplier"])
             with self.serving():
-                self.admin.under_fire("import", file, "--collection=articles", "--by", key, "--existing=merge", "--yes")
+                store(prices, key)
             business.price_list, business.articles_n = {}, articles_n
 
             leader, known = self.cluster.wait_leader(), self.books.column("SELECT code FROM articles")
