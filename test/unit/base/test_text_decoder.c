@@ -2,6 +2,9 @@
  * in pieces of each size. */
 #include "base/text_decoder.h"
 
+#include "base/random.h"
+#include "base/utf8.h"
+
 #include "unit.h"
 
 #define FILE_OF(text)                                                                                        \
@@ -66,4 +69,38 @@ static void check_example(const struct example *example, size_t piece_bytes) {
 TEST(pieces_of_each_size) {
   for (size_t i = 0; i < sizeof EXAMPLES / sizeof *EXAMPLES; i++)
     for (size_t n = 1; n <= EXAMPLES[i].file.n + 1; n++) check_example(&EXAMPLES[i], n);
+}
+
+TEST(blocks_find_the_same_fault_as_single_characters) {
+  static const char *const characters[] = {"a",
+                                           "\x7F",
+                                           "\xC2\x80",
+                                           "\xDF\xBF",
+                                           "\xE0\xA0\x80",
+                                           "\xED\x9F\xBF",
+                                           "\xEF\xBF\xBF",
+                                           "\xF0\x90\x80\x80",
+                                           "\xF4\x8F\xBF\xBF"};
+  static const char edges[] = "a\x80\x8F\x90\x9F\xA0\xBF\xC0\xC1\xC2\xDF\xE0\xED\xEF\xF0\xF4\xF5\xFF";
+  struct random random = {1};
+  for (int round = 0; round < 100000; round++) {
+    struct bytes file = {0};
+    bytes_append_string(&file, "x"); /* no byte order mark */
+    for (uint64_t n = 1 + random_below(&random, 30); n > 0; n--)
+      bytes_append_string(&file, characters[random_below(&random, sizeof characters / sizeof *characters)]);
+    if (round % 8 != 0)
+      file.data[1 + random_below(&random, file.n - 1)] = (uint8_t)edges[random_below(&random, strlen(edges))];
+
+    struct slice rest = slice_of_bytes(&file);
+    size_t valid_n = 0;
+    for (bool is_valid = true; is_valid && valid_n < rest.n;) {
+      const size_t n = utf8_take(rest.at + valid_n, rest.n - valid_n, &is_valid);
+      if (is_valid) valid_n += n;
+    }
+    struct text_decoder decoder = {0};
+    assert_int_equal(text_decode(&decoder, &rest, true).n, valid_n);
+    assert_int_equal(decoder.fault, valid_n == file.n ? TEXT_FINE : TEXT_INVALID);
+    text_decoder_close(&decoder);
+    bytes_close(&file);
+  }
 }
