@@ -1,5 +1,6 @@
 /* Reading of JSON text that json_check() has accepted: values and their ends, members and elements, strings,
  * and the names of members. */
+#include "base/byte_search.h"
 #include "json/internal.h"
 
 #include <assert.h>
@@ -307,15 +308,19 @@ bool name_is(struct slice name, struct slice wanted) {
 static void quote(struct slice decoded, bool has_short_escapes, struct bytes *out) {
   bytes_append(out, "\"", 1);
   for (size_t i = 0; i < decoded.n; i++) {
-    const char c = decoded.at[i];
+    const char *plain = decoded.at + i, *special = find_special_byte(plain, decoded.at + decoded.n, '"');
+    bytes_append(out, plain, (size_t)(special - plain));
+    i = (size_t)(special - decoded.at);
+    if (i == decoded.n) break;
+
+    const char c = *special;
     if (has_short_escapes && (c == '\n' || c == '\r' || c == '\t')) {
       bytes_append_string(out, c == '\n' ? "\\n" : c == '\r' ? "\\r" : "\\t");
     } else if ((uint8_t)c < ' ') {
       const char escape[] = {'\\', 'u', '0', '0', c < 16 ? '0' : '1', "0123456789abcdef"[c & 15]};
       bytes_append(out, escape, sizeof escape);
     } else {
-      if (c == '"' || c == '\\') bytes_append(out, "\\", 1);
-      bytes_append(out, &c, 1);
+      bytes_append(out, (char[]){'\\', c}, 2);
     }
   }
   bytes_append(out, "\"", 1);
