@@ -218,7 +218,9 @@ bool csv_number(struct slice text, enum csv_decimal decimal, bool allows_symbols
 
 bool csv_has_other_digits(struct slice text) {
   for (size_t i = 0; i < text.n; i++) {
-    if ((uint8_t)text.at[i] < 0xC0) continue;
+    /* The characters from U+00C0 to U+063F, with Latin, Greek and Cyrillic, include no digits. */
+    const uint8_t lead = (uint8_t)text.at[i];
+    if (lead < 0xD9 && lead != 0xC2) continue;
     const utf8proc_category_t category = category_of_first((struct slice){text.at + i, text.n - i});
     if (category >= UTF8PROC_CATEGORY_ND && category <= UTF8PROC_CATEGORY_NO) return true;
   }

@@ -240,7 +240,7 @@ static void inspect_value(struct csv *csv, struct csv_column *column, struct csv
   if (column->kind == CSV_TEXT && csv_is_other_time(text)) column->has_other_times = true;
   if (!column->is_declared || column->kind == CSV_NUMBERS)
     count_cell(csv, column, stats, text);
-  else if (csv_is_word(text))
+  else if (stats->distinct_n <= WORDS_MAX && csv_is_word(text)) /* only its first words matter */
     count_word(stats, text);
 }
 

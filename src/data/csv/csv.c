@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/byte_search.h"
 #include "base/memory.h"
 #include "base/shell_word.h"
 #include "csv/dates.h"
@@ -69,13 +70,6 @@ static bool is_at_cell_end(const struct csv_reader *reader) {
          *reader->at == '\r';
 }
 
-/* Passes the bytes that neither end a cell nor may begin an escape. It is the hottest loop of an import. */
-static void skip_plain_bytes(struct csv_reader *reader) {
-  const char *at = reader->at, *const end = reader->end, separator = reader->separator;
-  while (at < end && *at != separator && (uint8_t)*at > '\r' && *at != '\\') at++;
-  reader->at = at;
-}
-
 /* At a backslash that escapes a character, moves to that character and returns true. */
 static bool enter_escape(struct csv_reader *reader, struct csv_cell *cell) {
   if (!reader->reads_escapes || *reader->at != '\\' || reader->end - reader->at < 2) return false;
@@ -90,6 +84,7 @@ static enum csv_found read_quoted(struct csv_reader *reader, struct csv_cell *ce
   const char *begin = ++reader->at;
   cell->is_quoted = true;
   for (;; reader->at++) {
+    reader->at = find_special_byte(reader->at, reader->end, '"');
     if (reader->at == reader->end) return CSV_OPEN_QUOTE;
     if (enter_escape(reader, cell)) continue;
     const char next = reader->end - reader->at < 2 ? '\0' : reader->at[1];
@@ -119,7 +114,7 @@ static enum csv_found read_cells(struct csv_reader *reader, struct csv_row *row)
       if (found != CSV_ROW) return found;
     } else {
       const char *begin = reader->at;
-      skip_plain_bytes(reader);
+      reader->at = find_special_byte(begin, reader->end, reader->separator);
       for (; !is_at_cell_end(reader); reader->at++) enter_escape(reader, cell);
       cell->padded = (struct slice){before_spaces, (size_t)(reader->at - before_spaces)};
       cell->text = csv_without_last_spaces((struct slice){begin, (size_t)(reader->at - begin)});
@@ -174,16 +169,20 @@ void csv_cell_append(const struct csv_cell *cell, struct bytes *out) {
     bytes_append_slice(out, cell->text);
     return;
   }
-  for (size_t i = 0; i < cell->text.n; i++) {
-    char c = cell->text.at[i];
-    if (c == '"' && cell->has_quotes) {
+
+  const struct csv_cell own = *cell; /* the compiler must assume that a write to `to` changes *cell */
+  uint8_t *to = bytes_reserve(out, own.text.n);
+  for (size_t i = 0; i < own.text.n; i++) {
+    char c = own.text.at[i];
+    if (c == '"' && own.has_quotes) {
       i++;
-    } else if (c == '\\' && cell->has_escapes && i + 1 < cell->text.n) {
+    } else if (c == '\\' && own.has_escapes && i + 1 < own.text.n) {
       i++;
-      c = unescape(cell->text.at[i]);
+      c = unescape(own.text.at[i]);
     }
-    bytes_append(out, &c, 1);
+    *to++ = (uint8_t)c;
   }
+  out->n = (size_t)(to - out->data);
 }
 
 bool csv_needs_quotes(const struct csv *csv, struct slice text) {

@@ -363,6 +363,8 @@ void csv_append_warnings(const struct csv *, struct bytes *out);
 struct csv_column *csv_find_column(const struct csv_columns *, struct slice name);
 /* Returns the column that becomes this field, or NULL. */
 struct csv_column *csv_find_field(const struct csv_columns *, struct slice field);
+/* Returns false if no column can give a document the top-level field with this name, from name_quote(). */
+bool csv_may_have_field(const struct csv_columns *, struct slice quoted);
 /* Returns the column that has the values of this path, whether it is nested so far or not; or NULL. */
 struct csv_column *csv_find_path(const struct csv_columns *, const struct json_path *);
 /* True if an import would take a column of this name for a path, or ask about it. */

@@ -14,6 +14,7 @@ static bool take_month_name(const char **at, int *month) {
                                       "july",    "august",   "september", "october", "november", "december",
                                       "januar",  "februar",  "märz",      "april",   "mai",      "juni",
                                       "juli",    "august",   "september", "oktober", "november", "dezember"};
+  if (**at >= '0' && **at <= '9') return false;
   const struct slice word = {*at, strcspn(*at, " .-/")};
   for (size_t i = 0; word.n >= 3 && i < sizeof names / sizeof *names; i++) {
     if (word.n > strlen(names[i]) || !slice_equal_caseless(word, (struct slice){names[i], word.n})) continue;
@@ -140,7 +141,7 @@ bool csv_date_append(const struct csv *csv, const struct csv_column *column, str
   if (!date.has_offset && !csv_timezone_find_offset(&csv->timezone, local_s, &date.offset_s)) return false;
   const int64_t utc_s = local_s - date.offset_s;
   if (utc_s < calendar_days(0, 1, 1) * DAY_S || utc_s >= calendar_days(10000, 1, 1) * DAY_S) return false;
-  bytes_printf(out, "\"%s", UTC_TEXT(utc_s * 1000 + date.time_ms % 1000, "YYYY-MM-DDThh:mm:ss.fff"));
+  bytes_append_string(out, UTC_TEXT(utc_s * 1000 + date.time_ms % 1000, "\"YYYY-MM-DDThh:mm:ss.fff"));
   if (column->has_microseconds) bytes_append(out, date.microseconds, sizeof date.microseconds);
   bytes_append_string(out, "Z\"");
   return true;

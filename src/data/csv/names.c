@@ -24,6 +24,14 @@ struct csv_column *csv_find_field(const struct csv_columns *columns, struct slic
   return column;
 }
 
+bool csv_may_have_field(const struct csv_columns *columns, struct slice quoted) {
+  /* The copy of an id has no column of its own, and a nested column has its whole path as its name. */
+  if (columns->kept_id.n > 0 || find_member(columns, quoted) != NULL) return true;
+  for (size_t i = 1; i < columns->tree.n; i++)
+    if (slice_equal(columns->tree.at[i].name, (struct slice){quoted.at + 1, quoted.n - 2})) return true;
+  return columns->tree.n > 0 && memchr(quoted.at, '\\', quoted.n) != NULL;
+}
+
 void csv_set_field(struct csv_column *column, struct slice field) {
   column->member.n = 0;
   name_quote(field, &column->member);

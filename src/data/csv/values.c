@@ -9,9 +9,8 @@
 bool csv_append_json(const struct csv *csv, struct slice text, struct bytes *out) {
   struct json_error error;
   if (!json_check(text, csv->options.seed, &error)) return false;
-  /* A document takes one line. In valid JSON, a line break can only be white space. */
-  for (size_t i = 0; i < text.n; i++)
-    bytes_append(out, text.at[i] == '\n' || text.at[i] == '\r' ? " " : &text.at[i], 1);
+  bytes_append_slice(out, text);
+  json_replace_line_breaks(out->data + out->n - text.n, text.n);
   return true;
 }
 

@@ -2,9 +2,11 @@
  * message that names the line and what to do. */
 #include "csv/csv.h"
 
+#include "csv/internal.h"
 #include "schema/completion.h"
 
 #include <stdio.h>
+#include <utf8proc.h>
 
 #include "unit.h"
 
@@ -451,4 +453,42 @@ TEST(what_is_said_of_it) {
                       "  “Kg” numbers\n  “Neu” true or false");
   csv_close(&csv);
   bytes_close(&out);
+}
+
+TEST(each_digit_of_unicode_is_found) {
+  for (utf8proc_int32_t character = 0x80; character <= 0x10FFFF; character++) {
+    uint8_t text[4];
+    const size_t n = (size_t)utf8proc_encode_char(character, text);
+    const utf8proc_category_t category = utf8proc_category(character);
+    assert_int_equal(csv_has_other_digits((struct slice){(const char *)text, n}),
+                     category >= UTF8PROC_CATEGORY_ND && category <= UTF8PROC_CATEGORY_NO);
+  }
+}
+
+TEST(the_columns_tell_whether_a_document_may_have_an_id) {
+  static const struct {
+    const char *file;
+    struct csv_options options;
+    bool has_id;
+  } cases[] = {
+      {"a,b\n1,2\n", {0}, false},
+      {"a,id\n1,2\n", {0}, true},
+      {"a,ID\n1,2\n", {0}, true},
+      {"a,b\n1,2\n", {.id = "b"}, true},
+      {"a,b\n1,2\n", {.rename = "b=id"}, true},
+      {"a,id\n1,2\n", {.rename = "id=b"}, false},
+      {"a,id\n1,2\n", {.skip = "id"}, false},
+      {"a,b\n1,2\n", {.rename = "b=/c/d"}, false},
+  };
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    struct csv csv;
+    struct bytes document = {0};
+    assert_true(csv_read(&csv, slice_of(cases[i].file), &cases[i].options));
+    assert_int_equal(csv_next(&csv, &document, &(size_t){SIZE_MAX}), CSV_DOCUMENT);
+    assert_int_equal(json_member(json_trim(slice_of_bytes(&document)), "id", &(struct slice){0}),
+                     cases[i].has_id);
+    assert_int_equal(csv_may_have_field(&csv.columns, slice_of("\"id\"")), cases[i].has_id);
+    csv_close(&csv);
+    bytes_close(&document);
+  }
 }
