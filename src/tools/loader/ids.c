@@ -70,6 +70,13 @@ bool import_member(struct slice object, struct slice quoted, struct slice *name,
   return false;
 }
 
+/* Like import_member(), but the columns may spare the walk through a document that lacks the field. */
+static bool find_field(const struct import_document *document, struct slice quoted, struct slice *name,
+                       struct slice *value) {
+  if (document->columns != NULL && !csv_may_have_field(document->columns, quoted)) return false;
+  return import_member(document->object, quoted, name, value);
+}
+
 /* MongoDB exports ids as {"$oid": "…"} and the like. Returns the string inside, or any other value as it is.
  */
 static struct slice unwrap_id(struct slice value) {
@@ -117,13 +124,18 @@ bool import_field_is_unique(struct import_source *source, struct slice quoted) {
 }
 
 void import_count_ids(struct import_ids *ids, struct import_source *source) {
+  /* The check of a CSV file has counted its rows. */
+  if (source->form == IMPORT_CSV && !csv_may_have_field(&source->csv.columns, slice_of_bytes(&ids->member))) {
+    ids->missing_n = source->csv.documents;
+    return;
+  }
+
   struct import_document document;
   struct bytes id = {0}, ignored = {0};
   for (; import_next(source, &document, &ignored); id.n = ignored.n = 0) {
     struct slice name, value;
     if (document.object.n == 0) continue;
-    if (!import_member(document.object, slice_of_bytes(&ids->member), &name, &value) ||
-        json_type(value) == JSON_NULL)
+    if (!find_field(&document, slice_of_bytes(&ids->member), &name, &value) || json_type(value) == JSON_NULL)
       ids->missing_n++;
     else if (decode_id(value, &id) && serial_number(slice_of_bytes(&id)) > ids->greatest_given)
       ids->greatest_given = serial_number(slice_of_bytes(&id));
@@ -131,12 +143,6 @@ void import_count_ids(struct import_ids *ids, struct import_source *source) {
   bytes_close(&id);
   bytes_close(&ignored);
   import_rewind(source);
-}
-
-/* In valid JSON, a line break can only be white space. */
-static void remove_line_breaks(struct bytes *json, size_t begin) {
-  for (size_t i = begin; i < json->n; i++)
-    if (json->data[i] == '\n' || json->data[i] == '\r') json->data[i] = ' ';
 }
 
 /* Appends the object as one line, with the field "id". That replaces `old_field`, which is a name and its
@@ -152,7 +158,7 @@ static void append_with_id(struct slice object, struct slice old_field, struct s
   /* An added field needs a comma, unless only the closing brace follows. */
   if (old_field.n == 0 && json_trim(after).n > 1) bytes_append_string(out, ",");
   bytes_append_slice(out, after);
-  remove_line_breaks(out, begin);
+  json_replace_line_breaks(out->data + begin, out->n - begin);
 }
 
 /* Appends the object as one line, without the field of that quoted name, and without the comma for it. */
@@ -166,7 +172,7 @@ static void append_without(struct slice object, struct slice field, struct bytes
     bytes_append(out, name.at, (size_t)(value.at + value.n - name.at));
   }
   bytes_append_string(out, "}");
-  remove_line_breaks(out, begin);
+  json_replace_line_breaks(out->data + begin, out->n - begin);
 }
 
 /* Finds or generates the document's id, and appends it to `id`. Appends the document, with that id as its
@@ -177,7 +183,7 @@ bool import_identify(struct import_ids *ids, const struct import_document *docum
   const size_t id_at = id->n;
   struct slice name, value;
   /* `member` is the quoted name of the field with the ids. A null there counts as no id. */
-  const bool has_member = import_member(object, member, &name, &value);
+  const bool has_member = find_field(document, member, &name, &value);
   const bool has_id = has_member && json_type(value) != JSON_NULL;
   if (!has_id && ids->are_optional) {
     append_without(object, member, text);
@@ -207,7 +213,7 @@ bool import_identify(struct import_ids *ids, const struct import_document *docum
   }
   /* The chosen field is renamed to "id", so the document must not have that field already. */
   struct slice other_name, other;
-  if (!slice_is(member, "\"id\"") && import_member(object, slice_of("\"id\""), &other_name, &other)) {
+  if (!slice_is(member, "\"id\"") && find_field(document, slice_of("\"id\""), &other_name, &other)) {
     bytes_append_string(why, "the document has an \"id\" field in addition to the field chosen with --id ");
     terminal_show(member, SIZE_MAX, why);
     return false;

@@ -81,6 +81,7 @@ struct import_document {
   uint64_t line;       /* of the file, from 1 on */
   struct slice source; /* as in the file; the row of a CSV file has a separator in front of each cell */
   struct slice object; /* the same in JSON, checked; .n is 0: it is no object, or is refused */
+  const struct csv_columns *columns; /* those that all its fields come from; NULL if they are not known */
 };
 
 /* Opens the file. False: `why` has the rest of a sentence about the file. To be closed either way. */

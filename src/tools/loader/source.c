@@ -580,6 +580,7 @@ static bool next_row(struct import_source *source, struct import_document *docum
   if (csv_next(csv, &source->document, &(size_t){SIZE_MAX}) != CSV_DOCUMENT) return false;
   csv_append_row(csv, &source->row);
   document->line = csv->row.line;
+  document->columns = &csv->columns;
   document->source = slice_of_bytes(&source->row);
   document->object = (struct slice){(const char *)source->document.data, source->document.n - 1};
   if (csv_refusal(csv).n > 0) {
@@ -653,10 +654,12 @@ static bool next_value(struct import_source *source, struct import_document *doc
     source->elements = json_open(value);
   }
   /* The line number advances by the line breaks since the previous document. */
-  for (; source->counted < (size_t)(value.at - text); source->counted++)
-    source->line += text[source->counted] == '\n';
+  for (const char *at = text + source->counted; (at = memchr(at, '\n', (size_t)(value.at - at))) != NULL;
+       at++)
+    source->line++;
+  source->counted = (size_t)(value.at - text);
   if (source->has_keys && key.at != NULL) value = with_key(source, key, value);
-  *document = (struct import_document){source->line, value, value};
+  *document = (struct import_document){.line = source->line, .source = value, .object = value};
   return true;
 }
 
@@ -686,7 +689,7 @@ static bool next_line(struct import_source *source, struct import_document *docu
     const size_t mark_n = line.n >= 3 && memcmp(line.at, "\xEF\xBB\xBF", 3) == 0 ? 3 : 0;
     const struct slice json = skip_comment_lines((struct slice){line.at + mark_n, line.n - mark_n});
     if (line.n == 0 || text_file_has_failed(&source->file)) return false;
-    *document = (struct import_document){source->line, json, json};
+    *document = (struct import_document){.line = source->line, .source = json, .object = json};
     source->line += end != NULL;
     source->at = seen = next;
     if (json.n > 0) return true;
@@ -729,6 +732,7 @@ bool import_next(struct import_source *source, struct import_document *document,
     json_rows_begin(&source->json_rows, document->object, document->line);
     json_rows_step(&source->json_rows, &(size_t){SIZE_MAX});
     document->object = slice_of_bytes(&source->json_rows.document);
+    if (!source->json_rows.has_forgotten) document->columns = &source->json_rows.csv.columns;
   }
   return true;
 }
