@@ -118,7 +118,7 @@ static bool write_piece(struct slice value, bool needs_mark, struct slice *rest,
   struct bytes decoded = {0};
   if (is_first) *rest = is_string ? (struct slice){value.at + 1, value.n - 2} : value;
   struct slice piece = {rest->at, rest->n < PIECE_BYTES ? rest->n : PIECE_BYTES};
-  if (is_string) {
+  if (is_string && memchr(piece.at, '\\', piece.n) != NULL) {
     json_decode_step(rest, PIECE_BYTES, &decoded);
     piece = slice_of_bytes(&decoded);
   } else {
@@ -129,8 +129,10 @@ static bool write_piece(struct slice value, bool needs_mark, struct slice *rest,
   /* Each quote is doubled (RFC 4180, section 2), so the piece takes at most twice its size. */
   uint8_t *to = bytes_reserve(out, 2 * piece.n);
   for (size_t i = 0; i < piece.n; i++) {
-    if (piece.at[i] == '"') *to++ = '"';
-    *to++ = (uint8_t)piece.at[i];
+    /* Each byte is written twice, and the next one overwrites a needless copy. A branch would be slower. */
+    const char c = piece.at[i];
+    to[0] = to[1] = (uint8_t)c;
+    to += c == '"' ? 2 : 1;
   }
   out->n = (size_t)(to - out->data);
   bytes_close(&decoded);
@@ -156,7 +158,7 @@ static void write_some(struct csv_export *e, struct bytes *out) {
   }
   *value = (struct slice){0};
   e->columns[e->cell].needs_mark = false;
-  e->cell = (e->cell + 1) % e->columns_n;
+  e->cell = e->cell + 1 < e->columns_n ? e->cell + 1 : 0;
   e->has_row = e->cell > 0;
   bytes_append_string(out, e->has_row ? "," : "\r\n");
 }
@@ -175,8 +177,8 @@ static struct column *column_of(struct csv_export *e, struct slice name, size_t 
     name_quote(slice_of_bytes(&decoded), &plain);
     name = slice_of_bytes(&plain);
   }
-  for (size_t i = 0; i < e->columns_n && column == NULL; i++) {
-    struct column *next = &e->columns[(first + i) % e->columns_n];
+  for (size_t i = first; i < first + e->columns_n && column == NULL; i++) {
+    struct column *next = &e->columns[i < e->columns_n ? i : i - e->columns_n];
     if (slice_equal(slice_of_bytes(&next->name), name)) column = next;
     budget_spend(budget, 2);
   }
