@@ -122,6 +122,12 @@ bool field_type_append_new_object(const struct schema *s, const struct field_typ
   return true;
 }
 
+bool schema_has_default_object(const struct schema *s) {
+  for (size_t i = 0; i < s->automatic.n; i++)
+    if (s->automatic.at[i].value_bytes > 0 && *automatic_value(s, &s->automatic.at[i]).at == '{') return true;
+  return false;
+}
+
 /* ---- Words for messages ---- */
 
 /* Only the first words of a huge object or enum are compared, to keep the time short. */

@@ -78,6 +78,8 @@ bool field_type_has_nullable(const struct schema *, const struct field_type *, s
 /* Appends an object that has only the defaults and nulls of a table. Returns false, and appends nothing, if
  * the field type describes no fields. */
 bool field_type_append_new_object(const struct schema *, const struct field_type *, struct bytes *out);
+/* Returns true if a table has an object as the default of some field, at any depth. */
+bool schema_has_default_object(const struct schema *);
 /* Returns false if the field type lists its values, and no alternative has this one. `text` is a decoded
  * string or a number, and is not read for other types. */
 bool field_type_allows(const struct schema *, const struct field_type *, enum json_type, struct slice text);
