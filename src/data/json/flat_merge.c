@@ -17,13 +17,22 @@ static bool is_container(struct slice value) {
   return value.at[0] == '{' || value.at[0] == '[';
 }
 
+/* A string may have these letters too. For a short text, memmem() takes longer to prepare than to search. */
+static bool may_have_null(struct slice container) {
+  const char *end = container.at + container.n;
+  for (const char *u = container.at + 1; (u = memchr(u, 'u', (size_t)(end - u))) != NULL; u++)
+    if (end - u > 2 && memcmp(u - 1, "null", strlen("null")) == 0) return true;
+  return false;
+}
+
 enum json_flat_merge json_merge_flat(struct slice document, struct slice patch, bool keeps_nulls,
                                      struct bytes *out) {
   struct given_field given[FIELDS_MAX];
   struct slice name, value;
   size_t given_n = 0;
   for (struct json_cursor cursor = json_open(patch); json_next_member(&cursor, &name, &value);) {
-    if (given_n == FIELDS_MAX || value.at[0] == '{') return JSON_NOT_FLAT;
+    /* An object with a null would remove a field even from an equal object. */
+    if (given_n == FIELDS_MAX || (value.at[0] == '{' && may_have_null(value))) return JSON_NOT_FLAT;
     given[given_n++] = (struct given_field){name, value};
   }
 
@@ -60,11 +69,5 @@ enum json_flat_merge json_merge_flat(struct slice document, struct slice patch, 
 }
 
 bool json_merge_is_document(struct slice patch) {
-  const char *end = patch.at + patch.n;
-  if (memchr(patch.at + 1, '{', patch.n - 1) != NULL) return false;
-
-  /* For a short text, memmem() takes longer to prepare than to search. The u is the rarest letter of null. */
-  for (const char *u = patch.at + 1; (u = memchr(u, 'u', (size_t)(end - u))) != NULL; u++)
-    if (end - u > 2 && memcmp(u - 1, "null", strlen("null")) == 0) return false;
-  return true;
+  return !may_have_null(patch);
 }

@@ -1,6 +1,6 @@
 /* Applies the simplest kind of merge patch in one pass: it only gives some top-level fields other strings,
- * numbers or booleans. The rows of a feed are mostly such patches, and json/patch.h would take ten times as
- * long for them. */
+ * numbers or booleans, and may repeat the document's arrays and objects. The rows of a feed are mostly such
+ * patches, and json/patch.h would take ten times as long for them. */
 #ifndef CORACLE_JSON_FLAT_MERGE_H
 #define CORACLE_JSON_FLAT_MERGE_H
 

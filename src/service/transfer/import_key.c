@@ -3,9 +3,11 @@
 #include <inttypes.h>
 
 #include "api/parameters.h"
+#include "schema/field_types.h"
 #include "store/seen_keys.h"
 #include "tables/document.h"
 #include "tables/frozen_fields.h"
+#include "tables/patch.h"
 #include "writes/key_lookup.h"
 
 enum { FLAT_BYTES_MAX = 16 * 1024 }; /* a larger document is merged in slices */
@@ -17,6 +19,7 @@ struct import_key {
   struct held_schema strict;
   uint64_t schema_hash;     /* newest_strict_schema_hash() of `strict` */
   bool has_frozen_fields;   /* the table is renaming a field, so only the patcher can judge a merge */
+  bool has_default_object;  /* a merge into a new document may have to begin with that object */
   bool has_index;           /* in this step */
   struct error index_error; /* why not */
   struct seen_keys seen;
@@ -82,6 +85,8 @@ enum schema_result import_key_prepare(struct import_key *k, const struct exchang
   if (result == SCHEMA_INVALID) held_schema_release(&k->strict);
   k->has_frozen_fields = result == SCHEMA_VALID && k->strict.schema != NULL &&
                          has_frozen_fields(x, collection, k->strict.schema);
+  k->has_default_object =
+      result == SCHEMA_VALID && k->strict.schema != NULL && schema_has_default_object(k->strict.schema);
   return result;
 }
 
@@ -272,6 +277,17 @@ enum import_lookup import_key_look_up(struct import_key *k, struct exchange *x, 
   return LOOKUP_FAILED;
 }
 
+/* Returns true if a new document can be the line as it is. */
+static bool needs_no_merge(const struct import_key *k, struct slice line) {
+  if (!json_merge_is_document(line)) return false;
+  if (memchr(line.at + 1, '{', line.n - 1) == NULL) return true;
+
+  /* The line may be a mistake such as {"$set":{…}}, which the caller judges. */
+  struct error ignored;
+  return !k->has_default_object &&
+         (memchr(line.at, '$', line.n) == NULL || patch_check_is_merge(line, "", &ignored));
+}
+
 enum json_flat_merge import_key_merge_flat(const struct import_key *k, const struct exchange *x,
                                            struct bulk_writer *w, size_t *budget) {
   struct write *write = writer_next(w);
@@ -280,7 +296,7 @@ enum json_flat_merge import_key_merge_flat(const struct import_key *k, const str
 
   /* A new document may yet get a serial id, so the writer copies its text later. */
   if (write->base == NULL) {
-    if (!json_merge_is_document(write->text)) return JSON_NOT_FLAT;
+    if (!needs_no_merge(k, write->text)) return JSON_NOT_FLAT;
     w->stage = STAGE_NEEDS_NO_PATCH;
     return JSON_FLAT_MERGED;
   }

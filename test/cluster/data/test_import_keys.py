@@ -107,13 +107,16 @@ def test_keys_match_as_in_the_index(server):
     assert ids.sync([{"id": "7"}], "replace") == ["unchanged"]
 
 
-@pytest.mark.parametrize("is_table", [False, True])
-def test_a_merge_gives_the_result_of_a_patch(server, is_table):
+@pytest.mark.parametrize("is_table, default", [(False, {}), (True, {}), (True, {"default": {"n": 5}})])
+def test_a_merge_gives_the_result_of_a_patch(server, is_table, default):
     """Goal: simple rows take a shortcut past the patcher, which must change no result."""
     anything = {"type": ["string", "integer", "array", "object", "null"]}
     fields = {"sku": INTEGER, "a": anything, "b": TEXT | {"default": "x"}, "c": {"type": "integer"}, "at": TIME}
+    fields["d"] = {"type": "object", "properties": {"n": INTEGER, "m": INTEGER | {"default": 3}, "at": TIME}} | default
     feed, twin = (Feed(server, **(fields if is_table else {})) for _ in range(2))
-    values = {"a": [None, 1, "1", [1], [2], {"x": 1}], "b": [None, "y", "null"], "c": [None, 1, 2, "x"],
+    values = {"a": [None, 1, "1", [1], [2], {"x": 1}, {"x": None}, {"x": {"y": 1}}, {"$set": {}}],
+              "b": [None, "y", "null"], "c": [None, 1, 2, "x"],
+              "d": [{}, {"n": 1}, {"m": 1}, {"n": 1, "m": 3}, {"at": "2026-03-01T12:00:00+01:00"}],
               "at": [MOMENT, "2026-03-01T12:00:00+01:00", EARLIER]}
     dice = random.Random(1)
     for _ in range(8):
@@ -123,6 +126,11 @@ def test_a_merge_gives_the_result_of_a_patch(server, is_table):
         twin.post([row | {"id": row["sku"]} for row in rows], "existing=merge")
         ours, theirs = ({row["sku"]: row | {"id": 0} for row in stored(server, each.name)} for each in (feed, twin))
         assert ours == theirs
+
+
+def test_an_operator_makes_no_new_document(server):
+    feed = Feed(server, by="id", unique=None)
+    assert feed.sync([{"id": 1, "$set": {"a": 1}}, {"id": 2, "a": {"price": "$1"}}]) == ["invalid_patch", 201]
 
 
 def test_without_existing_nothing_is_changed(server):

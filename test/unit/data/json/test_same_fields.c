@@ -38,9 +38,9 @@ TEST(names_may_have_escapes_and_any_order) {
   assert_false(json_have_same_fields(a, slice_of("{\"b\":2,\"a\":1,\"c\":3}"), &ignored, 1));
 }
 
-TEST(a_patch_with_null_or_an_object_is_no_document) {
-  static const char *const patches[] = {"{\"a\":null}", "{\"u\":[null,1]}", "{\"a\":{}}"};
-  static const char *const documents[] = {"{}", "{\"u\":true}", "{\"nul\":\"ull\"}"};
+TEST(a_patch_with_null_is_no_document) {
+  static const char *const patches[] = {"{\"a\":null}", "{\"u\":[null,1]}", "{\"a\":{\"b\":null}}"};
+  static const char *const documents[] = {"{}", "{\"u\":true}", "{\"nul\":\"ull\"}", "{\"a\":{}}"};
   for (size_t i = 0; i < sizeof patches / sizeof *patches; i++) {
     assert_false(json_merge_is_document(slice_of(patches[i])));
     assert_true(json_merge_is_document(slice_of(documents[i])));
