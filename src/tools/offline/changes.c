@@ -142,7 +142,7 @@ static enum past_change_kind kind_of_write(enum store_outcome outcome, bool expi
 }
 
 int changes_apply(const struct change_reporter *reporter, struct store *store, const struct log_record *entry,
-                  bool reports, struct disk_fault *fault) {
+                  struct disk_fault *fault) {
   const struct past_subject *subject = reporter->subject;
   const struct entry_writes all = entry_writes_of(entry);
   const struct command *command = &all.command;
@@ -159,11 +159,10 @@ int changes_apply(const struct change_reporter *reporter, struct store *store, c
                                .store = store};
 
   /* A drop and a setting name no documents, so each is reported in its own way. */
-  if (reports && command->type == COMMAND_DROP && subject_is_target(subject, command))
+  if (command->type == COMMAND_DROP && subject_is_target(subject, command))
     return apply_drop(reporter, store, entry, change, fault);
   change.setting = describe_setting(store, command);
-  if (reports && change.setting != NULL && subject->id.n == 0 &&
-      past_subject_covers(subject, command->collection))
+  if (change.setting != NULL && subject->id.n == 0 && past_subject_covers(subject, command->collection))
     return apply_setting(reporter, store, entry, command, change, fault);
 
   /* The entry replaces the previous versions, so they are kept before it is applied. Without an origin, only
@@ -177,7 +176,7 @@ int changes_apply(const struct change_reporter *reporter, struct store *store, c
   bool expires = !has_origin || command->origin.kind == ORIGIN_EXPIRY;
   for (; entry_writes_next(&writes, &write); n++) {
     const bool is_target = subject_is_target(subject, &write);
-    previous[n] = reports && is_target && has_versions ? store_get(store, write.collection, write.id) : NULL;
+    previous[n] = is_target && has_versions ? store_get(store, write.collection, write.id) : NULL;
     if (previous[n] != NULL) store_record_ref(previous[n]);
     if (is_target && !has_origin) expires = expires && is_expiry(store, command, &write);
   }
@@ -185,7 +184,7 @@ int changes_apply(const struct change_reporter *reporter, struct store *store, c
   const bool is_new = error == 0 && !result.replayed, has_operations = command->operations_n > 0;
 
   /* A repeated request writes nothing, and neither does a transaction that has failed. */
-  const bool took_effect = reports && is_new && (!has_operations || result.outcome == STORE_DONE);
+  const bool took_effect = is_new && (!has_operations || result.outcome == STORE_DONE);
   struct slice notes = command->notes;
   writes = all;
   for (size_t i = 0; took_effect && i < n && entry_writes_next(&writes, &write); i++) {

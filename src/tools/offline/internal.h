@@ -100,9 +100,9 @@ struct change_reporter {
   const struct past_subject *subject;
   const struct past_visitor *visitor;
 };
-/* Does state_apply(). If `reports`, it also tells the visitor what the entry did to the subject. */
+/* Does state_apply(). It also tells the visitor what the entry did to the subject. */
 MUST_CHECK int changes_apply(const struct change_reporter *, struct store *, const struct log_record *,
-                             bool reports, struct disk_fault *);
+                             struct disk_fault *);
 uint64_t subject_count_documents(const struct past_subject *, const struct store *);
 
 #endif

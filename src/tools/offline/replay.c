@@ -163,11 +163,10 @@ static int replay_until(struct replay *replay, uint64_t until, struct disk_fault
     if (entry.index == 0)
       return past_refuse(replay->past, fault, "this node's history lacks the entries after revision %" PRIu64,
                          replay->applied);
-    if (replay->reporter.visitor != NULL) {
-      if (!may_skip(replay, &entry))
-        error =
-            changes_apply(&replay->reporter, replay->store, &entry, entry.index > replay->reported, fault);
-    } else {
+    const bool is_needed = !may_skip(replay, &entry);
+    if (is_needed && replay->reporter.visitor != NULL && entry.index > replay->reported) {
+      error = changes_apply(&replay->reporter, replay->store, &entry, fault);
+    } else if (is_needed) {
       error = state_apply(replay->store, &entry, &result, fault);
       store_result_close(&result);
     }

@@ -95,11 +95,13 @@ const char *state_entry_error(uint8_t entry_type, const void *data, size_t n) {
 int state_apply(struct store *store, const struct log_record *entry, struct store_result *result,
                 struct disk_fault *fault) {
   enum { DROPPED_AT_ONCE = 4096 }; /* documents: nobody waits in between */
-  const char *refused = state_entry_error(entry->entry_type, entry->data.at, entry->data.n);
+  const bool is_command = entry->entry_type == CORACLE_RAFT_COMMAND;
   *result = (struct store_result){0};
-  if (refused == NULL && entry->entry_type == CORACLE_RAFT_COMMAND &&
-      store_apply(store, entry->index, entry->data.at, entry->data.n, result) != 0)
-    refused = "cannot be applied";
+  const bool is_applied =
+      is_command && store_apply(store, entry->index, entry->data.at, entry->data.n, result) == 0;
+  const char *refused =
+      is_applied ? NULL : state_entry_error(entry->entry_type, entry->data.at, entry->data.n);
+  if (refused == NULL && is_command && !is_applied) refused = "cannot be applied";
   while (store_is_busy(store)) store_step(store, DROPPED_AT_ONCE);
   if (refused == NULL) return 0;
   disk_fault_set(fault, "entry %" PRIu64 " of the log %s: a newer version may have written the entry",
