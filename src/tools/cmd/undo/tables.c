@@ -331,13 +331,25 @@ static void note_removed_fields(struct undo_tables *tables, const struct schema_
   }
 }
 
+/* Returns true if one of the versions from `first` to before `end` removes or renames a field. */
+static bool have_old_names(const struct undo_tables *tables, size_t first, size_t end) {
+  for (size_t i = first; i < end; i++) {
+    const struct schema_version *version = &tables->versions.at[i];
+    if (version->kind == SCHEMA_TABLE &&
+        schema_compile(version->schema, &(size_t){SIZE_MAX}) == SCHEMA_VALID &&
+        schema_old_names_count(version->schema) > 0)
+      return true;
+  }
+  return false;
+}
+
 void undo_tables_note_lost_values(struct undo_tables *tables, const struct store_record *old,
                                   const struct store_record *next) {
   if (tables == NULL || old == NULL) return;
   const struct slice collection = store_record_collection(old), none = slice_of("{}");
   const size_t first = position_after(tables, collection, old->revision);
   const size_t end = position_after(tables, collection, UINT64_MAX);
-  if (first == end || !is_json_object(tables, store_record_body(old))) return;
+  if (!have_old_names(tables, first, end) || !is_json_object(tables, store_record_body(old))) return;
   if (next != NULL && !is_json_object(tables, store_record_body(next))) next = NULL;
 
   /* Both versions follow the renames, so that they have a field's name at its removal. */
