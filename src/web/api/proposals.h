@@ -49,9 +49,7 @@ enum notes_purpose write_notes_purpose(const struct exchange *);
 void write_note_result(struct api_call *, const struct replica_result *);
 /* Gives the replay of a success the headers Coracle-Change and Coracle-Actions of the first response. */
 void write_name_replayed_change(const struct api_call *, const struct store_result *first, struct response *);
-/* Returns the change id that the log has for the header Prefer: change=TEXT. A text with the prefix gets an
- * id with an undo's mark (cmd/undo/timeline.h), but only from nodes of PROTOCOL_NOTES on. */
-#define MARKED_UNDO_PREFIX "marked-undo-"
+/* Returns the change id that the log has for the header Prefer: change=TEXT. */
 uint64_t write_hash_change_id(struct slice text);
 /* Proposes the command with the request's idempotency key and origin. Rejects the request if a member is too
  * old for the command, if the disk is too full for it, if its unique values do not fit, or if memory runs

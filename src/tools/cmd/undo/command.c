@@ -218,7 +218,7 @@ static void begin_change(struct undo *undo) {
   /* A mark in the change id tells later undos that this one takes back no other undo. */
   const bool takes_back_only_ordinary_writes =
       !mistake_compares_states(undo->mistake) && !undo->range.takes_back_undo;
-  undo_make_change_id(takes_back_only_ordinary_writes, undo->cluster_protocol, undo->target.change_id);
+  undo_make_change_id(takes_back_only_ordinary_writes, undo->target.change_id);
 
   _Static_assert(sizeof undo->client.change.id == sizeof undo->target.change_id, "it is copied whole");
   memcpy(undo->client.change.id, undo->target.change_id, sizeof undo->client.change.id);

@@ -49,7 +49,6 @@ static enum outcome read_cluster(struct undo *undo) {
                      NULL) != 0)
     outcome = fail(undo, "the server does not respond like a Coracle node; check --node");
 
-  undo->cluster_protocol = view.protocol.n;
   undo->target.clock_ms = view.clock_ms.n;
   undo->target.clock_read_ms = clock_now_ms();
   for (size_t i = 0; i < view.options_n; i++)

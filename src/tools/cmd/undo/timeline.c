@@ -2,7 +2,6 @@
 
 #include "api/proposals.h"
 #include "base/memory.h"
-#include "base/protocol.h"
 #include "cmd/undo/fields.h"
 #include "cmd/undo/named_fields.h"
 
@@ -14,13 +13,10 @@ static bool has_mark(uint64_t change) {
   return (change & UINT16_MAX) == 0;
 }
 
-void undo_make_change_id(bool is_marked, uint64_t cluster_protocol, char text[RETRY_KEY_BYTES]) {
+void undo_make_change_id(bool is_marked, char text[RETRY_KEY_BYTES]) {
+  /* The mark is a property of the id's hash. So the first eight digits of a random id count up until the hash
+   * has the mark, or lacks it, as asked. */
   retry_make_key(text);
-  if (is_marked && cluster_protocol >= PROTOCOL_NOTES)
-    memcpy(text, MARKED_UNDO_PREFIX, sizeof MARKED_UNDO_PREFIX - 1);
-
-  /* Without the prefix, the first eight digits count up until the hash has the mark, or lacks it, as asked.
-   */
   for (uint64_t count = 0; has_mark(write_hash_change_id(slice_of(text))) != is_marked; count++)
     for (size_t digit = 0; digit < 8; digit++) text[digit] = "0123456789abcdef"[count >> (4 * digit) & 15];
 }

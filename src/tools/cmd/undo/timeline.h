@@ -41,9 +41,8 @@ static inline bool is_by_undo(enum undo_author author) {
 
 /* Returns the author of a write that is no part of the mistake. */
 enum undo_author undo_author_of(const struct past_change *);
-/* Makes the text for an undo's header Prefer: change=ID. A mark takes about 65,000 hashes while a node of
- * 0.10.0 may still become the leader. */
-void undo_make_change_id(bool is_marked, uint64_t cluster_protocol, char text[RETRY_KEY_BYTES]);
+/* Makes the text for an undo's header Prefer: change=ID. A mark takes about 65,000 hashes. */
+void undo_make_change_id(bool is_marked, char text[RETRY_KEY_BYTES]);
 
 /* An intent says who made a write, and which fields it named. If all its members are zero, the write may have
  * set any field. */

@@ -2,12 +2,9 @@
  * writes so that unique values are freed before they are needed. An undo of a range keeps later writes. */
 #include "cmd/undo/plan.h"
 
-#include "api/proposals.h"
 #include "base/memory.h"
-#include "base/protocol.h"
 #include "cmd/undo/fields.h"
 #include "cmd/undo/range.h"
-#include "cmd/undo/timeline.h"
 
 #include <stdlib.h>
 
@@ -282,16 +279,4 @@ TEST(only_a_gap_after_the_range_is_bridged) {
     store_record_unref(changes[0].record);
     store_free(store);
   }
-}
-
-TEST(only_a_cluster_without_old_nodes_gets_the_mark_by_a_prefix) {
-  for (uint64_t protocol = PROTOCOL_NOTES - 1; protocol <= PROTOCOL_NOTES; protocol++)
-    for (int is_marked = 0; is_marked <= 1; is_marked++) {
-      char text[RETRY_KEY_BYTES];
-      undo_make_change_id(is_marked, protocol, text);
-      const struct past_change change = {
-          .origin = {.kind = ORIGIN_UNDO, .change = write_hash_change_id(slice_of(text))}};
-      assert_int_equal(undo_author_of(&change), is_marked ? BY_MARKED_UNDO : BY_UNDO);
-      assert_int_equal(strstr(text, MARKED_UNDO_PREFIX) == text, is_marked && protocol == PROTOCOL_NOTES);
-    }
 }
