@@ -2,6 +2,7 @@
 
 #include "base/shell_word.h"
 #include "base/utf8.h"
+#include "base/utf8_blocks.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -122,51 +123,14 @@ static void begin(struct text_decoder *decoder, struct slice *rest) {
   if (!decoder->is_converted) decoder->fault = TEXT_UNKNOWN_ENCODING;
 }
 
-/* The compiler turns each operator on a block into one instruction for all its bytes. */
-typedef uint8_t byte_block __attribute__((vector_size(16)));
-enum { FOLLOWING_BYTES_MAX = 3 }; /* behind the first byte of a character */
-
-static byte_block block_at(const char *at) {
-  byte_block block;
-  memcpy(&block, at, sizeof block);
-  return block;
-}
-
-/* Returns true if each byte of the block may follow the three bytes before it, by the rules of utf8_take().
- */
-static bool block_is_utf8(const char *at) {
-  const byte_block byte = block_at(at), before = block_at(at - 1);
-  const byte_block must_follow =
-      (byte_block)((before >= 0xC0) | (block_at(at - 2) >= 0xE0) | (block_at(at - 3) >= 0xF0));
-  byte_block wrong = must_follow ^ (byte_block)((byte & 0xC0) == 0x80);
-  wrong |= (byte_block)(((byte & 0xFE) == 0xC0) | (byte >= 0xF5));
-  wrong |= (byte_block)(((before == 0xE0) & (byte <= 0x9F)) | ((before == 0xED) & (byte >= 0xA0)));
-  wrong |= (byte_block)(((before == 0xF0) & (byte <= 0x8F)) | ((before == 0xF4) & (byte >= 0x90)));
-
-  uint64_t halves[2];
-  memcpy(halves, &wrong, sizeof halves);
-  return (halves[0] | halves[1]) == 0;
-}
-
-/* Passes valid blocks from `at` on, which is behind a whole character. Returns the offset of a character up
- * to which the text is valid. */
-static size_t pass_blocks(struct slice text, size_t at) {
-  const size_t first = at;
-  while (text.n - at >= sizeof(byte_block) && block_is_utf8(text.at + at)) at += sizeof(byte_block);
-  if (at == first) return at;
-
-  /* The last character may be incomplete. */
-  do at--;
-  while (((uint8_t)text.at[at] & 0xC0) == 0x80);
-  return at;
-}
-
 static struct slice take_utf8(struct text_decoder *decoder, struct slice *rest, bool is_last) {
   const struct slice text = *rest;
   size_t at = 0;
   while (at < text.n) {
     /* Only the two ends of the text, and the place of a fault, are read character by character. */
-    if (at >= FOLLOWING_BYTES_MAX) at = pass_blocks(text, at);
+    if (at >= UTF8_FOLLOWING_BYTES_MAX)
+      at = (size_t)(utf8_pass_blocks(text.at + at, text.at + text.n, false) - text.at);
+    if (at == text.n) break;
     bool is_valid;
     const size_t n = utf8_take(text.at + at, text.n - at, &is_valid);
     if (!is_valid) {

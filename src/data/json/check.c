@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "base/text_decoder.h"
 #include "base/utf8.h"
-#include "json/unicode.h"
+#include "base/utf8_blocks.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -458,8 +458,8 @@ static enum step check_string(struct json_checker *c) {
   while (at < limit) {
     at = scan_plain(at, limit);
     if (at == limit || *at == '"') break;
-    const bool begins_run = (uint8_t)*at >= 0x80 && (uint8_t)*at < 0xf0 && at - c->begin >= 2;
-    const char *behind = begins_run ? pass_unicode(at, limit) : at;
+    const bool begins_run = (uint8_t)*at >= 0x80 && at - c->begin >= UTF8_FOLLOWING_BYTES_MAX;
+    const char *behind = begins_run ? utf8_pass_blocks(at, limit, true) : at;
     if (behind > at) {
       units += (size_t)(behind - at) / 8;
       at = behind;
