@@ -12,7 +12,8 @@ from client import wait_until
 from pages import Shown, commands_of
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
-PAGES = [DOCS / name for name in ("operations.md", "monitoring.md", "security.md", "backups.md", "reference/hosts.md")]
+GUIDES = "operations.md", "monitoring.md", "security.md", "backups.md"
+PAGES = [DOCS / name for name in (*GUIDES, "reference/hosts.md", "reference/recovery.md")]
 WHERE = r"\bOn (every host|every other host|db\d(?:(?:,| and) db\d)*)(, (?:a|the) new)?(, at the same time)?"
 
 

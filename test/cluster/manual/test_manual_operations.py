@@ -21,7 +21,7 @@ from process import BINARY
 
 ROOT = Path(__file__).resolve().parents[3]
 PAGE, BACKUPS, SECURITY = (ROOT / "docs" / name for name in ("operations.md", "backups.md", "security.md"))
-MONITORING = ROOT / "docs/monitoring.md"
+MONITORING, RECOVERY = ROOT / "docs/monitoring.md", ROOT / "docs/reference/recovery.md"
 PAGES = [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md")), *sorted(ROOT.glob("docs/reference/*.md"))]
 
 BY_HAND = ["Set up by hand", "Make an authority", "Add TLS to a running cluster", "Connect an application"]
@@ -66,9 +66,9 @@ def check_document(host, token):
 def test_the_life_of_a_cluster(tmp_path, early):
     """One cluster goes through all sections in order. Those in `early` come right after the set-up, so that each later
     step meets them. In the end, both the standby and the backup have given back the first document and token."""
-    pages = PAGE, MONITORING, SECURITY, BACKUPS
+    pages = PAGE, MONITORING, SECURITY, BACKUPS, RECOVERY
     headings = [heading for heading in sections(*pages) if heading not in {*ONLY_BY_HAND, *early}]
-    headings.remove("Stop the main site")  # This drill leads to the recovery, which stands earlier on its page.
+    headings.remove("Stop the main site")  # This drill leads to the recovery, which stands on an earlier page.
     headings.insert(headings.index("From a standby"), "Stop the main site")
     with Machines(tmp_path, 7) as machines, client_without_token(machines):
         for heading in headings[:2]:
@@ -147,7 +147,7 @@ def test_all_commands_are_listed():
 def test_variables_are_there():
     """Goal: the same of the settings in the operators' pages."""
     known = "".join(help_of(command) for command in ("serve", "status", "backup"))
-    pages = PAGE, BACKUPS, MONITORING, ROOT / "docs/troubleshooting.md", ROOT / "docs/reference/hosts.md"
+    pages = PAGE, BACKUPS, MONITORING, RECOVERY, ROOT / "docs/troubleshooting.md", ROOT / "docs/reference/hosts.md"
     text = "".join(page.read_text() for page in pages)
     for variable in re.findall(r"\bCORACLE_\w+", text):
         assert re.search(rf"\b{variable}\b", known), variable
