@@ -3,7 +3,7 @@
 # IF YOU HAVE RUN THIS FILE FROM 0.2.0, your documents are in the volumes of the project "containers". To keep using
 # them, first add the line COMPOSE_PROJECT_NAME=containers to the file .env in this folder.
 #
-# The file needs Docker Compose 2 or later, also with Podman. To leave podman-compose, see docs/reference/upgrading.md.
+# The file needs Docker Compose 2 or later, also with Podman. To leave podman-compose, see docs/reference/containers.md.
 #
 # In the folder of the source. The second command makes the cluster's secret, and is needed only once:
 #

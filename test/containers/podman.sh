@@ -71,7 +71,7 @@ if [ "$step" = build ]; then
     tar -C "$folder/base" -c . | podman import --change 'ENV PATH=/usr/sbin:/usr/bin:/sbin:/bin' - $base
     rm -rf "$folder/base"
   fi
-  command=$(grep '^    podman build ' docs/install.md)
+  command=$(grep '^    podman build ' docs/reference/containers.md)
   BUILDAH_ISOLATION=chroot sh -c "$command"
 else
   # crun refuses a machine that has both versions of control groups. This hides one from this namespace only.

@@ -1,4 +1,4 @@
-"""Types the manual's steps for Docker and Compose into a real Podman, with the changes that docs/install.md names for
+"""Types the manual's steps for Docker and Compose into a real Podman, with the changes that the manual names for
 Podman. podman.sh runs this file in private namespaces, with Docker Compose on the PATH."""
 
 import json
@@ -151,7 +151,7 @@ def test_the_volumes_of_podman_compose_stay_in_use(operator: Operator) -> None:
     operator.type(start.replace("docker compose ", "podman-compose "), operator.home)
     operator.put_oar(12.5)
     ids = [operator.get(port, "/v1/cluster")["self"] for port in PORTS]
-    (move,) = indented_blocks("reference/upgrading.md", "Leave podman-compose")
+    (move,) = indented_blocks("reference/containers.md", "Leave podman-compose")
     operator.type(move)
     assert operator.check_cluster() == ids
     check_procedures(operator, "containers")
