@@ -199,7 +199,7 @@ def test_enums_and_uuids_are_their_values(db, cluster, name):
 
 
 def test_stored_times_can_be_converted(db, cluster, name):
-    """This is the program of docs/reference/upgrading.md."""
+    """This is the step for old times in docs/reference/upgrading.md."""
     old = ["2026-06-01T21:00:00+09:00", "2026-06-01T12:00:00.000250+00:00", "2026-06-01T12:00:00.000Z"]
     others = ["2026-06-01T12:00:00", "2026-06-01", "tomorrow", 5]
     bookings = db[name]
