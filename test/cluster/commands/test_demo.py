@@ -23,6 +23,7 @@ from client import wait_until
 from process import BINARY, clean_environment, die_with_parent, wait_state
 
 END_S = 120  # for a demo to end: its own deadlines are far below
+LINES_MAX = 90  # of a demo with three nodes, from its start to its last line after Ctrl-C
 GOES_ON = "See the cluster in a browser: "  # the last line of the tour
 # `make demo` with the program under test, which is not built again.
 MAKE_DEMO = ["make", "-s", "-C", str(Path(__file__).parents[3]), "-o", "build", "demo", f"CORACLE={BINARY}"]
@@ -145,25 +146,24 @@ def assert_whole_tour(text, nodes):
     assert re.findall(r"-- Step (\d) of 8", text) == list("12345678")
     for step in range(1, 9):
         (told,) = re.findall(rf"-- Step {step} of 8.*\n((?:     .*\n)*)", text)
-        lines = told.splitlines()
-        assert lines and all(re.search(rf"\b[a-g]: step {step}: ", line) for line in lines), told
-    assert len(headings(text)) >= 6
+        assert re.search(rf"\b[a-g]: step {step}: ", told), told
+    assert re.findall(r": step (\d): ", text) == list("12345678")
+    assert len(headings(text)) >= 5
     assert f"ok: {nodes} voters" in text
     assert re.search(r"307 Temporary Redirect   Location: http://127\.0\.0\.1:\d+/v1/collections/", text)
     assert re.search(r"accepted a write \d+\.\d ms after the old leader was killed", text)
-    assert re.search(r'403 Forbidden\n.*"code":"not_leader"', text)
+    assert re.search(r"403 Forbidden .*code: not_leader$", text, re.M)
     assert "token for writes" in text
-    summary = text[text.index("== Summary"):]
-    assert len(re.findall(r"has 20 of 20 documents, byte for byte", summary)) == nodes
+    assert f"ok: the {nodes - 1} survivors have all 20 documents, byte for byte" in text
+    assert "has its old id and the 20 documents" in text
 
     assert "elect a leader" in headings(text)[0]
-    shop = text[text.index("== A sample shop"):text.index("== Summary")]
+    shop = text[text.index("== A sample shop"):text.index("ok: one undo brought back")]
     assert "\n== " not in shop and len(shop.splitlines()) < 30
     assert re.findall(r"^  \$ coracle (\w+)", shop, re.M) == ["list", "delete", "undo"]
     assert re.search(r"1 +Ada +ada@example.org +Leeds +3$", shop, re.M)
     printed, typed = re.findall(r"coracle undo (\d+)", shop)
     assert printed == typed and "Written: 8 of 8." in shop
-    assert "one undo brought back" in summary
 
 
 def test_once(start_demo):
@@ -175,6 +175,17 @@ def test_once(start_demo):
     demo.assert_nothing_left()
     demo.errors.seek(0)
     assert demo.errors.read() == ""
+
+
+def test_it_is_short(start_demo):
+    """Goal: each step is shown once. A slow machine may add the nodes' warnings, which are not counted."""
+    demo = start_demo().wait_for(GOES_ON)
+    demo.process.send_signal(signal.SIGINT)
+    assert demo.status() == 0
+    assert_whole_tour(demo.text, 3)
+    logged = re.findall(r"^ +[\d:.]{12}  [a-c]: (.*)$", demo.text, re.M)
+    warnings = [line for line in logged if not re.match(r"step \d: |became the leader |membership: |following ", line)]
+    assert len(demo.text.splitlines()) - len(warnings) <= LINES_MAX
 
 
 def test_five_nodes(start_demo):
@@ -232,9 +243,8 @@ def test_the_shop_stays(start_demo, tmp_path):
     deleted = type_line(f"'{BINARY}' delete customers {options}")
     assert counts()["orders"] == 20
 
-    number = re.search(r"coracle undo (\d+)", deleted)[1]
-    undo = re.search(r"add its number to this:\n(.*)", demo.text)[1]
-    type_line(f"{undo} {number} --yes")
+    undo = re.search(r"coracle (undo \d+.*)", deleted)[1]
+    type_line(f"'{BINARY}' {undo} --yes")
     assert counts() == whole
 
 
@@ -259,7 +269,7 @@ def test_stopped_in_the_shop(start_demo):
 
 
 @pytest.mark.parametrize(
-    "moment", ["election address:", "A document is", "A follower", "kill -9", "comes back"]
+    "moment", ["election address:", "A document is", "redirects writes", "kill -9", "comes back"]
 )
 def test_stopped_during_the_tour(start_demo, moment):
     """Goal: Ctrl-C at any moment ends the nodes, removes their data, and is no success."""
@@ -377,7 +387,7 @@ def test_ctrl_c_ends_a_pause(start_demo):
 def test_a_terminal_gets_pauses_between_the_parts(start_demo):
     """Method: the last part cannot appear before all pauses are over, however fast the machine is."""
     begun = time.monotonic()
-    demo = start_demo("--once", "--pause", "200ms", terminal=True, NO_COLOR="1").wait_for("== Summary")
+    demo = start_demo("--once", "--pause", "200ms", terminal=True, NO_COLOR="1").wait_for("== A sample shop")
     assert time.monotonic() - begun >= 0.2 * (len(headings(demo.text)) - 1)
     assert demo.status() == 0
 
@@ -437,6 +447,8 @@ def test_a_node_that_dies_is_told(start_demo):
     (leader,) = re.findall(r"process (\d+), leader$", demo.text, re.M)
     os.kill(int(leader), signal.SIGKILL)
     demo.wait_for(f"(pid {leader}) ended unexpectedly: killed by signal 9 (Killed)")
+    demo.wait_for("; asking for votes")
+    demo.text = demo.text.partition(GOES_ON)[2]  # the tour has had an election too
     demo.wait_for("became the leader in term")
     demo.process.send_signal(signal.SIGINT)
     assert demo.status() == 0

@@ -122,8 +122,8 @@ STORIES: dict[str, tuple[Callable[[Session], None], list[Result]]] = {
         Result(r"http://127.0.0.1:\d+", is_endless=True),
     ]),
     "demo": (nothing, [
-        Result("Ctrl-C stops all nodes", before="export TMPDIR=$PWD", is_endless=True),
-        Result(r"\be: step"),
+        Result("keeps running until Ctrl-C", before="export TMPDIR=$PWD", is_endless=True),
+        Result("5 voters"),
     ]),
     "get": (shop, [Result("ada@example.org"), Result(r'{"revision":\d+,"document":{"id":1,"sku":"OAR-1"')]),
     "add": (shop, [

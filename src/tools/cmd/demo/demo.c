@@ -181,16 +181,32 @@ static void show_due(struct demo_cluster *cluster, uint64_t now) {
   cluster->log.dropped = 0;
 }
 
-void demo_cluster_relay(struct demo_cluster *cluster) {
+void demo_cluster_relay(struct demo_cluster *cluster, enum event_kind also) {
   demo_cluster_pause(cluster, DEMO_NEWS_HOLD_MS);
-  show_due(cluster, clock_now_ms());
+  for (struct demo_line *line; (line = demo_log_next(&cluster->log, clock_now_ms())) != NULL;) {
+    if (line->is_warning || line->event == also)
+      show(cluster, line);
+    else
+      demo_line_free(line);
+  }
 }
 
-size_t demo_cluster_show_step(struct demo_cluster *cluster, int step) {
-  size_t n = 0;
-  for (struct demo_line *line; (line = demo_log_take_step(&cluster->log, step)) != NULL; n++)
-    show(cluster, line);
-  return n;
+bool demo_cluster_show_step(struct demo_cluster *cluster, int step, size_t node) {
+  struct demo_line *chosen = NULL;
+  for (struct demo_line *line; (line = demo_log_take_step(&cluster->log, step)) != NULL;) {
+    if (line->is_warning) {
+      show(cluster, line);
+    } else if (chosen == NULL || line->node == node) {
+      demo_line_free(chosen);
+      chosen = line;
+    } else {
+      demo_line_free(line);
+    }
+  }
+
+  if (chosen == NULL) return false;
+  show(cluster, chosen);
+  return true;
 }
 
 /* ---- Setting up ---- */

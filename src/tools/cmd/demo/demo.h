@@ -153,7 +153,7 @@ __attribute__((format(printf, 3, 4))) void narrator_print(struct narrator *, enu
                                                           const char *format, ...);
 /* Prints a log line of the node `name`. */
 void narrator_node_line(struct narrator *, const char *name, const struct demo_line *);
-/* Prints the call as a line for the shell, and the reply. */
+/* Prints the call as a line for the shell, and the reply on one line. Of a problem it prints the code. */
 void narrator_exchange(struct narrator *, const struct http_client_call *, const struct http_client_reply *);
 /* Prints a line for the shell, and that command's output. */
 void narrator_command(struct narrator *, struct slice command, struct slice output);
@@ -208,10 +208,11 @@ bool demo_cluster_request(struct demo_cluster *, size_t node, const struct http_
 
 /* Lets time pass. */
 void demo_cluster_pause(struct demo_cluster *, int pause_ms);
-/* Shows the nodes' news up to now. */
-void demo_cluster_relay(struct demo_cluster *);
-/* Shows the nodes' news about one step (0: about none) up to now. Returns the number of lines. */
-size_t demo_cluster_show_step(struct demo_cluster *, int step);
+/* Shows the nodes' warnings up to now, and their lines of the kind `also`. Drops their other news. */
+void demo_cluster_relay(struct demo_cluster *, enum event_kind also);
+/* Shows one line about a step: the last one of `node`, or else another node's. Drops the step's other lines,
+ * except warnings. False if no node has logged the step. */
+bool demo_cluster_show_step(struct demo_cluster *, int step, size_t node);
 
 /* ---- The sample shop (shop.c) ---- */
 
@@ -232,7 +233,8 @@ bool demo_shop_show(struct demo_cluster *, size_t leader, int pause_ms, struct d
  * True when every part went as it should; then, if the cluster `goes_on`, the tour ends with the nodes'
  * addresses and lines to try on them. Ends early, false, when the user stops the demo.
  *
- * The tour waits `pause_ms` between its parts, so that a part does not scroll away unread. */
+ * The tour shows each step once, at one node, but checks it at every node. It waits `pause_ms` between its
+ * parts, so that a part does not scroll away unread. */
 bool demo_tour(struct demo_cluster *, bool goes_on, int pause_ms);
 
 /* Tells whether all n views name the same cluster and leader, and exactly these n nodes as voters. A node

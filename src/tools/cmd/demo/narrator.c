@@ -239,6 +239,24 @@ void narrator_node_line(struct narrator *narrator, const char *name, const struc
   bytes_close(&out);
 }
 
+/* A problem's whole body would take several lines of a terminal, so only its code is shown. */
+static void append_body(struct bytes *out, const struct http_client_reply *reply) {
+  const struct bytes *body = &reply->body;
+  if (body->n == 0) return;
+  json_t *problem = reply->status >= 300 ? json_loadb((const char *)body->data, body->n, 0, NULL) : NULL;
+  const char *code = string_field(problem, "code");
+  if (code[0] != '\0') {
+    bytes_append_string(out, "   code: ");
+    terminal_show(slice_of(code), SIZE_MAX, out);
+  } else {
+    const size_t n = body->n < NARRATOR_BODY_BYTES_MAX ? body->n : NARRATOR_BODY_BYTES_MAX;
+    bytes_append_string(out, "   ");
+    terminal_show((struct slice){(const char *)body->data, n}, SIZE_MAX, out);
+    if (n < body->n) bytes_printf(out, " ... (%zu bytes)", body->n);
+  }
+  json_decref(problem);
+}
+
 void narrator_exchange(struct narrator *narrator, const struct http_client_call *call,
                        const struct http_client_reply *reply) {
   struct bytes curl = {0}, out = {0};
@@ -257,15 +275,10 @@ void narrator_exchange(struct narrator *narrator, const struct http_client_call 
     bytes_printf(&out, "\n     no response: %s\n", reply->error);
   else
     bytes_printf(&out, "\n     %d %s", reply->status, reply->reason);
-  if (reply->location[0] != '\0') bytes_printf(&out, "   Location: %s", reply->location);
+  if (reply->status / 100 == 3) bytes_printf(&out, "   Location: %s", reply->location);
   if (reply->etag[0] != '\0') bytes_printf(&out, "   ETag: %s", reply->etag);
-  if (reply->status != 0) bytes_append_string(&out, "\n");
-  if (reply->body.n > 0) {
-    const struct bytes *body = &reply->body;
-    const size_t n = body->n < NARRATOR_BODY_BYTES_MAX ? body->n : NARRATOR_BODY_BYTES_MAX;
-    bytes_append_string(&out, "       ");
-    terminal_show((struct slice){(const char *)body->data, n}, SIZE_MAX, &out);
-    if (n < body->n) bytes_printf(&out, " ... (%zu bytes)", body->n);
+  if (reply->status != 0) {
+    append_body(&out, reply);
     bytes_append_string(&out, "\n");
   }
   write_all(narrator, &out);

@@ -1,5 +1,5 @@
 /* The last part of the tour: a join, a wrong delete and its undo, on the sample shop. The demo runs the
- * README's commands as child processes, so the user sees their real output.
+ * commands as child processes, so the user sees their real output.
  *
  * The shop is the backup docs/examples/shop.ndjson, which is compiled into the program. To change it, start
  * an empty node, restore the file, make your changes, and save it again:
@@ -52,14 +52,10 @@ static bool run(struct shop *shop, const char *const words[]) {
   size_t n = 1;
   for (size_t i = 0; words[i] != NULL; i++) argv[n++] = words[i];
 
-  /* The demo's nodes have neither the default ports nor the default folders, and a pipe would get JSON. */
+  /* The demo's nodes do not have the default ports, and a pipe would get JSON. */
   argv[n++] = "--output=text";
   argv[n++] = "--node";
   argv[n++] = leader->url + strlen("http://");
-  if (strcmp(words[0], "undo") == 0) {
-    argv[n++] = "--data-dir";
-    argv[n++] = leader->data_dir;
-  }
   assert(n < WORDS_MAX);
 
   struct process child;

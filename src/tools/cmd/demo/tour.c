@@ -3,7 +3,6 @@
 #include "base/shell_word.h"
 #include "terminal/clock.h"
 
-#include <assert.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -20,8 +19,7 @@ enum {
   FAILOVER_PAUSE_NS = 200000, /* between attempts to write while there is no leader */
   STEPS_PER_PAUSE = 4,        /* so many steps of the election take as long as one pause between parts */
   DOCUMENTS_KEPT = 20,        /* written before the leader is killed */
-  ACHIEVEMENTS_MAX = 16,      /* lines of the summary */
-  TEXT_MAX = 200,             /* bytes of a line of the summary, a path, a body; with the NUL */
+  TEXT_MAX = 200,             /* bytes of a result, a path or a body, with the NUL */
 };
 
 /* A document as the leader acknowledged it. */
@@ -48,8 +46,6 @@ struct tour {
   struct kept kept[DOCUMENTS_KEPT];          /* that must survive the leader */
   size_t kept_n;
   uint64_t revision; /* of the last write: a node that has applied it has all documents */
-  char achievements[ACHIEVEMENTS_MAX][TEXT_MAX];
-  size_t achievements_n;
   bool failed;
 };
 
@@ -63,15 +59,9 @@ static double ms_since(uint64_t start_us) {
   return (double)(clock_now_us() - start_us) / 1000;
 }
 
-/* Notes a result that was checked, for now and for the summary. */
-__attribute__((format(printf, 2, 3))) static void achieved(struct tour *tour, const char *format, ...) {
-  va_list arguments;
-  assert(tour->achievements_n < ACHIEVEMENTS_MAX);
-  char *line = tour->achievements[tour->achievements_n++];
-  va_start(arguments, format);
-  vsnprintf(line, TEXT_MAX, format, arguments);
-  va_end(arguments);
-  narrator_print(tour->narrator, NARRATOR_CHECK, "%s", line);
+/* The follower at which the tour shows what holds for all followers. */
+static size_t shown_follower(const struct tour *tour) {
+  return (tour->leader + 1) % tour->nodes_n;
 }
 
 /* Prints the difference and each node's last lines. Says nothing when the user has stopped the demo: then
@@ -80,7 +70,7 @@ static bool failed(struct tour *tour, const char *expected, const char *seen) {
   const char *line;
   if (is_stopped(tour)) return false;
   tour->failed = true;
-  demo_cluster_relay(tour->cluster);
+  demo_cluster_relay(tour->cluster, EVENT_NONE);
   narrator_print(tour->narrator, NARRATOR_PROBLEM, "expected: %s\nseen:     %s", expected, seen);
   for (size_t i = 0; i < tour->nodes_n; i++) {
     narrator_print(tour->narrator, NARRATOR_TEXT, "the last log lines of node %s:", tour->nodes[i].name);
@@ -135,6 +125,14 @@ static bool exchange(struct tour *tour, size_t node, const char *method, const c
   if (tour->reply.status == status) return true;
   snprintf(expected, sizeof expected, "status %d", status);
   return failed_reply(tour, node, method, expected);
+}
+
+/* Checks that the leader has not stored a write that a follower has turned away. */
+static bool is_absent(struct tour *tour, const char *path) {
+  struct request request;
+  prepare(tour, &request, tour->leader, "GET", path, NULL);
+  if (!demo_cluster_request(tour->cluster, tour->leader, &request.call, &tour->reply)) return false;
+  return tour->reply.status == 404 || failed_reply(tour, tour->leader, path, "status 404");
 }
 
 /* Reads from a node that may lag, until it has applied the last write. */
@@ -247,51 +245,43 @@ static bool show_election(struct tour *tour) {
   size_t missing_n = 0;
   narrator_print(tour->narrator, NARRATOR_HEADING, "%zu nodes, started at the same moment, elect a leader",
                  tour->nodes_n);
-  for (size_t i = 0; i < tour->nodes_n; i++)
-    narrator_print(tour->narrator, NARRATOR_TEXT, "%s: %s, process %d", tour->nodes[i].name,
-                   tour->nodes[i].url, (int)tour->nodes[i].process.pid);
-  narrator_print(tour->narrator, NARRATOR_TEXT, "election address: %s (UDP)\ndata: %s",
+  narrator_print(tour->narrator, NARRATOR_TEXT, "election address: %s (UDP), data: %s",
                  tour->cluster->election, tour->cluster->directory);
   const bool is_formed = wait_until_formed(tour);
   const double took_ms = ms_since(tour->cluster->opened_us);
   if (is_stopped(tour)) return false;
 
-  /* The nodes' lines from the first moment on, gathered step by step; then the lines that belong to no step.
-   */
+  /* The leader's log shows how it won, and one follower's log shows the handshake. */
   demo_cluster_pause(tour->cluster, DEMO_NEWS_HOLD_MS);
   for (int step = 1; step <= DEMO_STEPS; step++) {
     narrator_print(tour->narrator, NARRATOR_STEP, "Step %d of %d: %s", step, DEMO_STEPS, headings[step - 1]);
-    if (demo_cluster_show_step(tour->cluster, step) == 0)
+    const size_t node = step <= EVENT_STEP_2 ? tour->leader : shown_follower(tour);
+    if (!demo_cluster_show_step(tour->cluster, step, node))
       missing_n += (size_t)snprintf(missing + missing_n, sizeof missing - missing_n, "%sstep %d",
                                     missing_n > 0 ? ", " : "", step);
-    /* The steps together are taller than a screen. */
     demo_cluster_pause(tour->cluster, tour->pause_ms / STEPS_PER_PAUSE);
     if (is_stopped(tour)) return false;
   }
-  narrator_print(tour->narrator, NARRATOR_STEP,
-                 "Meanwhile the leader adds the followers to the cluster, one at a time");
-  (void)demo_cluster_show_step(tour->cluster, 0);
+  demo_cluster_relay(tour->cluster, EVENT_NONE);
 
   if (!is_formed) return failed_to_form(tour);
   if (missing_n > 0)
     (void)failed(tour, "each of the eight steps of the election appears in the log", missing);
   for (size_t i = 0; i < tour->nodes_n; i++) snprintf(tour->ids[i], TEXT_MAX, "%s", tour->views[i].self);
-  /* All nodes agree, so one follower is enough to show the leader. */
-  (void)exchange(tour, (tour->leader + 1) % tour->nodes_n, "GET", "/", NULL, 200);
-  achieved(tour, "%zu voters, all following %s, %.0f ms after the start", tour->nodes_n,
-           tour->nodes[tour->leader].name, took_ms);
+  narrator_print(tour->narrator, NARRATOR_CHECK, "%zu voters, all following %s, %.0f ms after the start",
+                 tour->nodes_n, tour->nodes[tour->leader].name, took_ms);
   return true;
 }
 
 /* ---- Documents ---- */
 
 /* Every follower must have the document as it was acknowledged, or (NULL) answer 404. */
-static bool read_at_followers(struct tour *tour, const char *path, const struct kept *kept) {
+static bool read_at_followers(struct tour *tour, const char *path, const struct kept *kept, bool is_shown) {
   struct request request;
   for (size_t i = 0; i < tour->nodes_n; i++) {
     if (i == tour->leader) continue;
     if (!read_current(tour, i, path, &request)) return false;
-    narrator_exchange(tour->narrator, &request.call, &tour->reply);
+    if (is_shown && i == shown_follower(tour)) narrator_exchange(tour->narrator, &request.call, &tour->reply);
     if (kept != NULL && !is_same(&tour->reply, kept))
       return failed_reply(tour, i, path,
                           "the node returns the document and ETag that the leader acknowledged");
@@ -314,7 +304,7 @@ static void show_document(struct tour *tour) {
   char path[HTTP_CLIENT_LOCATION_MAX];
   snprintf(path, sizeof path, "%s", collection);
   narrator_print(tour->narrator, NARRATOR_HEADING,
-                 "A document is written to the leader %s and read from each follower", leader);
+                 "A document is written to the leader %s and read from the followers", leader);
   for (size_t i = 0; i < sizeof writes / sizeof writes[0]; i++) {
     if (!exchange(tour, tour->leader, writes[i].method, path, writes[i].json, writes[i].status)) return;
     tour->revision = tour->reply.revision;
@@ -330,24 +320,25 @@ static void show_document(struct tour *tour) {
     }
     const bool is_deleted = writes[i].json == NULL;
     if (!is_deleted) keep(tour, &tour->document, path);
-    if (!read_at_followers(tour, path, is_deleted ? NULL : &tour->document)) return;
+    if (!read_at_followers(tour, path, is_deleted ? NULL : &tour->document, i == 0)) return;
   }
-  achieved(tour, "a document was created, updated and deleted through %s, and every node showed each change",
-           leader);
+  narrator_print(tour->narrator, NARRATOR_CHECK,
+                 "a document was created, updated and deleted through %s, and every node showed each change",
+                 leader);
 }
 
 static void show_redirect(struct tour *tour) {
   const char *path = "/v1/collections/boats/refused", *leader_url = tour->nodes[tour->leader].url;
-  const size_t follower = (tour->leader + 1) % tour->nodes_n;
-  narrator_print(tour->narrator, NARRATOR_HEADING, "A follower redirects writes to the leader");
+  const size_t follower = shown_follower(tour);
   if (!exchange(tour, follower, "PUT", path, "{\"name\":\"Nobody\"}", 307)) return;
   if (strncmp(tour->reply.location, leader_url, strlen(leader_url)) != 0) {
     (void)failed_reply(tour, follower, "PUT", "the Location header points to the leader");
     return;
   }
-  if (exchange(tour, tour->leader, "GET", path, NULL, 404))
-    achieved(tour, "the follower %s redirects writes to the leader (curl -L follows the redirect)",
-             tour->nodes[follower].name);
+  if (is_absent(tour, path))
+    narrator_print(tour->narrator, NARRATOR_CHECK,
+                   "the follower %s redirects writes to the leader (curl -L follows the redirect)",
+                   tour->nodes[follower].name);
 }
 
 /* ---- Losing the leader ---- */
@@ -361,13 +352,11 @@ static bool keep_documents(struct tour *tour) {
     snprintf(json, sizeof json, "{\"name\":\"Boat %zu\",\"length_m\":%zu.50}", i + 1, i + 2);
     prepare(tour, &request, tour->leader, "PUT", path, json);
     if (!demo_cluster_request(tour->cluster, tour->leader, &request.call, &tour->reply)) return false;
-    if (i == 0) narrator_exchange(tour->narrator, &request.call, &tour->reply);
     if (tour->reply.status != 201) return failed_reply(tour, tour->leader, path, "status 201");
     tour->revision = tour->reply.revision;
     keep(tour, &tour->kept[i], path);
     tour->kept_n = i + 1;
   }
-  narrator_print(tour->narrator, NARRATOR_TEXT, "... and %d more like it.", DOCUMENTS_KEPT - 1);
   return true;
 }
 
@@ -390,37 +379,35 @@ static bool write_to_successor(struct tour *tour, uint64_t start_us) {
     const double took_ms = ms_since(start_us);
     tour->leader = node;
     tour->revision = tour->reply.revision;
-    demo_cluster_relay(tour->cluster);
+    demo_cluster_relay(tour->cluster, EVENT_LEADING);
     narrator_exchange(tour->narrator, &request.call, &tour->reply);
-    achieved(tour,
-             "%s leads; it accepted a write %.1f ms after the old leader was killed (a single measurement)",
-             tour->nodes[node].name, took_ms);
+    narrator_print(
+        tour->narrator, NARRATOR_CHECK,
+        "%s leads; it accepted a write %.1f ms after the old leader was killed (a single measurement)",
+        tour->nodes[node].name, took_ms);
     return true;
   }
   return failed_reply(tour, node, "PUT", "a survivor accepts a write");
 }
 
 /* Compares every kept document with the node's, byte for byte. */
-static void check_documents(struct tour *tour, size_t node) {
+static bool has_documents(struct tour *tour, size_t node) {
   for (size_t i = 0; i < tour->kept_n; i++) {
     const struct kept *kept = &tour->kept[i];
     struct request request;
-    if (!read_current(tour, node, kept->path, &request)) return;
-    if (i == 0) narrator_exchange(tour->narrator, &request.call, &tour->reply);
-    if (!is_same(&tour->reply, kept)) {
-      (void)failed_reply(
+    if (!read_current(tour, node, kept->path, &request)) return false;
+    if (!is_same(&tour->reply, kept))
+      return failed_reply(
           tour, node, kept->path,
           "the node returns the document and ETag that were acknowledged before the leader was killed");
-      return;
-    }
   }
-  achieved(tour, "%s has %zu of %zu documents, byte for byte, with the same ETags", tour->nodes[node].name,
-           tour->kept_n, tour->kept_n);
+  return true;
 }
 
 static void show_failover(struct tour *tour) {
-  demo_cluster_relay(tour->cluster);
-  narrator_print(tour->narrator, NARRATOR_HEADING, "The leader %s crashes", tour->nodes[tour->leader].name);
+  demo_cluster_relay(tour->cluster, EVENT_NONE);
+  narrator_print(tour->narrator, NARRATOR_HEADING, "The leader %s stores %d documents, and crashes",
+                 tour->nodes[tour->leader].name, DOCUMENTS_KEPT);
   if (!keep_documents(tour)) return;
   tour->killed = tour->leader;
   struct demo_node *killed = &tour->nodes[tour->killed];
@@ -431,17 +418,20 @@ static void show_failover(struct tour *tour) {
   process_signal(&killed->process, SIGKILL);
   tour->has_killed = true;
   if (!write_to_successor(tour, start_us)) return;
-  for (size_t i = 0; i < tour->nodes_n && !is_stopped(tour); i++)
-    if (i != tour->killed) check_documents(tour, i);
+  for (size_t i = 0; i < tour->nodes_n; i++)
+    if (i != tour->killed && !has_documents(tour, i)) return;
+  narrator_print(tour->narrator, NARRATOR_CHECK,
+                 "the %zu survivors have all %zu documents, byte for byte, with the same ETags",
+                 tour->nodes_n - 1, tour->kept_n);
 }
 
 static void show_return(struct tour *tour) {
   if (!tour->has_killed) return;
   const size_t back = tour->killed;
   struct demo_node *node = &tour->nodes[back];
-  demo_cluster_relay(tour->cluster);
-  narrator_print(tour->narrator, NARRATOR_HEADING, "The old leader %s comes back, with the data on its disk",
-                 node->name);
+  demo_cluster_relay(tour->cluster, EVENT_NONE);
+  narrator_print(tour->narrator, NARRATOR_HEADING,
+                 "The old leader %s comes back, now with --follower-writes reject", node->name);
   const uint64_t start_us = clock_now_us();
   node->retries = 0;
   node->rejects_writes = true; /* for show_refusal() */
@@ -449,11 +439,9 @@ static void show_return(struct tour *tour) {
     (void)failed(tour, "the node's process starts again", "none");
     return;
   }
-  narrator_print(tour->narrator, NARRATOR_TEXT, "%s restarted with --follower-writes reject: %s, process %d",
-                 node->name, node->url, (int)node->process.pid);
   const bool is_formed = wait_until_formed(tour);
   const double took_ms = ms_since(start_us);
-  demo_cluster_relay(tour->cluster);
+  demo_cluster_relay(tour->cluster, EVENT_NONE);
   if (!is_formed) {
     (void)failed_to_form(tour);
   } else if (tour->leader == back) {
@@ -461,17 +449,18 @@ static void show_return(struct tour *tour) {
   } else if (strcmp(tour->views[back].self, tour->ids[back]) != 0) {
     (void)failed(tour, tour->ids[back], tour->views[back].self);
   } else {
-    achieved(tour, "%s has rejoined with its old id and follows %s, %.0f ms after its start", node->name,
-             tour->nodes[tour->leader].name, took_ms);
     tour->has_returned = true;
-    check_documents(tour, back);
+    if (has_documents(tour, back))
+      narrator_print(tour->narrator, NARRATOR_CHECK,
+                     "%s has its old id and the %zu documents, and follows %s, %.0f ms after its start",
+                     node->name, tour->kept_n, tour->nodes[tour->leader].name, took_ms);
   }
 }
 
 /* Restarts the follower that rejects writes, so that the user can write at any node. */
 static void end_refusals(struct tour *tour, struct demo_node *node) {
   narrator_print(tour->narrator, NARRATOR_TEXT,
-                 "%s restarts without that option, so that you can write at any node:", node->name);
+                 "%s restarts without that option, so that you can write at any node.", node->name);
   const uint64_t start_us = clock_now_us();
   node->wanted = false;
   process_signal(&node->process, SIGTERM);
@@ -487,12 +476,10 @@ static void show_refusal(struct tour *tour) {
   if (!tour->has_returned) return;
   const char *path = "/v1/collections/boats/refused";
   struct demo_node *node = &tour->nodes[tour->killed];
-  demo_cluster_relay(tour->cluster);
-  narrator_print(tour->narrator, NARRATOR_HEADING,
-                 "With --follower-writes reject, the follower %s refuses a write", node->name);
-  if (exchange(tour, tour->killed, "PUT", path, "{\"name\":\"Nobody\"}", 403) &&
-      exchange(tour, tour->leader, "GET", path, NULL, 404))
-    achieved(tour, "the follower %s refused a client's write with 403, and nothing was stored", node->name);
+  demo_cluster_relay(tour->cluster, EVENT_NONE);
+  if (exchange(tour, tour->killed, "PUT", path, "{\"name\":\"Nobody\"}", 403) && is_absent(tour, path))
+    narrator_print(tour->narrator, NARRATOR_CHECK,
+                   "the follower %s refused a client's write with 403, and nothing was stored", node->name);
   if (tour->goes_on && !is_stopped(tour)) end_refusals(tour, node);
 }
 
@@ -500,22 +487,20 @@ static void show_refusal(struct tour *tour) {
 
 static void show_shop(struct tour *tour) {
   struct demo_failure failure = {0};
-  demo_cluster_relay(tour->cluster);
+  demo_cluster_relay(tour->cluster, EVENT_NONE);
   narrator_print(tour->narrator, NARRATOR_HEADING, "A sample shop: a join, a wrong delete, and its undo");
   if (demo_shop_show(tour->cluster, tour->leader, tour->pause_ms, &failure))
-    achieved(tour, "one undo brought back the deleted customers and their orders, byte for byte");
+    narrator_print(tour->narrator, NARRATOR_CHECK,
+                   "one undo brought back the deleted customers and their orders, byte for byte");
   else
     (void)failed(tour, failure.expected, bytes_text(&failure.seen));
   bytes_close(&failure.seen);
 }
 
-static void show_summary(struct tour *tour) {
-  demo_cluster_relay(tour->cluster);
+static void show_problems(struct tour *tour) {
+  demo_cluster_relay(tour->cluster, EVENT_NONE);
   if (tour->cluster->surprises > 0)
     (void)failed(tour, "no node exits unexpectedly", "a node exited, see above");
-  narrator_print(tour->narrator, NARRATOR_HEADING, "Summary");
-  for (size_t i = 0; i < tour->achievements_n; i++)
-    narrator_print(tour->narrator, NARRATOR_CHECK, "%s", tour->achievements[i]);
   if (tour->failed)
     narrator_print(tour->narrator, NARRATOR_PROBLEM, "not everything went as expected: see above");
 }
@@ -524,25 +509,21 @@ static void show_summary(struct tour *tour) {
 static void invite(struct tour *tour) {
   struct demo_cluster *cluster = tour->cluster;
   const struct demo_node *leader = &tour->nodes[tour->leader];
-  const struct demo_node *follower = &tour->nodes[(tour->leader + 1) % tour->nodes_n];
-  const char *url = follower->url;
+  const char *url = tour->nodes[shown_follower(tour)].url;
 
-  narrator_print(tour->narrator, NARRATOR_HEADING, "The cluster keeps running");
+  narrator_print(tour->narrator, NARRATOR_HEADING,
+                 "The cluster keeps running until Ctrl-C, which also removes its data");
   for (size_t i = 0; i < tour->nodes_n; i++)
     narrator_print(tour->narrator, NARRATOR_TEXT, "%s: %s, process %d%s", tour->nodes[i].name,
                    tour->nodes[i].url, (int)tour->nodes[i].process.pid, i == tour->leader ? ", leader" : "");
   narrator_print(tour->narrator, NARRATOR_TEXT,
-                 "Try these on any node; -L follows a redirect to the leader:\n"
-                 "  curl %s/v1/cluster\n"
+                 "In another terminal, write and read at any node; -L follows a redirect to the leader:\n"
                  "  curl -L -H 'Content-Type: application/json' -d '{\"name\":\"Mary\",\"seats\":3}' "
                  "%s/v1/collections/boats\n"
-                 "  curl -L -X PUT -H 'Content-Type: application/json' -d '{\"name\":\"Mary\",\"seats\":4}' "
-                 "%s/v1/collections/boats/mary\n"
-                 "  curl %s/v1/collections/boats\n  curl -L -X DELETE %s/v1/collections/boats/mary",
-                 url, url, url, url, url);
-  narrator_print(
-      tour->narrator, NARRATOR_TEXT,
-      "From another terminal, kill the leader and start it again, and watch the other nodes react here:");
+                 "  curl %s/v1/collections/boats",
+                 url, url);
+  narrator_print(tour->narrator, NARRATOR_TEXT,
+                 "Kill the leader and start it again, and watch the other nodes react here:");
   narrator_print(tour->narrator, NARRATOR_TEXT, "  kill -9 %d", (int)leader->process.pid);
   struct bytes line = {0};
   shell_word_append(&line, slice_of(cluster->program));
@@ -552,25 +533,16 @@ static void invite(struct tour *tour) {
   bytes_append_string(&line, " --secret-file");
   shell_argument_append(&line, slice_of(cluster->secret_file));
   narrator_print(tour->narrator, NARRATOR_TEXT, "  %s", bytes_text(&line));
-
-  /* A printed undo lacks --data-dir, and would look for the demo's nodes in the default folders. */
-  line.n = 0;
-  shell_word_append(&line, slice_of(cluster->program));
-  bytes_printf(&line, " undo --node %s --data-dir", url + strlen("http://"));
-  shell_argument_append(&line, slice_of(follower->data_dir));
-  narrator_print(tour->narrator, NARRATOR_TEXT,
-                 "To undo a mistake of your own, add its number to this:\n  %s", bytes_text(&line));
   bytes_close(&line);
 
-  narrator_print(tour->narrator, NARRATOR_TEXT, "Ctrl-C stops all nodes and removes %s.", cluster->directory);
   /* This is a follower's address, so the page stays there when the user kills the leader. */
   narrator_print(tour->narrator, NARRATOR_TEXT, "See the shop in a browser:    %s/#/c/orders", url);
   narrator_print(tour->narrator, NARRATOR_TEXT, "See the cluster in a browser: %s/", url);
 }
 
 bool demo_tour(struct demo_cluster *cluster, bool goes_on, int pause_ms) {
-  static void (*const parts[])(struct tour *) = {show_document, show_redirect, show_failover, show_return,
-                                                 show_refusal,  show_shop,     show_summary};
+  static void (*const parts[])(struct tour *) = {show_document, show_redirect, show_failover,
+                                                 show_return,   show_refusal,  show_shop};
   struct tour tour = {.cluster = cluster,
                       .goes_on = goes_on,
                       .pause_ms = pause_ms,
@@ -583,6 +555,7 @@ bool demo_tour(struct demo_cluster *cluster, bool goes_on, int pause_ms) {
     if (is_stopped(&tour)) break;
     parts[i](&tour);
   }
+  if (has_leader && !is_stopped(&tour)) show_problems(&tour);
   if (goes_on && !tour.failed) demo_cluster_pause(cluster, pause_ms);
   const bool is_fine = !tour.failed && !is_stopped(&tour);
   if (is_fine && goes_on) invite(&tour);
