@@ -6,7 +6,7 @@
 #ifndef CORACLE_BASE_EVENT_H
 #define CORACLE_BASE_EVENT_H
 
-/* The eight startup steps (docs/internals/joining.md) come first, so the value of EVENT_STEP_n is n. */
+/* The eight startup steps (docs/election.md) come first, so the value of EVENT_STEP_n is n. */
 #define EVENT_KINDS(X)                                                                                       \
   X(EVENT_STEP_1, "step_1")             /* startup: the node tries to bind the shared election port */       \
   X(EVENT_STEP_2, "step_2")             /* startup: the node has bound the election port */                  \

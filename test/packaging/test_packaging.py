@@ -71,7 +71,7 @@ def test_no_link_of_the_installed_manual_is_dead(tmp_path):
     manual = stage / "usr/share/doc/coracle"
     check = [sys.executable, "-B", SOURCE / "test/structure/links.py", manual]
     run(*check)
-    assert "`test/tools.md` in the source tree" in (manual / "docs/dependencies.md").read_text()
+    assert "`test/tools.md` in the source tree" in (manual / "docs/internals/dependencies.md").read_text()
     run(cmake, f"-DCPACK_TEMPORARY_INSTALL_DIRECTORY={tmp_path}", "-P", SOURCE / "cmake/DebianFiles.cmake")
     assert not (manual / "LICENSE").exists()
     run(*check)

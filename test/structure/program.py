@@ -10,7 +10,7 @@ import re
 import subprocess
 import sys
 
-# docs/dependencies.md tells what each is for.
+# docs/internals/dependencies.md tells what each is for.
 LIBRARIES = {"libc", "libjansson", "libllhttp", "libsodium", "libstemmer", "libutf8proc", "libuv", "libxxhash"}
 
 

@@ -1,6 +1,5 @@
-"""The README as a newcomer follows it: every line runs in order, and prints what the README shows."""
+"""The README and docs/election.md as a newcomer follows them: every line runs in order, and prints what is shown."""
 
-import json
 import os
 import re
 from pathlib import Path
@@ -12,7 +11,7 @@ from recovery.test_moments import can_fake_time, faketime
 
 ROOT = Path(__file__).resolve().parents[3]
 README = ROOT / "README.md"
-LINES = README.read_text().splitlines()
+ELECTION = ROOT / "docs/election.md"
 SHOP = ROOT / "docs/examples/shop.ndjson"
 SERVE = "build/release/coracle serve"
 # These lines build the program and run its tests, so test/debian/newcomer.sh types them.
@@ -25,22 +24,21 @@ BUILD_LINES = [
 PROGRESS_BAR = re.compile(r"\[[#. -]+\] +\d+ %.*\x1b\[K")  # a terminal shows it only for a moment
 
 
-def line_of(words):
+def line_of(page, words):
     """The number of the only line that has these words."""
-    (number,) = [number for number, line in enumerate(LINES, 1) if words in line]
+    (number,) = [number for number, line in enumerate(page.read_text().splitlines(), 1) if words in line]
     return number
 
 
 class Reader:
-    """Does what the README says, in a folder that looks like the source after `make demo`."""
+    """Does what a page says, in a folder that looks like the source after `make demo`."""
 
     def __init__(self, terminal):
         self.terminal = terminal
         self.undo_number = None  # that the delete has printed
-        self.shop = None  # its documents before the delete
         self.run('mkdir -p build/release docs/examples && ln -s "$(command -v coracle)" build/release/')
         self.run(f"cp '{SHOP}' docs/examples/")
-        self.run("PATH=${PATH#*:}")  # the README itself must put the program on the PATH
+        self.run("PATH=${PATH#*:}")  # the page itself must put the program on the PATH
 
     def run(self, command):
         output, status = self.terminal.run(command)
@@ -61,32 +59,25 @@ class Reader:
 
     def lose_the_leader(self):
         self.stop(8001)
+        self.wait_for_a_new_leader()
+
+    def wait_for_a_new_leader(self):
         for port in 8002, 8003:
             # Only a live leader can confirm a read.
             self.wait_for(f"{port} has a new leader", port, "/v1/collections/items")
 
     def check_the_logs(self):
         logs = re.sub(r"\S+(?=-800\d)", "pc", self.run("cat 8001.log 8002.log"))
-        steps = [re.sub("[0-9a-f]{32}", "[0-9a-f]+", re.escape(line)) for line in LINES if ": step " in line]
+        lines = [line for line in ELECTION.read_text().splitlines() if ": step " in line]
+        steps = [re.sub("[0-9a-f]{32}", "[0-9a-f]+", re.escape(line)) for line in lines]
         assert len(steps) == 8 and [step for step in steps if not re.search(step + "\n", logs)] == []
 
-    def read_shop(self):
-        tables = "customers", "products", "orders"
-        return [json.loads(self.run(f"curl -fs http://127.0.0.1:8001/v1/collections/{name}")) for name in tables]
-
-    def remember_the_shop(self):
-        self.shop = self.read_shop()
-        assert all(self.shop)
-
-    def check_the_loss(self):
-        assert [len(before) - len(after) for before, after in zip(self.shop, self.read_shop())] == [2, 0, 6]
-
-    def check_the_shop(self):
-        assert self.read_shop() == self.shop
+    def check_items(self, expected):
+        assert self.run("curl -fs http://127.0.0.1:8002/v1/collections/items") == expected
 
     def type(self, shown):
         command = for_this_curl(shown.command).replace("NUMBER", str(self.undo_number))
-        output, status = self.terminal.run(command, answer="y")
+        output, status = self.terminal.run(command)
         output = PROGRESS_BAR.sub("", output)
         if output and not output.endswith("\n"):
             output += "\n"
@@ -94,36 +85,48 @@ class Reader:
         # The README has a placeholder for the number of the undo.
         if printed := re.search(r"coracle undo (\d+)", output):
             self.undo_number = printed[1]
-        shown.output = [line.replace("NUMBER", str(self.undo_number)) for line in shown.output]
-        told = f"{shown}\nprints\n{output}\nand the README has\n" + "\n".join(shown.output)
+        told = f"{shown}\nprints\n{output}\nand the page has\n" + "\n".join(shown.output)
         assert status == 0 and shown.pattern().fullmatch(output), told
 
-    def follow(self, more_actions):
-        """Types the commands, and acts on the sentences, in the README's order."""
+    def follow_the_election(self, more_actions):
         actions = {
             SERVE: lambda: self.start(8001),
             "in two more terminals": lambda: self.start(8002, 8003),
             "The nodes log": self.check_the_logs,
             "Stop the first node": self.lose_the_leader,
             "Start the first node again": lambda: self.start(8001),
-            "You mean to delete": self.remember_the_shop,
-            "you need the delete's": self.check_the_loss,
-            "### Start over": self.check_the_shop,
             "stop every node": lambda: self.stop(8001, 8002, 8003),
         }
-        steps = {line_of(words): action for words, action in (actions | more_actions).items()}
-        commands = {shown.number: shown for shown in commands_of(README)}
-        for number in sorted([*steps, *commands]):
+        self.follow(ELECTION, actions | more_actions)
+
+    def follow(self, page, actions):
+        """Types the commands in the page's order. An action comes before the line that has its words."""
+        steps = {line_of(page, words): action for words, action in actions.items()}
+        commands = {shown.number: shown for shown in commands_of(page)}
+        for number in sorted({*steps, *commands}):
+            if number in steps:
+                steps[number]()
             if number in commands:
                 self.type(commands[number])
-            else:
-                steps[number]()
         assert self.run("ls -A ~/.local/share/coracle") == ""
 
 
-def test_a_quick_reader(tmp_path):
+def test_the_readme(tmp_path):
+    """Method: the test waits where a reader takes a moment to type."""
     with open_terminal(tmp_path / "here") as terminal:
-        Reader(terminal).follow({})
+        reader = Reader(terminal)
+        actions = {
+            "# write": lambda: reader.wait_for("8001 is ready", 8001, "/readyz"),
+            "# read": reader.wait_for_a_new_leader,
+            "$ coracle undo": lambda: reader.check_items("[]"),
+            "When you are done": lambda: reader.check_items('[{"id":1,"name":"oar"}]'),
+        }
+        reader.follow(README, actions)
+
+
+def test_the_election(tmp_path):
+    with open_terminal(tmp_path / "here") as terminal:
+        Reader(terminal).follow_the_election({})
 
 
 def test_a_reader_who_waits_eleven_minutes(tmp_path):
@@ -145,16 +148,16 @@ def test_a_reader_who_waits_eleven_minutes(tmp_path):
             (tmp_path / "later").replace(clock)
             wait_until("the size is one", lambda: "size 1, 1 voter" in reader.run("build/release/coracle members"))
 
-        reader.follow({"### Three nodes": wait_eleven_minutes})
+        reader.follow_the_election({"## Three nodes": wait_eleven_minutes})
 
 
 def test_starting_over_after_a_fourth_node(tmp_path):
-    """Goal: the README's line deletes the folders of all this host's nodes, and no others. A reader who has missed
+    """Goal: the page's line deletes the folders of all this host's nodes, and no others. A reader who has missed
     one gets advice that works."""
     if own_network() is None:
         pytest.skip("port 8004 needs a network of our own")
     place = "~/.local/share/coracle"
-    (delete,) = [shown for shown in commands_of(README) if shown.command.startswith("rm ")]
+    (delete,) = [shown for shown in commands_of(ELECTION) if shown.command.startswith("rm ")]
     with open_terminal(tmp_path / "here") as terminal:
         reader = Reader(terminal)
         reader.start(8001, 8002, 8003, 8004)
@@ -181,21 +184,20 @@ def test_starting_over_after_a_fourth_node(tmp_path):
 
 def test_the_shown_undo_is_harmless_to_paste(tmp_path):
     with open_terminal(tmp_path / "here") as terminal:
-        lines = [line.strip(" $") for line in LINES if "coracle undo" in line]
-        assert len(lines) == 2
-        for line in lines:
-            output, status = terminal.run(line)
-            assert status == 2 and "replace NUMBER by the number" in output, output
+        (undo,) = [shown for shown in commands_of(README) if "coracle undo" in shown.command]
+        output, status = terminal.run(undo.command)
+        assert status == 2 and "replace NUMBER by the number" in output, output
 
 
 def test_no_line_is_left_out():
     """Goal: each block either shows commands with their output, or has only lines that this file knows."""
-    blocks = re.findall(r"(?<=\n\n)(?:    .*\n)+", README.read_text())
+    text = README.read_text() + ELECTION.read_text()
+    blocks = re.findall(r"(?<=\n\n)(?:    .*\n)+", text)
     others = [line for block in blocks if not block.startswith("    $ ") for line in block.splitlines()]
     assert sorted(line.partition("#")[0].strip() for line in others) == sorted([SERVE, *BUILD_LINES])
     newcomer = (ROOT / "test/debian/newcomer.sh").read_text()
     assert [line for line in BUILD_LINES if f"types '{line}'" not in newcomer] == []
-    assert {line for line in LINES if line.startswith("```")} == {"```text", "```"}
+    assert {line for line in text.splitlines() if line.startswith("```")} == {"```text", "```"}
 
 
 def test_the_shop_can_be_made_again(tmp_path):
