@@ -1,6 +1,8 @@
 /* Converts local times to UTC, by a fixed offset, a POSIX rule, or a zone of the host's database (RFC 8536).
  *
- * The C library has one zone for the whole process, which a node cannot change for a request. */
+ * The C library has one zone for the whole process, which a node cannot change for a request.
+ * It also takes a misspelt zone for UTC, and guesses at a time that a change of the clocks has skipped or
+ * repeated. ICU would add 30 MB. A node reads a zone's file on a thread, for each import anew. */
 #ifndef CORACLE_CSV_TIMEZONE_H
 #define CORACLE_CSV_TIMEZONE_H
 

@@ -1,5 +1,38 @@
 /* Turns filters into spans, which are intervals of ranks (positions in a sorted tree). Each filter yields a
- * set of spans, and the filters on one field are combined by intersecting their sets. */
+ * set of spans, and the filters on one field are combined by intersecting their sets.
+ *
+ * These filters need more:
+ *
+ *   - `contains` uses the elements of arrays only on the index's first field, if that has no `*`. For a
+ *     text, it uses the index of words, unless it is in an alternative, or the text could be a number,
+ *     true, false or null.
+ *   - Without a caseless order, startsWith and eqCaseless read a range for each spelling of their first
+ *     four letters or so (filter/caseless.h). So does inCaseless with one value; with more, it cannot use
+ *     that index.
+ *   - A caseless unique index looks up eqCaseless and inCaseless if the filter fixes each of its other
+ *     fields to one value. An `ascii` one serves no lookup while it has a value that Unicode would fold
+ *     further.
+ *   - An index on lines.*.sku serves {"lines":{"any":{"sku":"oar","n":{"gt":1}}}}, and the scan checks
+ *     `n`. If `any` has alternatives, each needs a condition on `sku`.
+ *   - The index tags,lines.*.sku also serves `contains` on `tags`, but every document with more than 32
+ *     tags is then a candidate.
+ *
+ * With a caseless order, the page comes from the caseless tree, and the count from the ordinary one.
+ *
+ * With several values or a range, a document may have several matching elements. To count it once, a list
+ * builds an intersection, or remembers up to a million documents, in up to 36 bytes each.
+ *
+ * These documents are candidates of every list that uses an index's elements:
+ *
+ *   - Those with more elements than an index holds, or whose entries are deferred (index/field_entries.h).
+ *   - Those with an object where the index expects an array, if a name follows the `*` or the object has a
+ *     field named `*`.
+ *   - Those with an array where the index has a name, and no `*`. The other trees have no key for these
+ *     either.
+ *
+ * The index of words gives its candidates in no order. Without a count, a list searches a candidate's text
+ * only if its sort values could belong to the page. A walk in the list's order counts the folding of texts
+ * as its cost, so it soon gives way to that index. */
 #include "query/source.h"
 
 #include <stdlib.h>

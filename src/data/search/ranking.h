@@ -5,7 +5,10 @@
  * collection's documents, and not on the history of the index.
  *
  * Scores are added up for one segment at a time. So besides its page, a search needs about 400 KiB, plus up
- * to 4 KiB for each segment, however many words a prefix matches. */
+ * to 4 KiB for each segment, however many words a prefix matches.
+ *
+ * Scores must be equal on all nodes. So they use only the basic operations of IEEE 754, in a fixed order,
+ * even for the logarithm, and the module is compiled without fused multiply-add. */
 #ifndef CORACLE_SEARCH_RANKING_H
 #define CORACLE_SEARCH_RANKING_H
 

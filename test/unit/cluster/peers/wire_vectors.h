@@ -1,6 +1,11 @@
-/* Every datagram and every frame there is, byte for byte: one of each, with fixed keys and nonces
- * (docs/internals/wire-format.md says which). A change of these bytes is a change of the format: nodes of
- * before and after it do not understand each other.
+/* Every datagram and every frame there is, byte for byte: one of each, as docs/internals/wire-format.md lays
+ * them out. A change of these bytes is a change of the format: nodes of before and after it do not understand
+ * each other.
+ *
+ * They use secret 00 01 ... 1f, datagram nonce 40 41 ... 57, cluster id c0 c1 ... cf, from
+ * 0x0102030405060708, to 0x1112131415161718, start 1795000000000, counter 7, term 3, and round 9 in Raft's
+ * datagrams. The frames follow each other on one stream, with the leader's random 60 61 ... 7f and the
+ * follower's 80 81 ... 9f. DATA is the follower's first frame after HELLO on a stream for writes.
  *
  * VECTOR(name, the body or payload, the whole as it is sent). test_vectors.c holds the code to them. */
 #ifndef CORACLE_TEST_WIRE_VECTORS_H
