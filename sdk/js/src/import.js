@@ -23,6 +23,7 @@ import {
   fillForAdd, hasModelWithRules, hasSerialModel, idForModel, missingIdViolation, modelOf, refusesUlids,
 } from './model.js';
 import { encodeChecked, encodeModelPatch, storesNull } from './model_patch.js';
+import { completeTestOf } from './model_quick.js';
 import { COUNT, FIELD_NAMES, ID, TIMESTAMPS, check, checkOptions, describeValue, optionsOf } from './options.js';
 import { isEqual } from './patch.js';
 import { schemaKindsOf } from './schema_kinds.js';
@@ -413,6 +414,14 @@ function withProgress(cause, lines) {
   return error;
 }
 
+/** Tells whether the collection's model, if it has one, takes all rows as they are, whichever documents are stored.
+ *  @param {Collection} collection @param {object[]} rows */
+function needNothingOfModel(collection, rows) {
+  if (!modelOf(collection)) return true;
+  if (hasModelWithRules(collection) || needsOwnNumbers(collection)) return false;
+  return rows.every(completeTestOf(modelOf(collection)));
+}
+
 /** Sends an array of plain objects with distinct keys, and encodes each batch in one call. It stops at the first batch
  *  that is not stored whole, and returns the ids before it. The other rows then take the usual way.
  *  @param {Coracle} db @param {Import} target @param {object[]} rows */
@@ -503,8 +512,9 @@ export async function importDocuments(db, collection, documents, options) {
   const path = collection.path + query({ expires_in: expiresIn, existing, by: key?.parameter, timestamps });
   const target = { path, prefer, fieldsSince: new FieldsSince(), options: checked, key };
 
-  const isPlain = key && !modelOf(collection) && Array.isArray(documents) && key.arePlainAndDistinct(documents);
-  const sent = isPlain ? await sendPlainRows(db, target, documents) : undefined;
+  const isPlain = key && Array.isArray(documents) && key.arePlainAndDistinct(documents);
+  const isReady = isPlain && needNothingOfModel(collection, documents);
+  const sent = isReady ? await sendPlainRows(db, target, documents) : undefined;
   if (sent && sent.ids.length === documents.length) return sent.ids;
 
   const lines = await linesOfDocuments(db, collection, target, documents);

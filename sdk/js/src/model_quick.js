@@ -6,8 +6,8 @@ import { innerOf, isTimeText, oncePerSchema, rulesOf } from './zod.js';
 /** @import { Zod } from './zod.js' */
 
 /** One function reads these, since a call for each field would cost more than its test.
- *  @typedef {{type: string, isOptional: boolean, isNullable: boolean, names: string[], parts: Form[],
- *             values?: Set<unknown>}} Form */
+ *  @typedef {{type: string, isOptional: boolean, isNullable: boolean, hasDefault: boolean, names: string[],
+ *             parts: Form[], values?: Set<unknown>}} Form */
 
 /** Returns the type that hasForm() tests. Any that it does not know leads to the full check. @param {Zod} schema */
 function quickTypeOf(schema) {
@@ -26,13 +26,14 @@ function formOf(schema, seen) {
   if (type === 'optional' || type === 'default' || type === 'nullable') {
     const inner = formOf(innerOf(schema), seen);
     inner[type === 'nullable' ? 'isNullable' : 'isOptional'] = true;
+    inner.hasDefault ||= type === 'default';
     return inner;
   }
 
   const { def, values } = schema._zod;
   const shape = type === 'object' ? def.shape : {};
   const parts = (type === 'array' ? [def.element] : Object.values(shape)).map((part) => formOf(part, seen));
-  return { type, isOptional: false, isNullable: false, names: Object.keys(shape), parts, values };
+  return { type, isOptional: false, isNullable: false, hasDefault: false, names: Object.keys(shape), parts, values };
 }
 
 /** @param {Form} form of an object @param {any} value */
@@ -65,6 +66,31 @@ function hasForm(form, value) {
     default: return false;
   }
 }
+
+/** @param {Form} form @param {any} value that has this form @returns {boolean} */
+function isComplete(form, value) {
+  if (value === undefined) return !form.hasDefault;
+  if (value === null) return false; // A merge would remove the field.
+  const { type, names, parts } = form;
+  if (type === 'array') return value.every((/** @type {unknown} */ element) => isComplete(parts[0], element));
+  if (type !== 'object') return true;
+
+  let given = 0;
+  for (let i = 0; i < names.length; i++) {
+    const field = value[names[i]];
+    if (!isComplete(parts[i], field)) return false;
+    if (field !== undefined) given++;
+  }
+  // Any further field is unknown or undefined, and a merge has rules of its own for both.
+  return given === Object.keys(value).length;
+}
+
+/** Returns a test for a document that fits, lacks no default, and has only known fields and no null. The model treats
+ *  it alike as a new document and as a merge. @type {(schema: Zod) => (value: unknown) => boolean} */
+export const completeTestOf = oncePerSchema((schema) => {
+  const form = formOf(schema, new Set());
+  return (value) => hasForm(form, value) && isComplete(form, value);
+});
 
 /** @type {(schema: Zod) => (value: unknown) => boolean} */
 export const quickTestOf = oncePerSchema((schema) => {

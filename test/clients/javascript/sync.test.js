@@ -64,3 +64,46 @@ test('a document that appears after the lookup keeps its other fields', async ()
   assert.deepEqual([price, unit], [2, 'pair']);
   await assert.rejects(products.addAll([], { by: [] }), TypeError);
 });
+
+test('complete rows need no lookup, and each row has the same effect with and without one', async () => {
+  const db = new Coracle(cluster.leader.url);
+  const size = z.object({ width: z.number().optional(), unit: z.string().default('cm') });
+  const model = z.object({
+    id: serial(z.int()),
+    sku: z.string(),
+    price: z.number(),
+    sold: z.date().optional(),
+    note: z.string().nullable().optional(),
+    size: size.optional(),
+    parts: z.array(z.object({ name: z.string(), count: z.int().default(1) })).optional(),
+  });
+  const complete = [{}, { sold: new Date(5), note: 'n' }, { size: { unit: 'm' } }, { parts: [{ name: 'a', count: 2 }] }];
+  const others = [
+    { note: null }, { size: {} }, { size: { width: undefined } }, { parts: [{ name: 'a' }] }, { other: { 0: 1 } },
+    { price: undefined }, { price: 'free' }, { sold: new Date(NaN) },
+  ];
+  const paths = [];
+  const request = db.request.bind(db);
+  db.request = (method, path, options) => (paths.push(path), request(method, path, options));
+
+  let collections = 0;
+  async function sync(rows, existing) {
+    const products = db.collection(`complete${collections++}`, { model });
+    await products.schema(model, { table: true });
+    await products.index('sku', { unique: true });
+    await products.add({ sku: 'old', price: 1, note: 'old', size: { width: 3 } });
+    paths.length = 0;
+    const ids = await products.addAll(rows, { by: 'sku', existing }).catch((error) => error.code ?? error.name);
+    return { requests: paths.length, ids, stored: await products.list().toArray() };
+  }
+
+  for (const more of [...complete, ...others]) {
+    for (const existing of ['merge', 'replace']) {
+      const rows = ['new', 'old'].map((sku) => ({ sku, price: 2, ...more }));
+      // Only an array may skip the lookup.
+      const [direct, general] = [await sync(rows, existing), await sync(rows.values(), existing)];
+      assert.deepEqual([direct.ids, direct.stored], [general.ids, general.stored], JSON.stringify(more));
+      if (complete.includes(more)) assert.equal(direct.requests, 1);
+    }
+  }
+});
