@@ -1,6 +1,7 @@
 // A worker's hold on one job. Its writes succeed only while the job is still this worker's.
 
 import { MINIMAL } from './cluster.js';
+import { sendCommit } from './commit.js';
 import { conditionHeaders, segment } from './encode.js';
 import { Conflict, hasCode, isMismatch, revisionOf } from './errors.js';
 import { jobLost } from './job.js';
@@ -39,10 +40,14 @@ export class Claim {
 
   /** Deletes the job, in one transaction with the writes of `build`. @type {api.Job<unknown>['finish']} */
   async finish(build) {
-    if (build) check('The argument of finish()', FUNCTION, build);
+    if (!build) {
+      await this.#write(() => this.#delete());
+      return;
+    }
+    check('The argument of finish()', FUNCTION, build);
     const collect = (/** @type {Transaction} */ tx) => {
       tx.finishJob(this.#jobs.name, this.job.id);
-      return build?.(/** @type {any} */ (tx));
+      return build(/** @type {any} */ (tx));
     };
     await runTransaction(this.#db, collect, { work: build }, (tx) =>
       this.#write(() => {
@@ -50,6 +55,18 @@ export class Claim {
         return tx.commit();
       }),
     );
+  }
+
+  /** Sends the commit of a transaction that has no other write, and so needs no snapshot and no turn. */
+  async #delete() {
+    const path = `${segment(this.#jobs.name)}/${segment(this.job.id)}`;
+    const operation = { method: 'delete', path, if_match: `"${this.#revision}"` };
+    try {
+      await sendCommit(this.#db, [operation], false, {});
+    } catch (error) {
+      const isChanged = hasCode(error, 'transaction_failed') && isMismatch(error.problem.problem?.code);
+      throw isChanged ? new Conflict(jobLost(this.job.id)) : error;
+    }
   }
 
   /** @param {Record<string, unknown>} changes @param {Options} [options] */

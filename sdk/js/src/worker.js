@@ -13,11 +13,12 @@
 
 import { newAttemptId } from './attempts.js';
 import { Claim, doesNotFit } from './claim.js';
-import { encodePatch, increment } from './encode.js';
+import { encodePatch, increment, query } from './encode.js';
 import { CoracleError, hasCode, revisionOf } from './errors.js';
 import { FieldsSince } from './fields_since.js';
 import { encodeFilter } from './filter.js';
 import { jobLost } from './job.js';
+import { stringify } from './json.js';
 import { Lease, RENEW_AFTER } from './lease.js';
 import { Lock } from './lock.js';
 import { fetchPage } from './matches.js';
@@ -26,7 +27,6 @@ import { refuseOptions } from './options.js';
 import { allPages } from './queries.js';
 import { newId, now } from './time.js';
 import { Watch } from './watch.js';
-import { queryWithWhere } from './where.js';
 
 /** @import * as api from '../coracle.js' */
 /** @import { Coracle } from './client.js' */
@@ -35,11 +35,19 @@ import { queryWithWhere } from './where.js';
 const UNFINISHED = 'Its worker did not finish it.';
 /** Without `exists`, a node would refuse to claim a job to which a program has given an error that is no string. */
 const NO_SUSPECT = { $or: [{ error: { exists: false } }, { error: { ne: UNFINISHED } }] };
+/** A collection of the queue's name may have documents that are no jobs. */
+const READY_JOB = { state: 'ready', $or: [{ tries: { exists: true } }, { data: { exists: true } }] };
+// The claims of a busy worker differ only in `due`, so the rest of their filters is encoded once.
+const ANY_READY_JOB = encodeFilter(READY_JOB);
+const UNSUSPECTED_READY_JOB = encodeFilter({ ...READY_JOB, $and: [NO_SUSPECT] });
 const SKIP_MS = 5000;
 
 // A job whose workers keep dying is a suspect. A process runs one suspect at a time, so that the job that ends the
 // process does not use up the tries of its neighbours. Only the holder of this turn may claim a suspect.
 let isSuspectsTurnTaken = false;
+
+/** Returns the body of a claim. @param {object} changes */
+const encodeClaim = (changes) => stringify(encodePatch({ ...changes, tries: increment(1) }));
 
 /** The node has rejected a write because of this one job. @param {unknown} error @returns {error is CoracleError} */
 const concernsOneJob = (error) =>
@@ -53,6 +61,8 @@ export class QueueWorker {
   #options;
   /** Shows that this worker is alive. A full store has no room for it. @type {Lock | undefined} */
   #alive;
+  /** The body of each claim in the name of that lock. */
+  #claimAsAlive = '';
   /** @type {Watch | undefined} */
   #watch;
   /** The id of each job that is running. @type {Map<Promise<void>, string>} */
@@ -89,8 +99,9 @@ export class QueueWorker {
       await this.#prepare(stop);
       if (stop.aborted) return;
       // All claims end before the next look, which would take their jobs for abandoned.
-      const length = Math.min(free, this.#claimsAtOnce);
-      const claims = await Promise.allSettled(Array.from({ length }, () => this.#startJob()));
+      const starting = [];
+      while (starting.length < Math.min(free, this.#claimsAtOnce)) starting.push(this.#startJob());
+      const claims = await Promise.allSettled(starting);
       const found = claims.filter((claim) => claim.status === 'fulfilled' && claim.value).length;
       this.#claimsAtOnce = found === claims.length ? Math.min(2 * this.#claimsAtOnce, 64) : 1;
       for (const claim of claims) if (claim.status === 'rejected') throw claim.reason;
@@ -130,6 +141,7 @@ export class QueueWorker {
       }
       try {
         const lock = new Lock(this.#db, `${this.#jobs.name}.workers`, newId(), seconds);
+        this.#claimAsAlive = encodeClaim({ state: 'running', worker: lock.name });
         if (await lock.take(stop)) this.#alive = lock;
       } catch (error) {
         if (!doesNotFit(error)) throw error;
@@ -172,31 +184,30 @@ export class QueueWorker {
     }
   }
 
-  /** A collection of the queue's name may have documents that are no jobs. */
-  #claimable() {
-    const due = { lte: Date.now(), ...(now() < this.#skipped.until && { gt: this.#skipped.due }) };
-    return { state: 'ready', due, $or: [{ tries: { exists: true } }, { data: { exists: true } }] };
+  #claimableDue() {
+    return now() < this.#skipped.until ? { lte: Date.now(), gt: this.#skipped.due } : { lte: Date.now() };
+  }
+
+  /** @param {string} encoded @param {boolean} takesSuspects @param {AbortSignal} [signal] */
+  async #sendClaim(encoded, takesSuspects, signal) {
+    const { conditions, rest } = takesSuspects ? ANY_READY_JOB : UNSUSPECTED_READY_JOB;
+    const filter = stringify({ due: this.#claimableDue(), ...rest });
+    const path = this.#jobs.path + query({ sort: 'due', limit: 1, filter }, conditions);
+    // A node does not remember that a key has found nothing, so a late copy could claim a job that nobody runs.
+    const headers = this.#fieldsSince.headers(newAttemptId());
+    const reply = await this.#db.request('PATCH', path, { encoded, headers, shape: this.#jobs.path, signal });
+    this.#fieldsSince = new FieldsSince();
+    this.#fieldsSince.note(reply);
+    if (reply.body.changed === 0) return undefined;
+    return new Claim(this.#db, this.#jobs, reply.body.documents[0], revisionOf(reply));
   }
 
   /** A claim is not aborted when the worker stops, since that would abandon its job. @param {boolean} takesSuspects */
   async #claim(takesSuspects) {
-    /** @param {object} changes @param {AbortSignal} [signal] */
-    const send = async (changes, signal) => {
-      const filter = { ...this.#claimable(), ...(!takesSuspects && { $and: [NO_SUSPECT] }) };
-      const body = encodePatch({ ...changes, tries: increment(1) });
-      const path = this.#jobs.path + queryWithWhere(filter, { sort: 'due', limit: 1 });
-      // A node does not remember that a key has found nothing, so a late copy could claim a job that nobody runs.
-      const headers = this.#fieldsSince.headers(newAttemptId());
-      const reply = await this.#db.request('PATCH', path, { body, headers, signal });
-      this.#fieldsSince = new FieldsSince();
-      this.#fieldsSince.note(reply);
-      if (reply.body.changed === 0) return undefined;
-      return new Claim(this.#db, this.#jobs, reply.body.documents[0], revisionOf(reply));
-    };
     const alive = this.#alive;
     try {
       if (alive) {
-        const claim = await send({ state: 'running', worker: alive.name }, alive.signal);
+        const claim = await this.#sendClaim(this.#claimAsAlive, takesSuspects, alive.signal);
         return claim && { claim, lease: alive };
       }
     } catch (error) {
@@ -207,14 +218,15 @@ export class QueueWorker {
     const postponed = () => ({ due: Date.now() + seconds * 1000 });
     const describeLoss = () => jobLost(claim?.job.id ?? '');
     const lease = new Lease(this.#db, seconds, describeLoss, async (options) => claim?.patch(postponed(), options));
-    const claim = await send(postponed());
+    const claim = await this.#sendClaim(encodeClaim(postponed()), takesSuspects);
     if (claim) lease.keepRenewing();
     return claim && { claim, lease };
   }
 
   /** The store is so full that the next job cannot even be postponed. The error does not name that job. */
   async #skipFirst() {
-    const [first] = await this.#jobs.list(this.#claimable(), { sort: 'due', limit: 1, fields: 'due' }).toArray();
+    const claimable = { ...READY_JOB, due: this.#claimableDue() };
+    const [first] = await this.#jobs.list(claimable, { sort: 'due', limit: 1, fields: 'due' }).toArray();
     if (first) this.#skip(first);
   }
 
