@@ -12,10 +12,12 @@ const ATTEMPT_FOR = 1 / 5;
 const LOST_AFTER = 4 / 5;
 
 export class Lease {
-  controller = new AbortController();
-  signal = this.controller.signal;
+  // Most leases end before anybody asks for their signal or their error. Both are costly, so they are made on demand.
+  /** @type {AbortController | undefined} */
+  #controller;
   /** @type {Conflict | undefined} */
-  loss;
+  #loss;
+  #hasEnded = false;
   #ms;
   #describeLoss;
   #sendRenewal;
@@ -37,10 +39,26 @@ export class Lease {
     this.urgently = { lane: 'urgent', attemptSeconds: Math.min(Math.max(seconds, 1) * ATTEMPT_FOR, db.attemptSeconds) };
   }
 
+  get controller() {
+    this.#controller ??= new AbortController();
+    if (this.#hasEnded) this.#controller.abort(this.loss);
+    return this.#controller;
+  }
+
+  get signal() {
+    return this.controller.signal;
+  }
+
+  /** The error of a lease that has ended. */
+  get loss() {
+    if (this.#hasEnded) this.#loss ??= new Conflict(this.#describeLoss());
+    return this.#loss;
+  }
+
   /** This reads the clock, since a busy program runs its timers late. */
   get held() {
     if (this.#age() >= this.#ms * LOST_AFTER) this.lose(this.#renewalError);
-    return !this.loss;
+    return !this.#hasEnded;
   }
 
   get isRenewalDue() {
@@ -49,10 +67,15 @@ export class Lease {
 
   /** @param {unknown} [cause] */
   lose(cause) {
-    this.loss ??= new Conflict(this.#describeLoss(), { cause });
-    this.stopRenewing();
-    this.controller.abort(this.loss);
+    if (!this.#hasEnded) this.#loss = new Conflict(this.#describeLoss(), { cause });
+    this.end();
     return this.loss;
+  }
+
+  end() {
+    this.#hasEnded = true;
+    this.stopRenewing();
+    this.#controller?.abort(this.loss);
   }
 
   /** The timer never waits for a renewal. It runs at least once a second, to notice that the machine has slept. */

@@ -44,9 +44,9 @@ export class Lock extends Lease {
    *  @param {AbortSignal} [signal] @param {number} [deadline] in the time of now() */
   async take(signal, deadline = Infinity) {
     const headers = { 'If-None-Match': '*', 'Idempotency-Key': this.holder };
-    const options = () => ({ ...limitsUntil(deadline, this.#db, this.urgently.attemptSeconds), signal });
+    const options = () => ({ signal, ...limitsUntil(deadline, this.#db, this.urgently.attemptSeconds) });
     try {
-      await this.#write('PUT', { holder: this.holder }, { ...options(), headers });
+      await this.#write('PUT', { holder: this.holder }, { headers, ...options() });
       this.token = this.#revision;
       for (let isLate = false; this.isRenewalDue && !isLate; isLate = now() >= deadline) {
         await this.renew(options());
@@ -64,7 +64,7 @@ export class Lock extends Lease {
 
   async release() {
     const retrySeconds = this.held ? Math.min(this.#seconds / 2, this.#db.retrySeconds) : 0;
-    this.lose();
+    this.end();
     await this.#delete(retrySeconds);
   }
 
@@ -74,7 +74,7 @@ export class Lock extends Lease {
     for (let ifRevision = this.#revision || 1; ifRevision; ) {
       try {
         const headers = conditionHeaders({ ifRevision });
-        await this.#db.request('DELETE', this.#path, { ...this.urgently, headers, retry: 'plain', retrySeconds });
+        await this.#db.request('DELETE', this.#path, { headers, retry: 'plain', retrySeconds, ...this.urgently });
         return;
       } catch (/** @type {any} */ error) {
         ifRevision = error?.problem?.current?.holder === this.holder ? error.revision : 0;
@@ -85,7 +85,7 @@ export class Lock extends Lease {
   /** @param {string} method @param {unknown} body @param {Options} options */
   async #write(method, body, options) {
     const path = this.#path + query({ expires_in: this.#seconds });
-    this.#revision = revisionOf(await this.#db.request(method, path, { ...options, body }));
+    this.#revision = revisionOf(await this.#db.request(method, path, { body, ...options }));
   }
 }
 
@@ -103,13 +103,13 @@ export async function withLock(db, name, options, work) {
   const { seconds = 30, waitSeconds = Infinity, signal } = checkOptions(LOCK_OPTIONS, options);
   check('The third argument of lock()', FUNCTION, work);
   const lock = await waitForLock(db, name, Number(seconds), Number(waitSeconds), signal);
-  const unlink = forwardAbort(signal, lock.controller);
+  const unlink = signal && forwardAbort(signal, lock.controller);
   try {
     const result = await work(lock);
     if (!lock.held) throw lock.loss;
     return result;
   } finally {
-    unlink();
+    unlink?.();
     await lock.release();
   }
 }
