@@ -13,14 +13,24 @@ import { environment, loadBuiltin, nextTask, now, startTimer, stopTimer, stopwat
 
 const IDLE_MS = 4000; // servers and proxies close later, so no request meets their close
 const BATCH_CALLS = 32; // so many leave at once, and the node works on them while the program makes more
+const WRITE_BUFFER_BYTES = 192 * 1024; // any body of a pipeline fits
 
-/** Returns the bytes as a Latin-1 string. Buffer.from() would count them a second time. @param {string} text */
+/** Bodies that fit are encoded here, and copied out at once. @type {any} */
+let writeBuffer;
+
+/** Returns a short text's bytes as a Latin-1 string, which joins the other calls of a write, and a long one's as a
+ *  buffer. There is room for the worst case, since counting the bytes would take as long as encoding them.
+ *  @param {string} text @returns {string | Uint8Array} */
 function encodeUtf8(text) {
   const { Buffer } = environment;
-  const length = Buffer.byteLength(text);
-  if (length === text.length) return text;
-  const buffer = Buffer.allocUnsafe(length);
-  return buffer.latin1Slice(0, buffer.write(text));
+  const bytesMax = 3 * text.length;
+  if (bytesMax > WRITE_BUFFER_BYTES) {
+    const buffer = Buffer.allocUnsafe(bytesMax);
+    return buffer.subarray(0, buffer.write(text));
+  }
+  writeBuffer ??= Buffer.allocUnsafe(WRITE_BUFFER_BYTES);
+  const length = writeBuffer.write(text);
+  return length === text.length ? text : writeBuffer.latin1Slice(0, length);
 }
 
 /** One attempt of a request. */
@@ -172,25 +182,32 @@ export class Connection {
       if (call.isSettled) continue;
       call.isSent = true;
       this.#sent.push(call);
-      output += this.#format(call.request);
+      const { request } = call;
+      const bytes = request.body ? encodeUtf8(request.body) : '';
+      output += this.#formatHead(request, bytes.length);
+      if (typeof bytes === 'string') {
+        output += bytes;
+      } else {
+        this.#socket.write(output, 'latin1');
+        this.#socket.write(bytes);
+        output = '';
+      }
     }
     this.#unsent = [];
-    this.#socket.write(output, 'latin1');
+    if (output) this.#socket.write(output, 'latin1');
   }
 
-  /** @param {Prepared} request */
-  #format({ method, path, headers, body, isWrite }) {
+  /** @param {Prepared} request @param {number} length of the body in bytes */
+  #formatHead({ method, path, headers, body, isWrite }, length) {
     let head = `${method} ${this.#pool.prefix}${path}${this.#pool.afterPath}`;
     // Calls that are under way together have no order anyway. In the first request, this asks for a pipeline.
     let prefer = this.#depth !== 1 ? 'order=any' : '';
-    for (const [name, value] of headers) {
+    headers.forEach((value, name) => {
       if (name !== 'Prefer') head += `${name}: ${value}\r\n`;
       else prefer = prefer ? `${value}, ${prefer}` : value;
-    }
+    });
     if (prefer) head += `Prefer: ${prefer}\r\n`;
-    if (body === undefined) return isWrite ? `${head}Content-Length: 0\r\n\r\n` : `${head}\r\n`;
-    const bytes = encodeUtf8(body);
-    return `${head}Content-Length: ${bytes.length}\r\n\r\n${bytes}`;
+    return body !== undefined || isWrite ? `${head}Content-Length: ${length}\r\n\r\n` : `${head}\r\n`;
   }
 
   /** @param {string} bytes */

@@ -51,7 +51,7 @@ const DOCUMENT_PATH = /^\/v1\/collections\/[^/?]+\/[^/?]+(?:\?|$)/;
 const POST_PATH = /^\/v1\/(?:collections\/[^/?]+|transactions)(?:\?|$)/;
 const UNUSUAL_PATH = /^(?!\/)|[^\w%/?&=:,.~!*'()+-]|\/(?:\.|%2e)/i;
 
-const USUAL_HEADERS = ['Prefer', 'If-Match', 'If-None-Match', 'Idempotency-Key'];
+const USUAL_HEADERS = ['Prefer', 'If-Match', 'If-None-Match', 'Idempotency-Key', 'Content-Type'];
 // The transport sets the former itself. The latter would change how the connection works.
 const IGNORED_HEADERS = ['Host', 'Content-Length', 'Connection', 'Accept-Encoding'];
 const REFUSED_HEADERS = ['Transfer-Encoding', 'Keep-Alive', 'Upgrade', 'Expect'];
@@ -99,7 +99,8 @@ function checkedHeaders(given) {
   const headers = new Map();
   if (!given) return headers;
   if (typeof given !== 'object' || given.then) throw new TypeError('The headers must be an object, or Headers.');
-  for (const [name, value] of given[Symbol.iterator] ? given : Object.entries(given)) addHeader(headers, name, value);
+  if (given[Symbol.iterator]) for (const [name, value] of given) addHeader(headers, name, value);
+  else for (const name of Object.keys(given)) addHeader(headers, name, given[name]);
   return headers;
 }
 

@@ -7,6 +7,7 @@ import { environment } from './time.js';
 
 const HEAD_BYTES_MAX = 256 * 1024;
 const TRANSCODED_BYTES_MIN = 4096;
+const RESERVED_BYTES_MAX = 16 * 1024 * 1024; // on the word of a Content-Length
 const STATUS_LINE = /^HTTP\/1\.[01] [1-5]\d\d[ \r]/;
 
 /** The reading half of Headers. It searches the response's head only for the fields that somebody asks for. */
@@ -75,16 +76,49 @@ class ResponseHeaders {
   }
 }
 
-/** @param {string} bytes @returns {string} */
-function decodeUtf8(bytes) {
-  const { Buffer } = environment;
-  const isAscii = Buffer.byteLength(bytes) === bytes.length;
-  if (isAscii) return bytes;
-  const buffer = Buffer.from(bytes, 'latin1');
-  // The way through UTF-16 is much faster for a long text, but refuses bytes that are no UTF-8.
-  const builtin = bytes.length >= TRANSCODED_BYTES_MIN && environment.process.getBuiltinModule?.('node:buffer');
-  const mayTranscode = builtin && builtin.transcode && builtin.isUtf8(buffer);
-  return mayTranscode ? builtin.transcode(buffer, 'utf8', 'utf16le').toString('utf16le') : buffer.toString();
+/** The way through UTF-16 is much faster for a long text, but refuses bytes that are no UTF-8.
+ *  @param {any} buffer @returns {string} */
+function decodeUtf8(buffer) {
+  if (buffer.length < TRANSCODED_BYTES_MIN) return buffer.toString();
+  const { transcode, isUtf8, isAscii } = environment.process.getBuiltinModule?.('node:buffer') ?? {};
+  if (!transcode || !isUtf8(buffer)) return buffer.toString();
+  return isAscii(buffer) ? buffer.latin1Slice() : transcode(buffer, 'utf8', 'utf16le').toString('utf16le');
+}
+
+/** Collects the pieces of a body. Several go into one buffer, which no garbage collection has to copy. */
+class ResponseBody {
+  /** The only piece so far. */
+  #first = '';
+  /** @type {any} */
+  #buffer;
+  #length = 0;
+
+  /** @param {string} piece @param {number} bytesLeft that are announced to follow it */
+  add(piece, bytesLeft) {
+    const start = this.#length;
+    this.#length += piece.length;
+    if (start === 0) {
+      this.#first = piece;
+      return;
+    }
+
+    if (this.#length > (this.#buffer?.length ?? 0)) {
+      // The room at least doubles, since a body in chunks does not tell its length.
+      const room = Math.max(this.#length + Math.min(bytesLeft, RESERVED_BYTES_MAX), 2 * start);
+      const larger = environment.Buffer.allocUnsafe(room);
+      if (this.#buffer) this.#buffer.copy(larger, 0, 0, start);
+      else larger.latin1Write(this.#first);
+      this.#buffer = larger;
+    }
+    this.#buffer.latin1Write(piece, start);
+  }
+
+  text() {
+    if (this.#buffer) return decodeUtf8(this.#buffer.subarray(0, this.#length));
+    const { Buffer } = environment;
+    const isAscii = Buffer.byteLength(this.#first) === this.#length;
+    return isAscii ? this.#first : decodeUtf8(Buffer.from(this.#first, 'latin1'));
+  }
 }
 
 export class ResponseReader {
@@ -98,7 +132,7 @@ export class ResponseReader {
   #status = 0;
   /** @type {any} */
   #headers;
-  #body = '';
+  #body = new ResponseBody();
   /** The server takes no further request on this connection. */
   isLast = false;
 
@@ -130,9 +164,9 @@ export class ResponseReader {
         if (line === '\r\n') return this.#finish();
       } else {
         const piece = this.#input.slice(this.#at, this.#at + this.#bytesLeft);
-        this.#body += piece;
         this.#at += piece.length;
         this.#bytesLeft -= piece.length;
+        this.#body.add(piece, this.#bytesLeft);
         if (this.#bytesLeft > 0) return undefined;
         if (this.#state === 'body') return this.#finish();
         this.#state = 'size';
@@ -181,9 +215,9 @@ export class ResponseReader {
   }
 
   #finish() {
-    const text = decodeUtf8(this.#body);
+    const text = this.#body.text();
     this.#state = 'head';
-    this.#body = '';
+    this.#body = new ResponseBody();
     return { status: this.#status, headers: this.#headers, text };
   }
 }

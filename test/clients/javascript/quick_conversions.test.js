@@ -57,3 +57,24 @@ test('long responses in UTF-8, also with invalid bytes', () => {
     assert.equal(reader.next('GET').text, body.toString());
   }
 });
+
+test(`bodies that arrive in many pieces, seed ${SEED}`, () => {
+  const dice = new Dice(SEED);
+  for (const unit of ['a', 'aü€😀']) {
+    const text = unit.repeat(1 + dice.below(50_000));
+    const body = Buffer.from(text).toString('latin1');
+    const chunks = body.match(/.{1,3001}/gs).map((chunk) => `${chunk.length.toString(16)}\r\n${chunk}\r\n`);
+    const bytes = [
+      `HTTP/1.1 200 OK\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
+      `HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n${chunks.join('')}0\r\n\r\n`,
+      `HTTP/1.1 200 OK\r\n\r\n${body}`,
+    ].join('');
+
+    const [reader, responses] = [new ResponseReader(), []];
+    for (let at = 0; at < bytes.length; ) {
+      reader.add(bytes.slice(at, (at += 1 + dice.below(9000))));
+      for (let next; (next = reader.next('GET')); ) responses.push(next);
+    }
+    assert.deepEqual([...responses, reader.end()].map((response) => response.text === text), [true, true, true]);
+  }
+});
