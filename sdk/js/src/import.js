@@ -3,7 +3,8 @@
 // It has no idempotency key. So every document has its id before it is sent, and a repeated line cannot store
 // a second copy. The attempts are numbered, so that an abandoned one cannot undo later writes.
 //
-// A new id is a ULID, or a reserved number if the model or the node's refusal says that the ids are serial.
+// A new id is a ULID, or a reserved number if the model, the list of schemas or the node's refusal says that the ids
+// are serial.
 //
 // With `by`, the key takes the place of the id: the node makes the ids, and leaves a repeated line's document alone. If
 // a model needs the stored documents, their ids are found first.
@@ -55,6 +56,8 @@ import { alternativesOf, containsDefaults, containsNull, isTimestamp, metaOf } f
 const BATCH = { count: 1000, characters: 512 * 1024 };
 const BATCH_BY_KEY = { count: 1000, characters: 2048 * 1024 };
 const BATCH_OF_KEYS = { count: 10_000, characters: 512 * 1024 };
+// With so many new ids, a request for the schemas costs less than a batch that a serial table refuses.
+const MANY_NEW_IDS = 100;
 
 const ADD_ALL = optionsOf('addAll()', {
   expiresIn: COUNT,
@@ -218,7 +221,8 @@ const resultsOf = ({ body }) => parse(`[${body.slice(0, Math.max(body.lastIndexO
 /** Sends the lines, and gives each its result.
  *  @param {Coracle} db @param {Import} target @param {ImportLine[]} lines @param {AbortSignal} [signal] */
 async function sendLines(db, { path, prefer, fieldsSince }, lines, signal) {
-  const encoded = lines.map((line) => `${textOfLine(line)}\n`).join('');
+  let encoded = '';
+  for (const line of lines) encoded += `${textOfLine(line)}\n`;
   const headers = { 'Content-Type': 'application/x-ndjson', ...fieldsSince.headers(prefer) };
   const { reply, isRepeat } = await sendNotingDoubt(db, 'POST', path, { encoded, headers, raw: true, signal });
   fieldsSince.note(reply);
@@ -327,12 +331,25 @@ const lacksSerialId = (/** @type {ImportLine} */ { hasNewId, result }) => hasNew
 async function numberLines(db, { name }, lines, signal) {
   const unnumbered = lines.filter((line) => lacksSerialId(line) || (line.hasNewId && !line.result));
   if (unnumbered.length === 0) return;
-  const first = await reserveIds(db, name, unnumbered.length, lines.map(({ id }) => id), signal);
+  const givenIds = lines.filter(({ hasNewId }) => !hasNewId).map(({ id }) => id);
+  const first = await reserveIds(db, name, unnumbered.length, givenIds, signal);
   if (first === undefined) return;
-  for (const [i, line] of unnumbered.entries()) {
+  unnumbered.forEach((line, i) => {
+    line.id = first + i;
     // Unlike a ULID, a number may be another client's given id, so only an equal document counts as the line's own.
-    Object.assign(line, { id: first + i, hasNewId: false, isInDoubt: false, result: undefined });
-  }
+    line.hasNewId = line.isInDoubt = false;
+    line.result = undefined;
+  });
+}
+
+/** Tells whether to reserve numbers before a node has refused a ULID.
+ *  @param {Coracle} db @param {Collection} collection @param {ImportLine[]} lines @param {AbortSignal} [signal] */
+async function expectsSerialIds(db, collection, lines, signal) {
+  if (hasSerialModel(collection) || refusesUlids(collection)) return true;
+  if (lines.filter(({ hasNewId }) => hasNewId).length < MANY_NEW_IDS) return false;
+  const [kinds, name] = [schemaKindsOf(db), segment(collection.name)];
+  await kinds.load([name], signal);
+  return kinds.hasSerialIds(name);
 }
 
 /** Returns the lines that were refused because their parent is another line, which is stored by now or comes before
@@ -375,7 +392,7 @@ function refusalOf(lines) {
  *  @param {AbortSignal} [signal] */
 async function storeLines(db, collection, target, lines, signal) {
   const store = (/** @type {ImportLine[]} */ batch) => storeBatch(db, collection, target, batch, signal);
-  if (hasSerialModel(collection) || refusesUlids(collection)) await numberLines(db, collection, lines, signal);
+  if (await expectsSerialIds(db, collection, lines, signal)) await numberLines(db, collection, lines, signal);
   const unnumbered = refusesUlids(collection) ? lines.filter(({ hasNewId }) => hasNewId) : [];
   for (const line of unnumbered) line.result = missingIdViolation().problem;
   if (unnumbered.length > 0) throw refusalOf(lines);
