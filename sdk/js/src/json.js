@@ -23,13 +23,17 @@ shareClass(ExactNumber, 'ExactNumber');
 let drawnMark = '';
 const numberMark = () => (drawnMark ||= newId());
 
-// A double keeps every number that has at most 15 digits, and at most two more in its exponent. These patterns find
-// the others, and some look-alikes in strings. They spell out their first characters, and look behind for the whole
-// number only afterwards, since V8 then leaps over most of a text.
-const DOUBTFUL_NUMBERS = [
-  new RegExp(String.raw`${'[\\d.]'.repeat(16)}(?<=[:,[]\s*-?.{16})[\d.eE+-]*(?<=([\d.eE+-]+))`, 'g'),
-  /\d[eE][\d+-]\d\d\d*(?!\w)(?<=[:,[]\s*(-?[\d.]+[eE][+-]?\d{3,}))/g,
-];
+// A double keeps every number that has at most 15 digits, and at most two more in its exponent. This pattern finds the
+// others, and some look-alikes in strings. It spells out its first characters, and looks behind for the whole number
+// only afterwards, since V8 then leaps over most of a text.
+const AFTER_DIGIT = {
+  manyDigits: String.raw`${'[\\d.]'.repeat(15)}(?<=[:,[]\s*-?.{16})[\d.eE+-]*`,
+  longExponent: String.raw`[eE][\d+-]\d\d\d*(?!\w)(?<=[:,[]\s*-?[\d.]+[eE][+-]?\d{3,})`,
+};
+const DOUBTFUL_NUMBER = new RegExp(
+  String.raw`\d(?:${AFTER_DIGIT.manyDigits}|${AFTER_DIGIT.longExponent})(?<=([\d.eE+-]+))`,
+  'g',
+);
 const LONG_INTEGER = /[:,[]-?\d{16}/;
 const JSON_STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/g;
 const JSON_NUMBER = /-?\d[\d.e+-]*/gi;
@@ -63,13 +67,11 @@ function hasLostDigits(text, value) {
 
 /** Returns false only if no digit is lost. @param {string} text @param {unknown} value as for hasLostDigits() */
 function mayHaveLostDigits(text, value) {
-  for (const pattern of DOUBTFUL_NUMBERS) {
-    pattern.lastIndex = 0;
-    for (let count = 0, found; (found = pattern.exec(text)); count++) {
-      if (!fitsDouble(found[1])) return true;
-      const areDense = count > 8 + found.index / 64;
-      if (areDense) return hasLostDigits(text, value);
-    }
+  DOUBTFUL_NUMBER.lastIndex = 0;
+  for (let count = 0, found; (found = DOUBTFUL_NUMBER.exec(text)); count++) {
+    if (!fitsDouble(found[1])) return true;
+    const areDense = count > 8 + found.index / 64;
+    if (areDense) return hasLostDigits(text, value);
   }
   return false;
 }
@@ -114,7 +116,8 @@ function isPlainData(value, depth) {
   }
   if (Object.getPrototypeOf(value) !== Object.prototype) return false;
   for (const field in value) {
-    if (value[field] !== undefined && !isPlainData(value[field], depth - 1)) return false;
+    const inner = value[field];
+    if (typeof inner !== 'string' && inner !== undefined && !isPlainData(inner, depth - 1)) return false;
   }
   return !value.toJSON;
 }
@@ -139,12 +142,17 @@ export function copyOfPlainData(value, depth = 64) {
     for (let i = 0; i < value.length; i++) elements.push(copyOfPlainData(value[i], depth - 1));
     return elements.includes(undefined) ? undefined : elements;
   }
-  if (Object.getPrototypeOf(value) !== Object.prototype) return undefined;
+  return Object.getPrototypeOf(value) === Object.prototype ? copyOfPlainFields(value, depth) : undefined;
+}
+
+/** @param {any} value a plain object @param {number} depth as for copyOfPlainData() */
+function copyOfPlainFields(value, depth) {
   /** @type {Record<string, unknown>} */
   const copy = {};
-  for (const field of Object.keys(value)) {
+  // V8 reads the fields of such a loop without a look-up. The test keeps out what a program has added to all objects.
+  for (const field in value) {
     const inner = value[field];
-    if (inner === undefined) continue;
+    if (inner === undefined || !Object.prototype.hasOwnProperty.call(value, field)) continue;
     if (field === '__proto__' || (copy[field] = copyOfPlainData(inner, depth - 1)) === undefined) return undefined;
   }
   return copy;
