@@ -7,6 +7,7 @@ import { shareClass } from './realms.js';
 /** @import * as api from '../coracle.js' */
 
 const PLAIN_TEXT = /^[\w-]+$/;
+const ONE_PLAIN_STEP = /^\/[^/~]*$/;
 
 /** The operations of a JSON patch. Parsed JSON is never an instance, so a user's body can only name fields. */
 export class JsonPatch {
@@ -66,6 +67,7 @@ export function query(parameters, filters) {
 /** @param {string} path with dots, or a JSON pointer */
 export function stepsOfPath(path) {
   if (!path.startsWith('/')) return path.includes('.') ? path.split('.') : [path]; // split() is slow
+  if (ONE_PLAIN_STEP.test(path)) return [path.slice(1)];
   return path.slice(1).split('/').map((step) => step.replaceAll('~1', '/').replaceAll('~0', '~'));
 }
 

@@ -13,10 +13,16 @@ const POINTER = /^(\/([^/~]|~[01])*)*$/;
 export const isNumber = (value) =>
   typeof value === 'number' || typeof value === 'bigint' || value instanceof ExactNumber;
 
-/** An assignment to "__proto__" would not make a field. @param {object} object @param {string} field
+/** An assignment to "__proto__" would not make a field. @param {any} object @param {string} field
  *  @param {unknown} value */
-export const setField = (object, field, value) =>
-  Object.defineProperty(object, field, { value, enumerable: true, writable: true, configurable: true });
+export function setField(object, field, value) {
+  // An assignment is several times faster, and does the same unless the name is in use or inherited.
+  if (field in object) {
+    return Object.defineProperty(object, field, { value, enumerable: true, writable: true, configurable: true });
+  }
+  object[field] = value;
+  return object;
+}
 
 /** @param {any} holder @param {string} step */
 export function childOf(holder, step) {

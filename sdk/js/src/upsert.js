@@ -78,7 +78,8 @@ function upsertOperation(db, collection, parsed) {
   if (key.hasId && key.names.length > 1) return undefined;
   const create = filledDocument(collection, parsed);
   if (!create || (create.id === null && !getsFittingId(db, collection))) return undefined;
-  const [method, path] = ['upsert', segment(collection.name)];
+  const method = 'upsert';
+  const path = segment(collection.name);
   return { method, path, text: stringify({ method, path, key: key.values, create, update: patch }) };
 }
 
@@ -172,10 +173,12 @@ function shareUpsert(send, db, call, signal) {
 
 /** @param {Coracle} db @param {Target} collection @param {unknown} key @param {any} given */
 export async function upsertAlone(db, collection, key, given) {
-  const { signal, ...options } = checkOptions(UPSERT, given);
+  const options = checkOptions(UPSERT, given);
+  const { signal } = options;
   const parsed = parseUpsert(collection, key, options); // The program may change its objects once the call has begun.
   const call = { collection, parsed };
-  const mayHaveIndex = now() >= (missingIndexes.get(db)?.get(indexOfUpsert(call)) ?? 0);
+  const missingUntil = missingIndexes.get(db)?.get(indexOfUpsert(call));
+  const mayHaveIndex = missingUntil === undefined || now() >= missingUntil;
   const operation = isBlind(parsed) && mayHaveIndex && upsertOperation(db, collection, parsed);
   if (operation) {
     const document = await shareUpsert(upsertAtNode, db, { collection, parsed, operation }, signal);

@@ -4,6 +4,7 @@
 
 import { copyAsJson, newDocumentOf, operationsOfMerge, stepsOfPath } from './encode.js';
 import { ExactNumber } from './json.js';
+import { hasModelWithRules } from './model.js';
 import { encodeModelPatch, normalizedAt } from './model_patch.js';
 import { ANY, ID, check, describeValue, isPlainObject, optionsOf } from './options.js';
 import { childOf, isEqual, isNumber, setField } from './patch.js';
@@ -37,12 +38,15 @@ const KEY = {
 const KEY_VALUE = {
   takes: 'a string, a number, a boolean or a date. Name a nested field by its path, such as "address.city"',
   test: (value) =>
-    ['string', 'boolean', 'bigint'].includes(typeof value) || Number.isFinite(value) || value instanceof ExactNumber ||
-    (isDate(value) && !Number.isNaN(+value)),
+    typeof value === 'string' || typeof value === 'boolean' || typeof value === 'bigint' || Number.isFinite(value) ||
+    value instanceof ExactNumber || (isDate(value) && !Number.isNaN(+value)),
 };
 
 /** @param {string[]} steps @param {string[]} start */
-const beginsWith = (steps, start) => start.every((step, i) => step === steps[i]);
+function beginsWith(steps, start) {
+  for (let i = 0; i < start.length; i++) if (start[i] !== steps[i]) return false;
+  return true;
+}
 
 /** @param {string[]} a @param {string[]} b */
 const isSamePath = (a, b) => a.length === b.length && beginsWith(a, b);
@@ -51,7 +55,7 @@ const isSamePath = (a, b) => a.length === b.length && beginsWith(a, b);
 const valueAt = (holder, steps) => steps.reduce(childOf, holder);
 
 /** @param {Pick<KeyField, 'steps'>} field */
-const isIdField = ({ steps }) => isSamePath(steps, ['id']);
+const isIdField = ({ steps }) => steps.length === 1 && steps[0] === 'id';
 
 /** The ids 7 and "7" name one document. @param {KeyField} field @param {unknown} value */
 const isKeyValue = (field, value) => (isIdField(field) ? `${field.value}` === `${value}` : isEqual(field.value, value));
@@ -92,27 +96,34 @@ function formOfValue(value, folding) {
   return JSON.stringify(folding ? foldAscii(value) : value);
 }
 
-/** @param {[string, unknown]} entry @returns {KeyField} */
-function keyFieldOf([name, value]) {
+/** @param {string} name @param {unknown} value @returns {KeyField} */
+function keyFieldOf(name, value) {
   const steps = stepsOfPath(name);
   if (steps.includes('*')) throw new TypeError(`The key of upsert() has "${name}". Name a single value, without *.`);
   check(`The value of "${name}" in the key of upsert()`, isIdField({ steps }) ? ID : KEY_VALUE, value);
   return { name, steps, value: copyAsJson(value, name) };
 }
 
+/** Tells whether an operation may change the field, by its `path` or `from`.
+ *  @param {any} operation @param {unknown} pointer @param {KeyField} field */
+function changesKeyField({ op, value }, pointer, field) {
+  if (typeof pointer !== 'string' || op === 'test') return false;
+  const steps = pointer === '' ? [] : stepsOfPath(pointer);
+  if (!beginsWith(field.steps, steps)) return beginsWith(steps, field.steps);
+  return !((op === 'add' || op === 'replace') && isKeyValue(field, valueAt(value, field.steps.slice(steps.length))));
+}
+
 export class UpsertKey {
+  names;
   /** Is equal for keys with the same fields in the same order. */
   shape;
   #fields;
 
   /** @param {any} key */
   constructor(key) {
-    this.#fields = Object.entries(check('The key of upsert()', KEY, key)).map(keyFieldOf);
+    this.names = Object.keys(check('The key of upsert()', KEY, key));
     this.shape = JSON.stringify(this.names);
-  }
-
-  get names() {
-    return this.#fields.map(({ name }) => name);
+    this.#fields = this.names.map((name) => keyFieldOf(name, key[name]));
   }
 
   get hasId() {
@@ -121,7 +132,9 @@ export class UpsertKey {
 
   /** The key as the operation upsert takes it. */
   get values() {
-    return Object.fromEntries(this.#fields.map(({ name, value }) => [name, value]));
+    const values = {};
+    for (const { name, value } of this.#fields) setField(values, name, value);
+    return values;
   }
 
   get hasCase() {
@@ -199,10 +212,11 @@ export class UpsertKey {
     const document = copyAsJson(newDocumentOf(create));
     for (const field of this.#fields) {
       let holder = document;
-      for (const [i, step] of field.steps.entries()) {
-        const isMissing = isPlainObject(holder) && (childOf(holder, step) ?? null) === null;
-        if (isMissing) setField(holder, step, i === field.steps.length - 1 ? field.value : {});
-        holder = childOf(holder, step);
+      const { steps } = field;
+      for (let i = 0; i < steps.length; i++) {
+        const isMissing = isPlainObject(holder) && (childOf(holder, steps[i]) ?? null) === null;
+        if (isMissing) setField(holder, steps[i], i === steps.length - 1 ? field.value : {});
+        holder = childOf(holder, steps[i]);
       }
       if (!isKeyValue(field, holder)) {
         throw new TypeError(`The option create of upsert() contradicts the key's "${field.name}". Leave that field out.`);
@@ -214,19 +228,17 @@ export class UpsertKey {
   /** Gives the key the form in which the model stores it, or it would never find the document that it has added.
    *  @param {unknown} collection */
   normalize(collection) {
+    if (!hasModelWithRules(collection)) return;
     for (const field of this.#fields) field.value = normalizedAt(collection, field.steps, field.value);
   }
 
   /** Refuses a patch that may change a field of the key. @param {any} patch as it is sent */
   checkPatch(patch) {
-    for (const { op, path, from, value } of Array.isArray(patch) ? patch : operationsOfMerge(patch)) {
-      const changes = (/** @type {KeyField} */ field, /** @type {unknown} */ pointer) => {
-        if (typeof pointer !== 'string' || op === 'test') return false;
-        const steps = pointer === '' ? [] : stepsOfPath(pointer);
-        if (!beginsWith(field.steps, steps)) return beginsWith(steps, field.steps);
-        return !(['add', 'replace'].includes(op) && isKeyValue(field, valueAt(value, field.steps.slice(steps.length))));
-      };
-      const changed = this.#fields.find((field) => changes(field, path) || (op === 'move' && changes(field, from)));
+    for (const operation of Array.isArray(patch) ? patch : operationsOfMerge(patch)) {
+      const { op, path, from } = operation;
+      const isChanged = (/** @type {KeyField} */ field) =>
+        changesKeyField(operation, path, field) || (op === 'move' && changesKeyField(operation, from, field));
+      const changed = this.#fields.find(isChanged);
       if (changed) {
         const remedy = 'Leave that field out, or use patch().';
         throw new TypeError(`The option update of upsert() would change the key's "${changed.name}". ${remedy}`);
