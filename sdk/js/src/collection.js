@@ -19,7 +19,7 @@ import {
   ADDING, DELETING, EXPIRY, FIELD_NAMES, FLAG, FUNCTION, NO_JOINS, PATCHING, PUTTING, SORTING, TIMESTAMPS, check,
   checkOptions, documentOptionsOf, isOn, optionsOf, orWord, refuseOptions, refused,
 } from './options.js';
-import { READ_CALLS, allPages, countQuery, groupsQuery, listQuery, pagesOf } from './queries.js';
+import { READ_CALLS, allPages, countQuery, eachDocument, groupsQuery, listQuery } from './queries.js';
 import { explainRead, readTogether } from './reads.js';
 import { declareReference, deleteReference, readReferences } from './references.js';
 import { documentOfReplay } from './replayed.js';
@@ -217,11 +217,8 @@ export class Collection {
   /** @param {unknown} filter @param {api.ListOptions<any>} [options] */
   list(filter = {}, options = undefined) {
     const wanted = listQuery('list', this, filter, options);
-    const pages = () => pagesOf(wanted, (page) => fetchPage(this.#db, page));
     return {
-      async *[Symbol.asyncIterator]() {
-        for await (const { documents } of pages()) yield* documents;
-      },
+      [Symbol.asyncIterator]: () => eachDocument(wanted, (page) => fetchPage(this.#db, page)),
       toArray: async (given = undefined) => {
         refuseOptions('toArray()', given);
         return (await this.#allPages(wanted)).documents;

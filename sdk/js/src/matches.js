@@ -33,7 +33,7 @@ export const relatedTo = ({ selection, parameters }) =>
 function urlOf(path, { selection: { conditions, rest }, parameters }) {
   const asText = (/** @type {unknown} */ json) => json && stringify(json);
   const texts = { filter: asText(rest), compute: asText(parameters.compute), having: asText(parameters.having) };
-  return path + query({ ...parameters, ...texts }, conditions);
+  return path + query(Object.assign({}, parameters, texts), conditions);
 }
 
 /** @param {string} condition */
@@ -99,7 +99,7 @@ export async function fetchPage(db, matches) {
     const forGet = isCount ? { ...options, headers: fieldsSince.headers('documents=none') } : options;
     const { body, headers } = fieldsSince.note(await db.request('GET', url, forGet));
     const link = /(\?[^>]*)>; rel="next"/.exec(headers.get('Link') ?? '')?.[1];
-    const next = new URLSearchParams(link).get('after');
+    const next = link ? new URLSearchParams(link).get('after') : null;
     const examined = Number(/examined;desc=(\d+)/.exec(headers.get('Server-Timing') ?? '')?.[1] ?? 0);
     return { documents: body, count: Number(headers.get('X-Total-Count')), next, examined };
   };

@@ -166,7 +166,7 @@ class SeenIds {
     if (document.id === undefined) return true;
     const id = String(document.id);
     if (this.parameters) delete document.id;
-    if (this.#sets.some((set) => set.has(id))) return false;
+    for (let i = 0; i < this.#sets.length; i++) if (this.#sets[i].has(id)) return false;
     if (this.#sets[0].add(id).size === SET_SIZE_MAX) this.#sets.unshift(new Set());
     return true;
   }
@@ -223,10 +223,10 @@ class Pager {
   }
 }
 
-/** @param {Query} wanted @param {(page: Matches) => Promise<Page>} fetch @returns {AsyncGenerator<Page>} */
-export async function* pagesOf(wanted, fetch) {
+/** @param {Query} wanted @param {(page: Matches) => Promise<Page>} fetch */
+export async function* eachDocument(wanted, fetch) {
   const pager = new Pager(wanted);
-  while (pager.hasMore) yield pager.receive(await fetch(pager.nextRequest()));
+  while (pager.hasMore) yield* pager.receive(await fetch(pager.nextRequest())).documents;
 }
 
 /** @param {Query} wanted @param {(page: Matches) => Promise<Page>} fetch */

@@ -100,8 +100,10 @@ class Poll {
   #watches = new Map();
   /** @type {string | undefined} */
   #position;
-  /** @type {{collections: string[], filters: string[], controller: AbortController} | undefined} */
+  /** @type {{collections: string[], filters: string[]} | undefined} */
   #request;
+  /** It serves one request after another until it is aborted, since a new one is costly. */
+  #controller = new AbortController();
   #isRunning = false;
 
   /** @param {Coracle} db */
@@ -123,9 +125,9 @@ class Poll {
     this.#watches.set(watch.collection, (this.#watches.get(watch.collection) ?? new Set()).add(watch));
     if (this.#position) watch.notify({ to: this.#position });
     if (!this.#request) return;
-    const { collections, filters, controller } = this.#request;
+    const { collections, filters } = this.#request;
     const isCovered = collections.includes(watch.collection) && ['', `${watch.filters}`].includes(`${filters}`);
-    if (!isCovered) controller.abort();
+    if (!isCovered) this.#controller.abort();
   }
 
   /** @param {Watch} watch */
@@ -133,7 +135,7 @@ class Poll {
     const watches = this.#watches.get(watch.collection);
     if (watches?.delete(watch) && watches.size === 0) this.#watches.delete(watch.collection);
     if (this.#watches.size > 0) return;
-    this.#request?.controller.abort();
+    if (this.#request) this.#controller.abort();
     this.#position = undefined;
   }
 
@@ -148,15 +150,16 @@ class Poll {
     for (let isQuiet = false, all; (all = this.#all()).some(({ wake }) => wake); ) {
       const collections = [...this.#watches.keys()];
       const isUniform = collections.length === 1 && all.every(({ filters }) => `${filters}` === `${all[0].filters}`);
-      const controller = new AbortController();
-      this.#request = { collections, filters: isUniform ? all[0].filters : [], controller };
+      if (this.#controller.signal.aborted) this.#controller = new AbortController();
+      const { signal } = this.#controller;
+      this.#request = { collections, filters: isUniform ? all[0].filters : [] };
       const sole = all.length === 1 && all[0].takesChanges ? all[0] : undefined;
       try {
-        isQuiet = await this.#ask(collections, this.#request.filters, sole, isQuiet, controller.signal);
+        isQuiet = await this.#ask(collections, this.#request.filters, sole, isQuiet, signal);
       } catch {
         // Each reader now looks for itself, and so learns whether the error concerns it.
-        await pause(250, controller.signal);
-        if (controller.signal.aborted) continue;
+        await pause(250, signal);
+        if (signal.aborted) continue;
         this.#position = undefined;
         for (const watch of this.#all()) watch.notify({});
       }
@@ -176,7 +179,7 @@ class Poll {
     const fields = sole ? undefined : 'id';
     const parameters = { collection: collections, since: from, fields, wait_ms: from ? POLL_SECONDS * 1000 : 0 };
     const headers = new FieldsSince(from && filters.length > 0 ? Number(from.split('-')[1]) : 0).headers();
-    const options = { ...once, headers, attemptSeconds: this.#db.attemptSeconds + POLL_SECONDS };
+    const options = { headers, attemptSeconds: this.#db.attemptSeconds + POLL_SECONDS, ...once };
     const { body } = await this.#db.request('GET', `/v1/changes${query(parameters, filters)}`, options);
     signal.throwIfAborted();
     this.#position = body.position;

@@ -16,7 +16,7 @@ function encodeWhere(where) {
 export function queryWithWhere(where, parameters = {}) {
   if (where === undefined) return query(parameters);
   const { conditions, rest } = encodeWhere(where);
-  return query({ ...parameters, filter: rest && stringify(rest) }, conditions);
+  return query(rest ? { ...parameters, filter: stringify(rest) } : parameters, conditions);
 }
 
 /** Returns the field `filter` of a transaction's write. @param {object | undefined} where */

@@ -202,6 +202,7 @@ const reviveBigint = (value) => (Number.isInteger(value) ? BigInt(value) : value
 /** A node adds decimals exactly, so a sum may have more digits than a number holds. That is rounded. But a large
  *  integer stays as it is if a number would be written back with other digits. @param {any} value */
 function reviveNumber(value) {
+  if (typeof value === 'number') return value;
   if (typeof value === 'bigint') return `${Number(value)}` === `${value}` ? Number(value) : value;
   return value instanceof ExactNumber && Math.abs(+value) <= Number.MAX_SAFE_INTEGER ? +value : value;
 }
@@ -245,12 +246,11 @@ export function oncePerSchema(make) {
   /** @type {WeakMap<Zod, any>} */
   const made = new WeakMap();
   return (schema) => {
-    if (!made.has(schema)) {
-      // A recursive schema meets itself before its function is complete.
-      made.set(schema, (/** @type {unknown[]} */ ...given) => made.get(schema)(...given));
-      made.set(schema, make(schema));
-    }
-    return made.get(schema);
+    const known = made.get(schema);
+    if (known) return known;
+    // A recursive schema meets itself before its function is complete.
+    made.set(schema, (/** @type {unknown[]} */ ...given) => made.get(schema)(...given));
+    return made.set(schema, make(schema)).get(schema);
   };
 }
 
