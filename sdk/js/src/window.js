@@ -174,10 +174,13 @@ function rowOrder(keys, isCaseless) {
 
 /** Compares as a node does. @param {string} a @param {string} b */
 export function compareIds(a, b) {
-  let at = 0;
-  while (at < a.length && a[at] === b[at]) at++;
-  // UTF-8 has the order of the code points.
-  return (a.codePointAt(at) ?? -1) - (b.codePointAt(at) ?? -1);
+  // V8 throws its compiled code away after a read beyond the end of a string.
+  const shared = Math.min(a.length, b.length);
+  for (let at = 0; at < shared; at++) {
+    // UTF-8 has the order of the code points.
+    if (a[at] !== b[at]) return Number(a.codePointAt(at)) - Number(b.codePointAt(at));
+  }
+  return a.length - b.length;
 }
 
 /** @param {any} value */
