@@ -36,7 +36,7 @@ PAGES = {
     "reference/errors.md": 1,
     "reference/queries.md": 8,
     "reference/schemas.md": 2,
-    "reference/transactions.md": 9,
+    "reference/transactions.md": 8,
 }
 
 
