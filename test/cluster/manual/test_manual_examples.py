@@ -35,7 +35,6 @@ PAGES = {
     "reference/consistency.md": 2,
     "reference/errors.md": 1,
     "reference/queries.md": 8,
-    "reference/schemas.md": 2,
     "reference/transactions.md": 8,
 }
 
