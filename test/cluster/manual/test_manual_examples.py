@@ -34,7 +34,7 @@ PAGES = {
     "reference/cluster-api.md": 6,
     "reference/consistency.md": 2,
     "reference/errors.md": 1,
-    "reference/queries.md": 8,
+    "reference/queries.md": 4,
     "reference/transactions.md": 8,
 }
 
