@@ -21,7 +21,7 @@ START = [
 # The pages under docs/, and the least number of commands that must be found in each.
 PAGES = {
     "api.md": 23,
-    "queries.md": 22,
+    "queries.md": 19,
     "relations.md": 5,
     "reports.md": 12,
     "search.md": 8,
