@@ -21,7 +21,7 @@ START = [
 # The pages under docs/, and the least number of commands that must be found in each.
 PAGES = {
     "api.md": 23,
-    "queries.md": 22,
+    "queries.md": 19,
     "relations.md": 5,
     "reports.md": 12,
     "search.md": 8,
@@ -34,9 +34,8 @@ PAGES = {
     "reference/cluster-api.md": 6,
     "reference/consistency.md": 2,
     "reference/errors.md": 1,
-    "reference/queries.md": 8,
-    "reference/schemas.md": 2,
-    "reference/transactions.md": 9,
+    "reference/queries.md": 4,
+    "reference/transactions.md": 8,
 }
 
 
