@@ -166,18 +166,26 @@ static bool is_byte_of_word_or_number(char c) {
   return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || c == '.' || c == '-' || c == '+' || c == 'E';
 }
 
+/* As scan_value(), but quicker for the many short strings without escapes. */
+static const char *pass_value(const char *at, const char *end) {
+  enum { SHORT_BYTES = 64 };
+  const char *stop = end - at > SHORT_BYTES ? at + SHORT_BYTES : end;
+  const char *quote = *at == '"' ? scan_unescaped(at + 1, stop) : stop;
+  return quote < stop && *quote == '"' ? quote + 1 : scan_value(at, end);
+}
+
 /* Returns SIZE_MAX unless a name, a colon and a value follow. A scan could divide such a corrupt text into
  * other fields. */
 static size_t next_field_position(struct slice text, size_t position) {
   const char *end = text.at + text.n, *at = scan_white(text.at + position + 1, end);
   if (at == end || *at != '"') return SIZE_MAX;
-  at = scan_white(scan_value(at, end), end);
+  at = scan_white(pass_value(at, end), end);
   if (at == end || *at != ':') return SIZE_MAX;
 
   const char *value = scan_white(at + 1, end);
   at = value;
   if (at < end && (*at == '"' || *at == '{' || *at == '['))
-    at = scan_value(at, end);
+    at = pass_value(at, end);
   else
     while (at < end && is_byte_of_word_or_number(*at)) at++;
   if (at == value) return SIZE_MAX;
@@ -186,13 +194,24 @@ static size_t next_field_position(struct slice text, size_t position) {
   return next < text.n && is_end_of_field(text, next) ? next : SIZE_MAX;
 }
 
+/* Returns the name of a field that next_field_position() has passed, or .at == NULL if it has an escape. */
+static struct slice plain_name(struct slice field) {
+  const char *end = field.at + field.n, *name = scan_white(field.at + 1, end) + 1;
+  const char *quote = scan_unescaped(name, end);
+  return quote < end && *quote == '"' ? (struct slice){name, (size_t)(quote - name)} : (struct slice){0};
+}
+
+/* Returns a bit for each path that certainly begins with such a field. */
+static uint64_t paths_into_field(const struct json_paths *paths, struct slice field) {
+  const struct slice name = plain_name(field);
+  uint64_t bits = 0;
+  for (size_t i = 0; name.at != NULL && i < paths->n; i++)
+    bits |= (uint64_t)slice_equal(paths->paths[i].steps[0].name, name) << i;
+  return bits;
+}
+
 static bool may_begin_path(const struct json_paths *paths, struct slice field) {
-  const char *end = field.at + field.n, *quote = find_byte(field.at, end, '"');
-  if (quote == end) return false;
-  const struct slice name = {quote + 1, (size_t)(find_byte(quote + 1, end, '"') - quote - 1)};
-  for (size_t i = 0; i < paths->n; i++)
-    if (slice_equal(paths->paths[i].steps[0].name, name)) return true;
-  return memchr(name.at, '\\', name.n) != NULL;
+  return plain_name(field).at == NULL || paths_into_field(paths, field) != 0;
 }
 
 /* Passes fields until at most `same_bytes` follow, and returns how many do. Returns SIZE_MAX if a path may
@@ -208,26 +227,41 @@ static size_t pass_changed_fields(const struct json_paths *paths, struct slice t
   return text.n - position - 1;
 }
 
+/* Returns how many of the n bytes before these ends are equal. */
+static size_t count_equal_last_bytes(const char *a, const char *b, size_t n) {
+  enum { BLOCK_BYTES = 16 }; /* the compiler compares so many without a call */
+  size_t i = 0;
+  while (i + BLOCK_BYTES <= n && memcmp(a - i - BLOCK_BYTES, b - i - BLOCK_BYTES, BLOCK_BYTES) == 0)
+    i += BLOCK_BYTES;
+  while (i < n && *(a - i - 1) == *(b - i - 1)) i++;
+  return i;
+}
+
 bool field_values_are_untouched(const struct json_paths *paths, struct slice before, struct slice after) {
-  /* A scan for a few fields of a long document may be faster, since it stops at the last of them. */
-  enum { BYTES_PER_PATH = 128 };
+  /* A scan for a few fields of a long or wide document may be faster, since it skips with vectors. */
+  enum { BYTES_PER_PATH = 128, SHORT_BYTES = 2048, FIELDS_MAX = 24 };
   _Static_assert(BYTES_PER_PATH * JSON_PATHS_MAX <= WALK_STEPS_MAX, "no value is unknown");
-  const size_t shorter_n = (size_t)smaller_of(before.n, after.n);
-  if (shorter_n == 0 || before.n > BYTES_PER_PATH * paths->n || after.n > BYTES_PER_PATH * paths->n)
-    return false;
+  const size_t shorter_n = (size_t)smaller_of(before.n, after.n), longer_n = before.n + after.n - shorter_n;
+  const bool is_dense = longer_n <= BYTES_PER_PATH * paths->n;
+  if (shorter_n == 0 || paths->n == 0 || (!is_dense && longer_n > SHORT_BYTES)) return false;
   if (before.at[0] != '{' || after.at[0] != '{') return false;
-  size_t first = 0, position = 0, same_bytes = 0;
-  /* Find the first byte that differs, and the last boundary between fields up to there. */
-  while (first + 1 < shorter_n && before.at[first] == after.at[first]) first++;
-  while (position < first) {
+
+  /* Pass the fields that both versions begin with. */
+  size_t position = 0;
+  uint64_t ahead = UINT64_MAX >> (64 - paths->n); /* the paths whose first field is still to come */
+  for (size_t fields_n = 0; position + 1 < shorter_n; fields_n++) {
+    if (!is_dense && fields_n == FIELDS_MAX) return false;
     const size_t next = next_field_position(before, position);
-    if (next > first || !is_end_of_field(after, next)) break;
+    if (next >= shorter_n || !is_end_of_field(after, next)) break;
+    if (memcmp(before.at + position, after.at + position, next - position) != 0) break;
+    if (!is_dense) ahead &= ~paths_into_field(paths, (struct slice){before.at + position, next - position});
+    if (ahead == 0) return true;
     position = next;
   }
+
   /* Find the common end. No path may lead into the fields between `position` and it, in either version. */
-  while (position + 1 + same_bytes < shorter_n &&
-         before.at[before.n - 1 - same_bytes] == after.at[after.n - 1 - same_bytes])
-    same_bytes++;
+  const size_t same_bytes =
+      count_equal_last_bytes(before.at + before.n, after.at + after.n, shorter_n - 1 - position);
   const size_t left_bytes = pass_changed_fields(paths, before, position, same_bytes);
   return left_bytes != SIZE_MAX && left_bytes == pass_changed_fields(paths, after, position, same_bytes);
 }

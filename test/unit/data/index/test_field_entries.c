@@ -102,6 +102,41 @@ TEST(untouched_values_are_the_same) {
   json_paths_close(&paths);
 }
 
+/* A document that is long for its paths is read only up to the last indexed field. */
+TEST(untouched_values_of_long_documents_are_the_same) {
+  enum { ROUNDS = 30000, PADDING_BYTES = 500 };
+  struct random r = {2};
+  struct json_paths paths = {0};
+  json_paths_add(&paths, slice_of("a"));
+  json_paths_add(&paths, slice_of("b.c"));
+  struct bytes texts[2] = {{0}};
+  size_t untouched = 0;
+  for (size_t round = 0; round < ROUNDS; round++) {
+    uint64_t choices[FIELDS];
+    struct field_values values[2];
+    for (size_t i = 0; i < FIELDS; i++) choices[i] = random_below(&r, VALUES + 2);
+    for (size_t version = 0; version < 2; version++) {
+      struct bytes *text = &texts[version];
+      choices[random_below(&r, FIELDS)] = random_below(&r, VALUES + 2);
+      write_document(text, choices, round % 4 == 0);
+      text->n--;
+      bytes_printf(text, "%s\"z\":\"%0*d\"}", text->n > 1 ? "," : "", PADDING_BYTES,
+                   (int)random_below(&r, 2));
+      field_values_find_in(&values[version], &paths, slice_of_bytes(text));
+    }
+    if (!field_values_are_untouched(&paths, slice_of_bytes(&texts[0]), slice_of_bytes(&texts[1]))) continue;
+
+    untouched++;
+    assert_int_equal(values[0].unknown, values[1].unknown);
+    values[0].unknown = values[1].unknown = 0;
+    assert_true(field_values_are_same(&values[0], &values[1], (struct field_span){.n = paths.n}));
+  }
+  assert_in_range(untouched, ROUNDS / 5, ROUNDS * 3 / 4);
+  bytes_close(&texts[0]);
+  bytes_close(&texts[1]);
+  json_paths_close(&paths);
+}
+
 /* Scalars have a faster way to their key, unless the index is caseless. An entry that was added in one way
  * must be found in the other. */
 TEST(a_key_does_not_depend_on_the_other_trees) {
