@@ -15,17 +15,27 @@
 
 /* ---- One document ---- */
 
+/* The part of a command that a PUT or DELETE needs. A transaction has thousands, so it is kept small. */
+struct document_command {
+  enum command_type type;
+  enum command_condition condition;
+  uint64_t revision, lasts_ms;
+  struct slice collection, id, body;
+  bool has_base;
+};
+
 /* A PUT or DELETE, together with the result of evaluating its condition. */
 struct step {
-  struct command command;
+  struct document_command command;
   uint64_t hash;                /* table_hash() of the document's collection and id */
   struct store_record *current; /* the stored document, borrowed; NULL if it does not exist */
   enum store_outcome outcome;   /* the outcome that executing the command now would have */
   struct store_record *record;  /* the new document or the violation, once it is prepared; owned */
 };
 
-bool store_condition_holds(const struct command *c, const struct store_record *current) {
-  switch (c->condition) {
+static bool condition_holds(enum command_condition condition, uint64_t revision,
+                            const struct store_record *current) {
+  switch (condition) {
   case COMMAND_ALWAYS:
     return true;
   case COMMAND_IF_ABSENT:
@@ -36,9 +46,53 @@ bool store_condition_holds(const struct command *c, const struct store_record *c
   case COMMAND_IF_REVISION:
   case COMMAND_IF_BASE:
   case COMMAND_UNCHANGED:
-    return current != NULL && current->revision == c->revision;
+    return current != NULL && current->revision == revision;
   }
   abort(); /* command_decode() rejects all other conditions */
+}
+
+bool store_condition_holds(const struct command *c, const struct store_record *current) {
+  return condition_holds(c->condition, c->revision, current);
+}
+
+static struct document_command document_command_of(const struct command *c) {
+  return (struct document_command){.type = c->type,
+                                   .condition = c->condition,
+                                   .revision = c->revision,
+                                   .lasts_ms = c->lasts_ms,
+                                   .collection = c->collection,
+                                   .id = c->id,
+                                   .body = c->body,
+                                   .has_base = command_has_base(c)};
+}
+
+static void begin_step(const struct store *store, const struct command *c, struct step *step) {
+  step->command = document_command_of(c);
+  step->hash = table_hash(&store->table, c->collection, c->id);
+}
+
+/* Returns the begun steps of a batch or transaction, which the caller frees. */
+static struct step *begin_steps(const struct store *store, const struct command *command) {
+  struct step *steps = memory_alloc(command->operations_n * sizeof *steps), *step = steps;
+  struct command operation;
+  for (struct slice left = command->encoded_operations; command_next(&left, &operation); step++)
+    begin_step(store, &operation, step);
+  return steps;
+}
+
+/* Call this before step i of n is looked up. It lets the cache misses of several lookups overlap. */
+static void prefetch_documents(const struct store *store, const struct step *steps, size_t i, size_t n) {
+  enum { GROUP = 16 };
+  if (i % GROUP != 0) return;
+  uint64_t hashes[GROUP];
+  const size_t group_n = smaller_of(n - i, GROUP);
+  for (size_t k = 0; k < group_n; k++) hashes[k] = steps[i + k].hash;
+  table_prefetch_items(&store->table, hashes, group_n);
+  unique_indexes_prefetch(store, steps[i].command.collection, hashes, group_n);
+}
+
+static void look_up(const struct store *store, struct step *step) {
+  step->current = store_find(store, step->hash, step->command.collection, step->command.id);
 }
 
 /* Returns true if the PUT takes over the deadline of the stored document. The newer forms do not take over a
@@ -51,16 +105,13 @@ static bool keeps_deadline(const struct store *store, const struct step *step) {
          store_record_expires_ms(step->current) >= store_clock_ms(store);
 }
 
-/* Looks the document up and evaluates the command's condition, without changing the store. */
+/* Evaluates the condition of a step that is looked up, without changing the store. */
 static void evaluate(const struct store *store, struct step *step) {
-  const struct command *c = &step->command;
+  const struct document_command *c = &step->command;
   step->record = NULL;
-  step->hash = table_hash(&store->table, c->collection, c->id);
-  unique_indexes_prefetch(store, c->collection, step->hash);
-  step->current = store_find(store, step->hash, c->collection, c->id);
   if (c->lasts_ms == COMMAND_LASTS_KEEP && !keeps_deadline(store, step)) {
     step->outcome = STORE_NOT_FOUND;
-  } else if (store_condition_holds(c, step->current)) {
+  } else if (condition_holds(c->condition, c->revision, step->current)) {
     if (c->condition == COMMAND_UNCHANGED)
       step->outcome = STORE_UNCHANGED;
     else if (c->type == COMMAND_PUT)
@@ -70,14 +121,14 @@ static void evaluate(const struct store *store, struct step *step) {
   } else if (c->condition == COMMAND_CREATE) {
     step->outcome = STORE_EXISTS;
   } else {
-    step->outcome = command_has_base(c) ? STORE_BASE_MOVED : STORE_PRECONDITION_FAILED;
+    step->outcome = c->has_base ? STORE_BASE_MOVED : STORE_PRECONDITION_FAILED;
   }
 }
 
 /* Returns the record that a PUT stores. */
 static struct store_record *make_record(const struct store *store, const struct step *step,
                                         uint64_t revision) {
-  const struct command *c = &step->command;
+  const struct document_command *c = &step->command;
   uint64_t expires_ms = 0; /* 0 means that the document never expires */
   if (keeps_deadline(store, step))
     expires_ms = store_record_expires_ms(step->current);
@@ -135,7 +186,7 @@ static size_t prepare(struct store *store, struct step *steps, size_t n, uint64_
 /* Executes a step that is prepared or has failed. Returns a reference to the record for the result, or NULL.
  */
 static struct store_record *execute(struct store *store, const struct step *step, uint64_t revision) {
-  const struct command *c = &step->command;
+  const struct document_command *c = &step->command;
   switch (step->outcome) {
   case STORE_CREATED:
     store_insert(store, step->hash, store_record_ref(step->record));
@@ -157,8 +208,17 @@ static struct store_record *execute(struct store *store, const struct step *step
   }
 }
 
-/* Applies a PUT or DELETE that succeeds or fails by itself. */
+/* Begins to load what execute() reads of the stored document: its two ends, and its place in the table. */
+static void prefetch_replaced(const struct store *store, const struct step *step) {
+  table_prefetch(&store->table, step->hash);
+  if (step->current == NULL) return;
+  const struct slice body = store_record_body(step->current);
+  __builtin_prefetch(body.at + body.n);
+}
+
+/* Applies a begun step that succeeds or fails by itself. */
 static struct store_operation apply_step(struct store *store, struct step *step, uint64_t revision) {
+  look_up(store, step);
   evaluate(store, step);
   if (!outcome_is_failure(step->outcome) && step->outcome != STORE_BASE_MOVED)
     prepare(store, step, 1, revision, &(struct unique_change){0});
@@ -174,23 +234,42 @@ bool outcome_is_failure(enum store_outcome outcome) {
 
 /* Evaluates all operations. Returns false if two of them name the same document. Their number is limited, so
  * the hash table needs no allocation. */
-static bool evaluate_all(const struct store *store, const struct command *transaction, struct step *steps) {
+static bool evaluate_all(const struct store *store, struct step *steps, size_t n) {
   uint16_t seen[2 * COMMAND_CASCADE_MAX]; /* a hash table of 1 + the number of a step; 0 is free */
-  const size_t places = 2 * transaction->operations_n;
-  struct slice left = transaction->encoded_operations;
+  const size_t places = 2 * n;
   memset(seen, 0, places * sizeof *seen);
-  for (size_t i = 0; i < transaction->operations_n; i++) {
-    struct command *c = &steps[i].command;
-    command_next(&left, c);
+  for (size_t i = 0; i < n; i++) {
+    const struct document_command *c = &steps[i].command;
+    prefetch_documents(store, steps, i, n);
+    look_up(store, &steps[i]);
     evaluate(store, &steps[i]);
     size_t at = steps[i].hash % places;
     for (; seen[at] != 0; at = (at + 1) % places) {
-      const struct command *other = &steps[seen[at] - 1].command;
-      if (slice_equal(other->id, c->id) && slice_equal(other->collection, c->collection)) return false;
+      const struct step *other = &steps[seen[at] - 1];
+      if (other->hash == steps[i].hash && slice_equal(other->command.id, c->id) &&
+          slice_equal(other->command.collection, c->collection))
+        return false;
     }
     seen[at] = (uint16_t)(i + 1);
   }
   return true;
+}
+
+/* Returns the evaluated steps of a transaction whose every operation is a staged change. No record has moved
+ * since the staging, so none is looked up again. */
+static struct step *resume_steps(const struct store *store, const struct command *transaction,
+                                 const struct unique_change *changes) {
+  struct step *steps = memory_alloc(transaction->operations_n * sizeof *steps);
+  struct slice left = transaction->encoded_operations;
+  struct command operation;
+  for (size_t i = 0; command_next(&left, &operation); i++) {
+    changes_prefetch(changes, i, transaction->operations_n);
+    steps[i].command = document_command_of(&operation);
+    steps[i].hash = changes[i].hash;
+    steps[i].current = changes[i].old;
+    evaluate(store, &steps[i]);
+  }
+  return steps;
 }
 
 /* Executes all evaluated steps, or none. With `stages`, steps whose conditions hold are only staged, and the
@@ -225,6 +304,7 @@ static int execute_all(struct store *store, struct step *steps, size_t n, bool s
     struct store_operation *operation = &result->operations[i];
     operation->outcome = steps[i].outcome;
     store->indexes.applied_operation = i;
+    if (i + CHANGES_AHEAD < n) prefetch_replaced(store, &steps[i + CHANGES_AHEAD]);
     if (is_done || i == failed) operation->record = execute(store, &steps[i], result->revision);
   }
   store->indexes.is_ahead = false;
@@ -244,14 +324,30 @@ static int execute_all(struct store *store, struct step *steps, size_t n, bool s
 /* Returns CORACLE_EMALFORMED, and changes nothing, if two operations name the same document. */
 static int apply_transaction(struct store *store, const struct command *transaction, bool stages,
                              struct store_result *result) {
-  struct step *steps = memory_alloc(transaction->operations_n * sizeof *steps);
-  struct unique_change *changes = memory_alloc(transaction->operations_n * sizeof *changes);
+  const size_t n = transaction->operations_n;
+  const struct unique_change *staged = staged_changes(store, n);
+  struct step *steps =
+      staged != NULL ? resume_steps(store, transaction, staged) : begin_steps(store, transaction);
+  struct unique_change *changes = memory_alloc(n * sizeof *changes);
   int error = CORACLE_EMALFORMED;
-  if (evaluate_all(store, transaction, steps))
-    error = execute_all(store, steps, transaction->operations_n, stages, changes, result);
+  if (staged != NULL || evaluate_all(store, steps, n))
+    error = execute_all(store, steps, n, stages, changes, result);
   free(changes);
   free(steps);
   return error;
+}
+
+static void apply_batch(struct store *store, const struct command *batch, struct store_result *result) {
+  struct step *steps = begin_steps(store, batch);
+  result->outcome = STORE_DONE;
+  result->operations_n = batch->operations_n;
+  result->operations = memory_alloc(batch->operations_n * sizeof *result->operations);
+  for (size_t i = 0; i < batch->operations_n; i++) {
+    prefetch_documents(store, steps, i, batch->operations_n);
+    store->indexes.applied_operation = i;
+    result->operations[i] = apply_step(store, &steps[i], result->revision);
+  }
+  free(steps);
 }
 
 /* Returns the first protocol version whose images can hold the setting. */
@@ -271,10 +367,12 @@ static uint64_t protocol_of_setting(const struct command *c) {
 /* Stores a schema, a search or references in their hidden collection, or removes them. */
 static enum store_outcome apply_setting(struct store *store, const struct command *command,
                                         const char *hidden_collection, uint64_t revision) {
-  struct step step = {.command = {.type = command->body.n > 0 ? COMMAND_PUT : COMMAND_DELETE,
-                                  .collection = slice_of(hidden_collection),
-                                  .id = command->collection,
-                                  .body = command->body}};
+  const struct command write = {.type = command->body.n > 0 ? COMMAND_PUT : COMMAND_DELETE,
+                                .collection = slice_of(hidden_collection),
+                                .id = command->collection,
+                                .body = command->body};
+  struct step step;
+  begin_step(store, &write, &step);
   /* The version keeps older nodes from reading an image with that collection. A leader has raised it already.
    */
   store_raise_protocol(store, protocol_of_setting(command), revision);
@@ -284,26 +382,20 @@ static enum store_outcome apply_setting(struct store *store, const struct comman
 
 /* Applies a command that is not a retry. Fails only as apply_transaction() does. */
 static int apply_command(struct store *store, const struct command *command, struct store_result *result) {
-  struct slice left = command->encoded_operations;
   struct step step;
   /* The version selects the format of images that has room for more indexes. */
   if (command->has_high_limits) store_raise_protocol(store, PROTOCOL_MORE_INDEXES, result->revision);
   switch (command->type) {
   case COMMAND_PUT:
   case COMMAND_DELETE:
-    step.command = *command;
+    begin_step(store, command, &step);
     result->record = apply_step(store, &step, result->revision).record;
     result->outcome = step.outcome;
     return 0;
   case COMMAND_TRANSACTION:
     return apply_transaction(store, command, false, result);
   case COMMAND_BATCH:
-    result->outcome = STORE_DONE;
-    result->operations = memory_zalloc(command->operations_n * sizeof *result->operations);
-    while (command_next(&left, &step.command)) {
-      store->indexes.applied_operation = result->operations_n;
-      result->operations[result->operations_n++] = apply_step(store, &step, result->revision);
-    }
+    apply_batch(store, command, result);
     return 0;
   case COMMAND_DROP:
     if (store_drop(store, command->collection))
@@ -342,6 +434,7 @@ static int apply_command(struct store *store, const struct command *command, str
     return 0;
   case COMMAND_DECLARE_REFERENCES:
   case COMMAND_REMOVE_REFERENCES:
+    store->references_revision = result->revision;
     result->outcome = apply_setting(store, command, REFERENCES_COLLECTION, result->revision);
     return 0;
   case COMMAND_RAISE_COUNTER:
@@ -391,6 +484,14 @@ static int apply_command(struct store *store, const struct command *command, str
   abort(); /* command_decode() returns none of these types */
 }
 
+/* Returns false if the work has run out. */
+static bool scan_document(struct store *store, struct step *step, size_t work_max) {
+  if (step->command.condition == COMMAND_UNCHANGED) return true;
+  look_up(store, step);
+  return step->current == NULL ||
+         declared_indexes_scan_ahead(store, step->current, step->command.body, work_max);
+}
+
 /* Continues to scan the documents that a command names. Returns true when all are scanned. */
 static bool scan_ahead(struct store *store, const struct command *command, size_t work_max) {
   struct declared_indexes *m = &store->indexes;
@@ -400,20 +501,23 @@ static bool scan_ahead(struct store *store, const struct command *command, size_
     command_next(&left, &operation);
     command = &operation;
   }
-  if (command->condition == COMMAND_UNCHANGED) return true;
   /* Deferring an array costs more than updating it, so a single write rarely does it. */
-  if (command->type == COMMAND_PUT || command->type == COMMAND_DELETE)
-    return !declared_indexes_have_many_arrays(m, command->collection) ||
-           declared_indexes_scan_ahead(store, command->collection, command->id, command->body, work_max);
-  for (size_t i = 0; command_next(&left, &operation); i++) {
-    if (i < m->scanned_operations) continue;
-    if (m->work > work_max) return false;
-    if (operation.condition != COMMAND_UNCHANGED &&
-        !declared_indexes_scan_ahead(store, operation.collection, operation.id, operation.body, work_max))
-      return false;
-    m->scanned_operations++;
+  if (command->type == COMMAND_PUT || command->type == COMMAND_DELETE) {
+    if (!declared_indexes_have_many_arrays(m, command->collection)) return true;
+    struct step step;
+    begin_step(store, command, &step);
+    return scan_document(store, &step, work_max);
   }
-  return true;
+
+  const size_t n = command->operations_n;
+  if (n == 0) return true;
+  struct step *steps = begin_steps(store, command);
+  for (; m->scanned_operations < n && m->work <= work_max; m->scanned_operations++) {
+    prefetch_documents(store, steps, m->scanned_operations, n);
+    if (!scan_document(store, &steps[m->scanned_operations], work_max)) break;
+  }
+  free(steps);
+  return m->scanned_operations == n;
 }
 
 /* Returns true, and sets the outcome, if the command must have no effect because of its idempotency key. */

@@ -102,7 +102,8 @@ static enum command_type type_in_log(const struct command *c) {
 
 /* ---- Rules: the encoder asserts them, and the decoder checks the log against them ---- */
 
-static bool document_command_is_valid(const struct command *c) {
+/* `checked` is the collection of the previous operation, or empty. Most operations have the same. */
+static bool document_command_is_valid(const struct command *c, struct slice checked) {
   if (c->condition > COMMAND_UNCHANGED) return false;
   if (!command_has_revision(c) && c->revision != 0) return false;
   if (c->deleted.body.n > 0 && (c->type != COMMAND_DELETE || c->condition != COMMAND_IF_REVISION))
@@ -113,7 +114,8 @@ static bool document_command_is_valid(const struct command *c) {
     if (c->type != COMMAND_DELETE || c->body.n > 0 || c->lasts_ms != 0 || c->expects_creation) return false;
     if (c->condition == COMMAND_CREATE || command_has_base(c)) return false;
   }
-  return (collection_name_is_valid(c->collection) || collection_is_tokens(c->collection)) &&
+  const bool is_checked = checked.n > 0 && slice_equal(c->collection, checked);
+  return (is_checked || collection_name_is_valid(c->collection) || collection_is_tokens(c->collection)) &&
          document_id_is_valid(c->id);
 }
 
@@ -258,7 +260,6 @@ static uint8_t *write_slice(uint8_t *out, struct slice s) {
 }
 
 static uint8_t *write_document_command(uint8_t *out, const struct command *c) {
-  assert(document_command_is_valid(c));
   if (c->lasts_ms != 0) out = write_uint(write_uint(out, COMMAND_LASTING, 1), c->lasts_ms, 8);
   out = write_uint(out, c->type, 1);
   out = write_uint(out, c->condition | (c->expects_creation ? EXPECTS_CREATION : 0), 1);
@@ -316,7 +317,7 @@ void command_encode(const struct command *c, uint8_t *out) {
 
   switch (types[c->type].layout) {
   case LAYOUT_DOCUMENT:
-    assert(c->condition != COMMAND_UNCHANGED);
+    assert(document_command_is_valid(c, (struct slice){0}) && c->condition != COMMAND_UNCHANGED);
     out = write_document_command(out, c);
     break;
   case LAYOUT_OPERATIONS:
@@ -325,6 +326,7 @@ void command_encode(const struct command *c, uint8_t *out) {
     out = write_uint(out, c->operations_n, 2);
     for (size_t i = 0; i < c->operations_n; i++) {
       const struct command *operation = &c->operations[i];
+      assert(document_command_is_valid(operation, i > 0 ? operation[-1].collection : (struct slice){0}));
       assert(operation->once == NULL && document_command_size(operation) <= UINT32_MAX);
       assert(operation->condition != COMMAND_UNCHANGED || c->type == COMMAND_TRANSACTION);
       out = write_uint(out, document_command_size(operation), OPERATION_FIXED_BYTES);
@@ -407,14 +409,16 @@ static bool read_document_command(struct reader *r, struct command *c) {
   return reader_ok(r);
 }
 
-/* Takes the next operation off the front of *encoded. False: it is cut off. The caller checks the rules. */
+/* Takes the next operation off the front of *encoded. False: it is cut off. The caller checks the rules.
+ * *operation is all zero, or holds an earlier operation: a command is large, and clearing it takes long. */
 static bool read_operation(struct slice *encoded, struct command *operation) {
   struct reader r = reader_of(encoded->at, encoded->n);
   const struct slice bytes = read_slice(&r, get_u32(&r));
   if (!reader_ok(&r)) return false;
   *encoded = read_slice(&r, reader_left(&r));
   r = reader_of(bytes.at, bytes.n);
-  *operation = (struct command){0};
+  operation->lasts_ms = operation->deleted.expires_ms = 0;
+  operation->deleted.body = (struct slice){0};
   read_type(&r, operation);
   return read_document_command(&r, operation);
 }
@@ -426,10 +430,11 @@ static bool read_operations(struct reader *r, struct command *c, bool *lasts) {
   c->operations_n = get_u16(r);
   c->encoded_operations = read_slice(r, reader_left(r));
   if (!reader_ok(r) || !count_is_valid(c) || type != type_in_log(c)) return false;
-  struct slice left = c->encoded_operations;
-  struct command operation;
+  struct slice left = c->encoded_operations, checked = {0};
+  struct command operation = {0};
   for (size_t i = 0; i < c->operations_n; i++) {
-    if (!read_operation(&left, &operation) || !document_command_is_valid(&operation)) return false;
+    if (!read_operation(&left, &operation) || !document_command_is_valid(&operation, checked)) return false;
+    checked = operation.collection;
     if (operation.condition == COMMAND_UNCHANGED && c->type != COMMAND_TRANSACTION) return false;
     if (operation.lasts_ms != 0) *lasts = true;
   }
@@ -546,8 +551,8 @@ int command_decode(const void *data, size_t bytes, struct command *command, stru
   bool lasts = c.lasts_ms != 0;
   switch (types[c.type].layout) {
   case LAYOUT_DOCUMENT:
-    is_valid = read_document_command(&r, &c) && document_command_is_valid(&c) && lasts == has_clock &&
-               c.condition != COMMAND_UNCHANGED;
+    is_valid = read_document_command(&r, &c) && document_command_is_valid(&c, (struct slice){0}) &&
+               lasts == has_clock && c.condition != COMMAND_UNCHANGED;
     break;
   case LAYOUT_OPERATIONS:
     is_valid = read_operations(&r, &c, &lasts) && lasts == has_clock;
@@ -605,6 +610,7 @@ int command_decode(const void *data, size_t bytes, struct command *command, stru
 
 bool command_next(struct slice *encoded, struct command *operation) {
   if (encoded->n == 0) return false;
+  *operation = (struct command){0};
   bool good = read_operation(encoded, operation);
   assert(good && "command_decode() has checked it");
   (void)good;

@@ -36,6 +36,7 @@ static struct store_record *move_record(const struct step *step, struct record_t
     declared_indexes_move(&store->indexes, old, copy);
     searches_apply_write(store, old, copy);
     table_replace(&store->table, table_hash(&store->table, collection, id), old, copy);
+    store_forget_lookups(store, collection);
   }
   record_tree_replace(tree, old, copy);
   store->indexes.work += 1 + copy->body_bytes / COPIED_BYTES_PER_OPERATION;

@@ -455,13 +455,12 @@ static void prepare_long_array(struct declared_indexes *m, struct declared_index
   if (entries->deferred_n > 0) m->may_have_work = true;
 }
 
-bool declared_indexes_scan_ahead(struct store *store, struct slice collection, struct slice id,
-                                 struct slice body, size_t work_max) {
+bool declared_indexes_scan_ahead(struct store *store, struct store_record *record, struct slice body,
+                                 size_t work_max) {
   enum { SHORT_BYTES_MAX = 1024 }; /* one turn has time for a whole batch of these */
   struct declared_indexes *m = &store->indexes;
-  const struct index_range range = declared_indexes_of(m, collection);
-  struct store_record *record = range.n > 0 ? store_get(store, collection, id) : NULL;
-  if (record == NULL) return true;
+  const struct index_range range = declared_indexes_of(m, store_record_collection(record));
+  const struct slice id = store_record_id(record);
   const bool has_long_arrays = count_indexes_with_long_arrays(m, range) > 0;
   struct document_scan *scan = find_scan(m, record);
   if (scan == NULL && record->body_bytes <= SHORT_BYTES_MAX && !has_long_arrays) return true;

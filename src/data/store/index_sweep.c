@@ -13,6 +13,7 @@
 #include "base/simulated.h"
 #include "index/field_sweep.h"
 #include "store/index_build.h"
+#include "store/numeric_ids.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -79,6 +80,7 @@ static struct slice find_main_collection(const struct unique_change *changes, si
   struct slice collection = {0};
   size_t lead = 0;
   for (size_t i = 0; i < n; i++) {
+    changes_prefetch(changes, i, n);
     if (!is_delete(&changes[i])) continue;
     if (lead == 0) collection = store_record_collection(changes[i].old);
     lead = is_delete_in(&changes[i], collection) ? lead + 1 : lead - 1;
@@ -95,6 +97,7 @@ struct index_sweep *index_sweep_begin(struct store *store, const struct unique_c
   size_t deleted_n = 0;
   uint32_t first = UINT32_MAX, last = 0;
   for (size_t i = 0; i < n; i++) {
+    changes_prefetch(changes, i, n);
     if (!is_delete_in(&changes[i], collection)) continue;
     deleted_n++;
     if (changes[i].old->number < first) first = changes[i].old->number;
@@ -139,6 +142,21 @@ void index_sweep_step(struct store *store, struct index_sweep *sweep) {
   m->work += field_sweep_step(tree, &sweep->numbers, &sweep->end);
   memory_resize(store, MEMORY_FOR_INDEXES, bytes_before, tree->bytes);
   if (t == TREE_VALUES) index->documents = tree->entries;
+}
+
+bool index_sweep_finish_delete(struct store *store, const struct index_sweep *sweep,
+                               const struct unique_change *change) {
+  struct declared_indexes *m = &store->indexes;
+  const struct declared_index *indexes = &m->all[sweep->range.first];
+  assert(index_sweep_is_done(sweep) && *m->references == 1);
+  if (!is_delete_in(change, declaration_collection(indexes->declaration))) return false;
+  for (size_t i = 0; i < sweep->range.n; i++)
+    if (!indexes[i].is_swept) return false;
+
+  numeric_ids_apply_write(&m->numeric_ids, change->old, NULL);
+  number_table_replace(indexes->contents.entries.numbers, change->old, NULL);
+  m->work++;
+  return true;
 }
 
 void index_sweep_end(struct store *store, struct index_sweep *sweep) {

@@ -12,6 +12,7 @@
  *   counters.c      the counters of serial ids
  *   store.c         the documents: records, changes, reading, dropping
  *   table.c         the hash table that finds a record
+ *   prefetch.c      loads several of them ahead of a bulk change
  *   record_tree.c   the tree in which records lie in order
  *   field_index.c   indexes on fields: declarations and writes
  *   index_upkeep.c  decides which of them are built, and does deferred work
@@ -144,8 +145,11 @@ void *table_take_any(struct table *);
  * 1989). While nothing is shared, nothing is copied.
  *
  * Each leaf owns a reference to each of its records. All zero is an empty tree. */
+enum { RECORD_TREE_LEVELS_MAX = 32 };
 struct record_tree {
   struct record_node *root; /* a reference; NULL when empty */
+  /* By height, the entries that led to the record that was last replaced or removed. It is only a guess. */
+  uint8_t last_path[RECORD_TREE_LEVELS_MAX];
 };
 
 void record_tree_close(struct record_tree *);
@@ -281,8 +285,7 @@ enum store_outcome store_remove_index(struct store *, struct slice collection, s
  * entry then need not do it. The result is kept until declared_indexes_end_scans(), which must follow that
  * entry. Changed long arrays are compared too, or else deferred, which leaves one entry of each to remove.
  * Returns false if it has stopped beyond `work_max`; the call must then be repeated. */
-bool declared_indexes_scan_ahead(struct store *, struct slice collection, struct slice id, struct slice body,
-                                 size_t work_max);
+bool declared_indexes_scan_ahead(struct store *, struct store_record *, struct slice body, size_t work_max);
 /* Returns true if so many indexes have long arrays that one turn may be too short to replace one document. */
 bool declared_indexes_have_many_arrays(const struct declared_indexes *, struct slice collection);
 void declared_indexes_end_scans(struct declared_indexes *);
@@ -337,8 +340,14 @@ struct unique_change {
   uint64_t hash; /* table_hash() of the collection and id */
   struct store_record *old, *record;
 };
-/* Speeds up a change of the document with this table_hash() that follows soon. */
-void unique_indexes_prefetch(const struct store *, struct slice collection, uint64_t hash);
+/* A pass over changes fetches the old record of the one that is so far ahead. */
+enum { CHANGES_AHEAD = 16 };
+static inline void changes_prefetch(const struct unique_change *changes, size_t i, size_t n) {
+  if (i + CHANGES_AHEAD < n) __builtin_prefetch(changes[i + CHANGES_AHEAD].old);
+}
+/* Speeds up the changes that follow soon, of the documents with these table_hash() values. */
+void unique_indexes_prefetch(const struct store *, struct slice collection, const uint64_t hashes[],
+                             size_t n);
 /* Updates the tables for n changes that take effect together, and returns n. The caller must then make the
  * changes. If an index rejects one, this changes nothing, fills in *violation, and returns its position. */
 MUST_CHECK size_t unique_indexes_apply(struct store *, const struct unique_change *, size_t n,
@@ -394,6 +403,8 @@ bool staged_is_needed(const struct store *, const struct command *);
 void staged_begin(struct store *, uint64_t revision, const struct unique_change *, size_t n);
 /* Returns true when the indexes are updated, or a unique index has rejected a change. */
 bool staged_step(struct store *, uint64_t revision, size_t work_max);
+/* Returns the changes if there are just n, and otherwise NULL. */
+const struct unique_change *staged_changes(const struct store *, size_t n);
 /* Gives the changes back. The result and *violation are as for unique_indexes_apply(). */
 size_t staged_end(struct store *, struct unique_change *, struct store_operation *violation);
 /* Returns the indexes that agree with the documents. */
@@ -413,6 +424,8 @@ struct index_sweep *index_sweep_begin(struct store *, const struct unique_change
 bool index_sweep_is_done(const struct index_sweep *);
 /* Passes a few thousand entries, and adds the cost to the store's count of index work. */
 void index_sweep_step(struct store *, struct index_sweep *);
+/* Does the rest of a delete, if the finished sweep has left no entry of it. Returns false otherwise. */
+bool index_sweep_finish_delete(struct store *, const struct index_sweep *, const struct unique_change *);
 /* Frees the sweep, when the transaction ends. NULL is fine. */
 void index_sweep_end(struct store *, struct index_sweep *);
 
@@ -586,16 +599,18 @@ void store_add_mark(struct store *, const struct command *, uint64_t revision);
 /* Reads the marks of an image into a new store. Returns false if they are malformed. */
 bool store_read_marks(struct store *, struct reader *, bool may_be_empty);
 
-/* The table's hash for the id that was last looked up in one hidden collection. */
-struct recent_hash {
-  uint64_t hash;
-  size_t name_bytes; /* 0: there is none yet */
+/* The last lookup in one hidden collection. A change of any hidden record clears it. */
+struct recent_lookup {
+  struct store_record *record; /* borrowed, or NULL */
+  size_t name_bytes;           /* 0: there is none */
   char name[COLLECTION_BYTES_MAX];
 };
 
-struct recent_hashes {
-  struct recent_hash schema, counter;
+struct recent_lookups {
+  struct recent_lookup schema, counter;
 };
+/* Call this once a record of the collection has been added, replaced, moved or removed. */
+void store_forget_lookups(struct store *, struct slice collection);
 
 struct store {
   struct table table;
@@ -614,6 +629,7 @@ struct store {
   struct raised_protocol protocol;
   struct bytes marks;            /* a list of store/marks.h; owned */
   uint64_t forget_revision;      /* log index of the last COMMAND_FORGET; 0: there was none */
+  uint64_t references_revision;  /* of the last change of references that this node has applied, or 0 */
   uint64_t revision;             /* log index of the last command */
   uint64_t documents;            /* in `index` */
   uint64_t bytes;                /* of all documents */
@@ -630,7 +646,7 @@ struct store {
   struct defragment_cursor defragmented;
   struct column_cache *column_cache;                /* a reference */
   struct view_generation *new_views, *marked_views; /* references */
-  struct recent_hashes *recent;                     /* owned, and changed also by readers */
+  struct recent_lookups *recent;                    /* owned, and changed also by readers */
   struct list *loans; /* of struct store_view, oldest first; owned, and changed also by readers */
 };
 

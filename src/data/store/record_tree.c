@@ -155,15 +155,30 @@ static size_t child_for(const struct record_node *node, const struct record_key 
   return n > 0 ? n - 1 : 0;
 }
 
-/* The entry of a node that leads to a record of the index. A leaf is searched for the pointer: comparing keys
- * would read other records, which are seldom in the cache. */
-static size_t entry_of(const struct record_node *node, const struct store_record *record,
-                       const struct record_key *key) {
-  if (node->height > 0) return child_for(node, key);
+/* Returns false if the leaf lacks the record. It is searched for the pointer: comparing keys would read other
+ * records, which are seldom in the cache. */
+static bool find_in_leaf(const struct record_node *leaf, const struct store_record *record, uint8_t *entry) {
   size_t i = 0;
-  while (i < node->n && node->first[i] != record) i++;
-  assert(i < node->n);
-  return i;
+  while (i < leaf->n && leaf->first[i] != record) i++;
+  *entry = (uint8_t)i;
+  return i < leaf->n;
+}
+
+/* Makes index->last_path lead to a record of the index. */
+static void find_path(struct record_tree *index, const struct store_record *record) {
+  uint8_t *path = index->last_path;
+  assert(index->root != NULL && index->root->height < RECORD_TREE_LEVELS_MAX);
+
+  /* A bulk change goes in the order of ids, so the last leaf mostly has the next record too. */
+  const struct record_node *node = index->root;
+  while (node->height > 0 && path[node->height] < node->n) node = node->children[path[node->height]].node;
+  if (node->height == 0 && find_in_leaf(node, record, &path[0])) return;
+
+  const struct record_key key = key_of(record);
+  for (node = index->root; node->height > 0; node = node->children[path[node->height]].node)
+    path[node->height] = (uint8_t)child_for(node, &key);
+  const bool is_found = find_in_leaf(node, record, &path[0]);
+  assert(is_found);
 }
 
 size_t record_tree_run_after(const struct record_tree *index, const struct record_key *key,
@@ -362,13 +377,12 @@ void record_tree_insert(struct record_tree *index, struct store_record *record) 
 }
 
 void record_tree_replace(struct record_tree *index, struct store_record *old, struct store_record *record) {
-  struct record_key key = key_of(old);
   struct record_node **reference = &index->root;
 
-  assert(index->root != NULL);
+  find_path(index, old);
   for (;;) {
     struct record_node *node = own(reference);
-    size_t i = entry_of(node, old, &key);
+    size_t i = index->last_path[node->height];
     if (node->first[i] == old) node->first[i] = record;
     if (node->height == 0) {
       leaf_link_remove(&node->link, i, 1);
@@ -405,9 +419,8 @@ static void merge(struct record_node *node, size_t i) {
 }
 
 /* May leave the node itself empty. */
-static void remove_below(struct record_node *node, struct store_record *record,
-                         const struct record_key *key) {
-  size_t i = entry_of(node, record, key);
+static void remove_below(struct record_node *node, struct store_record *record, const uint8_t *path) {
+  size_t i = path[node->height];
   if (node->height == 0) {
     close_entry(node, i);
     store_record_unref(record);
@@ -415,7 +428,7 @@ static void remove_below(struct record_node *node, struct store_record *record,
   }
 
   struct record_node *child = own(&node->children[i].node);
-  remove_below(child, record, key);
+  remove_below(child, record, path);
   if (child->n == 0) {
     free_node(child);
     close_entry(node, i);
@@ -437,10 +450,8 @@ static void lower_root(struct record_tree *index) {
 }
 
 void record_tree_remove(struct record_tree *index, struct store_record *record) {
-  struct record_key key = key_of(record);
-
-  assert(index->root != NULL);
-  remove_below(own(&index->root), record, &key);
+  find_path(index, record);
+  remove_below(own(&index->root), record, index->last_path);
   lower_root(index);
   if (index->root->n == 0) record_tree_close(index);
 }

@@ -4,7 +4,7 @@
 #include <xxhash.h>
 
 #include "base/array.h"
-#include "store/field_index.h"
+#include "store/internal.h"
 
 static const char *const on_delete_names[] = {
     [ON_DELETE_REFUSE] = "refuse", [ON_DELETE_CASCADE] = "cascade", [ON_DELETE_NULL] = "null"};
@@ -92,6 +92,17 @@ struct slice reference_find_value(const struct reference *r, struct slice docume
   json_finder_begin(&finder, &paths, json_trim(document));
   while (!json_finder_step(&finder, &budget)) budget = UINT32_MAX;
   return finder.found[0];
+}
+
+bool store_may_have_nulled(const struct store *store, const struct store_record *record) {
+  /* An image does not tell which references there were when its documents were written. */
+  const bool has_seen_references =
+      (record->is_new || record->is_replacement) && record->revision > store->references_revision;
+  if (has_seen_references &&
+      store_get(store, slice_of(REFERENCES_COLLECTION), store_record_collection(record)) == NULL)
+    return false;
+  const struct slice body = store_record_body(record);
+  return memmem(body.at, body.n, "null", strlen("null")) != NULL;
 }
 
 /* ---- Sets ---- */

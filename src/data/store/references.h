@@ -52,6 +52,9 @@ static inline enum reference_value reference_parent_id(const struct reference *r
   return reference_id_of_value(reference_find_value(r, document), id);
 }
 
+/* Returns false if on_delete=null has certainly not written this version of a document. */
+bool store_may_have_nulled(const struct store *, const struct store_record *);
+
 /* ---- Sets of references ---- */
 
 /* A set owns its references, and counts its holders. It must not change once it is shared. */

@@ -106,11 +106,16 @@ static bool continue_updates(struct store *store, size_t work_max) {
     index_sweep_step(store, s->sweep);
     return true;
   }
-  const struct store_record *old = s->changes[s->indexed_n].old;
+  changes_prefetch(s->changes, s->indexed_n, s->unique.n);
+  if (s->sweep != NULL && index_sweep_finish_delete(store, s->sweep, &s->changes[s->indexed_n])) {
+    s->indexed_n++;
+    return true;
+  }
+  struct store_record *old = s->changes[s->indexed_n].old;
   struct store_record *record = s->changes[s->indexed_n].record;
   const struct slice body = record != NULL ? store_record_body(record) : (struct slice){0};
   if (old != NULL && declared_indexes_have_many_arrays(indexes, store_record_collection(old)) &&
-      !declared_indexes_scan_ahead(store, store_record_collection(old), store_record_id(old), body, work_max))
+      !declared_indexes_scan_ahead(store, old, body, work_max))
     return false;
   declared_indexes_apply_write(indexes, old, record);
   declared_indexes_end_scans(indexes);
@@ -155,6 +160,10 @@ static void end_staging(struct store *store) {
   store->old_indexes = store->staged->indexes_before;
   free(store->staged);
   store->staged = NULL;
+}
+
+const struct unique_change *staged_changes(const struct store *store, size_t n) {
+  return store->staged != NULL && store->staged->unique.n == n ? store->staged->changes : NULL;
 }
 
 size_t staged_end(struct store *store, struct unique_change *changes, struct store_operation *violation) {

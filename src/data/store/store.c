@@ -72,7 +72,7 @@ void store_free(struct store *store) {
 /* One log entry may remove hundreds of documents, and must not read all their bytes again. So a long record
  * keeps its part of the state hash behind its data. */
 static size_t kept_hash_bytes(uint64_t data_bytes) {
-  enum { LONG_BYTES = 4096 };
+  enum { LONG_BYTES = 512 };
   return data_bytes >= LONG_BYTES ? sizeof(struct state_hash) : 0;
 }
 
@@ -310,6 +310,7 @@ void store_insert(struct store *store, uint64_t hash, struct store_record *recor
   expiring_change(&store->expiring, NULL, record);
   count_change(store, NULL, record);
   store->documents++;
+  store_forget_lookups(store, store_record_collection(record));
 }
 
 void store_replace(struct store *store, uint64_t hash, struct store_record *old,
@@ -319,6 +320,7 @@ void store_replace(struct store *store, uint64_t hash, struct store_record *old,
   searches_apply_write(store, old, record);
   expiring_change(&store->expiring, old, record);
   table_replace(&store->table, hash, old, record);
+  store_forget_lookups(store, store_record_collection(old));
   record_tree_replace(&store->index, old, record);
 }
 
@@ -329,6 +331,7 @@ void store_remove(struct store *store, uint64_t hash, struct store_record *old) 
   searches_apply_write(store, old, NULL);
   expiring_change(&store->expiring, old, NULL);
   table_remove(&store->table, hash, old);
+  store_forget_lookups(store, store_record_collection(old));
   record_tree_remove(&store->index, old);
 }
 
@@ -415,16 +418,21 @@ struct store_record *store_get(const struct store *store, struct slice collectio
 }
 
 /* As store_get(), for a hidden collection whose ids are names of collections. Each write asks several times
- * for the same name, and hashing it would take most of that time. */
-static struct store_record *get_by_name(const struct store *store, struct recent_hash *recent,
+ * for the same name. */
+static struct store_record *get_by_name(const struct store *store, struct recent_lookup *recent,
                                         struct slice hidden, struct slice name) {
   if (name.n == 0 || name.n > sizeof recent->name) return store_get(store, hidden, name);
   if (!slice_equal(name, (struct slice){recent->name, recent->name_bytes})) {
-    recent->hash = table_hash(&store->table, hidden, name);
+    recent->record = store_get(store, hidden, name);
     recent->name_bytes = name.n;
     memcpy(recent->name, name.at, name.n);
   }
-  return store_find(store, recent->hash, hidden, name);
+  return recent->record;
+}
+
+void store_forget_lookups(struct store *store, struct slice collection) {
+  if (collection_is_hidden(collection))
+    store->recent->schema.name_bytes = store->recent->counter.name_bytes = 0;
 }
 
 struct store_record *store_counter_record(const struct store *store, struct slice collection) {

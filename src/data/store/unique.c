@@ -302,10 +302,36 @@ static bool claim_new_values(struct store *store, const struct unique_change *ch
   return true;
 }
 
-void unique_indexes_prefetch(const struct store *store, struct slice collection, uint64_t hash) {
+void unique_indexes_prefetch(const struct store *store, struct slice collection, const uint64_t hashes[],
+                             size_t n) {
   const struct unique_indexes *m = &store->unique;
   for (size_t i = first_position(m, collection); is_on_collection(m, i, collection); i++)
-    table_prefetch(m->all[i].table, hash);
+    table_prefetch_items(m->all[i].table, hashes, n);
+}
+
+/* Call this before change i is released. It lets the cache misses of several releases overlap. */
+static void prefetch_old_values(const struct store *store, const struct unique_update *update, size_t i) {
+  enum { GROUP = 16 };
+  const struct unique_indexes *m = &store->unique;
+  const struct unique_change *changes = update->changes + i;
+  if (i % GROUP != 0 || update->n == 1 || changes->old == NULL) return;
+  uint64_t hashes[GROUP];
+  const size_t n = smaller_of(update->n - i, GROUP);
+  for (size_t k = 0; k < n; k++) {
+    hashes[k] = changes[k].hash;
+    __builtin_prefetch(changes[k].old);
+  }
+
+  /* The other changes are likely to be in the first one's collection. */
+  const struct slice collection = store_record_collection(changes->old);
+  for (size_t at = first_position(m, collection); is_on_collection(m, at, collection); at++) {
+    const struct table *table = m->all[at].table;
+    table_prefetch_items(table, hashes, n);
+    for (size_t k = 0; k < n; k++) {
+      const struct claim *claim = table_search(table, hashes[k], claim_is_of_document, changes[k].old);
+      if (claim != NULL) table_prefetch(table, claim->values[0].low);
+    }
+  }
 }
 
 static struct journal_entry take_from_journal(struct unique_indexes *m) {
@@ -344,6 +370,7 @@ static bool update_tables(struct store *store, struct unique_update *update, siz
       undo_newest_change(store);
     } else if (update->released_n < update->n) {
       /* All old values are released first, so that two documents can swap theirs. */
+      prefetch_old_values(store, update, update->released_n);
       const struct unique_change *change = &update->changes[update->released_n++];
       if (change->old != NULL) release_old_values(store, change);
     } else if (update->accepted_n < update->n) {
@@ -389,11 +416,50 @@ void unique_update_end(struct store *store) {
   }
 }
 
+/* Returns true if the change replaces a document by one with the same values in all unique indexes. */
+static bool keeps_values(struct store *store, const struct unique_change *change) {
+  const struct unique_indexes *m = &store->unique;
+  if (change->old == NULL || change->record == NULL) return false;
+  const struct slice collection = store_record_collection(change->old);
+  for (size_t i = first_position(m, collection); is_on_collection(m, i, collection); i++) {
+    const struct unique_index *u = &m->all[i];
+    struct unique_values values;
+    store->indexes.work += change->record->body_bytes / WALKED_BYTES_PER_OPERATION;
+    if (is_checking(u) || find_values(store, u, change->record, &values) != STORE_DONE) return false;
+    store->indexes.work += values.n;
+
+    const struct claim *claim = table_search(u->table, change->hash, claim_is_of_document, change->old);
+    if (claim == NULL && values.n == 0) continue;
+    if (claim == NULL || claim->n != values.n || claim->capacity != values.n ||
+        claim->has_unfolded != values.has_unfolded ||
+        memcmp(claim->values, values.all, values.n * sizeof *values.all) != 0)
+      return false;
+  }
+  return true;
+}
+
+static void pass_claims_on(struct unique_indexes *m, const struct unique_change *change) {
+  const struct slice collection = store_record_collection(change->old);
+  for (size_t i = first_position(m, collection); is_on_collection(m, i, collection); i++) {
+    struct claim *claim = table_search(m->all[i].table, change->hash, claim_is_of_document, change->old);
+    if (claim != NULL) claim->document = change->record;
+  }
+}
+
 size_t unique_indexes_apply(struct store *store, const struct unique_change *changes, size_t n,
                             struct store_operation *violation) {
   struct unique_update update = {.changes = changes, .n = n};
   if (store->unique.n == 0) return n;
   assert(store->unique.journal.n == 0);
+
+  /* Most updates change no unique value. If one does, all release theirs: that decides which is rejected. */
+  size_t kept_n = 0;
+  while (kept_n < n && keeps_values(store, &changes[kept_n])) kept_n++;
+  if (kept_n == n) {
+    for (size_t i = 0; i < n; i++) pass_claims_on(&store->unique, &changes[i]);
+    return n;
+  }
+
   unique_update_step(store, &update, SIZE_MAX);
   unique_update_end(store);
   *violation = update.violation;
