@@ -6,6 +6,7 @@
 #include "writes/change.h"
 
 #include "reads/shapes.h"
+#include "store/prefetch.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -70,7 +71,15 @@ void change_add_leftover(struct exchange *x, struct change_job *c, const struct 
   change_update_candidate(x, c, 0, budget);
 }
 
+static void prefetch_matches(const struct exchange *x, const struct queue *matches) {
+  struct store_record *records[PREFETCHED_MAX];
+  const size_t n = smaller_of(matches->n, PREFETCHED_MAX);
+  for (size_t i = 0; i < n; i++) records[i] = *(struct store_record **)queue_at(matches, i);
+  store_prefetch_documents(replica_store(x->replica), records, n);
+}
+
 void change_take_collected_match(struct exchange *x, struct change_job *c, size_t *budget) {
+  if (c->matches.n % PREFETCHED_MAX == 0) prefetch_matches(x, &c->matches);
   struct store_record *match = *(struct store_record **)queue_at(&c->matches, 0);
   queue_pop(&c->matches);
   large_delete_forget_checks(&c->large_delete);

@@ -1,5 +1,5 @@
-/* A delete by filter can propose thousands of matches as one transaction. Each node then passes its indexes
- * once, and need not search them for each document (store/index_sweep.h).
+/* A delete by filter can propose up to thousands of matches as one transaction. Each node then passes its
+ * indexes once, and need not search them for each document (store/index_sweep.h).
  *
  * Such an entry costs what a cascade of its size does: later writes wait for it, its documents go in one
  * turn, and readers keep a copy of the indexes meanwhile. So it is used only where it saves time, and while

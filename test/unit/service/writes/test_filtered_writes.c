@@ -91,6 +91,10 @@ TEST(a_change_keeps_no_view_that_it_can_do_without) {
     fake_replica_write(c.replica, &(struct command){.type = COMMAND_DECLARE_INDEX,
                                                     .collection = slice_of("items"),
                                                     .id = slice_of("due")});
+    /* The index of words keeps a delete from taking one large entry. */
+    fake_replica_write(c.replica, &(struct command){.type = COMMAND_DECLARE_INDEX,
+                                                    .collection = slice_of("items"),
+                                                    .id = slice_of("*")});
     if (i < CASES_SHORT_OF_MEMORY) store_set_account(store, memory_account_of(0, UINT32_MAX, UINT64_MAX));
     struct store_record *first = store_record_ref(store_get(store, slice_of("items"), slice_of("j0")));
     run_to_proposal(&c, cases[i][0], cases[i][1], cases[i][2] != NULL ? PATCH : "Prefer: return=minimal\r\n",

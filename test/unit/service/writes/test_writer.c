@@ -25,7 +25,8 @@ static const char *lines_of(int first, int ids, const char *field) {
 static void open_filled(struct client *c, uint64_t data_bytes_max) {
   client_open_limited(c, data_bytes_max);
   import(c, "", "", lines_of(0, DOCUMENTS, "a"));
-  for (const char *field = "abcdefg"; *field != '\0'; field++)
+  /* The index of words keeps a delete from taking one large entry. */
+  for (const char *field = "abcdef*"; *field != '\0'; field++)
     fake_replica_write(
         c->replica,
         &(struct command){.type = COMMAND_DECLARE_INDEX, .collection = slice_of("items"), .id = {field, 1}});
