@@ -17,13 +17,21 @@ static bool is_container(struct slice value) {
   return value.at[0] == '{' || value.at[0] == '[';
 }
 
-enum json_flat_merge json_merge_flat(struct slice document, struct slice patch, bool keeps_nulls,
-                                     struct bytes *out) {
+/* What happens where the patch repeats a value of the document. */
+enum repeated_value {
+  REPEATED_IS_REPLACED, /* the patch's spelling wins */
+  REPEATED_STAYS,       /* unless it is null */
+  REPEATED_NULL_STAYS,  /* any other one stays too */
+};
+
+static enum json_flat_merge merge(struct slice document, struct slice patch, enum repeated_value repeated,
+                                  struct bytes *out) {
   struct given_field given[FIELDS_MAX];
   struct slice name, value;
   size_t given_n = 0;
   for (struct json_cursor cursor = json_open(patch); json_next_member(&cursor, &name, &value);) {
     if (given_n == FIELDS_MAX || value.at[0] == '{') return JSON_NOT_FLAT;
+    if (repeated == REPEATED_IS_REPLACED && (value.at[0] == '[' || value.at[0] == 'n')) return JSON_NOT_FLAT;
     given[given_n++] = (struct given_field){name, value};
   }
 
@@ -41,7 +49,8 @@ enum json_flat_merge json_merge_flat(struct slice document, struct slice patch, 
     matched_n++;
 
     const bool is_null = new.at[0] == 'n';
-    if (json_is_same_value(value, new) && (!is_null || keeps_nulls)) continue;
+    const bool may_stay = repeated == REPEATED_NULL_STAYS || (repeated == REPEATED_STAYS && !is_null);
+    if (may_stay && json_is_same_value(value, new)) continue;
     if (is_null || is_container(new) || is_container(value)) return JSON_NOT_FLAT;
     replacements[replaced_n++] = (struct replacement){value, new};
   }
@@ -57,6 +66,15 @@ enum json_flat_merge json_merge_flat(struct slice document, struct slice patch, 
   }
   bytes_append(out, copied, (size_t)(document.at + document.n - copied));
   return JSON_FLAT_MERGED;
+}
+
+enum json_flat_merge json_merge_flat(struct slice document, struct slice patch, bool keeps_nulls,
+                                     struct bytes *out) {
+  return merge(document, patch, keeps_nulls ? REPEATED_NULL_STAYS : REPEATED_STAYS, out);
+}
+
+bool json_replace_scalars(struct slice document, struct slice patch, struct bytes *out) {
+  return merge(document, patch, REPEATED_IS_REPLACED, out) == JSON_FLAT_MERGED;
 }
 
 bool json_merge_is_document(struct slice patch) {

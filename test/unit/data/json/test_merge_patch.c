@@ -3,6 +3,7 @@
 #include "json_judge.h"
 #include "json_patch_case.h"
 #include "unit.h"
+#include "json/flat_merge.h"
 
 static void assert_merged(const char *document, const char *patch, const char *result) {
   assert_patched(JSON_MERGE_PATCH, document, patch, result);
@@ -157,4 +158,40 @@ TEST(another_implementation_agrees) {
     bytes_close(&patch);
     bytes_close(&expected);
   }
+}
+
+static struct slice random_fields(struct random *r, struct bytes *out, uint64_t one_in) {
+  static const char *const names[] = {"a", "b", "\\u0063", "c.d", ""};
+  static const char *const values[] = {"1",    " 1.0 ", "\"x\"", "\"\\u0078\"", "true", "\n\"\\\"},\"",
+                                       "null", "[1]",   "{}"};
+  out->n = 0;
+  bytes_append_string(out, "{");
+  for (size_t i = 0, first = random_below(r, 5); i < 5; i++) {
+    if (random_below(r, one_in) != 0) continue;
+    const char *name = i == 0 && first == 2 ? "c" : names[(first + i) % 5];
+    bytes_printf(out, "%s\"%s\":%s", out->n > 1 ? ", " : "", name, values[random_below(r, 9)]);
+  }
+  bytes_append_string(out, "}");
+  return slice_of_bytes(out);
+}
+
+TEST(replacing_scalars_gives_the_same_bytes) {
+  enum { ROUNDS = 5000 };
+  struct random r = {1};
+  struct bytes texts[2] = {{0}}, result = {0};
+  size_t flat_n = 0;
+  for (size_t round = 0; round < ROUNDS; round++, result.n = 0) {
+    const struct slice document = random_fields(&r, &texts[0], 1 + round % 2),
+                       patch = random_fields(&r, &texts[1], 3);
+    if (!json_replace_scalars(document, patch, &result)) {
+      assert_int_equal(result.n, 0);
+      continue;
+    }
+    flat_n++;
+    assert_merged(bytes_text(&texts[0]), bytes_text(&texts[1]), bytes_text(&result));
+  }
+  assert_in_range(flat_n, ROUNDS / 10, ROUNDS / 2);
+  bytes_close(&texts[0]);
+  bytes_close(&texts[1]);
+  bytes_close(&result);
 }
