@@ -28,7 +28,7 @@ static uint64_t logged_bytes(const struct store_record *record) {
 }
 
 size_t store_growth_add(struct store_growth *growth, const struct store *store,
-                        const struct store_record *old, struct slice body) {
+                        const struct store_record *old, struct slice body, bool *may_touch_indexes) {
   const struct slice collection = store_record_collection(old);
   struct store_record *record = store_record_with_body(old, body);
   size_t units = body.n;
@@ -37,8 +37,8 @@ size_t store_growth_add(struct store_growth *growth, const struct store *store,
   growth->memory_bytes += saturating_sub(record_memory_bytes(record), record_memory_bytes(old)) +
                           searches_growth_bytes(store, old, record);
 
-  if (store_count_collection_indexes(store, collection) > 0 &&
-      store_count_touched_indexes(store, old, body) > 0) {
+  *may_touch_indexes = store_count_touched_indexes(store, old, body) > 0;
+  if (*may_touch_indexes) {
     struct store_index index;
     growth->memory_bytes += unique_indexes_growth_bytes(store, record);
     for (size_t i = 0; store_collection_index_at(store, collection, i, &index); i++) {

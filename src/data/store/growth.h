@@ -11,9 +11,10 @@ struct store_growth {
   uint64_t log_bytes;    /* of the writes, in batches */
 };
 
-/* Adds the replacement of a document's body. Returns the cost, as bytes of JSON parsed. */
+/* Adds the replacement of a document's body. Returns the cost, as bytes of JSON parsed. If *may_touch_indexes
+ * becomes false, the document keeps all its indexed values. */
 size_t store_growth_add(struct store_growth *, const struct store *, const struct store_record *,
-                        struct slice body);
+                        struct slice body, bool *may_touch_indexes);
 /* Returns the memory of all indexes and searches, without the unique tables. */
 uint64_t store_rebuildable_bytes(const struct store *);
 

@@ -5,13 +5,16 @@
 
 #include "api/outcomes.h"
 #include "api/proposals.h"
+#include "store/prefetch.h"
 
 enum { WALK_UNITS = 256 }; /* cost of finding the next document and of its command, as bytes of JSON parsed */
 
-void filling_begin(struct filling *f, struct exchange *x, struct slice collection, uint64_t schema_revision) {
+void filling_begin(struct filling *f, struct exchange *x, struct slice collection, uint64_t schema_revision,
+                   const struct new_fields *new_fields) {
   assert(schema_revision <= replica_applied(x->replica));
-  *f = (struct filling){
-      .collection = collection, .schema_revision = schema_revision, .writer.spans_entries = true};
+  *f = (struct filling){.collection = collection,
+                        .schema_revision = schema_revision,
+                        .writer = {.spans_entries = true, .new_fields = new_fields}};
   /* The history shows all requests that fill one schema as one change. */
 
   struct bytes name = {0};
@@ -46,8 +49,30 @@ static struct write write_of(const struct filling *f, struct store_record *recor
                         .draft.timestamps = TIMESTAMPS_KEEP};
 }
 
-enum filling_progress filling_step(struct filling *f, struct exchange *x, size_t *budget,
-                                   struct error *error) {
+/* The next records of the walk. They stay in place only during one step. */
+struct run {
+  struct store_record *const *records;
+  size_t n, prefetched_n;
+};
+
+/* Returns the document behind f->after, or NULL. */
+static struct store_record *peek_document(const struct filling *f, const struct store *store,
+                                          struct run *run) {
+  if (run->n == 0) {
+    run->n = store_records_after(store, f->collection, slice_of_bytes(&f->after), &run->records);
+    run->prefetched_n = 0;
+  }
+  if (run->n == 0 || !slice_equal(store_record_collection(run->records[0]), f->collection)) return NULL;
+  if (run->prefetched_n == 0) {
+    store_prefetch_documents(store, run->records, run->n);
+    run->prefetched_n = PREFETCHED_MAX;
+  }
+  return run->records[0];
+}
+
+/* Continues to prepare a write, or adds the next document, or proposes the batch. */
+static enum filling_progress advance(struct filling *f, struct exchange *x, struct run *run, size_t *budget,
+                                     struct error *error) {
   struct bulk_writer *w = &f->writer;
   const enum writer_status status = writer_prepare(w, x, budget, error);
   if (status == WRITER_MORE) return FILLING_MORE;
@@ -58,17 +83,26 @@ enum filling_progress filling_step(struct filling *f, struct exchange *x, size_t
   if (status == WRITER_VIOLATION) return fail_at_document(writer_next(w)->id, error);
   assert(status == WRITER_READY);
 
-  struct store_record *record =
-      store_after(replica_store(x->replica), f->collection, slice_of_bytes(&f->after));
+  struct store_record *record = peek_document(f, replica_store(x->replica), run);
   budget_spend(budget, WALK_UNITS);
   if (record == NULL && w->n == 0) return FILLING_DONE;
   if (record == NULL || writer_is_full(w, record->body_bytes)) return propose(f, x, error);
+  *run = (struct run){run->records + 1, run->n - 1, run->prefetched_n - 1};
   f->after.n = 0;
   bytes_append_slice(&f->after, store_record_id(record));
   if (record->is_new && record->revision > f->schema_revision) return FILLING_MORE; /* created complete */
   const struct write write = write_of(f, record);
   writer_add(w, &write);
   return FILLING_MORE;
+}
+
+enum filling_progress filling_step(struct filling *f, struct exchange *x, size_t *budget,
+                                   struct error *error) {
+  struct run run = {0};
+  enum filling_progress progress = FILLING_MORE;
+  while (progress == FILLING_MORE && *budget > 0 && !x->call->ends_turn)
+    progress = advance(f, x, &run, budget, error);
+  return progress;
 }
 
 void filling_explain_verdict(const struct exchange *x, enum replica_verdict verdict, struct error *error) {

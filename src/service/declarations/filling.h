@@ -26,8 +26,9 @@ enum filling_progress {
   FILLING_FAILED, /* *error is set; after PROBLEM_BUSY, a later step can continue */
 };
 
-/* The schema with this revision is applied. */
-void filling_begin(struct filling *, struct exchange *, struct slice collection, uint64_t schema_revision);
+/* The schema with this revision is applied. Its new fields must stay until the filling is closed. */
+void filling_begin(struct filling *, struct exchange *, struct slice collection, uint64_t schema_revision,
+                   const struct new_fields *);
 enum filling_progress filling_step(struct filling *, struct exchange *, size_t *budget, struct error *);
 enum filling_progress filling_take_result(struct filling *, const struct exchange *, struct replica_result *,
                                           struct error *);

@@ -89,7 +89,13 @@ static enum inspection_progress start(struct exchange *x, struct inspection *s, 
   s->term = x->view->term;
   s->validator = schema_validator_new(x->api->secret);
   await_proposals(x, s);
+  if (schema_is_table(s->schema) && !s->skips_rules) s->stage = INSPECTION_COMPARING;
   return INSPECTION_MORE;
+}
+
+static void compare_schemas(const struct exchange *x, struct inspection *s, size_t *budget) {
+  if (new_fields_begin(&s->new_fields, &s->old_schema, x, s->collection, s->schema, budget))
+    s->stage = INSPECTION_SETTLING;
 }
 
 static enum inspection_progress settle(struct exchange *x, struct inspection *s) {
@@ -140,6 +146,7 @@ static bool take_document(const struct exchange *x, struct inspection *s) {
     s->records_n = store_view_records_after(s->view, s->collection, after, &s->records);
   }
   if (s->records_n == 0 || !slice_equal(store_record_collection(*s->records), s->collection)) return false;
+  if (s->records_n > 1) __builtin_prefetch(s->records[1]);
   s->document = *s->records++;
   s->records_n--;
   s->checked_n++;
@@ -222,14 +229,14 @@ static bool check_parents(const struct exchange *x, struct inspection *s, struct
   return false;
 }
 
-static void end_document(const struct exchange *x, struct inspection *s, bool is_valid, size_t *budget) {
-  struct completed_document completed = {0};
+/* `completed` is the new text of a valid document that would change, and otherwise empty. */
+static void end_document(const struct exchange *x, struct inspection *s, bool is_valid,
+                         struct slice completed, size_t *budget) {
   struct error error;
-  const bool is_incomplete = is_valid && schema_validator_take_completed(s->validator, &completed);
+  const bool is_incomplete = completed.n > 0;
   const bool ends_declaration = !is_valid || (is_incomplete && !s->fills);
   if (is_valid && s->suspects.n == 0)
-    check_planned_indexes(
-        x, s, is_incomplete ? slice_of_bytes(&completed.text) : store_record_body(s->document), budget);
+    check_planned_indexes(x, s, is_incomplete ? completed : store_record_body(s->document), budget);
   if (s->suspects.n > 0) {
     /* The report counts the whole collection. That is read in the same view, so it has this document. */
     if (ends_declaration) read_whole_collection(x, s);
@@ -238,15 +245,27 @@ static void end_document(const struct exchange *x, struct inspection *s, bool is
     count_violation(s, &error);
   } else if (is_incomplete) {
     s->incomplete_n++;
-    if (completed.text.n < s->document->body_bytes)
-      s->freed_bytes += s->document->body_bytes - completed.text.n;
-    budget_spend(budget, store_growth_add(&s->growth, replica_store(x->replica), s->document,
-                                          slice_of_bytes(&completed.text)));
-    if (check_parents(x, s, slice_of_bytes(&completed.text), budget))
-      check_unique_values(x, s, slice_of_bytes(&completed.text), budget);
+    if (completed.n < s->document->body_bytes) s->freed_bytes += s->document->body_bytes - completed.n;
+    const struct store *store = replica_store(x->replica);
+    bool may_touch_indexes;
+    budget_spend(budget, store_growth_add(&s->growth, store, s->document, completed, &may_touch_indexes));
+    /* Values that stay are unique already, unless an index is still being checked. */
+    const bool may_repeat_value = may_touch_indexes || store_next_unique_step(store, &(struct command){0});
+    if (check_parents(x, s, completed, budget) && may_repeat_value)
+      check_unique_values(x, s, completed, budget);
   }
   if (ends_declaration) schema_trial_end(&s->trial);
-  bytes_close(&completed.text);
+}
+
+static void begin_document(const struct exchange *x, struct inspection *s, size_t *budget) {
+  struct bytes completed = {0};
+  s->is_within = !new_fields_complete(&s->new_fields, x, s->document, &completed, budget);
+  if (s->is_within)
+    schema_trial_begin_check(s->validator, x, s->schema, s->skips_rules, &s->changes,
+                             s->suspects.n == 0 ? s->old_values : NULL, store_record_body(s->document));
+  else
+    end_document(x, s, true, slice_of_bytes(&completed), budget);
+  bytes_close(&completed);
 }
 
 static enum inspection_progress read_document(struct exchange *x, struct inspection *s, size_t *budget,
@@ -254,15 +273,20 @@ static enum inspection_progress read_document(struct exchange *x, struct inspect
   if (!s->is_within) {
     if (!take_document(x, s)) return end_round(x, s, error);
     budget_spend(budget, INSPECTION_FETCH_UNITS);
-    s->is_within = s->document != NULL;
-    if (s->is_within)
-      schema_trial_begin_check(s->validator, x, s->schema, s->skips_rules, &s->changes,
-                               s->suspects.n == 0 ? s->old_values : NULL, store_record_body(s->document));
+    if (s->document != NULL) begin_document(x, s, budget);
     return INSPECTION_MORE;
   }
   const enum schema_result result = schema_validator_step(s->validator, budget);
   s->is_within = result == SCHEMA_MORE;
-  if (!s->is_within) end_document(x, s, result == SCHEMA_VALID, budget);
+  if (s->is_within) return INSPECTION_MORE;
+
+  struct completed_document completed = {0};
+  if (result == SCHEMA_VALID) {
+    schema_validator_take_completed(s->validator, &completed);
+    new_fields_learn(&s->new_fields, x, s->document, slice_of_bytes(&completed.text));
+  }
+  end_document(x, s, result == SCHEMA_VALID, slice_of_bytes(&completed.text), budget);
+  bytes_close(&completed.text);
   return INSPECTION_MORE;
 }
 
@@ -276,6 +300,8 @@ enum inspection_progress inspection_step(struct inspection *s, struct exchange *
   while (progress == INSPECTION_MORE && *budget > 0) {
     if (s->stage == INSPECTION_STARTING)
       progress = start(x, s, error);
+    else if (s->stage == INSPECTION_COMPARING)
+      compare_schemas(x, s, budget);
     else if (s->stage == INSPECTION_SETTLING)
       progress = settle(x, s);
     else
@@ -320,14 +346,17 @@ void inspection_append_old_values(const struct inspection *s, struct bytes *out)
 size_t inspection_memory_bytes(const struct inspection *s) {
   size_t planned_bytes = 0;
   for (uint32_t i = 0; i < s->planned.n; i++) planned_bytes += planned_unique_memory_bytes(s->planned.at[i]);
-  return planned_bytes + unique_forecast_memory_bytes(&s->forecast) + s->suspects.capacity +
-         s->trial.suspects.capacity + (s->validator != NULL ? schema_validator_memory(s->validator) : 0);
+  return planned_bytes + s->new_fields.text.capacity + unique_forecast_memory_bytes(&s->forecast) +
+         s->suspects.capacity + s->trial.suspects.capacity +
+         (s->validator != NULL ? schema_validator_memory(s->validator) : 0);
 }
 
 void inspection_close(struct inspection *s, struct replica *replica) {
   schema_trial_end(&s->trial);
   close_view(s, replica);
   schema_validator_free(s->validator);
+  strict_schema_close(&s->old_schema);
+  new_fields_close(&s->new_fields);
   bytes_close(&s->suspects);
   bytes_close(&s->violations);
   free_planned_indexes(s);

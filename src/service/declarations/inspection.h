@@ -14,7 +14,7 @@
 #include "base/array.h"
 #include "store/growth.h"
 #include "store/planned_unique.h"
-#include "tables/conformance.h"
+#include "tables/checked_documents.h"
 
 /* The caller sets the fields up to `is_dry_run`, and zeroes the others. */
 struct inspection {
@@ -24,11 +24,20 @@ struct inspection {
   bool fills;                    /* a table accepts incomplete documents */
   bool is_dry_run;               /* there is no trial, and only one round */
 
-  enum { INSPECTION_STARTING, INSPECTION_SETTLING, INSPECTION_READING, INSPECTION_ENDED } stage;
+  enum {
+    INSPECTION_STARTING,
+    INSPECTION_COMPARING,
+    INSPECTION_SETTLING,
+    INSPECTION_READING,
+    INSPECTION_ENDED
+  } stage;
   uint64_t deadline_ms;               /* for the end of another trial */
   struct schema_validator *validator; /* owned */
   struct schema_trial trial;
   uint64_t term; /* in which the trial began */
+
+  struct strict_schema old_schema; /* until it is compared with the new one */
+  struct new_fields new_fields;    /* spares the documents that it covers their check */
 
   /* The round. */
   unsigned rounds_n;

@@ -5,6 +5,7 @@
 #include "api/proposals.h"
 #include "base/memory.h"
 #include "schema/field_types.h"
+#include "schema/independent_fields.h"
 #include "store/counters.h"
 #include "tables/document.h"
 #include "tables/frozen_fields.h"
@@ -334,6 +335,18 @@ bool conformance_is_current(const struct exchange *x, struct slice collection, u
 uint64_t conformance_stamp_unchecked(const struct exchange *x, struct slice collection) {
   const struct demands d = demands_of(schemas_of(x), x, collection);
   return d.trial != NULL ? d.stamp | STAMP_SUSPECT : d.stamp;
+}
+
+uint64_t conformance_stamp_valid(const struct exchange *x, struct slice collection) {
+  const struct demands d = demands_of(schemas_of(x), x, collection);
+  return d.trial != NULL ? 0 : d.stamp;
+}
+
+bool conformance_judges_fields_alone(const struct exchange *x, struct slice collection) {
+  const struct known_schema *known = newest_schema(schemas_of(x), x, collection);
+  if (known == NULL || known->schema == NULL || schema_compile(known->schema, &(size_t){1}) != SCHEMA_VALID)
+    return false;
+  return schema_has_independent_fields(known->schema) && !schema_has_timestamps(known->schema);
 }
 
 bool conformance_admit(const struct exchange *x, const struct command *c, struct error *error) {

@@ -78,6 +78,9 @@ enum schema_result conformance_step(struct conformance *, const struct exchange 
  * stored schema. The document need not be valid. Returns false if the budget ran out. */
 bool conformance_type_id(struct conformance *, const struct exchange *, struct slice collection,
                          struct slice id, struct bytes *document, size_t *budget);
+static inline bool conformance_is_under_way(const struct conformance *c) {
+  return c->held.schema != NULL;
+}
 /* Abandons the check that is under way. The struct can be used again. */
 void conformance_close(struct conformance *);
 size_t conformance_memory_bytes(const struct conformance *); /* beyond the reservation */
@@ -85,6 +88,11 @@ size_t conformance_memory_bytes(const struct conformance *); /* beyond the reser
 bool conformance_is_current(const struct exchange *, struct slice collection, uint64_t stamp);
 /* Returns the stamp for a document that is exempt from its schema. A schema on trial still looks at it. */
 uint64_t conformance_stamp_unchecked(const struct exchange *, struct slice collection);
+/* Returns the stamp for a document that is known to pass the collection's newest schema. It is 0 while
+ * another one is on trial, so that the document is checked after all. */
+uint64_t conformance_stamp_valid(const struct exchange *, struct slice collection);
+/* Returns true if the newest schema has compiled, has independent fields, and sets no timestamps. */
+bool conformance_judges_fields_alone(const struct exchange *, struct slice collection);
 /* The gate's check of the stamps. */
 bool conformance_admit(const struct exchange *, const struct command *, struct error *);
 

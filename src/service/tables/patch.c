@@ -6,6 +6,7 @@
 #include "api/content.h"
 #include "tables/document.h"
 #include "tables/frozen_fields.h"
+#include "json/flat_merge.h"
 
 /* ---- The request ---- */
 
@@ -100,8 +101,10 @@ static size_t working_bytes(const struct exchange *x, const struct patch_input *
 static void patcher_open(struct patcher *p, struct api *api, const struct patch_input *input) {
   p->text_bytes = input->document.n + input->patch.n;
   p->api = api;
-  p->binding =
-      (struct patch_binding){.kind = input->kind, .document = input->document, .patch = input->patch};
+  p->binding = (struct patch_binding){.kind = input->kind,
+                                      .document = input->document,
+                                      .patch = input->patch,
+                                      .is_complete = input->is_complete};
 }
 
 void patcher_close(struct patcher *p) {
@@ -152,10 +155,10 @@ static void restore_id(struct slice result, struct slice id, struct slice stored
 }
 
 /* Fails if the result is not an object, is too large, or has a different id. */
-static bool copy_result(const struct patcher *p, const struct patch_input *input, bool is_row,
-                        struct bytes *document, bool *has_inserted_id, struct error *error) {
+static bool copy_result(const struct patcher *p, const struct patch_input *input, struct slice result,
+                        bool is_row, struct bytes *document, bool *has_inserted_id, struct error *error) {
   struct parsed_document parsed;
-  const struct slice result = json_patch_result(p->patch), id = document_find_id(result);
+  const struct slice id = document_find_id(result);
   if (!document_parse(result, id, &parsed, error))
     return error_set(error, PROBLEM_PATCH_NOT_APPLICABLE,
                      "The result of the patch is not a JSON object, so it cannot be stored as a document.");
@@ -222,6 +225,30 @@ static bool is_declared(const void *patcher, struct slice name, size_t *budget) 
   return is_listed;
 }
 
+/* Checks and copies the patched text, and closes the patcher. */
+static enum json_patch_progress finish(struct patcher *p, const struct exchange *x,
+                                       const struct patch_input *input, struct slice patched,
+                                       struct bytes *result, struct error *error) {
+  const bool is_row = x->call->is_lenient && input->kind == JSON_MERGE_PATCH;
+  bool has_inserted_id = false;
+  const bool is_allowed = copy_result(p, input, patched, is_row, result, &has_inserted_id, error) &&
+                          keeps_frozen_fields(p, x, input, slice_of_bytes(result), error) &&
+                          keeps_creation_time(p, x, slice_of_bytes(result), error);
+  patcher_close(p);
+  p->has_inserted_id = has_inserted_id;
+  return is_allowed ? JSON_PATCH_DONE : JSON_PATCH_FAILED;
+}
+
+/* Applies a bound patch in one pass. Returns false if it needs json/patch.h, or several slices. */
+static bool replace_scalars(const struct patch_binding *b, struct bytes *patched, size_t *budget) {
+  enum { BYTES_MAX = 16 * 1024, PASSED_PER_UNIT = 2 };
+  if (b->kind != JSON_MERGE_PATCH || b->document.n + b->patch.n > BYTES_MAX) return false;
+  if (json_type(b->patch) != JSON_OBJECT || json_type(b->document) != JSON_OBJECT) return false;
+  if (!json_replace_scalars(b->document, b->patch, patched)) return false;
+  budget_spend(budget, b->patch.n + b->document.n / PASSED_PER_UNIT);
+  return true;
+}
+
 enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *x,
                                       const struct patch_input *input, struct bytes *result, size_t *budget,
                                       struct error *error) {
@@ -238,24 +265,26 @@ enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *
     const enum schema_result bound = patch_binding_step(&p->binding, x, input->collection, budget, error);
     if (bound == SCHEMA_INVALID) patcher_close(p);
     if (bound != SCHEMA_VALID) return bound == SCHEMA_MORE ? JSON_PATCH_MORE : JSON_PATCH_FAILED;
+
+    struct bytes patched = {0};
+    if (replace_scalars(&p->binding, &patched, budget)) {
+      const enum json_patch_progress progress = finish(p, x, input, slice_of_bytes(&patched), result, error);
+      p->was_flat = slice_equal(slice_of_bytes(result), slice_of_bytes(&patched));
+      bytes_close(&patched);
+      return progress;
+    }
+
     p->patch = patch_binding_start(&p->binding, x->api);
     if (input->is_plain) json_patch_reject_mistakes(p->patch);
     if (input->is_plain && !x->call->is_lenient)
       json_patch_reject_dotted_names(p->patch, (struct json_patch_names){p, is_declared});
   }
   p->schema_text = stored_schema_json(replica_newest_schema(x->replica, input->collection).body);
-  enum json_patch_progress progress = json_patch_step(p->patch, budget);
+  const enum json_patch_progress progress = json_patch_step(p->patch, budget);
   if (progress == JSON_PATCH_MORE) return progress;
-  bool has_inserted_id = false;
-  if (progress == JSON_PATCH_FAILED)
-    explain_fault(p, input->kind, error);
-  else if (!copy_result(p, input, x->call->is_lenient && input->kind == JSON_MERGE_PATCH, result,
-                        &has_inserted_id, error) ||
-           !keeps_frozen_fields(p, x, input, slice_of_bytes(result), error) ||
-           !keeps_creation_time(p, x, slice_of_bytes(result), error))
-    progress = JSON_PATCH_FAILED;
+  if (progress == JSON_PATCH_DONE) return finish(p, x, input, json_patch_result(p->patch), result, error);
+  explain_fault(p, input->kind, error);
   patcher_close(p);
-  p->has_inserted_id = has_inserted_id;
   return progress;
 }
 

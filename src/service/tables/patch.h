@@ -31,6 +31,7 @@ struct patch_input {
   bool is_plain; /* the patch was sent as plain application/json, so likely mistakes are rejected */
   struct slice patch;
   struct slice id, document, collection;
+  bool is_complete; /* the document is a stored one that its schema would not change; may be left false */
 };
 
 /* The state of applying one patch to one document. An all-zero struct is a closed patcher. */
@@ -42,6 +43,7 @@ struct patcher {
   struct slice schema_text; /* of the collection, or empty; valid only during a step; not owned */
   size_t text_bytes;        /* size of the document and the patch together */
   bool has_inserted_id; /* after JSON_PATCH_DONE: neither the document nor the patch has supplied the id */
+  bool was_flat; /* likewise: the patch has only replaced the values of top-level fields, as they were sent */
 };
 
 /* Begins or continues to apply the patch. The input must not change while the patcher is open. With

@@ -280,7 +280,8 @@ enum schema_result patch_binding_step(struct patch_binding *b, const struct exch
     b->stage = b->held.schema != NULL ? PATCH_COMPLETES_DOCUMENT : PATCH_IS_BOUND;
   }
   if (b->stage == PATCH_COMPLETES_DOCUMENT) {
-    if (schema_is_table(b->held.schema)) result = complete_document(b, x->api, budget, error);
+    if (schema_is_table(b->held.schema) && !b->is_complete)
+      result = complete_document(b, x->api, budget, error);
     if (result != SCHEMA_VALID) return result;
     b->stage = PATCH_IS_READ;
   }

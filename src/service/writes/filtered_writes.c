@@ -406,6 +406,7 @@ enum api_action filtered_write(struct exchange *x) {
   c->writer.patch_kind = kind;
   c->writer.is_plain = is_plain;
   c->writer.spans_entries = true;
+  c->writer.has_one_patch = true;
   if (!change_is_delete(c)) note_fields(x, c);
   if (!change_is_delete(c)) c->lasts_ms = parameter_ttl_ms(x);
   c->limit = limit;

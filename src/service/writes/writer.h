@@ -17,7 +17,7 @@
 #ifndef CORACLE_WRITES_WRITER_H
 #define CORACLE_WRITES_WRITER_H
 
-#include "tables/conformance.h"
+#include "tables/checked_documents.h"
 #include "tables/patch.h"
 #include "writes/latches.h"
 #include "writes/serial_ids.h"
@@ -73,8 +73,10 @@ struct bulk_writer {
   enum json_patch_kind patch_kind; /* set by the caller, as is `is_plain`; see struct patch_input */
   bool is_plain;
   struct slice notes; /* set by the caller, if all writes have one patch (store/notes.h); not owned */
-  bool logs_deleted_documents; /* set by the caller, if a replay of the request is to show them */
-  bool spans_entries;          /* set by the caller */
+  bool logs_deleted_documents;         /* set by the caller, if a replay of the request is to show them */
+  bool has_one_patch;                  /* set by the caller, if all writes have the same */
+  const struct new_fields *new_fields; /* set by a filling; not owned */
+  bool spans_entries;                  /* set by the caller */
   bool is_by_key; /* set by an import by key: no two writes have one document, and see WRITER_UNCHANGED */
   /* The caller of a request with a key sets this (keyed_change.h). It gives the progress to the command of
    * each entry, which has the writes from `start` up to `end`. */
@@ -94,8 +96,9 @@ struct bulk_writer {
   struct patcher patcher;
   uint64_t schema_hash; /* newest_strict_schema_hash() for the patch of the next write */
   struct conformance conformance;
-  struct latches latches;                /* the latch of writes[0], if its document is busy */
-  struct bytes latched_id;               /* owned */
+  uint64_t patch_stamp;    /* under the schema with this stamp, the values of the one patch are valid; or 0 */
+  struct latches latches;  /* the latch of writes[0], if its document is busy */
+  struct bytes latched_id; /* owned */
   uint64_t checked_index, checked_order; /* the end of the log when the first write's parents were checked */
   uint64_t give_up_ms;                   /* for integrity_settle() */
 
