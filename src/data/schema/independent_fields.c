@@ -1,6 +1,7 @@
 #include "schema/independent_fields.h"
 
 #include "schema/internal.h"
+#include "json/same_fields.h"
 
 enum { ROOT = 0 }; /* the token of the whole schema */
 
@@ -20,11 +21,11 @@ bool schema_has_independent_fields(const struct schema *s) {
   for (uint32_t name = (object) + 1; (name) < tape_next(&(s)->tape, object);                                 \
        (name) = tape_next(&(s)->tape, (name) + 1))
 
-/* Returns true if b's object has the field of a's name, with the same bytes. */
+/* Returns true if b's object has the field of a's name, with the same text apart from white space. */
 static bool has_same_field(const struct schema *a, uint32_t name, const struct schema *b, uint32_t object) {
   const uint32_t other = schema_find(b, object, tape_text(&a->tape, name));
   return other != 0 &&
-         slice_equal(tape_source_of_field(&a->tape, name), tape_source_of_field(&b->tape, other));
+         json_is_same_value(tape_source_of_field(&a->tape, name), tape_source_of_field(&b->tape, other));
 }
 
 static bool may_grow(const struct schema *s, uint32_t name) {
