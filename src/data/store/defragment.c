@@ -43,10 +43,22 @@ static struct store_record *move_record(const struct step *step, struct record_t
   return copy;
 }
 
+enum { RECORDS_MAX = 64 }; /* that are visited together */
+
+/* Each document's claims are looked up, even if it stays. */
+static void prefetch_claims(const struct store *store, struct store_record *const records[], size_t n) {
+  const struct slice collection = store_record_collection(records[0]);
+  if (!store_has_unique_index(store, collection)) return;
+  uint64_t hashes[RECORDS_MAX];
+  for (size_t i = 0; i < n; i++)
+    hashes[i] = table_hash(&store->table, collection, store_record_id(records[i]));
+  unique_indexes_prefetch(store, collection, hashes, n);
+}
+
 /* Continues with one leaf of a tree of records. Returns false at the end of the tree. The cursor is a key,
  * since a rank would skip records when earlier ones are deleted. */
 static bool move_next_records(const struct step *step, struct record_tree *tree) {
-  enum { RECORDS_MAX = 64, VISITS_PER_OPERATION = 16 };
+  enum { VISITS_PER_OPERATION = 16 };
   struct defragment_cursor *cursor = &step->store->defragmented;
   const struct record_key key = {.collection = slice_of_bytes(&cursor->collection),
                                  .id = slice_of_bytes(&cursor->id)};
@@ -61,6 +73,7 @@ static bool move_next_records(const struct step *step, struct record_tree *tree)
     records[i] = leaf[i];
     __builtin_prefetch(records[i]);
   }
+  if (tree == &step->store->index) prefetch_claims(step->store, records, n);
   record_tree_move_path(tree, records[0], step->mover);
   const struct store_record *last;
   size_t visited = 0;

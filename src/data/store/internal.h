@@ -148,7 +148,7 @@ void *table_take_any(struct table *);
 enum { RECORD_TREE_LEVELS_MAX = 32 };
 struct record_tree {
   struct record_node *root; /* a reference; NULL when empty */
-  /* By height, the entries that led to the record that was last replaced or removed. It is only a guess. */
+  /* By height, the entries that led to the record that was last changed or found. It is only a guess. */
   uint8_t last_path[RECORD_TREE_LEVELS_MAX];
 };
 
@@ -180,6 +180,9 @@ struct record_tree record_tree_cut(struct record_tree *, struct slice collection
 void record_tree_insert_entry(struct record_tree *, struct slice key, struct slice id);
 void record_tree_remove_entry(struct record_tree *, struct slice key, struct slice id);
 
+/* As record_tree_find() with an empty id, in a tree with one record for each collection. It is faster if the
+ * last call has asked for the same. */
+struct store_record *record_tree_find_collection(struct record_tree *, struct slice collection);
 /* The first record after the key; NULL at the end. */
 struct store_record *record_tree_after(const struct record_tree *, const struct record_key *);
 /* The first record of a collection after the id; NULL when there is none. */

@@ -21,7 +21,7 @@ void numeric_ids_apply_write(struct record_tree *tree, const struct store_record
   const bool was_numeric = may_have_numeric_id(old), is_numeric = may_have_numeric_id(record);
   if (was_numeric == is_numeric) return;
   const struct slice collection = store_record_collection(is_numeric ? record : old);
-  struct store_record *entry = record_tree_find(tree, collection, (struct slice){0});
+  struct store_record *entry = record_tree_find_collection(tree, collection);
   uint64_t n = 0;
   if (entry != NULL) {
     memcpy(&n, store_record_body(entry).at, sizeof n);

@@ -164,15 +164,22 @@ static bool find_in_leaf(const struct record_node *leaf, const struct store_reco
   return i < leaf->n;
 }
 
+/* Returns NULL if the last path leads nowhere by now. */
+static const struct record_node *last_leaf(const struct record_tree *index) {
+  const struct record_node *node = index->root;
+  assert(node != NULL && node->height < RECORD_TREE_LEVELS_MAX);
+  while (node->height > 0 && index->last_path[node->height] < node->n)
+    node = node->children[index->last_path[node->height]].node;
+  return node->height == 0 ? node : NULL;
+}
+
 /* Makes index->last_path lead to a record of the index. */
 static void find_path(struct record_tree *index, const struct store_record *record) {
   uint8_t *path = index->last_path;
-  assert(index->root != NULL && index->root->height < RECORD_TREE_LEVELS_MAX);
 
   /* A bulk change goes in the order of ids, so the last leaf mostly has the next record too. */
-  const struct record_node *node = index->root;
-  while (node->height > 0 && path[node->height] < node->n) node = node->children[path[node->height]].node;
-  if (node->height == 0 && find_in_leaf(node, record, &path[0])) return;
+  const struct record_node *node = last_leaf(index);
+  if (node != NULL && find_in_leaf(node, record, &path[0])) return;
 
   const struct record_key key = key_of(record);
   for (node = index->root; node->height > 0; node = node->children[path[node->height]].node)
@@ -229,6 +236,17 @@ struct store_record *record_tree_find(const struct record_tree *index, struct sl
   const bool is_it =
       slice_equal(store_record_id(record), id) && slice_equal(store_record_collection(record), collection);
   return is_it ? record : NULL;
+}
+
+struct store_record *record_tree_find_collection(struct record_tree *index, struct slice collection) {
+  const struct record_node *leaf = index->root != NULL ? last_leaf(index) : NULL;
+  const size_t last = index->last_path[0];
+  if (leaf != NULL && last < leaf->n && slice_equal(store_record_collection(leaf->first[last]), collection))
+    return leaf->first[last];
+
+  struct store_record *record = record_tree_find(index, collection, (struct slice){0});
+  if (record != NULL) find_path(index, record);
+  return record;
 }
 
 struct store_record *record_tree_after_in(const struct record_tree *index, struct slice collection,

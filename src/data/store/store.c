@@ -286,7 +286,7 @@ static void count_change(struct store *store, const struct store_record *old, st
   store->bytes += change.bytes;
   store->expiring.n += change.expiring;
 
-  struct store_record *entry = record_tree_find(&store->collections, collection, (struct slice){0});
+  struct store_record *entry = record_tree_find_collection(&store->collections, collection);
   struct totals totals = {0};
   if (entry != NULL) {
     totals = totals_of(entry);
