@@ -89,19 +89,33 @@ static void write_value(struct slice value, struct bytes *versions, struct bytes
 
 /* ---- The document's own fields ---- */
 
-/* A search of the bytes is much faster than a walk, but cannot pause, and knows no escapes. */
+/* Returns true if the text has an escape that may stand for a character which needs none. */
+static bool has_optional_escape(struct slice text) {
+  const char *end = text.at + text.n;
+  for (const char *at = text.at; at + 1 < end; at += 2) {
+    at = memchr(at, '\\', (size_t)(end - 1 - at));
+    if (at == NULL) return false;
+    if (at[1] == 'u' || at[1] == '/') return true;
+  }
+  return false;
+}
+
+/* A name with a control character has several spellings even without optional escapes. */
+static bool may_have_name(struct slice object, const struct bytes *quoted_name, size_t *budget) {
+  enum { SEARCHED_PER_UNIT = 16 };
+  budget_spend(budget, object.n / SEARCHED_PER_UNIT);
+  return memchr(quoted_name->data, '\\', quoted_name->n) != NULL ||
+         memmem(object.at, object.n, quoted_name->data, quoted_name->n) != NULL;
+}
+
+/* A search of the bytes is much faster than a walk, but cannot pause, and finds only one spelling. */
 static bool may_have_joined_name(const struct part *part, struct slice object, size_t *budget) {
-  enum { SEARCHED_BYTES_MAX = 16 * 1024, SEARCHED_PER_UNIT = 16 };
-  if (object.n > SEARCHED_BYTES_MAX || memchr(object.at, '\\', object.n) != NULL) return true;
-  for (const struct part *join = part->joins; join != NULL; join = join->next_join) {
-    budget_spend(budget, object.n / SEARCHED_PER_UNIT);
-    if (memmem(object.at, object.n, join->quoted_name.data, join->quoted_name.n) != NULL) return true;
-  }
-  for (size_t i = 0; i < count_computed(part); i++) {
-    const struct bytes *name = &part->all->derived->computed[i].quoted_name;
-    budget_spend(budget, object.n / SEARCHED_PER_UNIT);
-    if (memmem(object.at, object.n, name->data, name->n) != NULL) return true;
-  }
+  enum { SEARCHED_BYTES_MAX = 16 * 1024 };
+  if (object.n > SEARCHED_BYTES_MAX || has_optional_escape(object)) return true;
+  for (const struct part *join = part->joins; join != NULL; join = join->next_join)
+    if (may_have_name(object, &join->quoted_name, budget)) return true;
+  for (size_t i = 0; i < count_computed(part); i++)
+    if (may_have_name(object, &part->all->derived->computed[i].quoted_name, budget)) return true;
   return false;
 }
 

@@ -72,6 +72,30 @@ TEST(results_depend_on_neither_indexes_nor_slices) {
   }
 }
 
+TEST(a_join_replaces_a_field_in_any_spelling) {
+  /* The join's name, the stored fields, and those of them that stay. */
+  static const char *const cases[][3] = {
+      {"j", "'t':'a\\nb','j':1", "'t':'a\\nb'"},
+      {"j", "'t':'a\\\\','\\u006a':1", "'t':'a\\\\'"},
+      {"j", "'t':'\\\\u006a \\'j\\':1'", "'t':'\\\\u006a \\'j\\':1'"},
+      {"j", "'t':1,'\\\\u006a':1", "'t':1,'\\\\u006a':1"},
+      {"\xc3\xb6", "'t':'\\t','\\u00F6':1", "'t':'\\t'"},
+  };
+  struct client c;
+  char text[256];
+  open_board(&c);
+  for (size_t i = 0; i < COUNT(cases); i++) {
+    snprintf(text, sizeof text, "{'id':'new',%s}", cases[i][1]);
+    store(&c, "lists", text);
+    snprintf(text, sizeof text, "'path':'lists/new','join':{'%s':{'count':'cards','by':'list'}}",
+             cases[i][0]);
+    send_read(&c, text);
+    snprintf(text, sizeof text, "{'id':'new',%s,'%s':0}", cases[i][2], cases[i][0]);
+    assert_answer(&c, 200, text);
+  }
+  client_close(&c);
+}
+
 TEST(values_that_are_too_long_for_an_index_are_found_and_sorted) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
