@@ -19,7 +19,7 @@ enum {
 struct advisor {
   enum {
     ADVISOR_COUNTS_ENTRIES, /* of each tested field, in an index on that field alone */
-    ADVISOR_COPIES_INDEXES, /* the declared ones, also those that are not built yet */
+    ADVISOR_COPIES_INDEXES, /* the declared ones that may help, also those that are not built yet */
     ADVISOR_MEASURES,       /* the cost with these */
     ADVISOR_TRIES,          /* each proposal beside them */
     ADVISOR_FREES,
@@ -234,7 +234,8 @@ static void work(struct advisor *a, const struct store *store, size_t *budget) {
       end_stage(a);
       break;
     }
-    sample_declare_index(&a->sample, slice_of(p->declared[a->next].name), p->declared[a->next].is_caseless);
+    if ((p->unrelated & bit_at(a->next)) == 0)
+      sample_declare_index(&a->sample, slice_of(p->declared[a->next].name), p->declared[a->next].is_caseless);
     a->next++;
     break;
   case ADVISOR_MEASURES:

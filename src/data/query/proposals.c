@@ -49,6 +49,45 @@ const struct advice *proposals_find_declared(const struct proposals *p, const ch
   return NULL;
 }
 
+/* ---- The declared indexes that cannot help ---- */
+
+/* An index may serve a path that differs from its field by a *, so only the first steps are compared. */
+static bool has_path_near(const struct json_paths *paths, const struct json_path *field) {
+  if (field->n == 0 || !json_step_is_name(field->steps)) return true;
+  for (const struct json_path *path = paths->paths; path < paths->paths + paths->n; path++)
+    if (path->n == 0 || slice_equal(path->steps[0].name, field->steps[0].name)) return true;
+  return false;
+}
+
+static bool names_field_of(const struct selection *s, const struct field_index *index) {
+  for (const struct json_path *field = index->fields; field < index->fields + index->fields_n; field++)
+    if (has_path_near(&s->query.paths, field) ||
+        (s->grouping != NULL && has_path_near(&s->grouping->paths, field)))
+      return true;
+  return false;
+}
+
+static bool may_use_words(const struct query *query) {
+  for (const struct condition *c = query_conditions(query); c != NULL; c = c->next)
+    if (c->op == OPERATOR_CONTAINS) return true;
+  return query->words_n > 0;
+}
+
+static void mark_unrelated(struct proposals *p, struct slice name) {
+  _Static_assert(STORE_INDEXES_OF_ONE_MAX <= 64, "each index has a bit");
+  for (size_t i = 0; i < p->declared_n; i++)
+    if (slice_is(name, p->declared[i].name)) p->unrelated |= bit_at(i);
+}
+
+/* The view lacks an index that is still being built, so that one counts as related. */
+static void find_unrelated(struct proposals *p, const struct scan_report *scan) {
+  struct field_index built[STORE_INDEXES_OF_ONE_MAX];
+  const size_t built_n = store_view_field_indexes(scan->view, scan->collection, built);
+  for (size_t i = 0; i < built_n; i++)
+    if (!names_field_of(p->selection, &built[i])) mark_unrelated(p, built[i].name);
+  if (!may_use_words(&p->selection->query)) mark_unrelated(p, slice_of("*"));
+}
+
 /* ---- The fields that the filters test ---- */
 
 static bool names_values(const struct condition *c) {
@@ -142,6 +181,7 @@ void proposals_begin(struct proposals *p, const struct scan_report *scan, const 
     memcpy(p->declared[p->declared_n].name, index.member.at, index.member.n);
     p->declared[p->declared_n].is_caseless = index.has_caseless_order;
   }
+  find_unrelated(p, scan);
   struct stored_documents documents = {store, scan->collection, ARRAY_PATHS_UNITS};
   add_filter_fields(p, &documents, scan->selection->query.filter);
 }

@@ -38,6 +38,7 @@ struct proposals {
   bool has_text_ids;                 /* see store_view_has_text_ids() */
   struct advice declared[STORE_INDEXES_OF_ONE_MAX];
   size_t declared_n;
+  uint64_t unrelated; /* bits: those of them that the selection cannot use */
   struct tested_field tested[TESTED_FIELDS_MAX];
   size_t tested_n;
   uint64_t documents; /* of the sample */
@@ -45,7 +46,7 @@ struct proposals {
   size_t n;
 };
 
-/* Fills `declared` and `tested` of a zeroed struct. */
+/* Fills `declared`, `unrelated` and `tested` of a zeroed struct. */
 void proposals_begin(struct proposals *, const struct scan_report *, const struct store *);
 /* Fills `all`. `counts` says that the matches are counted. */
 void proposals_make(struct proposals *, uint64_t sample_documents, bool counts);

@@ -61,6 +61,17 @@ ADVICE_TEST(the_values_decide_and_not_the_form) {
   assert_advice("name:startsWith=b&name:endsWith=77", NULL);
 }
 
+ADVICE_TEST(indexes_that_a_list_cannot_use_cost_its_advice_nothing) {
+  static const char *const unrelated[] = {"*", "day", "sold,to"};
+  c.budget = 1000;
+  assert_advice("from:eq=7", "from");
+  const size_t slices = c.slices;
+  for (size_t i = 0; i < sizeof unrelated / sizeof *unrelated; i++) index_request("PUT", unrelated[i]);
+  assert_advice("from:eq=7", "from");
+  assert_in_range(c.slices, 1, slices + slices / 20);
+  assert_advice("q=boat+777", NULL);
+}
+
 ADVICE_TEST(a_walk_gets_the_field_that_spares_it_documents) {
   assert_advice("day:lt=60&sort=to&count=false", "to,day");
 }
