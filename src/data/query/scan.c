@@ -204,9 +204,13 @@ static const struct condition *find_first_test(const struct query *query, const 
 
 void scan_find_values(struct scan *scan, const struct store_record *record, struct place *place,
                       size_t *budget) {
+  const struct query *query = scan->plan.query;
   size_t left = SIZE_MAX;
+  uint64_t sorted_paths = 0;
   assert(!scan->is_evaluating && record->body_bytes <= UNSORTED_BYTES_MAX);
-  json_finder_begin(&scan->evaluator.finder, &scan->plan.query->paths, store_record_body(record));
+  for (size_t i = 0; i < query->keys_n; i++) sorted_paths |= bit_at(query->keys[i].path);
+  json_finder_begin(&scan->evaluator.finder, &query->paths, store_record_body(record));
+  json_finder_restrict(&scan->evaluator.finder, sorted_paths);
   json_finder_step(&scan->evaluator.finder, &left);
   evaluator_place(&scan->evaluator, place);
   budget_spend(budget, SIZE_MAX - left);
