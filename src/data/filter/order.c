@@ -10,6 +10,7 @@
 #include "filter/string_order.h"
 
 #include <assert.h>
+#include <endian.h>
 #include <stdlib.h>
 
 _Static_assert(JSON_NULL < JSON_FALSE && JSON_FALSE < JSON_TRUE && JSON_TRUE < JSON_NUMBER &&
@@ -145,12 +146,23 @@ static struct place_head head_of_place(const struct query *q, const struct place
   return head;
 }
 
+static inline int compare_heads(const struct place_head *a, const struct place_head *b) {
+  const size_t n = (size_t)smaller_of(a->n, b->n);
+  /* Most heads differ in their first word, which needs no call. */
+  if (n >= sizeof(uint64_t)) {
+    uint64_t x, y;
+    memcpy(&x, a->bytes, sizeof x);
+    memcpy(&y, b->bytes, sizeof y);
+    if (x != y) return be64toh(x) > be64toh(y) ? 1 : -1;
+  }
+  return n > 0 ? memcmp(a->bytes, b->bytes, n) : 0;
+}
+
 static inline bool is_behind(const void *query, const void *a, const void *b, size_t *budget) {
   enum { COMPARISON_UNITS = 16 };
   const struct ranked *one = a, *other = b;
   budget_spend(budget, COMPARISON_UNITS);
-  const size_t n = (size_t)smaller_of(one->head.n, other->head.n);
-  const int difference = n > 0 ? memcmp(one->head.bytes, other->head.bytes, n) : 0;
+  const int difference = compare_heads(&one->head, &other->head);
   if (difference != 0) return difference > 0;
   return compare_places(query, &one->place, &other->place, budget) > 0;
 }
