@@ -10,7 +10,6 @@
 
 enum {
   BLOCK_BYTES = 64 * 1024,
-  CACHE_BITS = 11,
   VALUE_UNITS = 8,     /* cost of handling one value, apart from its bytes */
   DECIMAL_UNITS = 256, /* cost of writing a struct decimal as text */
 };
@@ -171,7 +170,7 @@ size_t groups_memory_bytes(const struct groups *g) {
   size_t bytes =
       g->bytes + group_order_memory_bytes(&g->order) + sizeof *g->block + pointers * sizeof(struct group *);
   for (size_t i = 0; i < GROUP_FIELDS_MAX; i++) bytes += g->texts[i].capacity;
-  return bytes + g->scratch.capacity + (g->cache != NULL ? sizeof *g->cache << CACHE_BITS : 0);
+  return bytes + g->scratch.capacity + (g->cache != NULL ? sizeof *g->cache << g->cache_bits : 0);
 }
 
 /* ---- The cache ----
@@ -188,7 +187,7 @@ static inline uint64_t quick_hash(const uint64_t words[], size_t n) {
 
 static struct group_cache_entry *slot_of_latest(const struct groups *g) {
   return &g->cache[quick_hash(g->latest.spellings, sizeof g->latest.spellings / sizeof(uint64_t)) >>
-                   (64 - CACHE_BITS)];
+                   (64 - g->cache_bits)];
 }
 
 struct group *groups_recall(struct groups *g, const struct slice *spellings) {
@@ -207,17 +206,25 @@ struct group *groups_recall(struct groups *g, const struct slice *spellings) {
   return g->latest.group;
 }
 
+/* Replaces the cache by a larger, empty one, once enough misses have paid for that. */
+static void grow_cache(struct groups *g, size_t *budget) {
+  enum { REPEATS_MIN = 32, BITS_MIN = 9, BITS_MAX = 15, SLOTS_PER_GROUP = 4, SLOT_UNITS = 2 };
+  const size_t slots_n = g->cache != NULL ? bit_at(g->cache_bits) : 0;
+  if (g->repeats < REPEATS_MIN + slots_n || SLOTS_PER_GROUP * g->n <= slots_n || g->cache_bits == BITS_MAX)
+    return;
+  free(g->cache);
+  g->cache_bits = g->cache_bits > 0 ? g->cache_bits + 2 : BITS_MIN;
+  g->cache = memory_zalloc(sizeof *g->cache << g->cache_bits);
+  budget_spend(budget, SLOT_UNITS * bit_at(g->cache_bits));
+}
+
 /* Notes the group of the spellings that groups_recall() has just missed. */
 static void remember_group(struct groups *g, struct group *group, size_t *budget) {
-  enum { REPEATS_MIN = 128, CACHE_UNITS = 4096 };
   if (!g->can_remember) return;
   g->latest.group = group;
-  if (group == g->current || g->repeats < REPEATS_MIN) return;
-  if (g->cache == NULL) {
-    g->cache = memory_zalloc(sizeof *g->cache << CACHE_BITS);
-    budget_spend(budget, CACHE_UNITS);
-  }
-  *slot_of_latest(g) = g->latest;
+  if (group == g->current) return;
+  grow_cache(g, budget);
+  if (g->cache != NULL) *slot_of_latest(g) = g->latest;
 }
 
 /* ---- Collecting the values of a document ---- */

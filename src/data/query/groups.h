@@ -21,7 +21,9 @@
  * - `cache` serves single documents and index keys. It finds a group by the values as they are spelled, which
  *   also saves building the key. 1.0 and 1 are two entries for one group, so an entry stores its spellings.
  * - `by_key` serves rows of columns, whose keys are built cheaply in bulk. It compares with the group's own
- *   key, so a slot is only a pointer, and it can afford to grow with the number of groups. */
+ *   key, so a slot is only a pointer.
+ *
+ * Both grow with the number of groups. */
 #ifndef CORACLE_QUERY_GROUPS_H
 #define CORACLE_QUERY_GROUPS_H
 
@@ -71,6 +73,7 @@ struct groups {
   struct group_cache_entry latest; /* of the last groups_recall(); its group may be `current` */
   bool can_remember;               /* `latest` has space for the spellings */
   struct group_cache_entry *cache; /* of groups in the table; owned; NULL until groups have come again */
+  unsigned cache_bits;             /* it has 2^cache_bits slots */
   size_t repeats;                  /* number of times that a group of the table was found again */
   struct group **by_key;           /* the cache of groups_add_rows(); owned, or NULL */
   unsigned by_key_bits;            /* it has 2^by_key_bits slots */
