@@ -150,7 +150,8 @@ static inline struct slice scan_match_value(const struct scan *scan, size_t path
 /* Replaces scan_next() for a scan whose matches all go into these groups. It adds many matches itself. For
  * each of the others, it calls groups_begin_document() and returns SCAN_MATCH. */
 enum scan_result scan_next_for_groups(struct scan *, struct groups *, size_t *budget);
-/* Replaces scan_next() for an unordered scan of all matches. It returns only those that the taker leaves. */
+/* Replaces scan_next() for an unordered scan of all matches. It returns only those that the taker leaves. The
+ * taker may be NULL. */
 enum scan_result scan_next_untaken(struct scan *, struct row_taker *, size_t *budget);
 /* Continues a scan that has ended after goal->first matches, with up to `n` more from the same view. */
 void scan_want_more(struct scan *, uint64_t n);

@@ -16,6 +16,8 @@ struct deriver {
   struct kept_block *kept; /* owned, with all older ones */
   size_t kept_bytes;
   uint64_t tested_n, passed_n; /* documents, by the conditions on derived fields */
+  struct row_taker taker;      /* see deriver_row_taker() */
+  struct groups *groups;       /* of that taker; not owned */
 
   /* The current document. */
   const struct store_record *row; /* for deriver_compute_row(); NULL between two rows */
@@ -127,6 +129,16 @@ static void begin_document(struct deriver *v) {
 
 /* ---- The documents of the scan ---- */
 
+/* The caller then sets the root's stored fields. */
+static inline void begin_scanned_document(struct deriver *v, struct slice id) {
+  const struct derived *d = v->derived;
+  relations_limit_memory(d->all);
+  begin_document(v);
+  v->row = NULL;
+  v->id = id;
+  v->found = d->of_root & (d->for_filter | d->for_result);
+}
+
 /* Gives a field's value to a finder, as that of one of its paths. */
 static void give_value(struct deriver *v, size_t field, struct json_finder *finder, size_t path) {
   finder->found[path] = v->values[field];
@@ -149,26 +161,28 @@ static enum evaluation test_rest(struct deriver *v, struct slice document, size_
   return evaluator_step(&v->evaluator, budget);
 }
 
+/* Tests the conditions on derived fields, and then finds the fields of the result. */
+static inline enum evaluation derive(struct deriver *v, struct slice document, size_t *budget) {
+  const enum evaluation evaluation = v->has_passed ? EVALUATION_HOLDS : test_rest(v, document, budget);
+  if (evaluation != EVALUATION_HOLDS) return evaluation;
+  if (!v->has_passed) v->passed_n++;
+  v->has_passed = true;
+  return find_fields(v, v->derived->for_result, budget) ? EVALUATION_HOLDS : EVALUATION_MORE;
+}
+
 static enum evaluation evaluate(struct derivation *derivation, struct evaluator *e, bool is_new,
                                 size_t *budget) {
   const struct derived *d = CONTAINER_OF(derivation, struct derived, derivation);
   struct deriver *v = d->all->run->deriver;
   if (d->all->run->judge != NULL) return EVALUATION_HOLDS; /* a frozen run reads no documents */
   if (is_new) {
-    relations_limit_memory(d->all);
-    begin_document(v);
-    v->row = NULL;
-    v->id = e->finder.found[derivation->test.condition->path];
-    v->found = d->of_root & (d->for_filter | d->for_result);
+    begin_scanned_document(v, e->finder.found[derivation->test.condition->path]);
     FOR_EACH_BIT (i, v->found)
       set_stored(v, i, cell_of_path(&e->finder, d->fields[i].scan_path), e->document);
   }
 
-  const enum evaluation evaluation = v->has_passed ? EVALUATION_HOLDS : test_rest(v, e->document, budget);
+  const enum evaluation evaluation = derive(v, e->document, budget);
   if (evaluation != EVALUATION_HOLDS) return evaluation;
-  if (!v->has_passed) v->passed_n++;
-  v->has_passed = true;
-  if (!find_fields(v, d->for_result, budget)) return EVALUATION_MORE;
   for (const struct query_key *key = e->query->keys; key < e->query->keys + e->query->keys_n; key++)
     if (key->derived.n > 0) e->finder.found[key->path] = v->values[d->field_of_path[key->path]];
   return EVALUATION_HOLDS;
@@ -235,13 +249,90 @@ static void keep_values(struct derivation *derivation, struct place *place) {
   }
 }
 
-void deriver_begin_grouping(struct deriver *v, struct groups *groups, const struct store_record *record) {
-  groups_begin_values(groups, store_record_id(record), v->origins, v->numbers);
+/* ---- Groups ---- */
+
+void deriver_begin_grouping(struct deriver *v, struct groups *groups, struct slice id) {
+  groups_begin_values(groups, id, v->origins, v->numbers);
   for (size_t path = 0; path < groups->grouping->paths.n; path++) {
     const size_t field = v->derived->field_of_grouped[path];
     give_value(v, field, &groups->finder, path);
     v->numbers[path] = (v->operands.parsed & bit_at(field)) != 0 ? &v->operands.numbers[field] : NULL;
   }
+}
+
+/* Returns the rows whose stored fields are missing, or are scalars of which the columns have copies. */
+static uint64_t keep_copied_rows(const struct derived *d, uint64_t stored, struct json_columns columns,
+                                 uint64_t rows) {
+  FOR_EACH_BIT (i, stored) {
+    const struct json_column *c = columns.by_path[d->fields[i].scan_path];
+    const uint64_t scalars = c->rows[ROWS_TEXTS] | column_numbers(c) | c->rows[ROWS_WORDS];
+    rows &= (scalars & c->rows[ROWS_COPIED]) | ~(c->rows[ROWS_PRESENT] | c->rows[ROWS_IN_ARRAYS]);
+  }
+  return rows;
+}
+
+/* Adds the current document to its group. Returns false if it may have several, or long values. */
+static bool add_to_one_group(struct deriver *v, size_t *budget) {
+  enum { VALUE_BYTES_MAX = 128 };
+  const struct derived *d = v->derived;
+  if (v->in_arrays != 0) return false;
+  for (size_t path = 0; path < v->groups->grouping->paths.n; path++) {
+    const struct slice value = v->values[d->field_of_grouped[path]];
+    if (value.n > VALUE_BYTES_MAX || (value.n > 0 && (value.at[0] == '[' || value.at[0] == '{')))
+      return false;
+  }
+
+  size_t left = SIZE_MAX;
+  deriver_begin_grouping(v, v->groups, id_named_by(v->id, &v->id_storage));
+  const bool is_added = groups_add_document(v->groups, &left);
+  assert(is_added);
+  budget_spend(budget, SIZE_MAX - left);
+  return is_added;
+}
+
+/* A row that is given up half way is left to the scan, which begins it again. */
+static uint64_t group_rows(struct row_taker *taker, struct json_columns columns, uint64_t rows,
+                           size_t *budget) {
+  enum { BATCH_UNITS = 32 * 1024, ROW_UNITS = 8 };
+  struct deriver *v = CONTAINER_OF(taker, struct deriver, taker);
+  const struct derived *d = v->derived;
+  const uint64_t stored = d->of_root & (d->for_filter | d->for_result);
+  const struct json_column *ids = columns.by_path[d->derivation.test.condition->path];
+  uint64_t taken = 0;
+  size_t units = BATCH_UNITS;
+  FOR_EACH_BIT (row, keep_copied_rows(d, stored, columns, rows & ids->rows[ROWS_PRESENT])) {
+    if (units == 0 || v->groups->error.n > 0) break;
+    begin_scanned_document(v, column_value(ids, columns.bases, row));
+    FOR_EACH_BIT (i, stored) {
+      const struct slice value = column_value(columns.by_path[d->fields[i].scan_path], columns.bases, row);
+      v->values[i] = value.n > 0 ? value : (struct slice){0};
+    }
+    const enum evaluation evaluation = derive(v, (struct slice){0}, &units);
+    if (evaluation == EVALUATION_FAILS || (evaluation == EVALUATION_HOLDS && add_to_one_group(v, &units)))
+      taken |= bit_at(row);
+    budget_spend(&units, ROW_UNITS);
+  }
+  budget_spend(budget, BATCH_UNITS - units);
+  return taken;
+}
+
+struct row_taker *deriver_row_taker(struct deriver *v, struct groups *groups) {
+  const struct derived *d = v->derived;
+  /* Only the lookup of a plain parent is sure to begin no other scan, which could replace the columns. */
+  if (d->rest.has_id_test) return NULL;
+  FOR_EACH_BIT (i, d->for_filter | d->for_result) {
+    const struct derived_field *f = &d->fields[i];
+    if (f->kind == DERIVED_JOINED && (f->part->kind != PART_ONE || part_has_filter(f->part))) return NULL;
+  }
+  /* A min or max keeps pointing to its value, so that must not be a column's copy. */
+  const struct grouping *grouping = groups->grouping;
+  for (const struct group_column *c = grouping->columns; c < grouping->columns + grouping->columns_n; c++)
+    if (group_column_is_extreme(c) && (d->of_root & bit_at(d->field_of_grouped[c->field.path])) != 0)
+      return NULL;
+
+  v->taker.take = group_rows;
+  v->groups = groups;
+  return &v->taker;
 }
 
 /* ---- The computed fields of a row ---- */

@@ -270,8 +270,11 @@ size_t cells_fetch_ahead(struct part *, const struct slice values[], size_t n, s
 struct deriver *deriver_new(struct derived *);
 size_t deriver_bytes(const struct deriver *); /* accepts NULL */
 void deriver_free(struct deriver *);          /* accepts NULL */
-/* Gives the groups the scan's latest match. */
-void deriver_begin_grouping(struct deriver *, struct groups *, const struct store_record *);
+/* Gives the groups the scan's latest match, which has this id. */
+void deriver_begin_grouping(struct deriver *, struct groups *, struct slice id);
+/* Returns a taker that tests and groups simple rows without their documents, or NULL if the read allows none.
+ * The scan counts the rows that fail here as given too. */
+struct row_taker *deriver_row_taker(struct deriver *, struct groups *);
 /* Finds the computed fields of a document. Call it with the same document until it is done. */
 bool deriver_compute_row(struct deriver *, const struct store_record *, size_t *budget);
 /* Returns one of them as JSON. */

@@ -39,6 +39,7 @@ enum scan_result relations_scan_page(struct relations *all, struct scan *scan, b
 
 bool relations_scan_groups(struct relations *all, struct scan *scan, struct groups *groups, size_t *budget) {
   struct relation_run *run = all->run;
+  struct row_taker *taker = deriver_row_taker(run->deriver, groups);
   while (groups->error.n == 0 && !scan->report.has_ended) {
     if (run->is_grouping) {
       if (!groups_add_document(groups, budget)) return false;
@@ -46,8 +47,8 @@ bool relations_scan_groups(struct relations *all, struct scan *scan, struct grou
     }
     if (*budget == 0) return false;
     estimate_work(run, &scan->report);
-    run->is_grouping = groups->error.n == 0 && scan_next(scan, budget) == SCAN_MATCH;
-    if (run->is_grouping) deriver_begin_grouping(run->deriver, groups, scan->report.record);
+    run->is_grouping = groups->error.n == 0 && scan_next_untaken(scan, taker, budget) == SCAN_MATCH;
+    if (run->is_grouping) deriver_begin_grouping(run->deriver, groups, store_record_id(scan->report.record));
   }
   return true;
 }

@@ -322,6 +322,34 @@ TEST(too_many_digits_fail_the_read_and_name_the_cause) {
 }
 
 /* A scan totals the children of all parents, and an index only those that are asked for. */
+/* A long scan groups its simple rows straight from the columns, and leaves the others to the documents. */
+TEST(a_long_report_names_the_document_that_fails_it) {
+  static const char report[] = "'path':'sales','join':{'shop':{'one':'shops','by':'shopId'}},"
+                               "'compute':{'square':{'times':['n','n']}},'group':'shop.town','sum':'square'";
+  struct client c;
+  char text[128];
+  client_open(&c, LEADER, API_REDIRECT);
+  store(&c, "shops", "{'id':0,'town':'Ayr'}");
+  store(&c, "shops", "{'id':1,'town':['Ayr','Ely']}");
+  for (int i = 100; i < 700; i++) {
+    snprintf(text, sizeof text, "{'id':%d,'shopId':%d,'n':%s}", i, i % 3, i % 2 == 0 ? "2" : "2e0");
+    store(&c, "sales", text);
+  }
+  send_read(&c, report);
+  assert_answer(&c, 200, "{'group':{'shop.town':'Ayr'},'count':400,'sum':{'square':1600}}");
+  assert_answer(&c, 200, "{'group':{'shop.town':'Ely'},'count':200,'sum':{'square':800}}");
+  assert_answer(&c, 200, "{'group':{},'count':200,'sum':{'square':800}}");
+
+  store(&c, "sales", "{'id':600,'shopId':0,'n':1000000000000000000000000}");
+  send_read(&c, report);
+  assert_answer(&c, 400, "In the document \\'600\\', the computed field");
+
+  store(&c, "shops", "{'id':2,'town':{'name':'Rye'}}");
+  send_read(&c, report);
+  assert_answer(&c, 400, "has an object there");
+  client_close(&c);
+}
+
 TEST(a_sum_of_another_parent_fails_no_read) {
   struct client c;
   open_shop(&c);
