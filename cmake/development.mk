@@ -8,7 +8,7 @@ SINCE =
 
 TORTURES = processes once serial sale scrub bookings unique schemas strict search limits fill locks desk holders calls late replay tables references upserts filters joins reports filling undo mistakes year sqlite moments checks power sim
 PYTHON_BENCHES = abuse change contention groups history_cost import_by import_by_csv index_build joins lists overload postgres previous reads references reports restart rolling scrub sdk search serial_ids small_host sql_export sqlite standby streams sync tls undo year
-BENCHES = $(sort backup breadth busy checks compare distance export failover page schemas static strict tables turns unique validator $(PYTHON_BENCHES))
+BENCHES = $(sort backup breadth busy checks compare distance export failover page schemas static strict tables turns unique validator word_parts $(PYTHON_BENCHES))
 
 # `-C all` adds the long tests.
 CTEST = python3 test/programs.py all ctest $(CTEST_OPTIONS) -C all
@@ -323,6 +323,9 @@ $(abspath $(BUILD))/breadth/bin/python3:
 
 bench-breadth: build $(NODE_MODULES) $(BREADTH_PYTHON) | setup-all
 	$(BREADTH_PYTHON) -B test/bench/breadth.py $(CORACLE) $(ARGS)
+
+bench-word_parts: build $(BREADTH_PYTHON) | setup-all
+	$(BREADTH_PYTHON) -B test/bench/word_parts.py $(CORACLE) $(ARGS)
 
 bench-backup bench-export: bench-%: build | setup-all
 	$(BENCH_PYTHON) test/bench/bulk.py $(CORACLE) $* $(ARGS)

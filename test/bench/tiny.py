@@ -65,6 +65,7 @@ def settings_of(build: Path) -> dict[str, list[str]]:
         "undo": ["ARGS=--rows 2000 --rounds 1 --history 1 --documents 2000"],
         "unique": [f"ARGS={BRIEFLY} --documents 2000"],
         "validator": ["ARGS=100 10000"],
+        "word_parts": ["ARGS=--documents 2000 --rounds 1 --searches 2"],
         "year": ["ARGS=--mib 32 --months 2 --seconds 0.2 --rate 100 --burst 10 --rest 1"],
     }
 
