@@ -9,6 +9,7 @@ enum { GRAM_CHARACTERS_MAX = 4, GRAM_BYTES_MIN = 3 };
 struct runs {
   uint32_t hashes[GRAM_CHARACTERS_MAX];
   uint32_t bytes[GRAM_CHARACTERS_MAX]; /* 0 if the text has fewer characters so far */
+  uint32_t spaces;                     /* a bit for each of the latest characters, with the last one lowest */
 };
 
 /* Takes the character at *at, and moves behind it. ASCII letters are lowercased here, so a plain ASCII string
@@ -28,10 +29,28 @@ static inline void take_character(struct runs *runs, struct slice text, size_t *
   }
   runs->hashes[0] = character;
   runs->bytes[0] = bytes;
+  runs->spaces = runs->spaces << 1 | (character == ' ');
 }
 
-static void set_bit(uint64_t *signature, uint32_t bit) {
-  signature[bit / 64] |= UINT64_C(1) << bit % 64;
+/* Takes the run of i + 1 characters. It may have a space only as the middle one of three. */
+static inline bool has_allowed_spaces(const struct runs *runs, size_t i) {
+  const uint32_t forbidden = i == 2 ? 0x5 : (UINT32_C(2) << i) - 1;
+  return (runs->spaces & forbidden) == 0;
+}
+
+static bool is_gram(const struct runs *runs, size_t i) {
+  return runs->bytes[i] >= GRAM_BYTES_MIN && has_allowed_spaces(runs, i);
+}
+
+static bool ends_gram(const struct runs *runs) {
+  for (size_t i = 0; i < GRAM_CHARACTERS_MAX; i++)
+    if (is_gram(runs, i)) return true;
+  return false;
+}
+
+/* It has no branch, since the processor cannot predict spaces. */
+static void set_bit_if(bool is_set, uint64_t *signature, uint32_t bit) {
+  signature[bit / 64] |= (uint64_t)is_set << bit % 64;
 }
 
 static void set_bits_for_text(uint64_t *signature, uint32_t bits_n, struct slice text) {
@@ -40,7 +59,8 @@ static void set_bits_for_text(uint64_t *signature, uint32_t bits_n, struct slice
     take_character(&runs, text, &at);
 #pragma GCC unroll 4
     for (size_t i = 0; i < GRAM_CHARACTERS_MAX; i++)
-      if (runs.bytes[i] >= GRAM_BYTES_MIN) set_bit(signature, signature_bit_of_gram(runs.hashes[i], bits_n));
+      if (runs.bytes[i] >= GRAM_BYTES_MIN)
+        set_bit_if(has_allowed_spaces(&runs, i), signature, signature_bit_of_gram(runs.hashes[i], bits_n));
   }
 }
 
@@ -80,7 +100,7 @@ size_t signature_add_document(uint64_t *signature, uint32_t bits_n, struct slice
       text = slice_of_bytes(&folded);
     }
     if (units > SIGNATURE_UNITS_MAX) {
-      for (uint32_t bit = 0; bit < bits_n; bit++) set_bit(signature, bit);
+      for (uint32_t bit = 0; bit < bits_n; bit++) set_bit_if(true, signature, bit);
       break;
     }
     set_bits_for_text(signature, bits_n, text);
@@ -101,10 +121,10 @@ static size_t take_query_grams(const struct query *query, size_t distance, uint3
     struct runs runs = {0};
     for (size_t at = 0; at < word.n;) {
       take_character(&runs, word, &at);
-      if (at < GRAM_BYTES_MIN || places++ % distance != 0 || grams == NULL) continue;
+      if (!ends_gram(&runs) || places++ % distance != 0 || grams == NULL) continue;
       const size_t end = n + 2;
       for (size_t i = GRAM_CHARACTERS_MAX; i-- > 0 && n < end;)
-        if (runs.bytes[i] >= GRAM_BYTES_MIN) grams[n++] = runs.hashes[i];
+        if (is_gram(&runs, i)) grams[n++] = runs.hashes[i];
     }
   }
   return grams != NULL ? n : places;

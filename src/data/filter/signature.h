@@ -5,7 +5,9 @@
  * short words, and the long ones tell documents apart: digits form only a thousand grams of three. Each gram
  * in a document's string values sets one bit. A document that contains a word has the bits of all that word's
  * grams. Other documents may have these bits too, so each candidate must still be checked against the query.
- */
+ *
+ * In prose, most runs have a space. They would fill the signature, and only phrases could use them. So each
+ * space is in just one gram, with the character before it and the one after it. */
 #ifndef CORACLE_FILTER_SIGNATURE_H
 #define CORACLE_FILTER_SIGNATURE_H
 

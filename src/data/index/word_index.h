@@ -89,7 +89,7 @@ struct word_reader {
   size_t words_n;                           /* length of `candidates` without trailing zeros */
 };
 
-/* Returns false if the index cannot help, because the query has no word of three bytes or more. */
+/* Returns false if the index cannot help, because the query has no gram. */
 bool word_reader_open(struct word_reader *, const struct word_index *, const struct query *);
 /* Estimates the number of candidates from a sample, plus one per block, since testing a block takes about as
  * long as matching a document against the query. Adds the work that it did to *units. */

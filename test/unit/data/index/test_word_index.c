@@ -144,6 +144,63 @@ TEST(a_rare_word_has_few_candidates_in_little_memory) {
   store_free(store);
 }
 
+TEST(prose_leaves_few_candidates) {
+  enum { DOCUMENTS = 2000, WORDS = 40 };
+  struct store *store = store_with_index();
+  struct bytes body = {0};
+  uint64_t seed = 1;
+  for (unsigned i = 0; i < DOCUMENTS; i++) {
+    body.n = 0;
+    bytes_append_string(&body, "{\"a\":\"");
+    for (unsigned word = 0; word < WORDS; word++) {
+      for (unsigned n = 2 + below(&seed, 6); n > 0; n--) bytes_printf(&body, "%c", 'a' + below(&seed, 26));
+      bytes_append_string(&body, " ");
+    }
+    bytes_append_string(&body, "\"}");
+    write_document(store, i, bytes_text(&body));
+  }
+  while (!store_index_work_is_done(store)) store_build_indexes_step(store, 100);
+  struct store_view *view = store_view_take_documents(store);
+  assert_in_range(check_search(view, "arbou"), 0, DOCUMENTS / 100);
+  assert_in_range(check_search(view, "\"a b c d e f\""), 0, DOCUMENTS / 100);
+  store_view_free(view);
+  bytes_close(&body);
+  store_free(store);
+}
+
+TEST(each_piece_of_a_text_has_only_grams_of_that_text) {
+  enum { BITS = 1 << 16, CHARACTERS = 60 };
+  static const char *const characters[] = {" ", " ", "a", "b", "c", "\xce\xb1", "\xe6\xb0\xb4"};
+  uint64_t seed = 1;
+  for (unsigned round = 0; round < 20; round++) {
+    struct bytes body = {0};
+    size_t starts[CHARACTERS + 1];
+    bytes_append_string(&body, "{\"a\":\"");
+    for (size_t i = 0; i <= CHARACTERS; i++) {
+      starts[i] = body.n;
+      bytes_append_string(&body, characters[below(&seed, sizeof characters / sizeof *characters)]);
+    }
+    bytes_append_string(&body, "\"}");
+    uint64_t signature[BITS / 64] = {0};
+    signature_add_document(signature, BITS, slice_of_bytes(&body));
+
+    struct query query = {.words_n = 1};
+    uint32_t grams[SIGNATURE_GRAMS_MAX];
+    for (size_t from = 0; from < CHARACTERS; from++) {
+      for (size_t to = from + 1; to <= CHARACTERS; to++) {
+        query.words[0] = (struct slice){(const char *)body.data + starts[from], starts[to] - starts[from]};
+        const size_t n = signature_query_grams(&query, grams);
+        assert_true(n <= SIGNATURE_GRAMS_MAX);
+        for (size_t i = 0; i < n; i++) {
+          const uint32_t bit = signature_bit_of_gram(grams[i], BITS);
+          assert_true(signature[bit / 64] >> bit % 64 & 1);
+        }
+      }
+    }
+    bytes_close(&body);
+  }
+}
+
 /* Nobody takes the count of work here, so all these writes count as one long entry. */
 TEST(pending_documents_are_candidates_until_they_are_signed) {
   enum { DOCUMENTS = 40 };
