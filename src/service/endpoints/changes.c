@@ -229,15 +229,6 @@ static void end_document(struct feed *f) {
   f->offset = 0;
 }
 
-/* In JSON a line break can stand only where other white space can, too. Few documents have any. */
-static void replace_line_breaks(struct bytes *text, size_t from) {
-  for (const char *wanted = "\n\r"; *wanted != '\0' && from < text->n; wanted++) {
-    uint8_t *const end = text->data + text->n;
-    for (uint8_t *at = text->data + from; (at = memchr(at, *wanted, (size_t)(end - at))) != NULL;)
-      *at++ = ' ';
-  }
-}
-
 /* Evaluates f->record, and then writes its event, with at most `room` bytes of a whole document. If the
  * document does not match and the reader may have an older version, the event says that it has left. */
 static void write_document(struct feed *f, const struct selection *s, struct bytes *out, size_t room,
@@ -273,7 +264,7 @@ static void write_document(struct feed *f, const struct selection *s, struct byt
     budget_spend(budget, n / COPIED_PER_UNIT);
     is_done = f->offset == body.n;
   }
-  replace_line_breaks(out, before);
+  if (out->n > before) json_replace_line_breaks(out->data + before, out->n - before);
   if (!is_done) return;
   end_event(f, out);
   end_document(f);
