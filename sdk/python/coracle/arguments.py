@@ -28,6 +28,7 @@ Expiry = Union[int, Literal["keep"], None]
 Timestamps = Union[Literal["keep"], None]
 
 _is_plain_segment = re.compile(r"[-\w][-.\w]*", re.ASCII).fullmatch
+_ESCAPES = [quote(chr(code), safe="") for code in range(128)]
 
 
 def _wrong(what: str, value: object, takes: str) -> TypeError:
@@ -38,6 +39,8 @@ def _name(name: object, what: str = "A name or an id") -> str:
     """Returns the text of a name or an id. It rejects one that would give another path, which no node could notice."""
     if type(name) is str and name not in ("", ".", ".."):
         return name
+    if type(name) is int:
+        return str(name)
     value = name.value if isinstance(name, Enum) else name
     if isinstance(value, str) and value not in ("", ".", ".."):
         return str.__str__(value)  # A subclass may print itself as something else.
@@ -53,11 +56,20 @@ def _collection_name(collection: Any) -> str:
 
 
 def _segment(name: object) -> str:
+    if type(name) is int:
+        return str(name)
     return name if type(name) is str and _is_plain_segment(name) else quote(_name(name), safe="")
+
+
+def _escaped(text: str) -> str:
+    """Like quote(), which is slow to start."""
+    return text.translate(_ESCAPES) if text.isascii() else quote(text, safe="")
 
 
 def _count(what: str, value: object, word: str = "") -> int:
     """`word` is only for the message: it is what the argument takes beside numbers."""
+    if type(value) is int and 0 <= value < 2**63:
+        return value
     takes = "a whole number that is not negative" + (word and f', or "{word}"')
     if isinstance(value, str) and value.isascii() and value.isdigit():
         return int(value)
@@ -73,6 +85,8 @@ def _optional_count(what: str, value: object) -> int | None:
 
 
 def _positive(what: str, value: object) -> int:
+    if type(value) is int and 0 < value < 2**63:
+        return value
     with suppress(TypeError, ValueError):
         if count := _count(what, value):
             return count
@@ -148,7 +162,7 @@ def _query(filters: Sequence[str] = (), /, **parameters: object) -> str:
     pairs = list(filters)
     for name, value in parameters.items():
         if value is not None:
-            pairs.append(f"{name}={quote(value if isinstance(value, str) else _stringify(value), safe='')}")
+            pairs.append(f"{name}={_escaped(value if isinstance(value, str) else _stringify(value))}")
     return "?" + "&".join(pairs) if pairs else ""
 
 

@@ -40,7 +40,8 @@ class _Attempts:
                 return
             start = f"{line.rstrip()}," if line else "Prefer:"
             line = f"{start} {_new_attempt_id()}\r\n"
-        request.headers["prefer"] = _ATTEMPT.sub(rf"\1.{next(self._numbers)}.{self._stamp}", line)
+        end = f".{next(self._numbers)}.{self._stamp}"
+        request.headers["prefer"] = _ATTEMPT.sub(lambda found: found[1] + end, line)
 
     def learn_stamp(self, error: CoracleError) -> bool:
         """Takes the stamp, and returns True, if the error is the leader's refusal of an attempt."""

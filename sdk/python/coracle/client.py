@@ -136,6 +136,7 @@ class Coracle(_Client[Lock, Queue], _Blocking):
         return self._call_request(*values, **options)
 
     async def _call_request(self, *values: Any, **options: Any) -> Reply:
+        options.pop("read_body", None)  # The program expects JSON.
         private = {name: options.pop(name) for name in ("caller_repeats", "may_be_hidden") if name in options}
         earlier = _private_options.set((values[:2], private))
         try:

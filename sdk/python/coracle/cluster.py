@@ -35,6 +35,7 @@ _GREETING_SECONDS = 1  # A node that was never asked gets this long to show that
 _PREDECESSOR = re.compile(r"\n(?i:coracle-predecessor): *([0-9a-f]{32})\b")
 _PREDECESSORS_MAX = 8
 _WARNING = re.compile(r"\n(?i:coracle-warning):([^\r]*)")
+_has_rare_header = re.compile(r"\n(?i:coracle-(?:predecessor|warning)):").search
 # A new stamp is no failure, so a call is repeated at once for it, even without retries. This limits how often.
 _NEW_STAMPS_MAX = 3
 
@@ -129,6 +130,7 @@ class _Cluster:
         self, method: str, path: str, body: object = None, *, headers: Mapping[str, str] | None = None,
         retry: str = "key", retry_seconds: float | None = None, attempt_seconds: float | None = None,
         lane: _Lane | None = None, shape: str = "", caller_repeats: bool = False, may_be_hidden: bool = False,
+        read_body: Callable[[bytearray], object] | None = None,
     ) -> Awaitable[Reply]:
         lines, data, is_ndjson = _header_lines(headers) if headers else {}, b"", False
         if body is not None:
@@ -141,7 +143,7 @@ class _Cluster:
         request.retry_seconds = self.retry_seconds if retry_seconds is None else retry_seconds
         request.may_repeat, request.is_ndjson, request.shape = retry != "never", is_ndjson, shape
         request.is_exact = isinstance(body, _Encoded) and body.is_exact
-        request.caller_repeats, request.may_be_hidden = caller_repeats, may_be_hidden
+        request.caller_repeats, request.may_be_hidden, request.read_body = caller_repeats, may_be_hidden, read_body
         return self._transport.admit(self._try_nodes, request)
 
     # This is request() for the client's own calls, which may name a lane and a shape.
@@ -232,14 +234,17 @@ class _Cluster:
     def _read(self, request: _Request, response: _Response) -> Reply:
         """Returns a successful response, and raises any other."""
         status, head, data = response
-        if (predecessor := _PREDECESSOR.search(head)) and predecessor[1] not in self._predecessors:
-            self._predecessors = [predecessor[1], *self._predecessors][:_PREDECESSORS_MAX]
-        if warning := _WARNING.search(head):
-            _warn_of_header(warning[1])
+        if _has_rare_header(head):
+            if (predecessor := _PREDECESSOR.search(head)) and predecessor[1] not in self._predecessors:
+                self._predecessors = [predecessor[1], *self._predecessors][:_PREDECESSORS_MAX]
+            if warning := _WARNING.search(head):
+                _warn_of_header(warning[1])
         if status < 300:
             if request.is_ndjson:
                 whole_lines = data[:max(data.rfind(b"\n"), 0)]
                 return Reply(status, _Headers(head), self._parse(b"[%b]" % whole_lines.replace(b"\n", b",")))
+            if request.read_body and (body := request.read_body(data)) is not None:
+                return Reply(status, _Headers(head), body)
             parse = _parse_exactly if request.is_exact else self._parse
             return Reply(status, _Headers(head), parse(data) if data else None)
         problem = {"code": "unexpected_response", "detail": f"The response has the status {status}."}

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import inspect
 import logging
-from collections.abc import Iterator
-from contextlib import contextmanager
 from typing import Any, TypedDict
 
 Document = dict[str, Any]
@@ -121,13 +119,17 @@ def _unavailable(request: str, cause: Exception, outcome_unknown: bool) -> Unava
     return error
 
 
-@contextmanager
-def _ignoring(*codes: str) -> Iterator[None]:
-    try:
-        yield
-    except CoracleError as error:
-        if error.code not in codes:
-            raise
+class _ignoring:
+    """Like contextlib.suppress(), for the errors with these codes."""
+
+    def __init__(self, *codes: str) -> None:
+        self._codes = codes
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> bool:
+        return isinstance(error, CoracleError) and error.code in self._codes
 
 
 def _warn_once(message: str, *values: object, key: object = None) -> None:

@@ -12,9 +12,8 @@ from datetime import date
 from decimal import Decimal
 from enum import Enum
 from typing import Any, Literal, NamedTuple
-from urllib.parse import quote
 
-from .arguments import _collection_name, _wrong
+from .arguments import _collection_name, _escaped, _wrong
 from .errors import Document
 from .microseconds import _for_related
 from .names import _listed_paths, _require_filter_names, _require_query_names
@@ -78,7 +77,7 @@ def _join(parts: Sequence[_Part]) -> Document:
 
 
 def _parts(conditions: object, place: _Place, time_format: _TimeFormat) -> list[_Part]:
-    if not isinstance(conditions, Mapping):
+    if not isinstance(conditions, (dict, Mapping)):
         raise _wrong("The filter", conditions, 'a dict, such as {"status": "open"}')
     parts = []
     for key, value in conditions.items():
@@ -242,12 +241,14 @@ def _in_url(field: str, operator: str, texts: list[str], suffix: str) -> list[st
     if "=" in field:  # A read's `where` ends a name at its first "=".
         return []
 
-    name, values = quote(field, safe=""), ",".join(quote(text, safe="") for text in texts)
+    name, values = _escaped(field), ",".join(map(_escaped, texts))
     return [f"{name}:{operator}{suffix}={values}"]
 
 
 def _scalar(field: str, operator: str, operand: object, time_format: _TimeFormat) -> object:
     """Returns a date or a UUID as text, and any other valid operand as it is."""
+    if type(operand) in (str, int) and operator not in _BOOLEAN_OPERATORS:
+        return operand
     value, takes = operand.value if isinstance(operand, Enum) else operand, ""
     if value is not None and not isinstance(value, (str, int, float, Decimal, date)) and not _is_uuid(value):
         takes = "a string, a number, a boolean, a date or None"

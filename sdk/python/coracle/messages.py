@@ -83,6 +83,8 @@ class _Request:
     sent_at = 0.0  # Its latest attempt has begun then.
     is_ndjson = False  # Its body and its response have one value on each line.
     is_exact = False  # as in _Encoded
+    # It gets the body of a success first, and may return None to leave that to the client's parser.
+    read_body: Callable[[bytearray], object] | None = None
     shape = ""  # It replaces the shape that the method and the path suggest.
 
     def __init__(
@@ -130,10 +132,16 @@ def _header_lines(headers: Mapping[str, object]) -> dict[str, str]:
 
 
 class _Headers(http.client.HTTPMessage):
-    """Parses its text when it is first used, since most calls never look at the headers."""
+    """Parses its whole text only when that is needed, since most calls look at one header or none."""
 
     def __init__(self, head: str) -> None:
         self._head = head
+
+    def get(self, name: str, failobj: Any = None) -> Any:
+        if "_headers" in self.__dict__:  # The program may have changed them.
+            return super().get(name, failobj)
+        start = self._head.lower().find(f"\r\n{name.lower()}:")
+        return failobj if start < 0 else self._head[start + len(name) + 3:].partition("\r\n")[0].strip(" \t")
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("__"):  # pickle and copy ask an empty object for these

@@ -175,7 +175,7 @@ async def _require_right_cuts(db: _Cluster, doubts: set[str]) -> None:
 
 def _target_of_call(owner: Any, values: tuple[Any, ...], options: dict[str, Any]) -> _TimeTarget:
     """A collection is its own target. A transaction and a view take the collection first."""
-    if isinstance(owner._db, _Awaiting):  # A second attempt needs the same arguments.
+    if options and isinstance(owner._db, _Awaiting):  # A second attempt needs the same arguments.
         options.update({name: list(value) for name, value in options.items() if isinstance(value, Iterator)})
     if hasattr(owner, "name"):
         return _TimeTarget(owner._db, owner)
@@ -186,6 +186,11 @@ def _exact_times(method: _Method) -> _Method:
     """For a coroutine that encodes all its times before it writes, and for a read of a view."""
     async def call_later(owner: Any, /, *values: Any, **options: Any) -> Any:
         with _target_of_call(owner, values, options):
+            try:
+                return await method(owner, *values, **options)
+            except _UnknownDigits as unknown:
+                collection = unknown.collection
+            await owner._db._schema_kinds.load_microseconds(owner._db, collection)
             return await _knowing_digits(owner._db, functools.partial(method, owner, *values, **options))
 
     def call(owner: Any, /, *values: Any, **options: Any) -> Any:

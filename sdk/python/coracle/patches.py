@@ -76,7 +76,7 @@ def _require_patch(changes: object) -> None:
 
 
 def _pointer(steps: Sequence[str]) -> str:
-    return "".join("/" + step.replace("~", "~0").replace("/", "~1") for step in steps)
+    return "".join(["/" + step.replace("~", "~0").replace("/", "~1") for step in steps])
 
 
 class _DottedName(NamedTuple):
@@ -114,9 +114,9 @@ class _EncodedPatch:
             yield {"op": "add", "path": _pointer(steps), "value": False, **nested}
         if _kind_of(value) == "change":
             yield {**value.operation, "path": _pointer(steps), **nested}
-        elif _is_model(type(value)):
+        elif type(value) is not dict and _is_model(type(value)):
             yield from self._operations(_dump_model(value), steps)
-        elif isinstance(value, Mapping):
+        elif isinstance(value, (dict, Mapping)):
             fields = [(_field_name(field), inner) for field, inner in value.items()]
             # An empty object needs an operation that only makes its parents.
             for name, inner in fields or [(_ELEMENTS, exclude(None))]:
@@ -149,12 +149,14 @@ def _marked(value: object, is_root: bool = False) -> object:
 def _has_change(value: object) -> bool:
     if type(value) in _PLAIN_TYPES:
         return False
-    return _kind_of(value) == "change" or (isinstance(value, Mapping) and any(map(_has_change, value.values())))
+    return _kind_of(value) == "change" or isinstance(value, (dict, Mapping)) and any(map(_has_change, value.values()))
 
 
 def _may_remove_fields(value: object) -> bool:
     """Tells whether a merge patch has None or an instance of a model."""
-    if isinstance(value, Mapping):
+    if type(value) in _PLAIN_TYPES or type(value) is _Change:
+        return False
+    if isinstance(value, (dict, Mapping)):
         return any(map(_may_remove_fields, value.values()))
     return value is None or _is_model(type(value))
 

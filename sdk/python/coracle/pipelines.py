@@ -2,6 +2,7 @@
 
     read, write   one document, or a transaction. The calls of one turn of the event loop leave in one write, if the
                   node has said in Keep-Alive that it takes them so. Otherwise each connection carries one at a time.
+                  After a call that was alone, the next one leaves at once.
     urgent        renewals and releases of locks: likewise, but without a bound on the calls
     slow          lists, imports, changes by filter, large bodies: one call on each connection
     poll          long polls: likewise, but without a bound on the calls
@@ -237,13 +238,16 @@ class _Pool:
         self.depth = 0  # The peer takes this many requests at a time; 0 until its first response.
         self._opening: set[asyncio.Task[None]] = set()
         self._will_flush = self._will_check = False
+        self._was_alone = False  # The last call that was sent had no other beside it.
 
     def send(self, request: _Request) -> Awaitable[_Response]:
         future: asyncio.Future[_Response] = self.loop.create_future()
         if not self.is_quick:
             future.add_done_callback(self._close_if_cancelled)
         self.waiting.append((request, future))
-        if not self._will_flush:
+        if self._was_alone and not self._will_flush and self._has_one_call():
+            self._flush()  # A program that awaits call after call saves a turn of the event loop for each.
+        else:
             self.flush_soon()
         if request.check and not self._will_check:
             self._will_check = True
@@ -270,8 +274,14 @@ class _Pool:
             self._will_flush = True
             self.loop.call_soon(self._flush)
 
+    def _has_one_call(self) -> bool:
+        for connection in self.connections:
+            if connection.calls:
+                return False
+        return len(self.waiting) == 1
+
     def _flush(self) -> None:
-        self._will_flush = False
+        self._will_flush, self._was_alone = False, self._has_one_call()
         for connection in list(self.connections):
             connection.take(self.waiting)
             if not self.waiting:

@@ -88,7 +88,8 @@ async def _provisional_id(db: _Cluster, collection: str, rules: _FieldRules, doc
     id_type = _id_type(rules.model)
     if not (id_type or rules.derived) or not _lacks_id(document):
         return None
-    await db._schema_kinds.load(db, {collection})
+    if not db._schema_kinds.knows({collection}):
+        await db._schema_kinds.load(db, {collection})
     if collection in db._schema_kinds.serial:
         return _PROVISIONAL_ID
     # That answer may be outdated. So the leader is asked before the model refuses a generated string.

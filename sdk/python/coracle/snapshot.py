@@ -13,7 +13,7 @@ from __future__ import annotations
 import copy
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import NamedTuple
 from urllib.parse import unquote
@@ -113,7 +113,8 @@ class _Snapshot:
     async def read(self, read: Document, is_exact: bool = False, deleted: Sequence[str] = ()) -> Document:
         """Returns the result. One request is under way at a time, so that each confirms all before it. Reads that wait
         together share the next one, except those with an overlay, which may fill one."""
-        with self._waiting(_Reader(read, self._db._runtime.caller(), is_exact or "overlay" in read, deleted)) as reader:
+        reader = _Reader(read, self._db._runtime.caller(), is_exact or "overlay" in read, deleted)
+        with self._waiting(reader):
             if isinstance(self._db, _Awaiting):
                 await self._db._runtime.sleep(0)  # The other tasks of a gather() add their reads now.
             async with self._mutex:
@@ -132,9 +133,7 @@ class _Snapshot:
         """Takes entries with ordered writes. Returns, by their paths, those of their documents that lists can show."""
         caller = self._db._runtime.caller()
         readers = [_Reader({"path": each["path"], "overlay": [each]}, caller, is_exact=True) for each in entries]
-        with ExitStack() as stack:
-            for reader in readers:
-                stack.enter_context(self._waiting(reader))
+        with self._waiting(*readers):
             async with self._mutex:
                 for reader in readers:
                     while reader.reads_own_document():
@@ -144,14 +143,15 @@ class _Snapshot:
         return {each.read["path"]: each.outcome["document"] for each in readers if isinstance(each.outcome, dict)}
 
     @contextmanager
-    def _waiting(self, reader: _Reader) -> Iterator[_Reader]:
-        self._readers.append(reader)
+    def _waiting(self, *readers: _Reader) -> Iterator[None]:
+        self._readers.extend(readers)
         if self._late is not None:
-            self._late.append(reader)
+            self._late.extend(readers)
         try:
-            yield reader
+            yield
         finally:
-            self._readers.remove(reader)
+            for reader in readers:
+                self._readers.remove(reader)
 
     async def settle(self, finish: Callable[[], Awaitable[None]]) -> None:
         """Waits for reads that the function has left to other threads or tasks, and for the writes that follow them.
@@ -378,7 +378,8 @@ class _Snapshot:
 
     async def before_commit(self, request: Callable[[], Awaitable[_R]]) -> _R:
         """Like a read, the request holds back the commit, since writes may follow it."""
-        with self._waiting(_Reader({}, self._db._runtime.caller(), is_exact=True)) as reader:
+        reader = _Reader({}, self._db._runtime.caller(), is_exact=True)
+        with self._waiting(reader):
             try:
                 return await request()
             except Exception as error:

@@ -74,6 +74,7 @@ def _describe(value: object) -> str:
 _TimeFormat = Literal["javascript", "isoformat"]
 
 _MARK = _new_id()  # json.dumps() sees a Decimal as a string that begins with this
+_split_at_decimals = re.compile(f'"{_MARK}([^"]+)"').split
 
 
 def _utc_text(time: datetime, is_exact: bool) -> str:
@@ -84,13 +85,13 @@ def _encode_other(time_format: _TimeFormat, value: Any) -> object:
     if type(value) is datetime and time_format == "javascript" and not value.microsecond % 1000:
         if (text := value.isoformat("T", "milliseconds"))[23:] == "+00:00":  # A time that was read needs no conversion.
             return text[:23] + "Z"
+    if isinstance(value, Decimal) and value.is_finite():
+        return f"{_MARK}{value}"
     if isinstance(value, datetime) and value.utcoffset() is not None:
         # Times are compared as text, so each moment must have one spelling.
         if time_format == "isoformat":
             return value.astimezone(timezone.utc).isoformat()
         return _utc_text(value, value.microsecond % 1000 != 0 and bool(_target_paths()))
-    if isinstance(value, Decimal) and value.is_finite():
-        return f"{_MARK}{value}"
     if isinstance(value, date):
         return value.isoformat()
     if isinstance(value, Mapping):
@@ -118,14 +119,17 @@ def _stringify(value: object, time_format: _TimeFormat = "javascript") -> str:
     """A value that comes from the program needs its client's `time_format`."""
     if type(value) is int:  # A filter has many, and the encoder is slow to start.
         return repr(value)
+    if type(value) is bool:
+        return "true" if value else "false"
     text = _ENCODERS[time_format].encode(value)
-    return re.sub(f'"{_MARK}([^"]+)"', r"\1", text) if _MARK in text else text
+    return "".join(_split_at_decimals(text)) if _MARK in text else text
 
 
 # ---- Reading
 
 _INT_DIGITS_MAX = 1000  # int() refuses very long numbers
 _SHAPES = bytes.maketrans(b"123456789.+-E", b"000000000000e")
+_find_long_exponent = re.compile(rb"e000+(?![^,\]}\s])").search  # A UUID or a hash may look alike, but goes on.
 
 
 def _parse_float(text: str) -> float | Decimal:
@@ -140,15 +144,13 @@ def _parse_int(text: str) -> int | Decimal:
 def _json_parser(parse_float: Callable[[str], Any] | None) -> Callable[[bytes | bytearray], Any]:
     """Returns a function that parses JSON. Without `parse_float`, a fraction is a float unless that would round it."""
     unchecked = json.JSONDecoder(parse_float=parse_float)
-    for_short_texts = json.JSONDecoder(parse_float=parse_float or _parse_float)
     careful = json.JSONDecoder(parse_float=parse_float or _parse_float, parse_int=_parse_int)
 
     def parse(data: bytes | bytearray) -> Any:
-        text, decoder = data.decode(), for_short_texts
-        if len(text) > _INT_DIGITS_MAX:
-            shape = data.translate(_SHAPES)  # A float holds any number of 15 digits whose exponent is small.
-            decoder = careful if b"0000000000000000" in shape or b"0e000" in shape else unchecked
-        elif text[:1] == "{":  # This saves the search for spaces, which costs a small document a third of its time.
+        text, shape = data.decode(), data.translate(_SHAPES)
+        # A float holds any number of 15 digits whose exponent is small.
+        decoder = careful if b"0000000000000000" in shape or _find_long_exponent(shape) else unchecked
+        if text[:1] == "{" and text[-1] == "}":  # This saves the search for spaces, a third of a small document's time.
             value, end = decoder.raw_decode(text)
             if end == len(text):
                 return value

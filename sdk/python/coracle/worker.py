@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import os
 import random
 import threading
@@ -29,6 +30,8 @@ _UNFINISHED = "Its worker did not finish it."
 _NO_SUSPECT = {"$or": [{"error": {"exists": False}}, {"error": {"ne": _UNFINISHED}}]}
 _READY = _encode_filter({"state": "ready"}).conditions
 _SKIP_SECONDS = 5
+_NOW_MARK = 987_654_321_987_654_321_987_654_321  # No job is due then.
+_ONE_MORE = increment(1)
 
 # A job whose workers keep dying is a suspect. A process runs one suspect at a time, so that the job that ends the
 # process does not use up the tries of its neighbours. Only the holder of the process's turn may claim a suspect.
@@ -37,6 +40,20 @@ _suspects_turns: dict[int, threading.Lock] = {}
 
 def _concerns_one_job(error: CoracleError) -> bool:
     return error.code in _NO_FIT or (error.status in (400, 409, 422) and error.code != "schema_replaced")
+
+
+def _claimable(now_ms: int, due_after: float | None) -> Document:
+    """A collection of the queue's name may have documents that are no jobs."""
+    due: Document = {"lte": now_ms, **({} if due_after is None else {"gt": due_after})}
+    return {"state": "ready", "due": due, "$or": [{"tries": {"exists": True}}, {"data": {"exists": True}}]}
+
+
+@functools.lru_cache(maxsize=16)
+def _claim_query(due_after: float | None, takes_suspects: bool) -> str:
+    """Only the time differs from one claim to the next, so the query has _NOW_MARK in its place."""
+    wanted = {**_claimable(_NOW_MARK, due_after), **({} if takes_suspects else {"$and": [_NO_SUSPECT]})}
+    conditions, rest, _ = _encode_filter(wanted)
+    return _query(conditions, filter=rest, sort="due", limit=1)
 
 
 class _Worker:
@@ -125,10 +142,8 @@ class _Worker:
             await self._put_back_abandoned()
             self._ran, self._next_look = set(), time.monotonic() + self._seconds * _RENEW_AFTER
 
-    def _claimable(self) -> Document:
-        """A collection of the queue's name may have documents that are no jobs."""
-        due = {"lte": _now_ms(), **({"gt": self._skipped_due} if time.monotonic() < self._skip_until else {})}
-        return {"state": "ready", "due": due, "$or": [{"tries": {"exists": True}}, {"data": {"exists": True}}]}
+    def _due_after(self) -> float | None:
+        return self._skipped_due if time.monotonic() < self._skip_until else None
 
     async def _claim(self) -> _Claim | None:
         if self._alive:
@@ -146,10 +161,8 @@ class _Worker:
         return claim
 
     async def _send_claim(self, **changes: Any) -> _Claim | None:
-        wanted = {**self._claimable(), **({} if self._has_turn else {"$and": [_NO_SUSPECT]})}
-        conditions, rest, _ = _encode_filter(wanted)
-        patch = _EncodedPatch({**changes, "tries": increment(1)})
-        path = self._jobs._path + _query(conditions, filter=rest, sort="due", limit=1)
+        query = _claim_query(self._due_after(), self._has_turn).replace(str(_NOW_MARK), str(_now_ms()))
+        patch, path = _EncodedPatch({**changes, "tries": _ONE_MORE}), self._jobs._path + query
         # A node does not remember that a key has found nothing, so a late copy could claim a job that nobody runs.
         headers = self._fields_since.headers(_new_attempt_id())
         reply = await self._db._request("PATCH", path, patch.body, headers=headers)
@@ -161,7 +174,7 @@ class _Worker:
 
     async def _skip_first(self) -> None:
         """The store is so full that the next job cannot even be postponed. The error does not name that job."""
-        async for job in self._jobs.list(self._claimable(), sort="due", limit=1, fields="due"):
+        async for job in self._jobs.list(_claimable(_now_ms(), self._due_after()), sort="due", limit=1, fields="due"):
             self._skip(job)
 
     def _skip(self, job: Document) -> None:
