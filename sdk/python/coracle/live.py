@@ -14,7 +14,7 @@ from .fields_since import _FieldsSince
 from .lists import _find_current_node
 from .matches import _fetch_changes
 from .queries import Collation, _order, _Query
-from .watch import _POLL_SECONDS, _Notice, _Watch
+from .watch import _POLL_SECONDS, _is_earlier, _Notice, _Watch, _Wish
 from .windows import _read_window
 
 _CHANGES_IN_PLACE_MAX = 500  # Each may shift a whole list. For more, one sort is cheaper.
@@ -134,6 +134,15 @@ class _LiveDocuments:
         return self._sorted.copy()
 
 
+async def _news_after(db: _Cluster, query: _Query, fields_since: _FieldsSince, since: str, notice: _Notice) -> Any:
+    if notice.changes is not None and notice.start == since:
+        return {"changes": notice.changes, "position": notice.end}
+    if not notice.end:  # A node that is cut off reports no changes, and no error either.
+        await _find_current_node(db, query.collection)
+    seconds = db.attempt_seconds + (60 if since == "0" else 5)
+    return await _fetch_changes(db, query, fields_since, since, 0, attempt_seconds=seconds, lane="slow")
+
+
 async def _live(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
     documents = _LiveDocuments(query)
     since, is_shown, fields_since = "0", True, _FieldsSince()
@@ -145,11 +154,8 @@ async def _live(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
             if notice and notice.end != since and not _is_earlier(notice.end, since):
                 if notice.start and _is_earlier(since, notice.start):
                     since = notice.start
-                seconds = db.attempt_seconds + (60 if since == "0" else 5)
                 try:
-                    if not notice.end:  # A node that is cut off reports no changes, and no error either.
-                        await _find_current_node(db, query.collection)
-                    news = await _fetch_changes(db, query, fields_since, since, 0, attempt_seconds=seconds, lane="slow")
+                    news = await _news_after(db, query, fields_since, since, notice)
                 except CoracleError as error:
                     if not _is_outage(error):
                         raise
@@ -169,7 +175,7 @@ async def _live(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
             elif not is_shown:
                 notice = _Notice(end=earliest)
                 await db._runtime.sleep(0.05)
-            elif notice := await watch.next(_POLL_SECONDS):
+            elif notice := await watch.next(_POLL_SECONDS, _Wish(since, query.parameters["fields"], fields_since)):
                 if position := await _pass_over(db, query, fields_since, watch, notice, documents.by_id):
                     if notice.end and _is_earlier(since, notice.end):
                         since = notice.end
@@ -177,10 +183,3 @@ async def _live(db: _Cluster, query: _Query) -> AsyncIterator[list[Any]]:
     finally:
         if watch:
             watch.close()
-
-
-def _is_earlier(first: str | None, second: str | None) -> bool:
-    """A position is CLUSTER-REVISION. Those of different clusters have no order."""
-    cluster, _, revision = (first or "").partition("-")
-    other_cluster, _, other_revision = (second or "").partition("-")
-    return cluster == other_cluster and int(revision or 0) < int(other_revision or 0)

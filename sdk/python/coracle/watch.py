@@ -1,8 +1,10 @@
 """Tells live lists, workers and waiting locks when to look again.
 
 The long poll carries only ids. Each reader fetches what it needs by itself, so readers may have different filters, and
-one reader's errors stay its own. The readers of an AsyncCoracle share one poll. A thread polls for itself, since
-another thread's poll could not be interrupted to include it."""
+one reader's errors stay its own. Only a live list that has the poll to itself gets its documents from the poll.
+
+The readers of an AsyncCoracle share one poll. A thread polls for itself, since another thread's poll could not be
+interrupted to include it."""
 
 from __future__ import annotations
 
@@ -13,7 +15,7 @@ from typing import Any, NamedTuple
 from .arguments import _query
 from .calls import _Blocking
 from .cluster import _Cluster
-from .errors import _is_from_signal
+from .errors import Document, _is_from_signal
 from .fields_since import _FieldsSince
 from .lists import _find_current_node
 from .runtime import _running_loop
@@ -30,6 +32,22 @@ class _Notice(NamedTuple):
     start: str | None = None
     end: str | None = None
     ids: dict[Any, bool] | None = None
+    changes: list[Document] | None = None  # all changes from `start` to `end`, as the watch's _Wish has described them
+
+
+class _Wish(NamedTuple):
+    """The request by which a reader would fetch the changes after a notice."""
+
+    since: str
+    fields: str | None
+    fields_since: _FieldsSince
+
+
+def _is_earlier(first: str | None, second: str | None) -> bool:
+    """A position is CLUSTER-REVISION. Those of different clusters have no order."""
+    cluster, _, revision = (first or "").partition("-")
+    other_cluster, _, other_revision = (second or "").partition("-")
+    return cluster == other_cluster and int(revision or 0) < int(other_revision or 0)
 
 
 class _Watch:
@@ -40,13 +58,15 @@ class _Watch:
     def __init__(self, db: _Cluster, collection: str, filters: Sequence[str], id: str | None = None) -> None:
         self.collection, self.filters, self.id = collection, filters, id
         self.is_waiting = False
+        self.wish: _Wish | None = None
         self._db, self._bell = db, db._runtime.new_event()
         self._notice: _Notice | None = None
         self._poll = _Poll(db) if isinstance(db, _Blocking) else _shared_poll(db, collection)
         self._poll.add(self)
 
-    async def next(self, seconds: float) -> _Notice | None:
+    async def next(self, seconds: float, wish: _Wish | None = None) -> _Notice | None:
         """Returns the notice of all changes since the last call, or None if there is none in time."""
+        self.wish = wish
         if self._notice is None and isinstance(self._db, _Blocking):
             await self._poll.ask(seconds)
         elif self._notice is None:
@@ -63,7 +83,8 @@ class _Watch:
     def notify(self, notice: _Notice) -> None:
         earlier, ids = self._notice or notice, notice.ids
         ids = {**earlier.ids, **ids} if earlier.ids and ids else None
-        self._notice = _Notice(earlier.start, notice.end, ids if ids and len(ids) <= _NOTICE_IDS_MAX else None)
+        changes = None if self._notice else notice.changes
+        self._notice = _Notice(earlier.start, notice.end, ids if ids and len(ids) <= _NOTICE_IDS_MAX else None, changes)
         self.is_waiting = False
         self._bell.set()
 
@@ -121,8 +142,13 @@ class _Poll:
         is_uniform = len(self.watches) == 1 and all(watch.filters == watches[0].filters for watch in watches)
         collections, filters = self._asked = list(self.watches), watches[0].filters if is_uniform else ()
         wait_ms = math.ceil(seconds * 1000) if start else 0
-        query = _query(filters, collection=",".join(collections), since=start, fields="id", wait_ms=wait_ms)
-        headers = _FieldsSince(int(start.partition("-")[2]) if start and filters else 0).headers()
+        fields: str | None = "id"
+        fields_since = _FieldsSince(int(start.partition("-")[2]) if start and filters else 0)
+        served = None  # This watch gets the changes themselves. It must not have seen any of them.
+        if start and len(watches) == 1 and (wish := watches[0].wish) and not _is_earlier(start, wish.since):
+            served, fields, fields_since = watches[0], wish.fields, wish.fields_since
+        query = _query(filters, collection=",".join(collections), since=start, fields=fields, wait_ms=wait_ms)
+        headers = fields_since.headers()
         once: dict[str, Any] = {"retry_seconds": 0, "caller_repeats": True}
         try:
             if self._was_quiet:  # A node that is cut off reports no changes, and no error either.
@@ -148,7 +174,7 @@ class _Poll:
             if not start or None in changed or (ids and None in ids):
                 watch.notify(_Notice(start, self._position))
             elif ids and (watch.id is None or watch.id in ids):
-                watch.notify(_Notice(start, self._position, ids))
+                watch.notify(_Notice(start, self._position, ids, news["changes"] if watch is served else None))
 
 
 def _shared_poll(db: _Cluster, collection: str) -> _Poll:
