@@ -17,7 +17,9 @@ from .field_rules import _FieldRules, _rules_of
 from .layouts import _ABSENT
 from .model_writes import _GivenDocument, _StoredDocument
 from .names import _require_known_fields, _require_stored_names, _value_paths
-from .patch_values import _decimals_in, _fits_any_document, _has_constant_defaults, _with_nulls, _with_stored_forms
+from .patch_values import (
+    _decimals_in, _fits_any_document, _has_constant_defaults, _is_simple_patch, _with_nulls, _with_stored_forms,
+)
 from .patches import _EncodedPatch, _may_remove_fields, _operations_of_merge, _require_patch
 from .places import _attempt
 from .preview import _apply_patch
@@ -35,6 +37,12 @@ class _CollectionPatch(_EncodedPatch):
     ) -> None:
         _require_patch(changes)
         self._db, self._rules, self._is_table = db, rules, is_table
+        self.simple_names: set[str] | None = None  # A simple patch changes only these top-level fields.
+        if rules.is_plain and _is_simple_patch(rules.model, changes):
+            self.simple_names, self._keeps_readable = set(changes), True
+            super().__init__(changes)
+            return
+
         if model := rules.model:
             _require_stored_names(model, _value_paths(changes))
             _require_known_fields(model, changes)
@@ -131,7 +139,9 @@ def _encode_patch(
 async def _prepare_patch(db: _Cluster, collection: object, changes: object, creates: bool = False) -> _CollectionPatch:
     """With a model, a table needs fewer removals, and its own form of Decimals."""
     model, name = _rules_of(collection).model, _collection_name(collection)
-    decimals = _decimals_in(model, changes) if model else []
-    if decimals or (model and (creates or _may_remove_fields(changes))):
+    if model is None:
+        return _encode_patch(db, collection, changes)
+    decimals = _decimals_in(model, changes)
+    if decimals or creates or _may_remove_fields(changes):
         await db._schema_kinds.load(db, {name})
-    return _encode_patch(db, collection, changes, await _decimals_as_text(db, name, decimals))
+    return _encode_patch(db, collection, changes, await _decimals_as_text(db, name, decimals) if decimals else ())

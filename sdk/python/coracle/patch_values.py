@@ -25,7 +25,7 @@ from .loading import _ARRAYS
 from .models import _SCALARS, _dump_model, _is_model, _with_own_forms
 from .names import _steps
 from .patch_bases import _default_at, _fields_with_parts
-from .patches import set_to
+from .patches import _PLAIN_TYPES, set_to
 from .places import _attempt, _is_converted, _places_of_fields, _type_reader, _TypedPlace
 from .values import _THROUGH_JSON, _Change, _kind_of, _stringify
 
@@ -142,6 +142,35 @@ def _with_nulls(model: Any, changes: Any) -> Any:
 
 
 # ---- Patches that need no read
+
+
+def _is_simple_patch(model: Any, changes: object) -> bool:
+    """Tells whether the patch only sets or increments top-level fields with strings, numbers and booleans of their
+    declared types. It then needs no conversion, and fits any document of a plain model."""
+    if type(changes) is not dict:
+        return False
+    fields = _scalar_fields(model) if model else {}
+    for name, value in changes.items():
+        declared, starts_at_zero = fields.get(name, (None, False))
+        if type(value) is _Change and value.operation["op"] == "increment":
+            are_whole = type(value.operation["value"]) is int and type(value.operation["from"]) is int
+            fits = not model or (starts_at_zero and (declared is float or (declared is int and are_whole)))
+        else:
+            fits = type(value) is declared if model else type(value) in _PLAIN_TYPES
+        if not fits or type(name) is not str:
+            return False
+    return True
+
+
+@functools.lru_cache(maxsize=1024)
+def _scalar_fields(model: Any) -> dict[object, tuple[type, bool]]:
+    """Returns the type of each such field, and whether an increment may ignore its default."""
+    if _layout_of(model).has_unstored_names or not _layout_of(model).is_plain:
+        return {}
+    return {
+        name: (place.only_type(), not place.field.factory and place.field.default in (_ABSENT, None, 0))
+        for name, place in _places_of_fields(model).items() if place.field and place.only_type() in _PLAIN_TYPES
+    }
 
 
 def _fits_any_document(db: _Cluster, model: Any, changes: Any) -> bool:

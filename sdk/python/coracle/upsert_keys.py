@@ -7,7 +7,6 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
 from datetime import date, datetime, timedelta
 from decimal import Decimal
 from enum import Enum
@@ -80,7 +79,7 @@ class _KeyField(NamedTuple):
 
 def _as_json(db: _Cluster, value: object) -> Any:
     """Returns a copy of the value, as a node would get it."""
-    if type(value) is str and value.isascii():
+    if (type(value) is str and value.isascii()) or (type(value) is int and abs(value) < 2**63):
         return value
     return _parse_exactly(_stringify(value, db._time_format).encode())
 
@@ -113,7 +112,7 @@ def _require_create(create: object) -> None:
 
 class _UpsertKey:
     def __init__(self, db: _Cluster, rules: _FieldRules, key: object) -> None:
-        if not isinstance(key, Mapping) or not key:
+        if not isinstance(key, (dict, Mapping)) or not key:
             raise _wrong("The key of upsert()", key, 'a dict with at least one field, such as {"email": email}')
         self._db, self.rules = db, rules
         self.fields = [self._field(name, value) for name, value in key.items()]
@@ -163,13 +162,16 @@ class _UpsertKey:
 
     def new_document(self, create: object) -> _GivenDocument:
         """Returns `create` with the key. A None among its fields is no value."""
-        if isinstance(create, Mapping) and self.id is not None and create.get("id") is None:
+        if self.id is not None and isinstance(create, Mapping) and create.get("id") is None:
             create = {**create, "id": self.id}  # Otherwise the model's factory would give it another.
         return self.added_to(_GivenDocument(self._db, self.rules, {} if create is None else create, self.id))
 
     def added_to(self, given: _GivenDocument) -> _GivenDocument:
-        values = (_as_json(self._db, _nested_value(given.fields, field.steps)) for field in self.fields)
-        if all(value is not None and field.is_value(value) for field, value in zip(self.fields, values)):
+        for field in self.fields:
+            value = _as_json(self._db, _nested_value(given.fields, field.steps))
+            if value is None or not field.is_value(value):
+                break
+        else:
             return given
 
         given.fields = document = _as_json(self._db, given.fields)
@@ -186,6 +188,8 @@ class _UpsertKey:
 
     def check_patch(self, patch: _CollectionPatch) -> None:
         """Refuses a patch that may change a field of the key."""
+        if patch.simple_names is not None and all(field.steps[0] not in patch.simple_names for field in self.fields):
+            return
         for operation in patch.operations:
             pointers = [operation.get("path"), operation.get("from") if operation.get("op") == "move" else None]
             for field in self.fields:
@@ -250,21 +254,30 @@ class _Upsert:
             if self.on_abandon:
                 self.on_abandon()
 
-    @contextmanager
-    def own_errors(self) -> Iterator[None]:
-        """An error of the block fails only this upsert, unless the others would meet it too."""
-        try:
-            yield
-        except Exception as error:
-            if isinstance(error, Unavailable) or _is_from_signal(error):
-                raise
-            self.fail(error)
+    def own_errors(self) -> _OwnErrors:
+        return _OwnErrors(self)
 
     def result(self) -> Any:
         assert self.has_ended
         if self.error:
             raise self.error
         return self.value
+
+
+class _OwnErrors:
+    """An error of the block fails only this upsert, unless the others would meet it too."""
+
+    def __init__(self, upsert: _Upsert) -> None:
+        self._upsert = upsert
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> bool:
+        if not isinstance(error, Exception) or isinstance(error, Unavailable) or _is_from_signal(error):
+            return False
+        self._upsert.fail(error)
+        return True
 
 
 def _upsert_of_call(db: _Cluster, collection: object, given_key: object, create: object, update: object) -> _Upsert:

@@ -1,8 +1,10 @@
 """Goal: the shortcuts that make the Python client cheap change no result."""
 
+import json
 import random
 import threading
 from datetime import datetime, timezone
+from decimal import Decimal
 from typing import Optional
 
 import pytest
@@ -10,7 +12,7 @@ from client import wait_until
 from pydantic import BaseModel
 from test_model_faults import changed, db, of, plain  # noqa: F401
 
-from coracle import Coracle
+from coracle import Coracle, increment, model_patches, values
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -94,3 +96,58 @@ def test_a_lock_starts_its_threads_only_if_it_is_still_held(db, name, monkeypatc
 
     with db.lock(name):
         wait_until("the lock is renewed and watched", lambda: len(threads()) == 2)
+
+
+def test_a_live_list_gets_its_documents_from_its_poll(plain, proxy):
+    with Coracle(proxy.url) as counted:
+        lists = counted[plain.name].live({"n": {"gte": 0}})
+        next(lists)
+        for n in range(2):  # The first change also starts the poll.
+            plain.put("a", {"n": n})
+            next(lists)
+        proxy.seen.clear()
+        plain.put("a", {"n": 2})
+        assert next(lists) == [{"id": "a", "n": 2}]
+        plain.put("a", {"n": -1})
+        assert next(lists) == []
+        lists.close()
+    assert len(proxy.seen) == 2
+
+
+@pytest.mark.parametrize("number", ["1e400", "1E-400", "2.5e+999", "0.12345678901234567890", "1e99", "2.5", "12"])
+def test_a_number_keeps_its_digits_wherever_it_stands(number):
+    for text in ("%s", "[%s]", "[%s,1]", '{"hash":"3e1234f","n":%s}', "[%s\n]", '{"n":%s} '):
+        data = (text % number).encode()
+        assert repr(values._json_parser(None)(data)) == repr(json.loads(data, parse_float=values._parse_float))
+
+
+def test_a_header_is_found_without_parsing_all(db):
+    headers = db.request("GET", "/livez").headers
+    names = ["content-TYPE", "Server", "Type", "Missing"]
+    quick = [headers.get(name, "none") for name in names]
+    assert headers.items() and quick == [headers.get(name, "none") for name in names]
+
+
+class Counter(BaseModel):
+    n: int
+    start: int = 5
+    share: float = 0
+    note: Optional[str] = None
+    price: Decimal = Decimal(1)
+    scans: list[Scan] = []
+
+
+def test_a_simple_patch_is_encoded_as_any_other(db, of, plain, monkeypatch):
+    def outcome(collection, changes):
+        try:
+            patch = model_patches._encode_patch(db, collection, changes)
+            return repr(patch.body), patch.dotted, patch.needs_read()
+        except (TypeError, ValueError) as error:
+            return repr(error)
+
+    names = [*Counter.__annotations__, "id", "other", "a.b", 7]
+    given = [1, 1.5, "1", True, None, {"0": 1}, increment(1), increment(0.5), increment(1, start=2)]
+    cases = [(each, {name: value}) for each in (plain, of(Counter)) for name in names for value in given]
+    quick = [outcome(*case) for case in cases]
+    monkeypatch.setattr(model_patches, "_is_simple_patch", lambda *_: False)
+    assert quick == [outcome(*case) for case in cases]
