@@ -15,6 +15,7 @@ from .models import _SCALARS, _is_model
 from .patches import _REMOVAL, _has_change
 from .places import _declared_field
 from .round_trips import _checked_dump, _dump_and_misreads, _fields_of, _Misread
+from .shapes import _shape_of_model
 from .sqlmodels import _refuse_relationships
 from .timestamps import _fields_with_default_now
 from .unread import _give_default_id, _require_whole
@@ -31,6 +32,19 @@ def _direct_dump(instance: Any) -> Document | None:
         fields: Document = instance.model_dump(by_alias=True, round_trip=True, warnings="error")
     except (TypeError, ValueError):
         return None
+    return fields
+
+
+def _exact_dump(model: Any, instance: object) -> Document | None:
+    """Like _dump_document(), for an instance that is sure to read back as it is. Returns None for any other."""
+    shape = _shape_of_model(model)
+    if not shape or (fields := shape.dump(instance)) is None:
+        return None
+    for name in _fields_with_default_now(model):
+        if fields[name] is None:
+            return None
+    if fields.get("id", _ABSENT) is None:
+        del fields["id"]
     return fields
 
 

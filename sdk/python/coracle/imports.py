@@ -40,6 +40,7 @@ _BATCH_LINES_MAX, _BATCH_CHARACTERS_MAX = 1000, 512 * 1024
 _BATCH_BY_KEY_CHARACTERS_MAX = 2048 * 1024
 _FOUND_LINES_MAX = 10_000
 _BLIND_LINES_MAX = 50
+_PENDING_ID = _new_id()  # It stands for a new id, until the import knows whether that is a string or a number.
 
 
 class _Line(NamedTuple):
@@ -67,6 +68,8 @@ async def _import(
         documents = documents[await job.send_plain_rows(documents):]
     # Each is encoded at once, since a generator may reuse its document.
     for number, each in enumerate(documents, job.stored_n):
+        if type(each) is dict and rules.model is None and job.add_dict(each):
+            continue
         await _knowing_digits(db, functools.partial(job.add, each))
         if _is_sql_table(type(each)):
             of_sqlmodel[number] = each
@@ -154,14 +157,24 @@ class _Import:
             self._note_failure(line, {"status": 422, "code": "key_repeated", "detail": detail})
             self._refused.add(line.number)
 
+    def add_dict(self, row: Document) -> bool:
+        """Without a model, a dict depends on no stored document. Returns False if a time in it needs the schema."""
+        try:
+            line = _encode_line(self._db, len(self._lines), row, not self._key, row.get("id") is not None)
+            self._append(line, row)
+        except _UnknownDigits:
+            return False
+        return True
+
     async def add(self, document: object) -> None:
         db, rules, number = self._db, self._rules, len(self._lines)
         given = _GivenDocument(db, rules, document)
         has_id = given.fields.get("id") is not None
         provisional = await _provisional_id(db, self._collection, rules, given.fields) if rules.model else None
         merges_instance = self._existing == "merge" and _is_model(type(document))
-        if is_dependent := (has_id or self._key is not None) and (self._reads_first or merges_instance):
-            given.fields = dict(_without_unset_timestamps(type(document), given.fields))
+        is_dependent = (has_id or self._key is not None) and (self._reads_first or merges_instance)
+        if is_dependent and (timeless := _without_unset_timestamps(type(document), given.fields)) is not given.fields:
+            given.fields = dict(timeless)
         if rules.model and not (is_dependent and self._existing == "merge"):
             await given.ask_table(self._collection, provisional, checks_extra=number == 0)  # It adds the same to each.
 
@@ -263,19 +276,23 @@ class _Import:
     def _write_for(self, id: str, stored: Document | None) -> tuple[str, object] | None:
         """A merge is a patch, since it keeps the document's time to live."""
         result = self._result_for(id, stored)
-        if self._key and stored is not None and not self._renews and self._is_unchanged(stored, result):
-            return None
-        if stored is not None and self._existing == "merge":
-            return "patch", _patch_between(self._db, stored, result)
-        return "put", result
+        may_skip, merges = self._key is not None and not self._renews, self._existing == "merge"
+        if stored is None or not (may_skip or merges):
+            return "put", result
 
-    def _is_unchanged(self, stored: Document, result: Document) -> bool:
-        """The table would set the timestamps, except for a default time that the result has."""
+        old, new = _without_same_fields(self._db, stored, result)
+        if may_skip and self._is_unchanged(old, new, result):
+            return None
+        return ("patch", _patch_between(self._db, old, new)) if merges else ("put", result)
+
+    def _is_unchanged(self, old: Document, new: Document, result: Document) -> bool:
+        """`new` is a part of `result`. The table would set the timestamps, except for a default time that the result
+        has."""
         events = _stored_timestamps(self._rules.model)
         blanks = {name: None for name, event in events.items() if event != "default" or name not in result}
         before, after = (
             _parse_exactly(_stringify({**each, **blanks, "id": None}, self._db._time_format).encode())
-            for each in (stored, result)
+            for each in (old, new)
         )
         return bool(_is_equal(before, after))
 
@@ -299,6 +316,7 @@ class _Import:
                 await self._db._schema_kinds.load(self._db, {self._collection})
             if self._collection in self._db._schema_kinds.serial:
                 await self._give_numbers()
+            self._give_new_ids()
             replaced = {each.number for dependents in self._dependents.values() for each in dependents[:-1]}
             left_out = replaced | self._refused
             numbers = range(self.stored_n, len(self._lines))
@@ -318,11 +336,17 @@ class _Import:
             raise (Conflict if first["status"] == 409 else CoracleError)({**problem, "problem": first})
         return cast("list[str | int]", self._ids)
 
+    def _give_new_ids(self) -> None:
+        for number, id, text, _, is_given_id in self._lines:
+            if id is _PENDING_ID:
+                self._lines[number] = _Line(number, id := _new_id(), text.replace(_PENDING_ID, id), True, is_given_id)
+
     async def _give_numbers(self, taken: Iterable[_Line] = ()) -> bool:
         """Reserves serial ids in place of the generated strings, and of the `taken` numbers. Returns False if the
         collection has no serial ids."""
         open_lines = (line for line in self._lines if not line.is_given_id and self._ids[line.number] is None)
-        lines = sorted({*taken, *(line for line in open_lines if isinstance(line.id, str))})
+        by_number = {line.number: line for line in (*taken, *(x for x in open_lines if isinstance(x.id, str)))}
+        lines = [by_number[number] for number in sorted(by_number)]
         if not lines:
             return True
         ids = (line.id for line in self._lines if not line.has_new_id)
@@ -337,8 +361,9 @@ class _Import:
     def _numbered(self, line: _Line, id: int) -> _Line:
         if given := self._unnumbered.get(line.number):
             body = _without_unset_timestamps(self._rules.model, {**given.body(id), "id": id})
-        elif line.has_new_id and line.text.endswith(end := f'"{line.id}"}}\n'):  # Mostly, the new id is the last field.
-            return _Line(line.number, id, f"{line.text[:-len(end)]}{id}}}\n", False, False)
+        elif line.has_new_id:
+            before, _, after = line.text.rpartition(f'"{line.id}"')
+            return _Line(line.number, id, f"{before}{id}{after}", False, False)
         else:
             body = {**_parse_exactly(line.text.encode()), "id": id}
         return _encode_line(self._db, line.number, body, is_given_id=False)
@@ -403,7 +428,7 @@ class _Import:
         problem.update({name: result[name] for name in ("path", "rule", "reference") if name in result})
         if result.get("reference", {}).get("to") == self._collection and "other_id" in result:
             self._missing_parents[line.number] = str(result["other_id"])
-        self._failures.append({"index": line.number, "id": line.id, **problem})
+        self._failures.append({"index": line.number, "id": None if line.id is _PENDING_ID else line.id, **problem})
 
     async def _store(self, batch: list[_Line]) -> None:
         deadline, failures = time.monotonic() + self._db.retry_seconds, 0
@@ -494,6 +519,17 @@ class _Import:
         return line.has_new_id
 
 
+def _without_same_fields(db: _Cluster, old: Document, new: Document) -> tuple[Document, Document]:
+    """Leaves out the fields that have the same JSON in both documents. Most do, and need no closer look."""
+    def is_same(one: object, other: object) -> bool:
+        if type(one) is type(other) and type(one) in (str, int, bool):
+            return one == other
+        return _stringify(one, db._time_format) == _stringify(other, db._time_format)
+
+    same = {name for name, value in new.items() if name != "id" and name in old and is_same(old[name], value)}
+    return {name: old[name] for name in old if name not in same}, {name: new[name] for name in new if name not in same}
+
+
 def _needs_retry(result: Document) -> bool:
     return result["status"] in (503, 504) or result.get("code") in ("not_leader", "write_conflict")
 
@@ -503,7 +539,7 @@ def _encode_line(
 ) -> _Line:
     id = document.get("id")
     if has_new_id := makes_id and id is None:
-        document = {**document, "id": (id := _new_id())}
+        document = {**document, "id": (id := _PENDING_ID)}
     text = _stringify(document, db._time_format) + "\n"
     text.encode()  # A lone surrogate must fail before the first batch is sent.
     if not (id is None or has_new_id or type(id) is int):

@@ -131,9 +131,18 @@ class _Joining(_AddedFields):
             instance = _load_with_relationships(self.model, document, self.parts, fields)
         else:
             instance = _load_document(self.model, document)
+        return _without_unread(instance, self._projection_for(fields), document, True)
+
+    def loads_whole(self, fields: str | None) -> bool:
+        """Tells whether load() does no more than read the document with the model, if there is one."""
+        if self._has_relationships or self._is_sql_table:
+            return False
+        return self.model is None or self._projection_for(fields).is_whole
+
+    def _projection_for(self, fields: str | None) -> _Projection:
         if fields not in self._projections:
             self._projections[fields] = _projection(fields, {**self.parts, **dict.fromkeys(self.expressions, {})})
-        return _without_unread(instance, self._projections[fields], document, True)
+        return self._projections[fields]
 
 
 def _encode_join(model: Any, join: object, time_format: _TimeFormat) -> Document:

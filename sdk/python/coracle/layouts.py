@@ -63,6 +63,7 @@ class _Layout:
         self.options, self.elements = list(options), elements
         self.fields: list[_Field] = []
         self.kind: str | None = None  # its type in a core schema of pydantic 2
+        self.cls: type | None = None  # its class, if that kind is "model"
         self.extra = "ignore"  # or "allow" or "forbid"
         self.traits: set[_Trait] = set()
         self.sql_table: type | None = None  # its class, if that is a table of SQLModel
@@ -132,6 +133,12 @@ class _Layout:
         are_direct = all(each.is_direct and each.extra != "allow" and not each.sql_table for each in self._reach(True))
         is_model = any(each.kind == "model-fields" for each in self.choices)
         return is_model and are_direct and self.is_plain and not self.is_ambiguous
+
+    @functools.cached_property
+    def takes_stored_form(self) -> bool:
+        """Tells whether pydantic 2 can get a stored value as it is, and reads it right at the first try."""
+        needs_care = self.has_renamed or self.mixes_days_and_times or self.mixes_kinds_of_classes
+        return not (needs_care or self.deep_sql_tables)
 
     @functools.cached_property
     def shown_leaves(self) -> set[str]:
@@ -332,7 +339,7 @@ class _CoreSchema:
     def layout(self, schema: Any, config: Any) -> _Layout:
         kind, cls, config = schema.get("type"), schema.get("cls"), schema.get("config", config)
         layout = self._definition(schema["ref"]) if "ref" in schema else _Layout()
-        layout.kind = kind
+        layout.kind, layout.cls = kind, cls if kind == "model" else None
         self._note_traits(layout, schema, config)
         if kind in ("union", "tagged-union", "json-or-python"):
             layout.traits.add("union")

@@ -11,6 +11,7 @@ from .fields_since import _FieldsSince
 from .matches import _LONG_PAGE_MAX, _PAGE_MAX, _collection_path, _fetch_changes, _fetch_page
 from .names import _listed_paths
 from .queries import Page, _Query
+from .shapes import _Instances
 
 _COSTLY_FACTOR = 4  # A page is costly if the node examines so many documents for each that it returns.
 _FIELDS_MAX = 64
@@ -42,13 +43,15 @@ class _Pages:
         return self._query.with_parameters(limit=limit, **self._position)
 
     def take(self, result: Document) -> Page[Any]:
-        """Returns the page in a result of next_query(), and moves on."""
-        query, cursor, documents = self._query, result["next"], result["documents"][:self._left]
+        """Takes the page out of a result of next_query(), and moves on."""
+        are_loaded = type(result["documents"]) is _Instances
+        query, cursor, documents = self._query, result["next"], result.pop("documents")[:self._left]
         self._left = self._left and self._left - len(documents)
         self._position = {"offset": cursor} if query.is_grouped else {"after": cursor, "offset": None, "count": False}
         self.is_complete = cursor is None or self._left == 0
-        if query.load:
-            documents = [query.load(row) for row in documents]
+        if (load := query.load) and not are_loaded:
+            for at, row in enumerate(documents):  # Each row is freed at once, so the garbage collector runs less often.
+                documents[at] = load(row)
         convert = self._db._parse_float or float  # An average is rounded anyway, so it is a float.
         for group in documents if query.parameters.get("avg") else ():
             group["avg"] = {field: None if mean is None else convert(str(mean)) for field, mean in group["avg"].items()}
@@ -76,7 +79,7 @@ class _DistinctPages(_Pages):
 
     def __init__(self, db: _Cluster, query: _Query) -> None:
         fields = query.parameters.get("fields") or "id"
-        has_id = ("id",) in _listed_paths(fields)
+        has_id = fields == "id" or ("id",) in _listed_paths(fields)
         can_have_id = has_id or fields.count(",") + 1 < _FIELDS_MAX
         order = query.parameters.get("sort") or ("score" if "match" in query.parameters else "id")
         self._is_sorted = order not in ("id", "-id")
@@ -89,7 +92,7 @@ class _DistinctPages(_Pages):
         if self._is_sorted:
             self._size = self._next_size(len(result["documents"]), result.get("examined"))
         if self._skips_repeats:
-            result["documents"] = [row for row in result["documents"] if self._is_new(row)]
+            self._remove_repeats(result["documents"])
         return super().take(result)
 
     def _next_size(self, returned: int, examined: int | None) -> int:
@@ -102,12 +105,16 @@ class _DistinctPages(_Pages):
             return min(2 * returned, _LONG_PAGE_MAX)
         return min(examined, _LONG_PAGE_MAX) if examined > _COSTLY_FACTOR * returned else _PAGE_MAX
 
-    def _is_new(self, row: Document) -> bool:
-        document = row["document"] if self._query.expanded or self._query.parameters.get("with") else row
-        id = str(document.pop("id") if self._hides_id else document["id"])
-        is_new = id not in self._given_ids
-        self._given_ids.add(id)
-        return is_new
+    def _remove_repeats(self, rows: list[Any]) -> None:
+        if type(rows) is _Instances:
+            ids = [str(each.id) for each in rows]
+        else:
+            is_wrapped = self._query.expanded or self._query.parameters.get("with")
+            documents = [row["document"] for row in rows] if is_wrapped else rows
+            ids = [str(each.pop("id") if self._hides_id else each["id"]) for each in documents]
+        if not self._given_ids.isdisjoint(ids):
+            rows[:] = [row for row, id in zip(rows, ids) if id not in self._given_ids]
+        self._given_ids.update(ids)
 
 
 async def _follow(db: _Cluster, query: _Query, since: str | None) -> AsyncIterator[Changes]:

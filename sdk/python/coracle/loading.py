@@ -35,10 +35,20 @@ def _has_id_alias(model: type) -> bool:
     )
 
 
+@functools.lru_cache(maxsize=1024)
+def _takes_stored_documents(model: Any) -> bool:
+    """Tells whether it is a model of pydantic 2 that needs none of the steps of _load_document()."""
+    if not hasattr(model, "model_validate") or model.model_config.get("extra") == "forbid":
+        return False
+    return _layout_of(model).takes_stored_form and not _has_id_alias(model)
+
+
 def _load_document(model: Any, document: Any, is_partial: bool = False) -> Any:
     """Returns the document as an instance of the model, if there are both. `is_partial` means a read with `fields`."""
     if model is None or document is None:
         return document
+    if _takes_stored_documents(model):
+        return _validate(model, document)
     if hasattr(model, "model_validate"):
         extra = model.model_config.get("extra")
     elif hasattr(model, "parse_obj"):
@@ -83,14 +93,26 @@ def _load_pydantic(model: Any, value: Any, is_partial: bool = False) -> Any:
     if layout.mixes_days_and_times:  # Only from JSON does pydantic read a day as a date, and not as midnight.
         with suppress(TypeError, ValueError):
             return model.model_validate_json(json.dumps(renamed, default=str))
+    if not layout.mixes_kinds_of_classes:
+        return _validate(model, renamed)
     try:
-        if layout.mixes_kinds_of_classes:
-            return _load_mixed_unions(model, value, renamed)
-        return model.model_validate(renamed, strict=False)  # JSON has no dates, which a strict model would demand.
+        return _load_mixed_unions(model, value, renamed)
     except (TypeError, ValueError) as error:
-        with suppress(TypeError, ValueError):  # Some types are read only from JSON, such as a key that is a number.
-            return model.model_validate_json(json.dumps(renamed))
-        raise error
+        return _validate_as_json(model, renamed, error)
+
+
+def _validate(model: Any, value: Any) -> Any:
+    try:
+        return model.model_validate(value, strict=False)  # JSON has no dates, which a strict model would demand.
+    except (TypeError, ValueError) as error:
+        return _validate_as_json(model, value, error)
+
+
+def _validate_as_json(model: Any, value: Any, error: Exception) -> Any:
+    """Some types are read only from JSON, such as a key that is a number. `error` is that of the first try."""
+    with suppress(TypeError, ValueError):
+        return model.model_validate_json(json.dumps(value))
+    raise error
 
 
 def _load_mixed_unions(model: Any, value: Any, renamed: Any) -> Any:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Any
+from typing import Any, cast
 from urllib.parse import unquote
 
 from .arguments import _query, _segment
@@ -16,7 +16,8 @@ from .errors import CoracleError, Document, Unavailable, _is_final, _unavailable
 from .fields_since import _FieldsSince
 from .filters import _refuse_has
 from .messages import Reply
-from .queries import _Query
+from .queries import _ModelLoader, _Query
+from .shapes import _page_reader
 from .values import _Encoded, _stringify
 
 _PAGE_MAX = 1000  # This holds for a GET.
@@ -59,16 +60,19 @@ async def _fetch_reads(db: _Cluster, reads: Sequence[Document], is_exact: bool =
 
 
 async def _fetch_page(db: _Cluster, query: _Query, fields_since: _FieldsSince) -> Document:
-    """Returns a page in the form of a read's result. That of a GET also tells how many documents were `examined`.
+    """Returns a page in the form of a read's result. That of a GET also tells how many documents were `examined`,
+    and may have _Instances as its documents.
 
     Only a read of /v1/reads can return a long page. If it is refused, a GET with the highest limit takes its place.
     A GET has a limit of at least 1, so a header tells the node that a count needs no document."""
     limit = query.parameters["limit"]
     preferences = ["documents=none"] if limit == 0 and not query.is_grouped else []
+    has_instances = isinstance(query.load, _ModelLoader) and not query.parameters.get("with") and not db._parse_float
+    read_body = _page_reader(cast(_ModelLoader, query.load).model) if has_instances else None
 
     async def get(url: str) -> Document:
         _, headers, documents = fields_since.note(
-            await db._request("GET", url, headers=fields_since.headers(*preferences))
+            await db._request("GET", url, headers=fields_since.headers(*preferences), read_body=read_body)
         )
         cursor = _find_cursor(headers.get("Link", ""))
         examined = _find_examined(headers.get("Server-Timing", ""))

@@ -31,10 +31,12 @@ class _Merge:
                 self._find_fields(inner, form.get(name), (*path, name))
         elif isinstance(form, dict) and _is_model(type(value)):
             self.classes[path] = type(value)
+            given = _given_fields(value)
             for field, inner in _stored_fields(_layout_of(type(value)), value, form):
-                if (*path, field.stored) != ("id",) and _is_unset(value, field.name):
+                if field.name not in given and (*path, field.stored) != ("id",) and _is_unset(value, field.name):
                     self._unset.add((*path, field.stored))
-                self._find_fields(inner, form[field.stored], (*path, field.stored))
+                if isinstance(form[field.stored], dict):
+                    self._find_fields(inner, form[field.stored], (*path, field.stored))
 
     def into(self, shown: Document, stored: Document, old_classes: Mapping[_Path, type]) -> Document:
         """Returns `shown`, which is the dump of the stored document, with the given values."""

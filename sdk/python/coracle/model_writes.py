@@ -14,7 +14,9 @@ _StoredDocument make the result, and is sent on condition that the document is u
 4. The model reads the result, which may raise. Missing fields get their defaults.
 5. The write is refused if a validator changes a field that neither option names.
 
-The client never guesses in step 5. A validator that sets a status looks like one that hides a phone number."""
+The client never guesses in step 5. A validator that sets a status looks like one that hides a phone number.
+
+A write skips these steps if shapes.py shows that they would change nothing."""
 
 from __future__ import annotations
 
@@ -29,7 +31,7 @@ from .arguments import _name
 from .clock import _new_id
 from .cluster import _Cluster
 from .derived import _with_computed, _with_derived
-from .dumps import _direct_dump, _dump_document
+from .dumps import _direct_dump, _dump_document, _exact_dump
 from .errors import Document, _is_from_signal
 from .field_rules import _FieldRules, _rule_path
 from .hidden import _hidden_paths, _HiddenValues, _InstanceState, _leaves
@@ -46,7 +48,8 @@ from .places import _altered_paths, _attempt, _places_of_fields, _with_declared_
 from .preview import _is_equal
 from .queries import _document_path
 from .replays import _completed_document
-from .round_trips import _dump_and_misreads, _facts_of, _raise_misread
+from .round_trips import _dump_and_misreads, _facts_of, _Misread, _raise_misread
+from .shapes import _shape_of_model
 from .sqlmodels import _read_sql_table, _validate_sql_table
 from .timestamps import _fields_with_default_now, _stored_timestamps
 from .values import _THROUGH_JSON, _stringify
@@ -65,9 +68,14 @@ class _GivenDocument:
         self._excluded: Document = {}  # The values that the program has given to fields which no dump has.
         self._unset_columns: list[str] = []  # SQLModel's excluded columns, if the program has given them no value
         self._serialized: dict[_Path, _Serialized] = {}
+        self._misreads: list[_Misread] = []
+        self._exact: Document | None = None  # It is `fields` while all but the id are sure to read back as they are.
         if self._model is None:
             is_dict = isinstance(document, (dict, Mapping))
             self.fields = dict(cast(Document, document)) if is_dict else _dump_document(db, document, id, False)[0]
+            return
+        if rules.is_plain and (exact := _exact_dump(self._model, document)) is not None:
+            self.fields = self._exact = exact
             return
 
         layout = _layout_of(self._model)
@@ -97,7 +105,7 @@ class _GivenDocument:
     def needs_table(self, id: object, checks_extra: bool = True) -> bool:
         """Tells whether the fields that a table adds may decide if the model can read the document. The model may
         require them, or forbid them."""
-        if self._model is None:
+        if self._model is None or self._exact is not None:
             return False
         if checks_extra and _layout_of(self._model).forbids_extra:
             return True
@@ -114,9 +122,16 @@ class _GivenDocument:
             self.completed = await _completed_document(self._db, path, self.fields)
             del self.completed["id"]
 
+    def is_exact(self, id: object) -> bool:
+        """Tells whether `fields` need no trial read. `id` counts if they have none."""
+        shape = _shape_of_model(self._model) if self.fields is self._exact else None
+        return shape is not None and shape.reads_id(self.fields.get("id", id))
+
     def body(self, id: object = None, stored: Document | None = None) -> Document:
         """Returns the document to store in place of `stored`. Without `id`, it may have none either."""
         if self._model is None:
+            return self.fields
+        if stored is None and self.is_exact(_GENERATED_ID if id is None else id):
             return self.fields
         layout = _layout_of(self._model)
         if self.is_instance and self._rules.is_plain and stored is None and layout.reads_own_values:
@@ -154,6 +169,8 @@ class _GivenDocument:
     def merged_into(self, id: object, stored: Document | None, merge: _Merge) -> Document:
         """Takes an instance. A dict is merged as a patch is."""
         old = _StoredDocument(self._db, self._rules, id, stored, self.completed)
+        if stored and self.is_exact(None) and old.has_written_form:
+            return merge.into(stored, stored, {})
         fields = old.merged(merge)
         return self.written_over(old, fields, fields)
 
@@ -219,8 +236,15 @@ class _StoredDocument:
         """Returns the instance that the function of update() may change, or raises the model's error."""
         own = self._stored if self._layout.dumps_directly else self._db._parse(_stringify(self._stored).encode())
         instance = _load_document(self._model, own)
-        self._before = self._state_of(instance)
+        if not self.has_written_form:  # Otherwise no hidden value has to follow its object, so a second read will do.
+            self._before = self._state_of(instance)
         return instance
+
+    @functools.cached_property
+    def has_written_form(self) -> bool:
+        """Tells whether an instance would write each field that it has read just as that is stored."""
+        shape = _shape_of_model(self._model) if self._rules.is_plain else None
+        return shape is not None and self._db._time_format == "javascript" and shape.is_written_form(self._stored)
 
     def _state_of(self, instance: object) -> _InstanceState:
         return _InstanceState(instance, self._dump(instance), list(_hidden_paths(self._layout, self._stored)))
@@ -306,6 +330,8 @@ class _StoredDocument:
     def updated(self, new: object) -> Document:
         """Takes the result of the function that has got instance()."""
         given = _GivenDocument(self._db, self._rules, new, self._id)
+        if given.is_exact(None) and self.has_written_form:
+            return {**self._stored, **given.fields}
         for name in _fields_with_default_now(type(new)):  # As in SQL, an update gives no default.
             given.fields.setdefault(name, None)
         return given.written_over(self, given.fields, new)

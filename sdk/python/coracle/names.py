@@ -109,9 +109,13 @@ def _require_stored_names(model: Any, paths: Iterable[_Steps]) -> None:
                 raise TypeError(f'{model.__name__} stores "{name}" as "{stored}". Use that name.')
 
 
+def _has_names_to_check(model: Any) -> bool:
+    return model is not None and (_layout_of(model).has_unstored_names or _layout_of(model).has_text_durations)
+
+
 def _require_query_names(model: Any, compared: Iterable[_Steps] = (), ordered: Iterable[_Steps] = ()) -> None:
     """Takes the paths that a query compares or indexes, and those that it orders or adds up."""
-    if model is None or not (_layout_of(model).has_unstored_names or _layout_of(model).has_text_durations):
+    if not _has_names_to_check(model):
         return
     ordered = list(ordered)
     paths = [*compared, *ordered]
@@ -137,7 +141,7 @@ def _filter_paths(encoded: Any) -> tuple[list[_Steps], list[_Steps]]:
 
 
 def _require_filter_names(model: Any, encoded: Any) -> None:
-    if model is not None and (_layout_of(model).has_unstored_names or _layout_of(model).has_text_durations):
+    if _has_names_to_check(model):
         _require_query_names(model, *_filter_paths(encoded))
 
 

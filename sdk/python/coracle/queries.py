@@ -15,7 +15,10 @@ from .errors import Document
 from .filters import _encode_filter, _filtered_collections, _refuse_has, _refuse_ne_with_list, _Selection
 from .joins import _AddedFields, _joined_collections, _Joining
 from .loading import _load_document
-from .names import _conditions_in, _filter_paths, _listed_paths, _require_query_names, _sort_paths, _Steps, _steps
+from .names import (
+    _conditions_in, _filter_paths, _has_names_to_check, _listed_paths, _require_query_names, _sort_paths, _Steps,
+    _steps,
+)
 from .values import _stringify
 
 T = TypeVar("T", bound=Any)  # A dict or a model. With this bound, generic code may still read fields of a T.
@@ -88,7 +91,7 @@ class _Query(NamedTuple):
     joining: _Joining | None = None  # `load` uses it, if the query has `join`, `compute` or `into`.
 
     def with_parameters(self, **more: object) -> _Query:
-        return self._replace(parameters={**self.parameters, **more})
+        return _Query(self.collection, self.selection, {**self.parameters, **more}, *self[3:])
 
     def related_collections(self) -> list[str]:
         """Returns those of `join` and $has."""
@@ -142,13 +145,23 @@ def _load_row(collection: object, expand: Any, row: Document) -> Row[Any]:
     return Row(_load(collection, row["document"]), expanded)
 
 
+class _ModelLoader:
+    """Makes an instance of each whole document of a page. A page may also come with its _Instances already."""
+
+    def __init__(self, model: Any) -> None:
+        self.model = model
+
+    def __call__(self, document: Document) -> Any:
+        return _load_document(self.model, document)
+
+
 def _loader(collection: object, fields: object, expand: object = None) -> Callable[[Document], Any] | None:
     has_model = _model_of(collection) is not None
     if has_model and fields is not None:
         raise TypeError("A model would show its defaults in place of the other fields. Use db[name] with `fields`.")
     if expand is not None:
         return lambda row: _load_row(collection, expand, row)
-    return (lambda document: _load(collection, document)) if has_model else None
+    return _ModelLoader(_model_of(collection)) if has_model else None
 
 
 def _joining_of(
@@ -216,7 +229,7 @@ def _matches(
 
 
 def _require_parameter_names(query: _Query, collection: object) -> None:
-    if (model := _model_of(collection)) is not None:
+    if _has_names_to_check(model := _model_of(collection)):
         _require_query_names(model, *_parameter_paths(query.parameters))
 
 
@@ -260,11 +273,14 @@ def _list_query(
     if joining:
         if fields is not None and into is None and joining.model:
             raise TypeError("A model would show its defaults in place of the other fields. Use `into` with `fields`.")
-        query = query._replace(joining=joining)
-        load = functools.partial(joining.load, fields=query.parameters["fields"])
+        if joining.loads_whole(query.parameters["fields"]):
+            load = _ModelLoader(joining.model) if joining.model else None
+        else:
+            load = functools.partial(joining.load, fields=query.parameters["fields"])
     else:
         load = _loader(collection, fields, expand)
-    return query._replace(limit=_optional_count("limit", limit), expanded=expanded, load=load)
+    most = _optional_count("limit", limit)
+    return _Query(query.collection, query.selection, query.parameters, most, False, expanded, load, joining)
 
 
 def _first_query(
