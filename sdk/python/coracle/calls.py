@@ -101,6 +101,8 @@ def _iterate(items: AsyncGenerator[_R, None]) -> Generator[_R, None, None]:
             yield item
             step = items.__anext__()
         except BaseException as error:  # GeneratorExit too
+            if items.ag_frame is None:  # The garbage collector has closed it first, and athrow() would seem to yield.
+                raise
             step = items.athrow(error)
 
 

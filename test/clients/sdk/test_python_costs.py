@@ -1,7 +1,9 @@
 """Goal: the shortcuts that make the Python client cheap change no result."""
 
+import gc
 import json
 import random
+import sys
 import threading
 from datetime import datetime, timezone
 from decimal import Decimal
@@ -12,7 +14,7 @@ from client import wait_until
 from pydantic import BaseModel
 from test_model_faults import changed, db, of, plain  # noqa: F401
 
-from coracle import Coracle, increment, model_patches, values
+from coracle import Coracle, calls, increment, model_patches, values
 
 # flake8 takes the imported fixtures for names that the tests redefine.
 # flake8: noqa: F811
@@ -151,3 +153,17 @@ def test_a_simple_patch_is_encoded_as_any_other(db, of, plain, monkeypatch):
     quick = [outcome(*case) for case in cases]
     monkeypatch.setattr(model_patches, "_is_simple_patch", lambda *_: False)
     assert quick == [outcome(*case) for case in cases]
+
+
+def test_the_collector_ends_an_abandoned_loop_quietly(monkeypatch):
+    async def numbers():
+        yield 1
+
+    gc.collect()
+    monkeypatch.setattr(sys, "unraisablehook", (errors := []).append)
+    cycle = [calls._iterate(numbers())]
+    cycle.append(cycle)
+    next(cycle[0])
+    del cycle
+    gc.collect()
+    assert not errors
