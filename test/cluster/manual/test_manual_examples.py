@@ -29,7 +29,7 @@ PAGES = {
     "tables.md": 27,
     "import-export.md": 11,
     "transactions.md": 8,
-    "recipes.md": 15,
+    "recipes.md": 5,
     "terminal.md": 9,
     "reference/cluster-api.md": 6,
     "reference/consistency.md": 2,
