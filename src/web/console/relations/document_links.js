@@ -1,5 +1,9 @@
 // Links to the documents that a document names by their ids. The form shows most declared references, and the rest are
 // here. In other fields, the console looks the values up, and links only to documents that exist.
+//
+// `customer`, `customerId` and `customer_ids` refer to `customers`, and `parent` to the same collection. Other strings
+// are looked up in the same collection, and in the first collections by name. A number may be a quantity, so it links
+// only by its field's name: `user: 7` and `users: [7]` do, but `users: 7` does not.
 
 import { collectionNames, load } from '../shared/collections.js';
 import { make } from '../shared/dom.js';
