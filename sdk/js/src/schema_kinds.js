@@ -1,7 +1,9 @@
 // Remembers which collections are tables or strict, since a node may change the documents that are written there.
 //
 // This knowledge may be outdated. A node names the tables in each response to a read, and refuses a commit whose writes
-// to a table were folded. See docs/internals/clients.md.
+// to a table were folded. The transaction's function then runs again only if it has read folded writes of that table.
+// Only the list of schemas tells that a collection has become strict. Until then, the client folds its times as text,
+// and the commit converts them. See docs/internals/clients.md.
 
 import { findCurrentNode } from './cluster.js';
 import { segment } from './encode.js';
