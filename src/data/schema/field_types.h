@@ -42,6 +42,7 @@ struct field_type {
   unsigned listed_types; /* Bit 1 << json_type: `enum` and `const` list all values of that type. */
   uint32_t first_constant, n_constants;
   bool has_microseconds, is_uuid; /* These describe all its strings; see formats.h. */
+  bool names_milliseconds;        /* Its times have "x-digits": 3, even as a note. */
 };
 
 /* Returns the length of the field's times as they are stored. */

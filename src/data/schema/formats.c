@@ -60,6 +60,11 @@ uint32_t subschema_microseconds(const struct schema *s, uint32_t subschema) {
   return value != 0 && value_names_microseconds(s, value) ? value : 0;
 }
 
+bool subschema_names_milliseconds(const struct schema *s, uint32_t subschema) {
+  const uint32_t value = s->is_table ? schema_keyword(s, subschema, DIGITS_KEYWORD) : 0;
+  return value != 0 && is_number(s, value, "3");
+}
+
 void refuse_misplaced_digits(struct schema *s, uint32_t value) {
   schema_refuse(s, DIGITS_KEYWORD, value, "The keyword",
                 "is misplaced. Put \"" DIGITS_KEYWORD

@@ -373,6 +373,8 @@ bool value_names_microseconds(const struct schema *, uint32_t value);
 /* These return that value if the subschema has it and it acts, and otherwise 0. */
 uint32_t subschema_uuid_format(const struct schema *, uint32_t subschema);
 uint32_t subschema_microseconds(const struct schema *, uint32_t subschema);
+/* Returns true if a table's subschema has "x-digits": 3, even as a note. */
+bool subschema_names_milliseconds(const struct schema *, uint32_t subschema);
 void refuse_misplaced_digits(struct schema *, uint32_t value);
 void refuse_mixed_digits(struct schema *);
 /* Checks an unknown keyword of a table with formats. It may refuse the schema. */

@@ -45,6 +45,7 @@ enum {
   SOME_MICROSECONDS = 1 << 0, /* An alternative has "x-digits": 6. */
   ALL_MICROSECONDS = 1 << 1,  /* Every one has. */
   ALL_UUIDS = 1 << 2,
+  ALL_MILLISECONDS = 1 << 3, /* Every one has "x-digits": 3. */
 };
 
 struct term {
@@ -153,7 +154,7 @@ static unsigned open_types(const struct term *term) {
 
 static unsigned joined_formats(const struct type_builder *b, enum term_type type, const uint32_t *parts,
                                uint32_t n) {
-  unsigned of_some = 0, of_all = ALL_MICROSECONDS | ALL_UUIDS;
+  unsigned of_some = 0, of_all = ALL_MICROSECONDS | ALL_UUIDS | ALL_MILLISECONDS;
   for (uint32_t i = 0; i < n; i++) {
     const struct term *part = &b->terms.at[parts[i]];
     if ((part->kinds & KIND_STRING) == 0) continue;
@@ -295,6 +296,7 @@ static uint32_t term_of(struct type_builder *b, uint32_t subschema) {
   struct term own = {.type = TERM_KINDS, .kinds = own_kinds(b, subschema)};
   const uint32_t digits = subschema_microseconds(s, subschema);
   if (digits != 0) own.formats |= SOME_MICROSECONDS | ALL_MICROSECONDS;
+  if (subschema_names_milliseconds(s, subschema)) own.formats |= ALL_MILLISECONDS;
   if (subschema_uuid_format(s, subschema) != 0) own.formats |= ALL_UUIDS;
   for (uint32_t i = node->first_rule; i < node->first_rule + node->n_rules; i++) {
     const enum keyword keyword = s->rules.at[i].keyword;
@@ -557,7 +559,8 @@ static uint32_t add_field_type(struct type_builder *b, uint32_t key) {
   const struct field_type field_type = {.kinds = kinds,
                                         .has_microseconds =
                                             (kinds & KIND_TIME) != 0 && (formats & ALL_MICROSECONDS) != 0,
-                                        .is_uuid = (kinds & KIND_TEXT) != 0 && (formats & ALL_UUIDS) != 0};
+                                        .is_uuid = (kinds & KIND_TEXT) != 0 && (formats & ALL_UUIDS) != 0,
+                                        .names_milliseconds = (formats & ALL_MILLISECONDS) != 0};
   /* The times at one path need one form, or they would not sort. */
   if ((kinds & KIND_STRING) != 0 && (formats & SOME_MICROSECONDS) != 0 && !field_type.has_microseconds)
     b->has_mixed_digits = true;

@@ -3,6 +3,7 @@
 #include "api/problem.h"
 #include "base/protocol.h"
 #include "schema/formats.h"
+#include "schema/lost_digits.h"
 #include "tables/conformance.h"
 #include "json/equality.h"
 
@@ -111,4 +112,25 @@ bool admission_check(const struct exchange *x, struct slice collection, struct k
   const bool is_first = replica_newest_schema(x->replica, collection).body.n == 0;
   const bool names_level = given.strict != FLAG_MISSING || given.table != FLAG_MISSING;
   return !is_first || names_level || check_unnamed_level(written, error);
+}
+
+bool admission_check_digits(const struct exchange *x, const struct schema *stored, const struct schema *next,
+                            struct error *error) {
+  struct bytes path = {0};
+  size_t units = 0;
+  const enum digits_verdict verdict = schemas_compare_digits(stored, next, &path, &units);
+  x->call->units += units;
+  if (verdict == DIGITS_LOST)
+    error_set(
+        error, PROBLEM_INVALID_SCHEMA,
+        "The table keeps microseconds in \"%s\", and this schema would cut them. To keep them, give the "
+        "field \"x-digits\":6%s. To cut them to milliseconds, give it \"x-digits\":3.",
+        bytes_text(&path), schema_checks_formats(next) ? "" : ", and use formats=true");
+  if (verdict == DIGITS_UNKNOWN)
+    error_set(
+        error, PROBLEM_INVALID_SCHEMA,
+        "This schema and the stored one are too complex to tell whether a time would lose its "
+        "microseconds. Check each \"x-digits\" yourself, remove the stored schema, and declare this one.");
+  bytes_close(&path);
+  return verdict == DIGITS_KEPT;
 }

@@ -3,6 +3,7 @@
  *   - The keywords of tables need a table, and "x-digits" also the mark under which it acts.
  *   - A table has no rule that does nothing.
  *   - A collection's first schema names its level, if a plain schema would take a part of it for a note.
+ *   - A time loses its microseconds only if the schema asks for that.
  *
  * They apply only to new declarations. A schema that is stored keeps its meaning, so a repeat of it passes.
  * An undo skips the checks with Prefer: handling=lenient, and a restore never calls them. */
@@ -28,6 +29,11 @@ bool admission_is_needed(const struct exchange *, struct slice collection, struc
 bool admission_check(const struct exchange *, struct slice collection, struct kind_parameters,
                      struct stored_schema wanted, const struct schema *written, const struct schema *compiled,
                      struct error *);
+
+/* Returns false if the table `next` would cut the microseconds of `stored` without saying so. This needs no
+ * admission_is_needed(): a repeat passes, and the same JSON may lose the mark `formats`. */
+bool admission_check_digits(const struct exchange *, const struct schema *stored, const struct schema *next,
+                            struct error *);
 
 /* Returns false unless the cluster's protocol version allows a table with the mark `formats`. */
 bool cluster_allows_formats(const struct exchange *, struct error *);

@@ -411,6 +411,6 @@ test('a Date that a model has read keeps its microseconds, and a model must name
   assert.equal((await raw.get('b')).at, '2027-02-01T00:00:00.123000Z');
 
   await assert.rejects(events.schema(modelWith({}), { table: true, existing: 'fill' }), /keeps microseconds in "at"/);
-  await events.schema(modelWith({ 'x-digits': 6 }), { formats: false, existing: 'fill' });
+  await events.schema(modelWith({ 'x-digits': 3 }), { formats: false, existing: 'fill' });
   assert.equal((await raw.get('a')).at, '2026-02-01T00:00:00.123Z');
 });

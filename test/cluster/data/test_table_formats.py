@@ -14,6 +14,7 @@ from related import Database, command
 
 TIME = {"type": "string", "format": "date-time"}
 EXACT = TIME | {"x-digits": 6}
+CUT = TIME | {"x-digits": 3}
 UUID = {"type": "string", "format": "uuid"}
 OWNER = "abcdefab-1111-4222-8333-abcdefabcdef"
 MOMENT = "2026-03-01T09:00:00.123456Z"
@@ -234,9 +235,54 @@ def test_exports_and_imports_keep_microseconds(node, db, tmp_path):
         assert connection.execute("SELECT type FROM pragma_table_info('logs')").fetchall()[1] == ("DATETIME",)
 
 
-@pytest.mark.parametrize("fields, query", [({"at": TIME}, ""), ({"at": EXACT}, "formats=false&")])
-def test_an_undo_brings_microseconds_back(node, db, fields, query):
-    name = f"undone-{len(query)}"
+def nullable(time):
+    return {"anyOf": [TIME, {"type": "null"}]} | {key: time[key] for key in time.keys() - TIME.keys()}
+
+
+def tree(time):
+    return {"type": "object", "properties": {"child": {"$ref": "#/properties/a"}, "at": time}}
+
+
+@pytest.mark.parametrize("path, shape, new_shape", [
+    ("a", lambda time: {"a": time}, None),
+    ("a", lambda time: {"a": time}, lambda time: {"a": nullable(time)}),
+    ("a.at", lambda time: {"a": tree(time)}, None),
+    ("a.*.at", lambda time: {"a": {"items": {"properties": {"at": time}}}}, None),
+    ("a.*", lambda time: {"a": {"items": time}}, lambda time: {"a": {"prefixItems": [time], "items": False}}),
+    ("a.*", lambda time: {"a": {"additionalProperties": time}}, None),
+    ("a.at", lambda time: {"a": {"additionalProperties": time}}, lambda time: {"a": {"properties": {"at": time}}}),
+    ("a.at", lambda time: {"a": {"properties": {"at": time}}}, lambda time: {"a": {"additionalProperties": time}}),
+    ("b.*", lambda time: {"a": {"items": time}}, lambda time: {"b": {"items": time, "x-renamed-from": "a"}}),
+])  # fmt: skip
+def test_a_time_loses_its_microseconds_only_if_the_schema_says_so(db, path, shape, new_shape):
+    db.delete("shapes/schema/current")
+    new_shape = new_shape or shape
+    assert declare(db, "shapes", shape(EXACT)).status == 201
+    for query in ("", "existing=fill", "existing=keep", "dry_run=true"):
+        answer = declare(db, "shapes", new_shape(TIME), query)
+        assert answer.code == "invalid_schema"
+        assert re.search(f'in "{re.escape(path)}".*"x-digits":6.*"x-digits":3', answer.json()["detail"])
+    assert declare(db, "shapes", new_shape(EXACT), "dry_run=true", title="Changed").status == 200
+    assert "formats=true" in declare(db, "shapes", new_shape(EXACT), "formats=false").json()["detail"]
+    assert declare(db, "shapes", new_shape(CUT), "existing=fill").status == 200
+    assert declare(db, "shapes", new_shape(TIME), "").status == 200
+
+
+def test_a_file_of_declarations_cuts_no_microseconds(node, db):
+    assert declare(db, "applied", {"at": EXACT, "day": TIME}).status == 201
+    db.put("applied/a", {"at": MOMENT})
+    text = json.dumps({"collections": {"applied": {"table": True, "schema": {"properties": {"at": TIME}}}}})
+    said = command(node, "declarations", "apply", "-", "--fill", input=text, status=2).stderr
+    assert 'keeps microseconds in "at"' in said and db.get("applied/a")["at"] == MOMENT
+
+    # A field that is no time any more keeps its text.
+    assert declare(db, "applied", {"at": {"type": "string"}, "day": TIME}, "existing=fill").status == 200
+    assert db.get("applied/a")["at"] == MOMENT
+
+
+@pytest.mark.parametrize("query", ["", "formats=false&"])
+def test_an_undo_brings_microseconds_back(node, db, query):
+    name, fields = f"undone-{len(query)}", {"at": CUT}
     assert declare(db, name, {"at": EXACT}).status == 201
     db.put(f"{name}/a", {"at": MOMENT})
     before = node.view()["commit"]
@@ -275,7 +321,7 @@ def test_a_restore_cuts_no_microseconds(node, db, tmp_path):
     db.put("restored/a", {"at": MOMENT})
     command(node, "backup", tmp_path / "all.backup")
     db.delete("restored/a")
-    assert declare(db, "restored", {"at": TIME}, "").status == 200
+    assert declare(db, "restored", {"at": CUT}, "").status == 200
 
     arguments = ("restore", tmp_path / "all.backup", "--collections=restored", "--existing")
     for options in (["keep"], ["replace", "--dry-run"]):

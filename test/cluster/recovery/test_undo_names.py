@@ -261,7 +261,7 @@ def test_an_undo_lists_the_old_times_that_it_cuts(goods: Goods) -> None:
     goods.mistake.send("PATCH", "goods/moved", {"at": "2027-01-01T00:00:00Z"})
     goods.mistake.send("PATCH", "goods/named", {"name": "wrong"})
     number = [goods.mistake.delete(f"goods/{name}") for name in ("gone", "round")][0].header("coracle-change")
-    cut = goods.declare(goods.db, {"at": TIME, "name": TEXT})
+    cut = goods.declare(goods.db, {"at": TIME | {"x-digits": 3}, "name": TEXT})
     rename = goods.declare(goods.db, {"when": renamed("at", TIME), "name": TEXT})
 
     for words in ([number], ["goods", "--to", int(number) - 3]):
@@ -278,7 +278,7 @@ def test_microseconds_return_to_a_table_that_was_empty_when_it_cut_them(goods: G
     goods.declare(goods.db, {"at": EXACT})
     goods.db.put("goods/a", {"at": MOMENT})
     number = goods.db.delete("goods/a").header("coracle-change")
-    goods.undo(goods.declare(goods.db, {"at": TIME}))
+    goods.undo(goods.declare(goods.db, {"at": TIME | {"x-digits": 3}}))
     goods.undo(number)
     assert goods.db.get("goods/a")["at"] == MOMENT
 
