@@ -76,20 +76,33 @@ static bool is_at_default_node(const struct client *client) {
   return client->options->node == NULL && client->nodes_n == 1 && strcmp(client->current, DEFAULT_NODE) == 0;
 }
 
-/* Replaces the default node by the other nodes of its cluster, if it is absent. */
-static void replace_absent_default_node(struct client *client, long timeout_ms) {
-  if (!is_at_default_node(client)) return;
+/* Replaces the default node by the other nodes of its cluster, and returns true, if it is absent. A command
+ * that has met it may depend on its cluster, and so moves on only if it knows that cluster's id. */
+static bool replace_absent_default_node(struct client *client, long timeout_ms) {
+  if (!is_at_default_node(client)) return false;
   const bool may_follow_cluster = client->search.cluster_id[0] != '\0' && client->reply.status == 0;
-  if (client->has_met_default_node && !may_follow_cluster) return;
+  if (client->has_met_default_node && !may_follow_cluster) return false;
   client->search.advice[0] = '\0';
-  if (!default_node_is_absent()) {
-    client->has_met_default_node = true;
-    return;
-  }
+  if (!default_node_is_absent()) return false;
   const size_t found_n = default_node_search(&client->search, timeout_ms, client->nodes);
-  if (found_n == 0) return;
+  if (found_n == 0) return false;
   client->nodes_n = found_n;
   use_node(client, 0);
+  return true;
+}
+
+bool client_replace_killed_node(struct client *client) {
+  const bool has_searched = client->search.advice[0] != '\0';
+  return !has_searched && replace_absent_default_node(client, clock_stretch_ms(READ_TIMEOUT_MS));
+}
+
+/* Returns true if the default node has never responded, and the call has just failed without any effect.
+ * Otherwise the command has now met that node. */
+static bool has_missed_default_node(struct client *client, const struct http_client_call *call) {
+  if (!is_at_default_node(client) || client->has_met_default_node) return false;
+  const bool is_plain_read = strcmp(call->method, "GET") == 0 && call->stream == NULL;
+  client->has_met_default_node = client->reply.status != 0 || !(is_plain_read || client->reply.is_unsent);
+  return !client->has_met_default_node;
 }
 
 void client_note_cluster(struct client *client) {
@@ -317,6 +330,10 @@ static bool send_following_redirects(struct client *client, struct http_client_c
   for (int redirects = 0; !is_final; redirects++) {
     call.url = (const char *)url.data;
     exchange(client, &call);
+    if (has_missed_default_node(client, &call) && client_replace_killed_node(client)) {
+      http_node_url(client->current, path, &url);
+      continue;
+    }
 
     /* Only 307 and 308 preserve the method and the body (RFC 9110, 15.4). */
     is_final = (reply->status != 307 && reply->status != 308) || reply->location[0] == '\0';

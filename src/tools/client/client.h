@@ -91,7 +91,7 @@ struct client {
   char node[HTTP_NODE_MAX];        /* nodes[node_at], the one in use */
   char current[HTTP_NODE_MAX];     /* the address that the next request goes to */
   char unreachable[HTTP_NODE_MAX]; /* the address of a leader that this host could not reach, or empty */
-  bool has_met_default_node;       /* without --node: a program has been listening at the default address */
+  bool has_met_default_node;       /* without --node: it has responded, or may have acted on a request */
   struct default_node_search search;
   struct credentials credentials;
   struct client_attempts attempts;
@@ -154,6 +154,10 @@ bool client_ask_briefly(struct client *, const char *path, long timeout_ms);
 /* Directs later requests to the first address of --node that responds. A single address is not tested.
  * Without --node, this searches for a node if the default one is absent, as each request does too. */
 void client_choose_node(struct client *);
+/* A killed node's port accepts connections until the kernel has freed its memory, and then resets them. So
+ * call this if a first request that bypasses client_send() gets no response. Returns true if the default node
+ * is gone now, and client->node is another node of its cluster. */
+bool client_replace_killed_node(struct client *);
 /* A command that has begun at the default node stays there, since another port may have another cluster. This
  * notes the cluster's id, so that a long command can continue at its other nodes. A failure costs only that.
  */

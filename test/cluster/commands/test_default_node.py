@@ -26,6 +26,15 @@ while True:
     for body in sys.argv[2:]:
         connections[-1].sendall(f"HTTP/1.1 200 OK\\r\\nContent-Length: {len(body)}\\r\\n\\r\\n{body}".encode())
 """
+# It acts like a node that has just been killed: the port closes after the first request has arrived.
+KILLED = """
+import socket
+server = socket.create_server(("127.0.0.1", 8001))
+open("listening", "w").close()
+while not (connection := server.accept()[0]).recv(9999):
+    pass
+server.close()
+"""
 
 
 class Host:
@@ -95,6 +104,19 @@ def test_every_command_survives_the_first_node(host: Host) -> None:
     host.run("coracle status --ready", status=1)
     host.run("coracle members --node 127.0.0.1:8001", status=1)
     host.run("CORACLE_NODE=127.0.0.1:8001 coracle members", status=1)
+
+
+def test_a_command_that_starts_while_the_first_node_dies(host: Host) -> None:
+    host.start(8001, 8002, 8003)
+    host.stop(8001)
+    host.run("coracle put items oar '{}'; echo id,n >rows.csv; echo a,1 >>rows.csv; echo true >any.json")
+    for words in (
+        "list items", "put items mast '{}'", "status", "members", "top --once", "import rows.csv --yes", "backup all",
+        "export items", "schema rows --set any.json", "declarations dump", "lock job --wait 0 -- true", "upgrade",
+    ):  # fmt: skip
+        host.run(f"rm -f listening; {shlex.join([sys.executable, '-c', KILLED])} & killed=$!")
+        host.wait("test -e listening")
+        host.run(f"coracle {words} && wait $killed")
 
 
 def test_strangers_get_no_credentials_and_stop_nothing(host: Host) -> None:
