@@ -166,6 +166,13 @@ def tests_presence(scope, field):
     return any(getattr(c, "operator", "") in ("exists", "isNull") and c.field == field for c, _ in conditions_of(scope))
 
 
+def takes_missing(scope, field, is_negated):
+    """Returns True if the scope asks for a missing field, as seen from a condition that is negated, or is not."""
+    return any(getattr(c, "operator", "") in ("exists", "isNull") and c.field == field and
+               (negated != ((c.operator == "isNull") == c.values[0])) == is_negated
+               for c, negated in conditions_of(scope))
+
+
 def matched_kinds(c):
     if isinstance(c, Any):
         return {"list"}
@@ -195,7 +202,7 @@ def is_negative(c):
 
 def negated_kinds(scope, of, inverted):
     """Returns the kinds of all values that the scope negates for this field, or nothing if they do not matter."""
-    if not matched_kinds(of) or tests_presence(scope, of.field):
+    if not matched_kinds(of) or takes_missing(scope, of.field, inverted != is_negative(of)):
         return set()
     alike = [c for c, negated in conditions_of(scope) if c.field == of.field and positive_of(c) == positive_of(of)
              and (negated != is_negative(c)) == (inverted != is_negative(of))]
@@ -263,7 +270,7 @@ def negated_fields(filter, prefix="", outer_negated=False):
     for c, negated in conditions_of(filter):
         excludes = (negated != outer_negated) != is_negative(c)
         has_values = isinstance(c, Any) or c.operator not in ("exists", "isNull")
-        if excludes and has_values and negated_kinds(filter, c, negated):
+        if excludes and has_values and matched_kinds(c) and not tests_presence(filter, c.field):
             yield prefix + c.field
         if isinstance(c, Any):
             yield from negated_fields(c.filter, f"{prefix}{c.field}.*.", excludes)

@@ -71,7 +71,8 @@ struct scope {
 
 /* A summary of the conditions that have the same field as a given one. */
 struct field_use {
-  bool tests_presence;      /* the client has written exists or isNull, and so has thought of odd documents */
+  bool tests_presence;   /* the client has written exists or isNull, and so has thought of missing fields */
+  bool takes_odd_values; /* that test asks for a missing field, which the given negation takes anyway */
   struct value_types types; /* of the operands of the conditions that are like the given one */
   bool has_its_number;      /* one of those has the given one's text as a number */
 };
@@ -108,7 +109,11 @@ static void find_use(const struct filter *filter, const struct condition *of, st
     for (const struct condition *c = filter->conditions; c != NULL; c = c->next) {
       if (c->op == OPERATOR_OR) find_use(c->filters, of, use);
       if (c->op == OPERATOR_OR || !json_path_equal(&c->field, &of->field)) continue;
-      if (tests_presence(c) && !c->stands_for_null) use->tests_presence = true;
+      if (tests_presence(c) && !c->stands_for_null) {
+        use->tests_presence = true;
+        /* exists=true and isNull=false narrow a filter for their own reasons, and say nothing about types. */
+        if (c->is_negated == of->is_negated) use->takes_odd_values = true;
+      }
       if (c->is_negated != of->is_negated || c->op != of->op) continue;
 
       /* The clients send one value as two such conditions: as a number, and as its text. */
@@ -132,15 +137,15 @@ static bool patch_writes(struct marking *m, struct json_path path) {
 
 static unsigned ambiguities_of_negation(struct marking *m, struct condition *c, struct scope scope,
                                         struct field_use use) {
-  if (use.tests_presence) return 0;
-  if (tests_presence(c)) return c->stands_for_null ? AMBIGUITY_MISSING : 0;
+  if (tests_presence(c)) return use.tests_presence ? 0 : AMBIGUITY_MISSING;
+  if (use.takes_odd_values) return 0;
 
   /* A negation of only null, or of an empty list, has no type of its own. */
   if (c->matched_types.values == 0) return 0;
   c->negated_types = use.types;
   const bool is_id = scope.steps_n == 0 && condition_is_on_id(c);
   const struct json_path path = {m->steps, scope.steps_n + c->field.n};
-  if (is_id || c->field.n == 0 || patch_writes(m, path)) return AMBIGUITY_TYPE;
+  if (is_id || c->field.n == 0 || use.tests_presence || patch_writes(m, path)) return AMBIGUITY_TYPE;
   return AMBIGUITY_TYPE | AMBIGUITY_ABSENT;
 }
 
@@ -160,7 +165,8 @@ static unsigned ambiguities_of_range(const struct condition *c, struct field_use
 static unsigned ambiguities_of_two_fields(struct marking *m, struct condition *c, struct scope scope) {
   unsigned ambiguities = AMBIGUITY_PERIOD | AMBIGUITY_ZONE;
   for (size_t side = 0; side < 2; side++) {
-    const struct condition alone = {.op = c->op, .field = side == 0 ? c->field : c->other.field};
+    const struct condition alone = {
+        .op = c->op, .is_negated = c->is_negated, .field = side == 0 ? c->field : c->other.field};
     const struct json_path path = {m->steps, scope.steps_n + alone.field.n};
     if (json_path_may_enter_arrays(&alone.field)) ambiguities |= AMBIGUITY_IN_ARRAY;
     if (!c->excludes) continue;
@@ -168,8 +174,8 @@ static unsigned ambiguities_of_two_fields(struct marking *m, struct condition *c
     struct field_use use = {0};
     find_use(scope.filter, &alone, &use);
     m->units += SEARCH_UNITS;
+    if (!use.takes_odd_values) ambiguities |= AMBIGUITY_TYPE;
     if (use.tests_presence) continue;
-    ambiguities |= AMBIGUITY_TYPE;
     if (path.n >= JSON_DEPTH_MAX) continue; /* the steps would not fit */
     memcpy(m->steps + scope.steps_n, alone.field.steps, alone.field.n * sizeof *m->steps);
     c->other.must_exist[side] = !patch_writes(m, path);
@@ -323,7 +329,8 @@ static void explain_type(const struct condition *c, struct slice value, struct b
   else
     bytes_append_string(message, "Write the filter's value in the stored type. ");
   if (c->field.n > 0)
-    bytes_append_string(message, "If you do mean values of any type, add exists or isNull on that field.");
+    bytes_append_string(message, "If you do mean values of any type, add the alternative isNull, as in "
+                                 "{\"$or\":[{FIELD:{\"isNull\":true}},{FIELD:{\"ne\":VALUE}}]}.");
 }
 
 void ambiguity_explain(const struct found_ambiguity *found, struct bytes *message) {

@@ -183,8 +183,8 @@ void two_fields_explain(const struct found_ambiguity *found, struct bytes *messa
   if (found->kind == AMBIGUITY_TYPE)
     bytes_append_string(
         message, ". The filter negates a comparison that such values never meet, so it would not spare "
-                 "them. Correct the document. If you do mean values of any type, add exists or isNull "
-                 "on both fields.");
+                 "them. Correct the document. If you do mean values of any type, add an alternative "
+                 "{\"isNull\":true} for each of the two fields with $or.");
   else if (found->kind == AMBIGUITY_PERIOD)
     bytes_append_string(message,
                         ". One is a day, and the other a time within it, so the day could mean its start or "

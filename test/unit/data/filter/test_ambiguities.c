@@ -86,7 +86,14 @@ static const struct {
     {"p:ne=true", "{'p':false}", HOLDS, HOLDS},
     {"p:ne=keep", "{'p':['keep']}", HOLDS, AMBIGUITY_TYPE},
     {"p:ne=keep", "{'p':null}", HOLDS, HOLDS},
-    {"p:ne=keep&p:exists=true", "{'p':['keep']}", HOLDS, HOLDS},
+    {"p:ne=True&p:exists=true", "{'p':true}", HOLDS, AMBIGUITY_TYPE},
+    {"p:ne=True&p:isNull=false", "{'p':true}", HOLDS, AMBIGUITY_TYPE},
+    {"p:ne=keep&p:exists=true", "{'p':'old'}", HOLDS, HOLDS},
+    {"{'p':{'exists':true},'$not':{'p':{'eq':'True'}}}", "{'p':true}", HOLDS, AMBIGUITY_TYPE},
+    {"p:neField=q&p:exists=true&q:exists=true", "{'p':1,'q':'1'}", HOLDS, AMBIGUITY_TYPE},
+    {"p:ne:or=keep&p:isNull:or=true&p:exists=true", "{'p':['keep']}", HOLDS, HOLDS},
+    {"p:ne:or=keep&p:exists:or=false", "{'p':['keep']}", HOLDS, HOLDS},
+    {"p:neField:or=q&p:isNull:or=true&q:isNull:or=true", "{'p':1,'q':'1'}", HOLDS, HOLDS},
     {"p:ne=keep&q:eq=1", "{'p':['keep'],'q':2}", FAILS, FAILS},
     {"p:notContains=keep", "{'p':['old']}", HOLDS, HOLDS},
     {"p:notContains=keep", "{'p':[ {'name':'keep'}]}", HOLDS, AMBIGUITY_TYPE},
@@ -206,6 +213,7 @@ TEST(a_field_that_the_patch_writes_may_be_new) {
       {"a.*.done:ne=true", "[{'op':'add','path':'/a/0/done','value':true}]", false},
       {"a.done:ne=true", "[{'op':'add','path':'/a/0/other','value':true}]", true},
       {"done:ne=true&done:isNull=true", "", false},
+      {"done:ne=true&done:exists=true", "", false},
       {"id:ne=7", "", false},
   };
   for (size_t i = 0; i < sizeof patches / sizeof *patches; i++) {
