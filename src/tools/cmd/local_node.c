@@ -80,14 +80,27 @@ static bool has_running_node(const struct search *search) {
   return search->best->path != NULL && search->best->owner.in_use;
 }
 
+static bool read_view(struct client *client, struct cluster_view *view) {
+  const struct http_client_call call = {
+      .method = "GET", .url = "/v1/cluster", .timeout_ms = clock_stretch_ms(ASK_MS)};
+  cluster_view_close(view);
+  return client_send(client, call) && cluster_view_parse(view, slice_of_bytes(&client->reply.body)) == 0;
+}
+
 /* Asks one node for its data directory. The path counts only if this host has a directory of the cluster
  * there. */
 static enum node_attempt ask_node(struct client *client, void *argument) {
   struct search *search = argument;
   struct cluster_view view = {0};
-  const struct http_client_call call = {
-      .method = "GET", .url = "/v1/cluster", .timeout_ms = clock_stretch_ms(ASK_MS)};
-  if (client_send(client, call) && cluster_view_parse(&view, slice_of_bytes(&client->reply.body)) == 0) {
+  bool has_view = read_view(client, &view);
+
+  /* Where anyone may only read, the node answers without asking for the secret, and hides the path. */
+  if (has_view && view.data_dir[0] == '\0' && client->credentials.keys_n > 0) {
+    client->credentials.is_needed = true;
+    has_view = read_view(client, &view);
+  }
+
+  if (has_view) {
     consider_directory(search, view.data_dir);
     if (search->unreadable.n == 0 && access(view.data_dir, R_OK | X_OK) != 0 && errno == EACCES)
       printable_append(&search->unreadable, view.data_dir);
