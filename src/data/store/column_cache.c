@@ -7,12 +7,14 @@
 #include "base/memory.h"
 #include "base/simulated.h"
 #include "store/internal.h"
+#include "store/order_cache.h"
 
 enum {
   CHUNK_BYTES = 128 * 1024, /* one mapping */
   CHUNKS_MAX = 16 * 1024,   /* offsets have 32 bits, and a process has at most 65,530 mappings */
   REFUSED_SIZES = 8,        /* the cache is emptied when it has refused so many times its size */
   RESERVE_DIVISOR = 8,      /* the reserve is an eighth of the cache */
+  ORDERS_DIVISOR = 16,      /* the cache of sorted lists may take a sixteenth as much */
   USED_BITS = 4096,
   COLUMNS_MAX = 128, /* of one leaf; this bounds the work of rearranging them */
 };
@@ -90,6 +92,7 @@ void store_limit_column_cache(struct store *store, uint64_t bytes) {
   const size_t surplus = (size_t)saturating_sub(cache->chunks.n, useful);
   keep_chunks(cache, (size_t)smaller_of(allowed, cache->chunks.n - smaller_of(surplus, UNMAPPED_CHUNKS_MAX)));
   cache->bytes_max = (useful - useful / 8) * CHUNK_BYTES; /* so a limit that wavers does not empty it */
+  order_cache_limit(store->order_cache, bytes / ORDERS_DIVISOR);
 }
 
 uint64_t store_column_cache_bytes(const struct store *store) {

@@ -27,7 +27,8 @@
 struct column_cache;
 struct cached_leaf;
 
-/* Sets how much the cache may map, and unmaps the rest at once. A new store's cache may map nothing. */
+/* Sets how much the cache may map, and unmaps the rest at once. A new store's cache may map nothing.
+ * The limit of store/order_cache.h follows this one. */
 void store_limit_column_cache(struct store *, uint64_t bytes);
 uint64_t store_column_cache_bytes(const struct store *);
 struct column_cache *store_view_column_cache(const struct store_view *);

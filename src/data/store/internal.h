@@ -27,6 +27,7 @@
  *   search_queue.c  the changes that a search has yet to index
  *   expiring.c      the clock, and such a tree in the order of time
  *   view.c          the whole store as of one revision
+ *   order_cache.c   the sorted matches of lists, for their next pages
  *   loans.c         the memory that the views of requests keep
  *   defragment.c    moves records and nodes out of sparse slabs
  *   partial.c       what a replay of the history can leave out
@@ -639,6 +640,7 @@ struct store {
   uint64_t progress_bytes;       /* the part of the documents of store/progress.h in that */
   uint64_t unfinished_changes_n; /* while this is 0, a key need not be looked up among them */
   uint64_t outdated_bytes;       /* of all documents that were replaced or deleted */
+  uint64_t changes_n;            /* of documents; a record of `collections` has its latest as the revision */
   struct state_hash state_hash;  /* of everything that an image holds */
   struct state_hash tokens_hash; /* the part of the tokens in it */
   bool has_had_schema;           /* without one, a write need not look for its schema */
@@ -648,6 +650,7 @@ struct store {
   struct partial *partial;       /* borrowed; NULL in a node, which holds everything */
   struct defragment_cursor defragmented;
   struct column_cache *column_cache;                /* a reference */
+  struct order_cache *order_cache;                  /* a reference */
   struct view_generation *new_views, *marked_views; /* references */
   struct recent_lookups *recent;                    /* owned, and changed also by readers */
   struct list *loans; /* of struct store_view, oldest first; owned, and changed also by readers */

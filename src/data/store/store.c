@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/slab.h"
 #include "store/column_cache.h"
+#include "store/order_cache.h"
 #include "store/progress.h"
 
 #include <assert.h>
@@ -22,6 +23,7 @@ struct store *store_new(const uint8_t key[STORE_HASH_KEY_BYTES]) {
   store->unique.discarded = QUEUE_OF(struct table *);
   store->searches.discarded = QUEUE_OF(struct search_queue *);
   store->column_cache = column_cache_new(key);
+  store->order_cache = order_cache_new();
   store->new_views = view_generation_new();
   store->marked_views = view_generation_new();
   store->recent = memory_zalloc(sizeof *store->recent);
@@ -55,6 +57,7 @@ bool store_free_step(struct store *store, size_t records) {
   view_generation_unref(store->new_views);
   view_generation_unref(store->marked_views);
   column_cache_unref(store->column_cache);
+  order_cache_unref(store->order_cache);
   free(store->recent);
   free(store->loans);
   free(store);
@@ -224,6 +227,7 @@ static struct state_hash forget_state_hash(uint64_t revision) {
 void store_set_forget_revision(struct store *store, uint64_t revision) {
   state_hash_subtract(&store->state_hash, forget_state_hash(store->forget_revision));
   store->forget_revision = revision;
+  order_cache_clear(store->order_cache); /* its keys are digests of filters */
   state_hash_add(&store->state_hash, forget_state_hash(revision));
 }
 
@@ -299,7 +303,15 @@ static void count_change(struct store *store, const struct store_record *old, st
   totals.bytes += change.bytes;
   totals.expiring += change.expiring;
   memcpy(entry->data + collection.n, &totals, sizeof totals); /* no view shares this tree */
+  entry->revision = ++store->changes_n;
   if (totals.bytes == 0) record_tree_remove(&store->collections, entry);
+}
+
+uint64_t store_view_collection_version(const struct store_view *view, const struct store *store,
+                                       struct slice collection) {
+  if (!store_view_is_current(view, store)) return 0;
+  const struct store_record *entry = record_tree_find(&store->collections, collection, (struct slice){0});
+  return entry != NULL ? entry->revision : 0;
 }
 
 void store_insert(struct store *store, uint64_t hash, struct store_record *record) {
