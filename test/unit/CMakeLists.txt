@@ -25,7 +25,7 @@ set(medium_groups base_slab connections_accounts disk_disk disk_frame disk_log_c
   node_key_limit
   node_reads node_ready node_silence node_size node_standby node_work query_advice query_columns query_groups
   query_planner query_random_advice query_random_filters raft_random reads_overlay replica_defragment schema_field_types
-  relation_random_reports relation_report_growth
+  query_sorted_ahead relation_random_reports relation_report_growth
   search_giving_way store_drop store_field_index store_index_build store_index_sweep store_keys store_partial
   store_record_tree tls_connection writes_checks writes_model)
 

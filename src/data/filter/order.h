@@ -14,6 +14,7 @@ struct place {
   struct slice
       values[QUERY_KEYS_MAX]; /* of the query's keys, as in the text; .at is NULL: the document has none */
   float score;                /* in a ranked search */
+  uint32_t rank;              /* in the view's tree of documents, from 1 on; 0 unless a scan has noted it */
 };
 
 /* These return <0, 0 or >0. A missing value has .at == NULL. */

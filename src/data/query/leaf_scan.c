@@ -52,6 +52,7 @@ struct leaf_scan {
 
   /* The batch. */
   const struct store_record *const *records;
+  uint64_t first_rank; /* of records[0], unless they are `listed` */
   const struct store_record *listed[COLUMN_ROWS_MAX];
   bool is_backwards, is_sifted;
   uint64_t left, decided, matches, unparsed; /* sets of rows */
@@ -381,6 +382,7 @@ void leaf_scan_take_batch(struct leaf_scan *l, struct range_reader *r, const str
   const size_t row = (size_t)(next - leaf.first), rest_of_leaf = l->is_backwards ? row + 1 : leaf.n - row;
   const size_t n = (size_t)smaller_of(smaller_of(rest_of_leaf, r->end - r->at), l->rows_max);
   l->records = (const struct store_record *const *)leaf.records;
+  l->first_rank = leaf.first + 1;
   l->left = bits_below(n) << (l->is_backwards ? row + 1 - n : row);
   if (r->range->is_sure) l->are_matches_rare = false;
   l->is_sifted = !load_columns(l, &leaf, columns, budget);
@@ -443,6 +445,7 @@ struct batch_step leaf_scan_next(struct leaf_scan *l) {
   if (l->left == 0) return step;
   l->row = take_first_row(l, &l->left);
   step.record = l->records[l->row];
+  if (l->records != l->listed) step.rank = l->first_rank + l->row;
   if ((l->unparsed >> l->row & 1) != 0) {
     if ((l->matches >> l->row & 1) != 0)
       evaluator_begin_match(l->evaluator, store_record_body(step.record));

@@ -63,6 +63,7 @@ void leaf_scan_take_listed(struct leaf_scan *, size_t n, bool is_sure, const str
 struct batch_step {
   size_t skipped, skipped_matches;   /* numbers of documents that the columns have decided */
   const struct store_record *record; /* the document after them; NULL at the end of the batch */
+  uint64_t rank;                     /* its rank in the tree of documents, from 1 on; 0 in a listed batch */
   bool is_match; /* if false, the evaluator has begun with it; else evaluator_place() works */
 };
 struct batch_step leaf_scan_next(struct leaf_scan *);

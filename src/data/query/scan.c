@@ -173,7 +173,7 @@ static const struct access_method by_ranges = {open_ranges, next_in_ranges, are_
 static size_t count_kept_max(const struct scan *scan) {
   const uint64_t left = scan->report.goal.first - scan->report.given;
   const bool sorts_in_passes = scan->plan.query->keys_n == 0 || scan->report.goal.is_long;
-  return (size_t)(sorts_in_passes ? smaller_of(left, PLAN_PASS_MAX) : left);
+  return (size_t)(sorts_in_passes ? smaller_of(left, PLAN_PASS_MAX) : left + scan->report.ahead);
 }
 
 /* ---- The order of an index ----
@@ -318,6 +318,8 @@ void scan_open_view(struct scan *scan, struct store_view *view, const struct sto
     scan->search.pin = store_view_pin_search(view, store, collection);
     scan->report.search_pin = scan->search.pin;
   }
+  if (goal->sorted_max > 0 && scan->has_place && any != NULL && !scan->evaluator.checks_ambiguities)
+    scan->sorted_ahead = sorted_ahead_new(view, store, scan->report.collection, query);
   scan->search.keys_examined = &scan->report.keys_examined;
   size_t budget = SIZE_MAX;
   if (scan->has_place) scan->report.goal.offset = 0; /* ranks count from the start of the list */
@@ -415,10 +417,34 @@ const struct plan *scan_prepare(struct scan *scan, size_t *budget) {
   return search_reader_plan(&scan->search, scan->report.selection, plan, budget) ? plan : NULL;
 }
 
+static void stop_using_cache(struct scan *scan) {
+  sorted_ahead_free(scan->sorted_ahead);
+  scan->sorted_ahead = NULL;
+}
+
+/* Makes a scan that has just begun to follow its choice take its page from the cache, or sort ahead. */
+static void look_for_cached_page(struct scan *scan, size_t *budget) {
+  struct scan_report *report = &scan->report;
+  if (!sorted_ahead_helps(scan->sorted_ahead, &report->choice, &report->goal)) {
+    stop_using_cache(scan);
+    return;
+  }
+  const struct cached_page page =
+      sorted_ahead_find(scan->sorted_ahead, &report->goal, report->place.id, budget);
+  if (page.is_found) {
+    report->total = page.total;
+    scan->stage = SCAN_RECALLING;
+  } else {
+    report->ahead = page.ahead;
+    scan->best.max = count_kept_max(scan);
+  }
+}
+
 bool scan_plan(struct scan *scan, size_t *budget) {
   if (scan->stage != SCAN_PLANNING) return true;
   if (scan_prepare(scan, budget) == NULL) return false;
   scan_follow(scan, scan->plan.query->has_match ? scan->search.choice : scan->plan.choice);
+  if (scan->sorted_ahead != NULL) look_for_cached_page(scan, budget);
   return true;
 }
 
@@ -489,6 +515,44 @@ static enum scan_result return_match(struct scan *scan, const struct ranked *mat
   return SCAN_MATCH;
 }
 
+/* Takes one step of SCAN_RECALLING. */
+static enum scan_result recall_match(struct scan *scan, size_t *budget) {
+  struct scan_report *report = &scan->report;
+  bool needs_values = true;
+  if (!scan->is_evaluating) {
+    report->record = sorted_ahead_next(scan->sorted_ahead, budget);
+    if (report->record == NULL) {
+      scan->stage = SCAN_FINISHED;
+      return SCAN_MORE;
+    }
+    report->examined++;
+    needs_values = !scan->has_checked_cursor || !report->goal.defers_values ||
+                   report->given + 1 == report->goal.first || report->record->body_bytes > UNSORTED_BYTES_MAX;
+    if (needs_values) evaluator_begin_match(&scan->evaluator, store_record_body(report->record));
+  }
+
+  struct ranked match = {.place.id = store_record_id(report->record), .document = report->record};
+  if (needs_values) {
+    scan->is_evaluating = evaluator_step(&scan->evaluator, budget) == EVALUATION_MORE;
+    if (scan->is_evaluating) return SCAN_MORE;
+    evaluator_place(&scan->evaluator, &match.place);
+  }
+  if (scan->has_checked_cursor) {
+    return_match(scan, &match);
+    report->lacks_values = !needs_values;
+    return SCAN_MATCH;
+  }
+
+  /* A cursor from before a write may have other values than its document, and so another page. */
+  scan->has_checked_cursor = true;
+  if (order_compare(scan->plan.query, &match.place, &report->place) != 0) {
+    stop_using_cache(scan);
+    report->total = 0;
+    follow(scan, report->choice);
+  }
+  return SCAN_MORE;
+}
+
 /* Returns true if the total was counted earlier and equals `matches`, so that no more can be found. */
 static bool found_all_matches(const struct scan *scan, uint64_t matches) {
   return scan->report.choice.count != NULL && !scan->is_counting && matches == scan->report.total;
@@ -526,6 +590,7 @@ static enum scan_result handle_match(struct scan *scan, size_t *budget) {
   if (has_temporary_values(query) &&
       (best->n < best->max || order_compare(query, &match.place, &best_last(best)->place) < 0))
     keep_derived_values(query, &match.place);
+  if (scan->sorted_ahead != NULL) match.place.rank = (uint32_t)scan->rank;
   best_add(best, &match, budget);
   scan->report.kept_n = best->n;
   scan->report.kept_capacity = best->capacity;
@@ -602,6 +667,7 @@ static enum scan_result examine_batch(struct scan *scan, size_t *budget) {
   if (step.record == NULL) return SCAN_MORE;
   budget_spend(budget, WALK_UNITS);
   scan->report.record = step.record;
+  scan->rank = step.rank;
   scan->is_evaluating = !step.is_match;
   return step.is_match ? handle_match(scan, budget) : SCAN_MORE;
 }
@@ -645,6 +711,7 @@ static inline enum candidate_state take_candidate(struct scan *scan, size_t *bud
     begin_pass(scan, SCAN_SEARCHING, scan->report.choice.fallback, false);
   }
 
+  scan->rank = 0;
   /* The usual method is called directly, so that it is inlined. */
   scan->report.record =
       scan->method == &by_ranges ? next_in_ranges(scan, budget) : scan->method->next(scan, budget);
@@ -727,6 +794,9 @@ __attribute__((hot)) enum scan_result scan_next(struct scan *scan, size_t *budge
     case SCAN_PLANNING:
       scan_plan(scan, budget);
       break;
+    case SCAN_RECALLING:
+      if (recall_match(scan, budget) == SCAN_MATCH) return SCAN_MATCH;
+      break;
     case SCAN_INTERSECTING:
       intersect(scan, budget);
       break;
@@ -738,11 +808,17 @@ __attribute__((hot)) enum scan_result scan_next(struct scan *scan, size_t *budge
       if (examine_next_candidate(scan, budget) == SCAN_MATCH) return SCAN_MATCH;
       break;
     case SCAN_SORTING:
-      if (best_sort(best, budget)) scan->stage = SCAN_RETURNING;
+      if (best_sort(best, budget)) scan->stage = scan->sorted_ahead != NULL ? SCAN_SAVING : SCAN_RETURNING;
+      break;
+    case SCAN_SAVING:
+      if (sorted_ahead_save(scan->sorted_ahead, best->ranked, scan->report.kept_n,
+                            scan->report.kept_n < best->max, scan->report.total, budget))
+        scan->stage = SCAN_RETURNING;
       break;
     case SCAN_RETURNING:
       budget_spend(budget, 1);
-      if (scan->sorted_at < scan->report.kept_n) return return_match(scan, &best->ranked[scan->sorted_at++]);
+      if (scan->sorted_at < scan->report.kept_n && scan->report.given < scan->report.goal.first)
+        return return_match(scan, &best->ranked[scan->sorted_at++]);
       if (scan->report.kept_n == best->max && scan->report.given < scan->report.goal.first)
         begin_next_pass(scan);
       else
@@ -787,6 +863,7 @@ enum scan_result scan_next_untaken(struct scan *scan, struct row_taker *taker, s
 
 void scan_want_more(struct scan *scan, uint64_t n) {
   assert(scan->report.has_ended && scan->report.given == scan->report.goal.first);
+  assert(scan->sorted_ahead == NULL);
   scan->report.has_ended = false;
   scan->report.goal.first += n;
   begin_pass(scan, SCAN_SEARCHING, scan->report.source, false);
@@ -799,12 +876,14 @@ uint64_t scan_work_in_documents(const struct scan_report *report) {
 size_t scan_memory_bytes(const struct scan *scan) {
   return scan->best.capacity * sizeof(struct ranked) + record_map_bytes(&scan->seen) +
          search_reader_memory_bytes(&scan->search) + plan_memory_bytes(&scan->plan) +
-         offset_search_memory_bytes(scan->offset_search) + leaf_scan_memory_bytes(scan->leaves);
+         offset_search_memory_bytes(scan->offset_search) + leaf_scan_memory_bytes(scan->leaves) +
+         sorted_ahead_memory_bytes(scan->sorted_ahead);
 }
 
 struct store_view *scan_close(struct scan *scan) {
   leaf_scan_free(scan->leaves);
   scan->leaves = NULL;
+  stop_using_cache(scan);
   offset_search_free(scan->offset_search);
   plan_close(&scan->plan);
   best_close(&scan->best);

@@ -12,6 +12,7 @@
 #include "query/leaf_scan.h"
 #include "query/offset_search.h"
 #include "query/search_reader.h"
+#include "query/sorted_ahead.h"
 #include "search/record_map.h"
 
 enum { SCAN_AHEAD_MAX = 16 };
@@ -19,11 +20,13 @@ enum { SCAN_AHEAD_MAX = 16 };
 enum scan_stage {
   SCAN_RESUMING,     /* reading the sort values of a short cursor from its document */
   SCAN_PLANNING,     /* searching the indexes for the plan's sources */
+  SCAN_RECALLING,    /* returning the matches that an earlier page has sorted */
   SCAN_INTERSECTING, /* building the choice's intersection */
   SCAN_SEEKING,      /* searching for the offset */
   SCAN_COUNTING,     /* checking those candidates of choice.count that may not match */
   SCAN_SEARCHING,    /* reading `source`, and returning the matches or keeping them for sorting */
   SCAN_SORTING,      /* sorting the kept matches */
+  SCAN_SAVING,       /* leaving them for the next pages */
   SCAN_RETURNING,    /* returning the sorted matches */
   SCAN_FINISHED,
 };
@@ -43,6 +46,7 @@ struct scan_report {
   uint64_t total;                    /* number of all matches; valid at the end if goal.counts is set */
   uint64_t given;                    /* number of matches returned so far, or skipped for goal.offset */
   size_t kept_n, kept_capacity;      /* of the matches that this pass has kept for sorting */
+  size_t ahead;                      /* the pass keeps up to so many beyond goal.first, for the next pages */
   bool has_ended;
   const char *error; /* if not NULL, why the scan has ended without a plan or results; static */
   struct found_ambiguity ambiguity; /* if that is the error, `record` has it */
@@ -102,9 +106,13 @@ struct scan {
   const struct condition *first_test; /* its range leaves only tests of ids, from this one on; or NULL */
 
   bool is_evaluating; /* the budget ran out while `record` was being checked */
+  uint64_t rank;      /* of `record`, as in struct batch_step; 0 if it is from no batch */
 
   struct best best; /* the matches that sort first; they are then sorted in place */
   size_t sorted_at; /* position of the next one to return */
+
+  struct sorted_ahead *sorted_ahead; /* owned; NULL unless the page may use the cache of sorted lists */
+  bool has_checked_cursor;           /* against its document, in SCAN_RECALLING */
 
   /* Opening clears only the fields above. These are large, and have their own functions for that. */
   struct plan plan;
@@ -112,8 +120,8 @@ struct scan {
 };
 
 /* Starts a scan. The struct must not move afterwards, and the texts of the goal must stay valid. A scan with
- * an order keeps up to goal->first documents in memory, unless goal->is_long. With a ranked search,
- * store_view_pin_search() must be possible. */
+ * an order keeps up to goal->first or goal->sorted_max documents in memory, unless goal->is_long. With a
+ * ranked search, store_view_pin_search() must be possible. */
 void scan_open(struct scan *, const struct store *, struct slice collection, const struct selection *,
                const struct scan_goal *);
 /* Starts a scan of an earlier view of the store, from store_view_take_documents(). scan_close() returns it.

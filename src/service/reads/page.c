@@ -99,6 +99,17 @@ static void open_scan(struct page *p, struct reading *r, const struct exchange *
   if (query_is_ranked(&listing->selection.query) && !ranked_cursor_fits(p, &r->error)) r->has_failed = true;
 }
 
+/* Returns how many matches a page may sort for the next ones, or 0. A plan and a transaction's checks must
+ * have the same work every time. */
+static size_t count_sorted_max(const struct reading *r, const struct exchange *x,
+                               const struct list_parameters *listing) {
+  enum { PART_OF_MEMORY = 8 }; /* of the request's limit */
+  if (listing->selection.after.n == 0 || listing->relations != NULL || r->overlay != NULL) return 0;
+  if (listing->explains || r->is_for_checks) return 0;
+  const uint64_t left_bytes = saturating_sub(job_bytes_max(x), api_call_bytes(x->call));
+  return (size_t)smaller_of(left_bytes / PART_OF_MEMORY / sizeof(struct ranked), SIZE_MAX);
+}
+
 void page_open(struct page *p, struct reading *r, const struct exchange *x, struct slice collection,
                const struct list_parameters *listing) {
   const struct selection *s = &listing->selection;
@@ -109,7 +120,8 @@ void page_open(struct page *p, struct reading *r, const struct exchange *x, stru
   struct scan_goal goal = {.first = kept + 1,
                            .offset = is_past_end ? 0 : s->offset,
                            .counts = !s->is_uncounted,
-                           .defers_values = r->overlay == NULL};
+                           .defers_values = r->overlay == NULL,
+                           .sorted_max = count_sorted_max(r, x, listing)};
   if (r->overlay != NULL) { /* own rows may lie anywhere before the page, so the scan skips nothing */
     goal.first = s->offset + s->limit + r->overlay->hidden.n + 1;
     goal.offset = 0;
@@ -294,8 +306,9 @@ size_t page_memory_bytes(const struct page *p) {
 /* The kept matches grow by half. Once they are sorted, one step can turn all of them into rows. */
 size_t page_growth_bytes(const struct page *p) {
   const struct scan_report *report = &p->scan.report;
-  const size_t kept_bytes =
-      report->kept_capacity < report->goal.first ? report->kept_capacity / 2 * sizeof(struct ranked) : 0;
+  const size_t kept_bytes = report->kept_capacity < report->goal.first + report->ahead
+                                ? report->kept_capacity / 2 * sizeof(struct ranked)
+                                : 0;
   const size_t rows_n = (size_t)smaller_of(report->kept_capacity, report->selection->limit);
   const size_t rows_bytes = (rows_n - smaller_of(rows_n, p->rows_n)) * row_bytes(report->selection);
   return kept_bytes > rows_bytes ? kept_bytes : rows_bytes;
