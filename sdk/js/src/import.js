@@ -69,7 +69,7 @@ const ADD_ALL = optionsOf('addAll()', {
 /** Returns the document as the model lets it be stored. A merge gets no defaults, which would overwrite stored values.
  *  @param {Collection} collection @param {unknown} given @param {api.AddAllOptions['existing']} existing
  *  @param {any} [found] the result of looking its key up
- *  @returns {{document: any, needsDocument: boolean, merge?: Partial<ImportLine>}} */
+ *  @returns {{document: any, needsDocument: boolean, merge?: Partial<ImportLine>, insertHasId?: boolean}} */
 function preparedDocument(collection, given, existing, found) {
   const document = newDocumentOf(given);
   if (!modelOf(collection)) return { document, needsDocument: false };
@@ -77,8 +77,8 @@ function preparedDocument(collection, given, existing, found) {
     const filled = fillForAdd(collection, document);
     if (!existing) return { document: filled, needsDocument: false };
     // The line itself is only for a document that another client creates meanwhile.
-    const insert = stringify(filled);
-    return { document: existing === 'merge' ? document : filled, needsDocument: true, merge: { insert } };
+    const [merge, insertHasId] = [{ insert: stringify(filled) }, filled.id !== undefined];
+    return { document: existing === 'merge' ? document : filled, needsDocument: true, merge, insertHasId };
   }
   if (found?.status === 200 && existing === 'merge') {
     const changes = copyAsJson({ ...document, id: undefined });
@@ -130,9 +130,9 @@ function lineOf(collection, given, index, existing, key, found) {
   const line = newLine(index, given?.id);
   if (found && found.status !== 200 && found.status !== 404) return Object.assign(line, { refusal: found });
   try {
-    const { document, needsDocument, merge } = preparedDocument(collection, given, existing, found);
+    const { document, needsDocument, merge, insertHasId } = preparedDocument(collection, given, existing, found);
     // With a key, the node makes the id, unless the model may not take a generated one.
-    const leavesId = key && document.id === undefined && !needsOwnNumbers(collection);
+    const leavesId = key && document.id === undefined && (insertHasId || !needsOwnNumbers(collection));
     line.lacksId = line.hasNewId = document.id === undefined && !leavesId;
     if (leavesId) line.id = document.id;
     else line.id = line.hasNewId ? newId() : check('Its id', ID, document.id);
@@ -155,10 +155,10 @@ const textOfLine = ({ id, text, lacksId }) =>
   lacksId ? `${text.slice(0, -1)}${text === '{}' ? '' : ','}"id":${JSON.stringify(id)}}` : text;
 
 /** Returns the result of a merge, and gives the line an insert if it creates a document that needs defaults.
- *  @param {Collection} collection @param {ImportLine} line @param {unknown} stored or none */
+ *  @param {Collection} collection @param {ImportLine} line @param {unknown} stored or none; it stays as it is */
 function checkMerge(collection, line, stored) {
   const { patch } = encodeModelPatch(collection, parse(line.text), line.id);
-  const { patched } = checkPatchOf(collection, line.id, stored, patch);
+  const { patched } = checkPatchOf(collection, line.id, stored && copyAsJson(stored), patch);
   if (stored || !line.lacksDefaults) return patched;
   line.insert = stringify(fillForAdd(collection, { ...patched, id: idForModel(collection, line.id) ?? line.id }));
   return parse(line.insert);

@@ -1,6 +1,7 @@
 // Goal: addAll() with `by` obeys a zod model. sdk/test_sync.py has the cases without models.
 
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import { z } from 'zod';
 import { Coracle, serial, updatedAt } from '../../../sdk/js/coracle.js';
@@ -47,6 +48,44 @@ for (const [name, model] of Object.entries(MODELS)) {
     assert.deepEqual([await products.addAll([{ sku: 'p1', price: 7 }], replace), await revision()], [[1], before]);
   });
 }
+
+test('a merge that must see its document stores each change, and skips an equal row', async () => {
+  const db = new Coracle(cluster.leader.url);
+  const base = { sku: z.string(), n: z.int() };
+  const size = z.object({ n: z.int() }).refine(({ n }) => n > 0);
+  const cases = [
+    [z.object(base).refine(({ n }) => n < 1000), {}],
+    [z.object({ ...base, note: z.string().nullable().default('x') }), { note: null }],
+    [z.object({ ...base, parts: z.array(z.object({ n: z.int().min(0) })).default([]) }), { parts: [{ n: 1 }] }],
+    [z.object({ ...base, size: size.default({ n: 1 }) }), { size: { n: 2 } }],
+  ];
+  for (const [i, [model, more]] of cases.entries()) {
+    for (const by of ['sku', 'id']) {
+      const products = db.collection(`seen_${by}_${i}`, { model });
+      await products.index('sku', { unique: true });
+      await products.add({ id: 'a', sku: 'a', n: 1 });
+      for (const n of [1, 2]) {
+        const row = { id: 'a', sku: 'a', n, ...more };
+        assert.deepEqual(await products.addAll([row], { ...merge, by }), ['a']);
+        assert.deepEqual(await products.get('a'), row);
+        const before = await revision();
+        await products.addAll([row], { ...merge, by });
+        assert.equal(await revision(), before);
+      }
+    }
+  }
+});
+
+test('a new row gets the id that the model computes', async () => {
+  const model = z.object({ id: z.uuid().default(() => randomUUID()), sku: z.string(), n: z.int() });
+  const products = new Coracle(cluster.leader.url).collection('computed_ids', { model });
+  await products.index('sku', { unique: true });
+  for (const existing of ['merge', 'replace']) {
+    const [id] = await products.addAll([{ sku: existing, n: 1 }], { by: 'sku', existing });
+    assert.deepEqual(await products.addAll([{ sku: existing, n: 2 }], { by: 'sku', existing }), [id]);
+    assert.deepEqual(model.parse(await products.get(id)), { id, sku: existing, n: 2 });
+  }
+});
 
 test('a document that appears after the lookup keeps its other fields', async () => {
   const db = new Coracle(cluster.leader.url);
