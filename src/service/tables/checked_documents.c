@@ -9,20 +9,12 @@ static bool is_settled(struct document_version schema) {
 }
 
 bool document_is_known_complete(const struct exchange *x, const struct store_record *document) {
-  const struct slice collection = store_record_collection(document);
-  const struct document_version schema = replica_newest_schema(x->replica, collection);
-  if (!is_settled(schema)) return false;
-  if (document->revision > schema.revision) return true;
-
-  /* The declaration has not seen a version that was replaced before it. */
-  const struct store_record *current =
-      store_get(replica_store(x->replica), collection, store_record_id(document));
-  return current != NULL && current->revision == document->revision;
+  const struct document_version schema = replica_newest_schema(x->replica, store_record_collection(document));
+  return is_settled(schema) && document->revision > schema.revision;
 }
 
 bool document_is_known_valid(const struct exchange *x, const struct store_record *document) {
-  const struct document_version schema = replica_newest_schema(x->replica, store_record_collection(document));
-  return is_settled(schema) && document->revision > schema.revision &&
+  return document_is_known_complete(x, document) &&
          !store_may_have_nulled(replica_store(x->replica), document);
 }
 

@@ -1,8 +1,8 @@
 /* Tells what earlier checks have shown about a stored document, so that a bulk change need not repeat them.
  *
- * A document that was written behind its schema in the log has passed that schema, unless on_delete=null
- * wrote it. An older one may break rules, since the schema may have been declared with existing=keep. But
- * every document of a finished table is complete. */
+ * A document that was written behind its schema in the log was completed by it. It has also passed that
+ * schema, unless on_delete=null wrote it. Nothing is assumed about an older one, since the schema may have
+ * been declared with existing=keep. */
 #ifndef CORACLE_TABLES_CHECKED_DOCUMENTS_H
 #define CORACLE_TABLES_CHECKED_DOCUMENTS_H
 
