@@ -18,10 +18,12 @@ static uint64_t documents_at(struct world *w, int node) {
   return store_count(replica_store(node_replica(world_node(w, node))), slice_of("c"));
 }
 
-static struct world *begin_to_delete_all(struct talk *t, uint64_t seed) {
+/* These tests are about batches. With limit=all, more matches than a batch holds would go into one entry
+ * (writes/large_delete.h), so they get a limit. */
+static struct world *begin_to_delete_all(struct talk *t, uint64_t seed, int documents) {
   struct world *w = world_new_formed(
       &(struct world_options){.seed = seed, .nodes = 3, .durable = true, .deletes_by_filter = true});
-  import(w, DOCUMENTS, 1);
+  import(w, documents, 1);
   for (const char *field = "abcdefg"; *field != '\0'; field++) {
     char target[64];
     snprintf(target, sizeof target, "/v1/collections/c/indexes/%c", *field);
@@ -29,14 +31,17 @@ static struct world *begin_to_delete_all(struct talk *t, uint64_t seed) {
   }
   world_run(w, 100);
   talk_open(t, w, world_leader(w));
-  say(t, "DELETE /v1/collections/c?id:exists=true&limit=all HTTP/1.1\r\nHost: x\r\n\r\n");
+  if (documents > COMMAND_BATCH_MAX)
+    say(t, "DELETE /v1/collections/c?id:exists=true&limit=1000 HTTP/1.1\r\nHost: x\r\n\r\n");
+  else
+    say(t, "DELETE /v1/collections/c?id:exists=true&limit=all HTTP/1.1\r\nHost: x\r\n\r\n");
   return w;
 }
 
 TEST(each_node_applies_one_entry_in_a_turn) {
   struct talk t;
-  struct world *w = begin_to_delete_all(&t, 1);
-  uint64_t left[] = {DOCUMENTS, DOCUMENTS, DOCUMENTS};
+  struct world *w = begin_to_delete_all(&t, 1, COMMAND_BATCH_MAX);
+  uint64_t left[] = {COMMAND_BATCH_MAX, COMMAND_BATCH_MAX, COMMAND_BATCH_MAX};
   while (left[0] + left[1] + left[2] > 0) {
     WORLD_CHECK(w, world_step(w, 60000));
     for (int node = 0; node < 3; node++) {
@@ -52,7 +57,7 @@ TEST(each_node_applies_one_entry_in_a_turn) {
 TEST(the_count_is_true_when_the_leader_changes) {
   for (uint64_t seed = 1; seed <= 20; seed++) {
     struct talk t;
-    struct world *w = begin_to_delete_all(&t, seed);
+    struct world *w = begin_to_delete_all(&t, seed, DOCUMENTS);
     const int leader = world_leader(w), other = (leader + 1) % 3;
     for (uint64_t steps = 5 * seed; steps > 0; steps--) world_step(w, world_now_ms(w) + 5);
     if (seed % 2 == 0) {
