@@ -209,7 +209,7 @@ enum {
   NAMES_FEW = 48,    /* so many are compared with each other */
   NAME_SHORT = 64,   /* bytes of such a name */
   SLOTS_MIN = 32,
-  NAMES_PUT = 16,    /* into the table, in one step */
+  NAMES_PUT = 16, /* into the table, in one step */
   SLOTS_CLEARED = 4096,
   NUMBER_BITS = 17, /* of a slot */
 };

@@ -18,13 +18,13 @@ TUNABLE(FULL_NODE_ENTRIES, ENTRIES_MAX, 4, ENTRIES_MAX);
 
 struct record_child {
   struct record_node *node; /* a reference; never empty */
-  uint64_t records;        /* below it */
+  uint64_t records;         /* below it */
 };
 
 struct record_node {
-  uint32_t references; /* from parents and roots; only a node that has one may change */
-  uint8_t n;           /* entries */
-  uint8_t height;      /* 0: a leaf, which owns a reference to each of its records */
+  uint32_t references;   /* from parents and roots; only a node that has one may change */
+  uint8_t n;             /* entries */
+  uint8_t height;        /* 0: a leaf, which owns a reference to each of its records */
   struct leaf_link link; /* scans change it even in a shared leaf; all zero in an inner node */
   struct store_record *first[ENTRIES_MAX];
   struct record_child children[]; /* ENTRIES_MAX in an inner node; a leaf is allocated without them */
