@@ -137,9 +137,7 @@ void raft_advance_commit(struct coracle_raft *raft) {
   }
   raft_commit_to(raft, index);
   raft->leader_commit = index;
-  /* A server that is alone has nobody to tell, and need not wake up for that. */
-  if (raft->commit_notice_ms == NEVER && raft->peers_n > 1)
-    raft->commit_notice_ms = raft->now_ms + COMMIT_NOTICE_MS;
+  if (raft->commit_notice_ms == NEVER) raft->commit_notice_ms = raft->now_ms + COMMIT_NOTICE_MS;
 }
 
 void raft_link_changed(struct coracle_raft *raft, uint64_t id, bool up, bool checked) {
