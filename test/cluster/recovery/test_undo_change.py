@@ -76,7 +76,8 @@ def test_a_change_whose_batches_have_several_entries(node, method):
         lines = "".join(json.dumps({"id": name}) + "\n" for name in names)
         ok(node.request(method, ITEMS + "?existing=replace", lines, {"Content-Type": NDJSON}))
     else:
-        ok(node.request(method, ITEMS + "?n:eq=0&limit=all", '{"n":1}' if method == "PATCH" else None))
+        limit = "all" if method == "PATCH" else len(names)  # A delete without a limit would be one entry.
+        ok(node.request(method, f"{ITEMS}?n:eq=0&limit={limit}", '{"n":1}' if method == "PATCH" else None))
     assert undo(node, before + 3)["written"] == len(names)
     assert export_lines(node, "items") == original
 
