@@ -61,28 +61,13 @@ static uint64_t rows_in_range(const struct json_column *column, const void *base
   return rows & ~rows_before_cut(column, bases, rows, range->from, budget);
 }
 
-/* Returns the rows whose strings are either no times with zones, or have their seconds in UTC. */
-static uint64_t find_utc_rows(const struct json_column *column, const void *bases, uint64_t rows) {
-  static const char offset[] = "+00:00\"";
-  uint64_t found = 0;
-  FOR_EACH_BIT (i, rows) {
-    const struct slice string = column_value(column, bases, i);
-    const char *end = string.at + string.n;
-    if (string.n < 1 + ISO_SECOND_BYTES + strlen("Z\"") || string.at[1 + ISO_DAY_BYTES] != 'T') continue;
-    const bool is_utc = end[-2] == 'Z' || (string.n > ISO_SECOND_BYTES + strlen(offset) &&
-                                           memcmp(end - strlen(offset), offset, strlen(offset)) == 0);
-    found |= (uint64_t)is_utc << i;
-  }
-  return found;
-}
-
 /* Decides times in UTC by their bytes, unless they are within the bound's second. */
 static struct filtered_rows compare_utc_rows(const struct condition *c, const struct json_column *column,
                                              const void *bases, uint64_t rows, size_t *budget) {
   const struct slice text = slice_of_bytes(&c->operands[0].text);
   char second[ISO_SECOND_BYTES + 1];
   if (text.at[ISO_DAY_BYTES] != 'T' || !bound_write_utc_second(c, second)) return (struct filtered_rows){0};
-  rows = find_utc_rows(column, bases, rows);
+  rows &= column->rows[ROWS_UTC];
   charge_comparison(rows, ISO_SECOND_BYTES, budget);
   struct compared_rows compared =
       column_compare_texts(column, bases, rows, (struct slice){second, ISO_SECOND_BYTES}, ISO_SECOND_BYTES);

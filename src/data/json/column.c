@@ -52,6 +52,16 @@ __attribute__((always_inline)) static inline enum column_rows classify(struct sl
   return marks == 0 ? ROWS_INTEGERS : ROWS_DECIMALS;
 }
 
+/* Takes a string with its quotes. */
+static bool looks_like_utc(struct slice string) {
+  enum { DAY_BYTES = sizeof "2026-03-01" - 1, SECOND_BYTES = sizeof "2026-03-01T09:30:00" - 1 };
+  static const char offset[] = "+00:00\"";
+  const char *end = string.at + string.n;
+  if (string.n < 1 + SECOND_BYTES + strlen("Z\"") || string.at[1 + DAY_BYTES] != 'T') return false;
+  return end[-2] == 'Z' || (string.n > SECOND_BYTES + strlen(offset) &&
+                            memcmp(end - strlen(offset), offset, strlen(offset)) == 0);
+}
+
 void column_fill(struct json_column *c, const void *bases, const struct value_position positions[],
                  uint64_t rows) {
   assert((rows & (c->rows[ROWS_KNOWN] | ~bits_below(c->capacity))) == 0);
@@ -74,7 +84,9 @@ void column_fill(struct json_column *c, const void *bases, const struct value_po
       }
       const struct slice value = {column_base(bases, i) + positions[i].offset, positions[i].bytes};
       bool is_ascii = false;
-      c->rows[classify(value, copies + (i - first) * width, &is_ascii)] |= bit_at(i);
+      const size_t set = classify(value, copies + (i - first) * width, &is_ascii);
+      c->rows[set] |= bit_at(i);
+      if (set == ROWS_TEXTS && looks_like_utc(value)) c->rows[ROWS_UTC] |= bit_at(i);
       present |= bit_at(i);
       if (value.n > width) continue;
       copied |= bit_at(i);

@@ -24,6 +24,7 @@ enum column_rows {
   ROWS_COPIED,
   ROWS_ASCII,    /* copies without escapes and without other scripts */
   ROWS_TEXTS,    /* strings without escapes */
+  ROWS_UTC,      /* of those, some that are either no times with zones, or have their seconds in UTC */
   ROWS_INTEGERS, /* short numbers with only digits, and perhaps a sign */
   ROWS_DECIMALS, /* short numbers with a decimal point, and without an exponent */
   ROWS_WORDS,    /* true, false and null */
