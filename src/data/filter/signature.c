@@ -12,16 +12,12 @@ struct runs {
   uint32_t spaces;                     /* a bit for each of the latest characters, with the last one lowest */
 };
 
-/* Takes the character at *at, and moves behind it. ASCII letters are lowercased here, so a plain ASCII string
- * needs no case-folded copy. */
-static inline void take_character(struct runs *runs, struct slice text, size_t *at) {
-  const size_t begin = *at;
-  uint32_t character = (uint8_t)text.at[(*at)++];
-  if (character >= 'A' && character <= 'Z') character |= 0x20U;
-  while (*at < text.n && ((uint8_t)text.at[*at] & 0xc0) == 0x80)
-    character = character << 8 | (uint8_t)text.at[(*at)++];
+/* ASCII letters are lowercased here, so a plain ASCII string needs no case-folded copy. */
+static inline uint32_t lowercased(char byte) {
+  return byte >= 'A' && byte <= 'Z' ? (uint8_t)byte | 0x20U : (uint8_t)byte;
+}
 
-  const uint32_t bytes = (uint32_t)(*at - begin);
+static inline void add_character(struct runs *runs, uint32_t character, uint32_t bytes) {
 #pragma GCC unroll 4
   for (size_t i = GRAM_CHARACTERS_MAX - 1; i > 0; i--) {
     runs->hashes[i] = runs->hashes[i - 1] * UINT32_C(0x01000193) + character;
@@ -30,6 +26,15 @@ static inline void take_character(struct runs *runs, struct slice text, size_t *
   runs->hashes[0] = character;
   runs->bytes[0] = bytes;
   runs->spaces = runs->spaces << 1 | (character == ' ');
+}
+
+/* Takes the character at *at, and moves behind it. */
+static inline void take_character(struct runs *runs, struct slice text, size_t *at) {
+  const size_t begin = *at;
+  uint32_t character = lowercased(text.at[(*at)++]);
+  while (*at < text.n && ((uint8_t)text.at[*at] & 0xc0) == 0x80)
+    character = character << 8 | (uint8_t)text.at[(*at)++];
+  add_character(runs, character, (uint32_t)(*at - begin));
 }
 
 /* Takes the run of i + 1 characters. It may have a space only as the middle one of three. */
@@ -53,14 +58,29 @@ static void set_bit_if(bool is_set, uint64_t *signature, uint32_t bit) {
   signature[bit / 64] |= (uint64_t)is_set << bit % 64;
 }
 
+/* Takes the gram of i + 1 characters. */
+static inline void set_bit_for_gram(uint64_t *signature, uint32_t bits_n, const struct runs *runs, size_t i) {
+  set_bit_if(has_allowed_spaces(runs, i), signature, signature_bit_of_gram(runs->hashes[i], bits_n));
+}
+
+/* Each character has one byte here, so the position tells which runs are long enough. */
+static void set_bits_for_ascii(uint64_t *signature, uint32_t bits_n, struct slice text) {
+  struct runs runs = {0};
+  for (size_t at = 0; at < text.n; at++) {
+    add_character(&runs, lowercased(text.at[at]), 1);
+#pragma GCC unroll 4
+    for (size_t i = GRAM_BYTES_MIN - 1; i < GRAM_CHARACTERS_MAX; i++)
+      if (at >= i) set_bit_for_gram(signature, bits_n, &runs, i);
+  }
+}
+
 static void set_bits_for_text(uint64_t *signature, uint32_t bits_n, struct slice text) {
   struct runs runs = {0};
   for (size_t at = 0; at < text.n;) {
     take_character(&runs, text, &at);
 #pragma GCC unroll 4
     for (size_t i = 0; i < GRAM_CHARACTERS_MAX; i++)
-      if (runs.bytes[i] >= GRAM_BYTES_MIN)
-        set_bit_if(has_allowed_spaces(&runs, i), signature, signature_bit_of_gram(runs.hashes[i], bits_n));
+      if (runs.bytes[i] >= GRAM_BYTES_MIN) set_bit_for_gram(signature, bits_n, &runs, i);
   }
 }
 
@@ -103,10 +123,34 @@ size_t signature_add_document(uint64_t *signature, uint32_t bits_n, struct slice
       for (uint32_t bit = 0; bit < bits_n; bit++) set_bit_if(true, signature, bit);
       break;
     }
-    set_bits_for_text(signature, bits_n, text);
+    if (at == plain_end)
+      set_bits_for_ascii(signature, bits_n, text);
+    else
+      set_bits_for_text(signature, bits_n, text);
   }
   bytes_close(&folded);
   return units;
+}
+
+static bool has_quote(struct slice text, size_t begin, size_t end) {
+  return memchr(text.at + begin, '"', end - begin) != NULL;
+}
+
+bool signature_stays(struct slice before, struct slice after) {
+  /* A longer document may get all bits, which depends on its length. */
+  enum { BYTES_MAX = 4096 };
+  if (before.n > BYTES_MAX || after.n > BYTES_MAX) return false;
+
+  const size_t shorter = smaller_of(before.n, after.n);
+  size_t head = 0, tail = 0;
+  while (head < shorter && before.at[head] == after.at[head]) head++;
+  while (head + tail < shorter && before.at[before.n - 1 - tail] == after.at[after.n - 1 - tail]) tail++;
+  if (has_quote(before, head, before.n - tail) || has_quote(after, head, after.n - tail)) return false;
+
+  /* The difference has no quote, so it lies either within one string, or outside all. */
+  const char *difference = before.at + head, *at = before.at;
+  while (at < difference) at = *at == '"' ? scan_value(at, before.at + before.n) : at + 1;
+  return at == difference;
 }
 
 /* Takes the two longest grams that end at every `distance`th place of the query's words. Without `grams`, it

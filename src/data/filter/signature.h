@@ -24,6 +24,9 @@ static inline uint32_t signature_bit_of_gram(uint32_t gram, uint32_t bits_n) {
 /* Sets the bits for a document's grams. Returns the work done, to be charged to the caller's work budget.
  * A text that takes more than SIGNATURE_UNITS_MAX to fold sets all bits, so every search examines it. */
 size_t signature_add_document(uint64_t *signature, uint32_t bits_n, struct slice document);
+/* Returns true if two short documents differ only at one place outside their strings, as after a counter's
+ * increment. They then have the same signature. False may also mean that this is unknown. */
+bool signature_stays(struct slice before, struct slice after);
 /* Fills `grams` with grams that every match must contain, and returns how many. Words under 3 bytes add
  * none. */
 size_t signature_query_grams(const struct query *, uint32_t grams[SIGNATURE_GRAMS_MAX]);

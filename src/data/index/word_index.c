@@ -271,6 +271,10 @@ static void set_slot_record(struct change *c, uint32_t number, const struct stor
   const struct store_record *old = slot->record;
   slot->record = record;
   if (shape.rows == 0 || is_copy_of(record, old)) return;
+  if (old != NULL && signature_stays(store_record_body(old), store_record_body(record))) {
+    c->units += record->body_bytes;
+    return;
+  }
 
   uint64_t before[ROWS_MAX / 64], after[ROWS_MAX / 64];
   memset(before, 0, words_n * sizeof before[0]);

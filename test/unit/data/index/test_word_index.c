@@ -2,6 +2,7 @@
  * written; a view keeps its own; and its memory follows the documents. */
 #include <stdio.h>
 
+#include "filter/signature.h"
 #include "store/field_index.h"
 #include "store/internal.h"
 #include "store_images.h"
@@ -92,6 +93,34 @@ static void write_random_document(struct store *store, uint64_t *seed, unsigned 
 static void check_searches(const struct store_view *view) {
   static const char *const searches[] = {"lamp", "ollamp", "STRASSE 77", "\"l x\"", "p\"x", "7\nl"};
   for (size_t i = 0; i < sizeof searches / sizeof searches[0]; i++) check_search(view, searches[i]);
+}
+
+/* Each pair is also compared in the other direction. */
+TEST(a_signature_stays_only_if_no_string_changes) {
+  enum { BITS = 1024 };
+  static const struct {
+    const char *one, *other;
+    bool stays;
+  } pairs[] = {
+      {"{\"n\":9,\"s\":\"lamp\"}", "{\"n\":10,\"s\":\"lamp\"}", true},
+      {"{\"s\":\"la\\\"mp\",\"n\":true}", "{\"s\":\"la\\\"mp\",\"n\":[1]}", true},
+      {"{\"s\":[\"lamp\"]}", "{\"s\":[1,\"lamp\"]}", true},
+      {"{\"s\":\"lamp 9\"}", "{\"s\":\"lamp 10\"}", false},
+      {"{\"s\":\"lamp\"}", "{\"s\":\"lamps\"}", false},
+      {"{\"s\":\"lamp\"}", "{\"s\":\"clamp\"}", false},
+      {"{\"s\":\"\\\":123\"}", "{\"s\":\"\\\":456\"}", false},
+      {"{\"s\":[\"lamp\",1]}", "{\"s\":{\"lamp\":1}}", false},
+      {"{\"s\":1234}", "{\"s\":\"1234\"}", false},
+  };
+  for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++) {
+    const struct slice one = slice_of(pairs[i].one), other = slice_of(pairs[i].other);
+    uint64_t of_one[BITS / 64] = {0}, of_other[BITS / 64] = {0};
+    signature_add_document(of_one, BITS, one);
+    signature_add_document(of_other, BITS, other);
+    assert_int_equal(memcmp(of_one, of_other, sizeof of_one) == 0, pairs[i].stays);
+    assert_int_equal(signature_stays(one, other), pairs[i].stays);
+    assert_int_equal(signature_stays(other, one), pairs[i].stays);
+  }
 }
 
 TEST(views_find_all_matches_while_writes_go_on) {
