@@ -63,7 +63,7 @@ TEST(values_have_one_order) {
 
 TEST(equal_ones_are_in_order_of_ids) {
   const struct query query = {.keys = {{.descends = true}}, .keys_n = 1};
-  const struct place a = {{"a", 1}, {{"5", 1}}, 0}, b = {{"b", 1}, {{"5.0", 3}}, 0};
+  const struct place a = {.id = {"a", 1}, .values = {{"5", 1}}}, b = {.id = {"b", 1}, .values = {{"5.0", 3}}};
   assert_true(order_compare(&query, &a, &b) < 0);
   assert_true(order_compare(&query, &b, &a) > 0);
   assert_int_equal(order_compare(&query, &a, &a), 0);
