@@ -77,7 +77,8 @@ function preparedDocument(collection, given, existing, found) {
     const filled = fillForAdd(collection, document);
     if (!existing) return { document: filled, needsDocument: false };
     // The line itself is only for a document that another client creates meanwhile.
-    const [merge, insertHasId] = [{ insert: stringify(filled) }, filled.id !== undefined];
+    const merge = { insert: stringify(filled) };
+    const insertHasId = filled.id !== undefined;
     return { document: existing === 'merge' ? document : filled, needsDocument: true, merge, insertHasId };
   }
   if (found?.status === 200 && existing === 'merge') {

@@ -271,7 +271,8 @@ static bool are_few_and_different(const struct names *names, uint32_t first, siz
   uint64_t marks = 0;
   for (const struct name *name = begin; name < end; name++) {
     if (name->escaped || name->n > NAME_SHORT) return false;
-    /* Equal names have equal marks, so a name with a new mark needs no comparison. */
+    /* Equal names have equal marks, so a name with a new mark needs no comparison. The factors only spread
+     * the marks; any odd ones would do. */
     const uint8_t *text = (const uint8_t *)names->text + name->at;
     const uint64_t mark = UINT64_C(1) << (text[0] + 5U * text[(int)name->n - 1] + 11U * name->n) % 64;
     for (const struct name *other = begin; (marks & mark) != 0 && other < name; other++, ++*units)

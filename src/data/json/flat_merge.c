@@ -25,7 +25,7 @@ static bool may_have_null(struct slice container) {
   return false;
 }
 
-/* What happens where the patch repeats a value of the document. */
+/* A patch may repeat a value of the document, in another spelling. This chooses the spelling to store. */
 enum repeated_value {
   REPEATED_IS_REPLACED, /* the patch's spelling wins */
   REPEATED_STAYS,       /* unless it is null */

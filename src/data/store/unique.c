@@ -425,9 +425,12 @@ static bool keeps_values(struct store *store, const struct unique_change *change
     const struct unique_index *u = &m->all[i];
     struct unique_values values;
     store->indexes.work += change->record->body_bytes / WALKED_BYTES_PER_OPERATION;
+    /* An index that is being checked may lack the claim yet. A fault is left to the full update. */
     if (is_checking(u) || find_values(store, u, change->record, &values) != STORE_DONE) return false;
     store->indexes.work += values.n;
 
+    /* A document without values has no claim. Any other must equal the one that a full update would make,
+     * even in its size, so that the memory of the index is the same either way. */
     const struct claim *claim = table_search(u->table, change->hash, claim_is_of_document, change->old);
     if (claim == NULL && values.n == 0) continue;
     if (claim == NULL || claim->n != values.n || claim->capacity != values.n ||
