@@ -118,7 +118,7 @@ def _names_of_periods(periods: Periods) -> dict[object, str]:
 
 
 def _encode_edge(edge: object, steps: _Steps, time_format: _TimeFormat) -> object:
-    """A node converts no edge, so a time needs exactly the digits of its field."""
+    """A time keeps its microseconds if its field does."""
     if not isinstance(edge, date):
         return edge
     if not (isinstance(edge, datetime) and edge.utcoffset() is not None and (paths := _target_paths())):

@@ -162,12 +162,8 @@ static const struct text_range NUMBER_TEXTS = {true, {{"+", 1}, CUT_BEFORE}, {{"
 
 /* Writes a time in such a form, with its NUL. Returns false if its year has no four digits. */
 static bool write_time(int64_t seconds, const char *form, char *text) {
-  if (seconds < calendar_days(0, 1, 1) * CALENDAR_DAY_S ||
-      seconds >= calendar_days(10000, 1, 1) * CALENDAR_DAY_S)
-    return false;
   memcpy(text, form, strlen(form) + 1);
-  calendar_fill(1000 * seconds, text);
-  return true;
+  return iso_time_fill(seconds, text);
 }
 
 bool bound_write_utc_second(const struct condition *c, char *text) {

@@ -102,6 +102,14 @@ int iso_time_compare(const struct iso_time *a, const struct iso_time *b) {
   return 0;
 }
 
+bool iso_time_fill(int64_t seconds, char *form) {
+  if (seconds < calendar_days(0, 1, 1) * CALENDAR_DAY_S ||
+      seconds >= calendar_days(10000, 1, 1) * CALENDAR_DAY_S)
+    return false;
+  calendar_fill(1000 * seconds, form);
+  return true;
+}
+
 uint32_t forms_of_text(struct slice text) {
   /* In ASCII, the signs and the point lie between the plus and the digits. */
   if (text.n == 0 || text.at[0] < '+' || text.at[0] > '9') return UINT32_C(1) << FORM_WORD;

@@ -62,6 +62,9 @@ static inline bool iso_time_is_date(const struct iso_time *time) {
 /* Compares two times, each of which is ISO_LOCAL or ISO_ZONED. Returns <0, 0 or >0. */
 int iso_time_compare(const struct iso_time *, const struct iso_time *);
 
+/* Puts an instant in UTC into a form such as "YYYY-MM-DD". Returns false if its year has no four digits. */
+bool iso_time_fill(int64_t seconds, char *form);
+
 /* Returns a set with the string's form. */
 uint32_t forms_of_text(struct slice text);
 

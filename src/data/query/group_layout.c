@@ -1,5 +1,6 @@
 #include "query/group_layout.h"
 
+#include "filter/instants.h"
 #include "index/field_entries.h"
 
 /* Returns fields_n if the index lacks the field, or `field` is NULL. */
@@ -29,12 +30,14 @@ static bool place_grouped_fields(struct group_layout *l, const struct grouping *
 }
 
 static enum group_totals place_totals(struct group_layout *l, const struct grouping *g,
-                                      const struct json_path *fields, size_t fields_n) {
+                                      const struct json_path *fields, size_t fields_n,
+                                      const uint32_t forms[]) {
   for (size_t i = g->fields_n + 1; i < g->columns_n; i++) {
     const size_t part = l->part_of[i] = find_part(fields, fields_n, grouping_plain_field(g, i));
     if (part == fields_n) return TOTALS_IN_DOCUMENTS;
     l->totalled |= 1U << part;
     if (!group_column_is_extreme(&g->columns[i])) continue;
+    if (!g->columns[i].is_id && !forms_sort_by_instants(forms[part])) return TOTALS_IN_DOCUMENTS;
     /* If all entries of a run have the same value, each of them may have the spelling that is returned. */
     if (part + (l->characters > 0 || l->has_buckets) < l->parts_n) return TOTALS_IN_DOCUMENTS;
     l->has_extremes = true;
@@ -48,12 +51,13 @@ static void count_leading_parts(struct group_layout *l) {
 }
 
 bool group_layout_of(struct group_layout *l, const struct grouping *g, const struct json_path *fields,
-                     size_t fields_n) {
+                     size_t fields_n, const uint32_t forms[]) {
   *l = (struct group_layout){.is_consecutive = g->edges_n == 0, .ascends = true};
   for (size_t i = 0; i < fields_n; i++)
     if (field_wildcard_steps(fields[i]).n > 0) return false;
   if (!place_grouped_fields(l, g, fields, fields_n)) return false;
-  l->totals = place_totals(l, g, fields, fields_n);
+  if (g->fields_n > 0 && !grouping_divides_by_bytes(g, forms[l->part_of[0]])) return false;
+  l->totals = place_totals(l, g, fields, fields_n, forms);
   count_leading_parts(l);
   return l->totals != TOTALS_IN_DOCUMENTS || g->fields_n > 0;
 }

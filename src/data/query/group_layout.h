@@ -1,4 +1,5 @@
-/* Says how the keys of an index can serve a grouping. That depends only on the index's fields. */
+/* Says how the keys of an index can serve a grouping. That depends on the index's fields, and on the forms of
+ * the times that it has. */
 #ifndef CORACLE_QUERY_GROUP_LAYOUT_H
 #define CORACLE_QUERY_GROUP_LAYOUT_H
 
@@ -29,9 +30,9 @@ struct group_layout {
   bool ascends;        /* the index has the fields in the grouping's order */
 };
 
-/* Fills the layout for an index with these fields. Returns false if they are of no use. */
+/* Fills the layout for an index with these fields and forms. Returns false if it is of no use. */
 bool group_layout_of(struct group_layout *, const struct grouping *, const struct json_path *fields,
-                     size_t fields_n);
+                     size_t fields_n, const uint32_t forms[]);
 /* Changes such a layout to TOTALS_AT_ENDS. Returns false if the totals are not of that kind. */
 bool group_layout_use_ends(struct group_layout *, const struct grouping *);
 /* The same for the index's tree of elements, which can count the groups of an array. */

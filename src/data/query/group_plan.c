@@ -199,7 +199,7 @@ static size_t list_ways(const struct group_plan *p, const struct field_index *in
                         struct group_source ways[3]) {
   struct group_layout layout;
   size_t n = 0;
-  if (group_layout_of(&layout, p->grouping, index->fields, index->fields_n)) {
+  if (group_layout_of(&layout, p->grouping, index->fields, index->fields_n, index->values->forms)) {
     ways[n++] = (struct group_source){index, layout, .method = GROUPS_BY_RANKS};
     ways[n++] = (struct group_source){index, layout, .method = GROUPS_BY_NUMBERS};
   }

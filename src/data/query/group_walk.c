@@ -541,8 +541,8 @@ static void keep_sure_members(struct group_walk *w, size_t *budget) {
 
 static bool wants_only_extreme_ids(const struct grouping *g) {
   const struct json_path *field;
-  return g->fields_n == 0 && grouping_has_indexable_totals(g, &field) && field != NULL && field->n == 1 &&
-         slice_is(field->steps[0].name, "id");
+  return g->fields_n == 0 && grouping_has_indexable_totals(g, &field) && field != NULL &&
+         g->columns[g->columns_n - 1].is_id;
 }
 
 /* If all ids are strings, the collection is in their order. So the scan needs only the ends of a sure range.

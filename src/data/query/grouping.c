@@ -4,7 +4,7 @@
 
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "filter/order.h"
+#include "filter/instants.h"
 
 const struct column_type column_types[COLUMN_KINDS] = {
     [COLUMN_GROUP] = {.name = "group"},
@@ -123,6 +123,8 @@ static bool add_column(struct grouping *g, enum column_kind kind, struct slice i
     bytes_printf(message, "The parameter %s has a field name that is not UTF-8.", parameter);
     return false;
   }
+  const struct json_path *field = grouping_plain_field(g, g->columns_n - 1);
+  column->is_id = field != NULL && field->n == 1 && slice_is(field->steps[0].name, "id");
   name_quote(name, &column->json_name);
   bytes_append_string(&column->json_name, ":");
   for (const struct group_column *earlier = g->columns; earlier < column; earlier++) {
@@ -211,18 +213,41 @@ static void append_list_as_array(struct slice list, const uint8_t seed[JSON_SEED
   bytes_append_string(out, "]");
 }
 
+/* Sets the key at which the edge divides values. If its bucket also has a plain date, returns that date's
+ * key, which points into *key. Otherwise it returns an empty slice. */
+static struct slice read_edge(const struct grouping *g, size_t i, struct value_key *key) {
+  enum { DATE_KEY_BYTES = 1 + ISO_DAY_BYTES, MARK_BYTES = sizeof BUCKET_DAY_MARK - 1 };
+  value_key_of(key, g->edges[i]);
+  if (key->bytes[0] == KEY_STRING && key->n > DATE_KEY_BYTES + MARK_BYTES &&
+      key->bytes[DATE_KEY_BYTES] == 'T' &&
+      memcmp(key->bytes + key->n - MARK_BYTES, BUCKET_DAY_MARK, MARK_BYTES) == 0) {
+    key->n -= MARK_BYTES;
+    return (struct slice){(const char *)key->bytes, DATE_KEY_BYTES};
+  }
+
+  /* Without its zone and the last zeros of its fraction, a time sorts before all its spellings in UTC. */
+  if (value_key_convert_to_utc(key, FORMS_ZONED)) {
+    key->n--;
+    while (key->bytes[key->n - 1] == '0') key->n--;
+    if (key->bytes[key->n - 1] == '.') key->n--;
+  }
+  return (struct slice){0};
+}
+
 /* Returns what is wrong with an edge, as the rest of a sentence, or NULL. */
 static const char *check_edge(const struct grouping *g, size_t i) {
   const struct slice edge = g->edges[i];
   const enum json_type type = json_type(edge);
-  struct value_key key;
+  struct value_key key, before;
   if (type != JSON_NUMBER && type != JSON_STRING) return "is neither a number nor a string";
   if (type != json_type(g->edges[0]))
     return "has another type than the first. Give only numbers, or only strings; \"2026\" in quotes is a "
            "string";
-  value_key_of(&key, edge);
+  read_edge(g, i, &key);
   if (!value_key_is_exact(value_key_slice(&key))) return "has a huge exponent. Give a smaller one";
-  if (i > 0 && order_compare_values(g->edges[i - 1], edge, false) >= 0)
+  if (i == 0) return NULL;
+  read_edge(g, i - 1, &before);
+  if (slice_compare(value_key_slice(&before), value_key_slice(&key)) >= 0)
     return "is not greater than the one before it. Give the edges in ascending order, each once";
   return NULL;
 }
@@ -273,19 +298,6 @@ bool grouping_read_edges(struct grouping *g, struct slice list, const uint8_t se
   return true;
 }
 
-/* Sets the key at which the edge divides times. If its bucket also has a plain date, returns that date's
- * key, which points into *key. Otherwise it returns an empty slice. */
-static struct slice read_edge(const struct grouping *g, size_t i, struct value_key *key) {
-  enum { DATE_KEY_BYTES = 1 + sizeof "2026-03-01" - 1, MARK_BYTES = sizeof BUCKET_DAY_MARK - 1 };
-  value_key_of(key, g->edges[i]);
-  if (key->bytes[0] != KEY_STRING || key->n <= DATE_KEY_BYTES + MARK_BYTES ||
-      key->bytes[DATE_KEY_BYTES] != 'T' ||
-      memcmp(key->bytes + key->n - MARK_BYTES, BUCKET_DAY_MARK, MARK_BYTES) != 0)
-    return (struct slice){0};
-  key->n -= MARK_BYTES;
-  return (struct slice){(const char *)key->bytes, DATE_KEY_BYTES};
-}
-
 static size_t count_edges_as_text(const struct grouping *g, struct slice key, size_t *budget) {
   enum { COMPARISON_UNITS = 16 };
   struct value_key edge;
@@ -305,8 +317,28 @@ static size_t count_edges_as_text(const struct grouping *g, struct slice key, si
 size_t grouping_count_edges(const struct grouping *g, struct slice value, size_t *budget) {
   struct value_key key, edge;
   value_key_of(&key, value); /* a value may be long, so it is read only once */
+  value_key_convert_to_utc(&key, UINT32_C(1) << FORM_ZONED);
   const size_t n = count_edges_as_text(g, value_key_slice(&key), budget);
   return n + (n < g->edges_n && slice_equal(read_edge(g, n, &edge), value_key_slice(&key)));
+}
+
+bool grouping_divides_by_bytes(const struct grouping *g, uint32_t forms) {
+  return g->edges_n == 0 || json_type(g->edges[0]) != JSON_STRING || (forms >> FORM_ZONED & 1) == 0;
+}
+
+uint64_t grouping_find_rows_with_offsets(const struct grouping *g, struct json_columns columns, uint64_t rows,
+                                         size_t *budget) {
+  enum { TIME_UNITS = 8 };
+  const struct json_column *column = columns.by_path[g->columns[0].field.path];
+  if (grouping_divides_by_bytes(g, FORMS_ALL)) return 0;
+  rows &= column->rows[ROWS_TEXTS] & ~column->rows[ROWS_UTC];
+  budget_spend(budget, TIME_UNITS * bits_count(rows));
+  FOR_EACH_BIT (i, rows) {
+    const struct slice string = column_value(column, columns.bases, i);
+    if (grouping_divides_by_bytes(g, forms_of_text((struct slice){string.at + 1, string.n - 2})))
+      rows &= ~bit_at(i);
+  }
+  return rows;
 }
 
 struct compared_rows grouping_compare_with_edge(const struct grouping *g, size_t edge,

@@ -41,6 +41,7 @@ struct group_column {
   struct bytes name;        /* of the field, as the client wrote it; owned */
   struct bytes json_name;   /* the same in quotes, and a colon; owned */
   bool is_temporary;        /* its values are numbers that last only until the next document */
+  bool is_id;               /* its min and max are the ends of the collection, even if ids are times */
   size_t characters;        /* only this many characters of a string count; 0: all */
 };
 
@@ -85,6 +86,11 @@ size_t grouping_memory_bytes(const struct grouping *);
 
 /* Returns how many edges are at or before a value. With none or all of them, the value is in no bucket. */
 size_t grouping_count_edges(const struct grouping *, struct slice value, size_t *budget);
+/* Returns true if the bytes of strings in these forms (filter/iso_time.h) tell their buckets. */
+bool grouping_divides_by_bytes(const struct grouping *, uint32_t forms);
+/* Returns those of the rows whose bytes do not tell their buckets. */
+uint64_t grouping_find_rows_with_offsets(const struct grouping *, struct json_columns, uint64_t rows,
+                                         size_t *budget);
 /* Compares a column's rows with an edge. `less` are before its bucket. Unusual values are in no set. */
 struct compared_rows grouping_compare_with_edge(const struct grouping *, size_t edge,
                                                 const struct json_column *, const void *bases, uint64_t rows);

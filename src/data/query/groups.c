@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "filter/order.h"
+#include "filter/instants.h"
 
 enum {
   BLOCK_BYTES = 64 * 1024,
@@ -372,7 +372,9 @@ static void end_field(struct groups *g) {
 static void keep_extreme(const struct group_column *column, union group_total *total, struct slice value) {
   if (value.at == NULL) return;
   const struct slice extreme = total_extreme(column, total);
-  const int difference = order_compare_values(value, extreme, column_types[column->kind].descends);
+  const bool descends = column_types[column->kind].descends;
+  const int difference = column->is_id ? order_compare_values(value, extreme, descends)
+                                       : order_compare_instants(value, extreme, descends);
   if (difference > 0 || (difference == 0 && slice_compare(value, extreme) >= 0)) return;
   if (!column->is_temporary) {
     total->extreme = value;
@@ -802,8 +804,10 @@ uint64_t groups_add_rows(struct groups *g, struct json_columns columns, uint64_t
   } else {
     struct row_keys keys;
     memset(keys.bytes, 0, sizeof keys.bytes);
-    if (grouping->edges_n > 0)
+    if (grouping->edges_n > 0) {
+      rows &= ~grouping_find_rows_with_offsets(grouping, columns, rows, budget);
       rows = begin_keys_with_buckets(g, &keys, columns, rows, 0, grouping->edges_n, budget);
+    }
     const size_t first_plain_field = grouping->edges_n > 0 ? 1 : 0;
     for (size_t i = first_plain_field; i < grouping->fields_n; i++)
       rows = append_to_keys(&keys, &grouping->columns[i], columns, rows);

@@ -245,7 +245,8 @@ static void add_leaves_of_having(struct binding *b, const struct list_parameters
   }
 }
 
-/* Edges are compared as text. So one for times must begin like a stored time, as the clients' edges do. */
+/* An edge without a zone is compared as text. So it must begin like a stored time, as the clients' edges do.
+ */
 static bool edge_fits(const struct path_check *p, struct json_path path, unsigned kinds, size_t time_bytes,
                       struct slice edge) {
   enum { MARK_BYTES = sizeof BUCKET_DAY_MARK - 1 };
@@ -255,6 +256,7 @@ static bool edge_fits(const struct path_check *p, struct json_path path, unsigne
                        (kinds & KIND_STRING) != 0 ? "Put the edges in double quotes."
                                                   : "Give numbers, or leave out buckets.");
   struct slice text = {edge.at + 1, edge.n - 2};
+  if ((kinds & KIND_TIME) != 0 && iso_time_read(text, false).kind == ISO_ZONED) return true;
   if (text.n > MARK_BYTES && memcmp(text.at + text.n - MARK_BYTES, BUCKET_DAY_MARK, MARK_BYTES) == 0)
     text.n -= MARK_BYTES;
   if (time_begins_stored(text, time_bytes)) return true;

@@ -51,6 +51,25 @@ def test_each_moment_is_in_the_period_of_its_local_date(connect, language, name)
             assert counts(groups, field) == expected, (zone, every, field)
 
 
+def test_times_with_offsets_count_by_their_instants(connect, language, name):
+    client = connect()
+    zones = [ZoneInfo(zone) for zone, _ in CHANGES]
+    start = datetime(2024, 3, 29, tzinfo=timezone.utc)
+    moments = [(start + timedelta(minutes=17 * n)).astimezone(zones[n % len(zones)]) for n in range(400)]
+    client.collection(name, "index", "indexed")
+    client.collection(name, "add_all", [{"scanned": each.isoformat(), "indexed": each.isoformat()} for each in moments])
+    for field in ("scanned", "indexed"):
+        for zone in ("UTC", "Europe/Berlin", "America/Havana"):
+            days = {}
+            for each in moments:
+                days.setdefault(str(each.astimezone(ZoneInfo(zone)).date()), []).append(each.isoformat())
+            buckets = periods(language, "day", zone, "2024-03-27", "2024-04-04")
+            assert client.collection(name, "groups", {}, by=field, buckets=buckets, min=field, max=field) == [
+                {"group": {field: day}, "count": len(texts), "min": {field: texts[0]}, "max": {field: texts[-1]}}
+                for day, texts in days.items()
+            ]
+
+
 def test_a_plain_date_counts_for_its_own_day(connect, language, name):
     client = connect()
     days = [date(2026, 2, 26) + timedelta(n) for n in range(5)]

@@ -209,7 +209,7 @@ def test_filters_and_sorts_agree_with_the_times(db, is_indexed):
     assert db.count(name, f"at:prefix={stored[0][:-2]}") >= 1
     # As text, this edge would come after the times of its own millisecond.
     edges = quote('"2026-03-01T00:00:00.000Z","2027"')
-    assert ".000000Z" in db.send("GET", f"{name}?group=at&buckets={edges}").json()["detail"]
+    assert db.get(f"{name}?group=at&buckets={edges}")[0]["count"] == sum(time >= start for time in times)
 
 
 def test_an_upsert_finds_its_time_in_any_spelling(node, db):

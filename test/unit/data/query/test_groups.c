@@ -127,6 +127,35 @@ TEST(buckets_reach_from_their_edge_to_before_the_next) {
   client_close(&c);
 }
 
+TEST(times_with_zones_count_by_their_instants) {
+  static const char times[] = "{'id':1,'k':1,'at':'2026-03-01T00:30:00+01:00'}\n"
+                              "{'id':2,'k':1,'at':'2026-02-28T23:45:00Z'}\n"
+                              "{'id':3,'k':1,'at':'2026-02-28 19:15:00.5-05'}\n"
+                              "{'id':4,'k':1,'at':'2026-03-01T05:20\\u002B05:30'}\n"
+                              "{'id':5,'k':2,'at':'2026-03-01T00:00:00Z'}\n"
+                              "{'id':6,'k':2,'at':'2026-03-01T00:00:00.25Z'}\n"
+                              "{'id':7,'k':2,'at':'2026-03-01T00:00:00.2Z'}\n"
+                              "{'id':8,'k':2,'at':'2026-03-01T00:00:00+00:00'}\n";
+  static const char *const indexes[] = {NULL, ITEMS "/indexes/at", ITEMS "/indexes/k,at"};
+  struct client c;
+  open_with(&c, times);
+  for (size_t i = 0; i < sizeof indexes / sizeof *indexes; i++) {
+    if (indexes[i] != NULL) ask(&c, "PUT", indexes[i], NULL, NULL);
+    expect(&c, "min=at&max=at",
+           "[{'group':{},'count':8,'min':{'at':'2026-03-01T00:30:00+01:00'},"
+           "'max':{'at':'2026-02-28 19:15:00.5-05'}}]");
+    expect(&c, "k:eq=2&max=at", "[{'group':{},'count':4,'max':{'at':'2026-03-01T00:00:00.25Z'}}]");
+    expect(&c, "group=at&buckets=2026-02-28,2026-03-01,2026-03-02",
+           "[{'group':{'at':'2026-02-28'},'count':3},{'group':{'at':'2026-03-01'},'count':5}]");
+    /* These edges ascend by their instants, but not by their bytes. */
+    expect(&c, "group=at&buckets=2026-03-01T08:45%2B09:00,2026-03-01T00:00:00.000Z,2026-02-28T19:10-05:00",
+           "[{'group':{'at':'2026-03-01T00:00:00.000Z'},'count':4},"
+           "{'group':{'at':'2026-03-01T08:45+09:00'},'count':2},{'group':{},'count':2}]");
+  }
+  expect_refusal(&c, "group=at&buckets=2026-03-01T00:00Z,2026-03-01T01:00%2B01:00", "is not greater");
+  client_close(&c);
+}
+
 TEST(spellings_do_not_matter) {
   struct client c;
   open_with(&c, "{'id':1,'n':10.0,'s':'\xc3\xa9t\xc3\xa9'}\n{'id':2,'n':1e1,'s':'\\u00e9tage'}\n"
