@@ -191,6 +191,19 @@ def is_of_other_kind(value, kinds):
     return value is not None and kind_of(value) not in kinds
 
 
+def may_spell_operand(c, value):
+    """Returns True for an operand with or without quotes, and for an array that could have one."""
+    if positive_of(c) != "eq" or any(isinstance(each, (list, dict)) for each in c.values):
+        return False
+    if isinstance(value, (list, dict)):
+        return isinstance(value, list) and len(value) > 0
+    if not isinstance(value, str):
+        return meets(c, text_of(value)) or meets(c, str(value))
+    if value.lower() in ("true", "false"):
+        return meets(c, value.lower() == "true")
+    return bool(re.fullmatch(r"-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?", value)) and meets(c, json.loads(value))
+
+
 def positive_of(c):
     operator = "any" if isinstance(c, Any) else NEGATIONS.get(c.operator, c.operator)
     return "eq" if operator in ("in", "plain") else operator
@@ -202,7 +215,7 @@ def is_negative(c):
 
 def negated_kinds(scope, of, inverted):
     """Returns the kinds of all values that the scope negates for this field, or nothing if they do not matter."""
-    if not matched_kinds(of) or takes_missing(scope, of.field, inverted != is_negative(of)):
+    if not matched_kinds(of):
         return set()
     alike = [c for c, negated in conditions_of(scope) if c.field == of.field and positive_of(c) == positive_of(of)
              and (negated != is_negative(c)) == (inverted != is_negative(of))]
@@ -247,6 +260,8 @@ class Evaluation:
 
         def is_met(value):
             has_other_kind = kinds and is_of_other_kind(value, kinds)
+            if has_other_kind and takes_missing(self.scope, c.field, negated != is_negative(c)):
+                has_other_kind = may_spell_operand(c, value)
             is_range = isinstance(c, Condition) and c.operator in RANGES
             if has_other_kind or (is_checked and is_range and range_is_ambiguous(c, value, excludes)):
                 return self.ambiguous != excludes

@@ -1,6 +1,7 @@
 #include "filter/ambiguity.h"
 
 #include <assert.h>
+#include <stdio.h>
 
 #include "filter/bound.h"
 #include "filter/internal.h"
@@ -138,11 +139,12 @@ static bool patch_writes(struct marking *m, struct json_path path) {
 static unsigned ambiguities_of_negation(struct marking *m, struct condition *c, struct scope scope,
                                         struct field_use use) {
   if (tests_presence(c)) return use.tests_presence ? 0 : AMBIGUITY_MISSING;
-  if (use.takes_odd_values) return 0;
 
   /* A negation of only null, or of an empty list, has no type of its own. */
   if (c->matched_types.values == 0) return 0;
   c->negated_types = use.types;
+  /* People also write this alternative from their habits in SQL or MongoDB, and not to allow other types. */
+  if (use.takes_odd_values) return c->op == OPERATOR_EQ ? AMBIGUITY_SPELLING : 0;
   const bool is_id = scope.steps_n == 0 && condition_is_on_id(c);
   const struct json_path path = {m->steps, scope.steps_n + c->field.n};
   if (is_id || c->field.n == 0 || use.tests_presence || patch_writes(m, path)) return AMBIGUITY_TYPE;
@@ -285,12 +287,38 @@ static bool has_other_elements(const struct condition *c, struct slice array) {
          is_outside(json_type(rest), c->negated_types.elements);
 }
 
+/* Returns true if the value is an operand with or without quotes. An array counts if it has any element,
+ * since a search for the operand could not pause. */
+static bool may_spell_operand(const struct condition *c, struct slice value) {
+  enum { SCALAR_BYTES_MAX = 40 };
+  const enum json_type type = json_type(value);
+  if (type == JSON_ARRAY) return json_trim((struct slice){value.at + 1, value.n - 2}).n > 0;
+  if (type == JSON_OBJECT || value.n > SCALAR_BYTES_MAX) return false;
+
+  if (type == JSON_STRING) {
+    struct slice text = json_trim((struct slice){value.at + 1, value.n - 2});
+    if (slice_is_caseless(text, "true")) text = slice_of("true");
+    if (slice_is_caseless(text, "false")) text = slice_of("false");
+    return !slice_is(text, "null") && json_check_syntax(text) && condition_has_operand(c, text);
+  }
+
+  char quoted[SCALAR_BYTES_MAX + sizeof "\"\""];
+  snprintf(quoted, sizeof quoted, "\"%.*s\"", (int)value.n, value.at);
+  if (condition_has_operand(c, slice_of(quoted))) return true;
+  /* Python writes its booleans with a capital. */
+  return type != JSON_NUMBER &&
+         condition_has_operand(c, slice_of(type == JSON_TRUE ? "\"True\"" : "\"False\""));
+}
+
 enum ambiguity condition_find_ambiguity(const struct condition *c, struct slice value) {
   if (value.at == NULL) return c->ambiguities & AMBIGUITY_MISSING;
   const enum json_type type = json_type(value);
   if ((c->ambiguities & AMBIGUITY_TYPE) != 0 &&
       (is_outside(type, c->negated_types.values) || (type == JSON_ARRAY && has_other_elements(c, value))))
     return AMBIGUITY_TYPE;
+  if ((c->ambiguities & AMBIGUITY_SPELLING) != 0 && is_outside(type, c->negated_types.values) &&
+      may_spell_operand(c, value))
+    return AMBIGUITY_SPELLING;
   if (type != JSON_STRING) return 0;
   if ((c->ambiguities & AMBIGUITIES_OF_RANGES) != 0) return bound_find_ambiguity(c, value);
   return c->ambiguities & AMBIGUITY_EMPTY;
@@ -311,8 +339,9 @@ void ambiguity_append_value(struct slice text, struct bytes *out) {
   if (n < text.n) bytes_append_string(out, "...");
 }
 
-static void explain_type(const struct condition *c, struct slice value, struct bytes *message) {
-  const enum json_type type = json_type(value);
+static void explain_type(const struct found_ambiguity *found, struct bytes *message) {
+  const struct condition *c = found->condition;
+  const enum json_type type = json_type(found->value);
   bytes_append_string(message,
                       ". The filter negates values of another type, so it would not spare this one. ");
   if (c->op == OPERATOR_EQ_CONTAINER && c->operands[0].type == JSON_ARRAY)
@@ -328,9 +357,14 @@ static void explain_type(const struct condition *c, struct slice value, struct b
     bytes_append_string(message, "Write true or false, in lower case and without quotes. ");
   else
     bytes_append_string(message, "Write the filter's value in the stored type. ");
-  if (c->field.n > 0)
-    bytes_append_string(message, "If you do mean values of any type, add the alternative isNull, as in "
+  if (c->field.n == 0) return;
+  if (found->kind == AMBIGUITY_TYPE)
+    bytes_append_string(message, "If you do mean values of other types, add the alternative isNull, as in "
                                  "{\"$or\":[{FIELD:{\"isNull\":true}},{FIELD:{\"ne\":VALUE}}]}.");
+  else if (type == JSON_ARRAY)
+    bytes_append_string(message, "To take arrays too, add the alternative {\"FIELD.0\":{\"exists\":true}}.");
+  else
+    bytes_append_string(message, "To take this value too, add an alternative that equals it.");
 }
 
 void ambiguity_explain(const struct found_ambiguity *found, struct bytes *message) {
@@ -348,8 +382,8 @@ void ambiguity_explain(const struct found_ambiguity *found, struct bytes *messag
   }
   bytes_append_string(message, " is ");
   ambiguity_append_value(found->value, message);
-  if (found->kind == AMBIGUITY_TYPE) {
-    explain_type(c, found->value, message);
+  if (found->kind == AMBIGUITY_TYPE || found->kind == AMBIGUITY_SPELLING) {
+    explain_type(found, message);
     return;
   }
   if (found->kind == AMBIGUITY_EMPTY) {
