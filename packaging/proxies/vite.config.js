@@ -34,7 +34,7 @@ const coracle = {
   target: 'http://localhost', // the agent knows better; nodes on 127.0.0.1 take no other Host
   changeOrigin: true,
   agent,
-  xfwd: true,
+  xfwd: true, // names the client, so other computers need a token
   // Coracle refuses pages of elsewhere by their Origin. The pages of this server come without one.
   bypass({ headers }) {
     if (headers.origin?.endsWith(`//${headers.host}`)) delete headers.origin;

@@ -24,8 +24,10 @@ bool access_sees(const struct exchange *, struct slice collection);
 void access_append_rights(struct bytes *out, const struct grant *);
 /* Checks the rights for one part of a request, such as an operation of a transaction, and logs a denial. */
 bool access_check(const struct exchange *, enum required_right, struct slice collection, struct error *);
-/* Returns the grant that applies to a request before it is authenticated. */
+/* Returns the grant that applies to a request for which no call is started. */
 struct grant *access_default_grant(const struct api *, const struct api_view *);
+/* Gives a new request the grant that it has until it is authenticated. */
+void access_begin(struct exchange *);
 /* Responds with 503 and the remedy. Call this while api_would_close_cluster() is true. */
 enum api_action access_respond_would_close(const struct exchange *);
 /* Makes the grant the request's own, and releases the previous one. */

@@ -62,6 +62,7 @@ struct api {
   char http_text[ADDRESS_TEXT_MAX]; /* the HTTP address as HOST:PORT */
   const char *host;
   bool loopback;
+  bool is_open_by_address;
   const char *first_token_command;
   const char *data_dir;
   bool has_tls;

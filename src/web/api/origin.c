@@ -2,8 +2,10 @@
 #include "api/origin.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <strings.h>
 
+#include "api/content.h"
 #include "base/memory.h"
 
 /* ---- Origins ----
@@ -270,4 +272,51 @@ void cors_write_headers(const struct cors_origin_list *origins, const char *gran
                "Coracle-Staleness-Ms, Coracle-Strict, "
                "Coracle-Table, Coracle-Term, Coracle-Warning, Date, ETag, Idempotency-Replayed, Link, "
                "Location, Preference-Applied, Retry-After, Server, Server-Timing, X-Total-Count"));
+}
+
+/* ---- The clients of a proxy ---- */
+
+/* A proxy writes a client as an IP address, with or without a port, brackets and quotes. It may also hide the
+ * address behind a name such as "unknown" (RFC 7239, 6), which may stand for any host. */
+static bool is_loopback_client(struct slice client) {
+  if (client.n >= 2 && client.at[0] == '"' && client.at[client.n - 1] == '"')
+    client = (struct slice){client.at + 1, client.n - 2};
+
+  /* Without brackets, the end of an IPv6 address would pass for a port. */
+  char bracketed[ADDRESS_TEXT_MAX];
+  snprintf(bracketed, sizeof bracketed, "[%.*s]", (int)client.n, client.at);
+  struct address address;
+  struct slice port;
+  if (!parse_host_as_ip(slice_of(bracketed), &address) &&
+      !parse_host_as_ip(split_host_and_port(client, &port), &address))
+    return false;
+  address_unmap4(&address);
+  return address_is_loopback(&address);
+}
+
+/* `hop` is an element of Forwarded, such as: for=192.0.2.1;proto=https */
+static bool hop_names_other_host(struct slice hop) {
+  while (hop.n > 0) {
+    struct slice pair = header_split_off(&hop, ';');
+    if (slice_is_caseless(header_split_off(&pair, '='), "for") && !is_loopback_client(http_trim(pair)))
+      return true;
+  }
+  return false;
+}
+
+bool proxy_names_other_host(const struct http_request *request) {
+  for (size_t i = 0; i < request->headers_n; i++) {
+    const struct http_field *field = &request->headers[i];
+    const bool is_unlisted = request->known[i] == HTTP_OTHER_HEADER;
+    const bool has_hops = is_unlisted && slice_is_caseless(field->name, "Forwarded");
+    const bool has_clients = request->known[i] == HTTP_X_FORWARDED_FOR ||
+                             (is_unlisted && slice_is_caseless(field->name, "X-Real-IP"));
+    if (!has_hops && !has_clients) continue;
+
+    /* A proxy appends to what its client has sent. So every element counts, and a quote hides no comma. */
+    struct slice list = field->value, element;
+    while (http_list_next(&list, &element))
+      if (has_hops ? hop_names_other_host(element) : !is_loopback_client(element)) return true;
+  }
+  return false;
 }

@@ -1,5 +1,5 @@
-/* Interprets the headers Origin, Host and X-Forwarded-Prefix. api/source_checks.h rejects requests by them.
- */
+/* Interprets the headers Origin and Host, and those of proxies. api/source_checks.h and api/access.h reject
+ * requests by them. */
 #ifndef CORACLE_API_ORIGIN_H
 #define CORACLE_API_ORIGIN_H
 
@@ -32,5 +32,8 @@ void cors_write_headers(const struct cors_origin_list *, const char *granted, st
 /* Appends the path prefixes from X-Forwarded-Prefix, without a trailing slash. Appends nothing if they
  * contain special characters or dot segments, which could make a Location or Link lead to another host. */
 void proxy_prefix_append(const struct http_request *, struct bytes *);
+/* Returns true if Forwarded, X-Forwarded-For or X-Real-IP names a client other than a loopback address. A
+ * client can send these headers too, so the result may only take permissions away. */
+bool proxy_names_other_host(const struct http_request *);
 
 #endif

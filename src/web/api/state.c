@@ -22,6 +22,7 @@ struct api *api_new(const struct api_options *options) {
   address_format(&api->http, api->http_text);
   api->host = options->host;
   api->loopback = options->loopback;
+  api->is_open_by_address = options->is_open_by_address;
   api->first_token_command = options->first_token_command;
   api->data_dir = options->data_dir;
   api->has_tls = options->has_tls;

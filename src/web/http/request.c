@@ -462,7 +462,7 @@ void http_request_add_header(struct http_request *r, struct http_field field) {
 }
 
 bool http_request_is_of_proxy(const struct http_request *request) {
-  static const char *const names[] = {"Via", "Forwarded"}; /* RFC 9110, 7.6.3; RFC 7239 */
+  static const char *const names[] = {"Via", "Forwarded", "X-Real-IP"}; /* RFC 9110, 7.6.3; RFC 7239 */
   static const char prefix[] = "X-Forwarded-";
   for (size_t i = 0; i < request->headers_n; i++) {
     const struct slice name = request->headers[i].name;

@@ -129,7 +129,7 @@ def test_behind_a_proxy(trio):
     """Goal: a proxy's answer begins when all of the body has come, since nginx sends no more of it then."""
     leader, _ = trio.wait_formed()
     lines = [make_document(i) + b"\n" for i in range(2)]
-    head = import_head("proxied", len(b"".join(lines)), headers=["X-Forwarded-For: 192.0.2.1"])
+    head = import_head("proxied", len(b"".join(lines)), headers=["X-Forwarded-For: 127.0.0.1"])
     with leader.connect() as connection:
         connection.send(head + lines[0])
         wait_until("the first line is stored", lambda: leader.get(document_path("proxied", "000000")).status == 200)

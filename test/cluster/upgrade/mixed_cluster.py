@@ -154,6 +154,20 @@ def test_a_write_that_an_old_leader_would_misread_is_refused(make_cluster):
     assert delete({"$not": {"id": "other"}}).json()["changed"] == len(before) == 1
 
 
+def test_an_old_leader_gets_no_write_of_a_stranger_behind_a_proxy(make_cluster):
+    """0.10.0 would give an unknown token full rights."""
+    cluster = make_cluster(3, FORWARD)
+    start_old_cluster(cluster)
+    leader, (follower, _) = cluster.wait_formed()
+    token = leader.request("POST", "/v1/tokens", '{"name":"shop","may":"write"}').json()["token"]
+    restart_as(cluster, follower, BINARY)
+    assert cluster.wait_leader() is leader
+    assert follower.wait_ready().get("/v1/tokens").status == 200  # it knows the token then
+    for sent, status in ("x" * 40, 401), (token, 201):
+        headers = {"X-Forwarded-For": "192.0.2.1", "Authorization": f"Bearer {sent}"}
+        assert follower.put("oar", "{}", headers=headers).status == status
+
+
 def test_only_a_new_leader_restores(make_cluster, tmp_path):
     """0.10.0 would bring the backup's tokens back unasked. The backup itself stays as that release reads it."""
     cluster = make_cluster(3, FORWARD)
