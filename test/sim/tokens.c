@@ -123,7 +123,10 @@ static enum standing standing_at(const struct model *m, uint64_t index, const ch
   const struct slice collection = visit->collection != NULL ? slice_of(visit->collection) : (struct slice){0};
   struct grant grant;
   const bool is_known = find_grant(m, index, token, &grant);
-  const bool is_allowed = grant_allows(&grant, visit->need, collection);
+  /* An unknown token gets no part of a response about all collections. */
+  const bool would_be_partial =
+      !is_known && token[0] != '\0' && grant.collections.n > 0 && visit->need == NEED_STATUS;
+  const bool is_allowed = grant_allows(&grant, visit->need, collection) && !would_be_partial;
   bytes_close(&grant.collections);
   return is_allowed ? ALLOWED : is_known ? FORBIDDEN : UNKNOWN;
 }

@@ -67,8 +67,10 @@ TEST(a_bad_token_gets_no_smaller_answer) {
       {"Basic bWU6Y29yX3g=", 0, 401}, /* me:cor_x */
       {"Basic Y29yX3g6", 0, 401},     /* cor_x: */
       {"Coracle-Secret 00:11", 0, 401},
+      {"Bearer undefined", 0, 401},
+      {"Bearer ", 0, 401},
       {"Basic bWU6YWJj", 0, 200}, /* these may be for a proxy */
-      {"Bearer decor_", 0, 200},
+      {"Negotiate decor_", 0, 200},
   };
   struct client c;
   char token[TEXT_BYTES], headers[2 * TEXT_BYTES];
@@ -89,6 +91,12 @@ TEST(a_bad_token_gets_no_smaller_answer) {
         ask(&c, "GET", named[i], headers, NULL);
         assert_int_equal(c.status, 200);
       }
+
+      /* A backup is refused even for credentials that may be a proxy's. */
+      strcat(headers, LINES);
+      ask(&c, "GET", COLLECTIONS, headers, NULL);
+      assert_problem(&c, 401, "token_needed");
+      if (rows[row].status == 200) assert_true(answer_has(&c, "send no Authorization header"));
     }
   }
   client_close(&c);
