@@ -151,6 +151,7 @@ void backup_line_read(struct slice text, const uint8_t *seed, struct backup_line
     line->kind = BACKUP_FIRST;
     line->has_parts = says_true(object, "parts");
     line->is_partial = says_true(object, "partial");
+    line->has_tokens = says_true(object, "tokens");
     if (json_member(object, "cluster", &value)) line->cluster = value;
   } else if (says_true(object, "end")) {
     line->kind = BACKUP_LAST;

@@ -54,7 +54,8 @@
  * has PROTOCOL_UNIQUE_KINDS. In every version, "caseless" means "ascii", and an index without "arrays" skips
  * them.
  *
- * From version 5 on, the first line of a backup with tokens also has "tokens":true. */
+ * From version 5 on, the first line of a backup with tokens also has "tokens":true. From version 11 on, a
+ * backup without them still has the line of "anyone", unless that may do everything. */
 #ifndef CORACLE_TRANSFER_BACKUP_H
 #define CORACLE_TRANSFER_BACKUP_H
 
@@ -109,6 +110,7 @@ struct backup_line {
   uint64_t documents;          /* FIRST, LAST; 0 if a FIRST does not say it */
   bool has_checksum;           /* FIRST: the line announces one; PART, LAST: the line has one */
   bool has_parts, is_partial;  /* FIRST */
+  bool has_tokens;             /* FIRST: the line announces them */
   struct slice cluster;        /* FIRST, in its quotes; n == 0: the line does not say it */
 };
 

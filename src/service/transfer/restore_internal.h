@@ -128,6 +128,7 @@ struct restore {
   /* The backup's permissions for clients without a token. They can only narrow the cluster's. */
   struct {
     bool is_in_backup;
+    bool is_ignored;     /* the backup is this cluster's own, and has no tokens */
     struct grant wanted; /* the backup's; its collections are owned */
     struct grant limit;  /* the part of the cluster's that the backup has too; likewise */
     bool is_wider;       /* the backup allows something that the cluster does not */

@@ -70,3 +70,24 @@ def test_the_option_closed_holds_in_backups_and_restores(source, make_cluster, t
     for place in source, closed:
         command(*place, "restore", tmp_path / "closed", "--existing", "replace")
         assert place[1].get("/v1/collections/items/a").status == 401
+
+
+@pytest.mark.parametrize("options", [[], ["--closed"]], ids=["stored", "option"])
+def test_a_readers_backup_without_tokens_closes_another_cluster(make_cluster, tmp_path, options):
+    cluster, other = make_cluster(1, options).start(), make_cluster(1).start()
+    source, target = (cluster, cluster.nodes[0].wait_ready()), (other, other.wait_leader())
+    command(*source, "put", "items", "a", "{}")
+    reader = command(*source, "token", "add", "reader", "--may", "read").stdout.strip()
+    if not options:
+        command(*source, "token", "set", "anyone", "--may", "nothing", "--yes")
+    run(tmp_path, "backup", "--node", source[1].address, tmp_path / "all", status=0, CORACLE_TOKEN=reader)
+    assert "but no tokens" in run(tmp_path, "restore", "--check", tmp_path / "all", status=0).stdout
+
+    done = command(*target, "restore", tmp_path / "all")
+    assert "anyone now has: --may nothing" in done.stdout
+    assert target[1].get("/v1/collections/items/a").status == 401
+
+    # Its own cluster keeps what the operator has allowed since, so there the permission to write is enough.
+    command(*source, "token", "set", "anyone", "--may", "write", "--yes")
+    run(tmp_path, "restore", "--node", source[1].address, "--existing=replace", tmp_path / "all", status=0)
+    assert source[1].get("/v1/collections/items/a").status == 200

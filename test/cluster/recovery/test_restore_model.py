@@ -204,7 +204,7 @@ def test_the_way_back_from_a_disaster_may_be_interrupted(make_cluster: MakeClust
     # The wider permission is named in a command that works as printed.
     for _ in range(2):
         said = command(node, *words, "-", input=file.read_text(), **host).stdout
-        assert without_checksums(lines_of(node)) == without_checksums(lines_of(source))
+        assert lines_of_collections(lines_of(node)) == lines_of_collections(lines_of(source))
         assert node.get("/v1/collections/users/1").status == 401
     assert "\n  coracle token set anyone --may read --collections='orders,u*'\n" in said
     command(node, "token", "set", "anyone", "--may", "read", "--collections=orders,u*", **host)
@@ -286,5 +286,5 @@ def test_a_restore_may_still_run_beside_its_repeat(make_cluster: MakeCluster) ->
         assert connection.answer().status == 200
 
 
-def without_checksums(lines: list[Any]) -> list[str]:
-    return sorted(json.dumps(line) for line in lines if "checksum" not in line)
+def lines_of_collections(lines: list[Any]) -> list[str]:
+    return sorted(json.dumps(line) for line in lines if "collection" in line)

@@ -314,7 +314,7 @@ def test_other_collections_are_not_seen(guarded):
             assert ask(user, "GET", "/v1/collections" + query).header("link") is None
         assert ask(user, "GET", "/v1/indexes").json() == []
         backup = ask(user, "GET", "/v1/collections", Accept=NDJSON).body.decode().splitlines()
-        assert len(backup) == 4 and json.loads(backup[0])["documents"] == 2
+        assert sum('"collection"' in line for line in backup) == 2 and json.loads(backup[0])["documents"] == 2
         assert json.loads(backup[0])["coracle_backup"] == 11
         assert ask(user, "GET", "/v1/cluster").json()["data_bytes"] is None
         told = ask(user, "GET", "/v1/changes?since=0&wait_ms=0", Accept=JSON).json()

@@ -36,7 +36,7 @@ export function openBackup() {
     dialog.close();
     tell(`Saving ${file}: ${counted(Number(end[1]), 'document')}, ${sizeOf(backup.size)}.`);
   };
-  const noTokens = 'A backup without tokens restores no permissions, so an open cluster stays open.';
+  const noTokens = 'If the backup lacks them, programs need new tokens in a new cluster.';
   new ActionDialog(collections ? 'Download a partial backup' : 'Download a backup', 'Download', { line, act }).open(
     collections
       ? make('p', { class: 'warning' }, `This backup has only what ${name} may read: ${collections.join(', ')}.`)

@@ -280,12 +280,13 @@ TEST(tokens_are_in_it_on_request) {
   assert_non_null(strstr(text, "\"}\n{\"collection\":\"items\",\"document\":{\"id\":\"a\"}}\n{\"end\""));
   assert_null(strstr(text, "cor_"));
 
-  /* No other backup has them, or names them in its first line. */
+  /* No other backup has them, or names them in its first line. It has only the limit on "anyone". */
   snprintf(headers, sizeof headers, ACCEPT "%s", admin);
   for (int i = 0; i < 2; i++) {
     ask(&c, "GET", i == 0 ? ALL : ALL "?tokens=false", headers, NULL);
     assert_string_equal(without_time_and_checksum(&c),
                         "{\"coracle_backup\":11,\"revision\":20,\"documents\":1}\n"
+                        "{\"token\":\"anyone\",\"record\":\"AQAAAAAAAAAAAAAAAA==\"}\n"
                         "{\"collection\":\"items\",\"document\":{\"id\":\"a\"}}\n"
                         "{\"end\":true,\"documents\":1}\n");
   }
