@@ -126,3 +126,14 @@ bool whole_file_keep(struct client *client, struct whole_file *file) {
   whole_file_drop(file);
   return is_kept;
 }
+
+void protect_standard_output(const char *content) {
+  struct stat about;
+  if (fstat(STDOUT_FILENO, &about) != 0 || !S_ISREG(about.st_mode) || about.st_size > 0 ||
+      (about.st_mode & S_IRWXO) == 0)
+    return;
+  if (fchmod(STDOUT_FILENO, about.st_mode & (S_IRWXU | S_IRWXG)) != 0)
+    fprintf(stderr,
+            "The file with the %s is readable by all users of this host: restrict it with 'chmod 600'.\n",
+            content);
+}

@@ -27,4 +27,8 @@ bool whole_file_keep(struct client *, struct whole_file *);
 /* Removes the temporary file, if there is one. */
 void whole_file_drop(struct whole_file *);
 
+/* The shell makes the file of ">FILE" readable for all users. This takes that permission away, or warns about
+ * "the file with the CONTENT". A file that has other contents, such as a log, is left as it is. */
+void protect_standard_output(const char *content);
+
 #endif

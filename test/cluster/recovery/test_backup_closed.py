@@ -32,6 +32,13 @@ def test_only_a_saved_backup_counts(source, tmp_path):
     assert node.view()["last_backup"]
 
 
+def test_a_redirected_backup_is_not_for_all_users(source, tmp_path):
+    with open(tmp_path / "all", "w") as output:
+        os.fchmod(output.fileno(), 0o644)
+        run(tmp_path, "backup", "--node", source[1].address, stdout=output, status=0)
+    assert (tmp_path / "all").stat().st_mode & 0o777 == 0o640
+
+
 @pytest.mark.parametrize("end, status", [("whole", 200), ("at a follower", 200), ("broken", None), ("revoked", 401)])
 def test_a_restore_closes_the_cluster_first(source, make_cluster, tmp_path, end, status):
     command(*source, "token", "set", "anyone", "--may", "nothing", "--yes")
