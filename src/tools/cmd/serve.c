@@ -173,10 +173,9 @@ static const struct option serve_table[] = {
     {
         FLAG_OPTION("open", FIELD(settings.is_open)),
         .help = "Let requests without a token do everything, also if --http is not a loopback address, or a "
-                "proxy "
-                "passes them on from other hosts. Use it only if all who can reach the node are trusted. "
-                "Limits that were set with 'coracle token "
-                "set anyone' still apply. Give it to all nodes.",
+                "proxy passes them on from other hosts. Use it only if all who can reach the node are "
+                "trusted. Limits that were set with 'coracle token set anyone' still apply. Give it to all "
+                "nodes.",
     },
     {
         PATH_OPTION("tls-authority", "PATH", FIELD(tls_authority)),
