@@ -311,7 +311,7 @@ bool csv_is_other_time(struct slice text) {
   if (text.at[strcspn(form, "T")] == ' ') return true;
   skip(&text, strlen(form));
   /* An offset comes after the seconds and their fraction. An offset of zero sorts like UTC. */
-  while (begins(text, ":") || begins(text, ".")) {
+  while (begins(text, ":") || begins(text, ".") || begins(text, ",")) {
     skip(&text, 1);
     skip(&text, digits(text));
   }

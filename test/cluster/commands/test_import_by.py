@@ -271,3 +271,9 @@ def test_a_merge_adds_a_column_with_a_dot(table: Keyed) -> None:
     table.index("no").send("POST", no=1)
     table.upsert('{"no":1,"Art.-Nr.":"a7"}\n', "no", status=0)
     assert table.rows("no", "Art.-Nr.") == [(1, "a7")]
+
+
+def test_a_table_reads_times_with_a_decimal_comma(table: Keyed) -> None:
+    text = "no;at\n1;2026-01-31 12:00:00,123\n2;2026-01-31T12:00:00,5+01:00\n"
+    table.declare(id=SERIAL, no=INTEGER, at=TIME).index("no").upsert(text, "no", "--timezone=UTC", status=0)
+    assert table.rows("at") == [("2026-01-31T12:00:00.123Z",), ("2026-01-31T11:00:00.500Z",)]

@@ -47,6 +47,12 @@ def test_times_that_sort_wrongly_are_pointed_out(convert):
         assert documents[1]["at"] == time and ("sort wrongly" in told) == ("--times" in told) == (time in odd), time
 
 
+def test_a_time_keeps_the_digits_behind_its_decimal_comma(convert):
+    table = "id;at\na;2026-03-01T23:30:00,5+02:00\n"
+    documents, told = convert(table)
+    assert documents[0]["at"] == "2026-03-01T23:30:00,5+02:00" and "sort wrongly" in told
+
+
 @pytest.mark.parametrize("word", ["NULL", "\\N"])
 def test_the_word_for_null(convert, tmp_path, word):
     table = f'id,boss,name,left\na,{word},{word},{word}\nb,1,"{word}",2024-05-01\nc,,Cy,\n'
