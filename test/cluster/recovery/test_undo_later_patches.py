@@ -13,6 +13,7 @@ from random import Random
 import pytest
 from background import Background
 from commands.test_table_commands import CONFLICT
+from lines import NDJSON
 from node import Node
 from process import run
 from recovery.test_offline import inspect, inspect_log
@@ -101,6 +102,32 @@ def test_each_kind_of_patch_keeps_its_field(node: Node) -> None:
 
     assert listed(node, mistake, "--revert-repeated") == {"written_again": sorted(kept)}
     assert listed(node, mistake) == {} and set(values(node, "status").values()) == {"sent"}
+
+
+@pytest.mark.parametrize("is_table", [False, True])
+def test_a_put_that_changes_nothing_keeps_its_fields(node: Node, is_table: bool) -> None:
+    """Goal: a PUT that changes another field or the time to live has only carried the mistake along."""
+    kept, reverted = ["put", "transaction"], ["import", "note", "renewed"]
+    if is_table:
+        stamp = {"type": "string", "format": "date-time", "x-timestamp": "updated"}
+        declare_table(node, "items", {"status": {"type": "string"}, "note": {"type": "string"}, "seen": stamp})
+    Database(node).load("items", [{"id": name, "status": "sent", "note": ""} for name in kept + reverted])
+    mistake, same = write(node, "PATCH", ALL, PAID), {"note": ""} | PAID
+
+    write(node, "PUT", "items/put", same)
+    transact(node, {"method": "put", "path": "items/transaction", "body": same})
+    write(node, "PUT", "items/note", {"note": "called"} | PAID)
+    write(node, "PUT", "items/renewed?expires_in=9999", same)
+    line = json.dumps({"id": "import"} | same)
+    assert node.request("POST", "/v1/collections/items?existing=replace", line, {"Content-Type": NDJSON}).status == 200
+
+    assert listed(node, mistake, status=CONFLICT) == {"later_writes": kept, "written_again": reverted}
+    assert values(node, "status") == dict.fromkeys(kept, "paid") | dict.fromkeys(reverted, "sent")
+    assert "status was set to the same value" in undo(node, mistake, status=CONFLICT)["later_writes"]["put"]
+
+    assert listed(node, mistake, "--revert-repeated") == {"written_again": kept}
+    assert listed(node, mistake) == {} and set(values(node, "status").values()) == {"sent"}
+    assert values(node, "note")["note"] == "called"
 
 
 def test_only_the_named_fields_stay(node: Node) -> None:

@@ -69,8 +69,10 @@ class Model:
             del self.owed[name]
 
     def good_write(self, name, new, is_import, named):
-        """`named` has the fields of a patch of this one document."""
+        """`named` has the fields of a patch of this one document, or is None for a PUT."""
         old, wanted = self.documents.get(name), self.wanted(name)
+        if named is None:
+            named = list(VALUES) if old == new else []
         if None in (old, new, wanted):
             if wanted != old and (wanted != new or (not is_import and new and may_be_computed(nest(new)))):
                 self.listed.add(name)
@@ -138,10 +140,12 @@ class Story:
             self.send("DELETE", f"/{name}")
         elif kind < 0.2 or current is None:
             self.send("PUT", f"/{name}?{self.expiry()}", json.dumps(nest(self.fields())))
+            self.named = None
         elif kind < 0.4:  # a client reads and writes the document, and spells it anew
             fields = list((current | {"plan": self.random.choice(VALUES["plan"])}).items())
             self.random.shuffle(fields)
             self.send("PUT", f"/{name}", json.dumps(nest(dict(fields)), indent=1))
+            self.named = None
         else:
             self.send("PATCH", f"/{name}?{self.expiry()}", self.patch(list(VALUES), is_single=True), MERGE)
 

@@ -3,8 +3,8 @@ means that all are right. Method: random requests set fields, count, append, tra
 them may be taken back, also an undo, and also twice. The model keeps the operations and not their results. A document
 is right if it is what the operations give that no undo has taken back. The values are few, so they often return.
 
-A write that gives a field the value that it has is no operation: `undo` cannot tell it from a client that has read the
-field and writes it back.
+A write that gives a field the value that it has is no operation: it may come from a client that has read the
+field and writes it back. `undo` may still keep and list its document.
 
 CORACLE_SERIES_SEEDS chooses the seeds, such as 1..500."""
 

@@ -65,7 +65,8 @@ static const struct option OPTIONS[] = {
     },
     {
         UNDO_FLAG("revert-repeated", rules.revert_repeated),
-        .help = "Also take back a field that a later patch has set to the same, mistaken value.",
+        .help = "Also take back a field that a later patch has set to the same, mistaken value, or that a "
+                "PUT has repeated without changing anything.",
     },
     {
         UNDO_FLAG("split-transactions", rules.split_transactions),

@@ -148,6 +148,21 @@ static void keep_deletion(struct undo_document *document, struct undo_version ol
   set_wanted(document, NULL);
 }
 
+static void add_repeated_field(void *document, struct slice path, struct slice now, struct slice wanted) {
+  (void)now, (void)wanted;
+  add_conflict(document, "the field ", path, " was set to the same value since (see --revert-repeated)");
+}
+
+/* A PUT does not say which fields its client has meant. If it changes some, it has probably only carried the
+ * others along. If it changes nothing, it can only have meant values that it repeats, so they all stay. The
+ * versions are valid JSON. */
+static bool repeats_on_purpose(const struct undo_rules *rules, const struct undo_document *document,
+                               struct undo_version old, const struct undo_step *step) {
+  /* A bulk change may be the same mistake once more, and a filling must go with its declaration. */
+  if (!step->intent.is_single || rules->revert_repeated || document->is_only_filled) return false;
+  return old.expires_ms == step->version.expires_ms && fields_are_equal(old.body, step->version.body);
+}
+
 /* Merges a write that is no part of the mistake into the wanted version, which is the document as it would be
  * without the mistake. The write has replaced `old`. Where both differ from `old`, the write wins, and the
  * document gets a conflict. */
@@ -179,8 +194,11 @@ static void keep_write(const struct undo_rules *rules, struct undo_document *doc
   const uint64_t expires_ms = merge_deadlines(document, old.expires_ms, new.expires_ms);
   struct bytes merged = {0};
   bool differs_from_new = false;
-  if (has_mistake && undo_is_json(rules, wanted.body) && undo_is_json(rules, old.body) &&
-      undo_is_json(rules, new.body))
+  const bool can_merge = has_mistake && undo_is_json(rules, wanted.body) && undo_is_json(rules, old.body) &&
+                         undo_is_json(rules, new.body);
+  if (can_merge && repeats_on_purpose(rules, document, old, step))
+    fields_compare(new.body, wanted.body, &(struct field_visitor){add_repeated_field, document});
+  else if (can_merge)
     differs_from_new = fields_merge(wanted.body, old.body, new.body, &merged,
                                     &(struct field_visitor){add_field_conflict, document});
   else if (has_mistake)
@@ -262,8 +280,7 @@ static struct slice choose_repeated(struct later_patch *patch, const struct fiel
     patch->document->may_lose_write = true;
     return field->wanted;
   }
-  add_conflict(patch->document, "the field ", field->path,
-               " was set to the same value since (see --revert-repeated)");
+  add_repeated_field(patch->document, field->path, field->new, field->wanted);
   return field->new;
 }
 

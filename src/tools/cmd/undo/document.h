@@ -6,7 +6,7 @@
  * (timeline.h), so the writes are merged only once the document's last undo is known.
  *
  * A patch with notes tells more. A field that it sets to the mistaken value stays, and an increment is added
- * to the wanted value (sums.h). */
+ * to the wanted value (sums.h). A PUT keeps the mistaken values only if it changes nothing. */
 #ifndef CORACLE_CMD_UNDO_DOCUMENT_H
 #define CORACLE_CMD_UNDO_DOCUMENT_H
 
