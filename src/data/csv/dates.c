@@ -8,22 +8,25 @@ static void skip_any(const char **at, const char *characters) {
   *at += strspn(*at, characters);
 }
 
-/* Takes a month's English or German name, or at least three bytes of its beginning. */
-static bool take_month_name(const char **at, int *month) {
+int csv_month_of_name(struct slice word) {
   static const char *const names[] = {"january", "february", "march",     "april",   "may",      "june",
                                       "july",    "august",   "september", "october", "november", "december",
                                       "januar",  "februar",  "märz",      "april",   "mai",      "juni",
                                       "juli",    "august",   "september", "oktober", "november", "dezember"};
+  for (size_t i = 0; word.n >= 3 && i < sizeof names / sizeof *names; i++)
+    if (word.n <= strlen(names[i]) && slice_equal_caseless(word, (struct slice){names[i], word.n}))
+      return (int)(i % 12) + 1;
+  return 0;
+}
+
+static bool take_month_name(const char **at, int *month) {
   if (**at >= '0' && **at <= '9') return false;
   const struct slice word = {*at, strcspn(*at, " .-/")};
-  for (size_t i = 0; word.n >= 3 && i < sizeof names / sizeof *names; i++) {
-    if (word.n > strlen(names[i]) || !slice_equal_caseless(word, (struct slice){names[i], word.n})) continue;
-    *month = (int)(i % 12) + 1;
-    *at += word.n;
-    skip_any(at, " .-/");
-    return true;
-  }
-  return false;
+  *month = csv_month_of_name(word);
+  if (*month == 0) return false;
+  *at += word.n;
+  skip_any(at, " .-/");
+  return true;
 }
 
 static bool take_year(const char **at, struct csv_date *date) {

@@ -19,6 +19,8 @@ struct csv_date {
   int offset_s;
 };
 
+/* Returns 1 to 12 for a month's English or German name, or at least three bytes of its beginning; else 0. */
+int csv_month_of_name(struct slice);
 /* Returns false if the text has no known form. */
 bool csv_date_parse(struct slice, struct csv_date *);
 /* Appends a cell as a JSON string in the stored form of CSV_DATES or CSV_TIMES, or returns false. A day

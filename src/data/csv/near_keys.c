@@ -1,6 +1,7 @@
 #include "csv/near_keys.h"
 
 #include "base/case_fold.h"
+#include "csv/converted_keys.h"
 #include "csv/internal.h"
 
 #include <sodium.h>
@@ -26,10 +27,16 @@ enum form {
   FORM_TEXT,
   FORM_BARE,
   FORM_THOUSANDS,  /* a row's 1.500 may be a spreadsheet's spelling of 1500, and not only of 1.5 */
+  FORM_CONVERTED,  /* that of converted_keys.h, in the fields that have one */
+  FORM_YEARLESS,   /* likewise, for a row whose dates may have gained their year */
   FORM_CUT,        /* a stored integer with zeros behind its first 15 digits */
   FORM_ROUNDED,    /* likewise, but rounded up */
   FORM_SCIENTIFIC, /* a stored key in scientific notation with one digit; each later value has one more */
 };
+
+static bool is_converted_form(enum form form) {
+  return form == FORM_CONVERTED || form == FORM_YEARLESS;
+}
 
 void csv_append_key_text(const struct csv *csv, const struct csv_column *column, const struct csv_cell *cell,
                          struct bytes *out) {
@@ -115,7 +122,7 @@ static void cut_digits(struct bytes *text, size_t begin, bool rounds) {
   }
 }
 
-/* `has_unseen_change` is NULL for a stored key. */
+/* `has_unseen_change` is NULL for a stored key, and for a converted form. */
 static uint64_t hash_form(struct near_keys *keys, const struct slice texts[], enum form form,
                           bool *has_unseen_change) {
   struct bytes *out = &keys->form;
@@ -127,6 +134,7 @@ static uint64_t hash_form(struct near_keys *keys, const struct slice texts[], en
       bytes_append_slice(out, texts[i]);
       continue;
     }
+    if (is_converted_form(form) && csv_append_converted_form(texts[i], form == FORM_YEARLESS, out)) continue;
     const struct csv_bare_key bare = csv_bare_key(texts[i], form == FORM_THOUSANDS, out);
     if (has_unseen_change != NULL && (bare.is_padded || bare.is_normalised)) *has_unseen_change = true;
     if (form >= FORM_SCIENTIFIC) csv_make_scientific(out, begin, (size_t)(form - FORM_SCIENTIFIC) + 1);
@@ -152,6 +160,21 @@ void near_keys_reserve(struct near_keys *keys, uint64_t rows_n) {
                     HASH_LAYOUT(struct key_form));
 }
 
+/* Returns the last form that a row's key has. Only a few keys have the converted forms. */
+static enum form last_form_of_row(const struct near_keys *keys, const struct csv *csv,
+                                  const struct slice texts[]) {
+  enum form last = FORM_THOUSANDS;
+  for (size_t i = 0; i < keys->fields_n; i++) {
+    /* These columns have read a date in any spelling already. */
+    const enum csv_kind kind = csv->columns.all[keys->columns[i]].kind;
+    if (kind == CSV_DATES || kind == CSV_TIMES) continue;
+    const enum csv_conversion conversion = csv_conversion_of(texts[i]);
+    if (conversion == CSV_MAY_HAVE_GAINED_A_YEAR) return FORM_YEARLESS;
+    if (conversion == CSV_MAY_BE_CONVERTED) last = FORM_CONVERTED;
+  }
+  return last;
+}
+
 bool near_keys_add_row(struct near_keys *keys, const struct csv *csv) {
   const struct hash_layout layout = HASH_LAYOUT(struct key_form);
   struct slice texts[CSV_KEY_FIELDS_MAX];
@@ -163,10 +186,14 @@ bool near_keys_add_row(struct near_keys *keys, const struct csv *csv) {
   keys->unmatched_n++;
   if (!keys->refuses_near) return true;
 
-  if (are_plain(keys, texts)) {
-    entry->is_bare_text = true;
-    return true;
+  const bool is_plain = are_plain(keys, texts);
+  if (is_plain) entry->is_bare_text = true;
+  for (enum form form = FORM_CONVERTED, last = last_form_of_row(keys, csv, texts); form <= last; form++) {
+    entry = hash_table_find_or_add(&keys->forms, hash_form(keys, texts, form, NULL), layout);
+    entry->is_bare_text = keys->has_converted_key = true;
   }
+  if (is_plain) return true;
+
   const bool has_point = memchr(keys->own.data, '.', keys->own.n) != NULL;
   for (enum form form = FORM_BARE; form <= (has_point ? FORM_THOUSANDS : FORM_BARE); form++) {
     bool has_unseen_change = false;
@@ -208,6 +235,17 @@ static void keep_if_near(struct near_keys *keys, struct key_form *entry, const s
   }
 }
 
+/* Takes a stored key that no row has. Without a date, time or boolean, the form would be its bare text. */
+static void keep_if_converted(struct near_keys *keys, const struct slice texts[],
+                              const struct slice values[]) {
+  bool has_form = false;
+  keys->form.n = 0;
+  for (size_t i = 0; i < keys->fields_n && !has_form; i++)
+    has_form = csv_append_converted_form(texts[i], false, &keys->form);
+  if (has_form)
+    keep_if_near(keys, find_form(keys, hash_form(keys, texts, FORM_CONVERTED, NULL)), values, false);
+}
+
 bool near_keys_add_stored(struct near_keys *keys, const struct slice values[]) {
   struct slice texts[CSV_KEY_FIELDS_MAX];
   if (!find_stored_texts(keys, values, texts)) return false;
@@ -218,6 +256,8 @@ bool near_keys_add_stored(struct near_keys *keys, const struct slice values[]) {
 
   if (!are_plain(keys, texts)) entry = find_form(keys, hash_form(keys, texts, FORM_BARE, NULL));
   keep_if_near(keys, entry, values, is_in_file);
+  if (keys->has_converted_key && !is_in_file) keep_if_converted(keys, texts, values);
+
   bool may_be_cut = false;
   for (size_t i = 0; i < keys->fields_n && !is_in_file; i++)
     if (texts[i].n > CSV_DIGITS_MAX && texts[i].at[CSV_DIGITS_MAX] <= '9' && *texts[i].at <= '9')
@@ -244,11 +284,15 @@ static bool has_number(struct csv *csv, size_t column) {
   return is_number;
 }
 
+static bool are_equal(const struct near_keys *keys, struct slice a, struct slice b) {
+  return keys->ignores_case ? case_fold_compare(a, b) == 0 : slice_equal(a, b);
+}
+
 /* Returns how one field of two near keys differs, as a static text. Returns NULL if it does not, or if both
  * are numbers, which have no spelling. */
 static const char *find_difference(struct near_keys *keys, struct slice own, struct slice stored,
                                    bool are_numbers) {
-  if (keys->ignores_case ? case_fold_compare(own, stored) == 0 : slice_equal(own, stored)) return NULL;
+  if (are_equal(keys, own, stored)) return NULL;
   keys->form.n = 0;
   const struct csv_bare_key a = csv_bare_key(own, false, &keys->form);
   const bool is_long = a.text.n > CSV_DIGITS_MAX && csv_is_long_integer(a.text);
@@ -269,6 +313,23 @@ static const char *find_difference(struct near_keys *keys, struct slice own, str
   return "they spell the same number differently";
 }
 
+/* Takes two keys of the same converted form. Returns what a spreadsheet may have done to the stored one, as a
+ * static text; or NULL if some field has another value, or none is converted. */
+static const char *find_conversion(struct near_keys *keys, const struct slice own[],
+                                   const struct slice stored[], const struct slice values[]) {
+  const char *conversion = NULL;
+  for (size_t i = 0; i < keys->fields_n; i++) {
+    /* WAHR finds a stored boolean, which has no spelling. */
+    if (json_type(values[i]) == JSON_TRUE || json_type(values[i]) == JSON_FALSE) continue;
+    if (are_equal(keys, own[i], stored[i])) continue;
+    keys->form.n = 0;
+    if (!csv_append_converted_form(own[i], false, &keys->form)) continue; /* the bare texts are equal */
+    conversion = csv_find_conversion(own[i], stored[i]);
+    if (conversion == NULL) return NULL;
+  }
+  return conversion;
+}
+
 static void show_key(const struct near_keys *keys, const struct slice texts[], struct bytes *out) {
   for (size_t i = 0; i < keys->fields_n; i++)
     bytes_printf(out, "%s%s", i > 0 ? ", " : "", csv_show(texts[i]).text);
@@ -276,7 +337,7 @@ static void show_key(const struct near_keys *keys, const struct slice texts[], s
 
 /* Sets the refusal if the entry's near key differs from the row's. */
 static void compare_with_near(struct near_keys *keys, struct csv *csv, const struct slice own[],
-                              const struct key_form *entry) {
+                              const struct key_form *entry, enum form form) {
   const char *begin = (const char *)keys->near.data + entry->near_end - strlen("["), *end = begin;
   json_skip(&(struct json_skip){0}, &end, (const char *)keys->near.data + keys->near.n);
   struct json_cursor elements = json_open((struct slice){begin, (size_t)(end - begin)});
@@ -284,9 +345,10 @@ static void compare_with_near(struct near_keys *keys, struct csv *csv, const str
   for (size_t i = 0; i < keys->fields_n; i++) json_next_element(&elements, &values[i]);
   if (!find_stored_texts(keys, values, stored)) return;
 
-  const char *difference = NULL;
+  const bool is_converted = is_converted_form(form);
+  const char *difference = is_converted ? find_conversion(keys, own, stored, values) : NULL;
   bool may_be_export = false;
-  for (size_t i = 0; i < keys->fields_n && difference == NULL; i++) {
+  for (size_t i = 0; i < keys->fields_n && difference == NULL && !is_converted; i++) {
     const bool are_numbers = json_type(values[i]) == JSON_NUMBER && has_number(csv, keys->columns[i]);
     difference = find_difference(keys, own[i], stored[i], are_numbers);
     may_be_export = !csv->options.exported && csv_has_export_mark(own[i]);
@@ -300,7 +362,11 @@ static void compare_with_near(struct near_keys *keys, struct csv *csv, const str
   show_key(keys, own, out);
   bytes_printf(out, " nearly matches the stored %s ", noun);
   show_key(keys, stored, out);
-  bytes_printf(out, ": %s. Write the stored %s. ", difference, noun);
+  /* 2-Jan may come from 1-2 or from 2-1, so only the original file is certain. */
+  if (is_converted)
+    bytes_printf(out, ": %s. Write the original %s, in a column that has the type text. ", difference, noun);
+  else
+    bytes_printf(out, ": %s. Write the stored %s. ", difference, noun);
   if (may_be_export)
     bytes_printf(out, "If Coracle has exported the file, pass %s instead. ",
                  is_request ? "exported=true" : "--exported");
@@ -338,12 +404,13 @@ void near_keys_judge_row(struct near_keys *keys, struct csv *csv) {
     return;
   }
 
-  for (enum form form = FORM_BARE; form <= FORM_THOUSANDS && keys->near.n > 0 && keys->refusal.n == 0;
-       form++) {
+  if (keys->near.n == 0) return;
+  const enum form last = last_form_of_row(keys, csv, texts);
+  for (enum form form = FORM_BARE; form <= last && keys->refusal.n == 0; form++) {
     bool has_unseen_change = false;
     entry = find_form(keys, hash_form(keys, texts, form, &has_unseen_change));
     if (entry != NULL && entry->near_end != 0 && (has_unseen_change || !entry->is_near_key_in_file))
-      compare_with_near(keys, csv, texts, entry);
+      compare_with_near(keys, csv, texts, entry, form);
   }
 }
 

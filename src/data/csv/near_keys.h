@@ -3,7 +3,7 @@
  * A key has two forms here. Its *text* has no type: 417 and "417" have the same. Its *bare text* also lacks
  * all that a spreadsheet, an export or a copy from a web page may add or drop. Keys are *near* if only their
  * bare texts are equal, if the row has the stored integer with all but 15 digits set to zero, or if it has
- * the stored key in a spreadsheet's scientific notation.
+ * the stored key in a spreadsheet's scientific notation, or as its date, time or boolean (converted_keys.h).
  *
  *     a stored key has the row's text    the row gets that key's type, and so finds its document
  *     a stored key is near               the row is refused, and the reason names both keys
@@ -49,6 +49,7 @@ struct near_keys {
   struct hash_table forms;     /* the texts and bare texts of the file's keys */
   uint64_t unmatched_n;        /* texts of the file that no stored key has had so far */
   unsigned scientific_lengths; /* has bit n if a row has a key in scientific notation with n digits */
+  bool has_converted_key;      /* a row's key may be a spreadsheet's date, time or boolean */
   unsigned matched_kinds[CSV_KEY_FIELDS_MAX]; /* of the stored keys that have such a text */
   struct bytes near;                          /* owned; stored keys, each a JSON array */
   struct bytes refusal;                       /* owned; see csv_refusal() */

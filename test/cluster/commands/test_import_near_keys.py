@@ -70,6 +70,48 @@ def test_a_near_key_is_refused(table: Keyed, is_table: bool, stored: str, cell: 
         assert prices(table) == wanted | {f'"{stored}"': 2}
 
 
+CONVERTED = [
+    *(("1-2", cell) for cell in ("02-Jan", "2-Jan", "Jan-02", "1-Feb", "1/2/2027", "01/02/27", "02.01.2027",
+                                 "2027-01-02", "02-janv", "2-Jan-27")),
+    ("1.2", "01. Feb"), ("3/4", "04. Mrz"), ("MARCH1", "1-Mar"), ("SEPT2", "Sep-02"), ("1-45", "Jan-45"),
+    ("2027-01", "Jan-27"), ("1-2-3", "1/2/2003"), ("1.2.3", "01.02.2003"), ("2027-01-31", "1/31/2027"),
+    ("01/02/2027", "1/2/2027"), ("2027-01-31 10:00:05", "31.01.2027 10:00"), ("3:16", "03:16:00"), ("1:2", "1:02"),
+    ("13:05", "1:05:00 PM"), ("25:30", "25:30:00"), ("true", "TRUE"), ("false", "FALSCH"),
+]
+NOT_CONVERTED = [
+    ("1-2", "2-1"), ("1-2", "3-Jan"), ("1-2", "1-2-3"), ("1.2", "1.2.30"), ("10.11", "10.11.12"), ("1.2.3", "3.2.1"),
+    ("MARKET1", "1-Mar"), ("Feb-01", "Jan-02"), ("2027-01-02", "2027-02-01"), ("2027-01-02", "2028-01-02"),
+    ("1927-01-02", "1/2/2027"), ("2027-01", "2027-01-27"), ("1/2/2027", "2/1/2027"), ("3:16", "3:16:01"),
+    ("2027-01-31 10:00:05", "2027-01-31 10:00:00"), ("2027-01-31", "2027-01-31 10:00"), ("true", "FALSE"),
+]
+
+
+@in_both_kinds
+def test_a_key_that_has_become_a_date_is_refused(table: Keyed, is_table: bool) -> None:
+    """Method: each pair has a shop of its own, so that one file tries them all."""
+    if is_table:
+        table.declare(id=SERIAL, shop=TEXT, sku=TEXT, v=INTEGER)
+    pairs = {f"s{n}": pair for n, pair in enumerate(CONVERTED + NOT_CONVERTED)}
+    stored = [{"shop": shop, "sku": sku, "v": 0} for shop, (sku, _) in pairs.items()]
+    table.index("shop,sku").upsert(as_json(stored), "shop,sku", status=0)
+    text = "shop,sku,v\n" + "".join(f"{shop},{cell},1\n" for shop, (_, cell) in pairs.items())
+
+    assert "a spreadsheet may have taken it for a date" in table.upsert(text, "shop,sku", status=1).stderr
+    assert [pairs[shop] for shop, v in table.rows("shop", "v") if v == 1] == NOT_CONVERTED
+    table.upsert(text, "shop,sku", "--near-keys=allow", status=0)
+    assert len(table.rows("v")) == 2 * len(pairs)
+
+
+def test_an_id_that_has_become_a_date_is_refused(table: Keyed) -> None:
+    """Goal: also over HTTP. A file that has both spellings means two documents."""
+    for name in ("1-2", "3-4"):
+        table.send("POST", id=name, v=0)
+    text, path = "id,v\n02-Jan,1\n3-4,1\n4-Mar,1\n", f"/v1/collections/{table.name}?existing=merge"
+    first = table.node.request("POST", path, text, {"Content-Type": "text/csv"}).body.decode().splitlines()[0]
+    assert "the id “02-Jan” nearly matches the stored id “1-2”" in json.loads(first)["detail"]
+    assert sorted(table.rows("id", "v")) == [("1-2", 0), ("3-4", 1), ("4-Mar", 1)]
+
+
 @pytest.mark.parametrize("stored, cell", [("A1", "A01"), ("0.5", ".5"), ("s-Bosch", "'s-Bosch"), ("A 1", "A1"),
                                           ("a1", "A1"), ("10", "100"), ("-7", "7"), ("+A", "A"), ("1.05", "1.5")])
 def test_other_keys_are_not_near(table: Keyed, stored: str, cell: str) -> None:
