@@ -100,6 +100,7 @@ static const struct {
     {"count count-only", "group", "'coracle count' counts documents"},
     {"prefix", "with-revision",
      "'coracle list COLLECTION id:prefix=TEXT' lists the documents whose ids begin with TEXT"},
+    {"change revisions", "revert-repeated", "a change's number needs no option, as in 'coracle undo 42'"},
 
     /* Writing and printing */
     {"ttl ex expire", "expires-in", "--expires-in sets the time to live, as in --expires-in 30m"},

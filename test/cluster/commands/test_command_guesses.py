@@ -29,6 +29,9 @@ GUESSES = [
     (["-v", "-V", "-version"], "'coracle version'", "coracle version", r"^coracle \d"),
     (["explain"], "'coracle list COLLECTION --explain'", "coracle list orders customerId:eq=1 --explain", "index"),
     (["undo NUMBER"], "run: coracle undo\n", "coracle undo 2>&1 | cat", "NUMBER +TIME"),
+    (["undo --change 7", "undo --revisions 7"], "'coracle undo 42'",
+     "$(coracle put slips 1 {} >/dev/null; coracle drop slips --yes 2>&1 | grep -o 'coracle undo [0-9]*') --yes; "
+     "coracle count slips", "1\n$"),
     (["aggregate"], "'coracle list COLLECTION --group FIELD'", "coracle list orders --group status", "shipped"),
     (["ttl", "expire"], "--expires-in", "coracle put notes 2 {} --expires-in 1h", "created"),
     (["snapshot save", ".dump", "bgsave"], "'coracle backup'", "coracle backup | cat", "OAR-1"),
