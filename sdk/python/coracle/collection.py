@@ -55,7 +55,7 @@ from .silence import _Silence
 from .sqlmodels import _give_sql_id
 from .turns import _Turn
 from .upsert_keys import Key
-from .where import _query_with_where
+from .where import _NO_WHERE, _query_with_where
 
 if TYPE_CHECKING:
     from .client import _Client
@@ -91,13 +91,13 @@ class _Collection(_Named[T]):
     @_call
     @_exact_times
     async def get(
-        self, id: Id, *, where: Filter | None = None, expand: Expand | None = None, join: Join | None = None,
+        self, id: Id, *, where: Filter = _NO_WHERE, expand: Expand | None = None, join: Join | None = None,
         compute: Compute | None = None, into: type[Any] | None = None,
     ) -> Any:
         """Returns the document, or None. `expand` maps fields to the collections of their ids, and gives a Row.
 
         With `where`, here and in the other calls for one document, a document that does not match this filter counts as
-        missing, and nothing is created. None means no filter, and {} is an error.
+        missing, and nothing is created. None and {} are errors.
 
         `join` adds related documents, here and in lists: {"owner": {"one": "users", "by": "owner_id"}}. In place of
         "one", a part has "many" for all children, "first" for the first, or "count". It takes "filter", "fields",
@@ -119,24 +119,24 @@ class _Collection(_Named[T]):
 
     @_call
     @_exact_times
-    async def read(self, id: Id, *, where: Filter | None = None) -> tuple[T, int] | None:
+    async def read(self, id: Id, *, where: Filter = _NO_WHERE) -> tuple[T, int] | None:
         """Returns the document and its revision, for `if_revision`."""
         reply = await self._get(id, where)
         return None if reply is None else (self._load(reply.body), reply.revision)
 
     @_call
     @_exact_times
-    async def time_left(self, id: Id, *, where: Filter | None = None) -> float | None:
+    async def time_left(self, id: Id, *, where: Filter = _NO_WHERE) -> float | None:
         """Returns the seconds until the document expires: math.inf if it is permanent, and None if it is missing."""
         reply = await self._get(id, where)
         return None if reply is None else float(reply.headers.get("Coracle-Expires-In", math.inf))
 
-    def _url(self, id: Id, where: Filter | None, /, **parameters: object) -> str:
-        has_query = parameters or where is not None
+    def _url(self, id: Id, where: Filter, /, **parameters: object) -> str:
+        has_query = parameters or where is not _NO_WHERE
         query = _query_with_where(self._db, self._model, where, **parameters) if has_query else ""
         return f"{self._path}/{_segment(id)}{query}"
 
-    async def _get(self, id: Id, where: Filter | None = None) -> Reply | None:
+    async def _get(self, id: Id, where: Filter = _NO_WHERE) -> Reply | None:
         try:
             return await self._db._request("GET", self._url(id, where), lane="read")
         except CoracleError as error:
@@ -171,7 +171,7 @@ class _Collection(_Named[T]):
     async def put(
         self, id: Id, document: T, *, expires_in: Expiry = None, renew: bool | None = None,
         if_revision: int | None = None, if_missing: bool = False, timestamps: Timestamps = None,
-        where: Filter | None = None,
+        where: Filter = _NO_WHERE,
     ) -> T:
         """Creates or replaces the document. Without `expires_in`, it becomes permanent. With timestamps="keep", here
         and in the other writes, a table leaves its `updated` alone.
@@ -194,7 +194,7 @@ class _Collection(_Named[T]):
         return self._load(reply.body or await _replayed_document(self._db, self.name, id, body, reply))
 
     async def _write_if_unchanged(
-        self, id: Id, where: Filter | None, prepare: Callable[[Any], Awaitable[Any]],
+        self, id: Id, where: Filter, prepare: Callable[[Any], Awaitable[Any]],
         send: Callable[[Any, dict[str, str]], Awaitable[_R]], conditions: dict[str, str], may_create: bool = True,
         function: object = None,
     ) -> _R:
@@ -225,7 +225,7 @@ class _Collection(_Named[T]):
     @_exact_times
     async def patch(
         self, id: Id, changes: Patch, *, create: bool = False, expires_in: Expiry = None, renew: bool | None = None,
-        if_revision: int | None = None, timestamps: Timestamps = None, where: Filter | None = None,
+        if_revision: int | None = None, timestamps: Timestamps = None, where: Filter = _NO_WHERE,
     ) -> T | None:
         """Sets fields; None removes one, unless a table allows null there, or the model's field takes None and has
         another default. Returns the patched document, or None if the response was lost, and its replay has no body.
@@ -257,7 +257,7 @@ class _Collection(_Named[T]):
         reply = await self._db._request("PATCH", path, body, headers=conditions)
         return self._load_patched(reply.body) if reply.body else None  # A replay may lack its body.
 
-    async def _check_names(self, id: Id, patch: _EncodedPatch, where: Filter | None) -> None:
+    async def _check_names(self, id: Id, patch: _EncodedPatch, where: Filter) -> None:
         if stored := await self._get(id, where):
             for name in patch.dotted:
                 name.check(stored.body)
@@ -266,7 +266,7 @@ class _Collection(_Named[T]):
     @_exact_times
     async def update(
         self, id: Id, change: Callable[[T], T | Awaitable[T]], *, expires_in: Expiry = "keep",
-        renew: bool | None = None, timestamps: Timestamps = None, where: Filter | None = None,
+        renew: bool | None = None, timestamps: Timestamps = None, where: Filter = _NO_WHERE,
     ) -> T:
         """Replaces the document by the result of `change`, which runs again if another write came in between. The
         document keeps its time to live, unless you give `expires_in`.
@@ -314,7 +314,7 @@ class _Collection(_Named[T]):
 
     @_call
     @_exact_times
-    async def delete(self, id: Id, *, if_revision: int | None = None, where: Filter | None = None) -> bool:
+    async def delete(self, id: Id, *, if_revision: int | None = None, where: Filter = _NO_WHERE) -> bool:
         """Returns whether the document existed."""
         with _ignoring("document_not_found"):
             await self._db._request("DELETE", self._url(id, where), headers=_conditions(if_revision))
@@ -593,8 +593,9 @@ class _Collection(_Named[T]):
             for row in rows:
                 id = row["document"]["id"]
                 body, conditions = patch.body_for(id, row["document"]), _conditions(row["revision"])
+                url = self._url(id, _NO_WHERE, **options)
                 try:
-                    reply = await self._db._request("PATCH", self._url(id, None, **options), body, headers=conditions)
+                    reply = await self._db._request("PATCH", url, body, headers=conditions)
                 except CoracleError as error:
                     if error.code not in _OUTDATED or (conflicts and time.monotonic() >= deadline):
                         raise

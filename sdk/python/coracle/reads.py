@@ -19,7 +19,7 @@ from .queries import (
     Collation, Expand, Page, Row, Scored, T, Words, _count_query, _document_path, _encode_expand, _first_query,
     _groups_query, _joining_of, _list_query, _load, _load_row, _model_of, _Named, _Query, _ranked, _Source,
 )
-from .where import _filter_of_document
+from .where import _NO_WHERE, _filter_of_document
 
 _Result = TypeVar("_Result", covariant=True)
 
@@ -44,52 +44,52 @@ class View:
     @overload
     def get(
         self, collection: _Named[T], id: Id, *, expand: None = None, join: _Relationships | None = None,
-        where: Filter | None = None,
+        where: Filter = _NO_WHERE,
     ) -> Read[T | None]: ...
 
     @overload
     def get(
-        self, collection: _Named[T], id: Id, *, expand: Expand, where: Filter | None = None
+        self, collection: _Named[T], id: Id, *, expand: Expand, where: Filter = _NO_WHERE
     ) -> Read[Row[T] | None]: ...
 
     @overload
     def get(
-        self, collection: Id, id: Id, *, expand: None = None, where: Filter | None = None
+        self, collection: Id, id: Id, *, expand: None = None, where: Filter = _NO_WHERE
     ) -> Read[Document | None]: ...
 
     @overload
     def get(
-        self, collection: Id, id: Id, *, expand: Expand, where: Filter | None = None
+        self, collection: Id, id: Id, *, expand: Expand, where: Filter = _NO_WHERE
     ) -> Read[Row[Document] | None]: ...
 
     @overload
     def get(
         self, collection: _Source, id: Id, *, join: Join | None = None, compute: Compute | None = None, into: type[_R],
-        where: Filter | None = None,
+        where: Filter = _NO_WHERE,
     ) -> Read[_R | None]: ...
 
     @overload
     def get(
-        self, collection: _Source, id: Id, *, join: Join, compute: Compute | None = None, where: Filter | None = None
+        self, collection: _Source, id: Id, *, join: Join, compute: Compute | None = None, where: Filter = _NO_WHERE
     ) -> Read[Any | None]: ...
 
     @overload
     def get(
-        self, collection: _Source, id: Id, *, compute: Compute, where: Filter | None = None
+        self, collection: _Source, id: Id, *, compute: Compute, where: Filter = _NO_WHERE
     ) -> Read[Any | None]: ...
 
     def get(
         self, collection: _Source, id: Id, *, expand: Expand | None = None, join: Join | None = None,
-        compute: Compute | None = None, into: type[Any] | None = None, where: Filter | None = None,
+        compute: Compute | None = None, into: type[Any] | None = None, where: Filter = _NO_WHERE,
     ) -> Read[Any]:
         return self._document(collection, id, where, expand, join, compute, into)
 
     @_exact_times
     def _document(
-        self, collection: _Source, id: Id, where: Filter | None, expand: object, join: object, compute: object,
+        self, collection: _Source, id: Id, where: Filter, expand: object, join: object, compute: object,
         into: object,
     ) -> Read[Any]:
-        if where is not None or compute is not None:
+        if where is not _NO_WHERE or compute is not None:
             filter = _filter_of_document(self._db, _model_of(collection), id, where)
             query = _first_query(
                 self._db, collection, filter, None, None, None, None, expand, None, None, join, compute, into

@@ -34,25 +34,25 @@ _Choose = Callable[[View], _R]
 class _Get(Protocol[_Plain, _Expanded, _Joined]):
     @overload
     def __call__(
-        self, id: Id, *, expand: None = None, join: _Relationships | None = None, where: Filter | None = None
+        self, id: Id, *, expand: None = None, join: _Relationships | None = None, where: Filter = ...
     ) -> _Plain: ...
 
     @overload
-    def __call__(self, id: Id, *, expand: Expand, where: Filter | None = None) -> _Expanded: ...
+    def __call__(self, id: Id, *, expand: Expand, where: Filter = ...) -> _Expanded: ...
 
     @overload
     def __call__(
         self, id: Id, *, join: Join, compute: Compute | None = None, into: type[Any] | None = None,
-        where: Filter | None = None,
+        where: Filter = ...,
     ) -> _Joined: ...
 
     @overload
     def __call__(
-        self, id: Id, *, compute: Compute, into: type[Any] | None = None, where: Filter | None = None
+        self, id: Id, *, compute: Compute, into: type[Any] | None = None, where: Filter = ...
     ) -> _Joined: ...
 
     @overload
-    def __call__(self, id: Id, *, into: type[Any], where: Filter | None = None) -> _Joined: ...
+    def __call__(self, id: Id, *, into: type[Any], where: Filter = ...) -> _Joined: ...
 
 
 class _List(Protocol[_Plain, _Expanded, _WithScore, _Joined]):
@@ -188,29 +188,29 @@ class _TransactionGet(Protocol):
     @overload
     def __call__(
         self, collection: _Named[T], id: Id, *, only_fields: Fields = None, join: _Relationships | None = None,
-        where: Filter | None = None,
+        where: Filter = ...,
     ) -> T | None: ...
 
     @overload
     def __call__(
-        self, collection: Id, id: Id, *, only_fields: Fields = None, where: Filter | None = None
+        self, collection: Id, id: Id, *, only_fields: Fields = None, where: Filter = ...
     ) -> Document | None: ...
 
     @overload
     def __call__(
         self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join | None = None,
-        compute: Compute | None = None, into: type[_R], where: Filter | None = None,
+        compute: Compute | None = None, into: type[_R], where: Filter = ...,
     ) -> _R | None: ...
 
     @overload
     def __call__(
         self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join, compute: Compute | None = None,
-        where: Filter | None = None,
+        where: Filter = ...,
     ) -> Document | None: ...
 
     @overload
     def __call__(
-        self, collection: _Source, id: Id, *, only_fields: Fields = None, compute: Compute, where: Filter | None = None
+        self, collection: _Source, id: Id, *, only_fields: Fields = None, compute: Compute, where: Filter = ...
     ) -> Document | None: ...
 
 
@@ -218,29 +218,29 @@ class _AsyncTransactionGet(Protocol):
     @overload
     def __call__(
         self, collection: _Named[T], id: Id, *, only_fields: Fields = None, join: _Relationships | None = None,
-        where: Filter | None = None,
+        where: Filter = ...,
     ) -> _Later[T | None]: ...
 
     @overload
     def __call__(
-        self, collection: Id, id: Id, *, only_fields: Fields = None, where: Filter | None = None
+        self, collection: Id, id: Id, *, only_fields: Fields = None, where: Filter = ...
     ) -> _Later[Document | None]: ...
 
     @overload
     def __call__(
         self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join | None = None,
-        compute: Compute | None = None, into: type[_R], where: Filter | None = None,
+        compute: Compute | None = None, into: type[_R], where: Filter = ...,
     ) -> _Later[_R | None]: ...
 
     @overload
     def __call__(
         self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join, compute: Compute | None = None,
-        where: Filter | None = None,
+        where: Filter = ...,
     ) -> _Later[Document | None]: ...
 
     @overload
     def __call__(
-        self, collection: _Source, id: Id, *, only_fields: Fields = None, compute: Compute, where: Filter | None = None
+        self, collection: _Source, id: Id, *, only_fields: Fields = None, compute: Compute, where: Filter = ...
     ) -> _Later[Document | None]: ...
 
 

@@ -57,7 +57,7 @@ from .transaction_upserts import _WaitingUpserts
 from .turns import _Turn
 from .upsert_keys import Key, _Upsert, _upsert_of_call, _upsert_of_row
 from .values import _stringify
-from .where import _filter_of_document, _filter_of_write
+from .where import _NO_WHERE, _filter_of_document, _filter_of_write
 from .writes import _Writes
 
 if TYPE_CHECKING:
@@ -131,7 +131,7 @@ class _Transaction:
         self._receive: Callable[[Reply], None] | None = None  # It gets the commit's response, with the documents.
         self._locks: dict[int, _Lock[Any]] = {}  # The operation at each index tests that lock.
         self._claims: dict[int, _Claim] = {}  # The operation at each index finishes that job.
-        self._unchecked: list[tuple[str, Id, _EncodedPatch, Filter | None]] = []  # These have dotted names.
+        self._unchecked: list[tuple[str, Id, _EncodedPatch, Filter]] = []  # These have dotted names.
         # A write cannot wait for its stored document. So the model checks these before the next read or the commit.
         # Each is a whole document or a patch, by its index.
         self._model_writes: dict[int, tuple[_FieldRules, _GivenDocument | None]] = {}
@@ -144,14 +144,14 @@ class _Transaction:
     @_exact_times
     async def get(
         self, collection: _Source, id: Id, *, only_fields: Fields = None, join: Join | None = None,
-        compute: Compute | None = None, into: type[Any] | None = None, where: Filter | None = None,
+        compute: Compute | None = None, into: type[Any] | None = None, where: Filter = _NO_WHERE,
     ) -> Any:
         """Returns the document, or None. Like every read, it shows the transaction's earlier writes. With only_fields,
         here and in the other reads, it has only these fields and its id, and a change of the others is no conflict.
 
         A read with `join`, `compute` or $has must come before the transaction's writes to any of its collections."""
         part = _part_parameters(collection, only_fields)
-        if where is not None or compute is not None:
+        if where is not _NO_WHERE or compute is not None:
             filter = _filter_of_document(self._db, _model_of(collection), id, where)
             query = _first_query(
                 self._db, collection, filter, None, None, None, None, None, None, None, join, compute, into
@@ -509,7 +509,7 @@ class _Transaction:
     def put(
         self, collection: _Source, id: Id, document: _Storable, *, expires_in: Expiry = None,
         renew: bool | None = None, if_revision: int | None = None, if_missing: bool = False,
-        where: Filter | None = None,
+        where: Filter = _NO_WHERE,
     ) -> None:
         """With `where`, here and in patch() and delete(), the commit fails unless the stored document matches. Such a
         write must be the only one to its document.
@@ -529,7 +529,7 @@ class _Transaction:
     @_exact_times_in_write
     def patch(
         self, collection: _Source, id: Id, changes: Patch, *, create: bool = False, expires_in: Expiry = None,
-        renew: bool | None = None, if_revision: int | None = None, where: Filter | None = None,
+        renew: bool | None = None, if_revision: int | None = None, where: Filter = _NO_WHERE,
     ) -> None:
         patch, options = _encode_patch(self._db, collection, changes), _write_options(expires_in, renew, create)
         options |= _filter_of_write(self._db, _model_of(collection), where)
@@ -547,7 +547,7 @@ class _Transaction:
         self._partial_elements.note_patch(_document_path(_collection_name(collection), id), changes)
         if patch.dotted:
             self._writes.dotted[len(self._operations) - 1] = patch.dotted
-            self._unchecked.append((_collection_name(collection), id, patch, options.get("filter")))
+            self._unchecked.append((_collection_name(collection), id, patch, options.get("filter", _NO_WHERE)))
 
     def _note_table_form(self, collection: _Source, changes: Patch) -> None:
         """patch() cannot wait to learn whether the collection is a table, which has its own form of Decimals."""
@@ -560,7 +560,7 @@ class _Transaction:
 
     @_exact_times_in_write
     def delete(
-        self, collection: _Source, id: Id, *, if_revision: int | None = None, where: Filter | None = None
+        self, collection: _Source, id: Id, *, if_revision: int | None = None, where: Filter = _NO_WHERE
     ) -> None:
         self._append("delete", collection, id, if_revision, **_filter_of_write(self._db, _model_of(collection), where))
         self._is_partial.pop((_collection_name(collection), _name(id)), None)  # It has no fields left to lose.
